@@ -1,9 +1,9 @@
 // The buttons above a dashboard. Readers can only export it.
 
+import { ActionForm, TitleField } from "../components/ActionForm";
 import { saveFile } from "../logs/saveFile";
 import { navigate, pageUrl, setParams } from "../shell/router";
 import { useSession } from "../shell/session";
-import { ActionForm, TitleField } from "./ActionForm";
 import { DialogButton } from "./DialogButton";
 import type { DashboardEdit } from "./model/edit";
 import type { DashboardJson } from "./model/grafana";

@@ -3,11 +3,11 @@
 import { useMemo, useState } from "preact/hooks";
 import { withParams } from "../api/params";
 import { useData } from "../api/useData";
+import { ActionForm } from "../components/ActionForm";
 import { Empty, Loaded, Warnings } from "../components/Status";
 import { pageUrl, route, setParams, useParams } from "../shell/router";
 import { useSession } from "../shell/session";
 import { resolveRange } from "../shell/timeRange";
-import { ActionForm } from "./ActionForm";
 import { DashboardActions } from "./DashboardActions";
 import { runQuery } from "./data/load";
 import { planPanel } from "./data/plan";

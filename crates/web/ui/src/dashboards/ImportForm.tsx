@@ -2,8 +2,8 @@
 
 import { useState } from "preact/hooks";
 import type { DashboardSummary } from "../api/types";
+import { ActionForm } from "../components/ActionForm";
 import { navigate, pageUrl } from "../shell/router";
-import { ActionForm } from "./ActionForm";
 import { decodeFile, MAX_DASHBOARD_BYTES, parseDashboard } from "./model/parse";
 import { createDashboard, currentTenant, writeDashboard } from "./storage";
 

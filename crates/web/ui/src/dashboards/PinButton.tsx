@@ -3,10 +3,10 @@
 import { useState } from "preact/hooks";
 import type { DashboardSummary } from "../api/types";
 import { useData } from "../api/useData";
+import { ActionForm, TitleField } from "../components/ActionForm";
 import { Loaded } from "../components/Status";
 import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
-import { ActionForm, TitleField } from "./ActionForm";
 import { DialogButton } from "./DialogButton";
 import { emptyDashboard, pinPanel, type PinnedQuery } from "./model/edit";
 import type { DashboardJson } from "./model/grafana";

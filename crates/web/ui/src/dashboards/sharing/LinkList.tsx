@@ -4,9 +4,9 @@ import { request } from "../../api/http";
 import { getOuro, OURO_API } from "../../api/ouro";
 import type { PublicLink } from "../../api/types";
 import { useData } from "../../api/useData";
+import { ActionForm } from "../../components/ActionForm";
 import { Empty, Loaded } from "../../components/Status";
 import { formatDateTime } from "../../format/time";
-import { ActionForm } from "../ActionForm";
 import { DialogButton } from "../DialogButton";
 
 export function LinkList() {

@@ -1,7 +1,7 @@
 // A list of check boxes behind a button, for a variable with several values.
 
 import { useState } from "preact/hooks";
-import { ActionForm } from "../ActionForm";
+import { ActionForm } from "../../components/ActionForm";
 import { DialogButton } from "../DialogButton";
 import type { VariableOption } from "./interpolate";
 import { ALL } from "./resolve";

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { ErrorNotice } from "../components/Status";
+import { ErrorNotice } from "./Status";
 
 interface ActionFormProps {
   /** Of the button. */
