@@ -55,6 +55,10 @@ mod result_cache;
 mod rolling_restart;
 #[path = "cluster/row_kinds.rs"]
 mod row_kinds;
+#[path = "cluster/rule_config.rs"]
+mod rule_config;
+#[path = "cluster/rule_evaluation.rs"]
+mod rule_evaluation;
 #[path = "cluster/ruler_and_compactor.rs"]
 mod ruler_and_compactor;
 #[path = "cluster/ruler_failover.rs"]

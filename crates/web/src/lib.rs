@@ -21,10 +21,16 @@ pub fn router(folder: &Path) -> Router {
     let redirect = get(async || Redirect::temporary("ui/"));
     Router::new()
         .route("/", redirect.clone())
+        .route("/graph", get(open_graph))
         .route("/ui", redirect)
         .route("/ui/", get(serve_file))
         .route("/ui/{*path}", get(serve_file))
         .with_state(folder.to_owned())
+}
+
+/// Alerts link to their expression at the address that Prometheus has for it.
+async fn open_graph(uri: Uri) -> Redirect {
+    Redirect::temporary(&format!("ui/metrics?{}", uri.query().unwrap_or_default().replace("g0.expr=", "query=")))
 }
 
 async fn serve_file(State(folder): State<PathBuf>, uri: Uri) -> Response {

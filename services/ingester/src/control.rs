@@ -1,7 +1,8 @@
 //! The control group: a Raft group whose state machine holds the catalog, the placement, the rulers' leases, the
-//! elections of HA replicas and the credentials. Every ingester has a copy. The initial ingesters vote, the others are
-//! learners.
+//! elections of HA replicas, the credentials and the documents for alerting. Every ingester has a copy. The initial
+//! ingesters vote, the others are learners.
 
+mod alerting;
 mod credentials;
 pub(crate) mod deletes;
 mod elections;
@@ -216,7 +217,7 @@ impl ControlReplica {
     fn snapshot_entries(&self) -> u64 {
         let state = &self.shared.lock().state;
         1 + state.catalog.segments().count() as u64 / SEGMENTS_PER_ENTRY
-            + state.leases.note_bytes() / NOTE_BYTES_PER_ENTRY
+            + (state.leases.note_bytes() + state.alerting.text_bytes()) / NOTE_BYTES_PER_ENTRY
             + state.elections.cluster_count() as u64 / ELECTIONS_PER_ENTRY
             + (state.credentials.records.len() + state.credentials.groups.len()) as u64 / CREDENTIALS_PER_ENTRY
     }

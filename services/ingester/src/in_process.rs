@@ -5,6 +5,7 @@ use tonic::body::Body;
 use tonic::service::Routes;
 use tower::ServiceExt;
 use transport::link::{self, MAX_MESSAGE_BYTES};
+use transport::v1::alerting_server::AlertingServer;
 use transport::v1::control_server::ControlServer;
 use transport::v1::credentials_server::CredentialsServer;
 use transport::v1::elections_server::ElectionsServer;
@@ -27,6 +28,7 @@ impl Ingester {
             .add_service(ReadServer::new(self.clone()))
             .add_service(ControlServer::new(self.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES))
             .add_service(CredentialsServer::new(self.clone()))
+            .add_service(AlertingServer::new(self.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES))
             .add_service(RulesServer::new(self.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES))
             .add_service(ElectionsServer::new(self.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES))
     }

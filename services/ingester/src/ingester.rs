@@ -127,6 +127,7 @@ impl Ingester {
         node: &ProcessNode,
     ) -> (ShardSupervisor, Ingester) {
         let OpenedLog { host, me, control, peers } = opened;
+        node.spawn_until_stop("ingester: alerting copy", control.clone().copy_alerting(store.clone()));
         let (outage, watched) = watch::channel(None);
         let flusher = HeadFlusher {
             control: control.clone(),

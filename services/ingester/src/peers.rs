@@ -6,6 +6,7 @@ use mesh::Mesh;
 use model::ShardId;
 use std::time::Duration;
 use tokio::time::timeout;
+use transport::v1::alerting_client::AlertingClient;
 use transport::v1::credentials_client::CredentialsClient;
 use transport::v1::{CommitRequest, ElectRequest, FlushRequest, ProposeRequest};
 use transport::v1::{control_client::ControlClient, elections_client::ElectionsClient};
@@ -57,6 +58,12 @@ impl IngesterPeers {
     pub async fn commit_credentials(&self, node: u64, command: Bytes) -> Result<Bytes, IngesterError> {
         let request = CommitRequest { command, forwarded: true };
         Ok(await_reply(node, CredentialsClient::new(self.link(node)?).commit(request)).await?.reply)
+    }
+
+    /// Forwards an alerting command to the leader of the control group.
+    pub async fn commit_alerting(&self, node: u64, command: Bytes) -> Result<Bytes, IngesterError> {
+        let request = CommitRequest { command, forwarded: true };
+        Ok(await_reply(node, AlertingClient::new(self.link(node)?).commit(request)).await?.reply)
     }
 
     /// Asks the leader of a shard to flush it soon, without waiting for it.

@@ -50,7 +50,7 @@ pub struct ServeArgs {
 
 /// Commands by topic.
 const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
-    ("Commands", &["push", "errors", "changed", "query", "tail", "labels", "metrics", "export", "why"]),
+    ("Commands", &["push", "errors", "changed", "query", "tail", "labels", "metrics", "export", "why", "rules"]),
     ("Access", &["login", "tokens", "groups", "sessions"]),
     ("Clusters", &["dev", "run", "certs", "ring", "shards", "compactor"]),
     ("Stored data", &["inspect", "verify", "catalog"]),
@@ -112,6 +112,9 @@ pub enum OuroCommand {
     Export(ExportArgs),
     /// Show why lines or samples of the last hours were not stored.
     Why(ShowArgs),
+    /// Check, test, upload and list recording and alerting rules.
+    #[command(subcommand)]
+    Rules(crate::commands::RulesSubcommand),
     /// On the server's machine: print a link or a token for the administrator.
     Login(LoginArgs),
     /// Create, list and revoke tokens for programs.

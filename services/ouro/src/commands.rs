@@ -11,6 +11,7 @@ mod query;
 mod query_response;
 mod refusals;
 mod ring;
+mod rules;
 mod table;
 mod tail;
 mod terminal;
@@ -24,6 +25,7 @@ pub use metrics::show_metrics;
 pub use query::run_query;
 pub use refusals::show_refusals;
 pub use ring::{show_ring, show_shards};
+pub use rules::{RulesSubcommand, run_rules_command};
 pub use table::format_table;
 pub use tail::tail_lines;
 

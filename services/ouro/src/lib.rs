@@ -47,6 +47,7 @@ pub fn run(args: OuroArgs) -> ExitCode {
         Some(OuroCommand::Tail(tail)) => commands::run_command(commands::tail_lines(tail)),
         Some(OuroCommand::Push(push)) => commands::run_command(client::push_lines(push)),
         Some(OuroCommand::Why(show)) => commands::run_command(commands::show_refusals(show)),
+        Some(OuroCommand::Rules(command)) => commands::run_command(commands::run_rules_command(command)),
         Some(OuroCommand::Login(login)) => commands::run_command(login::print_login(login)),
         Some(OuroCommand::Tokens(command)) => commands::run_command(commands::run_tokens_command(command)),
         Some(OuroCommand::Groups(command)) => commands::run_command(commands::run_groups_command(command)),

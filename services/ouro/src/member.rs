@@ -93,7 +93,7 @@ impl MemberServer {
         let mesh = joining.serve(querier.peer_services(), trust_callers(routes.clone()), node);
         let routes = routes
             .merge(web_router(settings, &querier, &store, &gate))
-            .merge(querier::ruler_proxy_routes(mesh.clone()))
+            .merge(ruler::proxy_router(mesh.clone()))
             .merge(accounts::router(gate.clone()))
             .merge(accounts::refusal_router(gate.clone(), Some(mesh.clone())));
         let write_metrics = with_store_metrics(store, move |out| querier.write_metrics(out));
@@ -123,11 +123,11 @@ impl MemberServer {
         let MemberServer { settings, node, .. } = self;
         let (joining, directory) = self.join().await?;
         let backend = RulerBackend::Cluster(joining.mesh().clone());
-        // Queriers and distributors enforce the limits of rules.
-        let gate = start_gate(settings, &directory, Arc::default(), Arc::default(), node)?;
-        let ruler = Ruler::open(&settings.ruler, backend, directory.control_link(), Arc::default(), node)?;
+        let limits = settings.watch_limits(node)?;
+        let gate = start_gate(settings, &directory, limits.clone(), Arc::default(), node)?;
+        let ruler = Ruler::open(&settings.ruler, backend, directory.control_link(), limits, node)?;
         let (routes, measured) = (ruler::router(ruler.clone()), ruler.clone());
-        let for_members = ruler::peer_router(ruler.clone()).merge(routes.clone());
+        let for_members = ruler::peer_router(ruler.clone());
         let mesh = joining.serve(Routes::default(), trust_callers(for_members), node);
         let write_metrics = Box::new(move |out: &mut _| measured.write_metrics(out));
         let served = self.serve_api(&mesh, directory.watch(), gate, routes, write_metrics).await;

@@ -76,6 +76,9 @@ impl PreflightFindings {
         {
             self.add_problem("ruler.folder", format_args!("cannot read {}: {why}", ruler.folder.display()));
         }
+        if let Err(error) = ruler::read_operator_config(&ruler.notifications.file) {
+            self.problems.push(error.to_string());
+        }
         for alertmanager in &ruler.alertmanagers {
             if let Err(why) = reqwest::Url::parse(&alertmanager.url) {
                 self.add_problem("ruler.alertmanagers", format_args!("{:?} is not a URL: {why}", alertmanager.url));

@@ -38,6 +38,7 @@ pub async fn serve(settings: OuroSettings, node: ProcessNode, captured: Captured
     banner::print_banner(&settings, &port.local_url(), &roles.gate, start.elapsed()).await;
     port.serve(app, &roles.gate, &node).await;
     tracing::info!("stopping");
+    roles.ruler.wait_until_left().await;
     roles.ingester.shutdown().await;
     tracing::info!("stopped");
     Ok(())

@@ -13,20 +13,11 @@ mod read_consistency;
 mod request_metrics;
 mod request_params;
 mod response_data;
-pub mod ruler_proxy;
 
-use crate::error::QueryError;
 use crate::execution::request_scope;
 use crate::querier::Querier;
 use axum::Router;
 use axum::middleware::from_fn;
-use axum::response::Response;
-use model::Reason;
-
-/// Returns an error response in Prometheus' format.
-pub fn failure(reason: Reason, text: String) -> Response {
-    prometheus_json::failure(&QueryError::new(reason, text))
-}
 
 /// Returns all query routes. Each accepts GET and POST.
 pub fn router(querier: Querier) -> Router {

@@ -29,7 +29,6 @@ mod tail;
 
 pub use api::insight_api::insight_router;
 pub use api::router;
-pub use api::ruler_proxy::routes as ruler_proxy_routes;
 pub use error::QueryError;
 #[doc(hidden)]
 pub use log_rows::templated_rows;

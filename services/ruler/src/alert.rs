@@ -2,13 +2,14 @@
 //! time is that of the evaluation, so repeating an evaluation on another ruler has the same result.
 
 use crate::group::AlertingSpec;
+use crate::runtime::millis;
 use model::Labels;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 /// How long resolved alerts are kept and sent to Alertmanagers again, in milliseconds.
-const RESOLVED_RETENTION_MS: i64 = 15 * 60 * 1000;
+pub const RESOLVED_RETENTION_MS: i64 = 15 * 60 * 1000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -69,7 +70,6 @@ pub fn advance_alerts(alerts: &mut AlertsByLabels, rule: &AlertingSpec, found: V
             }
         }
     }
-    let millis = |duration: Duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
     alerts.retain(|labels, alert| {
         let course = &mut alert.progress;
         if seen.contains(labels) {

@@ -3,17 +3,20 @@
 
 use crate::error::RulerError;
 use axum::Router;
-use axum::body::Body;
-use http::{Request, StatusCode};
-use http_body_util::BodyExt;
+use axum::body::{Body, Bytes};
+use http::{Request, Response, StatusCode};
+use http_body_util::{BodyExt, Full};
 use mesh::Mesh;
 use model::{Role, TenantId};
 use std::time::Duration;
 use tokio::time::timeout;
 use tower::ServiceExt;
+use transport::ServiceLink;
 use wire::prometheus::write::QUERY_RESULT_TYPE;
 
 const PUSH_PATH: &str = "/api/v1/push";
+/// The timeout of requests to other rulers.
+const PEER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The access to queriers and distributors. Cheap to clone.
 #[derive(Clone)]
@@ -24,33 +27,66 @@ pub enum RulerBackend {
     Cluster(Mesh),
 }
 
+/// Sends a request to another member, and reads the whole response.
+pub async fn send_to_member(link: ServiceLink, request: Request<Bytes>) -> Result<Response<Bytes>, String> {
+    let request = request.map(|body| tonic::body::Body::new(Full::new(body)));
+    let (parts, body) = link.oneshot(request).await.map_err(|e| e.to_string())?.into_parts();
+    Ok(Response::from_parts(parts, body.collect().await.map_err(|e| e.to_string())?.to_bytes()))
+}
+
+/// Gets JSON from another ruler, or posts it if there is a body.
+pub async fn call_ruler<T: serde::de::DeserializeOwned>(
+    link: ServiceLink,
+    path: &str,
+    tenant: &TenantId,
+    body: Option<Bytes>,
+) -> Result<T, String> {
+    let request = if body.is_some() { Request::post(path) } else { Request::get(path) };
+    let request = request.header(tenancy::TENANT_HEADER, tenant.as_str()).body(body.unwrap_or_default());
+    let response = timeout(PEER_TIMEOUT, send_to_member(link, request.map_err(|e| e.to_string())?)).await;
+    match response.map_err(|_| format!("no answer within {} s", PEER_TIMEOUT.as_secs()))?? {
+        response if response.status().is_success() => {
+            serde_json::from_slice(response.body()).map_err(|e| e.to_string())
+        }
+        response => Err(format!("status {}", response.status())),
+    }
+}
+
 impl RulerBackend {
-    /// Sends a PromQL query to `path`. Returns a `prometheus.QueryResult` for instant queries, and JSON for others.
+    /// Returns the names and links of the other live members with a role.
+    pub(crate) fn other_members(&self, role: Role) -> Vec<(String, ServiceLink)> {
+        let RulerBackend::Cluster(mesh) = self else { return Vec::new() };
+        let members = mesh.members().borrow().clone();
+        let others = members.with_role(role).filter(|member| member.id != mesh.me().id);
+        others.map(|member| (member.name.clone(), mesh.link(member))).collect()
+    }
+
+    /// Sends a query for `a` or `a|b`. Returns a `prometheus.QueryResult` for instant PromQL queries, and JSON for others.
     pub async fn query(
         &self,
         path: &'static str,
-        tenant: &TenantId,
+        tenants: &str,
         form: String,
         deadline: Duration,
     ) -> Result<Vec<u8>, RulerError> {
-        self.post(path, "application/x-www-form-urlencoded", tenant, form.into_bytes(), deadline).await
+        self.post(path, "application/x-www-form-urlencoded", tenants, form.into_bytes(), deadline).await
     }
 
     /// Pushes a body of remote write 1.0.
     pub async fn push(&self, tenant: &TenantId, body: Vec<u8>, deadline: Duration) -> Result<(), RulerError> {
-        self.post(PUSH_PATH, "application/x-protobuf", tenant, body, deadline).await.map(drop)
+        self.post(PUSH_PATH, "application/x-protobuf", tenant.as_str(), body, deadline).await.map(drop)
     }
 
     async fn post(
         &self,
         path: &'static str,
         kind: &str,
-        tenant: &TenantId,
+        tenants: &str,
         body: Vec<u8>,
         deadline: Duration,
     ) -> Result<Vec<u8>, RulerError> {
         let unreachable = |why: String| RulerError::Unreachable { path, why };
-        let outcome = timeout(deadline, self.send(path, kind, tenant, body)).await;
+        let outcome = timeout(deadline, self.send(path, kind, tenants, body)).await;
         let late = |_| unreachable(format!("no answer within {deadline:?} (ruler.timeout)"));
         let (status, bytes) = outcome.map_err(late)?.map_err(unreachable)?;
         match status.is_success() {
@@ -67,12 +103,12 @@ impl RulerBackend {
         &self,
         path: &'static str,
         kind: &str,
-        tenant: &TenantId,
+        tenants: &str,
         body: Vec<u8>,
     ) -> Result<(StatusCode, Vec<u8>), String> {
         let request = Request::post(path)
             .header("content-type", kind)
-            .header("x-scope-orgid", tenant.as_str())
+            .header("x-scope-orgid", tenants)
             .header("accept", QUERY_RESULT_TYPE)
             .body(body)
             .map_err(|e| e.to_string())?;
@@ -86,11 +122,8 @@ impl RulerBackend {
             RulerBackend::Cluster(mesh) => {
                 let role = if path == PUSH_PATH { Role::Distributor } else { Role::Querier };
                 let link = mesh.any_link(role).ok_or_else(|| format!("no live {role}"))?;
-                let request = request.map(|body| tonic::body::Body::new(http_body_util::Full::from(body)));
-                let response = link.oneshot(request).await.map_err(|e| e.to_string())?;
-                let status = response.status();
-                let body = response.into_body().collect().await.map_err(|e| e.to_string())?;
-                Ok((status, body.to_bytes().into()))
+                let response = send_to_member(link, request.map(Bytes::from)).await?;
+                Ok((response.status(), response.into_body().into()))
             }
         }
     }

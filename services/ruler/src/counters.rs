@@ -11,14 +11,18 @@ pub struct RulerCounters {
     pub failures: AtomicU64,
     /// Evaluations of groups that were due and did not start in time.
     pub missed_groups: AtomicU64,
+    pub backfilled_groups: AtomicU64,
     pub groups: AtomicU64,
+    pub lag_millis: AtomicU64,
     pub evaluation_micros: AtomicU64,
     /// Failed attempts to save alerts in the control group.
     pub unsaved_notes: AtomicU64,
 }
 
 impl RulerCounters {
-    pub fn count_group(&self, took: Duration) {
+    /// `lag_ms` is the time from when the evaluation was due to its end.
+    pub fn count_group(&self, took: Duration, lag_ms: i64) {
+        self.lag_millis.fetch_add(lag_ms.max(0) as u64, Ordering::Relaxed);
         self.groups.fetch_add(1, Ordering::Relaxed);
         self.evaluation_micros.fetch_add(took.as_micros() as u64, Ordering::Relaxed);
     }
@@ -29,6 +33,7 @@ impl RulerCounters {
             ("ouro_rule_failures_total", "Rules that could not be evaluated or recorded.", &self.failures),
             ("ouro_rule_groups_evaluated_total", "Groups that were evaluated.", &self.groups),
             ("ouro_rule_groups_missed_total", "Evaluations of groups that did not begin in time.", &self.missed_groups),
+            ("ouro_rule_groups_backfilled_total", "Missed evaluations that were made up.", &self.backfilled_groups),
             ("ouro_rule_notes_failed_total", "Groups whose alerts could not be noted.", &self.unsaved_notes),
         ] {
             out.counter(name, help, &[], count.load(Ordering::Relaxed));
@@ -36,6 +41,8 @@ impl RulerCounters {
         // Counters have whole numbers here, so the sum of seconds is a gauge.
         let seconds = self.evaluation_micros.load(Ordering::Relaxed) as f64 / 1e6;
         out.gauge("ouro_rule_groups_seconds_total", "How long groups were evaluated in all.", &[], seconds);
+        let lag = self.lag_millis.load(Ordering::Relaxed) as f64 / 1e3;
+        out.gauge("ouro_rule_groups_lag_seconds_total", "Time from when groups were due to their end.", &[], lag);
     }
 }
 

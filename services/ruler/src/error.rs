@@ -1,15 +1,28 @@
-//! The errors of rule files and evaluations.
+//! The errors of rule files, requests and evaluations.
 
 use model::{Reason, TenantId};
 use std::path::PathBuf;
 
 #[derive(Debug, thiserror::Error)]
 pub enum RulerError {
-    #[error("rule file {file} of {tenant}: {why}")]
-    File { tenant: TenantId, file: String, why: String },
+    /// `place` names the file or namespace.
+    #[error("{place}: {why}")]
+    File { place: String, why: String },
     /// `why` begins with the names of group and rule.
-    #[error("rule file {file} of {tenant}, line {line}: {why}")]
-    Rule { tenant: TenantId, file: String, line: usize, why: String },
+    #[error("{place}, line {line}: {why}")]
+    Rule { place: String, line: usize, why: String },
+    #[error("{0}")]
+    Invalid(String),
+    #[error("{0}")]
+    NotFound(String),
+    #[error("the body is incomplete, or larger than the limit of {0}")]
+    BodyTooLarge(model::ByteSize),
+    #[error("{0}")]
+    Unavailable(String),
+    #[error(transparent)]
+    Tenancy(#[from] tenancy::TenancyError),
+    #[error("not supported yet: rules of several tenants at once")]
+    ManyTenants,
     #[error("{path} answered {status}: {text}")]
     BadStatus { path: &'static str, status: u16, text: String },
     #[error("request to {path} failed: {why}")]
@@ -34,20 +47,41 @@ pub enum RulerError {
     UnreadableFile { path: PathBuf, error: std::io::Error },
 }
 
+impl From<Vec<RulerError>> for RulerError {
+    fn from(mistakes: Vec<RulerError>) -> RulerError {
+        RulerError::Invalid(mistakes.iter().map(RulerError::to_string).collect::<Vec<_>>().join("\n"))
+    }
+}
+
 impl RulerError {
+    pub(crate) fn invalid(why: impl ToString) -> RulerError {
+        RulerError::Invalid(why.to_string())
+    }
+
+    /// Whether the same query or push can succeed later.
+    pub(crate) fn is_transient(&self) -> bool {
+        matches!(self, RulerError::Unreachable { .. } | RulerError::BadStatus { status: 429 | 502 | 503, .. })
+    }
+
     pub fn reason(&self) -> Reason {
         match self {
+            RulerError::NotFound(_) => Reason::NotFound,
+            RulerError::BodyTooLarge(_) => Reason::TooLarge,
+            RulerError::Tenancy(error) => error.reason(),
             RulerError::File { .. }
+            | RulerError::Invalid(_)
             | RulerError::Rule { .. }
             | RulerError::Alertmanager { .. }
             | RulerError::UnreadableFile { .. } => Reason::BadInput,
             RulerError::BadStatus { .. }
             | RulerError::Unreachable { .. }
             | RulerError::LeaseLost
+            | RulerError::Unavailable(_)
             | RulerError::ControlGroup(_) => Reason::Unavailable,
-            RulerError::OverLimit { .. } | RulerError::DuplicateSeries(_) | RulerError::NotesFull { .. } => {
-                Reason::Unprocessable
-            }
+            RulerError::OverLimit { .. }
+            | RulerError::ManyTenants
+            | RulerError::DuplicateSeries(_)
+            | RulerError::NotesFull { .. } => Reason::Unprocessable,
             RulerError::InvalidAnswer(_) => Reason::Internal,
         }
     }

@@ -1,12 +1,16 @@
 //! Reads Prometheus rule files: `FOLDER/TENANT/*.yaml`.
 
 mod check;
+mod expression;
 mod format;
-mod yaml;
+pub mod yaml;
+
+pub use check::GroupOrigin;
+pub use format::{GroupText, NamespaceTexts};
 
 use crate::error::RulerError;
-use crate::group::RuleGroup;
-use model::TenantId;
+use crate::group::{GroupSource, RuleGroup};
+use model::{Signal, TenantId};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -68,7 +72,7 @@ fn is_rule_file(file: &Path) -> bool {
     matches!(ending.as_str(), "yaml" | "yml" | "rules" | "json")
 }
 
-fn read_text(file: &Path) -> Result<Arc<str>, String> {
+pub fn read_text(file: &Path) -> Result<Arc<str>, String> {
     let size = std::fs::metadata(file).map_err(|e| e.to_string())?.len();
     if size > MAX_FILE {
         return Err(format!("the file has {size} bytes; the limit is {MAX_FILE}"));
@@ -77,7 +81,7 @@ fn read_text(file: &Path) -> Result<Arc<str>, String> {
 }
 
 /// Decodes UTF-8, with or without a byte order mark, and UTF-16 with one.
-fn decode(bytes: Vec<u8>) -> Result<String, String> {
+pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
     let utf_16 = |unit: fn([u8; 2]) -> u16| {
         let units: Vec<u16> = bytes[2..].chunks(2).map(|pair| unit([pair[0], *pair.get(1).unwrap_or(&0)])).collect();
         String::from_utf16(&units).map_err(|e| format!("invalid UTF-16: {e}"))
@@ -117,18 +121,42 @@ pub fn parse_groups(
     text: &str,
     interval: Duration,
 ) -> Result<Vec<Arc<RuleGroup>>, Vec<RulerError>> {
-    check::parse_groups(file, text, interval)
+    Ok(file_origin(file, interval).parse_file(text)?.groups.into_iter().map(|(group, _)| group).collect())
 }
 
-/// Parses a duration in Prometheus's format (`1y2w3d4h5m6s7ms`) or in that of Ouro's settings (`1.5h`).
-pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    if let Some(seconds) = promql::lexer::parse_duration_seconds(text) {
-        return Ok(Duration::from_millis((seconds * 1000.0).round() as u64));
-    }
-    let error = || format!("not a valid duration string: {text:?}; write 30s, 5m, 1h30m, 1d or 1y");
-    // Longer durations overflow time arithmetic.
-    let duration = settings::duration::parse(text).map_err(|_| error())?;
-    (duration < Duration::from_secs(1000 * 366 * 86_400)).then_some(duration).ok_or_else(error)
+pub fn file_origin((tenant, file): &RuleFileName, interval: Duration) -> GroupOrigin<'_> {
+    GroupOrigin { tenant, source: GroupSource::File, file, place: format!("rule file {file} of {tenant}"), interval }
+}
+
+/// A rule file that the configuration API would accept, apart from the limits of its tenant.
+pub struct LintedFile {
+    /// The file's `namespace`, or its name without the extension.
+    pub namespace: String,
+    pub groups: Vec<GroupText>,
+    pub warnings: Vec<String>,
+}
+
+/// Checks a file for the API of Mimir (`Metrics`) or Loki (`Logs`). The error has a line for each mistake.
+pub fn lint_file(path: &Path, api: Signal) -> Result<LintedFile, RulerError> {
+    lint_text(path, &read_text(path).map_err(|why| RulerError::File { place: path.display().to_string(), why })?, api)
+}
+
+/// Like [`lint_file`], with the text of the file.
+pub fn lint_text(path: &Path, text: &str, api: Signal) -> Result<LintedFile, RulerError> {
+    let (tenant, file) = (&TenantId::anonymous(), &*path.file_stem().unwrap_or_default().to_string_lossy());
+    let origin = GroupOrigin {
+        tenant,
+        source: GroupSource::Api(api),
+        file,
+        place: path.display().to_string(),
+        interval: Duration::ZERO,
+    };
+    let checked = origin.parse_file(text)?;
+    Ok(LintedFile {
+        namespace: checked.namespace.unwrap_or_else(|| file.to_owned()),
+        warnings: checked.groups.iter().flat_map(|(group, _)| group.warnings.clone()).collect(),
+        groups: checked.groups.into_iter().map(|(_, text)| text).collect(),
+    })
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Validated groups and rules.
 
-use model::TenantId;
+use model::{Signal, TenantId};
 use ring::key_slot;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,10 +9,11 @@ use std::time::Duration;
 pub type GroupKey = (TenantId, String);
 
 /// A group of rules, which are evaluated one after the other.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RuleGroup {
     pub tenant: TenantId,
-    /// The file name within the tenant's folder.
+    pub source: GroupSource,
+    /// The file name within the tenant's folder, or the namespace.
     pub file: String,
     /// The name, unique within the file.
     pub name: String,
@@ -21,15 +22,41 @@ pub struct RuleGroup {
     pub limit: usize,
     /// How far the time of queries and samples lies before that of the evaluation.
     pub query_offset: Duration,
+    /// The tenants that the rules read; empty for the group's own.
+    pub source_tenants: Vec<TenantId>,
     pub rules: Vec<RuleSpec>,
+    /// Doubts about rules that are valid.
+    pub warnings: Vec<String>,
 }
 
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum GroupSource {
+    File,
+    /// Mimir's API for metrics, Loki's for logs.
+    Api(Signal),
+    Shipped,
+}
+
+impl GroupSource {
+    /// `None` for files.
+    pub fn name(self) -> Option<&'static str> {
+        match self {
+            GroupSource::File => None,
+            GroupSource::Api(Signal::Metrics) => Some("mimir"),
+            GroupSource::Api(Signal::Logs) => Some("loki"),
+            GroupSource::Shipped => Some("shipped"),
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RuleSpec {
     /// The name of the recorded series or of the alert.
     pub name: String,
     pub expr: String,
-    /// The expression as PromQL prints it.
+    /// `Metrics` for PromQL, `Logs` for LogQL.
+    pub signal: Signal,
+    /// The expression as its parser prints it.
     pub printed_expr: String,
     /// The labels of the rule and of its group.
     pub labels: BTreeMap<String, String>,
@@ -38,7 +65,7 @@ pub struct RuleSpec {
 }
 
 /// The properties of an alerting rule.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlertingSpec {
     /// `for`: how long an alert is pending before it fires.
     pub hold_duration: Duration,
@@ -49,7 +76,12 @@ pub struct AlertingSpec {
 
 impl RuleGroup {
     pub fn key(&self) -> GroupKey {
-        (self.tenant.clone(), format!("{};{}", self.file, self.name))
+        let RuleGroup { file, name, .. } = self;
+        // The name of a file has no slash.
+        (
+            self.tenant.clone(),
+            self.source.name().map_or_else(|| format!("{file};{name}"), |source| format!("{source}/{file:?};{name}")),
+        )
     }
 
     /// The rule slot of the group. The ruler with the lease on it evaluates the group.

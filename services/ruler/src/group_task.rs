@@ -1,16 +1,32 @@
-//! The task that evaluates one group at its interval while this ruler has the lease.
+//! The task that evaluates one group at its interval while this ruler has the lease. Between evaluations it delivers
+//! alerts that are left over, and backfills.
 
+mod backfill;
+pub mod scheduler;
+
+use crate::counters::increment;
+use crate::dispatcher::TenantDispatchers;
 use crate::error::RulerError;
 use crate::evaluate::{GroupEvaluation, RuleEvaluator};
 use crate::group::RuleGroup;
 use crate::memory::{GroupMemory, NoteDetail};
+use crate::notify::AlertNotifier;
+use crate::runtime::{lock, millis, unix_millis};
 use crate::slot_lease::SlotLease;
 use crate::view::GroupView;
+use backfill::GroupBackfill;
+use notifications::PostedAlert;
+use scheduler::{GroupScheduler, TenantQueue};
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tenancy::LimitTable;
 use tokio::sync::watch;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
+
+const DELIVERY_RETRY_DELAY: Duration = Duration::from_secs(1);
+const BACKFILL_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// The commands for a group's task.
 #[derive(Debug, Clone, PartialEq)]
@@ -23,62 +39,105 @@ pub enum GroupTaskCommand {
     EndSeries,
 }
 
+/// What the tasks of all groups share.
+pub struct GroupServices {
+    pub evaluator: RuleEvaluator,
+    pub scheduler: GroupScheduler,
+    pub limits: Arc<LimitTable>,
+    pub notifier: AlertNotifier,
+    pub dispatchers: TenantDispatchers,
+}
+
 pub struct GroupTask {
-    evaluator: Arc<RuleEvaluator>,
+    services: Arc<GroupServices>,
     group: Arc<RuleGroup>,
     lease: SlotLease,
+    queue: Arc<TenantQueue>,
     memory: GroupMemory,
     saved_note: Option<Arc<str>>,
+    backfill: GroupBackfill,
+    /// Alerts that the tenant's dispatcher has not confirmed, by fingerprint.
+    undelivered: BTreeMap<u64, PostedAlert>,
+    /// The time and the duration of the last evaluation.
+    evaluated_at: i64,
+    took: Duration,
     view: Arc<Mutex<GroupView>>,
 }
 
 impl GroupTask {
     /// Creates the task. `note` has the saved alerts of the group. The returned view always has its current state.
     pub fn new(
-        evaluator: Arc<RuleEvaluator>,
+        services: Arc<GroupServices>,
         group: Arc<RuleGroup>,
         lease: SlotLease,
         note: Option<Arc<str>>,
     ) -> (GroupTask, Arc<Mutex<GroupView>>) {
         let memory = GroupMemory::restore(&group, note.as_deref());
-        let note = note.and_then(|_| memory.encode_note(NoteDetail::ProgressOnly));
-        let view = Arc::<Mutex<GroupView>>::default();
-        let keeper = GroupTask { evaluator, group, lease, memory, saved_note: note, view: view.clone() };
-        keeper.update_view(Duration::ZERO, 0);
-        (keeper, view)
+        let saved_note = note.and_then(|_| memory.encode_note(NoteDetail::ProgressOnly));
+        let queue = services.scheduler.tenant_queue(&group.tenant);
+        let (backfill, undelivered, evaluated_at, took, view) = Default::default();
+        let task = GroupTask {
+            services,
+            group,
+            lease,
+            queue,
+            memory,
+            saved_note,
+            backfill,
+            undelivered,
+            evaluated_at,
+            took,
+            view,
+        };
+        task.update_view();
+        let view = task.view.clone();
+        (task, view)
     }
 
     /// Runs until a command stops it or the lease is lost.
-    pub async fn run(mut self, mut orders: watch::Receiver<GroupTaskCommand>) {
+    pub async fn run(mut self, mut commands: watch::Receiver<GroupTaskCommand>) {
         // Wait for the next multiple of the interval, as after an evaluation.
-        let (mut last, mut evaluated) = (unix_millis(), 0);
+        let mut last = unix_millis();
+        self.backfill.search_gap_before(last);
         loop {
-            let order = orders.borrow_and_update().clone();
-            match order {
+            let command = commands.borrow_and_update().clone();
+            match command {
                 GroupTaskCommand::Evaluate(group) if group == self.group => {}
                 GroupTaskCommand::Evaluate(group) => {
+                    last = if group.interval == self.group.interval { last } else { unix_millis() };
                     self.memory.update_rules(&group);
-                    self.group = group;
-                    self.update_view(Duration::ZERO, evaluated);
+                    (self.group, self.backfill, self.took) = (group, GroupBackfill::default(), Duration::ZERO);
+                    self.update_view();
                 }
                 GroupTaskCommand::HandOver => return,
-                GroupTaskCommand::EndSeries => return self.end_series(last).await,
+                // Stale markers must be newer than the last samples, even if the clock was set back.
+                GroupTaskCommand::EndSeries => {
+                    return self.evaluation().end_series((last + 1).max(unix_millis())).await;
+                }
             }
+            let interval = millis(self.group.interval).max(1);
             tokio::select! {
-                changed = orders.changed() => match changed {
+                biased;
+                changed = commands.changed() => match changed {
                     Ok(()) => continue,
                     Err(_) => return,
                 },
-                () = tokio::time::sleep(until_next(unix_millis(), last, interval_ms(&self.group))) => {}
+                () = sleep(until_next(unix_millis(), last, interval)) => {}
+                () = self.catch_up() => {}
             }
-            let (now, interval) = (unix_millis(), interval_ms(&self.group));
+            let now = unix_millis();
             let time = now - now.rem_euclid(interval);
             if time == last {
                 // The sleep ended early.
                 continue;
             }
-            self.evaluator.counters.missed_groups.fetch_add(count_missed(last, time, interval), Ordering::Relaxed);
-            (last, evaluated) = (time, time);
+            self.services
+                .evaluator
+                .counters
+                .missed_groups
+                .fetch_add(count_missed(last, time, interval), Ordering::Relaxed);
+            self.backfill.add_missed(&self.group, last, time);
+            last = time;
             if let Err(error) = self.evaluate(time).await {
                 let (tenant, group) = (&self.group.tenant, &self.group.name);
                 tracing::info!(%tenant, group, %error, "stopped evaluating a group");
@@ -87,53 +146,82 @@ impl GroupTask {
         }
     }
 
+    fn evaluation(&mut self) -> GroupEvaluation<'_> {
+        let GroupTask { services, group, lease, memory, saved_note, .. } = self;
+        GroupEvaluation { evaluator: &services.evaluator, group, lease: Some(lease), memory, saved_note }
+    }
+
     async fn evaluate(&mut self, time: i64) -> Result<(), RulerError> {
-        let with = self.evaluator.clone();
-        let _place = with.permits.acquire().await;
-        self.lease.check()?;
-        let begun = Instant::now();
-        let (group, lease) = (self.group.clone(), self.lease.clone());
-        let mut run = GroupEvaluation {
-            evaluator: &with,
-            group: &group,
-            lease: &lease,
-            memory: &mut self.memory,
-            saved_note: &mut self.saved_note,
+        let (services, queue) = (self.services.clone(), self.queue.clone());
+        if let Err(why) = self.check_budget() {
+            increment(&services.evaluator.counters.missed_groups);
+            self.memory.rules.iter_mut().for_each(|rule| rule.view.error = Some(why.clone()));
+            self.update_view();
+            return Ok(());
+        }
+        let evaluation = async {
+            self.lease.check()?;
+            let begun = Instant::now();
+            let outcome = self.evaluation().evaluate(time).await;
+            (self.evaluated_at, self.took) = (time, begun.elapsed());
+            outcome
         };
-        run.evaluate(time).await?;
-        with.counters.count_group(begun.elapsed());
-        self.update_view(begun.elapsed(), time);
+        let outcome = queue.run(evaluation).await?;
+        services.evaluator.counters.count_group(self.took, unix_millis() - time);
+        self.update_view();
+        if outcome.has_gap {
+            self.backfill.add_missed(&self.group, time - 1, time + 1);
+        }
+        let alerts = services.notifier.enqueue(&self.group.tenant, &outcome.due_alerts);
+        self.undelivered.extend(alerts.into_iter().map(|alert| (alert.fingerprint(), alert)));
+        // A group that takes longer than its interval never gets to `catch_up`.
+        let _ = tokio::time::timeout(DELIVERY_RETRY_DELAY, self.deliver_alerts()).await;
         Ok(())
     }
 
-    async fn end_series(mut self, last: i64) {
-        // Stale markers must be newer than the last samples, even if the clock was set back.
-        let time = (last + 1).max(unix_millis());
-        let (with, group, lease) = (self.evaluator.clone(), self.group.clone(), self.lease.clone());
-        GroupEvaluation {
-            evaluator: &with,
-            group: &group,
-            lease: &lease,
-            memory: &mut self.memory,
-            saved_note: &mut self.saved_note,
+    fn check_budget(&self) -> Result<(), String> {
+        let budget = self.services.limits.tenant_limits(&self.group.tenant).rules.time_per_minute;
+        self.queue.check_budget(budget, self.took, self.group.interval)
+    }
+
+    /// Never returns, and can be dropped at any point.
+    async fn catch_up(&mut self) {
+        while !self.undelivered.is_empty() {
+            sleep(DELIVERY_RETRY_DELAY).await;
+            self.deliver_alerts().await;
         }
-        .end_series(time)
-        .await;
+        while self.backfill.is_pending() && self.lease.check().is_ok() && self.check_budget().is_ok() {
+            let step = self.backfill.step(&self.services.evaluator, &self.group, &self.lease, &mut self.memory);
+            if !self.queue.run(step).await {
+                sleep(BACKFILL_RETRY_DELAY).await;
+            }
+        }
+        std::future::pending().await
     }
 
-    fn update_view(&self, took: Duration, time: i64) {
+    async fn deliver_alerts(&mut self) {
+        if self.undelivered.is_empty() || self.lease.check().is_err() {
+            return;
+        }
+        match self
+            .services
+            .dispatchers
+            .call_owner(&self.group.tenant, Some(self.undelivered.values().cloned().collect()))
+            .await
+        {
+            Ok(_) => self.undelivered.clear(),
+            Err(error) => {
+                tracing::debug!(tenant = %self.group.tenant, %error, "failed to pass alerts on; will retry");
+                self.undelivered
+                    .retain(|_, alert| alert.ends_at > self.evaluated_at - crate::alert::RESOLVED_RETENTION_MS);
+            }
+        }
+    }
+
+    fn update_view(&self) {
         let rules = self.memory.rules.iter().map(|rule| rule.view.clone()).collect();
-        let shown = GroupView { took: took.as_secs_f64(), evaluated: time, rules };
-        *self.view.lock().unwrap_or_else(PoisonError::into_inner) = shown;
+        *lock(&self.view) = GroupView { took: self.took.as_secs_f64(), evaluated: self.evaluated_at, rules };
     }
-}
-
-fn interval_ms(group: &RuleGroup) -> i64 {
-    (group.interval.as_millis() as i64).max(1)
-}
-
-fn unix_millis() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64
 }
 
 /// Counts the evaluations that were missed between two.

@@ -1,20 +1,22 @@
-//! Evaluates recording and alerting rules. It queries a querier, writes results through a distributor, and sends alerts
-//! to Alertmanagers.
+//! Evaluates recording and alerting rules over metrics and logs. It queries a querier, writes results through a
+//! distributor, and notifies receivers and external Alertmanagers.
 //!
 //! In reading order:
-//! - `files` parses Prometheus rule files, one folder per tenant, and `rules` watches them. The result are the rules of
-//!   `group`.
+//! - `files` parses rule files into the rules of `group`. `sources` combines files, shipped rules and what tenants save
+//!   through the API.
 //! - All rulers have all rules. `ring` assigns rule slots to rulers, and `slot_lease` makes sure that one ruler
 //!   evaluates a group.
-//! - `ruler` starts a `group_task` for each group. It calls `evaluate` at the group's interval, which uses `record`,
-//!   `alert` and `template`, and keeps in `memory` what the next evaluation needs on any ruler.
-//! - `backend` is the client for queries and pushes, and `notify` that for Alertmanagers.
-//! - `api` returns the `view`s of all rulers.
+//! - `ruler` starts a `group_task` for each group. It calls `evaluate` at the group's interval, which uses `record` and
+//!   `alert`, and keeps in `memory` what the next evaluation needs on any ruler.
+//! - `storage` queries and writes rows: through a `backend`, or in memory for the `unit_test`s of rules.
+//! - `dispatcher` sends the notifications of each tenant from one ruler. `notify` is the client for Alertmanagers.
+//! - `api` has the routes of Prometheus, Mimir, Loki and Alertmanager.
 
 mod alert;
 mod api;
 mod backend;
 mod counters;
+mod dispatcher;
 mod error;
 mod evaluate;
 mod files;
@@ -24,14 +26,19 @@ mod memory;
 mod notify;
 mod record;
 mod ruler;
-mod rules;
+mod runtime;
 mod settings;
 mod slot_lease;
-mod template;
+mod sources;
+mod storage;
+mod unit_test;
 mod view;
 
-pub use api::{peer_router, router};
+pub use api::{peer_router, proxy_router, router};
 pub use backend::RulerBackend;
+pub use dispatcher::read_operator_config;
 pub use error::RulerError;
+pub use files::{GroupText, LintedFile, NamespaceTexts, lint_file, lint_text};
 pub use ruler::Ruler;
 pub use settings::{AlertmanagerSettings, RulerSettings};
+pub use unit_test::run_test_file;

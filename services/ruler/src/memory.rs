@@ -2,6 +2,7 @@
 
 use crate::alert::{AlertProgress, AlertState, AlertsByLabels, RuleAlert};
 use crate::group::RuleGroup;
+use crate::record::label_map;
 use crate::view::{self, RuleView};
 use model::labels::METRIC_NAME;
 use model::{Labels, LabelsBuilder};
@@ -129,7 +130,7 @@ impl RuleMemory {
         let mut alerts: Vec<(&Labels, &RuleAlert)> = self.alerts.iter().collect();
         alerts.sort_by(|a, b| a.0.cmp(b.0));
         let noted = |(labels, alert): (&Labels, &RuleAlert)| {
-            let labels = labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+            let labels = label_map(labels);
             let size: usize = alert.annotations.iter().map(|(name, text)| name.len() + text.len() + 8).sum();
             // Pending alerts are not sent, so their annotations are not needed.
             let fits = alert.progress.state != AlertState::Pending && size + 32 <= *left;
@@ -171,6 +172,7 @@ mod tests {
         RuleSpec {
             name: name.into(),
             expr: expr.into(),
+            signal: model::Signal::Metrics,
             printed_expr: expr.into(),
             labels: BTreeMap::new(),
             alerting: alert.then_some(alerting),
@@ -185,6 +187,9 @@ mod tests {
             name: "g".into(),
             interval,
             limit: 0,
+            source: crate::group::GroupSource::File,
+            source_tenants: Vec::new(),
+            warnings: Vec::new(),
             query_offset,
             rules,
         }

@@ -1,4 +1,4 @@
-//! Sends alerts to Alertmanagers. Each has its own queue and task (`alertmanager`).
+//! Sends alerts to external Alertmanagers. Each has its own queue and task (`alertmanager`).
 
 mod alertmanager;
 
@@ -7,23 +7,10 @@ use crate::settings::RulerSettings;
 use alertmanager::AlertmanagerClient;
 use model::TenantId;
 use node::ProcessNode;
-use serde::Serialize;
-use std::collections::BTreeMap;
+use notifications::PostedAlert;
 use std::sync::Arc;
 use telemetry::Exposition;
 use tenancy::{RelabelOutcome, RelabelRules};
-
-/// An alert as Alertmanager reads it.
-#[derive(Debug, Clone, PartialEq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct OutgoingAlert {
-    pub labels: BTreeMap<String, String>,
-    pub annotations: BTreeMap<String, String>,
-    pub starts_at: String,
-    pub ends_at: String,
-    #[serde(rename = "generatorURL")]
-    pub generator_url: String,
-}
 
 /// All Alertmanagers. Cheap to clone.
 #[derive(Clone, Default)]
@@ -46,18 +33,13 @@ impl AlertNotifier {
         }
     }
 
-    /// Relabels a tenant's alerts and queues them for every Alertmanager.
-    pub fn enqueue(&self, tenant: &TenantId, alerts: &[OutgoingAlert]) {
+    /// Relabels a tenant's alerts and queues them for every Alertmanager. Returns the relabeled alerts.
+    pub fn enqueue(&self, tenant: &TenantId, alerts: &[PostedAlert]) -> Vec<PostedAlert> {
         let alerts = relabel_alerts(&self.relabel, alerts);
         for one in self.alertmanagers.iter().filter(|_| !alerts.is_empty()) {
             one.enqueue(tenant, relabel_alerts(one.relabel(), &alerts));
         }
-    }
-
-    /// Takes the next alerts from the queue of the first Alertmanager.
-    #[cfg(test)]
-    pub fn take_queued(&self) -> Vec<OutgoingAlert> {
-        self.alertmanagers[0].next_batches().into_iter().flat_map(|(_, alerts)| alerts).collect()
+        alerts
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {
@@ -65,15 +47,15 @@ impl AlertNotifier {
     }
 }
 
-fn relabel_alerts(rules: &RelabelRules, alerts: &[OutgoingAlert]) -> Vec<OutgoingAlert> {
-    let relabel = |alert: &OutgoingAlert| {
+fn relabel_alerts(rules: &RelabelRules, alerts: &[PostedAlert]) -> Vec<PostedAlert> {
+    let relabel = |alert: &PostedAlert| {
         let pairs: Vec<(&str, &str)> = alert.labels.iter().map(|(name, value)| (&**name, &**value)).collect();
         let labels = match rules.apply(&pairs) {
             RelabelOutcome::Unchanged => return Some(alert.clone()),
             RelabelOutcome::Changed(now) => now.into_iter().map(|(name, value)| (name.into(), value.into())).collect(),
             RelabelOutcome::Dropped => return None,
         };
-        Some(OutgoingAlert { labels, ..alert.clone() })
+        Some(PostedAlert { labels, ..alert.clone() })
     };
     alerts.iter().filter_map(relabel).collect()
 }

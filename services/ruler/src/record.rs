@@ -12,7 +12,7 @@ use wire::prometheus::{RemoteWriteVersion, TimeSeries};
 use wire::protobuf::put_bytes;
 
 /// The maximum number of series per push, far below the limits of distributors.
-const MAX_SERIES_PER_PUSH: usize = 2000;
+pub const MAX_SERIES_PER_PUSH: usize = 2000;
 
 /// The JSON answer to a range query. Only label sets are read.
 #[derive(Debug, Deserialize)]
@@ -39,6 +39,10 @@ pub enum RecordedValue {
 }
 
 impl RecordedValue {
+    pub fn as_float(&self) -> Option<f64> {
+        if let RecordedValue::Float(value) = self { Some(*value) } else { None }
+    }
+
     /// Returns a stale marker. It ends series of floats and of histograms.
     pub fn stale() -> RecordedValue {
         RecordedValue::Float(f64::from_bits(STALE_NAN_BITS))
@@ -81,15 +85,6 @@ fn first_value(series: &TimeSeries<'_>) -> Option<Result<RecordedValue, DecodeEr
     floats.chain(histograms).next()
 }
 
-/// Like `parse_samples`, without histograms.
-pub fn parse_floats(answer: &[u8]) -> Result<Vec<LabeledSample>, RulerError> {
-    let float = |(metric, value)| match value {
-        RecordedValue::Float(value) => Some((metric, value)),
-        RecordedValue::Histogram(_) => None,
-    };
-    Ok(parse_samples(answer)?.into_iter().filter_map(float).collect())
-}
-
 /// Parses the label sets of a range query's result.
 pub fn parse_label_sets(answer: &[u8]) -> Result<Vec<BTreeMap<String, String>>, RulerError> {
     let answer: RangeQueryAnswer =
@@ -127,13 +122,12 @@ pub fn check_limit(found: usize, limit: usize, what: &'static str) -> Result<(),
     if limit > 0 && found > limit { Err(RulerError::OverLimit { limit, found, what }) } else { Ok(()) }
 }
 
-/// Encodes bodies of remote write 1.0, compressed with snappy. `time` is in Unix milliseconds.
-pub fn encode_pushes(series: &[(Labels, RecordedValue)], time: i64) -> impl Iterator<Item = Vec<u8>> {
-    series.chunks(MAX_SERIES_PER_PUSH).map(move |chunk| wire::snappy::compress(&encode_push(chunk, time)))
+pub fn label_map(labels: &Labels) -> BTreeMap<String, String> {
+    labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-/// Encodes an uncompressed body.
-fn encode_push(series: &[(Labels, RecordedValue)], time: i64) -> Vec<u8> {
+/// Encodes an uncompressed body of remote write 1.0. `time` is in Unix milliseconds.
+pub fn encode_push(series: &[(Labels, RecordedValue)], time: i64) -> Vec<u8> {
     let (mut request, mut message) = (Vec::new(), Vec::new());
     for (labels, value) in series {
         message.clear();
@@ -154,7 +148,14 @@ mod tests {
 
     fn rule() -> RuleSpec {
         let labels = BTreeMap::from([("tier".into(), "a".into()), ("gone".into(), String::new())]);
-        RuleSpec { name: "job:up:sum".into(), expr: String::new(), printed_expr: String::new(), labels, alerting: None }
+        RuleSpec {
+            name: "job:up:sum".into(),
+            expr: String::new(),
+            signal: model::Signal::Metrics,
+            printed_expr: String::new(),
+            labels,
+            alerting: None,
+        }
     }
 
     fn histogram(count: f64, reset: ResetHint) -> RecordedValue {
@@ -191,8 +192,6 @@ mod tests {
                 (series(""), RecordedValue::Float(f64::INFINITY)),
             ]
         );
-        let floats: Vec<f64> = parse_floats(&answer).expect("reads").into_iter().map(|(_, value)| value).collect();
-        assert_eq!(floats, [3.0, f64::INFINITY], "alerts and templates use floats");
         let matrix = br#"{"data":{"resultType":"matrix","result":[{"metric":{"a":"b"},"values":[[1,"2"]]},
             {"metric":{"h":"b"},"histograms":[[1,{"count":"2","sum":"1","buckets":[[0,"1","2","2"]]}]]}]}}"#;
         assert_eq!(parse_label_sets(matrix).expect("reads").len(), 2);

@@ -1,24 +1,29 @@
 //! Runs the groups whose rule slots this ruler has leases on.
 
 use crate::backend::RulerBackend;
+use crate::dispatcher::{DISPATCH_NOTE, DispatchServices, TenantDispatchers};
 use crate::error::RulerError;
 use crate::evaluate::RuleEvaluator;
 use crate::group::{GroupKey, RuleGroup};
-use crate::group_task::{GroupTask, GroupTaskCommand};
+use crate::group_task::scheduler::GroupScheduler;
+use crate::group_task::{GroupServices, GroupTask, GroupTaskCommand};
 use crate::notify::AlertNotifier;
-use crate::rules::{RuleFileWatcher, RuleSet};
+use crate::runtime::{lock, unix_millis};
 use crate::settings::RulerSettings;
 use crate::slot_lease::{RuleLeaseClient, SlotLease, SlotLeases};
+use crate::sources::document_copy::DocumentCopy;
+use crate::sources::{RuleSet, RuleSources};
+use crate::storage::{RemoteRows, RuleStorage};
 use crate::view::{GroupView, GroupViews};
 use model::{Role, TenantId};
 use node::{ProcessNode, StopSignal};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use telemetry::Exposition;
 use tenancy::LimitTable;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use transport::ServiceLink;
@@ -36,9 +41,11 @@ pub struct Ruler {
 
 pub(crate) struct RulerState {
     pub backend: RulerBackend,
-    pub limits: Arc<LimitTable>,
-    pub rules: watch::Receiver<Arc<RuleSet>>,
-    evaluator: Arc<RuleEvaluator>,
+    pub documents: Arc<DocumentCopy>,
+    pub sources: Arc<RuleSources>,
+    pub services: Arc<GroupServices>,
+    /// Unix milliseconds.
+    pub started_at: i64,
     views: Mutex<BTreeMap<GroupKey, Arc<Mutex<GroupView>>>>,
     held_slots: AtomicUsize,
     has_left: watch::Sender<bool>,
@@ -73,28 +80,27 @@ impl Ruler {
         limits: Arc<LimitTable>,
         node: &ProcessNode,
     ) -> Result<Ruler, RulerError> {
-        let notifier = AlertNotifier::new(settings)?;
-        notifier.start(node);
-        let watcher = RuleFileWatcher::new(settings.folder.clone(), settings.interval, settings.reload);
-        let rules = watcher.rules();
+        let documents = Arc::new(DocumentCopy::new(control.clone(), backend.clone(), settings.interval));
+        let services = Arc::new(start_services(settings, &backend, &documents, &limits, node)?);
+        node.spawn_until_stop("ruler: saved documents", documents.clone().follow());
+        let sources = RuleSources::start(settings, documents.clone(), limits, node);
         let (alone, name) = match &backend {
             RulerBackend::InProcess(_) => (true, "ouro".to_owned()),
             RulerBackend::Cluster(mesh) => (false, mesh.me().name.clone()),
         };
-        let evaluator = Arc::new(RuleEvaluator {
-            backend: backend.clone(),
-            settings: settings.clone(),
-            notifier,
-            counters: Arc::default(),
-            permits: Semaphore::new(settings.concurrency),
-        });
         let (views, held_slots, has_left) = (Mutex::default(), AtomicUsize::new(0), watch::Sender::new(false));
-        let ruler =
-            Ruler { inner: Arc::new(RulerState { backend, limits, rules, evaluator, views, held_slots, has_left }) };
-        if settings.folder.as_os_str().is_empty() {
-            ruler.inner.has_left.send_replace(true);
-            return Ok(ruler);
-        }
+        let ruler = Ruler {
+            inner: Arc::new(RulerState {
+                backend,
+                documents,
+                sources,
+                services,
+                started_at: unix_millis(),
+                views,
+                held_slots,
+                has_left,
+            }),
+        };
         // Other rulers see a renewal up to a third of this later, wait for this long, and check again after up to a
         // tenth.
         let lease_duration = settings.lease * 3 / 5;
@@ -108,9 +114,21 @@ impl Ruler {
             wanted_since: Instant::now(),
             lease_duration,
         };
-        node.spawn("ruler: files", watcher.run(node.stop_signal()));
         node.spawn("ruler", work.run(node.stop_signal()));
         Ok(ruler)
+    }
+
+    pub(crate) fn settings(&self) -> &RulerSettings {
+        &self.inner.services.evaluator.settings
+    }
+
+    /// A ruler takes no leases until there are rules or notifications, so an idle server writes nothing to its disk.
+    pub(crate) fn is_in_use(&self) -> bool {
+        let RulerState { sources, services, documents, .. } = &*self.inner;
+        !self.settings().folder.as_os_str().is_empty()
+            || services.dispatchers.services.has_operator_config()
+            || !sources.current().groups.is_empty()
+            || documents.all().is_some_and(|all| all.version > 0)
     }
 
     /// Waits until the ruler has released its groups, which it does when the process stops.
@@ -129,12 +147,11 @@ impl Ruler {
     /// Writes the metrics of this ruler.
     pub fn write_metrics(&self, out: &mut Exposition) {
         let inner = &self.inner;
-        inner.evaluator.counters.write(out);
-        inner.evaluator.notifier.write_metrics(out);
-        let (groups, faults) = {
-            let rules = inner.rules.borrow();
-            (rules.groups.len() as f64, rules.faults() as f64)
-        };
+        inner.services.evaluator.counters.write(out);
+        inner.services.notifier.write_metrics(out);
+        inner.services.dispatchers.services.write_metrics(out);
+        let rules = inner.sources.current();
+        let (groups, faults) = (rules.groups.len() as f64, rules.faults() as f64);
         let slots = inner.held_slots.load(Ordering::Relaxed) as f64;
         out.gauge("ouro_rule_groups", "Rule groups of all rulers.", &[], groups);
         out.gauge("ouro_rule_groups_held", "Groups that this ruler evaluates.", &[], lock(&inner.views).len() as f64);
@@ -143,9 +160,39 @@ impl Ruler {
     }
 }
 
+fn start_services(
+    settings: &RulerSettings,
+    backend: &RulerBackend,
+    documents: &Arc<DocumentCopy>,
+    limits: &Arc<LimitTable>,
+    node: &ProcessNode,
+) -> Result<GroupServices, RulerError> {
+    let dispatch = Arc::new(DispatchServices::new(settings, documents.clone(), limits.clone())?);
+    let notifier = AlertNotifier::new(settings)?;
+    notifier.start(node);
+    if dispatch.has_operator_config() {
+        node.spawn_until_stop("ruler: notification file", dispatch.clone().follow_operator_config());
+    }
+    let storage =
+        RuleStorage::Remote(RemoteRows { backend: backend.clone(), limits: limits.clone(), timeout: settings.timeout });
+    Ok(GroupServices {
+        evaluator: RuleEvaluator { storage, settings: settings.clone(), counters: dispatch.counters.clone() },
+        scheduler: GroupScheduler::new(settings.concurrency),
+        limits: limits.clone(),
+        notifier,
+        dispatchers: TenantDispatchers::new(dispatch, backend.clone()),
+    })
+}
+
 impl RulerTask {
     async fn run(mut self, mut stopping: StopSignal) {
-        let mut rules = self.ruler.inner.rules.clone();
+        let mut rules = self.ruler.inner.sources.watch();
+        while !self.ruler.is_in_use() {
+            tokio::select! {
+                () = stopping.wait() => return self.ruler.inner.has_left.send_modify(|has_left| *has_left = true),
+                _ = rules.changed() => {}
+            }
+        }
         let mut members = match &self.ruler.inner.backend {
             RulerBackend::InProcess(_) => None,
             RulerBackend::Cluster(mesh) => Some(mesh.members()),
@@ -178,8 +225,10 @@ impl RulerTask {
             (self.wanted_slots, self.wanted_since) = (wanted, Instant::now());
         }
         let held = self.leases.held();
-        let is_kept =
-            |slot: &u32| self.running.values().any(|kept| kept.lease.slot() == *slot && !kept.task.is_finished());
+        let is_kept = |slot: &u32| {
+            self.running.values().any(|kept| kept.lease.slot() == *slot && !kept.task.is_finished())
+                || self.ruler.inner.services.dispatchers.uses_slot(*slot)
+        };
         let free: Vec<u32> =
             held.keys().filter(|slot| !self.wanted_slots.contains(slot) && !is_kept(slot)).copied().collect();
         if let Err(error) = self.leases.renew(&self.wanted_slots, &free).await {
@@ -227,6 +276,7 @@ impl RulerTask {
                 changed
             });
         }
+        self.ruler.inner.services.dispatchers.follow_leases(&held, &self.wanted_slots).await;
         let mut missing: BTreeMap<u32, Vec<(&GroupKey, &Arc<RuleGroup>)>> = BTreeMap::new();
         for (key, group) in rules.groups.iter().filter(|(key, _)| !self.running.contains_key(*key)) {
             let slot = group.slot();
@@ -258,13 +308,13 @@ impl RulerTask {
     ) {
         for (key, group) in groups {
             let note = notes.remove(key);
-            let (keeper, view) = GroupTask::new(self.ruler.inner.evaluator.clone(), group.clone(), lease.clone(), note);
+            let (keeper, view) = GroupTask::new(self.ruler.inner.services.clone(), group.clone(), lease.clone(), note);
             let (commands, ordered) = watch::channel(GroupTaskCommand::Evaluate(group.clone()));
             let task = tokio::spawn(keeper.run(ordered));
             lock(&self.ruler.inner.views).insert(key.clone(), view);
             self.running.insert(key.clone(), RunningGroup { lease: lease.clone(), commands, task });
         }
-        for key in notes.into_keys().filter(|key| !rules.groups.contains_key(key)) {
+        for key in notes.into_keys().filter(|key| key.1 != DISPATCH_NOTE && !rules.groups.contains_key(key)) {
             self.orphaned_notes.entry(key).or_insert_with(|| (lease.clone(), Instant::now()));
         }
     }
@@ -289,14 +339,11 @@ impl RulerTask {
             kept.commands.send_replace(GroupTaskCommand::HandOver);
         }
         let tasks = std::mem::take(&mut self.running).into_values().map(|kept| kept.task);
+        let tasks = tasks.chain(self.ruler.inner.services.dispatchers.stop());
         let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, futures::future::join_all(tasks)).await;
         if matches!(self.ruler.inner.backend, RulerBackend::Cluster(_)) {
             let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, self.leases.release_all()).await;
         }
         self.ruler.inner.has_left.send_replace(true);
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

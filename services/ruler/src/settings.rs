@@ -14,7 +14,7 @@ const SECRET_HEADER_WORDS: [&str; 6] = ["auth", "cookie", "key", "password", "se
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RulerSettings {
-    /// The folder with rule files: `FOLDER/TENANT/*.yaml`. Empty for no rules. All rulers of a cluster need the same
+    /// The folder with rule files: `FOLDER/TENANT/*.yaml`. Empty for none. All rulers of a cluster need the same
     /// files.
     pub folder: PathBuf,
     /// The interval of groups that do not set their own.
@@ -27,8 +27,8 @@ pub struct RulerSettings {
     /// times as often. Lower it for a faster takeover; raise it if leases are lost because the control group is slow.
     #[serde(with = "settings::duration")]
     pub lease: Duration,
-    /// The maximum number of groups that are evaluated at the same time. Raise it if evaluations start late
-    /// (`ouro_rule_groups_missed_total`).
+    /// The maximum number of groups that are evaluated at the same time. A group that has run for a second no longer
+    /// counts. Raise it if evaluations start late (`ouro_rule_groups_missed_total`).
     pub concurrency: usize,
     /// The timeout of queries and pushes.
     #[serde(with = "settings::duration")]
@@ -45,8 +45,29 @@ pub struct RulerSettings {
     pub tenant_label: String,
     /// Relabeling of alerts for all Alertmanagers, as `alert_relabel_configs` of Prometheus.
     pub alert_relabel_configs: RelabelRules,
-    /// The Alertmanagers. Each receives all alerts.
+    /// External Alertmanagers. Each receives all alerts.
     pub alertmanagers: Vec<AlertmanagerSettings>,
+    /// The [notifications](notifications.md) that Ouro sends itself.
+    pub notifications: NotificationSettings,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct NotificationSettings {
+    /// An Alertmanager configuration file, for all tenants that have saved none of their own. Empty for none. All rulers
+    /// need the same file, and read it again at `ruler.reload`.
+    pub file: PathBuf,
+    /// Private networks that the receivers of tenants may reach, such as `10.1.0.0/16`. Those of `file` may reach all.
+    pub allowed_networks: Vec<ipnet::IpNet>,
+    /// The timeout of one attempt to notify a receiver.
+    #[serde(with = "settings::duration")]
+    pub timeout: Duration,
+}
+
+impl Default for NotificationSettings {
+    fn default() -> NotificationSettings {
+        NotificationSettings { file: PathBuf::new(), allowed_networks: Vec::new(), timeout: Duration::from_secs(10) }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -116,6 +137,7 @@ impl Default for RulerSettings {
             tenant_label: "tenant".into(),
             alert_relabel_configs: RelabelRules::default(),
             alertmanagers: Vec::new(),
+            notifications: NotificationSettings::default(),
         }
     }
 }
@@ -137,12 +159,18 @@ impl Default for AlertmanagerSettings {
 }
 
 impl RulerSettings {
+    /// The labels that all alerts of a tenant have, whatever their sender has set.
+    pub(crate) fn tenant_labels(&self, tenant: &model::TenantId) -> BTreeMap<String, String> {
+        (!self.tenant_label.is_empty()).then(|| (self.tenant_label.clone(), tenant.to_string())).into_iter().collect()
+    }
+
     /// Checks values that types cannot check.
     pub fn check(&self) -> Result<(), String> {
         for (name, duration, least) in [
             ("interval", self.interval, Duration::from_secs(1)),
             ("reload", self.reload, Duration::from_millis(100)),
             ("lease", self.lease, Duration::from_secs(1)),
+            ("notifications.timeout", self.notifications.timeout, Duration::from_millis(100)),
             ("timeout", self.timeout, Duration::from_millis(1)),
         ] {
             if duration < least {
@@ -153,7 +181,7 @@ impl RulerSettings {
             return Err("ruler.concurrency is 0, it must be at least 1".into());
         }
         for alertmanager in &self.alertmanagers {
-            let url = &alertmanager.url;
+            let url = alertmanager.shown_url();
             if !url.starts_with("http://") && !url.starts_with("https://") {
                 return Err(format!("ruler.alertmanagers: {url:?} is not an address: write http://host:port"));
             }
@@ -170,6 +198,12 @@ impl RulerSettings {
 }
 
 impl AlertmanagerSettings {
+    /// The URL for messages, without user and password. It need not be valid.
+    pub fn shown_url(&self) -> String {
+        let Some((login, rest)) = self.url.rsplit_once('@') else { return self.url.clone() };
+        login.split_once("://").map_or(rest.to_owned(), |(scheme, _)| format!("{scheme}://{rest}"))
+    }
+
     /// Converts and validates the headers.
     pub fn header_map(&self) -> Result<HeaderMap, String> {
         let mut map = HeaderMap::new();
@@ -190,7 +224,7 @@ mod tests {
     fn headers_are_checked_and_secrets_are_hidden() {
         let with = |name: &str, value: &str| {
             let headers = RequestHeaders(BTreeMap::from([(name.to_owned(), value.to_owned())]));
-            let one = AlertmanagerSettings { url: "http://a/am".into(), headers, ..Default::default() };
+            let one = AlertmanagerSettings { url: "http://user:word@a/am".into(), headers, ..Default::default() };
             RulerSettings { alertmanagers: vec![one], ..RulerSettings::default() }
         };
         for name in ["Authorization", "X-Api-Key", "private-token", "Cookie"] {

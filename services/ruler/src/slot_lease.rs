@@ -7,10 +7,11 @@
 //! the slot.
 
 use crate::error::RulerError;
+use crate::runtime::lock;
 use model::TenantId;
 use rule_leases::{LeaseCommand, LeaseReply};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 use transport::ServiceLink;
@@ -31,16 +32,22 @@ impl RuleLeaseClient {
     async fn commit(&self, command: &LeaseCommand) -> Result<LeaseReply, RulerError> {
         let mut client = self.0.clone();
         let request = CommitRequest { command: command.encode().into(), forwarded: false };
-        match timeout(CONTROL_TIMEOUT, client.commit(request)).await {
-            Ok(Ok(reply)) => match LeaseReply::decode(&reply.into_inner().reply) {
-                LeaseReply::Fenced { .. } => Err(RulerError::LeaseLost),
-                LeaseReply::Full { tenant, bytes, limit } => Err(RulerError::NotesFull { tenant, bytes, limit }),
-                LeaseReply::Refused { why } => Err(RulerError::ControlGroup(why)),
-                reply => Ok(reply),
-            },
-            Ok(Err(status)) => Err(RulerError::ControlGroup(status.message().to_owned())),
-            Err(_) => Err(RulerError::ControlGroup(format!("no answer within {} s", CONTROL_TIMEOUT.as_secs()))),
+        match LeaseReply::decode(&await_control_reply(client.commit(request)).await?.reply) {
+            LeaseReply::Fenced { .. } => Err(RulerError::LeaseLost),
+            LeaseReply::Full { tenant, bytes, limit } => Err(RulerError::NotesFull { tenant, bytes, limit }),
+            LeaseReply::Refused { why } => Err(RulerError::ControlGroup(why)),
+            reply => Ok(reply),
         }
+    }
+}
+
+pub async fn await_control_reply<T>(
+    call: impl Future<Output = tonic::Result<tonic::Response<T>>>,
+) -> Result<T, RulerError> {
+    match timeout(CONTROL_TIMEOUT, call).await {
+        Ok(Ok(reply)) => Ok(reply.into_inner()),
+        Ok(Err(status)) => Err(RulerError::ControlGroup(status.message().to_owned())),
+        Err(_) => Err(RulerError::ControlGroup(format!("no answer within {} s", CONTROL_TIMEOUT.as_secs()))),
     }
 }
 
@@ -160,6 +167,11 @@ impl SlotLease {
         }
     }
 
+    /// Whether the slot was released or taken. A lease that has only run out can still be renewed.
+    pub fn is_revoked(&self) -> bool {
+        lock(&self.held).epochs.get(&self.slot) != Some(&self.epoch)
+    }
+
     pub fn slot(&self) -> u32 {
         self.slot
     }
@@ -187,10 +199,6 @@ impl SlotLease {
         let notes = vec![(tenant, name, text)];
         self.control.commit(&LeaseCommand::Save { slot: self.slot, epoch: self.epoch, notes }).await.map(drop)
     }
-}
-
-fn lock(held: &Mutex<HeldSlots>) -> MutexGuard<'_, HeldSlots> {
-    held.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

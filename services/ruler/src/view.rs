@@ -1,6 +1,7 @@
 //! The state of groups and rules, as rulers exchange it and as the API returns it.
 
 use crate::alert::{AlertState, AlertsByLabels};
+use crate::record::label_map;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -52,7 +53,7 @@ pub fn alert_views(alerts: &AlertsByLabels) -> Vec<AlertView> {
     let mut active: Vec<_> = alerts.iter().filter(|(_, alert)| alert.is_active()).collect();
     active.sort_by(|a, b| a.0.cmp(b.0));
     let view = |(labels, alert): (&model::Labels, &crate::alert::RuleAlert)| AlertView {
-        labels: labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+        labels: label_map(labels),
         annotations: alert.annotations.clone(),
         state: alert.progress.state,
         active_at: alert.progress.active_at,

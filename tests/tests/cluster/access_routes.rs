@@ -8,11 +8,14 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 const EVERYONE: &str = "everyone";
+/// Readers may read, and managers may change.
+const EDITABLE: &str = "editable";
+const RULE_ROUTES: &str = "rules rules/{namespace} rules/{namespace}/{group}";
 const VALID_CREDENTIALS: &str = "reader writer manager foreign monitor admin";
 
 /// The credentials that may call routes for the tenant `team`, a common prefix, and the routes.
 const ROUTES: &[(&str, &str, &str)] = &[
-    (EVERYONE, "", "/ /ready /.well-known/fastly/logging/challenge /auth /ui /ui/ /ui/{*path}"),
+    (EVERYONE, "", "/ /graph /ready /.well-known/fastly/logging/challenge /auth /ui /ui/ /ui/{*path}"),
     (EVERYONE, "/api/v1/ouro/public/", "dashboard query"),
     (EVERYONE, "/auth/", "page.js page.css link login callback handover logout"),
     (VALID_CREDENTIALS, "/api/v1/ouro/", "whoami tokens tokens/{id} session usage"),
@@ -31,15 +34,21 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("reader admin", "/prometheus/api/v1/cardinality/", "label_names label_values active_series"),
     ("reader admin", "", "/config/tenant/v1/limits /api/v1/ouro/refused"),
     ("manager admin", "", "/loki/api/v1/delete /prometheus/api/v1/admin/tsdb/delete_series"),
-    ("reader admin", "/api/v1/ouro/", "overview errors changes event complete dashboards dashboards/{id}"),
+    ("reader admin", "/api/v1/ouro/", "overview errors changes event complete dashboards"),
     ("manager admin", "/api/v1/ouro/", "links links/{id}"),
+    (EDITABLE, "/prometheus/config/v1/", RULE_ROUTES),
+    (EDITABLE, "/loki/api/v1/", RULE_ROUTES),
+    (EDITABLE, "/api/prom/", RULE_ROUTES),
+    (EDITABLE, "/alertmanager/api/v2/", "alerts alerts/groups silences silence/{id} status receivers"),
+    (EDITABLE, "", "/api/v2/alerts /api/v1/ouro/dashboards/{id}"),
+    ("manager admin", "", "/api/v1/alerts"),
     ("monitor admin", "", "/metrics"),
     ("admin", "", "/config /flush /catalog /ring"),
     ("admin", "/compactor/", "status expired delete_tenant delete_tenant_status"),
     ("admin", "/api/v1/ouro/", "sessions sessions/{id} groups groups/{name}"),
 ];
 /// Served only on the port for members.
-const MEMBER_ROUTE: &str = "/ruler/groups";
+const MEMBER_ROUTES: [&str; 2] = ["/ruler/groups", "/ruler/alerts"];
 
 fn routes() -> impl Iterator<Item = (String, &'static str)> {
     ROUTES
@@ -75,7 +84,7 @@ fn every_route_has_an_entry() {
     for folder in ["../crates", "../services"] {
         find_routes(&Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), &mut found);
     }
-    let listed = routes().map(|(route, _)| route).chain([MEMBER_ROUTE.to_owned()]).collect();
+    let listed = routes().map(|(route, _)| route).chain(MEMBER_ROUTES.map(str::to_owned)).collect();
     let different: Vec<_> = found.symmetric_difference(&listed).collect();
     assert!(different.is_empty(), "ROUTES and the sources differ in {different:?}");
 }
@@ -112,14 +121,19 @@ async fn walk_routes(server: TestClient, credentials: &[(&str, String)], unseen:
     let mut clients: Vec<_> = credentials.iter().map(|(name, token)| (*name, server.with_token(token))).collect();
     let admin = clients.last().expect("the administrator").1.clone();
     clients.push(("none", server));
-    assert_eq!(admin.get("team", MEMBER_ROUTE, &[]).await.expect("an answer").status, 404);
+    for route in MEMBER_ROUTES {
+        assert_eq!(admin.get("team", route, &[]).await.expect("an answer").status, 404);
+    }
     for (route, allowed) in routes() {
         let path = route.replace(['{', '}'], "");
         let options = admin.send("OPTIONS", &path, &[("x-scope-orgid", "team")], "").await.expect("an answer");
         for method in options.header("allow").into_iter().flat_map(|methods| methods.split(',')) {
             unseen.remove(&route);
-            let is_change = allowed == "reader admin" && ["PUT", "DELETE"].contains(&method);
-            let allowed = if is_change { "manager admin" } else { allowed };
+            let allowed = match (allowed, method) {
+                (EDITABLE, "GET" | "HEAD") => "reader admin",
+                (EDITABLE, _) => "manager admin",
+                _ => allowed,
+            };
             for (name, client) in &clients {
                 let is_allowed = allowed == EVERYONE || allowed.contains(name);
                 let refusal = if VALID_CREDENTIALS.contains(name) { 403 } else { 401 };

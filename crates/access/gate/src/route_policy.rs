@@ -21,6 +21,9 @@ pub enum RoutePolicy {
 impl RoutePolicy {
     /// `route` is the pattern that the router matched, so no other spelling of a path can change the result.
     pub fn for_route(route: &str, method: &Method) -> RoutePolicy {
+        if let Some(right) = alerting_right(route, method) {
+            return Self::Tenant(right);
+        }
         let apis = ["/loki/api/v1/", "/prometheus/api/v1/", "/api/v1/"];
         match apis.iter().find_map(|api| route.strip_prefix(api)) {
             Some("ouro/dashboards/{id}") if !method.is_safe() => Self::Tenant(Manage),
@@ -38,7 +41,7 @@ impl RoutePolicy {
             "detected_labels" | "detected_fields" | "detected_field/{name}/values" => Self::Tenant(Read),
             "cardinality/label_names" | "cardinality/label_values" | "cardinality/active_series" => Self::Tenant(Read),
             "status/tsdb" | "status/config" | "status/flags" | "features" | "drilldown-limits" => Self::Tenant(Read),
-            "rules" | "alerts" | "ouro/refused" => Self::Tenant(Read),
+            "ouro/refused" => Self::Tenant(Read),
             "ouro/overview" | "ouro/errors" | "ouro/changes" | "ouro/event" | "ouro/complete" => Self::Tenant(Read),
             "ouro/dashboards" | "ouro/dashboards/{id}" => Self::Tenant(Read),
             "ouro/links" | "ouro/links/{id}" | "delete" | "admin/tsdb/delete_series" => Self::Tenant(Manage),
@@ -58,7 +61,7 @@ impl RoutePolicy {
             "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export" => Self::Tenant(Write),
             "/config/tenant/v1/limits" => Self::Tenant(Read),
             "/metrics" => Self::OwnMetrics,
-            "/" | "/ui" | "/ui/" | "/ui/{*path}" => Self::Public,
+            "/" | "/graph" | "/ui" | "/ui/" | "/ui/{*path}" => Self::Public,
             "/ready" | "/.well-known/fastly/logging/challenge" => Self::Public,
             "/auth" | "/auth/page.js" | "/auth/page.css" => Self::Public,
             "/auth/link" | "/auth/login" | "/auth/callback" | "/auth/handover" | "/auth/logout" => Self::Public,
@@ -78,6 +81,22 @@ impl RoutePolicy {
                 credential.name
             ))),
         }
+    }
+}
+
+/// The right that a route of the ruler requires.
+fn alerting_right(route: &str, method: &Method) -> Option<TenantRight> {
+    let read_or_manage = Some(if method.is_safe() { Read } else { Manage });
+    let route = route.strip_prefix("/alertmanager").unwrap_or(route);
+    match route.trim_end_matches("/{group}").trim_end_matches("/{namespace}") {
+        "/prometheus/config/v1/rules" | "/loki/api/v1/rules" | "/api/prom/rules" => read_or_manage,
+        "/prometheus/api/v1/rules" | "/prometheus/api/v1/alerts" => Some(Read),
+        "/api/v2/alerts/groups" | "/api/v2/status" | "/api/v2/receivers" => Some(Read),
+        // Whoever posts alerts can also resolve them.
+        "/api/v2/alerts" | "/api/v2/silences" | "/api/v2/silence/{id}" => read_or_manage,
+        // The notification configuration contains secrets.
+        "/api/v1/alerts" => Some(Manage),
+        _ => None,
     }
 }
 

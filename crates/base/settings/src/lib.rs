@@ -8,10 +8,12 @@
 pub mod duration;
 mod env_variables;
 mod file;
+mod file_pattern;
 mod load;
 mod memory_limit;
 mod nearest_key;
 mod value_deserializer;
 
+pub use file_pattern::matching_files;
 pub use load::{SettingsError, SettingsSources, render_toml};
 pub use memory_limit::{MemoryLimit, MemorySettings};

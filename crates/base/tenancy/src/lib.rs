@@ -6,6 +6,7 @@
 //! `LimitTable` has the current ones. [`RefusalLog`] remembers why rows of a tenant were not stored.
 
 mod admit;
+mod alerting;
 mod caller;
 mod error;
 mod grants;
@@ -20,6 +21,7 @@ mod relabel;
 pub use admit::{
     ManageAccess, ReadAccess, TenantAccess, WriteAccess, admit_manage, admit_reads, admit_write, join_tenants,
 };
+pub use alerting::{NotificationLimits, RuleLimits, ShippedRules};
 pub use caller::{CredentialLookup, RequestCaller, TENANT_HEADER, VerifiedCredential};
 pub use error::TenancyError;
 pub use grants::{AccessGrants, TenantRight};

@@ -214,6 +214,11 @@ impl LimitTable {
         Arc::clone(resolved.tenants.get(tenant).unwrap_or(&resolved.defaults))
     }
 
+    /// The tenants that have limits of their own or a template.
+    pub fn named_tenants(&self) -> Vec<TenantId> {
+        self.resolved.load().tenants.keys().cloned().collect()
+    }
+
     /// Replaces all limits. Requests that are already admitted keep their old ones.
     pub fn replace(&self, overrides: &LimitOverrides) {
         self.change_sources(|sources| sources.overrides = overrides.clone());

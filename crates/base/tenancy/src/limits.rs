@@ -1,5 +1,6 @@
 //! The limits of one tenant. Every error that a limit causes names it as `limits.<field>`.
 
+use crate::alerting::{NotificationLimits, RuleLimits};
 use crate::ha::HaSettings;
 use crate::otlp::{DiscoverySettings, OtlpSettings};
 use crate::rate_limit::RateLimitStatus;
@@ -90,6 +91,10 @@ pub struct TenantLimits {
     pub promql_experimental: bool,
     /// `limits.delayed_name_removal`: drop metric names at the end of a PromQL query instead of immediately.
     pub delayed_name_removal: bool,
+    /// `limits.rules`: recording and alerting rules.
+    pub rules: RuleLimits,
+    /// `limits.notifications`: the notifications that Ouro sends itself.
+    pub notifications: NotificationLimits,
 }
 
 /// How long rows are kept. Queries no longer return older ones; they are removed from the store when their objects are
@@ -196,6 +201,8 @@ impl Default for TenantLimits {
             max_tails: 10,
             promql_experimental: false,
             delayed_name_removal: false,
+            rules: RuleLimits::default(),
+            notifications: NotificationLimits::default(),
         }
     }
 }

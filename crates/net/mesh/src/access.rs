@@ -23,6 +23,7 @@ const ALLOWED_ROLES: &[(&str, &[Role])] = &[
     ("/ouro.v1.Control/Delete", &[Ingester, Querier]),
     ("/ouro.v1.Control/Placement", ALL_ROLES),
     ("/ouro.v1.Rules/", &[Ingester, Ruler]),
+    ("/ouro.v1.Alerting/", &[Ingester, Ruler]),
     ("/ouro.v1.Elections/", &[Ingester, Distributor]),
     // Only the roles that serve sign-in can create credentials.
     ("/ouro.v1.Credentials/Commit", &[Ingester, Querier]),
@@ -30,11 +31,17 @@ const ALLOWED_ROLES: &[(&str, &[Role])] = &[
     ("/ouro.v1.Credentials/RecordUse", ALL_ROLES),
     // Queriers collect the refusals of all distributors.
     ("/api/v1/ouro/refused", &[Querier]),
-    // The state of rule groups that a ruler evaluates.
+    // The state of rule groups and alerts that another ruler has.
     ("/ruler/", &[Ruler]),
-    // Queriers forward users' requests for rules.
+    // Queriers forward users' requests for rules, alerts and silences.
     ("/prometheus/api/v1/rules", &[Querier]),
     ("/prometheus/api/v1/alerts", &[Querier]),
+    ("/prometheus/config/v1/rules", &[Querier]),
+    ("/loki/api/v1/rules", &[Querier]),
+    ("/api/prom/rules", &[Querier]),
+    ("/alertmanager/", &[Querier]),
+    ("/api/v1/alerts", &[Querier]),
+    ("/api/v2/alerts", &[Querier]),
     // Rule queries and their results use the same API as users.
     ("/loki/api/v1/push", &[Ruler]),
     ("/api/v1/push", &[Ruler]),

@@ -13,13 +13,14 @@ pub enum LogqlExpr {
 }
 
 impl MetricExpr {
-    fn first_selector(&self) -> Option<&[Matcher]> {
+    /// The leftmost range aggregation.
+    pub fn first_range(&self) -> Option<&RangeAggregation> {
         match self {
             MetricExpr::Literal(_) | MetricExpr::Vector(_) => None,
-            MetricExpr::Range(range) => Some(&range.log.matchers),
-            MetricExpr::Aggregation(aggregation) => aggregation.inner.first_selector(),
-            MetricExpr::Binary(binary) => binary.left.first_selector().or_else(|| binary.right.first_selector()),
-            MetricExpr::LabelReplace(replace) => replace.inner.first_selector(),
+            MetricExpr::Range(range) => Some(range),
+            MetricExpr::Aggregation(aggregation) => aggregation.inner.first_range(),
+            MetricExpr::Binary(binary) => binary.left.first_range().or_else(|| binary.right.first_range()),
+            MetricExpr::LabelReplace(replace) => replace.inner.first_range(),
         }
     }
 }
@@ -28,7 +29,7 @@ impl LogqlExpr {
     pub fn first_selector(&self) -> Option<&[Matcher]> {
         match self {
             LogqlExpr::Log(log) => Some(&log.matchers),
-            LogqlExpr::Metric(metric) => metric.first_selector(),
+            LogqlExpr::Metric(metric) => Some(&metric.first_range()?.log.matchers),
         }
     }
 

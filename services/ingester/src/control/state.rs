@@ -1,5 +1,7 @@
-//! The replicated state of the control group: catalog, placement, rulers' leases, elections and credentials.
+//! The replicated state of the control group: catalog, placement, rulers' leases, elections, credentials, and
+//! the documents for alerting.
 
+use alerting_store::AlertingStore;
 use bytes::{BufMut, Bytes, BytesMut};
 use catalog::Catalog;
 use credentials::CredentialState;
@@ -16,6 +18,7 @@ const PLACEMENT: u8 = 2;
 const LEASES: u8 = 3;
 const ELECTIONS: u8 = 4;
 const CREDENTIALS: u8 = 5;
+const ALERTING: u8 = 6;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct ControlState {
@@ -28,6 +31,8 @@ pub struct ControlState {
     pub elections: Arc<ReplicaElections>,
     #[serde(default)]
     pub credentials: Arc<CredentialState>,
+    #[serde(default)]
+    pub alerting: Arc<AlertingStore>,
 }
 
 /// Uses the catalog's own decoder, which is large and would otherwise be compiled again here.
@@ -60,6 +65,11 @@ pub fn credentials_entry(command: &[u8]) -> Bytes {
     tagged_entry(CREDENTIALS, command)
 }
 
+/// The log entry of an alerting command.
+pub fn alerting_entry(command: &[u8]) -> Bytes {
+    tagged_entry(ALERTING, command)
+}
+
 fn tagged_entry(what: u8, command: &[u8]) -> Bytes {
     let mut out = BytesMut::with_capacity(1 + command.len());
     out.put_u8(what);
@@ -76,6 +86,7 @@ impl ControlState {
             Some((&LEASES, command)) => Arc::make_mut(&mut self.leases).apply(command).encode(),
             Some((&ELECTIONS, command)) => Arc::make_mut(&mut self.elections).apply(command).encode(),
             Some((&CREDENTIALS, command)) => Arc::make_mut(&mut self.credentials).apply_encoded(command),
+            Some((&ALERTING, command)) => Arc::make_mut(&mut self.alerting).apply(command).to_string().into_bytes(),
             _ => catalog::CatalogReply::Refused { why: "this version does not know the command".into() }.encode(),
         };
         reply.into()

@@ -1,14 +1,15 @@
 //! Evaluates a group with a fake querier and a fake distributor.
 
 use super::*;
-use crate::notify::AlertNotifier;
-use crate::settings::AlertmanagerSettings;
+use crate::backend::RulerBackend;
 use crate::slot_lease::SlotLeases;
+use crate::storage::RemoteRows;
 use axum::Router;
 use axum::extract::Form;
 use axum::routing::post;
 use std::collections::HashMap;
 use std::sync::Mutex;
+use std::time::Duration;
 use transport::v1::rules_server::{Rules, RulesServer};
 use transport::v1::{CommitReply, CommitRequest};
 use wire::prometheus::write::{QUERY_RESULT_TYPE, put_histogram, put_labels, put_sample};
@@ -128,6 +129,7 @@ struct EvaluationTest {
     leases: SlotLeases,
     memory: GroupMemory,
     noted: Option<Arc<str>>,
+    queued: Vec<PostedAlert>,
 }
 
 const LEASE_DURATION: Duration = Duration::from_secs(30);
@@ -147,27 +149,29 @@ impl EvaluationTest {
             SlotLeases::new(crate::slot_lease::RuleLeaseClient::new(link), "me".into(), LEASE_DURATION, false);
         leases.renew(&[group.slot()].into(), &[]).await.expect("beats");
         let lease = leases.held()[&group.slot()].clone();
-        let alertmanager = AlertmanagerSettings { url: "http://127.0.0.1:1".into(), ..Default::default() };
-        let settings = RulerSettings { alertmanagers: vec![alertmanager], ..RulerSettings::default() };
-        let evaluator = RuleEvaluator {
+        let rows = RemoteRows {
             backend: RulerBackend::InProcess(cluster.routes()),
-            notifier: AlertNotifier::new(&settings).expect("settings"),
-            settings,
+            limits: Arc::default(),
+            timeout: Duration::from_secs(60),
+        };
+        let evaluator = RuleEvaluator {
+            storage: RuleStorage::Remote(rows),
+            settings: RulerSettings::default(),
             counters: Arc::default(),
-            permits: Semaphore::new(1),
         };
         let memory = GroupMemory::restore(&group, None);
-        EvaluationTest { cluster, evaluator, group, lease, leases, memory, noted: None }
+        EvaluationTest { cluster, evaluator, group, lease, leases, memory, noted: None, queued: Vec::new() }
     }
 
     fn run(&mut self) -> GroupEvaluation<'_> {
         let EvaluationTest { evaluator, group, lease, memory, noted: saved_note, .. } = self;
-        GroupEvaluation { evaluator, group, lease, memory, saved_note }
+        GroupEvaluation { evaluator, group, lease: Some(lease), memory, saved_note }
     }
 
     /// Evaluates the group and returns the pushed samples.
     async fn evaluate_at(&mut self, time: i64) -> Vec<String> {
-        self.run().evaluate(time).await.expect("has the lease");
+        let outcome = self.run().evaluate(time).await.expect("has the lease");
+        self.queued.extend(outcome.due_alerts);
         self.cluster.written()
     }
 
@@ -179,11 +183,16 @@ impl EvaluationTest {
     }
 
     /// Returns the queued alerts: label `l`, annotation `text` and `endsAt`.
-    fn queued_alerts(&self) -> Vec<String> {
-        let show = |alert: OutgoingAlert| {
-            format!("{} {:?} {}", alert.labels["l"], alert.annotations.get("text"), alert.ends_at)
+    fn queued_alerts(&mut self) -> Vec<String> {
+        let show = |alert: PostedAlert| {
+            format!(
+                "{} {:?} {}",
+                alert.labels["l"],
+                alert.annotations.get("text"),
+                notifications::format_time(alert.ends_at)
+            )
         };
-        let mut queued: Vec<String> = self.evaluator.notifier.take_queued().into_iter().map(show).collect();
+        let mut queued: Vec<String> = self.queued.drain(..).map(show).collect();
         queued.sort();
         queued
     }
@@ -386,4 +395,16 @@ fn outgoing_alerts_have_external_and_tenant_labels() {
     assert_eq!(got, ["a=own", "cluster=c", "tenant=anonymous"]);
     let plain = RulerSettings { tenant_label: String::new(), ..RulerSettings::default() };
     assert_eq!(outgoing_labels(&plain, &TenantId::anonymous(), &labels)["tenant"], "another");
+}
+
+#[tokio::test]
+async fn a_backfill_records_series_and_raises_no_alerts() {
+    let mut story = EvaluationTest::begin("  - {record: r, expr: e}\n  - {alert: A, expr: e}\n").await;
+    assert!(story.run().evaluate(15_000).await.expect("has the lease").has_gap);
+    assert!(!story.run().backfill(15_000).await, "the querier is still away");
+    story.cluster.set_answer("e", &[("a", 1.0)]);
+    assert!(story.run().backfill(15_000).await);
+    story.cluster.set_answer("e", &[]);
+    assert!(story.run().backfill(30_000).await);
+    assert_eq!(story.cluster.written(), [r#"{__name__="r", l="a"} 1@15000"#, r#"{__name__="r", l="a"} stale@30000"#]);
 }

@@ -1,66 +1,115 @@
 //! Validates rule files by the rules of Prometheus 3 (`model/rulefmt`) and converts them to groups.
 
+use super::expression::{is_ambiguous, parse_expression};
 use super::format::{DocumentText, GroupText, RuleText};
 use super::yaml::{self, PathStep, TextMap};
-use super::{RuleFileName, parse_duration};
 use crate::error::RulerError;
-use crate::group::{AlertingSpec, RuleGroup, RuleSpec};
-use crate::template::AlertTemplate;
+use crate::group::{AlertingSpec, GroupSource, RuleGroup, RuleSpec};
+use model::{Signal, TenantId};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
+use templates::{AlertTemplate, parse_duration};
 
 /// The maximum number of mistakes that are reported per file.
 const MAX_MISTAKES: usize = 10;
+const AMBIGUOUS: &str =
+    "the expression is both PromQL and LogQL, and reads metrics; set `type: logs` or `type: metrics`";
 
 /// The path to a mistake, relative to its rule or group, and its description.
 type RuleMistake = (Vec<PathStep>, String);
 
-/// Returns all groups of a file, or its mistakes.
-pub(super) fn parse_groups(
-    name: &RuleFileName,
-    text: &str,
-    interval: Duration,
-) -> Result<Vec<Arc<RuleGroup>>, Vec<RulerError>> {
-    let (tenant, file) = name;
-    let failed = |why: String| vec![RulerError::File { tenant: tenant.clone(), file: file.clone(), why }];
-    yaml::check_bounds(text).map_err(failed)?;
-    let mut checker = FileChecker { name, text, interval, document: 0, names: BTreeSet::new(), mistakes: Vec::new() };
-    let mut groups = Vec::new();
-    for (n, document) in serde_yaml_ng::Deserializer::from_str(text).enumerate() {
-        checker.document = n;
-        let document = Option::<DocumentText>::deserialize(document).map_err(|e| failed(e.to_string()))?;
-        for (path, group) in document.unwrap_or_default().groups().map_err(failed)? {
-            groups.extend(checker.group(&path, group).map(Arc::new));
-            if checker.mistakes.len() >= MAX_MISTAKES {
-                return Err(checker.mistakes);
+/// Where groups come from.
+pub struct GroupOrigin<'a> {
+    pub tenant: &'a TenantId,
+    pub source: GroupSource,
+    /// The file or namespace.
+    pub file: &'a str,
+    /// The beginning of error messages.
+    pub place: String,
+    /// The interval of groups that set none.
+    pub interval: Duration,
+}
+
+/// The groups of a file, each with its text.
+#[derive(Default)]
+pub struct CheckedFile {
+    pub namespace: Option<String>,
+    pub groups: Vec<(Arc<RuleGroup>, GroupText)>,
+}
+
+impl GroupOrigin<'_> {
+    /// Returns all groups of a file, or its mistakes.
+    pub fn parse_file(&self, text: &str) -> Result<CheckedFile, Vec<RulerError>> {
+        yaml::check_bounds(text).map_err(|why| self.failure(why))?;
+        let (mut checker, mut file) = (self.checker(text), CheckedFile::default());
+        for (n, document) in serde_yaml_ng::Deserializer::from_str(text).enumerate() {
+            checker.document = n;
+            let document =
+                Option::<DocumentText>::deserialize(document).map_err(|why| self.failure(why))?.unwrap_or_default();
+            file.namespace = file.namespace.or(document.namespace.clone());
+            for (path, written) in document.groups().map_err(|why| self.failure(why))? {
+                file.groups.extend(checker.group(&path, &written).map(|group| (Arc::new(group), written)));
+                if checker.mistakes.len() >= MAX_MISTAKES {
+                    return Err(checker.mistakes);
+                }
             }
         }
+        if checker.mistakes.is_empty() { Ok(file) } else { Err(checker.mistakes) }
     }
-    if checker.mistakes.is_empty() { Ok(groups) } else { Err(checker.mistakes) }
+
+    /// Parses a text that is one group.
+    pub fn parse_group(&self, text: &str) -> Result<(Arc<RuleGroup>, GroupText), Vec<RulerError>> {
+        let written = yaml::parse_yaml::<GroupText>(text).map_err(|why| self.failure(why))?.merge();
+        Ok((self.check_group(text, &[], &written)?, written))
+    }
+
+    /// Checks the group that is at `path` in `text`.
+    pub fn check_group(
+        &self,
+        text: &str,
+        path: &[PathStep],
+        written: &GroupText,
+    ) -> Result<Arc<RuleGroup>, Vec<RulerError>> {
+        let mut checker = self.checker(text);
+        checker.group(path, written).filter(|_| checker.mistakes.is_empty()).map(Arc::new).ok_or(checker.mistakes)
+    }
+
+    pub fn failure(&self, why: impl ToString) -> Vec<RulerError> {
+        vec![RulerError::File { place: self.place.clone(), why: why.to_string() }]
+    }
+
+    fn checker<'f>(&'f self, text: &'f str) -> FileChecker<'f> {
+        FileChecker { origin: self, text, document: 0, names: BTreeSet::new(), mistakes: Vec::new() }
+    }
 }
 
 struct FileChecker<'f> {
-    name: &'f RuleFileName,
+    origin: &'f GroupOrigin<'f>,
     text: &'f str,
-    /// The default interval of groups.
-    interval: Duration,
     document: usize,
     names: BTreeSet<String>,
     mistakes: Vec<RulerError>,
 }
 
 impl FileChecker<'_> {
-    fn group(&mut self, path: &[PathStep], group: GroupText) -> Option<RuleGroup> {
+    fn group(&mut self, path: &[PathStep], group: &GroupText) -> Option<RuleGroup> {
         let name = group.name.clone().unwrap_or_default();
         let empty = TextMap::default();
         let labels = group.labels.as_ref().unwrap_or(&empty);
-        let mut rules = Vec::new();
+        let source = self.origin.source;
+        let signal = group.r#type.or((source == GroupSource::Api(Signal::Logs)).then_some(Signal::Logs));
+        let (mut rules, mut warnings) = (Vec::new(), Vec::new());
         let written = group.rules.iter().flatten().enumerate();
         for (n, rule) in written.filter_map(|(n, rule)| Some((n, rule.as_ref()?))) {
-            match check_rule(rule, labels) {
-                Ok(rule) => rules.push(rule),
+            match check_rule(rule, labels, signal, source) {
+                Ok(spec) => {
+                    if rule.r#type.or(signal).is_none() && is_ambiguous(&spec) {
+                        warnings.push(format!("{}: group {name}, rule {}: {AMBIGUOUS}", self.origin.place, spec.name));
+                    }
+                    rules.push(spec);
+                }
                 Err((field, why)) => {
                     let path = [path, &[key_step("rules"), PathStep::Index(n)], &field[..]].concat();
                     let rule = match rule.record.as_ref().or(rule.alert.as_ref()) {
@@ -74,11 +123,23 @@ impl FileChecker<'_> {
                 return None;
             }
         }
-        match self.settings(&group, &name) {
+        match self.settings(group, &name) {
             Ok((interval, query_offset)) => {
-                let (tenant, file) = self.name.clone();
+                let (tenant, file) = (self.origin.tenant.clone(), self.origin.file.to_owned());
+                let source_tenants = group.source_tenants.clone().unwrap_or_default();
                 let limit = usize::try_from(group.limit.unwrap_or(0)).unwrap_or(0);
-                Some(RuleGroup { tenant, file, name, interval, limit, query_offset, rules })
+                Some(RuleGroup {
+                    tenant,
+                    source,
+                    file,
+                    name,
+                    interval,
+                    limit,
+                    query_offset,
+                    source_tenants,
+                    rules,
+                    warnings,
+                })
             }
             Err((field, why)) => {
                 let group = if name.is_empty() { "a group".to_owned() } else { format!("group {name}") };
@@ -97,23 +158,18 @@ impl FileChecker<'_> {
             return Err((vec![key_step("name")], "the name is used twice in this file".into()));
         }
         check_names("labels", group.labels.as_ref())?;
-        let tenant = self.name.0.as_str();
-        if group.source_tenants.iter().flatten().any(|other| other != tenant) {
-            let why = format!("source_tenants: rules can only read series of their own tenant, {tenant}");
-            return Err((vec![key_step("source_tenants")], why));
-        }
         let interval = parse_field("interval", &group.interval)?.filter(|interval| !interval.is_zero());
         if interval.is_some_and(|interval| interval < Duration::from_millis(1)) {
             return Err((vec![key_step("interval")], "interval: it must be at least 1ms".into()));
         }
-        let offset = parse_field("query_offset", &group.query_offset)?;
-        Ok((interval.unwrap_or(self.interval), offset.unwrap_or_default()))
+        let offset = parse_field("query_offset", &group.query_offset)?
+            .or(parse_field("evaluation_delay", &group.evaluation_delay)?);
+        Ok((interval.unwrap_or(self.origin.interval), offset.unwrap_or_default()))
     }
 
     fn mistake(&mut self, path: &[PathStep], why: String) {
-        let (tenant, file) = self.name.clone();
         let line = yaml::find_line(self.text, self.document, path).unwrap_or(1);
-        self.mistakes.push(RulerError::Rule { tenant, file, line, why });
+        self.mistakes.push(RulerError::Rule { place: self.origin.place.clone(), line, why });
     }
 }
 
@@ -135,15 +191,20 @@ fn check_names(field: &str, texts: Option<&TextMap>) -> Result<(), RuleMistake> 
     }
 }
 
-/// `shared` are the labels of the group.
-fn check_rule(rule: &RuleText, shared: &TextMap) -> Result<RuleSpec, RuleMistake> {
+/// `shared` and `signal` are the labels and the type of the group.
+fn check_rule(
+    rule: &RuleText,
+    shared: &TextMap,
+    signal: Option<Signal>,
+    source: GroupSource,
+) -> Result<RuleSpec, RuleMistake> {
     let filled = |name: &Option<String>| name.clone().filter(|name| !name.is_empty());
     let expr = rule.expr.as_deref().unwrap_or_default().trim();
     if expr.is_empty() {
         return Err((vec![], "field 'expr' must be set in rule".into()));
     }
-    let parsed =
-        promql::parse(expr).map_err(|e| (vec![key_step("expr")], format!("could not parse expression: {e}")))?;
+    let (signal, printed_expr) =
+        parse_expression(expr, rule.r#type.or(signal), source).map_err(|why| (vec![key_step("expr")], why))?;
     check_names("labels", rule.labels.as_ref())?;
     check_names("annotations", rule.annotations.as_ref())?;
     let mut labels = shared.0.clone();
@@ -157,7 +218,7 @@ fn check_rule(rule: &RuleText, shared: &TextMap) -> Result<RuleSpec, RuleMistake
         }
         (None, Some(name)) => (name, Some(check_alerting(rule, &labels)?)),
     };
-    Ok(RuleSpec { name, expr: expr.to_owned(), printed_expr: parsed.to_string(), labels, alerting })
+    Ok(RuleSpec { name, expr: expr.to_owned(), signal, printed_expr, labels, alerting })
 }
 
 fn check_recording(rule: &RuleText, name: &str) -> Result<(), RuleMistake> {

@@ -2,8 +2,10 @@
 //! the Prometheus Operator.
 
 use super::yaml::{MergeKey, PathStep, TextMap};
-use serde::Deserialize;
+use model::{Signal, TenantId};
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Kinds of Kubernetes objects that can contain rules.
 const OBJECT_KINDS: [&str; 3] = ["PrometheusRule", "PrometheusRuleList", "List"];
@@ -26,48 +28,51 @@ pub struct DocumentText {
     #[serde(rename = "data")]
     _data: IgnoredAny,
     /// Used by `mimirtool` to identify the file.
-    #[serde(rename = "namespace")]
-    _namespace: IgnoredAny,
+    pub namespace: Option<String>,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct GroupText {
     pub name: Option<String>,
     pub interval: Option<String>,
-    /// `evaluation_delay` is Mimir's older name.
-    #[serde(alias = "evaluation_delay")]
+    pub r#type: Option<Signal>,
     pub query_offset: Option<String>,
+    /// Mimir's older name of `query_offset`.
+    pub evaluation_delay: Option<String>,
     pub limit: Option<i64>,
     pub labels: Option<TextMap>,
     /// Lists may have empty items, which are skipped.
     pub rules: Option<Vec<Option<RuleText>>>,
     /// Mimir: tenants whose series the rules read.
-    pub source_tenants: Option<Vec<String>>,
+    pub source_tenants: Option<Vec<TenantId>>,
     /// Mimir: ignored, since evaluations are always aligned.
-    #[serde(rename = "align_evaluation_time_on_interval")]
-    _align: IgnoredAny,
+    pub align_evaluation_time_on_interval: Option<bool>,
     /// Thanos, part of `PrometheusRule`: ignored, since rules never use partial responses.
-    #[serde(rename = "partial_response_strategy")]
+    #[serde(rename = "partial_response_strategy", skip_serializing)]
     _partial: IgnoredAny,
-    #[serde(rename = "<<")]
+    #[serde(rename = "<<", skip_serializing)]
     merged: MergeKey<GroupText>,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RuleText {
     pub record: Option<String>,
     pub alert: Option<String>,
+    pub r#type: Option<Signal>,
     pub expr: Option<String>,
     #[serde(rename = "for")]
     pub hold: Option<String>,
     pub keep_firing_for: Option<String>,
     pub labels: Option<TextMap>,
     pub annotations: Option<TextMap>,
-    #[serde(rename = "<<")]
+    #[serde(rename = "<<", skip_serializing)]
     merged: MergeKey<RuleText>,
 }
+
+/// Groups by namespace, as the configuration API lists them.
+pub type NamespaceTexts = BTreeMap<String, Vec<GroupText>>;
 
 /// A group and the path to it.
 pub type PlacedGroup = (Vec<PathStep>, GroupText);
@@ -102,13 +107,20 @@ impl DocumentText {
 }
 
 impl GroupText {
+    /// Equal groups have equal texts.
+    pub fn to_yaml(&self) -> String {
+        super::yaml::to_yaml(self)
+    }
+
     /// Applies merge keys. Fields of the group itself take precedence.
-    fn merge(mut self) -> GroupText {
+    pub(crate) fn merge(mut self) -> GroupText {
         for other in std::mem::take(&mut self.merged.0) {
             let other = other.merge();
             self.name = self.name.or(other.name);
             self.interval = self.interval.or(other.interval);
             self.query_offset = self.query_offset.or(other.query_offset);
+            self.evaluation_delay = self.evaluation_delay.or(other.evaluation_delay);
+            self.r#type = self.r#type.or(other.r#type);
             self.limit = self.limit.or(other.limit);
             self.labels = self.labels.or(other.labels);
             self.rules = self.rules.or(other.rules);
@@ -125,6 +137,7 @@ impl RuleText {
             let other = other.merge();
             self.record = self.record.or(other.record);
             self.alert = self.alert.or(other.alert);
+            self.r#type = self.r#type.or(other.r#type);
             self.expr = self.expr.or(other.expr);
             self.hold = self.hold.or(other.hold);
             self.keep_firing_for = self.keep_firing_for.or(other.keep_firing_for);

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::group::RuleSpec;
+use templates::parse_duration;
 
 fn read_one(text: &str) -> Result<Vec<Arc<RuleGroup>>, Vec<RulerError>> {
     let name = (TenantId::new("team-a").expect("a name"), "rules.yaml".to_owned());
@@ -75,7 +76,7 @@ fn mistakes_name_file_line_group_and_rule() {
         ("groups:\n- name: g\n  interval: soon\n", "line 3: group g: interval"),
         ("groups:\n- name: g\n- name: g\n", "line 3: group g: the name is used twice"),
         ("groups:\n- name: ''\n", "no name"),
-        ("groups:\n- name: g\n  source_tenants: [team-a, other]\n", "of their own tenant"),
+        ("groups:\n- name: g\n  source_tenants: [a|b]\n", "source_tenants"),
         ("rules: []\n", "rules.yaml"),
         ("groups: 7", "rules.yaml"),
         ("\u{0}", "rules.yaml"),
@@ -274,4 +275,27 @@ fn folders_are_tenants_and_hidden_files_are_skipped() {
     assert!(texts.misplaced[1].contains("/TENANT/stray.yaml"));
     assert_eq!(read_folder(Path::new("")), RuleFileTexts::default());
     assert_eq!(read_folder(&dir.path().join("none")).unread.len(), 1);
+}
+
+#[test]
+fn the_expression_or_the_type_chooses_the_language() {
+    let file =
+        |fields: &str, expr: &str| format!("groups:\n- name: g\n  rules:\n  - {{alert: A, {fields} expr: '{expr}'}}");
+    for (fields, expr, signal, warnings) in [
+        ("", "rate(up[5m]) > vector(1)", Signal::Metrics, 0),
+        ("", r#"rate({a="b"} |= "x" [5m])"#, Signal::Logs, 0),
+        ("", r#"bytes_rate({a="b"}[5m])"#, Signal::Logs, 0),
+        ("", r#"rate({a="b"}[5m])"#, Signal::Metrics, 1),
+        ("type: logs,", r#"rate({a="b"}[5m])"#, Signal::Logs, 0),
+        ("", "up[5m]", Signal::Metrics, 0),
+    ] {
+        let group = &read_one(&file(fields, expr)).expect(expr)[0];
+        assert_eq!((group.rules[0].signal, group.warnings.len()), (signal, warnings), "{expr}");
+    }
+    for (expr, words) in
+        [(r#"{a="b"} |= "x""#, "returns lines"), (r#"rate({a="b"} | [5m])"#, "as LogQL"), ("up[5m]", "never")]
+    {
+        let error = lint_text(Path::new("f"), &file("", expr), Signal::Metrics).err().expect(expr).to_string();
+        assert!(error.starts_with("f, line 4: group g, rule A") && error.contains(words), "{error}");
+    }
 }

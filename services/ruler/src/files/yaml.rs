@@ -58,7 +58,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for MergeKeyVisitor<T> {
 }
 
 /// Texts by name. Numbers, dates and booleans keep their spelling; null is an empty text.
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq, serde::Serialize)]
 pub struct TextMap(pub BTreeMap<String, String>);
 
 impl<'de> Deserialize<'de> for TextMap {
@@ -93,6 +93,26 @@ impl<'de> Visitor<'de> for TextMapVisitor {
         }
         Ok(TextMap(texts))
     }
+}
+
+/// Formats a value without its fields that are null.
+pub fn to_yaml(value: &impl serde::Serialize) -> String {
+    fn remove_nulls(value: &mut serde_yaml_ng::Value) {
+        value.as_sequence_mut().into_iter().flatten().for_each(remove_nulls);
+        if let Some(fields) = value.as_mapping_mut() {
+            fields.retain(|_, field| !field.is_null());
+            fields.values_mut().for_each(remove_nulls);
+        }
+    }
+    let mut value = serde_yaml_ng::to_value(value).unwrap_or_default();
+    remove_nulls(&mut value);
+    serde_yaml_ng::to_string(&value).unwrap_or_default()
+}
+
+/// Parses a text that a tenant sent.
+pub fn parse_yaml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, String> {
+    check_bounds(text)?;
+    serde_yaml_ng::from_str(text).map_err(|error| error.to_string())
 }
 
 /// A step on the path to a value.

@@ -2,12 +2,12 @@
 //!
 //! Failed requests are not retried, since firing and recently resolved alerts are sent again anyway.
 
-use super::OutgoingAlert;
 use crate::error::RulerError;
 use crate::settings::AlertmanagerSettings;
 use http::{HeaderMap, HeaderValue};
 use model::TenantId;
 use node::StopSignal;
+use notifications::PostedAlert;
 use reqwest::{Certificate, Client, Url};
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
@@ -26,7 +26,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const PATH: &str = "/api/v2/alerts";
 const TENANT_HEADER: &str = "x-scope-orgid";
 
-type AlertBatch = (TenantId, Vec<OutgoingAlert>);
+type AlertBatch = (TenantId, Vec<PostedAlert>);
 
 pub(super) struct AlertmanagerClient {
     settings: AlertmanagerSettings,
@@ -35,7 +35,7 @@ pub(super) struct AlertmanagerClient {
     name: String,
     headers: HeaderMap,
     client: Client,
-    queue: Mutex<VecDeque<(TenantId, OutgoingAlert)>>,
+    queue: Mutex<VecDeque<(TenantId, PostedAlert)>>,
     filled: Notify,
     sent: AtomicU64,
     failed: AtomicU64,
@@ -44,7 +44,7 @@ pub(super) struct AlertmanagerClient {
 
 impl AlertmanagerClient {
     pub fn new(settings: AlertmanagerSettings) -> Result<AlertmanagerClient, RulerError> {
-        let bad = |why: String| RulerError::Alertmanager { url: settings.url.clone(), why };
+        let bad = |why: String| RulerError::Alertmanager { url: settings.shown_url(), why };
         let mut url = Url::parse(&settings.url).map_err(|e| bad(e.to_string()))?;
         let prefix = url.path().trim_end_matches('/').trim_end_matches(PATH).to_owned();
         url.set_path(&(prefix + PATH));
@@ -88,12 +88,12 @@ impl AlertmanagerClient {
         &self.settings.alert_relabel_configs
     }
 
-    fn queue(&self) -> MutexGuard<'_, VecDeque<(TenantId, OutgoingAlert)>> {
+    fn queue(&self) -> MutexGuard<'_, VecDeque<(TenantId, PostedAlert)>> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Drops the oldest alerts when the queue is full.
-    pub fn enqueue(&self, tenant: &TenantId, alerts: Vec<OutgoingAlert>) {
+    pub fn enqueue(&self, tenant: &TenantId, alerts: Vec<PostedAlert>) {
         let mut queue = self.queue();
         queue.extend(alerts.into_iter().map(|alert| (tenant.clone(), alert)));
         let beyond = queue.len().saturating_sub(self.settings.queue);
@@ -104,7 +104,7 @@ impl AlertmanagerClient {
 
     /// Takes the alerts of the next requests from the queue.
     pub fn next_batches(&self) -> Vec<AlertBatch> {
-        let mut batches: BTreeMap<TenantId, Vec<OutgoingAlert>> = BTreeMap::new();
+        let mut batches: BTreeMap<TenantId, Vec<PostedAlert>> = BTreeMap::new();
         let mut queue = self.queue();
         let mut rest = VecDeque::new();
         for (tenant, alert) in queue.drain(..) {
@@ -146,7 +146,7 @@ impl AlertmanagerClient {
         sent.is_ok()
     }
 
-    async fn send(&self, tenant: &TenantId, alerts: &[OutgoingAlert]) -> Result<(), String> {
+    async fn send(&self, tenant: &TenantId, alerts: &[PostedAlert]) -> Result<(), String> {
         let body = serde_json::to_vec(alerts).map_err(|e| e.to_string())?;
         let mut headers = self.headers.clone();
         if !headers.contains_key(TENANT_HEADER) {

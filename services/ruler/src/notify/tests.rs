@@ -5,15 +5,16 @@ use crate::settings::{AlertmanagerSettings, RequestHeaders};
 use axum::Router;
 use axum::routing::post;
 use http::{HeaderMap, Uri};
+use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 /// Path, headers and labels of a request.
 type ReceivedRequests = Arc<Mutex<Vec<(String, HeaderMap, Vec<BTreeMap<String, String>>)>>>;
 
-fn outgoing(pairs: &[(&str, &str)]) -> OutgoingAlert {
+fn outgoing(pairs: &[(&str, &str)]) -> PostedAlert {
     let labels = pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
     let (starts_at, ends_at, generator_url) = Default::default();
-    OutgoingAlert { labels, annotations: BTreeMap::new(), starts_at, ends_at, generator_url }
+    PostedAlert { labels, annotations: BTreeMap::new(), starts_at, ends_at, generator_url }
 }
 
 fn tenant(name: &str) -> TenantId {

@@ -24,7 +24,7 @@ pub async fn build_info() -> impl IntoResponse {
     let version = env!("CARGO_PKG_VERSION");
     let data = format!(
         "{{\"version\":\"2.55.0\",\"revision\":\"ouro-{version}\",\"branch\":\"\",\"buildUser\":\"\",\"buildDate\":\"\",\"goVersion\":\"\",\
-         \"application\":\"Ouro\"}}"
+         \"application\":\"Ouro\",\"features\":{{\"ruler_config_api\":\"true\",\"alertmanager_config_api\":\"true\"}}}}"
     );
     (StatusCode::OK, prometheus_json::success(data, &QueryAnnotations::default()))
 }

@@ -1,0 +1,138 @@
+//! Reads Alertmanager's configuration file. Fields that Ouro does not have are refused by name.
+
+pub(crate) mod fields;
+
+use crate::alert::PostedAlert;
+use crate::error::{NotificationError, invalid};
+use crate::inhibition::{InhibitRule, InhibitionIndex};
+use crate::integration::{ReceiverIntegration, ReceiverText};
+use crate::route::{AlertRoute, RouteText};
+use fields::{ConfigContext, GlobalConfig};
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::path::Path;
+use templates::TemplateLibrary;
+
+const DEFAULT_TEMPLATES: &str = include_str!("config/default.tmpl");
+const DEFAULT_RESOLVE_TIMEOUT_MS: i64 = 5 * 60_000;
+/// The receiver of tenants without a configuration.
+const NOBODY: &str = "nobody";
+
+/// Who wrote a configuration.
+#[derive(Clone, Copy)]
+pub enum ConfigSource<'a> {
+    /// It may name any file and address. Relative paths begin in `folder`.
+    Operator { folder: &'a Path },
+    /// It may name neither files nor private addresses, and brings its template files.
+    Tenant { template_files: &'a BTreeMap<String, String> },
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct ConfigText {
+    global: Option<GlobalConfig>,
+    route: RouteText,
+    receivers: Vec<ReceiverText>,
+    inhibit_rules: Vec<InhibitRule>,
+    templates: Vec<String>,
+}
+
+/// A validated configuration. The default notifies nobody.
+pub struct NotificationConfig {
+    pub route: AlertRoute,
+    pub(crate) receivers: BTreeMap<String, Vec<ReceiverIntegration>>,
+    pub(crate) templates: TemplateLibrary,
+    pub(crate) resolve_timeout_ms: i64,
+    pub is_from_operator: bool,
+    inhibit_rules: Vec<InhibitRule>,
+}
+
+impl Default for NotificationConfig {
+    fn default() -> NotificationConfig {
+        NotificationConfig {
+            route: AlertRoute::to_receiver(NOBODY),
+            receivers: BTreeMap::new(),
+            templates: TemplateLibrary::default(),
+            resolve_timeout_ms: DEFAULT_RESOLVE_TIMEOUT_MS,
+            is_from_operator: false,
+            inhibit_rules: Vec::new(),
+        }
+    }
+}
+
+impl NotificationConfig {
+    /// Reads the operator's template files too. The caller must bound the size of the text with its aliases expanded.
+    pub fn parse(text: &str, source: ConfigSource<'_>) -> Result<NotificationConfig, NotificationError> {
+        let text = parse_yaml(text).or_else(|error| invalid(error.to_string()))?;
+        let (global, templates) = (text.global.unwrap_or_default(), load_templates(&text.templates, source)?);
+        let context = ConfigContext { global: &global, templates: &templates, source };
+        let mut receivers = BTreeMap::new();
+        for receiver in text.receivers {
+            let name = receiver.name.clone();
+            let integrations =
+                receiver.build(&context).or_else(|error| invalid(format!("receiver {name:?}, {error}")))?;
+            if receivers.insert(name.clone(), integrations).is_some() {
+                return invalid(format!("receiver {name:?} is defined twice"));
+            }
+        }
+        let route = AlertRoute::from_root(text.route)?;
+        if let Some(name) =
+            route.reachable_receivers(&BTreeMap::new()).iter().find(|name| !receivers.contains_key(**name))
+        {
+            return invalid(format!("a route names the receiver {name:?}, which is not defined"));
+        }
+        Ok(NotificationConfig {
+            route,
+            receivers,
+            templates,
+            resolve_timeout_ms: global.resolve_timeout.map_or(DEFAULT_RESOLVE_TIMEOUT_MS, |timeout| timeout.0),
+            is_from_operator: matches!(source, ConfigSource::Operator { .. }),
+            inhibit_rules: text.inhibit_rules,
+        })
+    }
+
+    pub fn integration_kinds(&self, receiver: &str) -> Vec<&'static str> {
+        self.integrations(receiver).iter().map(ReceiverIntegration::kind).collect()
+    }
+
+    pub(crate) fn integrations(&self, receiver: &str) -> &[ReceiverIntegration] {
+        self.receivers.get(receiver).map_or(&[], Vec::as_slice)
+    }
+
+    pub fn inhibitions<'a>(&'a self, firing: impl Iterator<Item = &'a PostedAlert>) -> InhibitionIndex<'a> {
+        InhibitionIndex::new(&self.inhibit_rules, firing)
+    }
+}
+
+/// Errors have the line in `text`, unless merge keys had to be applied first.
+fn parse_yaml(text: &str) -> Result<ConfigText, serde_yaml_ng::Error> {
+    if !text.contains("<<:") {
+        return serde_yaml_ng::from_str(text);
+    }
+    let mut value: serde_yaml_ng::Value = serde_yaml_ng::from_str(text)?;
+    value.apply_merge()?;
+    serde_yaml_ng::from_str(&serde_yaml_ng::to_string(&value)?)
+}
+
+fn load_templates(patterns: &[String], source: ConfigSource<'_>) -> Result<TemplateLibrary, NotificationError> {
+    let mut files = vec![("default".to_owned(), DEFAULT_TEMPLATES.to_owned())];
+    match source {
+        ConfigSource::Tenant { template_files } => files.extend(template_files.clone()),
+        ConfigSource::Operator { folder } => {
+            for file in patterns.iter().flat_map(|pattern| settings::matching_files(&folder.join(pattern))) {
+                let name = file.display().to_string();
+                let text =
+                    std::fs::read_to_string(file).or_else(|error| invalid(format!("templates: {name}: {error}")))?;
+                files.push((name, text));
+            }
+        }
+    }
+    let mut library = TemplateLibrary::default();
+    for (name, text) in files {
+        library.add_file(&text).or_else(|why| invalid(format!("template file {name}, at {why}")))?;
+    }
+    Ok(library)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,104 @@
+//! The parts of a configuration that all integrations share: global defaults, secrets, templates and TLS.
+
+use super::ConfigSource;
+use crate::error::{NotificationError, invalid};
+use crate::integration::HttpClientConfig;
+use crate::route::ConfigDuration;
+use serde::Deserialize;
+use std::path::PathBuf;
+use templates::{NotificationTemplate, TemplateLibrary};
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct GlobalConfig {
+    pub resolve_timeout: Option<ConfigDuration>,
+    pub http_config: HttpClientConfig,
+    pub smtp_from: Option<String>,
+    pub smtp_smarthost: Option<String>,
+    pub smtp_hello: Option<String>,
+    pub smtp_auth_username: Option<String>,
+    pub smtp_auth_password: Option<String>,
+    pub smtp_auth_password_file: Option<PathBuf>,
+    pub smtp_require_tls: Option<bool>,
+    pub smtp_tls_config: ReceiverTlsConfig,
+    pub slack_api_url: Option<String>,
+    pub slack_api_url_file: Option<PathBuf>,
+    pub pagerduty_url: Option<String>,
+}
+
+#[derive(Clone, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ReceiverTlsConfig {
+    pub ca: Option<String>,
+    pub ca_file: Option<PathBuf>,
+    pub insecure_skip_verify: bool,
+}
+
+/// A field that is a template.
+#[derive(Deserialize)]
+#[serde(try_from = "String")]
+pub struct TemplateField(pub NotificationTemplate);
+
+impl TryFrom<String> for TemplateField {
+    type Error = NotificationError;
+
+    fn try_from(text: String) -> Result<TemplateField, NotificationError> {
+        NotificationTemplate::parse(&text).map(TemplateField).or_else(|why| invalid(format!("in a template, at {why}")))
+    }
+}
+
+/// The value of a field `NAME`, or the file that `NAME_file` names.
+pub enum SecretField {
+    Text(String),
+    File(PathBuf),
+}
+
+impl SecretField {
+    /// Reads the file for each notification, since secrets are rotated.
+    pub async fn read(&self) -> Result<String, NotificationError> {
+        match self {
+            SecretField::Text(text) => Ok(text.clone()),
+            SecretField::File(path) => match tokio::fs::read_to_string(path).await {
+                Ok(text) => Ok(text.trim().to_owned()),
+                Err(error) => Err(NotificationError::Undelivered(format!("cannot read {}: {error}", path.display()))),
+            },
+        }
+    }
+}
+
+/// What an integration needs to validate its fields.
+pub struct ConfigContext<'a> {
+    pub global: &'a GlobalConfig,
+    pub templates: &'a TemplateLibrary,
+    pub source: ConfigSource<'a>,
+}
+
+impl ConfigContext<'_> {
+    /// This is the only way from a path in a configuration to a file.
+    pub fn secret(
+        &self,
+        name: &str,
+        text: &Option<String>,
+        file: &Option<PathBuf>,
+    ) -> Result<Option<SecretField>, NotificationError> {
+        match (text, file, self.source) {
+            (_, None, _) => Ok(text.clone().map(SecretField::Text)),
+            (None, Some(file), ConfigSource::Operator { folder }) => Ok(Some(SecretField::File(folder.join(file)))),
+            (None, Some(_), _) => {
+                invalid(format!("{name}_file: only the operator's configuration can name files; set {name}"))
+            }
+            (Some(_), Some(_), _) => invalid(format!("set only one of {name} and {name}_file")),
+        }
+    }
+
+    pub fn check_templates(&self, fields: &[&Option<TemplateField>]) -> Result<(), NotificationError> {
+        match fields.iter().find_map(|field| self.templates.find_undefined(&field.as_ref()?.0)) {
+            Some(name) => invalid(format!("template {name:?} is not defined")),
+            None => Ok(()),
+        }
+    }
+}
+
+pub fn required<T>(name: &str, value: Option<T>) -> Result<T, NotificationError> {
+    value.map_or_else(|| invalid(format!("{name} is missing")), Ok)
+}

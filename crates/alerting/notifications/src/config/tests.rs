@@ -1,0 +1,90 @@
+//! Routing, and the errors of invalid configurations.
+
+use super::*;
+use crate::alert::LabelMap;
+
+impl NotificationConfig {
+    pub(crate) fn of_tenant(text: &str) -> Result<NotificationConfig, NotificationError> {
+        NotificationConfig::parse(text, ConfigSource::Tenant { template_files: &BTreeMap::new() })
+    }
+}
+
+impl PostedAlert {
+    /// Takes labels such as `a=1,b=2`.
+    pub(crate) fn with_labels(text: &str) -> PostedAlert {
+        PostedAlert { labels: labels(text), ..PostedAlert::default() }
+    }
+}
+
+fn labels(text: &str) -> LabelMap {
+    text.split(',').filter_map(|pair| pair.split_once('=')).map(|(name, value)| (name.into(), value.into())).collect()
+}
+
+const ROUTES: &str = "
+receivers: [{name: root}, {name: audit}, {name: shop}, {name: pager}]
+route:
+  receiver: root
+  group_by: [app]
+  routes:
+  - &audit {receiver: audit, match: {code: 500}, continue: true, group_by: []}
+  - receiver: shop
+    matchers: [tenant=~shop|blog]
+    routes: [{receiver: pager, match_re: {severity: page|critical}, group_by: ['...']}]
+  - {<<: *audit, match: {app: a}}
+";
+
+#[test]
+fn alerts_take_the_deepest_matching_routes() {
+    let config = NotificationConfig::of_tenant(ROUTES).expect("valid");
+    for (alert, want) in [
+        ("app=b", &[r#"root {}:{app="b"}"#][..]),
+        ("app=a", &[r#"audit {}/{app="a"}:{}"#]),
+        ("app=a,code=500,tenant=shop", &[r#"audit {}/{code="500"}:{}"#, r#"shop {}/{tenant=~"shop|blog"}:{app="a"}"#]),
+        (
+            "severity=page,tenant=blog",
+            &[r#"pager {}/{tenant=~"shop|blog"}/{severity=~"^(?:page|critical)$"}:{severity="page", tenant="blog"}"#],
+        ),
+    ] {
+        let labels = labels(alert);
+        let show = |route: &AlertRoute| format!("{} {}", route.receiver, route.group_key(&labels));
+        assert_eq!(config.route.find_routes(&labels).into_iter().map(show).collect::<Vec<_>>(), want);
+    }
+}
+
+#[test]
+fn tenants_see_only_their_own_routes() {
+    let route = NotificationConfig::of_tenant(ROUTES).expect("valid").route;
+    let [own, other] = ["tenant=shop", "tenant=wiki"].map(|fixed| route.describe(&labels(fixed)).to_string());
+    assert!(own.contains("pager") && !own.contains("blog") && !other.contains("pager"), "{own} {other}");
+}
+
+#[test]
+fn mistakes_are_named() {
+    let receiver = |fields: &str| format!("route: {{receiver: r}}\nreceivers:\n- {{name: r, {fields}}}");
+    let mail =
+        |fields: &str| receiver(&format!("email_configs: [{{from: a@example.org, smarthost: 'h:25', {fields}}}]"));
+    for (text, words) in [
+        ("".into(), "root route needs a receiver"),
+        ("route: [".into(), "line 1"),
+        ("time_intervals: []".into(), "`time_intervals`"),
+        ("route: {receiver: r}".into(), "\"r\", which is not defined"),
+        ("route: {receiver: r, group_interval: 0s}".into(), "at least 1s"),
+        ("route: {receiver: r, routes: [{matchers: [a]}]}".into(), "not a matcher"),
+        ("receivers: [{name: r}, {name: r}]".into(), "defined twice"),
+        (receiver("opsgenie_configs: []"), "`opsgenie_configs`"),
+        (receiver("opsgenie_configs: []"), "line 3"),
+        (receiver("webhook_configs: [{}]"), "receiver \"r\", webhook_configs: url is missing"),
+        (receiver("webhook_configs: [{url: 'file:///hush'}]"), "URL is not valid"),
+        (receiver("webhook_configs: [{url_file: f}]"), "url_file: only the operator"),
+        (receiver("webhook_configs: [{url: 'http://h', http_config: {bearer_token_file: f}}]"), "only the operator"),
+        (receiver("slack_configs: [{text: '{{ nope }}'}]"), "\"nope\" not defined"),
+        (receiver("slack_configs: [{text: '{{ template \"t\" . }}'}]"), "template \"t\" is not defined"),
+        (mail("to: nobody"), "not a list of mail addresses"),
+        (mail("to: b@example.org, auth_username: u"), "auth_password is missing"),
+        (mail("to: b@example.org, tls_config: {ca_file: f}"), "only the operator"),
+        (mail("to: b@example.org, hello: \"a\\r\\nDATA\""), "write a host name"),
+    ] {
+        let error = NotificationConfig::of_tenant(&text).err().expect(&text).to_string();
+        assert!(error.contains(words) && !error.contains("hush"), "{text}: {error}");
+    }
+}

@@ -1,0 +1,338 @@
+//! The alerts and the notification log of one tenant. Times are Unix milliseconds.
+//!
+//! Each group of alerts has a log entry for each integration of its receiver, so a failing integration neither delays
+//! nor repeats the others. An entry changes only after its notification was delivered: a state that is saved at any
+//! moment and restored elsewhere misses nothing.
+
+use crate::alert::{LabelMap, PostedAlert, TrackedAlert};
+use crate::config::NotificationConfig;
+use crate::route::AlertRoute;
+use crate::silence::Silence;
+use base64::prelude::{BASE64_STANDARD, Engine};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The memory of all alerts of a tenant.
+const MAX_ALERT_BYTES: usize = 16 << 20;
+/// Routes with `continue` and integrations multiply the entries that an alert needs.
+const MAX_LOG_ENTRIES: usize = 20_000;
+const MAX_RETRY_DELAY_MS: i64 = 60_000;
+/// How long the log remembers an alert that did not fit into a saved state and has not been posted again.
+const UNSAVED_ALERT_RETENTION_MS: i64 = 3_600_000;
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct DispatchState {
+    /// By fingerprint. Resolved alerts stay until their receivers know.
+    alerts: BTreeMap<u64, Arc<TrackedAlert>>,
+    /// By the hash of group, receiver and integration.
+    log: BTreeMap<u64, NotificationLogEntry>,
+    /// The time of the last plan or post.
+    active_at: i64,
+    /// Counts the changes that must be saved. Posting a firing alert again is none.
+    #[serde(skip)]
+    revision: u64,
+    /// Until then, members without an alert are kept.
+    #[serde(skip)]
+    unsaved_until: i64,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+struct NotificationLogEntry {
+    /// The next time to compare the group with what the receiver knows.
+    due_at: i64,
+    notified_at: i64,
+    /// The alerts that were firing in the last notification.
+    notified: BTreeSet<u64>,
+    /// The alerts of the group that fire, or whose end is not handled yet.
+    members: BTreeSet<u64>,
+    #[serde(skip)]
+    failures: u32,
+    #[serde(skip)]
+    is_sending: bool,
+}
+
+/// A notification to send. Report its outcome with [`DispatchState::finish`].
+#[derive(Debug, Clone)]
+pub struct PlannedNotification {
+    pub receiver: String,
+    pub kind: &'static str,
+    /// The position among the receiver's integrations.
+    pub(crate) integration: usize,
+    /// Equal for all attempts to send the same notification.
+    pub(crate) id: u64,
+    pub(crate) group_key: String,
+    pub(crate) group_labels: LabelMap,
+    pub(crate) firing: AlertsByFingerprint,
+    pub(crate) resolved: AlertsByFingerprint,
+    entry: u64,
+    planned_at: i64,
+    next_due_at: i64,
+}
+
+type AlertsByFingerprint = BTreeMap<u64, Arc<TrackedAlert>>;
+
+/// The alerts that the configuration assigns to a log entry.
+struct RoutedGroup<'c> {
+    route: &'c AlertRoute,
+    integration: usize,
+    alerts: AlertsByFingerprint,
+}
+
+impl DispatchState {
+    pub fn revision(&self) -> u64 {
+        self.revision
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.alerts.is_empty() && self.log.is_empty()
+    }
+
+    pub fn firing_alerts(&self, now: i64) -> impl Iterator<Item = &Arc<TrackedAlert>> {
+        self.alerts.values().filter(move |alert| alert.posted.is_firing(now))
+    }
+
+    /// Adds or updates alerts. Returns how many were refused for lack of room.
+    pub fn post(
+        &mut self,
+        alerts: Vec<PostedAlert>,
+        config: &NotificationConfig,
+        max_alerts: usize,
+        now: i64,
+    ) -> usize {
+        let mut bytes: usize = self.alerts.values().map(|alert| alert.posted.size_bytes()).sum();
+        let members: BTreeSet<u64> = self.log.values().flat_map(|entry| &entry.members).copied().collect();
+        let mut refused = 0;
+        for mut posted in alerts.into_iter().map(|alert| with_defaults(alert, config, now)) {
+            let fingerprint = posted.fingerprint();
+            let known = self.alerts.get(&fingerprint).map(|alert| &alert.posted);
+            // Senders repeat resolved alerts for a while.
+            if !posted.is_firing(now)
+                && known.map_or(!members.contains(&fingerprint), |known| posted.ends_at < known.starts_at)
+            {
+                continue;
+            }
+            let grown = bytes + posted.size_bytes() - known.map_or(0, PostedAlert::size_bytes);
+            match known {
+                None if self.alerts.len() >= max_alerts || grown > MAX_ALERT_BYTES => {
+                    refused += 1;
+                    continue;
+                }
+                Some(known) if grown > MAX_ALERT_BYTES => {
+                    posted = PostedAlert { ends_at: posted.ends_at, ..known.clone() }
+                }
+                _ => bytes = grown,
+            }
+            if let Some(known) = known.filter(|known| posted.starts_at < known.ends_at) {
+                posted.starts_at = posted.starts_at.min(known.starts_at);
+            }
+            self.revision += u64::from(known.is_none_or(|known| known.is_firing(now) != posted.is_firing(now)));
+            self.alerts.insert(fingerprint, Arc::new(TrackedAlert { posted, updated_at: now }));
+        }
+        self.active_at = now;
+        refused
+    }
+
+    /// Returns up to `max_count` notifications that are due, the longest waiting first.
+    pub fn plan(
+        &mut self,
+        config: &NotificationConfig,
+        silences: &[Silence],
+        max_count: usize,
+        now: i64,
+    ) -> Vec<PlannedNotification> {
+        self.active_at = now;
+        let groups = self.route_alerts(config, now);
+        let firing: Vec<_> = self.firing_alerts(now).cloned().collect();
+        let inhibitions = config.inhibitions(firing.iter().map(|alert| &alert.posted));
+        let is_muted = |labels: &LabelMap| {
+            inhibitions.find_source(labels).is_some() || silences.iter().any(|silence| silence.mutes(labels, now))
+        };
+        let mut due: Vec<_> =
+            self.log.iter_mut().filter(|(_, entry)| entry.due_at <= now && !entry.is_sending).collect();
+        due.sort_by_key(|(_, entry)| entry.due_at);
+        let mut planned = Vec::new();
+        for (key, entry) in due {
+            if planned.len() < max_count
+                && let Some(group) = groups.get(key)
+            {
+                planned.extend(entry.plan(*key, group, config, &is_muted, now));
+            }
+        }
+        self.remove_ended(&groups, now);
+        planned
+    }
+
+    /// The time at which `plan` has work if nothing is posted and no notification finishes.
+    pub fn next_due(&self) -> Option<i64> {
+        let entries = self.log.values().filter(|entry| !entry.is_sending).map(|entry| entry.due_at);
+        entries
+            .chain(self.alerts.values().map(|alert| alert.posted.ends_at))
+            .filter(|time| *time > self.active_at)
+            .min()
+    }
+
+    pub fn finish(&mut self, notification: &PlannedNotification, is_delivered: bool, now: i64) {
+        let Some(entry) = self.log.get_mut(&notification.entry) else { return };
+        entry.is_sending = false;
+        if !is_delivered {
+            entry.due_at = now + (1000 << entry.failures.min(10)).min(MAX_RETRY_DELAY_MS);
+            entry.failures += 1;
+            return;
+        }
+        (entry.notified_at, entry.due_at, entry.failures) = (notification.planned_at, notification.next_due_at, 0);
+        entry.notified.retain(|fingerprint| !self.alerts.contains_key(fingerprint));
+        entry.notified.extend(notification.firing.keys());
+        entry.members.retain(|fingerprint| !notification.resolved.contains_key(fingerprint));
+        self.revision += 1;
+    }
+
+    /// Call this after a time in which senders could not post. Alerts that were firing get their whole lifetime again,
+    /// so that a failover resolves nothing.
+    pub fn resume(&mut self, now: i64) {
+        for alert in self.alerts.values_mut().filter(|alert| alert.posted.is_firing(self.active_at)).map(Arc::make_mut)
+        {
+            alert.posted.ends_at += (now - alert.updated_at).max(0);
+            alert.updated_at = now;
+        }
+        self.active_at = now;
+    }
+
+    /// Encodes the state as compressed JSON. If that exceeds `max_bytes`, the alerts are left out: their senders post
+    /// them again, and the log alone prevents repeated notifications.
+    pub fn encode(&self, max_bytes: usize) -> String {
+        let json = serde_json::to_vec(self).unwrap_or_default();
+        let text = BASE64_STANDARD.encode(zstd::encode_all(&*json, 1).unwrap_or_default());
+        if text.len() <= max_bytes {
+            text
+        } else {
+            DispatchState { alerts: BTreeMap::new(), ..self.clone() }.encode(usize::MAX)
+        }
+    }
+
+    pub fn decode(text: &str, now: i64) -> Option<DispatchState> {
+        let json = zstd::decode_all(&*BASE64_STANDARD.decode(text).ok()?).ok()?;
+        let mut state: DispatchState = serde_json::from_slice(&json).ok()?;
+        state.unsaved_until = now + UNSAVED_ALERT_RETENTION_MS;
+        state.resume(now);
+        Some(state)
+    }
+
+    /// Makes firing alerts members of their groups, and returns the members of each log entry.
+    fn route_alerts<'c>(&mut self, config: &'c NotificationConfig, now: i64) -> BTreeMap<u64, RoutedGroup<'c>> {
+        let mut groups = BTreeMap::new();
+        for (fingerprint, alert) in &self.alerts {
+            for (key, route, integration) in log_keys(config, &alert.posted.labels) {
+                if alert.posted.is_firing(now) && (self.log.len() < MAX_LOG_ENTRIES || self.log.contains_key(&key)) {
+                    let has_waited = alert.posted.starts_at + route.group_wait_ms < now;
+                    let due_at = if has_waited { now } else { now + route.group_wait_ms };
+                    self.log
+                        .entry(key)
+                        .or_insert(NotificationLogEntry { due_at, ..Default::default() })
+                        .members
+                        .insert(*fingerprint);
+                }
+                if self.log.get(&key).is_some_and(|entry| entry.members.contains(fingerprint)) {
+                    let group =
+                        groups.entry(key).or_insert(RoutedGroup { route, integration, alerts: BTreeMap::new() });
+                    group.alerts.insert(*fingerprint, alert.clone());
+                }
+            }
+        }
+        groups
+    }
+
+    /// Removes members that a new configuration routes elsewhere, entries without members, and alerts that are over.
+    fn remove_ended(&mut self, groups: &BTreeMap<u64, RoutedGroup<'_>>, now: i64) {
+        let count = self.log.len() + self.alerts.len();
+        let awaits_alerts = now < self.unsaved_until;
+        self.log.retain(|key, entry| {
+            let is_routed = |member: &u64| groups.get(key).is_some_and(|group| group.alerts.contains_key(member));
+            entry.members.retain(|member| is_routed(member) || (awaits_alerts && !self.alerts.contains_key(member)));
+            entry.notified.retain(|fingerprint| entry.members.contains(fingerprint));
+            !entry.members.is_empty()
+        });
+        let members: BTreeSet<&u64> = self.log.values().flat_map(|entry| &entry.members).collect();
+        self.alerts.retain(|fingerprint, alert| alert.posted.is_firing(now) || members.contains(fingerprint));
+        self.revision += u64::from(self.log.len() + self.alerts.len() != count);
+    }
+}
+
+impl NotificationLogEntry {
+    /// Plans a notification if the receiver lacks news or a repetition is due. Otherwise waits for the next interval.
+    fn plan(
+        &mut self,
+        key: u64,
+        group: &RoutedGroup<'_>,
+        config: &NotificationConfig,
+        is_muted: &dyn Fn(&LabelMap) -> bool,
+        now: i64,
+    ) -> Option<PlannedNotification> {
+        let (route, labels) = (group.route, &group.alerts.values().next()?.posted.labels);
+        let integration = &config.integrations(&route.receiver)[group.integration];
+        let (mut firing, mut resolved) = (BTreeMap::new(), BTreeMap::new());
+        for (fingerprint, alert) in &group.alerts {
+            match (alert.posted.is_firing(now), is_muted(&alert.posted.labels)) {
+                (true, false) => drop(firing.insert(*fingerprint, alert.clone())),
+                (true, true) => {}
+                (false, false) if integration.sends_resolved() => drop(resolved.insert(*fingerprint, alert.clone())),
+                (false, _) => drop(self.members.remove(fingerprint)),
+            }
+        }
+        let is_repeated = !firing.is_empty() && now - self.notified_at >= route.repeat_interval_ms;
+        let has_new = firing.keys().any(|fingerprint| !self.notified.contains(fingerprint));
+        let has_ended = !resolved.is_empty() && (!self.notified.is_empty() || self.failures > 0);
+        let next_due_at = now + route.group_interval_ms;
+        self.is_sending = is_repeated || has_new || has_ended;
+        if !self.is_sending {
+            self.members.retain(|fingerprint| !resolved.contains_key(fingerprint));
+            self.due_at = next_due_at;
+            return None;
+        }
+        let starts = [&firing, &resolved]
+            .map(|alerts| Vec::from_iter(alerts.iter().map(|(id, alert)| (id, alert.posted.starts_at))));
+        Some(PlannedNotification {
+            receiver: route.receiver.clone(),
+            kind: integration.kind(),
+            integration: group.integration,
+            id: xxh3_64(format!("{key} {} {starts:?}", self.notified_at).as_bytes()),
+            group_key: route.group_key(labels),
+            group_labels: route.group_labels(labels),
+            firing,
+            resolved,
+            entry: key,
+            planned_at: now,
+            next_due_at,
+        })
+    }
+}
+
+/// Returns the log entries of an alert, each with its route and the position of its integration. Adding an integration
+/// of another kind to a receiver does not change the keys.
+fn log_keys<'c>(config: &'c NotificationConfig, labels: &LabelMap) -> Vec<(u64, &'c AlertRoute, usize)> {
+    let mut keys = Vec::new();
+    for route in config.route.find_routes(labels) {
+        let kinds = config.integration_kinds(&route.receiver);
+        for (position, kind) in kinds.iter().enumerate() {
+            let number = kinds[..position].iter().filter(|earlier| *earlier == kind).count();
+            let name = format!("{} {:?} {kind} {number}", route.group_key(labels), route.receiver);
+            keys.push((xxh3_64(name.as_bytes()), route, position));
+        }
+    }
+    keys
+}
+
+fn with_defaults(mut alert: PostedAlert, config: &NotificationConfig, now: i64) -> PostedAlert {
+    alert.labels.retain(|_, value| !value.is_empty());
+    if alert.ends_at == 0 {
+        alert.ends_at = now + config.resolve_timeout_ms;
+    }
+    if alert.starts_at == 0 {
+        alert.starts_at = now.min(alert.ends_at);
+    }
+    alert
+}
+
+#[cfg(test)]
+mod tests;

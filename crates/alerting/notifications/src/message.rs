@@ -1,0 +1,165 @@
+//! The content of a notification, as JSON for webhooks and as data for templates.
+
+use crate::alert::{LabelMap, PostedAlert, format_time};
+use crate::config::fields::TemplateField;
+use crate::dispatch::PlannedNotification;
+use crate::error::NotificationError;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+use templates::{TemplateLibrary, TemplateValue};
+
+/// Bounds for all templates of a message together. Each has its own too, but there can be thousands.
+const MAX_EXPANSION_TIME: Duration = Duration::from_secs(10);
+const MAX_EXPANDED_BYTES: usize = 4 << 20;
+
+/// An alert and its status, `firing` or `resolved`.
+type ListedAlert<'a> = (&'a PostedAlert, &'static str);
+
+pub struct NotificationMessage<'a> {
+    pub planned: &'a PlannedNotification,
+    pub tenant: &'a str,
+    external_url: &'a str,
+    templates: &'a TemplateLibrary,
+    alerts: Vec<ListedAlert<'a>>,
+    data: TemplateValue,
+    created: Instant,
+    expanded_bytes: AtomicUsize,
+}
+
+impl<'a> NotificationMessage<'a> {
+    pub fn new(
+        planned: &'a PlannedNotification,
+        templates: &'a TemplateLibrary,
+        tenant: &'a str,
+        external_url: &'a str,
+    ) -> NotificationMessage<'a> {
+        let firing = planned.firing.values().map(|alert| (&alert.posted, "firing"));
+        let mut alerts: Vec<_> =
+            firing.chain(planned.resolved.values().map(|alert| (&alert.posted, "resolved"))).collect();
+        alerts.sort_by_cached_key(|(alert, _)| sort_key(&alert.labels));
+        let data = TemplateValue::Record(Arc::new([
+            ("Receiver", TemplateValue::text(&*planned.receiver)),
+            ("Status", TemplateValue::text(status(&alerts))),
+            ("Alerts", TemplateValue::List(alerts.iter().map(alert_value).collect())),
+            ("GroupLabels", TemplateValue::labels(&planned.group_labels)),
+            ("CommonLabels", TemplateValue::labels(&shared_pairs(&alerts, |alert| &alert.labels))),
+            ("CommonAnnotations", TemplateValue::labels(&shared_pairs(&alerts, |alert| &alert.annotations))),
+            ("ExternalURL", TemplateValue::text(external_url)),
+            ("Tenant", TemplateValue::text(tenant)),
+        ]));
+        NotificationMessage {
+            planned,
+            tenant,
+            external_url,
+            templates,
+            alerts,
+            data,
+            created: Instant::now(),
+            expanded_bytes: AtomicUsize::new(0),
+        }
+    }
+
+    /// Alertmanager's webhook payload, version 4. `max_alerts` is zero for all.
+    pub fn to_json(&self, max_alerts: usize) -> Value {
+        let alerts = self.alerts.get(..max_alerts).filter(|first| !first.is_empty()).unwrap_or(&self.alerts);
+        json!({
+            "version": "4",
+            "receiver": self.planned.receiver,
+            "status": status(&self.alerts),
+            "alerts": alerts.iter().map(alert_json).collect::<Vec<_>>(),
+            "truncatedAlerts": self.alerts.len() - alerts.len(),
+            "groupKey": self.planned.group_key,
+            "groupLabels": self.planned.group_labels,
+            "commonLabels": shared_pairs(alerts, |alert| &alert.labels),
+            "commonAnnotations": shared_pairs(alerts, |alert| &alert.annotations),
+            "externalURL": self.external_url,
+        })
+    }
+
+    /// A template that fails yields its error, because a flawed notification is better than none.
+    pub fn expand(&self, field: &TemplateField, is_html: bool) -> String {
+        let has_room = self.created.elapsed() < MAX_EXPANSION_TIME
+            && self.expanded_bytes.load(Ordering::Relaxed) < MAX_EXPANDED_BYTES;
+        let text = if has_room {
+            self.templates.expand(&field.0, &self.data, is_html)
+        } else {
+            Err("the message is too large".into())
+        };
+        self.expanded_bytes.fetch_add(text.as_ref().map_or(0, String::len), Ordering::Relaxed);
+        text.unwrap_or_else(|why| format!("(error expanding template: {why})"))
+    }
+
+    pub fn expand_source(&self, source: &str, is_html: bool) -> String {
+        TemplateField::try_from(source.to_owned())
+            .map_or_else(|error: NotificationError| error.to_string(), |field| self.expand(&field, is_html))
+    }
+
+    /// Expands a field. One that is not set is empty.
+    pub fn text(&self, field: &Option<TemplateField>) -> String {
+        field.as_ref().map(|field| self.expand(field, false)).unwrap_or_default()
+    }
+
+    /// Expands a field, or the template with the name `default` if it is not set.
+    pub fn text_or(&self, field: Option<&TemplateField>, default: &str) -> String {
+        let is_html = default.ends_with(".html");
+        field.map_or_else(
+            || self.expand_source(&format!("{{{{ template {default:?} . }}}}"), is_html),
+            |field| self.expand(field, is_html),
+        )
+    }
+
+    pub fn texts(&self, fields: &BTreeMap<String, TemplateField>) -> LabelMap {
+        fields.iter().map(|(name, field)| (name.clone(), self.expand(field, false))).collect()
+    }
+}
+
+/// Shortens a text to what a service accepts.
+pub fn truncate(text: String, max_chars: usize) -> String {
+    if text.chars().count() <= max_chars { text } else { text.chars().take(max_chars - 1).chain(['…']).collect() }
+}
+
+/// Alertmanager's order: by job, by instance, by the number of labels, and then by the labels. Of two alerts, the one
+/// that lacks a label comes first.
+fn sort_key(labels: &LabelMap) -> impl Ord {
+    let first = ["job", "instance"].map(|name| (!labels.contains_key(name), labels.get(name)));
+    (first, labels.len(), Vec::from_iter(labels.iter().map(|(name, value)| (std::cmp::Reverse(name), value))))
+}
+
+fn status(alerts: &[ListedAlert<'_>]) -> &'static str {
+    if alerts.iter().any(|(_, status)| *status == "firing") { "firing" } else { "resolved" }
+}
+
+fn shared_pairs(alerts: &[ListedAlert<'_>], pairs: fn(&PostedAlert) -> &LabelMap) -> LabelMap {
+    let mut shared = alerts.first().map(|(alert, _)| pairs(alert).clone()).unwrap_or_default();
+    shared.retain(|name, value| alerts.iter().all(|(alert, _)| pairs(alert).get(name) == Some(value)));
+    shared
+}
+
+/// The expiry of a firing alert is of no use to receivers.
+fn shown_end((alert, status): &ListedAlert<'_>) -> i64 {
+    if *status == "firing" { 0 } else { alert.ends_at }
+}
+
+fn alert_json(listed @ (alert, status): &ListedAlert<'_>) -> Value {
+    let mut shown = json!(alert);
+    shown["status"] = json!(status);
+    shown["endsAt"] = json!(format_time(shown_end(listed)));
+    shown["fingerprint"] = json!(format!("{:016x}", alert.fingerprint()));
+    shown
+}
+
+fn alert_value(listed @ (alert, status): &ListedAlert<'_>) -> TemplateValue {
+    let time = |millis: i64| TemplateValue::Time(millis.saturating_mul(1_000_000));
+    TemplateValue::Record(Arc::new([
+        ("Status", TemplateValue::text(*status)),
+        ("Labels", TemplateValue::labels(&alert.labels)),
+        ("Annotations", TemplateValue::labels(&alert.annotations)),
+        ("StartsAt", time(alert.starts_at)),
+        ("EndsAt", time(shown_end(listed))),
+        ("GeneratorURL", TemplateValue::text(&*alert.generator_url)),
+        ("Fingerprint", TemplateValue::text(format!("{:016x}", alert.fingerprint()))),
+    ]))
+}

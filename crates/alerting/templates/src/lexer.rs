@@ -1,0 +1,309 @@
+//! The lexer of templates: literal texts and the tokens of actions.
+
+use promql::lexer::unquote;
+use std::fmt;
+
+/// A position in a text. Lines and columns start at 1.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct TextPosition {
+    line: usize,
+    column: usize,
+}
+
+impl TextPosition {
+    pub const START: TextPosition = TextPosition { line: 1, column: 1 };
+}
+
+impl fmt::Display for TextPosition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.line, self.column)
+    }
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum TemplateToken {
+    /// Literal text outside of actions.
+    Text(String),
+    /// `{{`
+    Open,
+    /// `}}`
+    Close,
+    /// A keyword, a function or a constant.
+    Word(String),
+    /// `.name`
+    Field(String),
+    /// `$name`; `$` has an empty name.
+    Variable(String),
+    Dot,
+    Quoted(String),
+    Int(i64),
+    Float(f64),
+    Pipe,
+    Comma,
+    /// `:=`
+    Declare,
+    /// `=`
+    Assign,
+    LeftParen,
+    RightParen,
+    End,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct PlacedToken {
+    pub token: TemplateToken,
+    pub position: TextPosition,
+    /// Whether no blank precedes it: `$a.b` is one operand, `$a .b` are two.
+    pub is_joined: bool,
+}
+
+impl TemplateToken {
+    /// The token as error messages show it.
+    pub(crate) fn show(&self) -> String {
+        match self {
+            TemplateToken::Text(_) => "text".into(),
+            TemplateToken::Open => "{{".into(),
+            TemplateToken::Close => "}}".into(),
+            TemplateToken::Word(word) => word.clone(),
+            TemplateToken::Field(name) => format!(".{name}"),
+            TemplateToken::Variable(name) => format!("${name}"),
+            TemplateToken::Dot => ".".into(),
+            TemplateToken::Quoted(text) => format!("{text:?}"),
+            TemplateToken::Int(value) => value.to_string(),
+            TemplateToken::Float(value) => value.to_string(),
+            TemplateToken::Pipe => "|".into(),
+            TemplateToken::Comma => ",".into(),
+            TemplateToken::Declare => ":=".into(),
+            TemplateToken::Assign => "=".into(),
+            TemplateToken::LeftParen => "(".into(),
+            TemplateToken::RightParen => ")".into(),
+            TemplateToken::End => "the end of the text".into(),
+        }
+    }
+}
+
+/// An error with its position in the text.
+pub(crate) type SyntaxError = (TextPosition, String);
+
+pub(crate) fn tokenize(text: &str) -> Result<Vec<PlacedToken>, SyntaxError> {
+    let mut lexer = TemplateLexer {
+        text,
+        at: 0,
+        position_offset: 0,
+        position: TextPosition { line: 1, column: 1 },
+        joined: false,
+        items: Vec::new(),
+    };
+    let mut trims = false;
+    while lexer.at < text.len() {
+        trims = lexer.text_and_action(trims)?;
+    }
+    lexer.push(TemplateToken::End, 0);
+    Ok(lexer.items)
+}
+
+struct TemplateLexer<'t> {
+    text: &'t str,
+    at: usize,
+    /// The offset that `position` belongs to.
+    position_offset: usize,
+    position: TextPosition,
+    joined: bool,
+    items: Vec<PlacedToken>,
+}
+
+impl<'t> TemplateLexer<'t> {
+    fn rest(&self) -> &'t str {
+        &self.text[self.at..]
+    }
+
+    /// Advances to the position of the next byte.
+    fn position(&mut self) -> TextPosition {
+        for c in self.text[self.position_offset..self.at].chars() {
+            match c {
+                '\n' => self.position = TextPosition { line: self.position.line + 1, column: 1 },
+                _ => self.position.column += 1,
+            }
+        }
+        self.position_offset = self.at;
+        self.position
+    }
+
+    fn error<T>(&mut self, why: impl Into<String>) -> Result<T, SyntaxError> {
+        Err((self.position(), why.into()))
+    }
+
+    fn push(&mut self, token: TemplateToken, length: usize) {
+        let position = self.position();
+        self.items.push(PlacedToken { token, position, is_joined: self.joined });
+        self.at += length;
+        self.joined = true;
+    }
+
+    /// Reads up to the end of the next action. `trims` says whether the previous action trims the text after it; the
+    /// result says the same of this one.
+    fn text_and_action(&mut self, trims: bool) -> Result<bool, SyntaxError> {
+        let rest = self.rest();
+        let open = rest.find("{{");
+        let end = open.unwrap_or(rest.len());
+        let trims_before = open.is_some_and(|at| {
+            let mut inner = rest[at + 2..].chars();
+            inner.next() == Some('-') && inner.next().is_some_and(is_blank)
+        });
+        let mut plain = &rest[..end];
+        if trims {
+            plain = plain.trim_start_matches(is_blank);
+        }
+        if trims_before {
+            plain = plain.trim_end_matches(is_blank);
+        }
+        if !plain.is_empty() {
+            self.push(TemplateToken::Text(plain.to_owned()), 0);
+        }
+        self.at += end;
+        if open.is_none() {
+            return Ok(false);
+        }
+        self.push(TemplateToken::Open, if trims_before { 3 } else { 2 });
+        let inner = self.rest().trim_start_matches(is_blank);
+        match inner.starts_with("/*") {
+            true => self.comment(),
+            false => self.action(),
+        }
+    }
+
+    fn comment(&mut self) -> Result<bool, SyntaxError> {
+        self.items.pop();
+        let Some(end) = self.rest().find("*/") else { return self.error("unclosed comment") };
+        self.at += end + 2;
+        let rest = self.rest().trim_start_matches(is_blank);
+        let trims = rest.starts_with("-}}");
+        if !trims && !rest.starts_with("}}") {
+            return self.error("comment ends before closing delimiter");
+        }
+        self.at = self.text.len() - rest.len() + if trims { 3 } else { 2 };
+        Ok(trims)
+    }
+
+    fn action(&mut self) -> Result<bool, SyntaxError> {
+        self.joined = false;
+        loop {
+            let rest = self.rest();
+            let blanks = rest.len() - rest.trim_start_matches(is_blank).len();
+            if blanks > 0 {
+                self.at += blanks;
+                self.joined = false;
+                if self.rest().starts_with("-}}") {
+                    self.push(TemplateToken::Close, 3);
+                    return Ok(true);
+                }
+                continue;
+            }
+            if rest.starts_with("}}") {
+                self.push(TemplateToken::Close, 2);
+                return Ok(false);
+            }
+            self.token(rest)?;
+        }
+    }
+
+    fn token(&mut self, rest: &str) -> Result<(), SyntaxError> {
+        let Some(c) = rest.chars().next() else { return self.error("unclosed action") };
+        let (token, length) = match c {
+            '|' => (TemplateToken::Pipe, 1),
+            ',' => (TemplateToken::Comma, 1),
+            '(' => (TemplateToken::LeftParen, 1),
+            ')' => (TemplateToken::RightParen, 1),
+            '=' => (TemplateToken::Assign, 1),
+            ':' if rest.starts_with(":=") => (TemplateToken::Declare, 2),
+            '"' | '`' | '\'' => return self.quoted(rest, c),
+            '$' => {
+                let end = word_end(rest, 1);
+                (TemplateToken::Variable(rest[1..end].to_owned()), end)
+            }
+            '.' if !rest[1..].starts_with(|c: char| c.is_ascii_digit()) => match word_end(rest, 1) {
+                1 => (TemplateToken::Dot, 1),
+                end => (TemplateToken::Field(rest[1..end].to_owned()), end),
+            },
+            '.' | '+' | '-' | '0'..='9' => return self.number(rest),
+            c if is_word(c) => {
+                let end = word_end(rest, 0);
+                (TemplateToken::Word(rest[..end].to_owned()), end)
+            }
+            c => return self.error(format!("unexpected {c:?} in command")),
+        };
+        self.push(token, length);
+        Ok(())
+    }
+
+    fn number(&mut self, rest: &str) -> Result<(), SyntaxError> {
+        let mut before = 'e';
+        let end = rest.find(|c: char| {
+            let is_part = c == '.' || is_word(c) || matches!((before, c), ('e' | 'E', '+' | '-'));
+            before = c;
+            !is_part
+        });
+        let text = &rest[..end.unwrap_or(rest.len())];
+        let Some(token) = number(text) else { return self.error(format!("bad number syntax: {text:?}")) };
+        self.push(token, text.len());
+        Ok(())
+    }
+
+    fn quoted(&mut self, rest: &str, quote: char) -> Result<(), SyntaxError> {
+        let mut escaped = false;
+        let end = rest.char_indices().skip(1).find(|(_, c)| {
+            let ends = *c == quote && !escaped || *c == '\n' && quote != '`';
+            escaped = *c == '\\' && quote != '`' && !escaped;
+            ends
+        });
+        let Some((end, _)) = end.filter(|(_, c)| *c == quote) else {
+            return self.error("unterminated quoted string");
+        };
+        let text = match quote {
+            '`' => Some(rest[1..end].to_owned()),
+            _ => unquote(&rest[..=end]).ok().and_then(|bytes| String::from_utf8(bytes).ok()),
+        };
+        let Some(text) = text else { return self.error(format!("malformed string {}", &rest[..=end])) };
+        let mut letters = text.chars();
+        let token = match (quote, letters.next(), letters.next()) {
+            ('\'', Some(letter), None) => TemplateToken::Int(i64::from(u32::from(letter))),
+            ('\'', ..) => return self.error(format!("malformed character constant: {}", &rest[..=end])),
+            _ => TemplateToken::Quoted(text),
+        };
+        self.push(token, end + 1);
+        Ok(())
+    }
+}
+
+/// White space in Go's templates.
+fn is_blank(c: char) -> bool {
+    matches!(c, ' ' | '\t' | '\r' | '\n')
+}
+
+fn is_word(c: char) -> bool {
+    c == '_' || c.is_alphanumeric()
+}
+
+/// The end of the word that starts at `from`.
+fn word_end(text: &str, from: usize) -> usize {
+    text[from..].find(|c| !is_word(c)).map_or(text.len(), |end| from + end)
+}
+
+/// Parses a number: an integer unless it has a decimal point or an exponent.
+fn number(text: &str) -> Option<TemplateToken> {
+    let digits = text.trim_start_matches(['+', '-']);
+    if text.len() - digits.len() > 1 || !digits.starts_with(|c: char| c == '.' || c.is_ascii_digit()) {
+        return None;
+    }
+    let is_negative = text.starts_with('-');
+    let is_hex = digits.starts_with("0x") || digits.starts_with("0X");
+    if is_hex || !digits.contains(['.', 'e', 'E']) {
+        let value = match digits.parse::<i64>() {
+            Ok(value) if value == 0 || !digits.starts_with('0') => value,
+            _ => promql::lexer::parse_number(digits).filter(|value| *value < 9.2e18)? as i64,
+        };
+        return Some(TemplateToken::Int(if is_negative { -value } else { value }));
+    }
+    let value = promql::lexer::parse_number(digits)?;
+    Some(TemplateToken::Float(if is_negative { -value } else { value }))
+}

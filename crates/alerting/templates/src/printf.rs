@@ -1,0 +1,237 @@
+//! Go's `printf`: verbs with flags, width and precision.
+
+use crate::expand::{BoundedText, ExpandError, bounded_text};
+use crate::number;
+use crate::value::TemplateValue;
+
+/// The largest width and precision.
+const MAX_WIDTH: usize = 10_000;
+
+#[derive(Debug, Default)]
+struct FormatDirective {
+    minus: bool,
+    plus: bool,
+    sharp: bool,
+    zero: bool,
+    blank: bool,
+    width: usize,
+    precision: Option<usize>,
+}
+
+pub(crate) fn format(format: &str, args: &[TemplateValue]) -> Result<String, ExpandError> {
+    let mut out = BoundedText::default();
+    let (mut args, mut rest) = (args.iter(), format);
+    while let Some(at) = rest.find('%') {
+        out.add(&rest[..at])?;
+        rest = &rest[at + 1..];
+        let directive = FormatDirective::read(&mut rest, &mut args)?;
+        let Some(verb) = rest.chars().next() else {
+            out.add("%!(NOVERB)")?;
+            break;
+        };
+        rest = &rest[verb.len_utf8()..];
+        match (verb, args.as_slice().first()) {
+            ('%', _) => out.add('%')?,
+            (verb, None) => out.add(format_args!("%!{verb}(MISSING)"))?,
+            (verb, Some(arg)) => {
+                args.next();
+                out.add(directive.write(verb, arg)?)?;
+            }
+        }
+    }
+    out.add(rest)?;
+    let extra = args.len() > 0;
+    for (n, arg) in args.enumerate() {
+        out.add(format_args!("{}{}={arg}", if n == 0 { "%!(EXTRA " } else { ", " }, arg.kind()))?;
+    }
+    if extra {
+        out.add(')')?;
+    }
+    Ok(out.into_string())
+}
+
+impl FormatDirective {
+    fn read(rest: &mut &str, args: &mut std::slice::Iter<'_, TemplateValue>) -> Result<FormatDirective, ExpandError> {
+        let mut directive = FormatDirective::default();
+        while let Some(flag) = rest.chars().next().filter(|c| "-+# 0".contains(*c)) {
+            match flag {
+                '-' => directive.minus = true,
+                '+' => directive.plus = true,
+                '#' => directive.sharp = true,
+                '0' => directive.zero = true,
+                _ => directive.blank = true,
+            }
+            *rest = &rest[1..];
+        }
+        directive.width = parse_count(rest, args)?.unwrap_or(0);
+        if let Some(after) = rest.strip_prefix('.') {
+            *rest = after;
+            directive.precision = Some(parse_count(rest, args)?.unwrap_or(0));
+        }
+        Ok(directive)
+    }
+
+    fn write(&self, verb: char, arg: &TemplateValue) -> Result<String, ExpandError> {
+        let made = match (verb, arg) {
+            ('v' | 'd', TemplateValue::Int(value)) => self.signed(*value < 0, value.unsigned_abs().to_string()),
+            ('b', TemplateValue::Int(value)) => self.signed(*value < 0, format!("{:b}", value.unsigned_abs())),
+            ('o', TemplateValue::Int(value)) => self.signed(*value < 0, format!("{:o}", value.unsigned_abs())),
+            ('x', TemplateValue::Int(value)) => {
+                self.signed(*value < 0, self.hex("0x", format!("{:x}", value.unsigned_abs())))
+            }
+            ('X', TemplateValue::Int(value)) => {
+                self.signed(*value < 0, self.hex("0X", format!("{:X}", value.unsigned_abs())))
+            }
+            ('c', TemplateValue::Int(value)) => char::from_u32(*value as u32).unwrap_or('\u{fffd}').to_string(),
+            ('q', TemplateValue::Int(value)) => format!("{:?}", char::from_u32(*value as u32).unwrap_or('\u{fffd}')),
+            ('U', TemplateValue::Int(value)) => format!("U+{value:04X}"),
+            ('v' | 'e' | 'E' | 'f' | 'F' | 'g' | 'G', TemplateValue::Float(value)) => self.float(verb, *value),
+            ('t', TemplateValue::Bool(value)) => value.to_string(),
+            ('d', TemplateValue::Duration(ns)) => self.signed(*ns < 0, ns.unsigned_abs().to_string()),
+            ('T', value) => value.kind().into(),
+            ('q', TemplateValue::Text(value)) => promql::lexer::go_quote(self.cut(value).as_bytes()),
+            ('x', TemplateValue::Text(value)) => value.bytes().map(|byte| format!("{byte:02x}")).collect(),
+            ('X', TemplateValue::Text(value)) => value.bytes().map(|byte| format!("{byte:02X}")).collect(),
+            ('s' | 'v', TemplateValue::Text(value)) => self.cut(value),
+            ('s', TemplateValue::Int(_) | TemplateValue::Float(_) | TemplateValue::Bool(_) | TemplateValue::Nil) => {
+                bad_verb(verb, arg)?
+            }
+            ('s' | 'v', value) => bounded_text(value)?,
+            _ => bad_verb(verb, arg)?,
+        };
+        Ok(self.pad(made, arg))
+    }
+
+    /// Truncates a text to the precision.
+    fn cut(&self, text: &str) -> String {
+        text.chars().take(self.precision.unwrap_or(usize::MAX)).collect()
+    }
+
+    fn hex(&self, prefix: &str, digits: String) -> String {
+        if self.sharp { format!("{prefix}{digits}") } else { digits }
+    }
+
+    fn signed(&self, is_negative: bool, digits: String) -> String {
+        let digits = format!("{}{digits}", "0".repeat(self.precision.unwrap_or(0).saturating_sub(digits.len())));
+        match (is_negative, self.plus, self.blank) {
+            (true, ..) => format!("-{digits}"),
+            (_, true, _) => format!("+{digits}"),
+            (.., true) => format!(" {digits}"),
+            _ => digits,
+        }
+    }
+
+    fn float(&self, verb: char, value: f64) -> String {
+        let decimals = self.precision.unwrap_or(6);
+        let made = match verb {
+            'f' | 'F' => number::fixed(value, decimals),
+            'e' | 'E' => number::scientific(value, decimals),
+            _ => self.precision.map_or_else(|| number::shortest(value), |digits| number::rounded(value, digits)),
+        };
+        let made = if matches!(verb, 'E' | 'G') { made.to_uppercase() } else { made };
+        match made.strip_prefix(['-', '+']) {
+            Some(digits) if !self.plus && made.starts_with('+') && self.blank => format!(" {digits}"),
+            Some(_) => made,
+            None => self.signed_float(made),
+        }
+    }
+
+    fn signed_float(&self, digits: String) -> String {
+        match (self.plus, self.blank) {
+            (true, _) => format!("+{digits}"),
+            (_, true) => format!(" {digits}"),
+            _ => digits,
+        }
+    }
+
+    fn pad(&self, made: String, arg: &TemplateValue) -> String {
+        let missing = self.width.saturating_sub(made.chars().count());
+        let is_finite = !matches!(arg, TemplateValue::Float(value) if !value.is_finite());
+        match (self.minus, self.zero && is_finite) {
+            _ if missing == 0 => made,
+            (true, _) => made + &" ".repeat(missing),
+            (_, true) => {
+                let digits = made.trim_start_matches(['-', '+', ' ']);
+                let sign = &made[..made.len() - digits.len()];
+                format!("{sign}{}{digits}", "0".repeat(missing))
+            }
+            _ => " ".repeat(missing) + &made,
+        }
+    }
+}
+
+fn bad_verb(verb: char, arg: &TemplateValue) -> Result<String, ExpandError> {
+    match arg {
+        TemplateValue::Nil => Ok(format!("%!{verb}(<nil>)")),
+        arg => Ok(format!("%!{verb}({}={})", arg.kind(), bounded_text(arg)?)),
+    }
+}
+
+/// A width or precision: digits, or `*` for the next argument.
+fn parse_count(rest: &mut &str, args: &mut std::slice::Iter<'_, TemplateValue>) -> Result<Option<usize>, ExpandError> {
+    let found = if let Some(after) = rest.strip_prefix('*') {
+        *rest = after;
+        match args.next() {
+            Some(TemplateValue::Int(count)) => usize::try_from(*count).ok(),
+            _ => return Err("%!(BADWIDTH)".into()),
+        }
+    } else {
+        let digits = rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len());
+        let found = rest[..digits].parse().unwrap_or(usize::MAX);
+        let found = (digits > 0).then_some(found);
+        *rest = &rest[digits..];
+        found
+    };
+    match found {
+        Some(count) if count > MAX_WIDTH => Err(format!("a width or precision is more than {MAX_WIDTH}").into()),
+        found => Ok(found),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn verbs_are_those_of_go() {
+        let (int, float, word) = (TemplateValue::Int(42), TemplateValue::Float(4.14159), TemplateValue::text("häuser"));
+        for (pattern, arg, want) in [
+            ("%d|%%", &int, "42|%"),
+            ("%5d|", &int, "   42|"),
+            ("%-5d|", &int, "42   |"),
+            ("%05d", &int, "00042"),
+            ("%+d", &int, "+42"),
+            ("%x %", &int, "2a %!(NOVERB)"),
+            ("%#X", &int, "0X2A"),
+            ("%.2f", &float, "4.14"),
+            ("%8.3f", &float, "   4.142"),
+            ("%08.3f", &float, "0004.142"),
+            ("%+.1e", &float, "+4.1e+00"),
+            ("%.3g", &float, "4.14"),
+            ("%v", &float, "4.14159"),
+            ("%.0f", &TemplateValue::Float(2.5), "2"),
+            ("%6.1f", &TemplateValue::Float(f64::INFINITY), "  +Inf"),
+            ("%-8s|", &word, "häuser  |"),
+            ("%.3s", &word, "häu"),
+            ("%q", &word, "\"häuser\""),
+            ("%d", &float, "%!d(float64=4.14159)"),
+            ("%s", &int, "%!s(int=42)"),
+            ("%f", &word, "%!f(string=häuser)"),
+            ("%t", &TemplateValue::Bool(true), "true"),
+            ("%T", &word, "string"),
+            ("%v %v", &int, "42 %!v(MISSING)"),
+            ("none", &int, "none%!(EXTRA int=42)"),
+            ("%s", &TemplateValue::Duration(1_500_000_000), "1.5s"),
+        ] {
+            assert_eq!(format(pattern, std::slice::from_ref(arg)), Ok(want.to_owned()), "{pattern} of {arg:?}");
+        }
+        assert_eq!(
+            format(
+                "%*d|%.*f",
+                &[TemplateValue::Int(4), TemplateValue::Int(7), TemplateValue::Int(1), TemplateValue::Float(0.25)]
+            ),
+            Ok("   7|0.2".into())
+        );
+        assert!(format("%99999999999999999999d", &[TemplateValue::Int(1)]).is_err());
+    }
+}

@@ -1,0 +1,23 @@
+//! Everything that tenants send to a ruler: rules, notification configurations, matchers, silences and alerts.
+#![no_main]
+
+use notifications::{ConfigSource, DispatchState, MatcherSet, NotificationConfig, Silence};
+
+libfuzzer_sys::fuzz_target!(|text: &str| {
+    for api in model::Signal::ALL {
+        let _ = ruler::lint_text("f".as_ref(), text, api);
+    }
+    let _ = MatcherSet::try_from(vec![text.to_owned()]);
+    let (config, json) = text.split_once('\0').unwrap_or((text, text));
+    if let Ok(silence) = serde_json::from_str::<Silence>(json) {
+        let stored = serde_json::to_string(&silence).expect("encodes");
+        assert_eq!(serde_json::from_str::<Silence>(&stored).expect("decodes"), silence);
+    }
+    let source = ConfigSource::Tenant { template_files: &Default::default() };
+    let (config, mut state) = (NotificationConfig::parse(config, source).unwrap_or_default(), DispatchState::default());
+    state.post(serde_json::from_str(json).unwrap_or_default(), &config, 10, 1);
+    for now in [1, 60_000, 600_000] {
+        state.plan(&config, &[], 10, now).iter().for_each(|planned| state.finish(planned, true, now));
+    }
+    assert!(DispatchState::decode(&state.encode(1000), 600_000).is_some());
+});

@@ -1,0 +1,76 @@
+//! A tenant's own notification configuration, at the route that Mimir has for it, and Alertmanager's status.
+
+use super::request::{RulerRequest, RulerResponse, json_response, yaml_response};
+use crate::error::RulerError;
+use crate::files::yaml;
+use crate::runtime::run_blocking;
+use crate::sources::saved::ConfigDocument;
+use alerting_store::DocumentKey::NotificationConfig;
+use axum::response::IntoResponse;
+use http::{StatusCode, header};
+use model::ByteSize;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+const MAX_CONFIG_SIZE: ByteSize = ByteSize(128 << 10);
+/// `amtool` compares it with its own.
+const ALERTMANAGER_VERSION: &str = "0.25.0";
+
+pub async fn get(request: RulerRequest) -> RulerResponse {
+    let saved = request.fetch_saved().await?;
+    // Grafana looks for this text.
+    let text = saved
+        .documents
+        .get(&NotificationConfig)
+        .ok_or_else(|| RulerError::NotFound("alertmanager storage object not found".into()))?;
+    let document: Value = serde_json::from_str(text).map_err(RulerError::invalid)?;
+    match request.parts.headers.get(header::ACCEPT).is_some_and(|accept| accept == "application/json") {
+        true => json_response(document),
+        false => yaml_response(yaml::to_yaml(&document)),
+    }
+}
+
+pub async fn set(request: RulerRequest) -> RulerResponse {
+    request.check_size(MAX_CONFIG_SIZE)?;
+    let text = run_blocking(|| {
+        let mut document: ConfigDocument = yaml::parse_yaml(&request.text()?).map_err(RulerError::Invalid)?;
+        document.template_files.get_or_insert_default();
+        match json!(document).to_string() {
+            // Aliases make it grow.
+            text if text.len() as u64 > 2 * MAX_CONFIG_SIZE.0 => Err(RulerError::BodyTooLarge(MAX_CONFIG_SIZE)),
+            text => document.parse_config().map(|_| text),
+        }
+    })?;
+    request
+        .ruler
+        .inner
+        .documents
+        .change(&request.tenant, |_| Ok(vec![(NotificationConfig, Some(text.as_str().into()))]))
+        .await?;
+    request.audit("notifications set", "configuration");
+    Ok(StatusCode::CREATED.into_response())
+}
+
+pub async fn delete(request: RulerRequest) -> RulerResponse {
+    request.ruler.inner.documents.change(&request.tenant, |_| Ok(vec![(NotificationConfig, None)])).await?;
+    request.audit("notifications removed", "configuration");
+    Ok(StatusCode::OK.into_response())
+}
+
+/// Of the configuration, readers see their tenant's routes and the names of its receivers.
+pub async fn status(request: RulerRequest) -> RulerResponse {
+    let config = request.ruler.inner.services.dispatchers.services.config(&*request.fetch_saved().await?);
+    let fixed = request.ruler.settings().tenant_labels(&request.tenant);
+    let receivers =
+        BTreeSet::from_iter(config.route.reachable_receivers(&fixed)).into_iter().map(|name| json!({ "name": name }));
+    let shown = json!({ "route": config.route.describe(&fixed), "receivers": receivers.collect::<Vec<_>>() });
+    json_response(json!({
+        "cluster": { "status": "ready", "peers": [] },
+        "config": { "original": yaml::to_yaml(&shown) },
+        "uptime": notifications::format_time(request.ruler.inner.started_at),
+        "versionInfo": {
+            "version": ALERTMANAGER_VERSION, "revision": concat!("ouro-", env!("CARGO_PKG_VERSION")),
+            "branch": "", "buildUser": "", "buildDate": "", "goVersion": "",
+        },
+    }))
+}

@@ -1,0 +1,184 @@
+//! Admits a request for one tenant, and passes it to its handler or to a ruler.
+
+use crate::backend::{RulerBackend, send_to_member};
+use crate::error::RulerError;
+use crate::files;
+use crate::ruler::Ruler;
+use crate::sources::saved::SavedAlerting;
+use axum::Json;
+use axum::body::{Body, Bytes};
+use axum::extract::{FromRequestParts, RawPathParams, Request, State};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodFilter, MethodRouter, on};
+use futures::future::BoxFuture;
+use http::request::Parts;
+use http::{HeaderMap, HeaderValue, header};
+use http_body_util::{BodyExt, Limited};
+use mesh::Mesh;
+use model::{ByteSize, Reason, Role, TenantId};
+use serde_json::json;
+use std::sync::Arc;
+use std::time::Duration;
+use tenancy::{RequestCaller, TENANT_HEADER, TenantLimits, TenantRight};
+
+const MAX_BODY_BYTES: usize = 4 << 20;
+const MAX_MEMBER_BODY_BYTES: usize = transport::link::MAX_MESSAGE_BYTES;
+/// A client that is still sending would see a reset connection instead of the reason.
+const MAX_DRAINED_BYTES: usize = 64 << 20;
+/// How long a ruler may take to respond. It waits less for the other rulers.
+const RULER_TIMEOUT: Duration = Duration::from_secs(8);
+/// Names the user of a forwarded request for the audit log.
+const ACTOR_HEADER: &str = "x-ouro-actor";
+
+#[derive(Clone)]
+pub enum ApiTarget {
+    ForUsers(Ruler),
+    ForMembers(Ruler),
+    AnyRuler(Mesh),
+}
+
+pub struct RulerRequest {
+    pub ruler: Ruler,
+    pub tenant: TenantId,
+    pub parts: Parts,
+    /// The values of the route's parameters, percent-decoded.
+    pub path: Vec<String>,
+    pub body: Bytes,
+    actor: String,
+}
+
+pub type RulerResponse = Result<Response, RulerError>;
+type RulerHandler = Arc<dyn Fn(RulerRequest) -> BoxFuture<'static, RulerResponse> + Send + Sync>;
+
+/// All handlers are boxed into one type, because axum's machinery is compiled again for each type.
+pub fn endpoint<F: Future<Output = RulerResponse> + Send + 'static>(
+    methods: MethodFilter,
+    handler: fn(RulerRequest) -> F,
+) -> MethodRouter<ApiTarget> {
+    boxed_endpoint(methods, Arc::new(move |request| Box::pin(handler(request))))
+}
+
+fn boxed_endpoint(methods: MethodFilter, handler: RulerHandler) -> MethodRouter<ApiTarget> {
+    on(methods, async move |State(target): State<ApiTarget>, request: Request| {
+        let uri = request.uri().clone();
+        serve(target, handler, request).await.unwrap_or_else(|error| failure(uri.path(), &error))
+    })
+}
+
+async fn serve(target: ApiTarget, handler: RulerHandler, request: Request) -> RulerResponse {
+    let (mut parts, body) = request.into_parts();
+    let caller = RequestCaller::take_from(&mut parts.extensions)?;
+    let only_reads = parts.method.is_safe() && parts.uri.path() != "/api/v1/alerts";
+    let tenants = caller.select_tenants(if only_reads { TenantRight::Read } else { TenantRight::Manage })?;
+    let [tenant] = tenants.try_into().map_err(|_| RulerError::ManyTenants)?;
+    let limit = if let ApiTarget::ForMembers(_) = target { MAX_MEMBER_BODY_BYTES } else { MAX_BODY_BYTES };
+    let body = read_body(body, limit).await?;
+    let (ruler, actor) = match target {
+        ApiTarget::AnyRuler(mesh) => return forward(mesh, parts, body, &tenant, caller.name()).await,
+        ApiTarget::ForUsers(ruler) => (ruler, caller.name().to_owned()),
+        ApiTarget::ForMembers(ruler) => {
+            let actor = parts.headers.get(ACTOR_HEADER).map(HeaderValue::as_bytes).unwrap_or_default();
+            (ruler, String::from_utf8_lossy(actor).into_owned())
+        }
+    };
+    let path = RawPathParams::from_request_parts(&mut parts, &()).await.map_err(RulerError::invalid)?;
+    let path = path.iter().map(|(_, value)| value.to_owned()).collect();
+    handler(RulerRequest { ruler, tenant, parts, path, body, actor }).await
+}
+
+async fn read_body(body: Body, limit: usize) -> Result<Bytes, RulerError> {
+    let (mut frames, mut bytes) = (Limited::new(body, limit + MAX_DRAINED_BYTES), Vec::new());
+    let too_large = || RulerError::BodyTooLarge(ByteSize(limit as u64));
+    while let Some(frame) = frames.frame().await {
+        if let Ok(data) = frame.map_err(|_| too_large())?.into_data()
+            && bytes.len() <= limit
+        {
+            bytes.extend_from_slice(&data);
+        }
+    }
+    if bytes.len() > limit { Err(too_large()) } else { Ok(bytes.into()) }
+}
+
+/// Rulers trust queriers, so they get the admitted tenant and never the client's header.
+async fn forward(mesh: Mesh, parts: Parts, body: Bytes, tenant: &TenantId, actor: &str) -> RulerResponse {
+    let mut failed = "no ruler is known yet".to_owned();
+    for (name, link) in RulerBackend::Cluster(mesh).other_members(Role::Ruler) {
+        let request = http::Request::builder()
+            .method(&parts.method)
+            .uri(parts.uri.path_and_query().map_or("/", |path| path.as_str()));
+        let request =
+            request.header(TENANT_HEADER, tenant.as_str()).header(ACTOR_HEADER, actor.replace(char::is_control, " "));
+        let mut request = request.body(body.clone()).map_err(RulerError::invalid)?;
+        request.headers_mut().extend(only_header(&parts.headers, header::ACCEPT));
+        match tokio::time::timeout(RULER_TIMEOUT, send_to_member(link, request)).await {
+            Ok(Ok(response)) => {
+                return Ok((
+                    response.status(),
+                    only_header(response.headers(), header::CONTENT_TYPE),
+                    Body::from(response.into_body()),
+                )
+                    .into_response());
+            }
+            Ok(Err(why)) => failed = format!("{name}: {why}"),
+            Err(_) => failed = format!("{name}: no answer within {RULER_TIMEOUT:?}"),
+        }
+    }
+    Err(RulerError::Unavailable(format!("no ruler answered: {failed}")))
+}
+
+fn only_header(headers: &HeaderMap, name: header::HeaderName) -> HeaderMap {
+    headers.get(&name).map(|value| (name, value.clone())).into_iter().collect()
+}
+
+/// Each API has its own format for errors.
+fn failure(path: &str, error: &RulerError) -> Response {
+    let (status, why) = (transport::status::http_status(error.reason()), error.to_string());
+    if path.starts_with("/prometheus/api/") {
+        let kind = match error.reason() {
+            Reason::Unprocessable => "execution",
+            Reason::Unavailable => "unavailable",
+            _ => "bad_data",
+        };
+        (status, Json(json!({ "status": "error", "errorType": kind, "error": why }))).into_response()
+    } else if path.starts_with("/alertmanager/") || path.starts_with("/api/v2/") {
+        (status, Json(why)).into_response()
+    } else {
+        (status, why + "\n").into_response()
+    }
+}
+
+pub fn json_response(value: serde_json::Value) -> RulerResponse {
+    Ok(Json(value).into_response())
+}
+
+pub fn yaml_response(text: String) -> RulerResponse {
+    Ok(([(header::CONTENT_TYPE, "application/yaml")], text).into_response())
+}
+
+impl RulerRequest {
+    pub async fn fetch_saved(&self) -> Result<Arc<SavedAlerting>, RulerError> {
+        self.ruler.inner.documents.fetch(&self.tenant).await
+    }
+
+    pub fn limits(&self) -> Arc<TenantLimits> {
+        self.ruler.inner.services.limits.tenant_limits(&self.tenant)
+    }
+
+    /// Returns all values of a parameter in the query string.
+    pub fn parameter(&self, wanted: &str) -> Vec<String> {
+        let pairs = url::form_urlencoded::parse(self.parts.uri.query().unwrap_or_default().as_bytes());
+        pairs.filter(|(name, value)| name == wanted && !value.is_empty()).map(|(_, value)| value.into_owned()).collect()
+    }
+
+    pub fn text(&self) -> Result<String, RulerError> {
+        files::decode(self.body.to_vec()).map_err(RulerError::Invalid)
+    }
+
+    pub fn check_size(&self, limit: ByteSize) -> Result<(), RulerError> {
+        if self.body.len() as u64 > limit.0 { Err(RulerError::BodyTooLarge(limit)) } else { Ok(()) }
+    }
+
+    pub fn audit(&self, event: &str, what: impl std::fmt::Debug) {
+        telemetry::audit(event, &self.actor, format_args!("{what:?} of {}", self.tenant));
+    }
+}

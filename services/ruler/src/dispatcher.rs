@@ -1,0 +1,151 @@
+//! Sends the notifications of each tenant from one ruler: the one with the lease on the tenant's slot. Other rulers pass
+//! their alerts to it. Its alerts and its notification log are a note of that slot, so the next holder continues.
+
+mod shared;
+mod tenant_task;
+
+pub use shared::{DispatchServices, read_operator_config};
+pub use tenant_task::{DISPATCH_NOTE, DispatchReport};
+
+use crate::backend::{RulerBackend, call_ruler};
+use crate::error::RulerError;
+use crate::runtime::lock;
+use crate::slot_lease::SlotLease;
+use axum::body::Bytes;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use model::{Role, TenantId};
+use notifications::PostedAlert;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::{Arc, Mutex};
+use tenant_task::{DispatchRequest, TenantDispatchTask};
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinHandle;
+
+const MAX_WAITING_REQUESTS: usize = 64;
+
+pub struct TenantDispatchers {
+    pub services: Arc<DispatchServices>,
+    backend: RulerBackend,
+    slots: Mutex<BTreeMap<u32, SlotDispatchers>>,
+}
+
+struct SlotDispatchers {
+    lease: SlotLease,
+    /// `None` once the slot is being handed over. A task ends when its sender is dropped.
+    tenants: Option<HashMap<TenantId, mpsc::Sender<DispatchRequest>>>,
+    tasks: Vec<JoinHandle<()>>,
+}
+
+impl TenantDispatchers {
+    pub fn new(services: Arc<DispatchServices>, backend: RulerBackend) -> TenantDispatchers {
+        TenantDispatchers { services, backend, slots: Mutex::default() }
+    }
+
+    /// Starts and stops dispatchers according to the leases.
+    pub async fn follow_leases(&self, held: &BTreeMap<u32, SlotLease>, wanted: &BTreeSet<u32>) {
+        lock(&self.slots).retain(|number, slot| {
+            slot.tenants.take_if(|_| slot.lease.is_revoked() || !wanted.contains(number));
+            slot.tenants.is_some() || slot.is_running()
+        });
+        let is_new =
+            |lease: &&SlotLease| wanted.contains(&lease.slot()) && !lock(&self.slots).contains_key(&lease.slot());
+        futures::future::join_all(held.values().filter(is_new).map(|lease| self.open_slot(lease))).await;
+    }
+
+    /// Whether the slot must not be released yet.
+    pub fn uses_slot(&self, number: u32) -> bool {
+        lock(&self.slots).get(&number).is_some_and(SlotDispatchers::is_running)
+    }
+
+    /// Returns tasks that end when the notifications on their way are logged.
+    pub fn stop(&self) -> Vec<JoinHandle<()>> {
+        std::mem::take(&mut *lock(&self.slots)).into_values().flat_map(|slot| slot.tasks).collect()
+    }
+
+    /// Posts alerts to the tenant's dispatcher on any ruler, which saves them before it answers. Without alerts, lists
+    /// those that fire.
+    pub async fn call_owner(
+        &self,
+        tenant: &TenantId,
+        alerts: Option<Vec<PostedAlert>>,
+    ) -> Result<DispatchReport, RulerError> {
+        if lock(&self.slots).get(&tenant_slot(tenant)).is_some_and(|slot| slot.tenants.is_some()) {
+            return self.call_own(tenant, alerts).await;
+        }
+        // Rulers are few, and only the holder knows for certain that it has the lease.
+        let body = alerts.map(|alerts| Bytes::from(serde_json::to_vec(&alerts).unwrap_or_default()));
+        let rulers = self.backend.other_members(Role::Ruler).into_iter();
+        let mut calls: FuturesUnordered<_> =
+            rulers.map(|(_, link)| call_ruler(link, "/ruler/alerts", tenant, body.clone())).collect();
+        while let Some(answer) = calls.next().await {
+            if let Ok(report) = answer {
+                return Ok(report);
+            }
+        }
+        Err(no_dispatcher(tenant))
+    }
+
+    /// Like `call_owner`, if this ruler is the owner.
+    pub async fn call_own(
+        &self,
+        tenant: &TenantId,
+        alerts: Option<Vec<PostedAlert>>,
+    ) -> Result<DispatchReport, RulerError> {
+        let sender = match lock(&self.slots).get_mut(&tenant_slot(tenant)).filter(|slot| slot.lease.check().is_ok()) {
+            Some(SlotDispatchers { tenants: Some(tenants), .. })
+                if alerts.is_none() && !tenants.contains_key(tenant) =>
+            {
+                return Ok(DispatchReport::default());
+            }
+            slot => slot.and_then(|slot| slot.sender(&self.services, tenant, None)),
+        };
+        let (reply, replied) = oneshot::channel();
+        let _ = sender.ok_or_else(|| no_dispatcher(tenant))?.send(DispatchRequest { alerts, reply }).await;
+        replied.await.map_err(|_| no_dispatcher(tenant))
+    }
+
+    async fn open_slot(&self, lease: &SlotLease) {
+        let notes = match lease.load_notes().await {
+            Ok(notes) => notes,
+            Err(error) => {
+                return tracing::warn!(slot = lease.slot(), %error, "failed to load notification logs; will retry");
+            }
+        };
+        let mut slot = SlotDispatchers { lease: lease.clone(), tenants: Some(HashMap::new()), tasks: Vec::new() };
+        for ((tenant, _), note) in notes.iter().filter(|((_, name), _)| name == DISPATCH_NOTE) {
+            slot.sender(&self.services, tenant, Some(note));
+        }
+        lock(&self.slots).insert(lease.slot(), slot);
+    }
+}
+
+impl SlotDispatchers {
+    fn is_running(&self) -> bool {
+        !self.tasks.iter().all(JoinHandle::is_finished)
+    }
+
+    /// Starts the tenant's task if it has none.
+    fn sender(
+        &mut self,
+        services: &Arc<DispatchServices>,
+        tenant: &TenantId,
+        note: Option<&str>,
+    ) -> Option<mpsc::Sender<DispatchRequest>> {
+        let sender = self.tenants.as_mut()?.entry(tenant.clone()).or_insert_with(|| {
+            let (sender, requests) = mpsc::channel(MAX_WAITING_REQUESTS);
+            let task = TenantDispatchTask::new(services.clone(), tenant.clone(), self.lease.clone(), note);
+            self.tasks.push(tokio::spawn(task.run(requests)));
+            sender
+        });
+        Some(sender.clone())
+    }
+}
+
+fn tenant_slot(tenant: &TenantId) -> u32 {
+    ring::key_slot(tenant.as_str().as_bytes(), rule_leases::SLOT_COUNT)
+}
+
+fn no_dispatcher(tenant: &TenantId) -> RulerError {
+    RulerError::Unavailable(format!("the alerts of {tenant} are moving to another ruler; try again in a few seconds"))
+}

@@ -1,0 +1,136 @@
+//! What the dispatchers of all tenants share: the operator's configuration, connections and counters.
+
+use crate::counters::{RulerCounters, increment};
+use crate::error::RulerError;
+use crate::files::{self, yaml};
+use crate::runtime::{lock, poll_blocking, run_blocking};
+use crate::settings::RulerSettings;
+use crate::slot_lease::SlotLease;
+use crate::sources::document_copy::DocumentCopy;
+use crate::sources::saved::SavedAlerting;
+use model::TenantId;
+use notifications::{ConfigSource, INTEGRATION_KINDS, NotificationConfig, PlannedNotification, SendOptions};
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use telemetry::Exposition;
+use tenancy::LimitTable;
+use tokio::sync::Semaphore;
+
+const MAX_CONNECTIONS: usize = 128;
+
+pub struct DispatchServices {
+    pub documents: Arc<DocumentCopy>,
+    pub limits: Arc<LimitTable>,
+    pub counters: Arc<RulerCounters>,
+    pub refused_alerts: AtomicU64,
+    settings: RulerSettings,
+    operator_config: Mutex<Arc<NotificationConfig>>,
+    has_config_fault: AtomicBool,
+    connections: Semaphore,
+    /// By integration, owner of the configuration, and outcome.
+    attempts: BTreeMap<[&'static str; 3], AtomicU64>,
+}
+
+/// Reads `ruler.notifications.file`. Without a path, nobody is notified.
+pub fn read_operator_config(path: &Path) -> Result<NotificationConfig, RulerError> {
+    let Some(folder) = path.parent() else { return Ok(NotificationConfig::default()) };
+    let read = || {
+        let text = files::read_text(path)?;
+        yaml::check_bounds(&text)?;
+        NotificationConfig::parse(&text, ConfigSource::Operator { folder }).map_err(|error| error.to_string())
+    };
+    read().map_err(|why| RulerError::File { place: format!("{} (ruler.notifications.file)", path.display()), why })
+}
+
+impl DispatchServices {
+    /// Fails if the operator's configuration is invalid: a ruler without it would drop notifications.
+    pub fn new(
+        settings: &RulerSettings,
+        documents: Arc<DocumentCopy>,
+        limits: Arc<LimitTable>,
+    ) -> Result<DispatchServices, RulerError> {
+        let owners = INTEGRATION_KINDS.into_iter().flat_map(|kind| [(kind, "operator"), (kind, "tenant")]);
+        let labels = owners.flat_map(|(kind, owner)| [[kind, owner, "sent"], [kind, owner, "failed"]]);
+        Ok(DispatchServices {
+            documents,
+            limits,
+            counters: Arc::default(),
+            refused_alerts: AtomicU64::new(0),
+            settings: settings.clone(),
+            operator_config: Mutex::new(Arc::new(read_operator_config(&settings.notifications.file)?)),
+            has_config_fault: AtomicBool::new(false),
+            connections: Semaphore::new(MAX_CONNECTIONS),
+            attempts: labels.map(|labels| (labels, AtomicU64::new(0))).collect(),
+        })
+    }
+
+    pub fn has_operator_config(&self) -> bool {
+        !self.settings.notifications.file.as_os_str().is_empty()
+    }
+
+    pub fn config(&self, saved: &SavedAlerting) -> Arc<NotificationConfig> {
+        saved.config.clone().unwrap_or_else(|| lock(&self.operator_config).clone())
+    }
+
+    pub async fn follow_operator_config(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(self.settings.reload).await;
+            let read = run_blocking(|| read_operator_config(&self.settings.notifications.file));
+            match (self.has_config_fault.swap(read.is_err(), Ordering::Relaxed), read) {
+                (_, Ok(config)) => *lock(&self.operator_config) = Arc::new(config),
+                (false, Err(error)) => {
+                    tracing::error!(%error, "invalid notification configuration; the previous one stays active")
+                }
+                (true, Err(_)) => {}
+            }
+        }
+    }
+
+    pub async fn send(
+        &self,
+        tenant: &TenantId,
+        lease: &SlotLease,
+        config: &NotificationConfig,
+        planned: &PlannedNotification,
+    ) -> Result<(), String> {
+        let _connection = self.connections.acquire().await;
+        lease.check().map_err(|error| error.to_string())?;
+        let RulerSettings { external_url, notifications: own, .. } = &self.settings;
+        let options = SendOptions {
+            tenant: tenant.as_str(),
+            external_url,
+            allowed_networks: &own.allowed_networks,
+            timeout: own.timeout,
+        };
+        let sent = poll_blocking(notifications::send_notification(config, planned, options)).await;
+        let owner = if config.is_from_operator { "operator" } else { "tenant" };
+        increment(&self.attempts[&[planned.kind, owner, if sent.is_ok() { "sent" } else { "failed" }]]);
+        sent.map_err(|error| format!("{}: {error}", planned.kind))
+    }
+
+    pub fn write_metrics(&self, out: &mut Exposition) {
+        for ([integration, config, outcome], count) in &self.attempts {
+            let labels = [("integration", *integration), ("config", config), ("outcome", outcome)];
+            out.counter(
+                "ouro_receiver_notifications_total",
+                "Attempts to notify receivers.",
+                &labels,
+                count.load(Ordering::Relaxed),
+            );
+        }
+        out.counter(
+            "ouro_alerts_refused_total",
+            "Alerts above the limit of their tenant.",
+            &[],
+            self.refused_alerts.load(Ordering::Relaxed),
+        );
+        out.gauge(
+            "ouro_notification_file_fault",
+            "1 while ruler.notifications.file is invalid.",
+            &[],
+            self.has_config_fault.load(Ordering::Relaxed).into(),
+        );
+    }
+}

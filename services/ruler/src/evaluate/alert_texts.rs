@@ -1,0 +1,179 @@
+//! Turns the result of an alerting rule into alerts: expands templates, and runs the queries that they ask for.
+
+use super::RuleEvaluator;
+use crate::alert::FoundAlert;
+use crate::error::RulerError;
+use crate::group::{AlertingSpec, GroupSource, RuleGroup, RuleSpec};
+use crate::record::{LabeledSample, RecordedValue};
+use crate::runtime::poll_blocking;
+use logql::LogqlExpr;
+use logql::ast::{LabelFilterExpr, MetricExpr, PipelineStage};
+use model::{Labels, LabelsBuilder, Matcher, Signal};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use templates::{AlertData, AlertTemplate, ExpandError, QueryAnswers};
+use tokio::time::Instant;
+
+/// For one evaluation of a rule. Further alerts get no lines.
+const MAX_LINE_QUERIES: usize = 20;
+const MAX_LINE_CHARS: usize = 1000;
+/// How far `lines` looks back if its query has no range.
+const DEFAULT_LINE_RANGE_NS: i64 = 15 * 60 * 1_000_000_000;
+/// For all alerts of a rule that a tenant has saved.
+const MAX_TEXT_BYTES: usize = 8 << 20;
+
+type NamedTemplates<'a> = Vec<(&'a String, AlertTemplate)>;
+
+struct AlertBuilder<'a> {
+    evaluator: &'a RuleEvaluator,
+    group: &'a RuleGroup,
+    rule: &'a RuleSpec,
+    at: i64,
+    answers: QueryAnswers,
+    lines: HashMap<String, Vec<String>>,
+    line_queries: usize,
+    text_bytes: usize,
+    begun: Instant,
+}
+
+/// Returns the series that an alerting rule matches: labels, annotations and values.
+pub async fn find_alerts(
+    evaluator: &RuleEvaluator,
+    group: &RuleGroup,
+    rule: &RuleSpec,
+    alerting: &AlertingSpec,
+    at: i64,
+) -> Result<Vec<FoundAlert>, RulerError> {
+    let samples = evaluator.storage.query_instant(group.into(), rule.signal, &rule.expr, at).await?;
+    if samples.is_empty() {
+        return Ok(Vec::new());
+    }
+    let (answers, lines, line_queries, text_bytes) = Default::default();
+    let builder =
+        AlertBuilder { evaluator, group, rule, at, answers, lines, line_queries, text_bytes, begun: Instant::now() };
+    poll_blocking(builder.build_all(alerting, samples)).await
+}
+
+impl AlertBuilder<'_> {
+    async fn build_all(
+        mut self,
+        alerting: &AlertingSpec,
+        samples: Vec<LabeledSample<RecordedValue>>,
+    ) -> Result<Vec<FoundAlert>, RulerError> {
+        let (labels, annotations) = (parse_templates(&self.rule.labels)?, parse_templates(&alerting.annotations)?);
+        let (mut found, mut seen) = (Vec::new(), HashSet::new());
+        for (metric, value) in samples {
+            // Prometheus raises alerts for histograms too, with the value 0.
+            let (metric, value) = (Labels::from_pairs(metric), value.as_float().unwrap_or(0.0));
+            self.lines.remove("");
+            let mut built = LabelsBuilder::from(&metric);
+            built.remove(model::labels::METRIC_NAME);
+            for (name, text) in self.expand_all(&labels, &metric, value).await? {
+                built.set(name, text);
+            }
+            let built = built.set("alertname", self.rule.name.as_str()).build();
+            if !seen.insert(built.clone()) {
+                return Err(RulerError::DuplicateSeries("alert"));
+            }
+            found.push((built, self.expand_all(&annotations, &metric, value).await?, value));
+        }
+        Ok(found)
+    }
+
+    /// The error of a template becomes its text, as in Prometheus.
+    async fn expand_all(
+        &mut self,
+        templates: &NamedTemplates<'_>,
+        labels: &Labels,
+        value: f64,
+    ) -> Result<BTreeMap<String, String>, RulerError> {
+        let (mut texts, timeout) = (BTreeMap::new(), self.evaluator.settings.timeout);
+        for (name, template) in templates {
+            let text = self
+                .expand(template, labels, value)
+                .await
+                .unwrap_or_else(|why| format!("<error expanding template: {why}>"));
+            self.text_bytes += name.len() + text.len();
+            if matches!(self.group.source, GroupSource::Api(_))
+                && (self.text_bytes > MAX_TEXT_BYTES || self.begun.elapsed() > timeout)
+            {
+                return Err(RulerError::Invalid(format!(
+                    "the templates need more than {MAX_TEXT_BYTES} bytes or {timeout:?}; aggregate to fewer alerts"
+                )));
+            }
+            texts.insert(name.to_string(), text);
+        }
+        Ok(texts)
+    }
+
+    async fn expand(&mut self, template: &AlertTemplate, labels: &Labels, value: f64) -> Result<String, RulerError> {
+        let RuleEvaluator { settings, storage, .. } = self.evaluator;
+        loop {
+            let (external_labels, external_url) = (&settings.external_labels, &settings.external_url);
+            let data = AlertData { labels, external_labels, external_url, value, time: self.at, lines: &self.lines };
+            match template.expand(&data, &self.answers) {
+                Err(ExpandError::MissingAnswer(query)) => {
+                    let found = storage.query_floats(self.group.into(), &query, self.at).await?;
+                    self.answers.insert(query, found);
+                }
+                Err(ExpandError::MissingLines(_)) if self.line_queries == MAX_LINE_QUERIES => {
+                    return Ok(format!("(only {MAX_LINE_QUERIES} alerts of a rule have lines)"));
+                }
+                Err(ExpandError::MissingLines(query)) => {
+                    self.line_queries += 1;
+                    let found = self.fetch_lines(&query, labels).await?;
+                    self.lines.insert(query, found);
+                }
+                expanded => return expanded.map_err(RulerError::invalid),
+            }
+        }
+    }
+
+    /// An empty query stands for the rule's expression, narrowed to the labels of the alert's series.
+    async fn fetch_lines(&self, query: &str, labels: &Labels) -> Result<Vec<String>, RulerError> {
+        let (query, labels) = match (query, self.rule.signal) {
+            ("", Signal::Metrics) => {
+                return Err(RulerError::invalid("in a rule over metrics, lines needs a log query"));
+            }
+            ("", Signal::Logs) => (&*self.rule.expr, labels.clone()),
+            _ => (query, Labels::empty()),
+        };
+        let (log, range_ns, offset_ns) = match logql::parse(query).map_err(RulerError::invalid)? {
+            LogqlExpr::Log(log) => (log, DEFAULT_LINE_RANGE_NS, 0),
+            LogqlExpr::Metric(metric) => {
+                let Some(mut range) = metric.first_range().cloned() else { return Ok(Vec::new()) };
+                let of_lines = labels.iter().filter(|(name, _)| !adds_label(&metric, name));
+                range.log.stages.extend(
+                    of_lines
+                        .map(|(name, value)| PipelineStage::Label(LabelFilterExpr::Text(Matcher::equal(name, value)))),
+                );
+                (range.log, range.range, range.offset)
+            }
+        };
+        // A range includes its end, and a log query its start.
+        let end = self.at.saturating_mul(1_000_000).saturating_sub(offset_ns).saturating_add(1);
+        let lines = self
+            .evaluator
+            .storage
+            .query_lines(self.group.into(), &log.to_string(), end.saturating_sub(range_ns)..end)
+            .await?;
+        Ok(lines.iter().map(|line| line.trim_end().chars().take(MAX_LINE_CHARS).collect()).collect())
+    }
+}
+
+/// Whether an expression sets a label after lines were counted, so that they cannot be found by it.
+fn adds_label(expr: &MetricExpr, name: &str) -> bool {
+    match expr {
+        MetricExpr::LabelReplace(replace) => replace.destination == name || adds_label(&replace.inner, name),
+        MetricExpr::Aggregation(aggregation) => adds_label(&aggregation.inner, name),
+        MetricExpr::Binary(binary) => {
+            let mut joined =
+                binary.matching.iter().flat_map(|matching| &matching.group).flat_map(|group| &group.include);
+            joined.any(|joined| joined == name) || adds_label(&binary.left, name) || adds_label(&binary.right, name)
+        }
+        MetricExpr::Literal(_) | MetricExpr::Vector(_) | MetricExpr::Range(_) => false,
+    }
+}
+
+fn parse_templates(texts: &BTreeMap<String, String>) -> Result<NamedTemplates<'_>, RulerError> {
+    texts.iter().map(|(name, text)| Ok((name, AlertTemplate::parse(text).map_err(RulerError::Invalid)?))).collect()
+}

@@ -1,0 +1,137 @@
+//! The active rules of all tenants: those of files, those that were saved through the API, and shipped ones.
+
+pub mod document_copy;
+mod file_watcher;
+pub mod saved;
+
+use crate::files::GroupOrigin;
+use crate::group::{GroupKey, GroupSource, RuleGroup};
+use crate::runtime::run_blocking;
+use crate::settings::RulerSettings;
+use document_copy::DocumentCopy;
+use file_watcher::RuleFileWatcher;
+use model::TenantId;
+use node::ProcessNode;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tenancy::{LimitTable, ShippedRules};
+use tokio::sync::watch;
+
+/// The active rules.
+#[derive(Debug, Clone, Default)]
+pub struct RuleSet {
+    pub groups: BTreeMap<GroupKey, Arc<RuleGroup>>,
+    /// Errors of rule files, with their tenants. The previous groups of such a file stay active.
+    pub file_faults: Vec<(TenantId, String)>,
+    /// Errors of the rules folder.
+    pub folder_faults: Vec<String>,
+}
+
+impl RuleSet {
+    /// Returns the groups of a tenant, by file and name.
+    pub fn groups_of<'a>(&'a self, tenant: &'a TenantId) -> impl Iterator<Item = (&'a GroupKey, &'a Arc<RuleGroup>)> {
+        self.groups.iter().filter(move |((owner, _), _)| owner == tenant)
+    }
+
+    pub fn faults(&self) -> usize {
+        self.file_faults.len() + self.folder_faults.len()
+    }
+}
+
+pub struct RuleSources {
+    files: watch::Receiver<Arc<RuleSet>>,
+    documents: Arc<DocumentCopy>,
+    shipped: watch::Sender<Vec<Arc<RuleGroup>>>,
+    combined: watch::Sender<Arc<RuleSet>>,
+}
+
+impl RuleSources {
+    /// Loads the files, and follows all sources until the process stops.
+    pub fn start(
+        settings: &RulerSettings,
+        documents: Arc<DocumentCopy>,
+        limits: Arc<LimitTable>,
+        node: &ProcessNode,
+    ) -> Arc<RuleSources> {
+        let watcher = RuleFileWatcher::new(settings.folder.clone(), settings.interval, settings.reload);
+        let (shipped, combined) = Default::default();
+        let sources = Arc::new(RuleSources { files: watcher.rules(), documents, shipped, combined });
+        sources.combine();
+        node.spawn("ruler: files", watcher.run(node.stop_signal()));
+        node.spawn_until_stop("ruler: sources", sources.clone().follow(limits, settings.clone()));
+        sources
+    }
+
+    pub fn watch(&self) -> watch::Receiver<Arc<RuleSet>> {
+        self.combined.subscribe()
+    }
+
+    pub fn current(&self) -> Arc<RuleSet> {
+        self.combined.borrow().clone()
+    }
+
+    /// Makes the latest state of all sources the active rules.
+    pub fn combine(&self) {
+        self.combined.send_modify(|combined| {
+            let mut rules = RuleSet::clone(&self.files.borrow());
+            rules.groups.extend(self.shipped.borrow().iter().map(|group| (group.key(), group.clone())));
+            for (tenant, saved) in self.documents.all().iter().flat_map(|all| &all.tenants) {
+                rules.groups.extend(saved.groups.values().map(|saved| (saved.group.key(), saved.group.clone())));
+                rules.file_faults.extend(saved.faults.iter().map(|fault| (tenant.clone(), fault.clone())));
+            }
+            *combined = Arc::new(rules);
+        });
+    }
+
+    async fn follow(self: Arc<Self>, limits: Arc<LimitTable>, settings: RulerSettings) {
+        let (mut files, mut documents) = (self.files.clone(), self.documents.watch());
+        let (mut reloads, mut chosen) = (tokio::time::interval(settings.reload), BTreeMap::new());
+        documents.mark_changed();
+        loop {
+            tokio::select! {
+                Ok(()) = files.changed() => {}
+                Ok(()) = documents.changed() => {}
+                _ = reloads.tick() => {
+                    if std::mem::replace(&mut chosen, tenants_by_set(&limits)) == chosen {
+                        continue;
+                    }
+                    self.shipped.send_replace(run_blocking(|| shipped_groups(&chosen, settings.interval)));
+                }
+            }
+            self.combine();
+        }
+    }
+}
+
+fn tenants_by_set(limits: &LimitTable) -> BTreeMap<ShippedRules, Vec<TenantId>> {
+    let mut chosen: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for tenant in limits.named_tenants().into_iter().chain([TenantId::anonymous()]) {
+        limits
+            .tenant_limits(&tenant)
+            .rules
+            .shipped
+            .iter()
+            .for_each(|set| chosen.entry(*set).or_default().push(tenant.clone()));
+    }
+    chosen
+}
+
+fn shipped_groups(chosen: &BTreeMap<ShippedRules, Vec<TenantId>>, interval: Duration) -> Vec<Arc<RuleGroup>> {
+    let mut groups = Vec::new();
+    for (set, tenants) in chosen {
+        let (file, text) = match set {
+            ShippedRules::Application => ("application", include_str!("../../../deploy/alerts/application.yaml")),
+            ShippedRules::Kubernetes => ("kubernetes", include_str!("../../../deploy/alerts/kubernetes.yaml")),
+            ShippedRules::Ouro => ("ouro", include_str!("../../../deploy/alerts/ouro.yaml")),
+        };
+        let origin =
+            GroupOrigin { tenant: &TenantId::ouro(), source: GroupSource::Shipped, file, place: file.into(), interval };
+        for (group, _) in origin.parse_file(text).expect("tests evaluate the shipped rules").groups {
+            groups.extend(
+                tenants.iter().map(|tenant| Arc::new(RuleGroup { tenant: tenant.clone(), ..(*group).clone() })),
+            );
+        }
+    }
+    groups
+}

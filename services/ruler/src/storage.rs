@@ -1,0 +1,217 @@
+//! The rows that rules read and write. Times are Unix milliseconds.
+
+pub mod memory_rows;
+
+use crate::backend::RulerBackend;
+use crate::error::RulerError;
+use crate::group::RuleGroup;
+use crate::record::{self, LabeledSample, RecordedValue};
+use crate::runtime::lock;
+use memory_rows::MemoryRows;
+use model::{Labels, Signal, TenantId};
+use notifications::LabelMap;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use templates::MAX_LINES;
+use tenancy::LimitTable;
+
+pub enum RuleStorage {
+    Remote(RemoteRows),
+    /// For unit tests of rules.
+    Memory(Mutex<MemoryRows>),
+}
+
+pub struct RemoteRows {
+    pub backend: RulerBackend,
+    pub limits: Arc<LimitTable>,
+    pub timeout: Duration,
+}
+
+/// Whose rows a query reads.
+#[derive(Clone, Copy)]
+pub struct QueryTenants<'a> {
+    pub owner: &'a TenantId,
+    /// Empty for the owner's.
+    pub sources: &'a [TenantId],
+}
+
+impl<'a> From<&'a RuleGroup> for QueryTenants<'a> {
+    fn from(group: &'a RuleGroup) -> QueryTenants<'a> {
+        QueryTenants { owner: &group.tenant, sources: &group.source_tenants }
+    }
+}
+
+impl QueryTenants<'_> {
+    /// Returns the value of `X-Scope-OrgID`, if the owner may read all sources.
+    pub fn authorize(self, limits: &LimitTable) -> Result<String, RulerError> {
+        let (QueryTenants { owner, sources }, limits) = (self, limits.tenant_limits(self.owner));
+        match sources.iter().find(|source| *source != owner && !limits.rules.source_tenants.contains(source)) {
+            Some(source) => Err(RulerError::Invalid(format!(
+                "source_tenants: rules of {owner} may not read {source} (limits.rules.source_tenants)"
+            ))),
+            None if sources.is_empty() => Ok(owner.to_string()),
+            None => Ok(sources.iter().map(TenantId::as_str).collect::<Vec<_>>().join("|")),
+        }
+    }
+}
+
+impl RuleStorage {
+    pub async fn query_instant(
+        &self,
+        tenants: QueryTenants<'_>,
+        signal: Signal,
+        query: &str,
+        at: i64,
+    ) -> Result<Vec<LabeledSample<RecordedValue>>, RulerError> {
+        let form = query_form(query, &[("time", at)]);
+        match (self, signal) {
+            (Self::Memory(rows), _) => lock(rows).query_instant(signal, query, at),
+            (Self::Remote(rows), Signal::Metrics) => {
+                record::parse_samples(&rows.query("/prometheus/api/v1/query", tenants, form).await?)
+            }
+            (Self::Remote(rows), Signal::Logs) => {
+                parse_log_samples(&rows.query("/loki/api/v1/query", tenants, form).await?)
+            }
+        }
+    }
+
+    /// Evaluates PromQL, and leaves out histograms.
+    pub async fn query_floats(
+        &self,
+        tenants: QueryTenants<'_>,
+        query: &str,
+        at: i64,
+    ) -> Result<Vec<LabeledSample>, RulerError> {
+        let samples = self.query_instant(tenants, Signal::Metrics, query, at).await?;
+        Ok(samples.into_iter().filter_map(|(labels, value)| Some((labels, value.as_float()?))).collect())
+    }
+
+    /// Returns the series that a query had before this ruler's first evaluation. A unit test has no such time.
+    pub async fn query_earlier_series(
+        &self,
+        tenants: QueryTenants<'_>,
+        signal: Signal,
+        query: &str,
+        [start, end, step]: [i64; 3],
+    ) -> Result<Vec<LabelMap>, RulerError> {
+        let Self::Remote(rows) = self else { return Ok(Vec::new()) };
+        let path = if signal == Signal::Logs { "/loki/api/v1/query_range" } else { "/prometheus/api/v1/query_range" };
+        record::parse_label_sets(
+            &rows.query(path, tenants, query_form(query, &[("start", start), ("end", end), ("step", step)])).await?,
+        )
+    }
+
+    /// Returns the newest lines of a log query, oldest first.
+    pub async fn query_lines(
+        &self,
+        tenants: QueryTenants<'_>,
+        query: &str,
+        range_ns: Range<i64>,
+    ) -> Result<Vec<String>, RulerError> {
+        let mut entries = match self {
+            Self::Memory(rows) => lock(rows).query_entries(query, range_ns)?,
+            Self::Remote(rows) => {
+                let Range { start, end } = range_ns;
+                let form =
+                    format!("{}&start={start}&end={end}&limit={MAX_LINES}&direction=backward", query_form(query, &[]));
+                parse_entries(&rows.query("/loki/api/v1/query_range", tenants, form).await?)?
+            }
+        };
+        entries.reverse();
+        entries.sort_by_key(|(time_ns, _)| *time_ns);
+        Ok(entries.into_iter().map(|(_, line)| line).collect())
+    }
+
+    pub async fn push(&self, tenant: &TenantId, series: &[(Labels, RecordedValue)], at: i64) -> Result<(), RulerError> {
+        match self {
+            Self::Memory(rows) => series
+                .iter()
+                .for_each(|(labels, value)| lock(rows).push_samples(labels, value.as_float().map(|value| (at, value)))),
+            Self::Remote(rows) => {
+                rows.backend
+                    .push(tenant, wire::snappy::compress(&record::encode_push(series, at)), rows.timeout)
+                    .await?
+            }
+        }
+        Ok(())
+    }
+}
+
+impl RemoteRows {
+    /// Checks the sources for each query, so that a withdrawn permission takes effect at once.
+    async fn query(&self, path: &'static str, tenants: QueryTenants<'_>, form: String) -> Result<Vec<u8>, RulerError> {
+        self.backend.query(path, &tenants.authorize(&self.limits)?, form, self.timeout).await
+    }
+}
+
+fn seconds(millis: i64) -> String {
+    format!("{}.{:03}", millis.div_euclid(1000), millis.rem_euclid(1000))
+}
+
+fn query_form(query: &str, times: &[(&str, i64)]) -> String {
+    let mut form = url::form_urlencoded::Serializer::new(String::new());
+    form.append_pair("query", query);
+    for (name, time) in times {
+        form.append_pair(name, &seconds(*time));
+    }
+    // Recorded series have no mark for partial results, so partial results are errors.
+    form.append_pair("partial_response", "false").finish()
+}
+
+#[derive(Deserialize)]
+struct LokiAnswer<T> {
+    data: LokiAnswerData<T>,
+}
+
+#[derive(Deserialize)]
+struct LokiAnswerData<T> {
+    result: T,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum LokiInstantResult {
+    Vector(Vec<LokiAnswerSample>),
+    Scalar((f64, String)),
+}
+
+#[derive(Deserialize)]
+struct LokiAnswerSample {
+    metric: LabelMap,
+    value: (f64, String),
+}
+
+#[derive(Deserialize)]
+struct LokiAnswerStream {
+    values: Vec<(String, String)>,
+}
+
+fn parse_result<T: DeserializeOwned>(answer: &[u8]) -> Result<T, RulerError> {
+    Ok(serde_json::from_slice::<LokiAnswer<T>>(answer)
+        .map_err(|e| RulerError::InvalidAnswer(e.to_string()))?
+        .data
+        .result)
+}
+
+fn parse_number<T: std::str::FromStr>(text: &str) -> Result<T, RulerError> {
+    text.parse().map_err(|_| RulerError::InvalidAnswer(format!("{text:?} is not a number")))
+}
+
+fn parse_log_samples(answer: &[u8]) -> Result<Vec<LabeledSample<RecordedValue>>, RulerError> {
+    let samples = match parse_result(answer)? {
+        LokiInstantResult::Vector(samples) => samples,
+        LokiInstantResult::Scalar(value) => vec![LokiAnswerSample { metric: LabelMap::new(), value }],
+    };
+    samples
+        .into_iter()
+        .map(|sample| Ok((sample.metric, RecordedValue::Float(parse_number(&sample.value.1)?))))
+        .collect()
+}
+
+fn parse_entries(answer: &[u8]) -> Result<Vec<(i64, String)>, RulerError> {
+    let entries = parse_result::<Vec<LokiAnswerStream>>(answer)?.into_iter().flat_map(|stream| stream.values);
+    entries.map(|(time_ns, line)| Ok((parse_number(&time_ns)?, line))).collect()
+}

@@ -1,0 +1,91 @@
+//! Float samples and log lines in memory, which the real query engines read.
+
+use crate::error::RulerError;
+use crate::record::{LabeledSample, RecordedValue, label_map};
+use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SeriesIter, SeriesSource, SourceError};
+use eval::value::{QueryValue, SampleValue};
+use model::{Labels, LogPage, Matcher, SeriesSamples, Signal, TimeRange};
+use promql::PromqlOptions;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use templates::MAX_LINES;
+
+#[derive(Default)]
+pub struct MemoryRows {
+    pub options: PromqlOptions,
+    pub streams: Vec<LogPage>,
+    series: BTreeMap<Labels, BTreeMap<i64, f64>>,
+}
+
+impl MemoryRows {
+    pub fn push_samples(&mut self, labels: &Labels, samples: impl IntoIterator<Item = (i64, f64)>) {
+        self.series.entry(labels.clone()).or_default().extend(samples);
+    }
+
+    pub fn query_instant(
+        &self,
+        signal: Signal,
+        query: &str,
+        at: i64,
+    ) -> Result<Vec<LabeledSample<RecordedValue>>, RulerError> {
+        let value = if signal == Signal::Logs {
+            let expr = logql::parse(query).map_err(RulerError::invalid)?;
+            logql::evaluate_instant(self, &expr, at.saturating_mul(1_000_000), &Default::default())
+                .map_err(RulerError::invalid)?
+        } else {
+            let expr = promql::parse(query).map_err(RulerError::invalid)?;
+            promql::evaluate_instant(self, &expr, at, &self.options).map_err(RulerError::invalid)?.value
+        };
+        let recorded = |value: &SampleValue| match value {
+            SampleValue::Float(value) => RecordedValue::Float(*value),
+            SampleValue::Histogram(value) => RecordedValue::Histogram(Box::new((**value).clone())),
+        };
+        match value {
+            QueryValue::Scalar(points) => {
+                Ok(points.iter().map(|(_, value)| (BTreeMap::new(), RecordedValue::Float(*value))).collect())
+            }
+            QueryValue::Vector(samples) => {
+                Ok(samples.iter().map(|sample| (label_map(&sample.labels), recorded(&sample.value))).collect())
+            }
+            _ => Err(RulerError::invalid("the result is neither a vector nor a scalar")),
+        }
+    }
+
+    /// Returns the newest lines with their times.
+    pub fn query_entries(&self, query: &str, range_ns: Range<i64>) -> Result<Vec<(i64, String)>, RulerError> {
+        let expr = logql::parse(query).map_err(RulerError::invalid)?;
+        let streams = logql::select_entries(
+            self,
+            &expr,
+            range_ns.start,
+            range_ns.end,
+            MAX_LINES,
+            LogDirection::Backward,
+            &Default::default(),
+        );
+        let entries = streams.map_err(RulerError::invalid)?.into_iter().flat_map(|stream| stream.entries);
+        Ok(entries.map(|entry| (entry.time_ns, entry.line)).collect())
+    }
+}
+
+impl SeriesSource for MemoryRows {
+    fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
+        let mut found = Vec::new();
+        for (labels, samples) in self.series.iter().filter(|(labels, _)| Matcher::all_match(matchers, *labels)) {
+            let (times, values): (Vec<i64>, Vec<f64>) =
+                samples.range(range.min..).take_while(|(time, _)| **time <= range.max).unzip();
+            found.push(SeriesSamples { times: times.into(), values, ..SeriesSamples::new(labels.clone()) });
+        }
+        Ok(Box::new(found.into_iter().filter(|series| !series.is_empty()).map(Ok)))
+    }
+}
+
+impl LogSource for MemoryRows {
+    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
+        let (matchers, range) = (selection.matchers.clone(), selection.range);
+        let streams = self.streams.iter().filter(move |page| Matcher::all_match(&matchers, &page.labels));
+        let pages =
+            streams.map(move |page| page.select_rows((0..page.len()).filter(|row| range.contains(page.times[*row]))));
+        Ok(Box::new(pages.filter(|page| !page.is_empty()).map(Ok)))
+    }
+}
