@@ -68,6 +68,9 @@ groups:
           description: >-
             Click the application on Ouro's home page for the stack trace and the release after which it began. This
             alert ends after 30 minutes even if the exception goes on, and returns only after a week without it.
+          lines: >-
+            {{ lines 5 (printf `count_over_time({service_name=%q} |= "%s: " [35m])`
+            $labels.service_name $labels.exception_name) }}
 
       # Only for applications that log day and night: in 23 of 24 hours, and nearly always ten lines in five minutes.
       - alert: ApplicationLogsMissing

@@ -1,0 +1,230 @@
+# ouro rules test application.test.yaml
+# A test evaluates all groups at one interval. It must be that of application-history, whose samples are counted.
+rule_files: [application.yaml]
+evaluation_interval: 5m
+tests:
+  - name: failing requests fire, but not on a tiny site or as a small share
+    input_logs:
+      - stream: '{service_name="shop"}'
+        lines:
+          - {at: 1s, every: 10s, count: 60, line: '"GET /cart HTTP/1.1" 500 12'}
+          - {at: 2s, every: 10s, count: 60, line: '{"DownstreamStatus":200}'}
+          - {at: 3s, every: 5s, count: 120, line: 'path=/ status=404 bytes=500'}
+      - stream: '{service_name="tiny"}'
+        lines:
+          - {at: 1s, every: 1m, count: 10, line: '"GET /cart HTTP/1.1" 500 12'}
+      - stream: '{service_name="large"}'
+        lines:
+          - {at: 1s, every: 20s, count: 30, line: '"GET /cart HTTP/1.1" 500 12'}
+          - {at: 1s, every: 1s, count: 600, line: 'status=200'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: ApplicationRequestsFailing, exp_alerts: []}
+      - eval_time: 10m
+        alertname: ApplicationRequestsFailing
+        exp_alerts:
+          - exp_labels: {severity: critical, service_name: shop}
+            exp_annotations:
+              summary: '25% of the requests in the log of shop fail'
+              description: >-
+                Click the application on Ouro's home page to see what changed. If the failures began with a release, roll it
+                back. A status from 502 to 504 usually means that a proxy gets no answer: check that the application runs.
+              lines: |-
+                "GET /cart HTTP/1.1" 500 12
+                "GET /cart HTTP/1.1" 500 12
+                "GET /cart HTTP/1.1" 500 12
+                "GET /cart HTTP/1.1" 500 12
+                "GET /cart HTTP/1.1" 500 12
+      - {eval_time: 30m, alertname: ApplicationRequestsFailing, exp_alerts: []}
+
+  - name: lasting errors fire, a few or a burst do not
+    input_logs:
+      - stream: '{service_name="shop"}'
+        lines:
+          - {at: 1s, every: 10s, count: 90, line: 'level=error msg="no database"'}
+          - {at: 2s, every: 10s, count: 90, line: 'level=info msg=done'}
+      - stream: '{service_name="tiny"}'
+        lines:
+          - {at: 1s, every: 1m, count: 15, line: 'level=error msg="no database"'}
+      - stream: '{service_name="burst"}'
+        lines:
+          - {at: 1s, every: 1s, count: 100, line: 'level=error msg="no database"'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: ApplicationLoggingErrors, exp_alerts: []}
+      - eval_time: 15m
+        alertname: ApplicationLoggingErrors
+        exp_alerts:
+          - exp_labels: {severity: warning, service_name: shop}
+            exp_annotations:
+              summary: '50% of the lines of shop are errors'
+              description: >-
+                Click the application on Ouro's home page to see which errors rose, and when. If they are harmless, log them
+                at a lower level, so that they do not hide others.
+              lines: |-
+                level=error msg="no database"
+                level=error msg="no database"
+                level=error msg="no database"
+                level=error msg="no database"
+                level=error msg="no database"
+
+  - name: a new exception fires, but not a known one, a single one, or one of a new application
+    input_logs:
+      - stream: '{service_name="shop"}'
+        lines:
+          - {at: 1s, every: 1m, count: 130, line: 'ValueError: as always'}
+          - {at: 80m, every: 1m, count: 50, line: 'KeyError: DATABASE_URL'}
+          - {at: 80m, every: 1m, count: 1, line: 'java.io.IOException: once'}
+      - stream: '{service_name="young"}'
+        lines:
+          - {at: 70m, every: 1m, count: 60, line: 'KeyError: DATABASE_URL'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: ApplicationNewException, exp_alerts: []}
+      - eval_time: 90m
+        alertname: ApplicationNewException
+        exp_alerts:
+          - exp_labels: {severity: warning, service_name: shop, exception_name: KeyError}
+            exp_annotations:
+              summary: 'shop logs a new exception: KeyError'
+              description: >-
+                Click the application on Ouro's home page for the stack trace and the release after which it began. This
+                alert ends after 30 minutes even if the exception goes on, and returns only after a week without it.
+              lines: |-
+                KeyError: DATABASE_URL
+                KeyError: DATABASE_URL
+                KeyError: DATABASE_URL
+                KeyError: DATABASE_URL
+                KeyError: DATABASE_URL
+      - {eval_time: 125m, alertname: ApplicationNewException, exp_alerts: []}
+
+  - name: the silence of a steady application fires, that of a sparse or young one does not
+    input_logs:
+      - stream: '{service_name="shop"}'
+        lines:
+          - {at: 1s, every: 20s, count: 4860, line: 'ok'}
+      - stream: '{service_name="running"}'
+        lines:
+          - {at: 1s, every: 20s, count: 5040, line: 'ok'}
+      - stream: '{service_name="sparse"}'
+        lines:
+          - {at: 1s, every: 4m, count: 405, line: 'ok'}
+      - stream: '{service_name="young"}'
+        lines:
+          - {at: 22h, every: 20s, count: 900, line: 'ok'}
+    alert_rule_test:
+      - {eval_time: 27h10m, alertname: ApplicationLogsMissing, exp_alerts: []}
+      - eval_time: 27h30m
+        alertname: ApplicationLogsMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, service_name: shop}
+            exp_annotations:
+              summary: 'shop has sent no logs for 15 minutes or more'
+              description: >-
+                Check that the application and its log agent run. Ouro's home page says if pushes are refused, and why. This
+                alert ends after four hours even if no logs arrive, so a removed application needs no action.
+
+  - name: a high error rate fires, but not on a tiny site or as a small share
+    interval: 1m
+    input_series:
+      - {series: 'http_server_request_duration_seconds_count{job="shop", http_response_status_code="200"}', values: '0+90x15'}
+      - {series: 'http_server_request_duration_seconds_count{job="shop", http_response_status_code="500"}', values: '0+10x15'}
+      - {series: 'http_server_request_duration_seconds_count{job="tiny", http_response_status_code="500"}', values: '0+1x15'}
+      - {series: 'http_server_request_duration_seconds_count{job="large", http_response_status_code="200"}', values: '0+900x15'}
+      - {series: 'http_server_request_duration_seconds_count{job="large", http_response_status_code="500"}', values: '0+10x15'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: ApplicationErrorRateHigh, exp_alerts: []}
+      - eval_time: 12m
+        alertname: ApplicationErrorRateHigh
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop}
+            exp_annotations:
+              summary: '10% of the requests to shop fail'
+              description: >-
+                Read the newest errors on the dashboard "Application". If they began with a release, roll it back. Otherwise
+                check the database and the services that the application calls.
+
+  - name: each source of requests counts, and only one for a job
+    interval: 1m
+    input_series:
+      - {series: 'http_server_duration_milliseconds_count{job="old", http_status_code="200"}', values: '0+60x6'}
+      - {series: 'http_requests_total{job="go", code="200"}', values: '0+60x6'}
+      - {series: 'http_request_duration_seconds_count{job="node", status_code="200"}', values: '0+60x6'}
+      - {series: 'django_http_responses_total_by_status_total{job="django", status="200"}', values: '0+60x6'}
+      - {series: 'traefik_service_requests_total{service="proxied", code="200"}', values: '0+60x6'}
+      - {series: 'http_request_duration_seconds_count{job="go", code="200"}', values: '0+60x6'}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: ApplicationErrorRateHigh, exp_alerts: []}
+    promql_expr_test:
+      - expr: round(application:http_requests:rate5m)
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{job="old", status="200"}', value: 1}
+          - {labels: '{job="go", status="200"}', value: 1}
+          - {labels: '{job="node", status="200"}', value: 1}
+          - {labels: '{job="django", status="200"}', value: 1}
+          - {labels: '{job="proxied", status="200"}', value: 1}
+
+  - name: slow requests fire, but not on a tiny site
+    interval: 1m
+    input_series:
+      - {series: 'http_server_request_duration_seconds_count{job="shop"}', values: '0+60x20'}
+      - {series: 'http_server_request_duration_seconds_bucket{job="shop", le="5"}', values: '0+60x20'}
+      - {series: 'http_server_request_duration_seconds_bucket{job="shop", le="+Inf"}', values: '0+60x20'}
+      - {series: 'http_server_request_duration_seconds_count{job="tiny"}', values: '0+2x20'}
+      - {series: 'http_server_request_duration_seconds_bucket{job="tiny", le="5"}', values: '0+2x20'}
+      - {series: 'http_server_request_duration_seconds_bucket{job="tiny", le="+Inf"}', values: '0+2x20'}
+      - {series: 'http_server_request_duration_seconds_count{job="fast"}', values: '0+60x20'}
+      - {series: 'http_server_request_duration_seconds_bucket{job="fast", le="1"}', values: '0+60x20'}
+      - {series: 'http_server_request_duration_seconds_bucket{job="fast", le="+Inf"}', values: '0+60x20'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: ApplicationLatencyHigh, exp_alerts: []}
+      - eval_time: 20m
+        alertname: ApplicationLatencyHigh
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop}
+            exp_annotations:
+              summary: 'One in 20 requests to shop takes more than 4.75s'
+              description: >-
+                If only a few routes are slow, look at their queries and their calls to other services. If all are, check
+                the database, the CPU limit and the number of workers, and whether a crawler has raised the traffic.
+
+  - name: each source of latency counts in seconds
+    interval: 1m
+    input_series:
+      - {series: 'http_server_duration_milliseconds_bucket{job="old", le="1000"}', values: '0+60x6'}
+      - {series: 'http_server_duration_milliseconds_bucket{job="old", le="+Inf"}', values: '0+60x6'}
+      - {series: 'http_request_duration_highr_seconds_bucket{job="fastapi", le="1"}', values: '0+60x6'}
+      - {series: 'http_request_duration_highr_seconds_bucket{job="fastapi", le="+Inf"}', values: '0+60x6'}
+      - {series: 'http_request_duration_seconds_bucket{job="node", le="1"}', values: '0+60x6'}
+      - {series: 'http_request_duration_seconds_bucket{job="node", le="+Inf"}', values: '0+60x6'}
+      - {series: 'django_http_requests_latency_including_middlewares_seconds_bucket{job="django", le="1"}', values: '0+60x6'}
+      - {series: 'django_http_requests_latency_including_middlewares_seconds_bucket{job="django", le="+Inf"}', values: '0+60x6'}
+      - {series: 'traefik_service_request_duration_seconds_bucket{service="proxied", le="1"}', values: '0+60x6'}
+      - {series: 'traefik_service_request_duration_seconds_bucket{service="proxied", le="+Inf"}', values: '0+60x6'}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: ApplicationLatencyHigh, exp_alerts: []}
+    promql_expr_test:
+      - expr: round(1000 * application:http_request_duration_seconds:p95_5m)
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{job="old"}', value: 950}
+          - {labels: '{job="fastapi"}', value: 950}
+          - {labels: '{job="node"}', value: 950}
+          - {labels: '{job="django"}', value: 950}
+          - {labels: '{job="proxied"}', value: 950}
+
+  - name: a job without any instance fires, one with an instance left does not
+    interval: 1m
+    input_series:
+      - {series: 'up{job="shop", instance="a"}', values: '0x15'}
+      - {series: 'up{job="wiki", instance="a"}', values: '0x15'}
+      - {series: 'up{job="wiki", instance="b"}', values: '1x15'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: ApplicationMetricsMissing, exp_alerts: []}
+      - eval_time: 11m
+        alertname: ApplicationMetricsMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop}
+            exp_annotations:
+              summary: 'No instance of shop can be scraped'
+              description: >-
+                Check that the application runs. If it does, the agent's list of targets has the error: often a changed
+                port, path or network policy. Until then, alerts on the metrics of this job cannot fire.
