@@ -106,6 +106,15 @@ impl RuleAlert {
         RuleAlert { progress, annotations: BTreeMap::new(), value: 0.0, sent_at: None }
     }
 
+    pub fn size_bytes(&self) -> usize {
+        size_of::<RuleAlert>()
+            + self
+                .annotations
+                .iter()
+                .map(|(name, text)| name.len() + text.len() + 2 * size_of::<String>())
+                .sum::<usize>()
+    }
+
     pub fn is_active(&self) -> bool {
         self.progress.state != AlertState::Inactive
     }

@@ -15,28 +15,65 @@ mod alert_texts;
 use crate::alert::{self, AlertState};
 use crate::counters::{RulerCounters, increment};
 use crate::error::RulerError;
-use crate::group::{AlertingSpec, RuleGroup, RuleSpec};
-use crate::memory::{self, GroupMemory, NoteDetail};
+use crate::group::{AlertingSpec, GroupSource, RuleGroup, RuleSpec};
+use crate::memory::{self, GroupMemory, NoteDetail, RuleMemory};
 use crate::record::{self, RecordedValue};
-use crate::runtime::millis;
+use crate::runtime::{lock, millis};
 use crate::settings::RulerSettings;
 use crate::slot_lease::SlotLease;
 use crate::storage::RuleStorage;
 use crate::view;
 use model::{Labels, Signal, TenantId};
 use notifications::PostedAlert;
-use std::collections::{BTreeMap, HashSet};
-use std::sync::Arc;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::{Arc, Mutex};
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 /// The lookback of queries in milliseconds: how long a series without a stale marker is visible.
 const LOOKBACK_MS: i64 = 5 * 60 * 1000;
+/// For each tenant on each ruler.
+const MAX_ALERT_MIB: usize = 32;
 
 /// The state that all groups of a ruler share.
 pub struct RuleEvaluator {
     pub storage: RuleStorage,
     pub settings: RulerSettings,
     pub counters: Arc<RulerCounters>,
+    /// The bytes that are left for the alerts of rules that tenants have saved.
+    alert_memory: Mutex<HashMap<TenantId, Arc<Semaphore>>>,
+}
+
+impl RuleEvaluator {
+    pub fn new(storage: RuleStorage, settings: RulerSettings, counters: Arc<RulerCounters>) -> RuleEvaluator {
+        RuleEvaluator { storage, settings, counters, alert_memory: Mutex::default() }
+    }
+
+    /// Checks the alerts of a rule against the limits of its group and its tenant.
+    fn admit_alerts(&self, group: &RuleGroup, rule: &RuleSpec, memory: &mut RuleMemory) -> Result<(), RulerError> {
+        memory.reserved_bytes = None;
+        record::check_limit(alert::count_active(&memory.alerts), group.limit, "alerts")?;
+        if matches!(group.source, GroupSource::Api(_)) && !memory.alerts.is_empty() {
+            // Each alert is sent with a link to the expression.
+            let bytes: usize = memory
+                .alerts
+                .iter()
+                .map(|(labels, alert)| labels.packed().len() + alert.size_bytes() + rule.expr.len())
+                .sum();
+            let left = lock(&self.alert_memory)
+                .entry(group.tenant.clone())
+                .or_insert_with(|| Semaphore::new(MAX_ALERT_MIB << 20).into())
+                .clone();
+            let full = |_| {
+                RulerError::Invalid(format!(
+                    "the tenant's alerts need more than {MAX_ALERT_MIB} MiB; aggregate to fewer"
+                ))
+            };
+            memory.reserved_bytes =
+                Some(left.try_acquire_many_owned(bytes.try_into().unwrap_or(u32::MAX)).map_err(full)?);
+        }
+        Ok(())
+    }
 }
 
 #[derive(Debug, Default)]
@@ -189,14 +226,11 @@ impl GroupEvaluation<'_> {
         samples: &mut Vec<(Labels, RecordedValue)>,
     ) -> Result<HashSet<Labels>, RulerError> {
         let found = alert_texts::find_alerts(self.evaluator, self.group, rule, alerting, at).await?;
-        let alerts = &mut self.memory.rules[n].alerts;
-        alert::advance_alerts(alerts, alerting, found, time);
-        if let Err(error) = record::check_limit(alert::count_active(alerts), self.group.limit, "alerts") {
-            alerts.clear();
-            return Err(error);
-        }
+        let memory = &mut self.memory.rules[n];
+        alert::advance_alerts(&mut memory.alerts, alerting, found, time);
+        self.evaluator.admit_alerts(self.group, rule, memory).inspect_err(|_| memory.alerts.clear())?;
         let mut given = HashSet::new();
-        for (labels, alert) in alerts.iter().filter(|(_, alert)| alert.is_active()) {
+        for (labels, alert) in memory.alerts.iter().filter(|(_, alert)| alert.is_active()) {
             let state = if alert.progress.state == AlertState::Firing { "firing" } else { "pending" };
             let since = alert.progress.active_at.div_euclid(1000) as f64;
             for (series, value) in

@@ -2,6 +2,7 @@
 //! alerts that are left over, and backfills.
 
 mod backfill;
+mod outbox;
 pub mod scheduler;
 
 use crate::counters::increment;
@@ -15,18 +16,16 @@ use crate::runtime::{lock, millis, unix_millis};
 use crate::slot_lease::SlotLease;
 use crate::view::GroupView;
 use backfill::GroupBackfill;
-use notifications::PostedAlert;
+use outbox::AlertOutbox;
 use scheduler::{GroupScheduler, TenantQueue};
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenancy::LimitTable;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
-const DELIVERY_RETRY_DELAY: Duration = Duration::from_secs(1);
-const BACKFILL_RETRY_DELAY: Duration = Duration::from_secs(10);
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The commands for a group's task.
 #[derive(Debug, Clone, PartialEq)]
@@ -46,6 +45,8 @@ pub struct GroupServices {
     pub limits: Arc<LimitTable>,
     pub notifier: AlertNotifier,
     pub dispatchers: TenantDispatchers,
+    /// Whether all services are in this process, so that nothing was stored while the ruler was away.
+    pub is_alone: bool,
 }
 
 pub struct GroupTask {
@@ -56,8 +57,7 @@ pub struct GroupTask {
     memory: GroupMemory,
     saved_note: Option<Arc<str>>,
     backfill: GroupBackfill,
-    /// Alerts that the tenant's dispatcher has not confirmed, by fingerprint.
-    undelivered: BTreeMap<u64, PostedAlert>,
+    outbox: AlertOutbox,
     /// The time and the duration of the last evaluation.
     evaluated_at: i64,
     took: Duration,
@@ -75,20 +75,9 @@ impl GroupTask {
         let memory = GroupMemory::restore(&group, note.as_deref());
         let saved_note = note.and_then(|_| memory.encode_note(NoteDetail::ProgressOnly));
         let queue = services.scheduler.tenant_queue(&group.tenant);
-        let (backfill, undelivered, evaluated_at, took, view) = Default::default();
-        let task = GroupTask {
-            services,
-            group,
-            lease,
-            queue,
-            memory,
-            saved_note,
-            backfill,
-            undelivered,
-            evaluated_at,
-            took,
-            view,
-        };
+        let (backfill, outbox, evaluated_at, took, view) = Default::default();
+        let task =
+            GroupTask { services, group, lease, queue, memory, saved_note, backfill, outbox, evaluated_at, took, view };
         task.update_view();
         let view = task.view.clone();
         (task, view)
@@ -99,6 +88,9 @@ impl GroupTask {
         // Wait for the next multiple of the interval, as after an evaluation.
         let mut last = unix_millis();
         self.backfill.search_gap_before(last);
+        if self.services.is_alone {
+            self.backfill.wait_for_agents(&self.group);
+        }
         loop {
             let command = commands.borrow_and_update().clone();
             match command {
@@ -109,7 +101,7 @@ impl GroupTask {
                     (self.group, self.backfill, self.took) = (group, GroupBackfill::default(), Duration::ZERO);
                     self.update_view();
                 }
-                GroupTaskCommand::HandOver => return,
+                GroupTaskCommand::HandOver => return self.deliver_within(DELIVERY_TIMEOUT).await,
                 // Stale markers must be newer than the last samples, even if the clock was set back.
                 GroupTaskCommand::EndSeries => {
                     return self.evaluation().end_series((last + 1).max(unix_millis())).await;
@@ -171,11 +163,12 @@ impl GroupTask {
         self.update_view();
         if outcome.has_gap {
             self.backfill.add_missed(&self.group, time - 1, time + 1);
+            self.backfill.wait_for_agents(&self.group);
         }
         let alerts = services.notifier.enqueue(&self.group.tenant, &outcome.due_alerts);
-        self.undelivered.extend(alerts.into_iter().map(|alert| (alert.fingerprint(), alert)));
+        self.outbox.add(alerts, time);
         // A group that takes longer than its interval never gets to `catch_up`.
-        let _ = tokio::time::timeout(DELIVERY_RETRY_DELAY, self.deliver_alerts()).await;
+        self.deliver_within(DELIVERY_TIMEOUT.min(self.group.interval / 10)).await;
         Ok(())
     }
 
@@ -186,36 +179,23 @@ impl GroupTask {
 
     /// Never returns, and can be dropped at any point.
     async fn catch_up(&mut self) {
-        while !self.undelivered.is_empty() {
-            sleep(DELIVERY_RETRY_DELAY).await;
-            self.deliver_alerts().await;
-        }
-        while self.backfill.is_pending() && self.lease.check().is_ok() && self.check_budget().is_ok() {
-            let step = self.backfill.step(&self.services.evaluator, &self.group, &self.lease, &mut self.memory);
-            if !self.queue.run(step).await {
-                sleep(BACKFILL_RETRY_DELAY).await;
+        // A step that does not fit between two evaluations would be begun again and again.
+        let has_time = self.took < self.group.interval / 2 && self.check_budget().is_ok();
+        let GroupTask { services, group, lease, queue, memory, backfill, outbox, .. } = self;
+        let filled = async {
+            while has_time && backfill.is_due() && lease.check().is_ok() {
+                if !queue.run(backfill.step(&services.evaluator, group, lease, memory)).await {
+                    backfill.wait_for_agents(group);
+                }
             }
-        }
+        };
+        futures::future::join(outbox.deliver(&services.dispatchers, &group.tenant, lease), filled).await;
         std::future::pending().await
     }
 
-    async fn deliver_alerts(&mut self) {
-        if self.undelivered.is_empty() || self.lease.check().is_err() {
-            return;
-        }
-        match self
-            .services
-            .dispatchers
-            .call_owner(&self.group.tenant, Some(self.undelivered.values().cloned().collect()))
-            .await
-        {
-            Ok(_) => self.undelivered.clear(),
-            Err(error) => {
-                tracing::debug!(tenant = %self.group.tenant, %error, "failed to pass alerts on; will retry");
-                self.undelivered
-                    .retain(|_, alert| alert.ends_at > self.evaluated_at - crate::alert::RESOLVED_RETENTION_MS);
-            }
-        }
+    async fn deliver_within(&mut self, patience: Duration) {
+        let _ =
+            timeout(patience, self.outbox.deliver(&self.services.dispatchers, &self.group.tenant, &self.lease)).await;
     }
 
     fn update_view(&self) {

@@ -29,6 +29,7 @@ pub struct RuleMemory {
     /// The series of the last evaluation, or `None` if another ruler did it.
     pub last_series: Option<HashSet<Labels>>,
     pub view: RuleView,
+    pub reserved_bytes: Option<tokio::sync::OwnedSemaphorePermit>,
 }
 
 /// The maximum size of the annotations that are saved per group. All groups of a tenant share
@@ -89,7 +90,7 @@ impl GroupMemory {
             // does no harm.
             let last_series = rule.alerting.as_ref().map(|_| alerts.keys().flat_map(series_of_alert).collect());
             let view = RuleView { alerts: view::alert_views(&alerts), ..RuleView::default() };
-            RuleMemory { identity, alerts, last_series, view }
+            RuleMemory { identity, alerts, last_series, view, reserved_bytes: None }
         };
         GroupMemory { rules: group.rules.iter().map(restore).collect(), ended_series: HashSet::new() }
     }

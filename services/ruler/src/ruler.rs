@@ -134,7 +134,7 @@ impl Ruler {
     /// Waits until the ruler has released its groups, which it does when the process stops.
     pub async fn wait_until_left(&self) {
         let mut left = self.inner.has_left.subscribe();
-        let _ = tokio::time::timeout(2 * SHUTDOWN_TIMEOUT, left.wait_for(|left| *left)).await;
+        let _ = tokio::time::timeout(3 * SHUTDOWN_TIMEOUT, left.wait_for(|left| *left)).await;
     }
 
     /// Returns the state of the tenant's groups that this ruler evaluates.
@@ -176,10 +176,11 @@ fn start_services(
     let storage =
         RuleStorage::Remote(RemoteRows { backend: backend.clone(), limits: limits.clone(), timeout: settings.timeout });
     Ok(GroupServices {
-        evaluator: RuleEvaluator { storage, settings: settings.clone(), counters: dispatch.counters.clone() },
+        evaluator: RuleEvaluator::new(storage, settings.clone(), dispatch.counters.clone()),
         scheduler: GroupScheduler::new(settings.concurrency),
         limits: limits.clone(),
         notifier,
+        is_alone: matches!(backend, RulerBackend::InProcess(_)),
         dispatchers: TenantDispatchers::new(dispatch, backend.clone()),
     })
 }
@@ -339,8 +340,9 @@ impl RulerTask {
             kept.commands.send_replace(GroupTaskCommand::HandOver);
         }
         let tasks = std::mem::take(&mut self.running).into_values().map(|kept| kept.task);
-        let tasks = tasks.chain(self.ruler.inner.services.dispatchers.stop());
         let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, futures::future::join_all(tasks)).await;
+        let dispatchers = self.ruler.inner.services.dispatchers.stop();
+        let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, futures::future::join_all(dispatchers)).await;
         if matches!(self.ruler.inner.backend, RulerBackend::Cluster(_)) {
             let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, self.leases.release_all()).await;
         }

@@ -18,7 +18,7 @@ use transport::ServiceLink;
 use transport::v1::{CommitRequest, rules_client::RulesClient};
 
 /// The timeout of requests to the control group.
-const CONTROL_TIMEOUT: Duration = Duration::from_secs(5);
+pub const CONTROL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The client of the control group. Cheap to clone.
 #[derive(Clone)]
@@ -114,7 +114,9 @@ impl SlotLeases {
             free: free.to_vec(),
             dead: dead.collect(),
         };
-        let LeaseReply::Held { holders, slots } = self.control.commit(&command).await? else {
+        // Others could not renew either while the control group was away.
+        let reply = self.control.commit(&command).await.inspect_err(|_| self.other_holders.clear())?;
+        let LeaseReply::Held { holders, slots } = reply else {
             return Err(RulerError::ControlGroup("unexpected answer".into()));
         };
         let now = Instant::now();

@@ -64,11 +64,7 @@ async fn run_case(file: &RuleTestFile, case: &RuleTestCase, groups: &[Arc<RuleGr
         external_url: case.external_url.clone(),
         ..RulerSettings::default()
     };
-    let evaluator = &RuleEvaluator {
-        storage: RuleStorage::Memory(case.load_rows(step)?.into()),
-        settings,
-        counters: Arc::default(),
-    };
+    let evaluator = &RuleEvaluator::new(RuleStorage::Memory(case.load_rows(step)?.into()), settings, Arc::default());
     let mut memories: Vec<_> = groups.iter().map(|group| GroupMemory::restore(group, None)).collect();
     let mut failures = Vec::new();
     for time in (0..=end).step_by(step as usize) {

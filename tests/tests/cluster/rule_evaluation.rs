@@ -60,5 +60,5 @@ async fn recording_rules_make_up_for_a_crash() {
         &format!("(clock > {restart}) - min_over_time(clock[1h]) + 1 == count_over_time(clock[1h])"),
     )
     .await;
-    assert!(process.client().read_metric("ouro_rule_groups_missed_total").await >= 3.0);
+    assert!(process.client().read_metric("ouro_rule_groups_backfilled_total").await >= 2.0);
 }

@@ -20,7 +20,12 @@ const MAX_ALERT_BYTES: usize = 16 << 20;
 const MAX_LOG_ENTRIES: usize = 20_000;
 const MAX_RETRY_DELAY_MS: i64 = 60_000;
 /// How long the log remembers an alert that did not fit into a saved state and has not been posted again.
-const UNSAVED_ALERT_RETENTION_MS: i64 = 3_600_000;
+const UNSAVED_ALERT_RETENTION_MS: i64 = 15 * 60_000;
+/// How long a resolved alert waits for a receiver that fails, normally and when firing alerts need its room.
+const RESOLVED_RETENTION_MS: i64 = 24 * 3_600_000;
+const CROWDED_RESOLVED_RETENTION_MS: i64 = 10 * 60_000;
+/// A receiver that hangs must leave connections for others.
+const MAX_SENDS_PER_INTEGRATION: usize = 4;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct DispatchState {
@@ -47,6 +52,8 @@ struct NotificationLogEntry {
     notified: BTreeSet<u64>,
     /// The alerts of the group that fire, or whose end is not handled yet.
     members: BTreeSet<u64>,
+    /// Whether a notification became due and is not confirmed. The end of its alerts is then reported in its place.
+    is_owed: bool,
     #[serde(skip)]
     failures: u32,
     #[serde(skip)]
@@ -101,7 +108,10 @@ impl DispatchState {
         max_alerts: usize,
         now: i64,
     ) -> usize {
-        let mut bytes: usize = self.alerts.values().map(|alert| alert.posted.size_bytes()).sum();
+        if self.alerts.len() + alerts.len() > max_alerts || self.alert_bytes() > MAX_ALERT_BYTES / 2 {
+            self.forget_resolved(now - CROWDED_RESOLVED_RETENTION_MS);
+        }
+        let mut bytes = self.alert_bytes();
         let members: BTreeSet<u64> = self.log.values().flat_map(|entry| &entry.members).copied().collect();
         let mut refused = 0;
         for mut posted in alerts.into_iter().map(|alert| with_defaults(alert, config, now)) {
@@ -134,7 +144,7 @@ impl DispatchState {
         refused
     }
 
-    /// Returns up to `max_count` notifications that are due, the longest waiting first.
+    /// Returns up to `max_count` notifications that are due, the longest waiting first, and retries last.
     pub fn plan(
         &mut self,
         config: &NotificationConfig,
@@ -143,22 +153,27 @@ impl DispatchState {
         now: i64,
     ) -> Vec<PlannedNotification> {
         self.active_at = now;
+        self.forget_resolved(now - RESOLVED_RETENTION_MS);
         let groups = self.route_alerts(config, now);
         let firing: Vec<_> = self.firing_alerts(now).cloned().collect();
         let inhibitions = config.inhibitions(firing.iter().map(|alert| &alert.posted));
         let is_muted = |labels: &LabelMap| {
             inhibitions.find_source(labels).is_some() || silences.iter().any(|silence| silence.mutes(labels, now))
         };
-        let mut due: Vec<_> =
-            self.log.iter_mut().filter(|(_, entry)| entry.due_at <= now && !entry.is_sending).collect();
-        due.sort_by_key(|(_, entry)| entry.due_at);
-        let mut planned = Vec::new();
-        for (key, entry) in due {
-            if planned.len() < max_count
-                && let Some(group) = groups.get(key)
+        let mut due: Vec<_> = self.log.iter_mut().filter(|(_, entry)| entry.due_at <= now).collect();
+        due.sort_by_key(|(_, entry)| (!entry.is_sending, entry.failures > 0, entry.due_at));
+        let (mut planned, mut sends) = (Vec::new(), BTreeMap::<_, usize>::new());
+        for (key, entry, group) in due.into_iter().filter_map(|(key, entry)| Some((*key, entry, groups.get(key)?))) {
+            let sends = sends.entry((&group.route.receiver, group.integration)).or_default();
+            if !entry.is_sending
+                && let Some(notification) = entry.plan(key, group, config, &is_muted, now)
+                && planned.len() < max_count
+                && *sends < MAX_SENDS_PER_INTEGRATION
             {
-                planned.extend(entry.plan(*key, group, config, &is_muted, now));
+                entry.is_sending = true;
+                planned.push(notification);
             }
+            *sends += usize::from(entry.is_sending);
         }
         self.remove_ended(&groups, now);
         planned
@@ -178,10 +193,12 @@ impl DispatchState {
         entry.is_sending = false;
         if !is_delivered {
             entry.due_at = now + (1000 << entry.failures.min(10)).min(MAX_RETRY_DELAY_MS);
+            self.revision += u64::from(entry.failures == 0);
             entry.failures += 1;
             return;
         }
         (entry.notified_at, entry.due_at, entry.failures) = (notification.planned_at, notification.next_due_at, 0);
+        entry.is_owed = false;
         entry.notified.retain(|fingerprint| !self.alerts.contains_key(fingerprint));
         entry.notified.extend(notification.firing.keys());
         entry.members.retain(|fingerprint| !notification.resolved.contains_key(fingerprint));
@@ -217,6 +234,14 @@ impl DispatchState {
         state.unsaved_until = now + UNSAVED_ALERT_RETENTION_MS;
         state.resume(now);
         Some(state)
+    }
+
+    fn alert_bytes(&self) -> usize {
+        self.alerts.values().map(|alert| alert.posted.size_bytes()).sum()
+    }
+
+    fn forget_resolved(&mut self, before: i64) {
+        self.alerts.retain(|_, alert| alert.posted.ends_at >= before);
     }
 
     /// Makes firing alerts members of their groups, and returns the members of each log entry.
@@ -282,11 +307,15 @@ impl NotificationLogEntry {
         }
         let is_repeated = !firing.is_empty() && now - self.notified_at >= route.repeat_interval_ms;
         let has_new = firing.keys().any(|fingerprint| !self.notified.contains(fingerprint));
-        let has_ended = !resolved.is_empty() && (!self.notified.is_empty() || self.failures > 0);
+        let has_ended = !resolved.is_empty() && (!self.notified.is_empty() || self.is_owed);
         let next_due_at = now + route.group_interval_ms;
-        self.is_sending = is_repeated || has_new || has_ended;
-        if !self.is_sending {
+        self.is_owed = is_repeated || has_new || has_ended;
+        if !self.is_owed {
             self.members.retain(|fingerprint| !resolved.contains_key(fingerprint));
+        }
+        // Members that were not saved may still fire, and their incident must stay open.
+        if !self.is_owed || (firing.is_empty() && self.members.iter().any(|member| !group.alerts.contains_key(member)))
+        {
             self.due_at = next_due_at;
             return None;
         }

@@ -4,6 +4,7 @@ mod email;
 mod http_endpoint;
 mod pagerduty;
 mod slack;
+mod smtp_stream;
 mod webhook;
 
 pub(crate) use http_endpoint::HttpClientConfig;
@@ -24,7 +25,7 @@ use webhook::{WebhookConfig, WebhookIntegration};
 
 pub const INTEGRATION_KINDS: [&str; 4] = ["webhook", "email", "slack", "pagerduty"];
 /// Of each kind, in one receiver.
-const MAX_INTEGRATIONS: usize = 20;
+const MAX_INTEGRATIONS: usize = 10;
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]

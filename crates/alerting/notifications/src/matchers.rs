@@ -3,7 +3,12 @@
 use crate::alert::LabelMap;
 use crate::error::{NotificationError, invalid};
 use model::{MatchOp, Matcher};
+use regex::RegexBuilder;
 use serde::Deserialize;
+
+/// Every ruler keeps the compiled expressions of all tenants. Long ones may have more bytes.
+const MAX_REGEX_BYTES: usize = 64 << 10;
+const MAX_REGEXES: usize = 8;
 
 /// Matchers that must all match.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
@@ -11,6 +16,21 @@ use serde::Deserialize;
 pub struct MatcherSet(pub Vec<Matcher>);
 
 impl MatcherSet {
+    pub(crate) fn collect(
+        matchers: impl Iterator<Item = Result<Matcher, NotificationError>>,
+    ) -> Result<MatcherSet, NotificationError> {
+        let mut regexes = 0;
+        let count = |matcher: Result<Matcher, _>| {
+            regexes += usize::from(matcher.as_ref().is_ok_and(|matcher| is_regex(matcher.op)));
+            if regexes > MAX_REGEXES {
+                invalid(format!("a list of matchers can have {MAX_REGEXES} regular expressions"))
+            } else {
+                matcher
+            }
+        };
+        matchers.map(count).collect::<Result<_, _>>().map(MatcherSet)
+    }
+
     pub fn matches(&self, labels: &LabelMap) -> bool {
         self.0.iter().all(|matcher| matcher.matches(label_value(labels, &matcher.name)))
     }
@@ -34,7 +54,7 @@ impl TryFrom<Vec<String>> for MatcherSet {
     type Error = NotificationError;
 
     fn try_from(texts: Vec<String>) -> Result<MatcherSet, NotificationError> {
-        texts.iter().flat_map(|text| split_list(text)).map(parse_matcher).collect::<Result<_, _>>().map(MatcherSet)
+        MatcherSet::collect(texts.iter().flat_map(|text| split_list(text)).map(parse_matcher))
     }
 }
 
@@ -46,7 +66,21 @@ pub(crate) fn new_matcher(name: String, op: MatchOp, value: String) -> Result<Ma
     if name.is_empty() {
         return invalid("a matcher needs the name of a label");
     }
-    Matcher::new(name, op, value).or_else(|error| invalid(error.to_string()))
+    // Go's classes are ASCII, and Unicode's would need a hundred times the memory.
+    let parts = value.split(r"\\").map(|part| part.replace(r"\w", "[[:word:]]").replace(r"\d", "[[:digit:]]"));
+    let pattern = parts.collect::<Vec<_>>().join(r"\\");
+    if is_regex(op)
+        && let Err(error) = RegexBuilder::new(&pattern).size_limit(MAX_REGEX_BYTES + 100 * value.len()).build()
+    {
+        return invalid(format!("the regular expression of label {name:?} is not valid: {error}"));
+    }
+    let mut matcher = Matcher::new(name, op, pattern).or_else(|error| invalid(error.to_string()))?;
+    matcher.value = value;
+    Ok(matcher)
+}
+
+pub(crate) fn is_regex(op: MatchOp) -> bool {
+    matches!(op, MatchOp::Regex | MatchOp::NotRegex)
 }
 
 /// Splits at the commas outside of quotes.
@@ -105,7 +139,7 @@ mod tests {
         ] {
             assert_eq!(parse(text).as_deref(), Some(want));
         }
-        for text in ["a", "=b", "a!b", "a=\"b", "a=b\"c", "a=~(", "{a=b", "a=\""] {
+        for text in ["a", "=b", "a!b", "a=\"b", "a=b\"c", "a=~(", "a=~.{999}", &"a=~b,".repeat(9), "{a=b", "a=\""] {
             assert_eq!(parse(text), None, "{text}");
         }
     }

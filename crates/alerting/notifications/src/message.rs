@@ -89,7 +89,7 @@ impl<'a> NotificationMessage<'a> {
             Err("the message is too large".into())
         };
         self.expanded_bytes.fetch_add(text.as_ref().map_or(0, String::len), Ordering::Relaxed);
-        text.unwrap_or_else(|why| format!("(error expanding template: {why})"))
+        text.unwrap_or_else(|why| format!("(error expanding template: {:.300})", why.to_string()))
     }
 
     pub fn expand_source(&self, source: &str, is_html: bool) -> String {

@@ -7,6 +7,8 @@ use serde::Deserialize;
 
 /// In `group_by`, stands for all labels.
 const ALL_LABELS: &str = "...";
+const MAX_ROUTES_PER_ALERT: usize = 20;
+const MAX_NAME_BYTES: usize = 255;
 
 /// A duration in milliseconds.
 #[derive(Debug, Clone, Copy, Deserialize)]
@@ -92,6 +94,9 @@ impl AlertRoute {
         if route.group_interval_ms.min(route.repeat_interval_ms) < 1000 {
             return invalid(format!("route {}: group_interval and repeat_interval must be at least 1s", route.key));
         }
+        if route.receiver.len() > MAX_NAME_BYTES {
+            return invalid(format!("the name of a receiver has at most {MAX_NAME_BYTES} bytes"));
+        }
         route.children = text.routes.into_iter().map(|child| route.build_child(child)).collect::<Result<_, _>>()?;
         Ok(route)
     }
@@ -101,7 +106,8 @@ impl AlertRoute {
         let mut found = Vec::new();
         for child in self.children.iter().filter(|child| child.matchers.matches(labels)) {
             found.extend(child.find_routes(labels));
-            if !child.continues {
+            found.truncate(MAX_ROUTES_PER_ALERT);
+            if !child.continues || found.len() == MAX_ROUTES_PER_ALERT {
                 break;
             }
         }

@@ -2,7 +2,7 @@
 
 use crate::alert::{LabelMap, rfc3339};
 use crate::error::{NotificationError, invalid};
-use crate::matchers::{MatcherSet, new_matcher};
+use crate::matchers::{MatcherSet, is_regex, new_matcher};
 use model::{MatchOp, Matcher};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -85,7 +85,7 @@ fn write_matchers<S: Serializer>(matchers: &MatcherSet, serializer: S) -> Result
     serializer.collect_seq(matchers.0.iter().map(|matcher| SilenceMatcher {
         name: matcher.name.clone(),
         value: matcher.value.clone(),
-        is_regex: matches!(matcher.op, MatchOp::Regex | MatchOp::NotRegex),
+        is_regex: is_regex(matcher.op),
         is_equal: Some(matches!(matcher.op, MatchOp::Regex | MatchOp::Equal)),
     }))
 }
@@ -98,7 +98,7 @@ fn read_matchers<'de, D: Deserializer<'de>>(deserializer: D) -> Result<MatcherSe
             (true, true) => MatchOp::Regex,
             (true, false) => MatchOp::NotRegex,
         };
-        new_matcher(name, op, value).map_err(serde::de::Error::custom)
+        new_matcher(name, op, value)
     };
-    Vec::deserialize(deserializer)?.into_iter().map(compile).collect::<Result<_, _>>().map(MatcherSet)
+    MatcherSet::collect(Vec::deserialize(deserializer)?.into_iter().map(compile)).map_err(serde::de::Error::custom)
 }

@@ -14,6 +14,8 @@ const MAX_TEXT_BYTES: usize = 1 << 20;
 const MAX_STEPS: usize = 1_000_000;
 /// Nested blocks, parentheses and template calls.
 const MAX_NESTING: usize = 100;
+/// The weight of the layout of a time.
+const MAX_LAYOUT_STEPS: usize = 1000;
 
 /// What a template can use besides its data.
 #[derive(Clone, Copy)]
@@ -122,10 +124,16 @@ impl<'r> TemplateExpansion<'r> {
         }
     }
 
+    /// Texts are copied, so counting each one bounds the memory of a template too.
+    fn count_text(&mut self, value: &TemplateValue) -> Result<(), ExpandError> {
+        self.count_steps(if let TemplateValue::Text(_) = value { value.weight() } else { 0 })
+    }
+
     fn nest<T>(&mut self, position: TextPosition, inner: impl FnOnce(&mut Self) -> ExpandResult<T>) -> ExpandResult<T> {
         if self.nesting == MAX_NESTING {
             return at_position(position, Err(format!("blocks and templates nest deeper than {MAX_NESTING}").into()));
         }
+        at_position(position, self.count_steps(1))?;
         self.nesting += 1;
         let result = inner(self);
         self.nesting -= 1;
@@ -229,7 +237,7 @@ impl<'r> TemplateExpansion<'r> {
             _ => Box::new((0..count as i64).map(|n| (TemplateValue::Int(n), TemplateValue::Int(n)))),
         };
         for (key, item) in items {
-            at_position(pipe.position, self.count_steps(1))?;
+            at_position(pipe.position, self.count_text(&key).and_then(|()| self.count_text(&item)))?;
             match pipe.variables.as_slice() {
                 [] => {}
                 [value] => self.set(value, item.clone(), pipe.declares),
@@ -286,7 +294,6 @@ impl<'r> TemplateExpansion<'r> {
     }
 
     fn commands(&mut self, pipe: &'r ActionPipeline, dot: &TemplateValue) -> ExpandResult<TemplateValue> {
-        at_position(pipe.position, self.count_steps(1))?;
         let mut last = None;
         for command in &pipe.commands {
             last = Some(self.nest(pipe.position, |this| this.command(command, last, dot))?);
@@ -363,9 +370,11 @@ impl<'r> TemplateExpansion<'r> {
             }
             OperandTerm::Pipeline(pipe) => self.evaluate_pipeline(pipe, dot)?,
         };
+        at_position(*position, self.count_text(&value))?;
         for (n, name) in fields.iter().enumerate() {
             let args = if n + 1 == fields.len() { std::mem::take(&mut args) } else { Vec::new() };
             value = at_position(*position, self.field_or_method(&value, name, &args))?;
+            at_position(*position, self.count_text(&value))?;
         }
         Ok(value)
     }
@@ -379,7 +388,7 @@ impl<'r> TemplateExpansion<'r> {
         if let TemplateContext::Notification { .. } = self.context
             && let Some(result) = notification_methods::call(value, name, args)
         {
-            self.count_steps(value.weight())?;
+            self.count_steps(value.weight() + args.iter().map(TemplateValue::weight).sum::<usize>())?;
             return Ok(result);
         }
         field(value, name, args)
@@ -388,6 +397,9 @@ impl<'r> TemplateExpansion<'r> {
 
 /// Gets a field or a label, or calls a method.
 fn field(value: &TemplateValue, name: &str, args: &[TemplateValue]) -> Result<TemplateValue, ExpandError> {
+    if args.iter().any(|arg| arg.weight() > MAX_LAYOUT_STEPS) {
+        return Err(format!("error calling {name}: the argument is too long").into());
+    }
     if let Some(result) = times::method(value, name, args) {
         return Ok(result?);
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 /// The size limit of a compiled regular expression.
 const REGEX_BYTES: usize = 1 << 20;
 /// Steps that compiling an expression counts as.
-const REGEX_STEPS: usize = 1000;
+const REGEX_STEPS: usize = 10_000;
 /// Nested results of `args`.
 const ARGS_DEPTH: usize = 8;
 
@@ -84,7 +84,6 @@ pub(crate) fn call(
         Some(result) => result,
         None => call_dialect_function(expansion, name, args),
     };
-    expansion.count_steps(result.as_ref().map_or(0, TemplateValue::weight))?;
     result.map_err(|failure| match failure {
         ExpandError::Failed(why) => ExpandError::Failed(format!("error calling {name}: {why}")),
         query => query,

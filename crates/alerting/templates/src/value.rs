@@ -87,9 +87,11 @@ impl TemplateValue {
     pub fn weight(&self) -> usize {
         match self {
             TemplateValue::Text(text) => text.len() / 16,
-            TemplateValue::Labels(labels) => labels.len(),
+            TemplateValue::Labels(labels) => {
+                labels.iter().map(|(name, value)| 1 + (name.len() + value.len()) / 16).sum()
+            }
             TemplateValue::Args(args) => args.values.len(),
-            TemplateValue::List(list) => list.len(),
+            TemplateValue::List(list) => list.iter().map(|item| 1 + item.weight()).sum(),
             _ => 0,
         }
     }

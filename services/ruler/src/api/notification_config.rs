@@ -4,15 +4,13 @@ use super::request::{RulerRequest, RulerResponse, json_response, yaml_response};
 use crate::error::RulerError;
 use crate::files::yaml;
 use crate::runtime::run_blocking;
-use crate::sources::saved::ConfigDocument;
+use crate::sources::saved::{ConfigDocument, MAX_CONFIG_SIZE};
 use alerting_store::DocumentKey::NotificationConfig;
 use axum::response::IntoResponse;
 use http::{StatusCode, header};
-use model::ByteSize;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-const MAX_CONFIG_SIZE: ByteSize = ByteSize(128 << 10);
 /// `amtool` compares it with its own.
 const ALERTMANAGER_VERSION: &str = "0.25.0";
 

@@ -10,7 +10,7 @@ use axum::body::{Body, Bytes};
 use axum::extract::{FromRequestParts, RawPathParams, Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, OptionFuture};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, header};
 use http_body_util::{BodyExt, Limited};
@@ -83,6 +83,9 @@ async fn serve(target: ApiTarget, handler: RulerHandler, request: Request) -> Ru
     };
     let path = RawPathParams::from_request_parts(&mut parts, &()).await.map_err(RulerError::invalid)?;
     let path = path.iter().map(|(_, value)| value.to_owned()).collect();
+    let is_change = !parts.method.is_safe() && !parts.uri.path().starts_with("/ruler/");
+    let queue = is_change.then(|| ruler.inner.services.scheduler.tenant_queue(&tenant));
+    let _turn = OptionFuture::from(queue.as_ref().map(|queue| queue.change_turn.acquire())).await;
     handler(RulerRequest { ruler, tenant, parts, path, body, actor }).await
 }
 

@@ -3,7 +3,7 @@
 use super::request::{RulerRequest, RulerResponse, yaml_response};
 use crate::error::RulerError;
 use crate::files::yaml::{self, PathStep};
-use crate::files::{GroupText, NamespaceTexts};
+use crate::files::{GroupText, MAX_NAME_BYTES, NamespaceTexts};
 use crate::runtime::run_blocking;
 use crate::sources::saved::{SavedAlerting, SavedGroup, namespace_origin};
 use crate::storage::QueryTenants;
@@ -15,8 +15,6 @@ use model::{ByteSize, Signal};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-const MAX_NAME_BYTES: usize = 255;
 
 /// Validated groups with the texts to store.
 type NewGroups = BTreeMap<DocumentKey, (SavedGroup, Arc<str>)>;

@@ -20,7 +20,7 @@ use tokio::task::JoinSet;
 pub const DISPATCH_NOTE: &str = "notifications";
 /// A part of `rule_leases::MAX_TENANT_BYTES`.
 const MAX_NOTE_BYTES: usize = 256 << 10;
-const MAX_CONCURRENT_SENDS: usize = 8;
+const MAX_CONCURRENT_SENDS: usize = 12;
 /// How soon a changed configuration or limit takes effect.
 const PLAN_INTERVAL_MS: i64 = 5000;
 const RETRY_DELAY_MS: i64 = 1000;
@@ -51,6 +51,8 @@ pub struct TenantDispatchTask {
     lease: SlotLease,
     state: DispatchState,
     saved_revision: u64,
+    /// What is sent while the log cannot be saved may be sent again by the next ruler.
+    is_save_failing: bool,
     sending: JoinSet<SendOutcome>,
     /// The current minute since 1970, and the attempts in it.
     attempts: (i64, usize),
@@ -71,6 +73,7 @@ impl TenantDispatchTask {
             lease,
             state,
             saved_revision,
+            is_save_failing: false,
             sending,
             attempts,
             errors,
@@ -118,12 +121,12 @@ impl TenantDispatchTask {
                 None => drop(reply.send(self.report(now))),
             }
         }
-        if now >= self.plan_at {
+        if now >= self.plan_at && !self.is_save_failing {
             self.start_due(saved, now);
         }
         match self.save().await {
             true => posts.into_iter().for_each(|(reply, report)| drop(reply.send(report))),
-            false => self.plan_at = self.plan_at.min(unix_millis() + RETRY_DELAY_MS),
+            false => self.plan_at = unix_millis() + RETRY_DELAY_MS,
         }
     }
 
@@ -203,7 +206,8 @@ impl TenantDispatchTask {
         if matches!(saved, Ok(()) | Err(RulerError::NotesFull { .. })) {
             self.saved_revision = self.state.revision();
         }
-        self.saved_revision == self.state.revision()
+        self.is_save_failing = self.saved_revision != self.state.revision();
+        !self.is_save_failing
     }
 
     async fn save_within(&self, max_bytes: usize) -> Result<(), RulerError> {

@@ -92,7 +92,7 @@ impl AlertBuilder<'_> {
                 .expand(template, labels, value)
                 .await
                 .unwrap_or_else(|why| format!("<error expanding template: {why}>"));
-            self.text_bytes += name.len() + text.len();
+            self.text_bytes += name.len() + text.len() + 2 * size_of::<String>();
             if matches!(self.group.source, GroupSource::Api(_))
                 && (self.text_bytes > MAX_TEXT_BYTES || self.begun.elapsed() > timeout)
             {

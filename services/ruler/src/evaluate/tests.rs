@@ -154,11 +154,7 @@ impl EvaluationTest {
             limits: Arc::default(),
             timeout: Duration::from_secs(60),
         };
-        let evaluator = RuleEvaluator {
-            storage: RuleStorage::Remote(rows),
-            settings: RulerSettings::default(),
-            counters: Arc::default(),
-        };
+        let evaluator = RuleEvaluator::new(RuleStorage::Remote(rows), RulerSettings::default(), Arc::default());
         let memory = GroupMemory::restore(&group, None);
         EvaluationTest { cluster, evaluator, group, lease, leases, memory, noted: None, queued: Vec::new() }
     }
@@ -407,4 +403,17 @@ async fn a_backfill_records_series_and_raises_no_alerts() {
     story.cluster.set_answer("e", &[]);
     assert!(story.run().backfill(30_000).await);
     assert_eq!(story.cluster.written(), [r#"{__name__="r", l="a"} 1@15000"#, r#"{__name__="r", l="a"} stale@30000"#]);
+}
+
+#[tokio::test]
+async fn saved_rules_share_the_memory_of_their_tenant() {
+    let rule = "  - {alert: A, expr: e, annotations: {text: '{{ range 1000 }}TEXT{{ end }}'}}\n"
+        .replace("TEXT", &"x".repeat(1000));
+    let mut story = EvaluationTest::begin(&rule.repeat(34)).await;
+    story.group.source = GroupSource::Api(Signal::Metrics);
+    story.cluster.set_answer("e", &[("a", 1.0)]);
+    for time in [15_000, 30_000] {
+        story.evaluate_at(time).await;
+        assert_eq!(story.memory.rules.iter().position(|rule| rule.view.error.is_some()), Some(33));
+    }
 }

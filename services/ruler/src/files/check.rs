@@ -14,6 +14,7 @@ use templates::{AlertTemplate, parse_duration};
 
 /// The maximum number of mistakes that are reported per file.
 const MAX_MISTAKES: usize = 10;
+pub const MAX_NAME_BYTES: usize = 255;
 const AMBIGUOUS: &str =
     "the expression is both PromQL and LogQL, and reads metrics; set `type: logs` or `type: metrics`";
 
@@ -99,6 +100,12 @@ impl FileChecker<'_> {
         let empty = TextMap::default();
         let labels = group.labels.as_ref().unwrap_or(&empty);
         let source = self.origin.source;
+        if let GroupSource::Api(_) = source
+            && let Err((field, why)) = check_sizes(group)
+        {
+            self.mistake(&[path, &field[..]].concat(), format!("group {name:.80}: {why}"));
+            return None;
+        }
         let signal = group.r#type.or((source == GroupSource::Api(Signal::Logs)).then_some(Signal::Logs));
         let (mut rules, mut warnings) = (Vec::new(), Vec::new());
         let written = group.rules.iter().flatten().enumerate();
@@ -171,6 +178,28 @@ impl FileChecker<'_> {
         let line = yaml::find_line(self.text, self.document, path).unwrap_or(1);
         self.mistakes.push(RulerError::Rule { place: self.origin.place.clone(), line, why });
     }
+}
+
+/// Bounds the parts of a tenant's group that are repeated for each rule or series, or are costly to compile.
+fn check_sizes(group: &GroupText) -> Result<(), RuleMistake> {
+    let label_bytes = |labels: &Option<TextMap>| {
+        labels.iter().flat_map(|labels| &labels.0).map(|(name, value)| name.len() + value.len() + 32).sum()
+    };
+    let bytes = |text: &Option<String>| text.as_ref().map_or(0, String::len);
+    let check = |path: &[PathStep], what: &str, found: usize, limit: usize| match found > limit {
+        true => Err((path.to_vec(), format!("{found} {what}; the limit is {limit}"))),
+        false => Ok(()),
+    };
+    check(&[], "bytes in the name", bytes(&group.name), MAX_NAME_BYTES)?;
+    check(&[], "bytes in labels", label_bytes(&group.labels), 1 << 10)?;
+    for (n, rule) in group.rules.iter().flatten().enumerate().filter_map(|(n, rule)| Some((n, rule.as_ref()?))) {
+        let path = &[key_step("rules"), PathStep::Index(n)];
+        check(path, "bytes in the name of a rule", bytes(&rule.record) + bytes(&rule.alert), MAX_NAME_BYTES)?;
+        check(path, "bytes in labels", label_bytes(&rule.labels), 4 << 10)?;
+        check(path, "bytes in expr", bytes(&rule.expr), 16 << 10)?;
+        check(path, "regular expressions in expr", rule.expr.iter().flat_map(|expr| expr.matches('~')).count(), 100)?;
+    }
+    Ok(())
 }
 
 fn key_step(name: &str) -> PathStep {

@@ -292,10 +292,13 @@ fn the_expression_or_the_type_chooses_the_language() {
         let group = &read_one(&file(fields, expr)).expect(expr)[0];
         assert_eq!((group.rules[0].signal, group.warnings.len()), (signal, warnings), "{expr}");
     }
-    for (expr, words) in
-        [(r#"{a="b"} |= "x""#, "returns lines"), (r#"rate({a="b"} | [5m])"#, "as LogQL"), ("up[5m]", "never")]
-    {
+    for (expr, words) in [
+        (r#"{a="b"} |= "x""#, "returns lines"),
+        (r#"rate({a="b"} | [5m])"#, "as LogQL"),
+        ("up[5m]", "never"),
+        (&"a".repeat(20_000), "the limit is"),
+    ] {
         let error = lint_text(Path::new("f"), &file("", expr), Signal::Metrics).err().expect(expr).to_string();
-        assert!(error.starts_with("f, line 4: group g, rule A") && error.contains(words), "{error}");
+        assert!(error.starts_with("f, line 4: group g") && error.contains(words), "{error}");
     }
 }

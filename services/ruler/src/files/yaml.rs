@@ -18,6 +18,8 @@ const MAX_EXPANDED_BYTES: usize = 16 << 20;
 const MAX_BRACKETS: usize = 10_000;
 /// The overhead of a value, in addition to its text.
 const VALUE_BYTES: usize = 32;
+/// The overhead of `=~` or `!~`.
+const REGEX_BYTES: usize = 256;
 
 /// The value of a merge key (`<<`): one mapping, or several in order of precedence.
 #[derive(Debug)]
@@ -184,29 +186,32 @@ pub fn check_bounds(text: &str) -> Result<(), String> {
             return Err(format!("it nests deeper than {MAX_BRACKETS} brackets"));
         }
     }
-    if !text.contains('&') || !text.contains('*') {
-        return Ok(());
-    }
-    let left = Cell::new(MAX_EXPANDED_BYTES);
-    for document in serde_yaml_ng::Deserializer::from_str(text) {
-        // Other errors are reported when the file is parsed.
-        if SizeMeter(&left).deserialize(document).is_err() {
-            break;
+    if text.contains('&') && text.contains('*') { check_expanded_size(text, MAX_EXPANDED_BYTES) } else { Ok(()) }
+}
+
+/// Rejects a text whose values need more than `max_bytes` with their aliases expanded.
+pub fn check_expanded_size(text: &str, max_bytes: usize) -> Result<(), String> {
+    let numbers = text.split(|c: char| !c.is_ascii_digit());
+    let meter = SizeMeter { left: &Cell::new(max_bytes), number_bytes: numbers.map(str::len).max().unwrap_or(0) };
+    serde_yaml_ng::Deserializer::from_str(text).try_for_each(|document| meter.deserialize(document)).map_err(|error| {
+        match meter.left.get() {
+            0 => format!("with its aliases expanded, the file has more than {max_bytes} bytes"),
+            _ => error.to_string(),
         }
-    }
-    match left.get() {
-        0 => Err(format!("with its aliases expanded, the file has more than {MAX_EXPANDED_BYTES} bytes")),
-        _ => Ok(()),
-    }
+    })
 }
 
 #[derive(Clone, Copy)]
-struct SizeMeter<'m>(&'m Cell<usize>);
+struct SizeMeter<'m> {
+    left: &'m Cell<usize>,
+    /// The most digits in a row. A number can be read as a text, and the parser does not tell its length.
+    number_bytes: usize,
+}
 
 impl SizeMeter<'_> {
     fn take<E: Error>(self, bytes: usize) -> Result<(), E> {
-        self.0.set(self.0.get().saturating_sub(bytes + VALUE_BYTES));
-        if self.0.get() == 0 { Err(E::custom("too large")) } else { Ok(()) }
+        self.left.set(self.left.get().saturating_sub(bytes + VALUE_BYTES));
+        if self.left.get() == 0 { Err(E::custom("too large")) } else { Ok(()) }
     }
 }
 
@@ -226,7 +231,7 @@ impl<'de> Visitor<'de> for SizeMeter<'_> {
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<(), E> {
-        self.take(text.len())
+        self.take(text.len() + REGEX_BYTES * text.matches('~').count())
     }
 
     fn visit_bool<E: Error>(self, _: bool) -> Result<(), E> {
@@ -234,22 +239,26 @@ impl<'de> Visitor<'de> for SizeMeter<'_> {
     }
 
     fn visit_i64<E: Error>(self, _: i64) -> Result<(), E> {
-        self.take(0)
+        self.take(self.number_bytes)
     }
 
     fn visit_u64<E: Error>(self, _: u64) -> Result<(), E> {
-        self.take(0)
+        self.take(self.number_bytes)
     }
 
     fn visit_i128<E: Error>(self, _: i128) -> Result<(), E> {
-        self.take(0)
+        self.take(self.number_bytes)
     }
 
     fn visit_u128<E: Error>(self, _: u128) -> Result<(), E> {
-        self.take(0)
+        self.take(self.number_bytes)
     }
 
     fn visit_f64<E: Error>(self, _: f64) -> Result<(), E> {
+        self.take(self.number_bytes)
+    }
+
+    fn visit_none<E: Error>(self) -> Result<(), E> {
         self.take(0)
     }
 

@@ -1,7 +1,7 @@
 //! Makes up for missed evaluations of recording rules.
 //!
-//! The time of a group's last evaluation is not saved, which would take a commit each time. A ruler that takes a group
-//! over finds it in the recorded series.
+//! The times of a group's evaluations are not saved, which would take a commit each time. A ruler that takes a group
+//! over finds them in the recorded series.
 
 use crate::counters::increment;
 use crate::error::RulerError;
@@ -12,18 +12,24 @@ use crate::record::recorded_labels;
 use crate::runtime::millis;
 use crate::slot_lease::SlotLease;
 use crate::storage::QueryTenants;
+use model::Signal;
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// The default of `limits.out_of_order_window`. Older samples would be refused.
 const MAX_GAP_MS: i64 = 3_600_000;
+/// Gaps of this age are found even if the group has been evaluated since.
+const RECENT_GAP_MS: i64 = 10 * 60_000;
 const MAX_MISSED_EVALUATIONS: i64 = 720;
+const MAX_AGENT_WAIT: Duration = Duration::from_secs(120);
 
 #[derive(Default)]
 pub struct GroupBackfill {
     /// When this ruler took the group over, until the gap before that is known.
     unsearched_before: Option<i64>,
     missed: BTreeSet<i64>,
+    not_before: Option<Instant>,
     /// The series of the previous step in the same gap.
     memory: Option<GroupMemory>,
 }
@@ -43,8 +49,13 @@ impl GroupBackfill {
         }
     }
 
-    pub fn is_pending(&self) -> bool {
-        self.unsearched_before.is_some() || !self.missed.is_empty()
+    /// After an outage, agents first have to send the rows that they have buffered.
+    pub fn wait_for_agents(&mut self, group: &RuleGroup) {
+        self.not_before = Some(Instant::now() + (2 * group.interval).min(MAX_AGENT_WAIT));
+    }
+
+    pub fn is_due(&self) -> bool {
+        (self.unsearched_before.is_some() || !self.missed.is_empty()) && self.not_before < Some(Instant::now())
     }
 
     /// Searches the gap, or evaluates the oldest missed time. Returns false if the step must be repeated later.
@@ -56,16 +67,13 @@ impl GroupBackfill {
         live: &mut GroupMemory,
     ) -> bool {
         if let Some(taken_over) = self.unsearched_before {
-            match find_last_evaluation(evaluator, group, taken_over).await {
-                Ok(Some(last)) => {
-                    self.add_missed(group, last, taken_over + 1);
-                    evaluator
-                        .counters
-                        .missed_groups
-                        .fetch_add(self.missed.range(..=taken_over).count() as u64, Ordering::Relaxed);
+            match find_evaluations(evaluator, group, taken_over).await {
+                Ok(done) => {
+                    self.add_missed(group, done.first().copied().unwrap_or(taken_over), taken_over + 1);
+                    self.missed.retain(|time| !done.contains(time));
                 }
                 Err(error) if error.is_transient() => return false,
-                Ok(None) | Err(_) => {}
+                Err(error) => tracing::debug!(%error, "failed to find the last evaluations of a group"),
             }
             self.unsearched_before = None;
         } else if let Some(&time) = self.missed.first() {
@@ -91,24 +99,30 @@ fn recording_rules(group: &RuleGroup) -> impl DoubleEndedIterator<Item = &RuleSp
     group.rules.iter().filter(|rule| rule.alerting.is_none())
 }
 
-/// Begins with the last rule, so that an evaluation that was interrupted is repeated. The second query reads a whole
-/// hour, in steps shorter than the lookback, and is only needed after a long outage.
-async fn find_last_evaluation(
+/// Returns the times of recent evaluations, sorted. Begins with the last rule, so that an evaluation that was interrupted
+/// is repeated. One with an empty result is repeated too, which does no harm.
+async fn find_evaluations(
     evaluator: &RuleEvaluator,
     group: &RuleGroup,
     before: i64,
-) -> Result<Option<i64>, RulerError> {
+) -> Result<BTreeSet<i64>, RulerError> {
     let (tenants, offset) = (QueryTenants { owner: &group.tenant, sources: &[] }, millis(group.query_offset));
-    for query in ["max(timestamp({}))", "max(max_over_time(timestamp({})[1h:4m]))"] {
+    let interval = millis(group.interval).max(1);
+    let end = before - before % interval - offset;
+    for window in [RECENT_GAP_MS, MAX_GAP_MS] {
+        let steps = [end - (window / interval + 1).min(MAX_MISSED_EVALUATIONS) * interval, end, interval];
         for rule in recording_rules(group).rev() {
             let labels = recorded_labels(rule, &Default::default());
             let matchers: Vec<_> = labels.iter().map(|(name, value)| format!("{name:?}={value:?}")).collect();
-            let query = query.replace("{}", &format!("{{{}}}", matchers.join(",")));
-            if let Some((_, seconds)) = evaluator.storage.query_floats(tenants, &query, before - offset).await?.first()
-            {
-                return Ok(Some((seconds * 1000.0).round() as i64 + offset));
+            let query = format!("count_values('time', round(1000 * max(timestamp({{{}}}))))", matchers.join(","));
+            let found = evaluator.storage.query_earlier_series(tenants, Signal::Metrics, &query, steps).await?;
+            if !found.is_empty() {
+                return Ok(found
+                    .iter()
+                    .filter_map(|labels| Some(labels.get("time")?.parse::<f64>().ok()? as i64 + offset))
+                    .collect());
             }
         }
     }
-    Ok(None)
+    Ok(BTreeSet::new())
 }

@@ -22,6 +22,8 @@ pub struct TenantQueue {
     permits: Arc<Semaphore>,
     /// Only one group of the tenant waits for a permit.
     turn: Semaphore,
+    /// Only one change of the tenant is parsed at a time, since YAML can keep a thread busy for long.
+    pub change_turn: Semaphore,
     /// Evaluation time that the budget has not yet paid for, and when it last paid.
     debt: Mutex<(Duration, Instant)>,
 }
@@ -35,7 +37,12 @@ impl GroupScheduler {
         let mut tenants = lock(&self.tenants);
         tenants.get(tenant).and_then(Weak::upgrade).unwrap_or_else(|| {
             let debt = Mutex::new((Duration::ZERO, Instant::now()));
-            let queue = Arc::new(TenantQueue { permits: self.permits.clone(), turn: Semaphore::new(1), debt });
+            let queue = Arc::new(TenantQueue {
+                permits: self.permits.clone(),
+                turn: Semaphore::new(1),
+                change_turn: Semaphore::new(1),
+                debt,
+            });
             tenants.retain(|_, queue| queue.strong_count() > 0);
             tenants.insert(tenant.clone(), Arc::downgrade(&queue));
             queue
@@ -70,7 +77,8 @@ impl TenantQueue {
             *debt = Duration::ZERO;
             return Ok(());
         };
-        *debt = debt.saturating_sub(budget.mul_f64(minutes));
+        // A querier that hangs causes debt too, and alerts expire if their groups are skipped for long.
+        *debt = debt.saturating_sub(budget.mul_f64(minutes)).min(budget.mul_f64(1.9));
         let share = budget.div_duration_f64(MINUTE) / Arc::strong_count(self) as f64;
         match *debt > budget && took.div_duration_f64(interval) > share {
             true => Err(format!(
@@ -104,7 +112,7 @@ mod tests {
         let is_allowed = |took| queue.check_budget(Some(MINUTE / 6), took, MINUTE).is_ok();
         queue.run(sleep(MINUTE)).await;
         assert!(!is_allowed(MINUTE) && is_allowed(MINUTE / 60));
-        sleep(5 * MINUTE).await;
+        sleep(MINUTE).await;
         assert!(is_allowed(MINUTE));
     }
 }

@@ -4,14 +4,13 @@ use super::saved::SavedAlerting;
 use crate::backend::RulerBackend;
 use crate::error::RulerError;
 use crate::runtime::{run_blocking, unix_millis};
-use crate::slot_lease::await_control_reply;
+use crate::slot_lease::{CONTROL_TIMEOUT, await_control_reply};
 use alerting_store::{AlertingCommand, AlertingUpdate, DocumentChange};
 use model::{Role, TenantId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Mutex, OnceCell, watch};
-use tonic::Code;
+use tokio::sync::{Mutex, watch};
 use transport::ServiceLink;
 use transport::v1::alerting_client::AlertingClient;
 use transport::v1::{CommitRequest, FetchAlertingRequest};
@@ -37,14 +36,13 @@ pub struct DocumentCopy {
     copy: watch::Sender<Option<Arc<SavedByTenant>>>,
     /// An update is relative to the copy that it was requested for, so fetches take turns.
     fetch_turn: Mutex<()>,
-    upgrade_check: OnceCell<()>,
 }
 
 impl DocumentCopy {
     pub fn new(control: ServiceLink, backend: RulerBackend, interval: Duration) -> DocumentCopy {
         let control = AlertingClient::new(control).max_decoding_message_size(transport::link::MAX_MESSAGE_BYTES);
-        let (copy, fetch_turn, upgrade_check) = Default::default();
-        DocumentCopy { control, backend, interval, copy, fetch_turn, upgrade_check }
+        let (copy, fetch_turn) = Default::default();
+        DocumentCopy { control, backend, interval, copy, fetch_turn }
     }
 
     pub async fn follow(self: Arc<Self>) {
@@ -99,7 +97,9 @@ impl DocumentCopy {
         planned_on: u64,
         changes: Vec<DocumentChange>,
     ) -> Result<bool, RulerError> {
-        self.upgrade_check.get_or_try_init(|| self.check_ingesters()).await?;
+        if self.all().unwrap_or_default().version == 0 {
+            self.check_ingesters().await?;
+        }
         let command =
             AlertingCommand::Change { tenant: tenant.clone(), planned_on, changes, now: unix_millis() as u64 };
         let request = CommitRequest { command: command.encode().into(), forwarded: false };
@@ -111,24 +111,20 @@ impl DocumentCopy {
 
     /// Ingesters of older releases skip these commands, and would still lack them after their upgrade.
     async fn check_ingesters(&self) -> Result<(), RulerError> {
-        let known = self.all().unwrap_or_default().version;
         let checks = self.backend.other_members(Role::Ingester).into_iter().map(|(name, link)| async move {
-            match tokio::time::timeout(POLL_INTERVAL, AlertingClient::new(link).fetch(FetchAlertingRequest { known }))
-                .await
-            {
-                Ok(Err(status)) if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) => {
-                    Err(RulerError::Unavailable(format!(
-                        "{name} cannot store rules and silences; finish the upgrade first"
-                    )))
-                }
-                _ => Ok(()),
-            }
+            let answer = await_control_reply(AlertingClient::new(link).fetch(FetchAlertingRequest { known: 0 })).await;
+            answer.map_err(|error| {
+                RulerError::Unavailable(format!(
+                    "the first change needs all ingesters upgraded and ready; {name}: {error}"
+                ))
+            })
         });
         futures::future::try_join_all(checks).await.map(drop)
     }
 
     async fn refresh(&self) -> Result<(), RulerError> {
-        let _turn = self.fetch_turn.lock().await;
+        let turn = tokio::time::timeout(CONTROL_TIMEOUT, self.fetch_turn.lock()).await;
+        let _turn = turn.map_err(|_| RulerError::ControlGroup("earlier requests are still waiting".into()))?;
         let before = self.all().unwrap_or_default();
         let reply =
             await_control_reply(self.control.clone().fetch(FetchAlertingRequest { known: before.version })).await?;

@@ -4,12 +4,14 @@ use crate::error::RulerError;
 use crate::files::{GroupOrigin, GroupText, yaml};
 use crate::group::{GroupSource, RuleGroup};
 use alerting_store::{DocumentKey, TenantDocuments};
-use model::{Signal, TenantId};
+use model::{ByteSize, Signal, TenantId};
 use notifications::{ConfigSource, NotificationConfig, Silence};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+
+pub const MAX_CONFIG_SIZE: ByteSize = ByteSize(128 << 10);
 
 #[derive(Default)]
 pub struct SavedAlerting {
@@ -39,6 +41,8 @@ pub struct ConfigDocument {
 impl ConfigDocument {
     pub fn parse_config(&self) -> Result<NotificationConfig, RulerError> {
         yaml::check_bounds(&self.alertmanager_config).map_err(RulerError::Invalid)?;
+        yaml::check_expanded_size(&self.alertmanager_config, MAX_CONFIG_SIZE.0 as usize)
+            .map_err(RulerError::Invalid)?;
         let source = ConfigSource::Tenant { template_files: &self.template_files.clone().unwrap_or_default() };
         NotificationConfig::parse(&self.alertmanager_config, source).map_err(RulerError::invalid)
     }

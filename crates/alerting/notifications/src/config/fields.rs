@@ -5,6 +5,7 @@ use crate::error::{NotificationError, invalid};
 use crate::integration::HttpClientConfig;
 use crate::route::ConfigDuration;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use std::path::PathBuf;
 use templates::{NotificationTemplate, TemplateLibrary};
 
@@ -17,6 +18,8 @@ pub struct GlobalConfig {
     pub smtp_smarthost: Option<String>,
     pub smtp_hello: Option<String>,
     pub smtp_auth_username: Option<String>,
+    #[serde(rename = "smtp_auth_identity")]
+    _identity: IgnoredAny,
     pub smtp_auth_password: Option<String>,
     pub smtp_auth_password_file: Option<PathBuf>,
     pub smtp_require_tls: Option<bool>,

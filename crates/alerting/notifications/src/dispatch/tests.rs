@@ -106,6 +106,7 @@ fn muted_alerts_are_reported_afterwards() {
 fn a_failing_integration_is_retried_alone() {
     check(&[(0, Outage(10)), (0, Fire("n=a,group=both", 30))], &["5 slack +a", "12 webhook +a", "32 webhook -a"]);
     check(&[(0, Outage(15)), (0, Fire("n=a", 10))], &["20 webhook -a"]);
+    check(&[(0, Outage(15)), (0, Fire("n=a", 999)), (7, Resolve("n=a")), (16, Crash)], &["16 webhook -a"]);
 }
 
 #[test]
@@ -123,6 +124,22 @@ fn known_alerts_are_updated_at_the_limit() {
     assert_eq!(state.post(["n=a", "n=b", "n=a"].map(PostedAlert::with_labels).into(), &config, 1, START_MS), 1);
     state.plan(&config, &[], 1, START_MS + config.resolve_timeout_ms);
     assert!(state.is_empty());
+}
+
+#[test]
+fn a_group_is_not_resolved_while_unsaved_alerts_may_fire() {
+    let events =
+        [(0, Fire("n=a", 999)), (0, Fire("n=b", 999)), (20, Crash), (30, Resolve("n=a")), (35, Fire("n=b", 999))];
+    assert_eq!(run(&events, 0), ["5 webhook +a+b", "40 webhook +b-a"]);
+}
+
+#[test]
+fn a_hanging_receiver_takes_neither_all_connections_nor_all_room() {
+    let (mut state, config) = (DispatchState::default(), NotificationConfig::of_tenant(CONFIG).expect("valid"));
+    state.post((0..9).map(|n| PostedAlert::with_labels(&format!("group={n}"))).collect(), &config, 9, START_MS);
+    let counts = [0, 5000, 6000].map(|later| state.plan(&config, &[], 9, START_MS + later).len());
+    assert_eq!(counts, [0, MAX_SENDS_PER_INTEGRATION, 0]);
+    assert_eq!(state.post(vec![PostedAlert::with_labels("group=both")], &config, 9, 2 * START_MS), 0);
 }
 
 proptest! {

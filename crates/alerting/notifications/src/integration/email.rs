@@ -1,5 +1,6 @@
 //! Mail over SMTP, with STARTTLS or, on port 465, with TLS from the start.
 
+use super::smtp_stream::BoundedSmtpStream;
 use crate::config::fields::{ConfigContext, ReceiverTlsConfig, SecretField, TemplateField, required};
 use crate::error::{NotificationError, invalid};
 use crate::message::{NotificationMessage, truncate};
@@ -30,6 +31,9 @@ pub struct EmailConfig {
     smarthost: Option<String>,
     hello: Option<String>,
     auth_username: Option<String>,
+    /// Ignored: servers derive it from the user.
+    #[serde(rename = "auth_identity")]
+    _identity: serde::de::IgnoredAny,
     auth_password: Option<String>,
     auth_password_file: Option<PathBuf>,
     require_tls: Option<bool>,
@@ -140,11 +144,15 @@ impl SmtpServer {
     async fn connect(&self, policy: AddressPolicy<'_>) -> Result<AsyncSmtpConnection, NotificationError> {
         let addresses = policy.resolve(&self.host, self.port).await?;
         let tls = if self.port == IMPLICIT_TLS_PORT { Some(self.tls().await?) } else { None };
-        let connected = AsyncSmtpConnection::connect_tokio1(&*addresses, Some(CONNECT_TIMEOUT), &self.hello, tls, None);
+        let is_encrypted = tls.is_some();
+        let stream = BoundedSmtpStream::connect(&addresses, CONNECT_TIMEOUT, tls)
+            .await
+            .map_err(NotificationError::undelivered)?;
+        let connected = AsyncSmtpConnection::connect_with_transport(Box::new(stream), &self.hello);
         let mut connection = connected.await.map_err(NotificationError::undelivered)?;
         // A password never leaves this machine in the clear.
         let has_remote_login = self.login.is_some() && addresses.iter().any(|address| !address.ip().is_loopback());
-        if !connection.is_encrypted() && (self.requires_tls || has_remote_login) {
+        if !is_encrypted && (self.requires_tls || has_remote_login) {
             connection.starttls(self.tls().await?, &self.hello).await.map_err(NotificationError::undelivered)?;
         }
         if let Some((user, password)) = &self.login {

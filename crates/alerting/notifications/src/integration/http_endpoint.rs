@@ -19,6 +19,11 @@ pub struct HttpClientConfig {
     bearer_token: Option<String>,
     bearer_token_file: Option<PathBuf>,
     tls_config: ReceiverTlsConfig,
+    /// Ignored, like the next. Generated files have them everywhere.
+    #[serde(rename = "follow_redirects")]
+    _redirects: bool,
+    #[serde(rename = "enable_http2")]
+    _http2: bool,
 }
 
 #[derive(Default, Deserialize)]
@@ -56,7 +61,7 @@ impl HttpEndpoint {
         if let SecretField::Text(url) = &url {
             parse_url(url)?;
         }
-        let HttpClientConfig { basic_auth, authorization, bearer_token, bearer_token_file, tls_config } =
+        let HttpClientConfig { basic_auth, authorization, bearer_token, bearer_token_file, tls_config, .. } =
             config.as_ref().unwrap_or(&context.global.http_config);
         let credentials = context.secret("credentials", &authorization.credentials, &authorization.credentials_file)?;
         let credentials = credentials.or(context.secret("bearer_token", bearer_token, bearer_token_file)?);

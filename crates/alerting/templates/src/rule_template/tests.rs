@@ -227,6 +227,17 @@ fn time_and_memory_are_limited() {
             "{{ define \"t\" }}{{ range 99 }}{{ template \"t\" }}{{ end }}{{ end }}{{ template \"t\" }}".into(),
             "nest deeper than 100",
         ),
+        (
+            r#"{{ $s := "1" }}{{ range 40 }}{{ $s = (toTime 26265600).Format $s }}{{ end }}"#.into(),
+            "error calling Format",
+        ),
+        (
+            (1..25)
+                .map(|n| format!(r#"{{{{ block "{n}" 0 }}}}"#))
+                .chain((1..25).rev().map(|n| format!(r#"{{{{ end }}}}{{{{ template "{n}" }}}}"#)))
+                .collect(),
+            "does not end within",
+        ),
         ("{{ range 1000000000 }}{{ end }}".into(), "does not end within"),
         ("{{ range 2000 }}{{ range 2000 }}{{ if false }}{{ end }}{{ end }}{{ end }}".into(), "does not end within"),
         ("{{ $x := \"aaaaaaaa\" }}{{ range 60 }}{{ $x = print $x $x }}{{ end }}".into(), "longer than 1 MiB"),
