@@ -127,9 +127,9 @@ impl RuleStorage {
 
     pub async fn push(&self, tenant: &TenantId, series: &[(Labels, RecordedValue)], at: i64) -> Result<(), RulerError> {
         match self {
-            Self::Memory(rows) => series
-                .iter()
-                .for_each(|(labels, value)| lock(rows).push_samples(labels, value.as_float().map(|value| (at, value)))),
+            Self::Memory(rows) => {
+                series.iter().for_each(|(labels, value)| lock(rows).push_samples(labels, [(at, value.clone())]))
+            }
             Self::Remote(rows) => {
                 rows.backend
                     .push(tenant, wire::snappy::compress(&record::encode_push(series, at)), rows.timeout)

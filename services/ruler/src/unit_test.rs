@@ -111,25 +111,19 @@ fn check_alerts(expected: &AlertExpectation, groups: &[Arc<RuleGroup>], memories
     describe_difference(format!("alert {name} at {}", expected.eval_time), want.collect(), got.collect())
 }
 
-/// Compares 14 digits, because the last bits depend on the order in which an engine adds.
 async fn check_query(
     storage: &RuleStorage,
     signal: Signal,
     expected: &QueryExpectation,
 ) -> Result<Option<String>, String> {
-    let show =
-        |labels: Labels, value: f64| format!("{labels} {}", format!("{value:.13e}").parse().unwrap_or(value) + 0.0);
+    let show = |labels: Labels, value| format!("{labels} {}", notation::format_value(&value));
     let tenants = QueryTenants { owner: &TenantId::anonymous(), sources: &[] };
     let found = storage
         .query_instant(tenants, signal, &expected.expr, expected.eval_time.0)
         .await
         .map_err(|error| error.to_string())?;
-    let got =
-        found.into_iter().map(|(labels, value)| show(Labels::from_pairs(labels), value.as_float().unwrap_or(f64::NAN)));
-    let want = expected
-        .exp_samples
-        .iter()
-        .map(|sample| notation::parse_labels(&sample.labels).map(|labels| show(labels, sample.value)));
+    let got = found.into_iter().map(|(labels, value)| show(Labels::from_pairs(labels), value));
+    let want = expected.exp_samples.iter().map(|sample| sample.parse().map(|(labels, value)| show(labels, value)));
     Ok(describe_difference(
         format!("{} at {}", expected.expr.trim(), expected.eval_time),
         want.collect::<Result<_, _>>()?,

@@ -1,9 +1,10 @@
-//! Float samples and log lines in memory, which the real query engines read.
+//! Samples and log lines in memory, which the real query engines read.
 
 use crate::error::RulerError;
 use crate::record::{LabeledSample, RecordedValue, label_map};
 use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SeriesIter, SeriesSource, SourceError};
 use eval::value::{QueryValue, SampleValue};
+use model::rows::HistogramSample;
 use model::{Labels, LogPage, Matcher, SeriesSamples, Signal, TimeRange};
 use promql::PromqlOptions;
 use std::collections::BTreeMap;
@@ -14,11 +15,11 @@ use templates::MAX_LINES;
 pub struct MemoryRows {
     pub options: PromqlOptions,
     pub streams: Vec<LogPage>,
-    series: BTreeMap<Labels, BTreeMap<i64, f64>>,
+    series: BTreeMap<Labels, BTreeMap<i64, RecordedValue>>,
 }
 
 impl MemoryRows {
-    pub fn push_samples(&mut self, labels: &Labels, samples: impl IntoIterator<Item = (i64, f64)>) {
+    pub fn push_samples(&mut self, labels: &Labels, samples: impl IntoIterator<Item = (i64, RecordedValue)>) {
         self.series.entry(labels.clone()).or_default().extend(samples);
     }
 
@@ -72,9 +73,19 @@ impl SeriesSource for MemoryRows {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         let mut found = Vec::new();
         for (labels, samples) in self.series.iter().filter(|(labels, _)| Matcher::all_match(matchers, *labels)) {
-            let (times, values): (Vec<i64>, Vec<f64>) =
-                samples.range(range.min..).take_while(|(time, _)| **time <= range.max).unzip();
-            found.push(SeriesSamples { times: times.into(), values, ..SeriesSamples::new(labels.clone()) });
+            let mut series = SeriesSamples::new(labels.clone());
+            for (&time, value) in samples.range(range.min..).take_while(|(time, _)| **time <= range.max) {
+                match value {
+                    RecordedValue::Float(value) => {
+                        series.times.push(time);
+                        series.values.push(*value);
+                    }
+                    RecordedValue::Histogram(value) => {
+                        series.histograms.push(HistogramSample { time, start: 0, value: value.clone().into() })
+                    }
+                }
+            }
+            found.push(series);
         }
         Ok(Box::new(found.into_iter().filter(|series| !series.is_empty()).map(Ok)))
     }

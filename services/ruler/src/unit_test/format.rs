@@ -2,6 +2,7 @@
 
 use super::notation::{MAX_REPETITIONS, parse_labels, parse_values};
 use crate::files::yaml::TextMap;
+use crate::record::RecordedValue;
 use crate::runtime::millis;
 use crate::storage::memory_rows::MemoryRows;
 use model::{Labels, LogPage, Signal};
@@ -106,8 +107,18 @@ pub struct QueryExpectation {
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ExpectedSample {
-    pub labels: String,
-    pub value: f64,
+    labels: String,
+    value: f64,
+    histogram: String,
+}
+
+impl ExpectedSample {
+    pub fn parse(&self) -> Result<(Labels, RecordedValue), String> {
+        Ok((
+            parse_labels(&self.labels)?,
+            parse_values(&self.histogram)?.pop().flatten().unwrap_or(RecordedValue::Float(self.value)),
+        ))
+    }
 }
 
 impl RuleTestFile {
