@@ -127,7 +127,7 @@ fn shipped_groups(chosen: &BTreeMap<ShippedRules, Vec<TenantId>>, interval: Dura
         };
         let origin =
             GroupOrigin { tenant: &TenantId::ouro(), source: GroupSource::Shipped, file, place: file.into(), interval };
-        for (group, _) in origin.parse_file(text).expect("tests evaluate the shipped rules").groups {
+        for (group, _) in origin.parse_file(text).expect("tests check the shipped rules").groups {
             groups.extend(
                 tenants.iter().map(|tenant| Arc::new(RuleGroup { tenant: tenant.clone(), ..(*group).clone() })),
             );
