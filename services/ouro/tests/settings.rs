@@ -100,6 +100,28 @@ fn check_finds_what_would_fail_at_the_start() {
     }
 }
 
+#[test]
+fn secrets_are_neither_printed_nor_quoted_in_errors() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let (key, managers) = ("OURO_OBJECTS__OPTIONS__SECRET_ACCESS_KEY", "OURO_RULER__ALERTMANAGERS");
+    for (file, variable, want) in [
+        ("", (key, "0987654"), "secret_access_key = \"<hidden>\""),
+        ("", ("OURO_TRACES__HEADERS__TEAM", "987654"), "team = \"<hidden>\""),
+        ("", (managers, "[{url=\"http://me:987654@localhost\"}]"), "me:<hidden>@localhost"),
+        ("", (managers, "[{url=\"ftp://me:987654@localhost\"}]"), "alertmanagers"),
+        ("", (managers, "[{headers={team=987654}"), managers),
+        ("", ("OURO_TRACES__URL", "me:987654@localhost"), "traces.url"),
+        ("", ("OURO_OBJECTS__OPTIONS", "{token=987654}"), "in quotes"),
+        ("", ("OURO_TENANTS__A__HA__CLUSTER_LABEL", "true"), "cluster_label = \"true\""),
+        ("objects.options.token = 987654", (key, "a"), "objects.options.token: expected a string"),
+        ("\nobjects.options.token = '987654", (key, "a"), "line 2"),
+    ] {
+        std::fs::write(dir.path().join("s.toml"), file).expect("written");
+        let (_, text) = run(dir.path(), &["--config", "s.toml", "--print-settings"], &[variable]);
+        assert!(text.contains(want) && !text.contains("987654"), "{file} {variable:?}: {text}");
+    }
+}
+
 /// A server on a free port. It is killed when dropped.
 struct OuroServer {
     child: Child,

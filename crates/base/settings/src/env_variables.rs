@@ -21,6 +21,13 @@ impl EnvVariable {
         self.name[PREFIX.len()..].to_ascii_lowercase().replace("__", ".")
     }
 
+    /// For a limit of a tenant or template, the key of the same limit for all tenants.
+    pub fn limit_key(&self) -> Option<String> {
+        let key = self.key();
+        let (_, limit) = key.strip_prefix("tenants.").or(key.strip_prefix("limit_templates."))?.split_once('.')?;
+        Some(format!("limits.{limit}"))
+    }
+
     /// The value, nested in the sections of its key: once parsed as a number, boolean, list or table if it looks like
     /// one, and once as plain text.
     pub fn parse_value(&self) -> [Dict; 2] {

@@ -11,7 +11,7 @@ pub fn read_file(path: &Path, defaults: &Dict) -> Result<Dict, SettingsError> {
     let text =
         std::fs::read_to_string(path).map_err(|e| SettingsError::File { path: path.to_owned(), why: e.to_string() })?;
     let read = match path.extension().and_then(|e| e.to_str()) {
-        Some("toml") => toml::from_str(&text).map_err(|e| e.to_string()),
+        Some("toml") => toml::from_str(&text).map_err(|e| describe_toml_error(&e, &text)),
         Some("yaml" | "yml") => parse_yaml(&text),
         _ => return Err(SettingsError::FileFormat { path: path.to_owned() }),
     };
@@ -19,6 +19,15 @@ pub fn read_file(path: &Path, defaults: &Dict) -> Result<Dict, SettingsError> {
         read.map_err(|why| SettingsError::Invalid { why: format!("{why} (in {})", path.display()) })?;
     remove_empty_sections(&mut read, defaults);
     Ok(read)
+}
+
+/// The error's own text quotes the whole line, which may have a secret.
+fn describe_toml_error(error: &toml::de::Error, text: &str) -> String {
+    let Some(span) = error.span() else { return error.message().to_owned() };
+    let before = text.get(..span.start).unwrap_or_default();
+    let (line, column) = (before.split('\n').count(), before.chars().rev().take_while(|c| *c != '\n').count() + 1);
+    let key = text.get(span).filter(|_| error.message() == "duplicate key").map(|key| format!(" `{key}`"));
+    format!("TOML parse error at line {line}, column {column}: {}{}", error.message(), key.unwrap_or_default())
 }
 
 /// Parses YAML and rejects repeated keys: the deserializer would silently drop the first section.

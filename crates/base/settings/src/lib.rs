@@ -3,7 +3,7 @@
 //!
 //! Each crate defines the settings of its own code. This crate merges the sources, and its errors name the wrong key
 //! and its source. `file` reads TOML and YAML, `env_variables` the environment; `nearest_key` suggests the key for a
-//! misspelled one.
+//! misspelled one; `secrets` hides secrets in all that is printed.
 
 pub mod duration;
 mod env_variables;
@@ -11,7 +11,9 @@ mod file;
 mod load;
 mod memory_limit;
 mod nearest_key;
+mod secrets;
 mod value_deserializer;
 
-pub use load::{SettingsError, SettingsSources, render_toml};
+pub use load::{SettingsError, SettingsSources};
 pub use memory_limit::{MemoryLimit, MemorySettings};
+pub use secrets::{redact_text, render_toml};

@@ -4,8 +4,9 @@ use crate::env_variables::{self, EnvVariable, variable_name};
 use crate::file;
 use crate::memory_limit;
 use crate::nearest_key::{find_nearest, list_keys};
+use crate::secrets::{may_quote, redact_text};
 use crate::value_deserializer::ValueDeserializer;
-use figment::error::Kind;
+use figment::error::{Actual, Kind};
 use figment::providers::Serialized;
 use figment::value::{Dict, Map, Value};
 use figment::{Figment, Metadata, Profile, Provider};
@@ -33,7 +34,7 @@ pub enum SettingsError {
     File { path: PathBuf, why: String },
     #[error("settings file {}: write it as .toml, .yaml or .yml", path.display())]
     FileFormat { path: PathBuf },
-    #[error("{why}")]
+    #[error("{}", redact_text(why))]
     Invalid { why: String },
 }
 
@@ -155,20 +156,27 @@ impl SettingsSources {
         defaults: &Dict,
         fault: &FindFault<'_>,
     ) -> Option<SourceLayer> {
-        let name = format!("{}={:?}", variable.name, variable.value);
+        let name = match may_quote(&variable.key(), &variable.value) {
+            true => format!("{}={:?}", variable.name, variable.value),
+            false => variable.name.clone(),
+        };
         let [read, text] = variable.parse_value().map(|settings| SourceLayer { name: name.clone(), settings });
         let fault_of = |layer: &SourceLayer| {
             let settings = layer.settings.clone();
             fault(&begin.clone().merge(SourceLayer { name: String::new(), settings }))
         };
         match fault_of(&read) {
+            // The limits of a tenant get their types later. They are those of `limits`.
+            None if variable.limit_key().is_some_and(|key| is_text_setting(&key, &variable.value, begin, fault)) => {
+                Some(text)
+            }
             None => Some(read),
             Some(error) if (*error).clone().into_iter().any(|e| matches!(e.kind, Kind::UnknownField(..))) => {
                 self.warn_of_unknown(variable, defaults);
                 None
             }
             // A text value can look like a number.
-            Some(_) if fault_of(&text).is_none() => Some(text),
+            Some(error) if expects_text(&error, &variable.key()) || fault_of(&text).is_none() => Some(text),
             Some(_) => Some(read),
         }
     }
@@ -184,6 +192,17 @@ impl SettingsSources {
 
 /// Validates settings. A trait object, because generic code would be compiled again for each settings type.
 type FindFault<'f> = dyn Fn(&Figment) -> Option<Box<figment::Error>> + 'f;
+
+/// Whether `value` looks like another type, but the setting needs a string.
+fn is_text_setting(key: &str, value: &str, begin: &Figment, fault: &FindFault<'_>) -> bool {
+    let [settings, _] = EnvVariable { name: variable_name(key), value: value.to_owned() }.parse_value();
+    fault(&begin.clone().merge(SourceLayer { name: String::new(), settings }))
+        .is_some_and(|error| expects_text(&error, key))
+}
+
+fn expects_text(error: &figment::Error, key: &str) -> bool {
+    matches!(&error.kind, Kind::InvalidType(_, expected) if expected.contains("string")) && error.path.join(".") == key
+}
 
 fn deserialize_settings<T: DeserializeOwned>(settings: &Figment) -> Result<T, Box<figment::Error>> {
     let value = settings.find_value("").map_err(Box::new)?;
@@ -210,6 +229,12 @@ fn describe_errors(error: figment::Error, defaults: &Dict) -> String {
             _ => describe_default(defaults, &e.path).map(|default| format!("; the default is {default}")),
         };
         let what = match &e.kind {
+            Kind::InvalidType(found, expected) | Kind::InvalidValue(found, expected)
+                if !may_quote(&e.path.join("."), &found.to_string()) =>
+            {
+                let needs_quotes = expected.contains("string") && !matches!(found, Actual::Map | Actual::Seq);
+                format!("expected {expected}{}", if needs_quotes { "; put the value in quotes" } else { "" })
+            }
             Kind::InvalidType(found, expected) if expected.starts_with("struct ") => {
                 format!("invalid type: found {found}, expected a section")
             }
@@ -217,14 +242,7 @@ fn describe_errors(error: figment::Error, defaults: &Dict) -> String {
         };
         format!("{key}{what}{place}{}", hint.unwrap_or_default())
     });
-    redact_tokens(&lines.collect::<Vec<_>>().join("\n"))
-}
-
-/// Errors quote wrong values, and a value may be a token (`ouro_ID_SECRET`) in the wrong place.
-fn redact_tokens(text: &str) -> String {
-    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-    let secrets = words.filter_map(|word| word.strip_prefix("ouro_")?.rsplit('_').next()).filter(|end| end.len() >= 32);
-    secrets.fold(text.to_owned(), |text, secret| text.replace(secret, "…"))
+    lines.collect::<Vec<_>>().join("\n")
 }
 
 /// Formats the default value as an example. For a section, lists its keys.
@@ -246,15 +264,10 @@ fn describe_default(defaults: &Dict, path: &[String]) -> Option<String> {
     }
 }
 
-/// Formats the effective settings as TOML, for `--print-settings` and `/config`.
-pub fn render_toml<T: Serialize>(settings: &T) -> String {
-    let settings: &dyn erased_serde::Serialize = settings;
-    toml::to_string(settings).unwrap_or_else(|e| format!("# cannot be shown: {e}\n"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::render_toml;
     use serde::Deserialize;
     use std::time::Duration;
 
