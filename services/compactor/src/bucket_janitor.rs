@@ -189,6 +189,7 @@ impl BucketJanitor {
         let mut catalog = self.current_catalog(lease).await?;
         self.counters.segments_now.store(catalog.segments().count() as u64, Ordering::Relaxed);
         self.counters.blocks_now.store(catalog.blocks().count() as u64, Ordering::Relaxed);
+        self.counters.set_stored_bytes(&catalog);
         let oldest = catalog.segments().map(|segment| segment.created.max(0) as u64).min();
         self.counters.oldest_segment.store(oldest.unwrap_or(0), Ordering::Relaxed);
         let unnamed = self.unnamed.update(&catalog, &listed, Instant::now(), settings.grace);

@@ -1,10 +1,13 @@
 //! Metrics of the compactor.
 
 use crate::merger::MergeSummary;
+use catalog::Catalog;
+use model::Signal;
 use serde::Serialize;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use telemetry::Exposition;
+use telemetry::{Exposition, TenantMetrics};
 
 const LAG_HELP: &str = "Age of the oldest unmerged segment if this compactor holds the janitor lease, otherwise 0.";
 
@@ -26,6 +29,8 @@ pub struct CompactorCounters {
     pub rebuilt_blocks: AtomicU64,
     /// Merges with damaged blocks that cannot be rebuilt.
     pub damaged_merges: AtomicU64,
+    /// Bytes of logs and of metrics by tenant, at the last maintenance.
+    stored_bytes: Mutex<Vec<(String, [u64; 2])>>,
     jobs: AtomicU64,
     inputs: AtomicU64,
     blocks: AtomicU64,
@@ -63,6 +68,30 @@ impl CompactorCounters {
         add(&self.bytes, done.bytes);
     }
 
+    /// If there are too many tenants, the largest ones get their own series.
+    pub(crate) fn set_stored_bytes(&self, catalog: &Catalog) {
+        let mut tenants: Vec<_> = catalog.stored_usage().into_iter().collect();
+        tenants.sort_by_key(|(_, usage)| usage.stored_log_bytes + usage.stored_metric_bytes);
+        let bounded = TenantMetrics::<[u64; 2]>::default();
+        for (tenant, usage) in tenants.iter().rev() {
+            bounded.update(tenant.as_str(), |[logs, metrics]| {
+                *logs += usage.stored_log_bytes;
+                *metrics += usage.stored_metric_bytes;
+            });
+        }
+        *self.stored_bytes.lock().unwrap_or_else(PoisonError::into_inner) = bounded.snapshot();
+    }
+
+    fn write_stored_bytes(&self, out: &mut Exposition) {
+        let help = "Bytes in segments and blocks. Only the holder of the janitor lease reports them.";
+        for (tenant, by_signal) in self.stored_bytes.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+            for (signal, bytes) in Signal::ALL.iter().zip(by_signal) {
+                let labels = [("tenant", tenant.as_str()), ("signal", signal.name())];
+                out.gauge("ouro_tenant_stored_bytes", help, &labels, *bytes as f64);
+            }
+        }
+    }
+
     /// Whether this compactor holds the janitor lease.
     pub fn leads(&self) -> bool {
         self.leads.load(Ordering::Relaxed) == 1
@@ -95,6 +124,9 @@ impl CompactorCounters {
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {
+        if self.leads() {
+            self.write_stored_bytes(out);
+        }
         let load = |count: &AtomicU64| count.load(Ordering::Relaxed);
         out.gauge(
             "ouro_compactor_leads",

@@ -1,18 +1,23 @@
 //! The Prometheus exposition of Ouro's own metrics. Components count in plain atomics and add their values here on each
 //! scrape, so there is no registry.
 
+use crate::histogram::DurationHistogram;
 use std::fmt::Write;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ExposedKind {
     Counter,
     Gauge,
+    Histogram,
 }
 
 /// One value of a metric.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ExposedMetric {
+    /// The name of the metric family.
     pub name: &'static str,
+    /// `_bucket`, `_sum` or `_count` for a histogram, otherwise empty.
+    pub suffix: &'static str,
     pub help: &'static str,
     pub kind: ExposedKind,
     pub labels: Vec<(&'static str, String)>,
@@ -28,23 +33,50 @@ pub struct Exposition {
 impl Exposition {
     /// Adds a counter; `name` must end with `_total`.
     pub fn counter(&mut self, name: &'static str, help: &'static str, labels: &[(&'static str, &str)], value: u64) {
-        self.push(ExposedKind::Counter, name, help, labels, value as f64);
+        self.float_counter(name, help, labels, value as f64);
+    }
+
+    /// Adds a counter with fractions, such as seconds.
+    pub fn float_counter(
+        &mut self,
+        name: &'static str,
+        help: &'static str,
+        labels: &[(&'static str, &str)],
+        value: f64,
+    ) {
+        self.push(ExposedKind::Counter, name, "", help, labels, value);
     }
 
     pub fn gauge(&mut self, name: &'static str, help: &'static str, labels: &[(&'static str, &str)], value: f64) {
-        self.push(ExposedKind::Gauge, name, help, labels, value);
+        self.push(ExposedKind::Gauge, name, "", help, labels, value);
+    }
+
+    pub fn histogram(
+        &mut self,
+        name: &'static str,
+        help: &'static str,
+        labels: &[(&'static str, &str)],
+        histogram: &DurationHistogram,
+    ) {
+        for (bound, count) in histogram.cumulative_buckets() {
+            let labels = [labels, &[("le", bound.as_str())]].concat();
+            self.push(ExposedKind::Histogram, name, "_bucket", help, &labels, count as f64);
+        }
+        self.push(ExposedKind::Histogram, name, "_sum", help, labels, histogram.sum_seconds());
+        self.push(ExposedKind::Histogram, name, "_count", help, labels, histogram.count() as f64);
     }
 
     fn push(
         &mut self,
         kind: ExposedKind,
         name: &'static str,
+        suffix: &'static str,
         help: &'static str,
         labels: &[(&'static str, &str)],
         value: f64,
     ) {
         let labels = labels.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
-        self.values.push(ExposedMetric { name, help, kind, labels, value });
+        self.values.push(ExposedMetric { name, suffix, help, kind, labels, value });
     }
 
     pub fn metrics(&self) -> &[ExposedMetric] {
@@ -60,11 +92,15 @@ impl Exposition {
         for meter in sorted {
             if meter.name != family {
                 family = meter.name;
-                let kind = if meter.kind == ExposedKind::Counter { "counter" } else { "gauge" };
+                let kind = match meter.kind {
+                    ExposedKind::Counter => "counter",
+                    ExposedKind::Gauge => "gauge",
+                    ExposedKind::Histogram => "histogram",
+                };
                 // Writing to a string cannot fail.
                 let _ = write!(text, "# HELP {family} {}\n# TYPE {family} {kind}\n", meter.help);
             }
-            text.push_str(meter.name);
+            text.extend([meter.name, meter.suffix]);
             for (at, (name, value)) in meter.labels.iter().enumerate() {
                 let value = value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
                 let _ = write!(text, "{}{name}=\"{value}\"", if at == 0 { '{' } else { ',' });

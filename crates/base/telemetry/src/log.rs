@@ -3,6 +3,8 @@
 use crate::audit::AUDIT_TARGET;
 use crate::log_capture::{CaptureLayer, CapturedLog};
 use crate::log_level;
+use crate::span_capture::SpanLayer;
+use crate::traces::SPAN_TARGET;
 use serde::{Deserialize, Serialize};
 use std::io::IsTerminal;
 use tracing_subscriber::{EnvFilter, Layer, layer::SubscriberExt, util::SubscriberInitExt};
@@ -47,8 +49,9 @@ impl LogSettings {
     }
 
     fn to_filter(&self) -> Result<EnvFilter, LogSetupError> {
-        let read = log_level::parse_filter(&self.level)
-            .and_then(|text| EnvFilter::try_new(format!("{AUDIT_TARGET}=info,{text}")).map_err(|e| e.to_string()));
+        let read = log_level::parse_filter(&self.level).and_then(|text| {
+            EnvFilter::try_new(format!("{AUDIT_TARGET}=info,{SPAN_TARGET}=info,{text}")).map_err(|e| e.to_string())
+        });
         read.map_err(|why| LogSetupError::Level { level: self.level.clone(), why })
     }
 }
@@ -62,6 +65,6 @@ pub fn start_log(settings: &LogSettings) -> Result<CapturedLog, LogSetupError> {
         LogFormat::Json => lines.json().flatten_event(true).boxed(),
         LogFormat::Text => lines.compact().with_target(false).with_ansi(std::io::stderr().is_terminal()).boxed(),
     };
-    let started = tracing_subscriber::registry().with(filter).with(printed).with(layer).try_init();
+    let started = tracing_subscriber::registry().with(filter).with(printed).with(layer).with(SpanLayer).try_init();
     started.map(|()| captured).map_err(|_| LogSetupError::AlreadyStarted)
 }

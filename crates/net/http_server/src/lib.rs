@@ -5,6 +5,7 @@
 //! - `stream` reads the socket and percent-encodes characters in URLs that hyper rejects ([`request_target`]).
 //! - `connections` closes stalled connections, and idle ones if there are too many.
 //! - `browser_guard` rejects requests from web pages of other origins.
+//! - `request_observer` gives it an id and a span, and measures its duration.
 //! - `compression` compresses the response.
 
 mod browser_guard;
@@ -12,6 +13,7 @@ mod compression;
 mod connection;
 mod connections;
 mod file_limit;
+mod request_observer;
 pub mod request_target;
 mod response_body;
 mod server;
@@ -19,5 +21,6 @@ mod settings;
 mod stream;
 mod tls;
 
+pub use request_observer::RouteClass;
 pub use server::{ClientConnection, HttpMetrics, HttpServer};
 pub use settings::{HttpSettings, HttpTlsSettings};

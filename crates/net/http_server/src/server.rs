@@ -5,6 +5,7 @@ use crate::compression::{self, CompressedRoutes};
 use crate::connection::{ConnectionState, ConnectionTimeouts};
 use crate::connections::{ConnectionTable, OpenConnection};
 use crate::file_limit;
+use crate::request_observer::{RequestObserver, RouteClass};
 use crate::response_body::ResponseBody;
 use crate::settings::HttpSettings;
 use crate::stream::{ClientSocket, HttpStream};
@@ -21,6 +22,7 @@ use hyper_util::server::conn::auto::Builder;
 use std::convert::Infallible;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::os::fd::AsFd;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -41,6 +43,7 @@ pub struct HttpServer {
     listener: TcpListener,
     connections: Arc<ConnectionTable>,
     guard: Arc<BrowserGuard>,
+    requests: Arc<RequestObserver>,
     compression: bool,
     tls: Option<ServerTls>,
 }
@@ -57,12 +60,19 @@ pub struct ClientConnection {
 pub struct HttpMetrics {
     connections: Arc<ConnectionTable>,
     guard: Arc<BrowserGuard>,
+    requests: Arc<RequestObserver>,
 }
 
 impl HttpMetrics {
+    /// Gives the requests of these routes ids and spans, and measures them. `classify` gets the pattern of each route.
+    pub fn measure(&self, routes: Router, classify: fn(&str) -> RouteClass) -> Router {
+        self.requests.clone().wrap(routes, classify)
+    }
+
     pub fn write(&self, out: &mut Exposition) {
         self.connections.write_metrics(out);
         self.guard.write_metrics(out);
+        self.requests.write_metrics(out);
     }
 }
 
@@ -75,7 +85,22 @@ impl HttpServer {
         let limit = file_limit::connection_limit(settings.max_connections);
         let connections = Arc::new(ConnectionTable::new(limit, ConnectionTimeouts::new(settings)));
         let guard = Arc::new(BrowserGuard::new(settings));
-        Ok(HttpServer { listener, connections, guard, compression: settings.compression, tls })
+        Ok(HttpServer {
+            listener,
+            connections,
+            guard,
+            requests: Arc::default(),
+            compression: settings.compression,
+            tls,
+        })
+    }
+
+    /// Returns a second server on the same socket, which can be stopped without closing the port.
+    pub fn try_clone(&self, settings: &HttpSettings) -> io::Result<HttpServer> {
+        let listener = TcpListener::from_std(self.listener.as_fd().try_clone_to_owned()?.into())?;
+        let connections = Arc::new(ConnectionTable::new(self.connections.limit(), ConnectionTimeouts::new(settings)));
+        let (guard, requests, tls) = (self.guard.clone(), self.requests.clone(), self.tls.clone());
+        Ok(HttpServer { listener, connections, guard, requests, compression: false, tls })
     }
 
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
@@ -83,7 +108,11 @@ impl HttpServer {
     }
 
     pub fn metrics(&self) -> HttpMetrics {
-        HttpMetrics { connections: self.connections.clone(), guard: self.guard.clone() }
+        HttpMetrics {
+            connections: self.connections.clone(),
+            guard: self.guard.clone(),
+            requests: self.requests.clone(),
+        }
     }
 
     /// Handles requests until `stop` resolves, then completes the pending ones. WebSockets are left to their handlers.
@@ -98,7 +127,7 @@ impl HttpServer {
     }
 
     async fn run(self, routes: Router, mut stop: BoxFuture<'static, ()>) {
-        let HttpServer { listener, connections, guard, compression, tls } = self;
+        let HttpServer { listener, connections, guard, compression, tls, .. } = self;
         let routes = compression::compress_responses(routes, compression);
         let (stopping, is_stopping) = watch::channel(false);
         let (serving, mut all_served) = mpsc::channel::<Infallible>(1);

@@ -4,7 +4,7 @@ use crate::access;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::Request;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use identity::{PeerAcceptor, PeerIdentity};
@@ -16,6 +16,8 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 use tonic::{Code, Status};
 use tower::ServiceExt;
+use tracing::Instrument;
+use transport::link;
 
 /// Maximum number of connections from members, including those in the handshake.
 const MAX_CONNECTIONS: usize = 8192;
@@ -111,5 +113,10 @@ async fn handle_request(mut request: Request, peer: Arc<PeerIdentity>, routes: R
         return Ok(Status::new(Code::PermissionDenied, text).into_http::<Body>());
     }
     request.extensions_mut().insert(peer);
-    Ok(routes.oneshot(request).await.into_response())
+    let Some(span) = link::continue_trace(&request) else { return routes.oneshot(request).await };
+    let response = routes.oneshot(request).instrument(span.clone()).await?;
+    if let Some(status) = Status::from_header_map(response.headers()).filter(|status| status.code() != Code::Ok) {
+        span.record("error", status.message());
+    }
+    Ok(response.map(|body| Body::new(link::hold_span(tonic::body::Body::new(body), span))))
 }

@@ -1,10 +1,14 @@
 //! Runs CPU-bound and blocking work outside of the threads that serve sockets, and limits how much of each kind runs at
 //! once.
 
+mod work_pool;
+
 use crate::read_permits::{ReadPermit, ReadPermits};
 use model::MemoryPool;
 use std::sync::{Arc, Mutex, PoisonError};
+use telemetry::Exposition;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use work_pool::WorkPool;
 
 /// Read permits reserved for tenants that hold none. So this many tenants can run long queries at once before the first
 /// query of another tenant has to wait.
@@ -21,7 +25,7 @@ pub enum WorkKind {
 
 #[derive(Debug, Clone)]
 pub struct ComputePools {
-    pools: [Arc<Semaphore>; 3],
+    pools: Arc<[WorkPool; 3]>,
     reads: ReadPermits,
     /// The memory budget of all queries.
     memory: Arc<MemoryPool>,
@@ -34,7 +38,8 @@ pub struct ComputePools {
 impl ComputePools {
     pub(crate) fn new(cores: usize) -> ComputePools {
         let width = cores.max(1);
-        let pools = [width, 1, 1].map(|permits| Arc::new(Semaphore::new(permits)));
+        let pools =
+            Arc::new([WorkPool::new("writes", width), WorkPool::new("flushes", 1), WorkPool::new("compactions", 1)]);
         // Readers wait for disks and peers at times, so a few more of them keep the cores busy.
         let reads = ReadPermits::new(width * 2, RESERVED_READ_PERMITS);
         let memory = MemoryPool::unlimited();
@@ -98,9 +103,12 @@ impl ComputePools {
         if self.inline {
             return work();
         }
-        // The semaphore is never closed. Without a permit the work would only be less limited.
-        let permit = self.pools[pool as usize].clone().acquire_owned().await.ok();
+        let permit = self.pools[pool as usize].acquire().await;
         self.run_holding(permit, work).await
+    }
+
+    pub fn write_metrics(&self, out: &mut Exposition) {
+        self.pools.iter().for_each(|pool| pool.write_metrics(out));
     }
 
     async fn run_holding<T: Send + 'static>(

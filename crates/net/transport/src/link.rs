@@ -1,10 +1,13 @@
 //! Links to services: the server itself if it is in the same process, otherwise a gRPC channel.
 
+use http_body_util::BodyExt;
 use std::time::Duration;
+use telemetry::traces::{TRACEPARENT_HEADER, TraceContext};
 use tonic::body::Body;
 use tonic::transport::{Channel, Endpoint, Uri};
 use tower::util::BoxCloneSyncService;
 use tower::{BoxError, Service, ServiceExt};
+use tracing::Span;
 
 /// The transport for generated clients. Cheap to clone.
 pub type ServiceLink = BoxCloneSyncService<http::Request<Body>, http::Response<Body>, LinkError>;
@@ -82,5 +85,23 @@ fn endpoint(uri: Uri) -> Endpoint {
 }
 
 fn from_channel(channel: Channel) -> ServiceLink {
-    BoxCloneSyncService::new(channel.map_err(|e| LinkError(e.into())))
+    BoxCloneSyncService::new(channel.map_request(add_trace_context).map_err(|e| LinkError(e.into())))
+}
+
+fn add_trace_context(mut request: http::Request<Body>) -> http::Request<Body> {
+    if let Some(value) = TraceContext::current().and_then(|context| context.to_string().try_into().ok()) {
+        request.headers_mut().insert(TRACEPARENT_HEADER, value);
+    }
+    request
+}
+
+/// Continues the trace of a request that came over a link, if it has one.
+pub fn continue_trace<B>(request: &http::Request<B>) -> Option<Span> {
+    let parent = TraceContext::parse(request.headers().get(TRACEPARENT_HEADER)?.as_bytes())?;
+    Some(parent.server_span(format_args!("{}", request.uri().path().trim_start_matches('/'))))
+}
+
+/// Keeps a span open while a response is streamed.
+pub fn hold_span(body: Body, span: Span) -> Body {
+    Body::new(body.map_frame(move |frame| span.in_scope(|| frame)))
 }
