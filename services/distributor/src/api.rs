@@ -72,7 +72,7 @@ pub async fn handle_push(
             (Some(content), pushed)
         }
     };
-    (content, pushed.inspect_err(|error| record_failed_push(distributor.refusals(), admitted.tenant(), error)))
+    (content, pushed.inspect_err(|error| record_failed_push(distributor, admitted.tenant(), error)))
 }
 
 /// Returns the status of a push over a limit. By default it depends on the protocol: Prometheus drops data after a 429

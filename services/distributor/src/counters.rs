@@ -1,8 +1,9 @@
 //! The distributor's own counters.
 
 use crate::discard::DiscardCounters;
+use crate::tenant_counters::TenantPushCounters;
 use std::sync::atomic::{AtomicU64, Ordering};
-use telemetry::Exposition;
+use telemetry::{Exposition, TenantMetrics};
 
 /// Counters since the start of the process.
 #[derive(Debug, Default)]
@@ -39,6 +40,9 @@ pub struct DistributorCounters {
     pub labels_checked: AtomicU64,
     /// Discarded rows by reason.
     pub discarded: DiscardCounters,
+    /// Reports of accepted bytes that another distributor did not get.
+    pub rate_reports_failed: AtomicU64,
+    pub(crate) by_tenant: TenantMetrics<TenantPushCounters>,
 }
 
 impl DistributorCounters {
@@ -62,6 +66,11 @@ impl DistributorCounters {
             ("ouro_lines_truncated_total", "Lines truncated (limits.line_truncate).", &self.lines_truncated),
             ("ouro_push_received_bytes_total", "Bytes of pushes as received.", &self.bytes_received),
             ("ouro_push_inflated_bytes_total", "Bytes of pushes after decompression.", &self.bytes_inflated),
+            (
+                "ouro_rate_reports_failed_total",
+                "Reports of used ingestion rates that another distributor did not get.",
+                &self.rate_reports_failed,
+            ),
             ("ouro_appends_total", "Entries sent to shard leaders.", &self.appends),
             ("ouro_batches_total", "Batches in the entries sent to shard leaders.", &self.batches),
             (
@@ -73,6 +82,7 @@ impl DistributorCounters {
             out.counter(name, help, &[], load(counter));
         }
         self.discarded.write_metrics(out);
+        self.by_tenant.snapshot().iter().for_each(|(tenant, counters)| counters.write_metrics(tenant, out));
     }
 }
 

@@ -20,9 +20,10 @@ use futures::future::join_all;
 use http::HeaderMap;
 use model::{ByteSize, ShardId, Signal, TenantId};
 use std::sync::Arc;
-use telemetry::Exposition;
+use telemetry::{Exposition, child_span};
 use tenancy::{LimitTable, RefusalLog, TenantAccess, WriteAccess};
 use tokio::sync::Semaphore;
+use tracing::Instrument;
 use transport::ServiceLink;
 use wire::batch::ShardBatch;
 use wire::prometheus::{find_label_values, remove_label, series};
@@ -77,6 +78,8 @@ struct PreparedPush {
     batches: Vec<(ShardId, ShardBatch)>,
     signal: Signal,
     rows: u64,
+    /// Uncompressed.
+    bytes: u64,
     written: WrittenCounts,
     refused: RefusalSummary,
 }
@@ -120,6 +123,12 @@ impl Distributor {
     /// Writes this distributor's own metrics.
     pub fn write_metrics(&self, out: &mut Exposition) {
         self.counters.write_metrics(out);
+        out.gauge(
+            "ouro_push_queued_batches",
+            "Batches that wait to be sent to a shard.",
+            &[],
+            self.shard_queues.count_waiting() as f64,
+        );
         let inflight = self.budget.used() as f64;
         out.gauge("ouro_push_inflight_bytes", "Bytes of pushes in flight.", &[], inflight);
         let limit = self.settings.inflight.0 as f64;
@@ -140,6 +149,10 @@ impl Distributor {
         &self.settings
     }
 
+    pub(crate) fn tenant_states(&self) -> &TenantStates {
+        &self.tenant_states
+    }
+
     pub(crate) fn limits(&self) -> &LimitTable {
         &self.limits
     }
@@ -153,7 +166,9 @@ impl Distributor {
         let tenant = self.tenant_states.get_or_create(admitted.tenant(), admitted.limits().ingestion_burst.0);
         let mut claim = InflightClaim::new(Arc::clone(&self.budget), admitted.tenant().clone(), Arc::clone(&tenant));
         let PushRequest { content, encoding, headers, body } = push;
-        let body = read_body(&headers, body, &admitted, &mut claim, self.settings.read_timeout).await?;
+        let body = read_body(&headers, body, &admitted, &mut claim, self.settings.read_timeout)
+            .instrument(child_span!("receive body", tenant = admitted.tenant().as_str()))
+            .await?;
         add_to_counter(&self.counters.bytes_received, body.len() as u64);
         let (body, encoding) = match content {
             PushContent::OtlpGrpc { .. } => split_grpc_message(body, encoding)?,
@@ -165,7 +180,7 @@ impl Distributor {
         let offload = received + len >= self.settings.offload.0;
         let (this, admits) = (Arc::clone(self), admitted.clone());
         let work = move || this.prepare(&admits, &tenant, content, encoding, body, claim);
-        match self.run_check(offload, work).await? {
+        match self.run_check(offload, work).instrument(child_span!("check rows", bytes = len)).await? {
             PreparationResult::Ready(claim, prepared) => self.append_batches(claim, prepared).await,
             PreparationResult::Deduplicated(pushed) => Ok(pushed),
             PreparationResult::NeedsElection(claim, translated) => {
@@ -279,7 +294,8 @@ impl Distributor {
     ) -> Result<(InflightClaim, PreparedPush), PushError> {
         let checked = self.check_push(admitted, translated)?;
         // Relabeling can make labels longer.
-        claim.grow_to(checked.body.len() as u64)?;
+        let bytes = checked.body.len() as u64;
+        claim.grow_to(bytes)?;
         let (signal, rows, written) = (checked.format.signal(), u64::from(checked.rows), checked.written);
         let refused = checked.refused.clone();
         let batches = match checked.is_empty {
@@ -294,7 +310,7 @@ impl Distributor {
             }
         };
         claim.shrink_to(batches.iter().map(|(_, batch)| batch.payload.len() as u64).sum());
-        Ok((claim, PreparedPush { tenant: admitted.tenant().clone(), batches, signal, rows, written, refused }))
+        Ok((claim, PreparedPush { tenant: admitted.tenant().clone(), batches, signal, rows, bytes, written, refused }))
     }
 
     fn enforce_rate(
@@ -335,7 +351,7 @@ impl Distributor {
     /// Appends all batches concurrently. If one shard stores its part and another fails, the push fails. When the
     /// client retries it, the first shard recognizes its batch by the content hash.
     async fn append_batches(&self, claim: InflightClaim, prepared: PreparedPush) -> Result<PushResult, PushError> {
-        let PreparedPush { tenant, batches, signal, mut rows, mut written, mut refused } = prepared;
+        let PreparedPush { tenant, batches, signal, mut rows, bytes, mut written, mut refused } = prepared;
         let claim = Arc::new(claim);
         let append = |(shard, batch)| self.shard_queues.append(shard, batch, Arc::clone(&claim));
         let answers: Vec<Result<AppendOutcome, AppendError>> = match <[_; 1]>::try_from(batches) {
@@ -354,13 +370,14 @@ impl Distributor {
                 refused.add(DiscardReason::from_shard_reason(&refusal.reason), count, || refusal.text);
             }
         }
-        record_refused_rows(&self.refusals, &tenant, &refused);
+        record_refused_rows(self, &tenant, &refused);
         let count = refused.rows.total();
         add_to_counter(&self.counters.rows_refused, count);
         self.counters.discarded.count(&refused.rows);
         self.counters.discarded.count_unreported(DiscardReason::Relabeled, refused.dropped_by_rules);
         let stored = if signal == Signal::Logs { &self.counters.lines } else { &self.counters.samples };
         add_to_counter(stored, rows);
+        self.counters.by_tenant.update(tenant.as_str(), |counters| counters.count_stored(signal, bytes, rows));
         let all = rows + count;
         let reasons = refused.rows.summary().map_or(String::new(), |reasons| format!("{reasons}: "));
         let refused = refused.first_error().map(|first| match all {

@@ -4,7 +4,7 @@
 //!
 //! - `api`, `otlp` and `lines` have the routes of Loki and Prometheus agents, of OTLP senders, and of plain lines.
 //! - `body` reads and decompresses a body within the `budget` for pushes in flight. `rate` enforces the tenant's
-//!   ingestion rate.
+//!   ingestion rate, and `shared_rates` extends it to all distributors.
 //! - `translate` converts every format to a Loki push or a remote write.
 //! - `ha_election` deduplicates the samples of Prometheus replicas.
 //! - `loki` and `remote_write` check the rows, with `label_limits`, `known_series` (a cache of checked label sets) and
@@ -35,6 +35,8 @@ mod remote_write_check;
 mod settings;
 mod shard_batches;
 pub mod shard_queues;
+mod shared_rates;
+mod tenant_counters;
 mod tenant_states;
 mod time_rules;
 mod translate;
@@ -46,3 +48,4 @@ pub use error::PushError;
 pub use leader_appender::LeaderAppender;
 pub use settings::DistributorSettings;
 pub use shard_queues::{AppendError, AppendOutcome, RefusedRows, ShardAppender};
+pub use shared_rates::{peer_router, share_rates};

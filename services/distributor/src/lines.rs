@@ -51,7 +51,7 @@ async fn upload_lines(
 ) -> Result<UploadResult, PushError> {
     let caller = RequestCaller::take_from(&mut parts.extensions)?;
     let admitted = tenancy::admit_write(distributor.limits(), &caller)?;
-    let record = |error: &PushError| record_failed_push(distributor.refusals(), admitted.tenant(), error);
+    let record = |error: &PushError| record_failed_push(distributor, admitted.tenant(), error);
     let parameters = LineParameters::from_request(&parts.uri, &parts.headers).inspect_err(record)?;
     let result = LineUpload::new(Arc::clone(distributor), caller, admitted.clone(), parameters)?.run(body).await;
     Ok(UploadResult { pushed: result.pushed.inspect_err(record), ..result })

@@ -1,15 +1,18 @@
-//! Notes in the `RefusalLog` why rows were not stored, for their tenant to look up.
+//! Notes in the `RefusalLog` why rows were not stored, for their tenant to look up, and counts them by tenant.
 
 use crate::checked_push::RefusalSummary;
 use crate::discard::DiscardReason;
+use crate::distributor::Distributor;
 use crate::error::PushError;
 use model::{Reason, TenantId};
 use std::time::SystemTime;
-use tenancy::RefusalLog;
 
-pub fn record_refused_rows(log: &RefusalLog, tenant: &TenantId, refused: &RefusalSummary) {
+pub fn record_refused_rows(distributor: &Distributor, tenant: &TenantId, refused: &RefusalSummary) {
+    let (log, by_tenant) = (distributor.refusals(), &distributor.counters().by_tenant);
     for (reason, example) in &refused.examples {
-        log.record(tenant, reason.name(), refused.rows.count(*reason), example, SystemTime::now());
+        let rows = refused.rows.count(*reason);
+        by_tenant.update(tenant.as_str(), |counters| *counters.refused_rows.entry(reason.name()).or_default() += rows);
+        log.record(tenant, reason.name(), rows, example, SystemTime::now());
     }
     if refused.dropped_by_rules > 0 {
         let example = "a relabeling rule drops these rows (limits.relabel)";
@@ -17,7 +20,7 @@ pub fn record_refused_rows(log: &RefusalLog, tenant: &TenantId, refused: &Refusa
     }
 }
 
-pub fn record_failed_push(log: &RefusalLog, tenant: &TenantId, error: &PushError) {
+pub fn record_failed_push(distributor: &Distributor, tenant: &TenantId, error: &PushError) {
     let reason = match error.reason() {
         Reason::BadInput | Reason::Unprocessable | Reason::UnsupportedMedia | Reason::NotFound => "invalid_push",
         Reason::Unauthenticated | Reason::Forbidden => "access_denied",
@@ -25,5 +28,7 @@ pub fn record_failed_push(log: &RefusalLog, tenant: &TenantId, error: &PushError
         Reason::OverLimit => "rate_limited",
         Reason::Unavailable | Reason::Timeout | Reason::Internal => "unavailable",
     };
-    log.record(tenant, reason, 0, &error.to_string(), SystemTime::now());
+    let by_tenant = &distributor.counters().by_tenant;
+    by_tenant.update(tenant.as_str(), |counters| *counters.refused_pushes.entry(reason).or_default() += 1);
+    distributor.refusals().record(tenant, reason, 0, &error.to_string(), SystemTime::now());
 }

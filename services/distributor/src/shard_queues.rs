@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
+use tracing::{Instrument, Span};
 use wire::batch::ShardBatch;
 
 /// Stores batches in shards.
@@ -90,6 +91,7 @@ struct QueuedBatch {
     reply: oneshot::Sender<Result<AppendOutcome, AppendError>>,
     /// Held until the batch is sent and answered.
     _claim: Arc<InflightClaim>,
+    span: Span,
 }
 
 impl ShardQueues {
@@ -113,6 +115,11 @@ impl ShardQueues {
         self.appender.shards()
     }
 
+    pub fn count_waiting(&self) -> usize {
+        let queues = self.queues.read().unwrap_or_else(PoisonError::into_inner);
+        queues.values().map(|queue| queue.lock().pending.len()).sum()
+    }
+
     fn queue(&self, shard: ShardId) -> Arc<ShardQueue> {
         if let Some(lane) = self.queues.read().unwrap_or_else(PoisonError::into_inner).get(&shard) {
             return Arc::clone(lane);
@@ -133,9 +140,10 @@ impl ShardQueues {
         let shard_queue = self.queue(shard);
         let deadline = Instant::now() + self.timeout;
         let (reply, answer) = oneshot::channel();
+        let span = telemetry::child_span!("append", %shard);
         let begins = {
             let mut queue = shard_queue.lock();
-            queue.pending.push_back(QueuedBatch { batch, deadline, reply, _claim: claim });
+            queue.pending.push_back(QueuedBatch { batch, deadline, reply, _claim: claim, span });
             let begins = queue.in_flight < self.max_in_flight;
             queue.in_flight += u32::from(begins);
             begins
@@ -168,7 +176,10 @@ impl ShardQueues {
             }
             add_to_counter(&self.counters.appends, 1);
             add_to_counter(&self.counters.batches, batches.len() as u64);
-            let append = self.appender.append(shard, batches, deadline);
+            // The call continues the trace of the first traced push in the entry.
+            let span = replies.iter().map(|(.., span)| span).find(|span| !span.is_none());
+            let append =
+                self.appender.append(shard, batches, deadline).instrument(span.map_or_else(Span::none, Span::clone));
             let result = match timeout_at(deadline, append).await {
                 Ok(Ok(appended)) if appended.len() != replies.len() => {
                     let text = format!("shard {shard} answered for {} of {} batches", appended.len(), replies.len());
@@ -182,14 +193,14 @@ impl ShardQueues {
                 Ok(appended) => Box::new(appended.into_iter().map(Ok)),
                 Err(error) => Box::new(std::iter::repeat(Err(error))),
             };
-            for ((reply, _claim), answer) in replies.into_iter().zip(answers) {
+            for ((reply, ..), answer) in replies.into_iter().zip(answers) {
                 let _ = reply.send(answer); // the push may have been cancelled
             }
         }
     }
 }
 
-type ReplySlot = (oneshot::Sender<Result<AppendOutcome, AppendError>>, Arc<InflightClaim>);
+type ReplySlot = (oneshot::Sender<Result<AppendOutcome, AppendError>>, Arc<InflightClaim>, Span);
 
 impl ShardQueue {
     fn lock(&self) -> MutexGuard<'_, ShardQueueState> {
@@ -221,7 +232,7 @@ impl SendSlot {
             size += next.batch.payload.len();
             deadline = deadline.max(next.deadline);
             batches.push(next.batch);
-            replies.push((next.reply, next._claim));
+            replies.push((next.reply, next._claim, next.span));
         }
         if batches.is_empty() {
             queue.in_flight -= 1;

@@ -21,6 +21,13 @@ pub struct TenantState {
 pub struct TenantStates(RwLock<HashMap<TenantId, Arc<TenantState>>>);
 
 impl TenantStates {
+    /// Returns the bytes that tenants with an ingestion rate have used since the last call.
+    pub fn take_unreported(&self) -> HashMap<TenantId, u64> {
+        let tenants = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let used = tenants.iter().map(|(name, tenant)| (name, tenant.token_bucket.take_unreported()));
+        used.filter(|(_, bytes)| *bytes > 0).map(|(name, bytes)| (name.clone(), bytes)).collect()
+    }
+
     /// Returns the state of a tenant. A new one starts with its full `burst`.
     pub fn get_or_create(&self, name: &TenantId, burst: u64) -> Arc<TenantState> {
         let tenants = self.0.read().unwrap_or_else(PoisonError::into_inner);

@@ -16,7 +16,7 @@ pub struct TenantLimits {
     pub max_push_body: ByteSize,
     /// `limits.max_push_inflated`: maximum size of a push after decompression.
     pub max_push_inflated: ByteSize,
-    /// `limits.ingestion_rate`: decompressed bytes per second of both signals together, for each distributor; null or
+    /// `limits.ingestion_rate`: decompressed bytes per second of both signals together, for the whole cluster; null or
     /// "unlimited" for no limit.
     #[serde(with = "unlimited")]
     pub ingestion_rate: Option<ByteSize>,

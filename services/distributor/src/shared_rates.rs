@@ -1,0 +1,87 @@
+//! Makes `limits.ingestion_rate` hold for the cluster.
+//!
+//! Each distributor has a tenant's whole token bucket, and reports what it accepted to the others, which remove it from
+//! theirs. Dividing the rate instead would give an agent with one connection only a fraction of it. No push waits for a
+//! report: distributors that cannot reach each other allow the whole rate each.
+
+use crate::counters::add_to_counter;
+use crate::distributor::Distributor;
+use axum::extract::State;
+use axum::routing::post;
+use axum::{Json, Router};
+use bytes::Bytes;
+use http::header::CONTENT_TYPE;
+use mesh::Mesh;
+use model::{Role, TenantId};
+use serde::{Deserialize, Serialize};
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tower::{BoxError, ServiceExt};
+use transport::ServiceLink;
+
+const REPORT_INTERVAL: Duration = Duration::from_millis(250);
+/// Also bounds the number of reports in flight to a distributor that does not answer.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
+
+#[derive(Serialize, Deserialize)]
+struct RateReport {
+    /// Decompressed bytes since the last report.
+    accepted: HashMap<TenantId, u64>,
+    /// The number of distributors that the sender knows.
+    distributors: usize,
+}
+
+/// The routes for other distributors.
+pub fn peer_router(distributor: Arc<Distributor>) -> Router {
+    Router::new().route("/distributor/accepted", post(receive_report)).with_state(distributor)
+}
+
+async fn receive_report(State(distributor): State<Arc<Distributor>>, Json(report): Json<RateReport>) {
+    for (tenant, bytes) in report.accepted {
+        let limits = distributor.limits().tenant_limits(&tenant);
+        let (Some(rate), burst) = (limits.ingestion_rate, limits.ingestion_burst.0) else { continue };
+        let state = distributor.tenant_states().get_or_create(&tenant, burst);
+        state.token_bucket.charge_reported(bytes, rate.0, burst, report.distributors);
+    }
+}
+
+/// Sends reports to the other distributors until it is dropped.
+pub async fn share_rates(distributor: Arc<Distributor>, mesh: Mesh) {
+    let mut sending = JoinSet::new();
+    // Older versions log a warning for each report. They get a new id when they are upgraded.
+    let mut skipped = HashSet::from([mesh.me().id]);
+    loop {
+        tokio::time::sleep(REPORT_INTERVAL).await;
+        while let Some(sent) = sending.try_join_next() {
+            match sent {
+                Ok((_, Ok(true))) => {}
+                Ok((id, Ok(false))) => skipped.extend([id]),
+                _ => add_to_counter(&distributor.counters().rate_reports_failed, 1),
+            }
+        }
+        let accepted = distributor.tenant_states().take_unreported();
+        if accepted.is_empty() {
+            continue;
+        }
+        let members = mesh.members().borrow().clone();
+        let report = RateReport { accepted, distributors: members.with_role(Role::Distributor).count() };
+        let json = Bytes::from(serde_json::to_vec(&report).unwrap_or_default());
+        for peer in members.with_role(Role::Distributor).filter(|peer| !skipped.contains(&peer.id)) {
+            let (id, sent) = (peer.id, send_report(mesh.link(peer), json.clone()));
+            sending.spawn(async move { (id, sent.await) });
+        }
+    }
+}
+
+/// Returns whether the peer knows reports. Members answer unknown paths with a gRPC status.
+async fn send_report(link: ServiceLink, json: Bytes) -> Result<bool, BoxError> {
+    let body = tonic::body::Body::new(http_body_util::Full::new(json));
+    let request = http::Request::post("/distributor/accepted").header(CONTENT_TYPE, "application/json").body(body)?;
+    let response = tokio::time::timeout(REPORT_TIMEOUT, link.oneshot(request)).await??;
+    match response.status().is_success() {
+        true => Ok(!response.headers().contains_key("grpc-status")),
+        false => Err(response.status().to_string().into()),
+    }
+}
