@@ -2,6 +2,7 @@
 
 pub mod parallel_reads;
 pub mod partial_response;
+pub mod query_log;
 pub mod read_budget;
 pub mod read_counters;
 pub mod request_scope;
@@ -21,9 +22,11 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use telemetry::child_span;
 use tenancy::{ReadAccess, TenantAccess, TenantLimits};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
+use tracing::Instrument;
 
 /// What a query can use: its tenants' rows and limits, and a check for cancellation.
 pub struct QueryContext {
@@ -119,7 +122,6 @@ async fn run_query_work(
     mut work: Box<dyn FnMut() -> QueryWork + Send>,
 ) -> Result<Vec<String>, QueryError> {
     let inner = &querier.state;
-    inner.counters.queries.fetch_add(1, Ordering::Relaxed);
     let limits = combine_limits(&admitted);
     let timeout = limits.query_timeout.min(options.timeout.unwrap_or(Duration::MAX));
     let timeout_name = if timeout < limits.query_timeout { "timeout" } else { "limits.query_timeout" };
@@ -150,7 +152,6 @@ async fn run_query_work(
         add_levels: false,
     });
     let rows = FederatedRows::new(rows.collect(), reading.clone());
-    let tenants = rows.tenant_names();
     let context = Arc::new(QueryContext {
         rows,
         limits,
@@ -158,14 +159,16 @@ async fn run_query_work(
         spare_threads: inner.compute.spare_core_fn(),
         memory: memory.clone(),
     });
-    let (holder, has_begun) = (permit_holder(&admitted), AtomicBool::new(false));
+    let (holder, mut query) = (permit_holder(&admitted), inner.query_log.start(&context.rows, &reading));
     let mut attempt = async || {
         let left = timeout.saturating_sub(begun.elapsed());
         let Ok(place) = tokio::time::timeout(left, inner.compute.read_permits().acquire(&holder)).await else {
             return Err(QueryError::new(Reason::Timeout, "timeout while waiting for a read permit"));
         };
-        has_begun.store(true, Ordering::Relaxed);
-        run_with_permit(querier, place, timeout.saturating_sub(begun.elapsed()), work(), context.clone()).await
+        query.waited.get_or_insert(begun.elapsed());
+        run_with_permit(querier, place, timeout.saturating_sub(begun.elapsed()), work(), context.clone())
+            .instrument(query.span.clone())
+            .await
     };
     let mut result = attempt().await;
     for _ in 0..if options.no_retry { 0 } else { MAX_UNREADABLE_OBJECTS } {
@@ -175,25 +178,11 @@ async fn run_query_work(
         }
         result = attempt().await;
     }
-    if result.is_err() {
-        inner.counters.failures.fetch_add(1, Ordering::Relaxed);
-    }
-    let tally = reading.tally();
-    tracing::debug!(
-        tenants,
-        took = ?begun.elapsed(),
-        read = reading.read(),
-        requests = tally.requests(),
-        fetched = tally.bytes(),
-        cached = tally.cached_bytes(),
-        error = result.as_ref().err().map(|error| error.text.as_str()),
-        "query finished"
-    );
-    match result {
+    let result = match result {
         // After the deadline, other errors are only consequences of the cancellation.
         Err(error) if error.reason == Reason::Timeout || ending.has_ended() => {
             let mut text = format!("the query took longer than {timeout:?} ({timeout_name})");
-            if !has_begun.load(Ordering::Relaxed) {
+            if query.waited.is_none() {
                 text += ": it waited all that time, because other queries of its tenant are running";
             }
             Err(QueryError::new(Reason::Timeout, text))
@@ -203,7 +192,9 @@ async fn run_query_work(
             request_scope::hold_answer_memory(memory);
             Ok(collect_warnings(&partials))
         }
-    }
+    };
+    query.outcome = Some(result.as_ref().map(drop).map_err(|error| error.text.clone()));
+    result
 }
 
 /// Returns the name under which read permits are shared. A query of several tenants counts for the first one by name,
@@ -225,7 +216,8 @@ async fn run_with_permit(
     work: QueryWork,
     context: Arc<QueryContext>,
 ) -> Result<(), QueryError> {
-    let running = querier.state.compute.read(place, move || work(&context));
+    let span = child_span!("evaluate");
+    let running = querier.state.compute.read(place, move || span.in_scope(|| work(&context)));
     let late = |_| QueryError::new(Reason::Timeout, "the query did not stop after its deadline");
     tokio::time::timeout(left.saturating_add(CANCEL_GRACE), running).await.map_err(late)?
 }

@@ -1,6 +1,7 @@
 //! The querier and the components that it consists of.
 
 use crate::error::QueryError;
+use crate::execution::query_log::QueryLog;
 use crate::log_rows::summaries::{SummaryCache, new_summary_cache};
 use crate::object_cache::catalog_copy::CatalogCopy;
 use crate::object_cache::object_readers::ObjectReaders;
@@ -19,7 +20,6 @@ use node::{ComputePools, ProcessNode, StopSignal};
 use objects::ObjectStorage;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use telemetry::Exposition;
 use tenancy::LimitTable;
@@ -77,14 +77,7 @@ pub(crate) struct QuerierState {
     pub tails: Arc<OpenTails>,
     /// Ends tails when the process stops.
     pub stopping: StopSignal,
-    pub counters: QueryCounters,
-}
-
-/// Counters since the start of the process.
-#[derive(Debug, Default)]
-pub(crate) struct QueryCounters {
-    pub queries: AtomicU64,
-    pub failures: AtomicU64,
+    pub query_log: QueryLog,
 }
 
 impl Querier {
@@ -122,7 +115,7 @@ impl Querier {
             results: ResultCache::new(settings),
             tails: Arc::default(),
             stopping: node.stop_signal(),
-            counters: QueryCounters::default(),
+            query_log: QueryLog::new(settings.slow_query),
         };
         Querier { state: Arc::new(inner) }
     }
@@ -147,10 +140,7 @@ impl Querier {
 
     /// Writes this querier's metrics.
     pub fn write_metrics(&self, out: &mut Exposition) {
-        let load = |count: &AtomicU64| count.load(std::sync::atomic::Ordering::Relaxed);
-        let counts = &self.state.counters;
-        out.counter("ouro_queries_total", "Queries received.", &[], load(&counts.queries));
-        out.counter("ouro_query_failures_total", "Queries that failed.", &[], load(&counts.failures));
+        self.state.query_log.write_metrics(out);
         let (places, memory) = (self.state.compute.read_permits().counts(), self.state.compute.memory());
         for (name, help, value) in [
             ("ouro_queries_running", "Queries, and parts of queries, that are running.", places.running as u64),

@@ -26,6 +26,10 @@ pub struct QuerierSettings {
     /// be shorter than `compactor.grace`, after which replaced objects are deleted.
     #[serde(with = "settings::duration")]
     pub catalog_age: Duration,
+    /// Queries that take at least this long are logged as `slow query`, with their tenant, caller and cost. "unlimited"
+    /// logs none.
+    #[serde(with = "settings::duration::option")]
+    pub slow_query: Option<Duration>,
 }
 
 /// A disk cache for data of segments and blocks that is requested repeatedly. It is not used if objects are files on
@@ -68,6 +72,7 @@ impl Default for QuerierSettings {
             results: ByteSize::mib(128),
             summaries: ByteSize::mib(128),
             catalog_age: Duration::from_secs(60),
+            slow_query: Some(Duration::from_secs(5)),
         }
     }
 }

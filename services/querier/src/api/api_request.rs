@@ -2,6 +2,7 @@
 
 use crate::api::request_params::RequestParams;
 use crate::error::QueryError;
+use crate::execution::request_scope::{RequestOrigin, set_request_origin};
 use crate::querier::Querier;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, RawPathParams, Request};
@@ -10,7 +11,11 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
 use futures::future::BoxFuture;
 use std::sync::Arc;
+use telemetry::traces::REQUEST_ID_HEADER;
 use tenancy::{ReadAccess, RequestCaller, TenantAccess};
+
+/// Longer parts of a request are cut off in the log.
+const MAX_LOGGED_BYTES: usize = 2048;
 
 pub struct ApiRequest {
     pub querier: Querier,
@@ -56,7 +61,9 @@ impl FromRequest<Querier> for ApiRequest {
             .await
             .map_err(IntoResponse::into_response)?;
         let params = RequestParams::parse(uri.query(), &headers, &body);
-        Ok(ApiRequest { querier: querier.clone(), caller, params, headers, body, path_name })
+        let request = ApiRequest { querier: querier.clone(), caller, params, headers, body, path_name };
+        set_request_origin(request.describe_origin(uri.path()));
+        Ok(request)
     }
 }
 
@@ -64,5 +71,20 @@ impl ApiRequest {
     /// Checks that the caller may read every tenant of the request.
     pub fn admit_tenants(&self) -> Result<Vec<TenantAccess<ReadAccess>>, QueryError> {
         Ok(tenancy::admit_reads(&self.querier.state.limits, &self.caller)?)
+    }
+
+    fn describe_origin(&self, path: &str) -> RequestOrigin {
+        let shorten = |text: &str| text[..text.floor_char_boundary(MAX_LOGGED_BYTES)].to_owned();
+        let header = |name: &str| self.headers.get(name)?.to_str().ok().map(shorten);
+        let times = ["time", "start", "end", "since", "step"].into_iter();
+        let range: Vec<_> = times.filter_map(|name| Some([name, self.params.get(name)?].join("="))).collect();
+        RequestOrigin {
+            caller: self.caller.credential().map(|credential| credential.name.clone()),
+            request_id: header(REQUEST_ID_HEADER),
+            dashboard: header("x-dashboard-uid"),
+            path: shorten(path),
+            query: self.params.get("query").or(self.params.get("match[]")).map(shorten),
+            range: shorten(&range.join("&")),
+        }
     }
 }

@@ -6,10 +6,11 @@ use crate::api::loki_json::json_response;
 use crate::api::request_metrics::measure_requests;
 use crate::api::request_params::parse_loki_time;
 use crate::error::QueryError;
-use crate::execution::{self, QueryContext, QueryOptions};
+use crate::execution::{self, QueryContext, QueryOptions, request_scope};
 use crate::log_rows::summaries::SummaryRequest;
 use crate::querier::Querier;
 use axum::Router;
+use axum::middleware::from_fn;
 use axum::routing::get;
 use eval::source::LogDirection;
 use insights::{InsightInput, SecondsInterval};
@@ -50,6 +51,7 @@ pub fn insight_router(querier: Querier, settings_url: &str) -> Router {
         .route("/api/v1/ouro/changes", endpoint(InsightRequest::changes))
         .route("/api/v1/ouro/event", endpoint(InsightRequest::event))
         .route("/api/v1/ouro/complete", endpoint(InsightRequest::complete))
+        .layer(from_fn(request_scope::run_in_scope))
         .with_state(querier)
 }
 

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use tokio::runtime::Handle;
+use tracing::Span;
 
 /// How many sources are read at a time.
 pub const MAX_PARALLEL_SOURCES: usize = 4;
@@ -52,10 +53,10 @@ impl<S: Send + Sync + 'static, T: Send + 'static> ParallelReads<S, T> {
 
     fn start_reading(&self, source: Arc<S>) -> (Arc<S>, Receiver<ItemMessage<T>>) {
         let (sender, receiver) = sync_channel(MAX_BUFFERED_ITEMS);
-        let (read, of) = (self.read.clone(), source.clone());
+        let (read, of, span) = (self.read.clone(), source.clone(), Span::current());
         self.runtime.spawn_blocking(move || {
             let taker = ItemSender(sender);
-            read(&of, &taker);
+            span.in_scope(|| read(&of, &taker));
             // The receiver may have been dropped.
             let _ = taker.0.send(None);
         });
@@ -103,8 +104,10 @@ pub fn map_in_parallel<I: Sync, T: Send>(
     let take = || long.get(next.fetch_add(1, Relaxed)).copied();
     let some =
         || std::iter::from_fn(take).map(|at| Ok((at, work(&items[at])?))).collect::<Result<Vec<_>, QueryError>>();
+    let span = Span::current();
     let done = thread::scope(|scope| {
-        let threads: Vec<_> = (1..long.len().min(MAX_PARALLEL_ITEMS)).map(|_| scope.spawn(some)).collect();
+        let threads: Vec<_> =
+            (1..long.len().min(MAX_PARALLEL_ITEMS)).map(|_| scope.spawn(|| span.in_scope(some))).collect();
         let own = some();
         let others = threads.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)));
         std::iter::once(own).chain(others).collect::<Result<Vec<_>, _>>()

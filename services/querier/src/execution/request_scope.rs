@@ -1,5 +1,5 @@
-//! Links queries to their HTTP request: its kind, and the memory of the answer, which stays charged until the response
-//! is sent.
+//! Links queries to their HTTP request: its kind and origin, and the memory of the answer, which stays charged until
+//! the response is sent.
 
 use axum::body::Body;
 use axum::extract::Request;
@@ -8,7 +8,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use futures::StreamExt;
 use model::QueryMemory;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// The kinds of requests, which have separate read permits. Long queries of a tenant therefore do not delay its rules,
 /// or the label lists in its users' query editors.
@@ -21,7 +21,22 @@ pub enum RequestKind {
     Rules,
 }
 
+/// Who sent which request, for the log of slow queries.
+#[derive(Debug, Default)]
+pub struct RequestOrigin {
+    /// The name of the token or person.
+    pub caller: Option<String>,
+    pub request_id: Option<String>,
+    /// The id of a dashboard in Grafana.
+    pub dashboard: Option<String>,
+    pub path: String,
+    pub query: Option<String>,
+    /// The parameters for time, as they were sent.
+    pub range: String,
+}
+
 struct RequestScope {
+    origin: OnceLock<Arc<RequestOrigin>>,
     kind: RequestKind,
     answer_memory: AnswerMemory,
 }
@@ -38,6 +53,15 @@ pub fn request_kind() -> RequestKind {
     SCOPE.try_with(|scope| scope.kind).unwrap_or(RequestKind::Query)
 }
 
+pub fn set_request_origin(origin: RequestOrigin) {
+    let _ = SCOPE.try_with(|scope| scope.origin.set(Arc::new(origin)));
+}
+
+/// Returns the origin of the current request, or an empty one outside of requests.
+pub fn request_origin() -> Arc<RequestOrigin> {
+    SCOPE.try_with(|scope| scope.origin.get().cloned()).ok().flatten().unwrap_or_default()
+}
+
 /// Keeps the memory of an answer charged until the response is sent. Outside of a request, it is released at once.
 pub fn hold_answer_memory(memory: Arc<QueryMemory>) {
     let _ = SCOPE.try_with(|scope| scope.answer_memory.lock().unwrap_or_else(PoisonError::into_inner).push(memory));
@@ -47,7 +71,8 @@ pub fn hold_answer_memory(memory: Arc<QueryMemory>) {
 pub async fn run_in_scope(request: Request, next: Next) -> Response {
     let kind = classify_request(request.uri().path(), request.headers());
     let answers = AnswerMemory::default();
-    let response = SCOPE.scope(RequestScope { kind, answer_memory: answers.clone() }, next.run(request)).await;
+    let scope = RequestScope { origin: OnceLock::new(), kind, answer_memory: answers.clone() };
+    let response = SCOPE.scope(scope, next.run(request)).await;
     let held = std::mem::take(&mut *answers.lock().unwrap_or_else(PoisonError::into_inner));
     if held.iter().all(|memory| memory.held() == 0) { response } else { hold_until_sent(held, response) }
 }

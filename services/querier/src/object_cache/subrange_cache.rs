@@ -27,11 +27,12 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
-use telemetry::Exposition;
+use telemetry::{Exposition, child_span};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status};
+use tracing::Instrument;
 use transport::v1::ranges_client::RangesClient;
 use transport::v1::{RangeReply, RangeRequest};
 use transport::{ServiceLink, status};
@@ -240,7 +241,8 @@ impl SubrangeCache {
         let counts = &self.state.counters;
         counts.store_reads.fetch_add(1, Relaxed);
         counts.store_bytes.fetch_add(range.end.saturating_sub(range.start), Relaxed);
-        self.state.store.get_range_counted(object, range, tally).await
+        let span = child_span!("read object", object, ?range);
+        self.state.store.get_range_counted(object, range, tally).instrument(span).await
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {

@@ -16,6 +16,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Response, Status, Streaming};
+use tracing::Instrument;
 use transport::status;
 use transport::v1::FoldReply;
 
@@ -78,7 +79,8 @@ impl<P> PeerTasks<P> {
         self.unfinished.insert(number, part);
         rows.backends.peer_task_counters.sent.fetch_add(1, Relaxed);
         let begun = Instant::now();
-        self.tasks.spawn_on(async move { (number, peer, answer.await, begun.elapsed()) }, &rows.runtime);
+        self.tasks
+            .spawn_on(async move { (number, peer, answer.await, begun.elapsed()) }.in_current_span(), &rows.runtime);
     }
 
     /// Waits for all tasks. Returns the partial results, and the inputs of tasks that failed. Blocks.

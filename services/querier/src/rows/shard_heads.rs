@@ -10,6 +10,7 @@ use std::time::Duration;
 use std::vec;
 use tokio::time::Instant;
 use tonic::Streaming;
+use tracing::Instrument;
 use transport::v1::{SelectReply, SelectRequest, View, What, read_client::ReadClient, select_reply::Reply};
 use transport::{ServiceLink, link::MAX_MESSAGE_BYTES, rows};
 
@@ -197,7 +198,9 @@ impl ShardHeads {
                 Ok((first, messages))
             }
         };
-        let (first, messages) = self.directory.call_leader(shard, Instant::now() + timeout, call).await?;
+        let span = telemetry::child_span!("read head", %shard);
+        let (first, messages) =
+            self.directory.call_leader(shard, Instant::now() + timeout, call).instrument(span).await?;
         let Some(Reply::View(View { flushed, version: catalog_version, applied })) = first else {
             return Err(QueryError::new(
                 Reason::Internal,

@@ -8,6 +8,7 @@ use objects::{ObjectHandle, ObjectStorageError, ReadCosts};
 use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use tracing::Instrument;
 
 /// Reads block the thread.
 pub struct CachedObject {
@@ -67,10 +68,9 @@ impl CachedObject {
         for start in (around.start..around.end).step_by(MAX_CACHED_READ_BYTES as usize) {
             let (ranges, name, tally) = (self.ranges.clone(), self.name.clone(), self.tally.clone());
             let part = start..around.end.min(start + MAX_CACHED_READ_BYTES);
-            self.ranges
-                .state
-                .runtime
-                .spawn(async move { ranges.read_subranges(&name, part, true, &tally).await.map(drop) });
+            self.ranges.state.runtime.spawn(
+                async move { ranges.read_subranges(&name, part, true, &tally).await.map(drop) }.in_current_span(),
+            );
         }
     }
 }
