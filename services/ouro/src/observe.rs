@@ -1,126 +1,112 @@
-//! Stores Ouro's own log lines and metrics in Ouro, through the distributor like all other rows.
+//! What a process reports about itself: `own_rows` stores its logs and metrics, and `span_export` exports its traces.
 
-use crate::status::ProcessStatus;
+mod destination;
+mod own_rows;
+mod span_export;
+
+use crate::settings::OuroSettings;
 use axum::Router;
-use axum::body::Body;
-use http::Request;
-use model::tenant::OURO_TENANT;
-use node::StopSignal;
-use std::collections::BTreeMap;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
-use telemetry::{CapturedLine, CapturedLog, ExposedKind, ExposedMetric};
-use tower::ServiceExt;
-use wire::loki::LokiPushBuilder;
-use wire::protobuf::{put_bytes, put_double, put_uint};
+use destination::{PushDestination, PushTransport};
+use gate::RoutePolicy;
+use http_server::RouteClass;
+use model::Role;
+use node::ProcessNode;
+use span_export::SpanExporter;
+use telemetry::traces::{self, TraceSampler};
+use telemetry::{CapturedLog, Exposition};
+use tenancy::TenantRight;
 
-/// How often the types and help texts of metrics are sent.
-const METADATA_INTERVAL: Duration = Duration::from_secs(600);
-
-pub struct SelfObserver {
-    pub process: ProcessStatus,
+pub struct ObservedProcess {
+    /// `None` for a single process.
+    pub role: Option<Role>,
     pub captured: CapturedLog,
-    /// The routes of the distributor.
-    pub push: Router,
-    pub interval: Duration,
+    pub exposition: Box<dyn Fn() -> Exposition + Send + Sync>,
+    /// The push routes of a single process.
+    pub distributor: Option<Router>,
 }
 
-impl SelfObserver {
-    pub async fn run(self, mut stopping: StopSignal) {
-        // Push early for the first time, so that a new user's first query has results.
-        let mut pause = Duration::from_millis(200).min(self.interval);
-        let mut described: Option<Instant> = None;
-        loop {
-            tokio::select! {
-                () = stopping.wait() => return,
-                () = tokio::time::sleep(pause) => {}
-            }
-            pause = self.interval;
-            let with_metadata = described.is_none_or(|sent| sent.elapsed() >= METADATA_INTERVAL);
-            if with_metadata {
-                described = Some(Instant::now());
-            }
-            self.push_own_rows(with_metadata).await;
-        }
+/// Starts the tasks that the settings `observe` and `traces` ask for.
+pub fn start(settings: &OuroSettings, node: &ProcessNode, process: ObservedProcess) -> anyhow::Result<()> {
+    if settings.traces.log || !settings.traces.url.is_empty() {
+        start_span_export(settings, node, process.role)?;
     }
-
-    async fn push_own_rows(&self, with_metadata: bool) {
-        let lines = self.captured.take();
-        if !lines.is_empty() {
-            self.send("/loki/api/v1/push", logs_body(&lines)).await;
-        }
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64;
-        let exposition = self.process.exposition();
-        let mut body = metrics_body(exposition.metrics(), now);
-        if with_metadata {
-            put_metadata(&mut body, exposition.metrics());
-        }
-        self.send("/api/v1/push", body).await;
+    if settings.observe.enabled {
+        start_own_rows(settings, node, process)?;
     }
-
-    async fn send(&self, path: &str, body: Vec<u8>) {
-        let request = Request::post(path)
-            .header("content-type", "application/x-protobuf")
-            .header("content-encoding", "snappy")
-            .header("x-scope-orgid", OURO_TENANT)
-            .body(Body::from(wire::snappy::compress(&body)));
-        let Ok(request) = request else { return };
-        let Ok(response) = self.push.clone().oneshot(request).await;
-        if !response.status().is_success() {
-            // Log at debug level, because a line about a failed push must not cause another push.
-            tracing::debug!(path, status = %response.status(), "Ouro's own rows were refused");
-        }
-    }
+    Ok(())
 }
 
-fn logs_body(lines: &[CapturedLine]) -> Vec<u8> {
-    let mut streams: BTreeMap<String, Vec<&CapturedLine>> = BTreeMap::new();
-    for line in lines {
-        let role = line.target.split("::").next().unwrap_or("").trim_start_matches("ouro_");
-        let labels = format!("{{level={:?}, role={role:?}, service=\"ouro\"}}", line.level);
-        streams.entry(labels).or_default().push(line);
-    }
-    let mut builder = LokiPushBuilder::new();
-    for (labels, lines) in streams {
-        builder.begin_stream(&labels);
-        for line in lines {
-            builder.entry(line.time, &line.text, std::iter::empty());
-        }
-    }
-    builder.finish()
+fn start_own_rows(settings: &OuroSettings, node: &ProcessNode, process: ObservedProcess) -> anyhow::Result<()> {
+    let ObservedProcess { captured, exposition, distributor, .. } = process;
+    let (transport, instance, setting) = match (settings.observe.push_url.as_str(), distributor) {
+        ("", None) => return Ok(()),
+        ("", Some(routes)) => (PushTransport::InProcess(routes), None, "observe.enabled"),
+        (url, _) => (PushTransport::remote(url)?, Some(settings.cluster.member_name()?), "observe.push_url"),
+    };
+    let mut headers = own_rows::push_headers();
+    headers.extend(settings.observe.header_map().map_err(anyhow::Error::msg)?);
+    let (destination, interval) = (PushDestination::new(transport, headers, setting), settings.observe.interval);
+    let observer = own_rows::SelfObserver { exposition, captured, destination, instance, interval };
+    node.spawn_until_stop("observer", observer.run());
+    Ok(())
 }
 
-/// Remote write 1.0: `timeseries = 1 {labels = 1 {name = 1, value = 2}, samples = 2 {value = 1, timestamp = 2}}`.
-fn metrics_body(meters: &[ExposedMetric], now: i64) -> Vec<u8> {
-    let (mut request, mut series, mut message) = (Vec::new(), Vec::new(), Vec::new());
-    for meter in meters {
-        series.clear();
-        let mut labels: Vec<(&str, &str)> = vec![("__name__", meter.name), ("job", "ouro")];
-        labels.extend(meter.labels.iter().map(|(name, value)| (*name, value.as_str())));
-        labels.sort_unstable();
-        for (name, value) in labels {
-            message.clear();
-            put_bytes(&mut message, 1, name.as_bytes());
-            put_bytes(&mut message, 2, value.as_bytes());
-            put_bytes(&mut series, 1, &message);
-        }
-        message.clear();
-        put_double(&mut message, 1, meter.value);
-        put_uint(&mut message, 2, now as u64);
-        put_bytes(&mut series, 2, &message);
-        put_bytes(&mut request, 1, &series);
-    }
-    request
+fn start_span_export(settings: &OuroSettings, node: &ProcessNode, role: Option<Role>) -> anyhow::Result<()> {
+    let (own, cluster) = (&settings.traces, &settings.cluster);
+    let headers = own.header_map().map_err(anyhow::Error::msg)?;
+    let collector = match own.url.trim_end_matches("/v1/traces") {
+        "" => None,
+        url => Some(PushDestination::new(PushTransport::remote(url)?, headers, "traces.url")),
+    };
+    let resource = vec![
+        ("service.name", role.map_or("ouro".to_owned(), |role| format!("ouro-{role}"))),
+        ("service.namespace", cluster.name.clone()),
+        ("service.instance.id", cluster.member_name().unwrap_or_default()),
+        ("service.version", env!("CARGO_PKG_VERSION").to_owned()),
+    ];
+    let spans = traces::start_tracing(TraceSampler { ratio: own.sample_ratio, follows_clients: own.follow_clients });
+    node.spawn("traces", SpanExporter { spans, collector, logs_spans: own.log, resource }.run(node.stop_signal()));
+    Ok(())
 }
 
-/// `metadata = 3 {type = 1, metric_family_name = 2, help = 4}`, once for each name.
-fn put_metadata(request: &mut Vec<u8>, meters: &[ExposedMetric]) {
-    let mut message = Vec::new();
-    let families: BTreeMap<&str, &ExposedMetric> = meters.iter().map(|meter| (meter.name, meter)).collect();
-    for (name, meter) in families {
-        message.clear();
-        put_uint(&mut message, 1, if meter.kind == ExposedKind::Counter { 1 } else { 2 });
-        put_bytes(&mut message, 2, name.as_bytes());
-        put_bytes(&mut message, 4, meter.help.as_bytes());
-        put_bytes(request, 3, &message);
+/// Writes the metrics that every process has.
+pub fn write_process_metrics(node: &ProcessNode, out: &mut Exposition) {
+    telemetry::write_process_metrics(out);
+    node.compute().write_metrics(out);
+    traces::captured_spans().into_iter().for_each(|spans| spans.write_metrics(out));
+}
+
+/// Routes that need the right to write are pushes, and those that need the right to read are queries.
+pub fn classify_route(route: &str) -> RouteClass {
+    let kind = match RoutePolicy::for_route(route, &http::Method::GET) {
+        RoutePolicy::Tenant(TenantRight::Write) => "push",
+        RoutePolicy::Tenant(TenantRight::Read) => "query",
+        _ => return RouteClass::OTHER,
+    };
+    let signal = route.split(['/', '.']).find_map(|word| match word {
+        "loki" | "prom" | "logs" | "lines" => Some("logs"),
+        "ouro" | "tenant" => Some("none"),
+        _ => None,
+    });
+    RouteClass { kind, signal: signal.unwrap_or("metrics") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn routes_have_a_kind_and_a_signal() {
+        for (route, kind, signal) in [
+            ("/api/prom/push", "push", "logs"),
+            ("/opentelemetry.proto.collector.logs.v1.LogsService/Export", "push", "logs"),
+            ("/api/v1/write", "push", "metrics"),
+            ("/loki/api/v1/label/{name}/values", "query", "logs"),
+            ("/prometheus/api/v1/query", "query", "metrics"),
+            ("/api/v1/ouro/overview", "query", "none"),
+            ("/metrics", "other", "none"),
+        ] {
+            assert_eq!(classify_route(route), RouteClass { kind, signal }, "{route}");
+        }
     }
 }

@@ -1,18 +1,20 @@
 //! The settings of a server. One file can configure all members of a cluster. Each section is defined in the crate
 //! that uses it.
 
+mod own_telemetry;
+
 use ::settings::{SettingsError, SettingsSources};
 use gate::AccessMode;
 use model::{Role, ShardCounts, TenantId};
 use node::ProcessNode;
 use objects::{ObjectStorage, ObjectStorageError};
+use own_telemetry::{ObserveSettings, TraceSettings};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 use tenancy::{LimitOverrides, LimitTable, TenantLimits};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -61,18 +63,10 @@ pub struct OuroSettings {
     pub ruler: ruler::RulerSettings,
     /// The [web interface](web.md), which queriers serve.
     pub web: web_api::WebSettings,
-    /// Ouro's own logs and metrics, which a single process stores in itself.
+    /// Ouro's own logs and metrics. See [Monitor](monitoring.md).
     pub observe: ObserveSettings,
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct ObserveSettings {
-    /// Whether to store Ouro's own logs and metrics in Ouro, as tenant `ouro`.
-    pub enabled: bool,
-    /// How often to store them.
-    #[serde(with = "settings::duration")]
-    pub interval: Duration,
+    /// [Traces](monitoring.md#traces) of pushes and queries.
+    pub traces: TraceSettings,
 }
 
 impl Default for OuroSettings {
@@ -98,13 +92,8 @@ impl Default for OuroSettings {
             ruler: Default::default(),
             web: Default::default(),
             observe: ObserveSettings::default(),
+            traces: TraceSettings::default(),
         }
-    }
-}
-
-impl Default for ObserveSettings {
-    fn default() -> ObserveSettings {
-        ObserveSettings { enabled: true, interval: Duration::from_secs(15) }
     }
 }
 
@@ -132,6 +121,7 @@ impl OuroSettings {
             }
         }
         self.http.check()?;
+        self.objects.check()?;
         self.access.check(&|name| self.limit_templates.contains_key(name))?;
         self.log.check().map_err(|e| e.to_string())?;
         self.ingester.consensus.check().map_err(|e| format!("ingester.{e}"))?;
@@ -139,6 +129,8 @@ impl OuroSettings {
         self.compactor.check()?;
         self.ruler.check()?;
         self.web.check()?;
+        self.observe.check()?;
+        self.traces.check()?;
         self.overrides()?.check(delete_filter::check_retention_selectors)
     }
 
@@ -178,7 +170,7 @@ impl OuroSettings {
 
     /// Formats the settings as TOML, without secrets.
     pub fn render(&self) -> String {
-        ::settings::render_toml(&OuroSettings { objects: self.objects.redacted(), ..self.clone() })
+        ::settings::render_toml(self)
     }
 }
 
@@ -226,6 +218,7 @@ mod tests {
         for (text, words) in [
             ("rule = 1\n", &["unknown field", "did you mean `ruler`", "s.toml"][..]),
             ("[cluster]\nzones = 1\n", &["zones", "zone", "s.toml"]),
+            ("[traces]\nsample_ratio = 2\n[cluster]\nadvertise = 'a:1'\n", &["traces.sample_ratio", "0 to 1"]),
             ("[log]\nformat = 'song'\n", &["log.format", "song", "s.toml"]),
             ("[cluster]\nadvertise = 'a:1'\n[compactor]\nfan_in = 1\n", &["compactor.fan_in", "at least 2"]),
         ] {

@@ -29,4 +29,5 @@ pub use credential_table::{CredentialTable, KnownCredential, unix_seconds};
 pub use error::AccessError;
 pub use middleware::{AccessGate, trust_callers};
 pub use providers::{IdentityProviders, SignedIdentity};
+pub use route_policy::RoutePolicy;
 pub use settings::{AccessMode, AccessSettings, ConfiguredToken, OidcSettings, PlatformSettings};

@@ -1,0 +1,89 @@
+//! Settings for Ouro's own logs, metrics and traces.
+
+use http::{HeaderMap, HeaderName, HeaderValue};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ObserveSettings {
+    /// Whether to store Ouro's own logs and metrics in Ouro, as tenant `ouro`.
+    pub enabled: bool,
+    /// How often to store them.
+    #[serde(with = "settings::duration")]
+    pub interval: Duration,
+    /// The Ouro that stores them: this cluster or another one, such as `http://ouro-push:3100`. If it is empty, a
+    /// single process stores them in itself, and a member of a cluster stores none.
+    pub push_url: String,
+    /// Headers of these pushes, such as `Authorization`.
+    pub headers: BTreeMap<String, String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct TraceSettings {
+    /// The receiver of spans by OTLP over HTTP, such as `http://collector:4318`. Empty exports none.
+    pub url: String,
+    /// Headers of exports, such as `Authorization`.
+    pub headers: BTreeMap<String, String>,
+    /// Whether to write spans to the log, which needs no receiver.
+    pub log: bool,
+    /// The share of pushes and queries that are traced, from 0 to 1.
+    pub sample_ratio: f64,
+    /// Whether to also trace each push and query with a sampled `traceparent`. Any client can send that header.
+    pub follow_clients: bool,
+}
+
+impl Default for ObserveSettings {
+    fn default() -> ObserveSettings {
+        let (push_url, headers) = Default::default();
+        ObserveSettings { enabled: true, interval: Duration::from_secs(15), push_url, headers }
+    }
+}
+
+impl Default for TraceSettings {
+    fn default() -> TraceSettings {
+        let (url, headers) = Default::default();
+        TraceSettings { url, headers, log: false, sample_ratio: 0.01, follow_clients: true }
+    }
+}
+
+impl ObserveSettings {
+    pub fn check(&self) -> Result<(), String> {
+        self.header_map().and(check_url("observe.push_url", &self.push_url))
+    }
+
+    pub fn header_map(&self) -> Result<HeaderMap, String> {
+        parse_headers("observe.headers", &self.headers)
+    }
+}
+
+impl TraceSettings {
+    pub fn check(&self) -> Result<(), String> {
+        if !(0.0..=1.0).contains(&self.sample_ratio) {
+            return Err(format!("traces.sample_ratio is {}, it must be 0 to 1", self.sample_ratio));
+        }
+        self.header_map().and(check_url("traces.url", &self.url))
+    }
+
+    pub fn header_map(&self) -> Result<HeaderMap, String> {
+        parse_headers("traces.headers", &self.headers)
+    }
+}
+
+fn check_url(key: &str, url: &str) -> Result<(), String> {
+    let is_valid = |url: url::Url| ["http", "https"].contains(&url.scheme()) && url.query().is_none();
+    match url.is_empty() || url.parse().is_ok_and(is_valid) {
+        true => Ok(()),
+        false => Err(format!("{key} must have the form http[s]://host[:port][/path]")),
+    }
+}
+
+fn parse_headers(key: &str, headers: &BTreeMap<String, String>) -> Result<HeaderMap, String> {
+    let parse = |(name, value): (&String, &String)| {
+        let header = HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value.trim()).ok());
+        header.ok_or_else(|| format!("{key}: the name or the value of {name:?} is not valid in HTTP"))
+    };
+    headers.iter().map(parse).collect()
+}
