@@ -18,10 +18,9 @@ tests:
             exp_annotations:
               summary: 'i-0 cannot reach the object store'
               description: >-
-                Writes and reads go on, and what is acked stays on the ingesters' disks; but the log grows, and when it is
-                full (OuroJournalFilling) writes are refused. The ingester's log has the store's own answer. Look at: the
-                store itself, its credentials (expired keys, a changed role), its certificate, DNS and the way there.
-                Flushes catch up by themselves when it is back.
+                Pushes continue until the journal is full, but queries can miss older rows. The log has the answer of
+                the store.
+              runbook: docs/runbook.md#ouroobjectstoreaway
       - {eval_time: 125m, alertname: OuroFlushStalled, exp_alerts: []}
 
   - name: a head that is not flushed is told, one that is flushed every 15 minutes is not
@@ -43,9 +42,9 @@ tests:
             exp_annotations:
               summary: 'i-0 has rows to flush and flushes nothing'
               description: >-
-                Heads are flushed at least every 15 minutes (ingester.flush.age), and the object store is not known to be
-                away. Look for `flush` in the ingester's log, and at /ring whether the control group has a leader: without
-                one no segment gets into the catalog. A restart of the ingester loses nothing and starts the flush anew.
+                The journal grows although the object store works. Check ingester.flush.age, and that the control group
+                has a leader.
+              runbook: docs/runbook.md#ouroflushstalled
 
   - name: a lost member is told, a rolling restart and members that join are not
     interval: 1m
@@ -62,10 +61,9 @@ tests:
             exp_annotations:
               summary: 'there are 2 live members of role ingester, there were more'
               description: >-
-                /ring names the lost one. With three replicas a cluster works on without one ingester, not without two of
-                different zones. If it was taken away on purpose, this ends by itself within three hours. If not: bring it
-                back with its disk. An ingester that stays away is replaced by others after 5 minutes
-                (ingester.placement.replace_after); one that lost its disk may come back empty under the same name.
+                The cluster works without one ingester, but not without two of different zones. `ouro ring` names the
+                lost member.
+              runbook: docs/runbook.md#ouromemberlost
       - {eval_time: 110m, alertname: OuroMembersDisagree, exp_alerts: []}
       - {eval_time: 110m, alertname: OuroRoleMissing, exp_alerts: []}
 
@@ -177,3 +175,127 @@ tests:
           - {labels: 'ALERTS{alertname="OuroCompactorMissing", alertstate="firing", job="ouro", severity="warning"}', value: 1}
           - {labels: 'ALERTS{alertname="OuroCompactorFailing", alertstate="firing", job="ouro", instance="c-1", severity="warning"}', value: 1}
           - {labels: 'ALERTS{alertname="OuroCompactorLags", alertstate="firing", job="ouro", severity="warning"}', value: 1}
+
+  - name: every fault has an alert, and a small disk counts as the limit of the journal
+    interval: 1m
+    input_series:
+      - {series: 'ouro_fault{instance="a", fault="object_store"}', values: '0x20 1x130'}
+      - {series: 'ouro_fault{instance="a", fault="journal_full"}', values: '0x20 1x130'}
+      - {series: 'ouro_fault{instance="a", fault="journal_failed"}', values: '0x20 1x130'}
+      - {series: 'ouro_fault{instance="a", fault="invalid_limits"}', values: '0x20 1x130'}
+      - {series: 'ouro_fault{instance="a", fault="no_members"}', values: '0x20 1x130'}
+      - {series: 'ouro_fault{instance="a", fault="control_lost"}', values: '0x20 1x130'}
+      - {series: 'ouro_object_store_away{instance="a"}', values: '0x150'}
+      - {series: 'ouro_ingester_draining{instance="a"}', values: '1x150'}
+      - {series: 'ouro_members{role="compactor"}', values: '0x150'}
+      - {series: 'ouro_journal_bytes{instance="a"}', values: '10x20 80x130'}
+      - {series: 'ouro_journal_capacity_bytes{instance="a"}', values: '100x150'}
+      - {series: 'ouro_journal_limit_bytes{instance="a"}', values: '1000x150'}
+    promql_expr_test:
+      - expr: count by (alertname, instance, tenant, signal) (ALERTS{alertstate="firing", alertname!="OuroNotScraped"})
+        eval_time: 20m
+        exp_samples: []
+      - expr: count by (alertname, instance, tenant, signal) (ALERTS{alertstate="firing", alertname!="OuroNotScraped"})
+        eval_time: 130m
+        exp_samples:
+          - {labels: '{alertname="OuroControlLost"}', value: 1}
+          - {labels: '{alertname="OuroCompactorMissing"}', value: 1}
+          - {labels: '{alertname="OuroObjectStoreAway", instance="a"}', value: 1}
+          - {labels: '{alertname="OuroJournalFull", instance="a"}', value: 1}
+          - {labels: '{alertname="OuroJournalFailed", instance="a"}', value: 1}
+          - {labels: '{alertname="OuroJournalFilling", instance="a"}', value: 1}
+          - {labels: '{alertname="OuroLimitsInvalid", instance="a"}', value: 1}
+          - {labels: '{alertname="OuroMemberAlone", instance="a"}', value: 1}
+          - {labels: '{alertname="OuroDrainUnfinished", instance="a"}', value: 1}
+
+  - name: slow pushes and queries fire, long uploads of lines do not
+    interval: 1m
+    input_series:
+      - {series: 'ouro_request_duration_seconds_bucket{kind="push", signal="metrics", le="1"}', values: '0+100x30 3095+95x30'}
+      - {series: 'ouro_request_duration_seconds_bucket{kind="push", signal="metrics", le="30"}', values: '0+100x60'}
+      - {series: 'ouro_request_duration_seconds_bucket{kind="push", signal="metrics", le="+Inf"}', values: '0+100x60'}
+      - {series: 'ouro_request_duration_seconds_bucket{kind="query", signal="logs", le="1"}', values: '0+95x30 2900+50x30'}
+      - {series: 'ouro_request_duration_seconds_bucket{kind="query", signal="logs", le="30"}', values: '0+100x60'}
+      - {series: 'ouro_request_duration_seconds_bucket{kind="query", signal="logs", le="+Inf"}', values: '0+100x60'}
+      - {series: 'ouro_request_duration_seconds_bucket{kind="push", route="/ingest/lines", le="1"}', values: '0x60'}
+      - {series: 'ouro_request_duration_seconds_bucket{kind="push", route="/ingest/lines", le="30"}', values: '0+100x60'}
+      - {series: 'ouro_request_duration_seconds_bucket{kind="push", route="/ingest/lines", le="+Inf"}', values: '0+100x60'}
+    promql_expr_test:
+      - expr: count by (alertname, instance, tenant, signal) (ALERTS{alertstate="firing", alertname!="OuroNotScraped"})
+        eval_time: 30m
+        exp_samples: []
+      - expr: count by (alertname, instance, tenant, signal) (ALERTS{alertstate="firing", alertname!="OuroNotScraped"})
+        eval_time: 55m
+        exp_samples:
+          - {labels: '{alertname="OuroPushesSlow", signal="metrics"}', value: 1}
+          - {labels: '{alertname="OuroQueriesSlow", signal="logs"}', value: 1}
+
+  - name: tenants that cause load are named, large and steady ones are not
+    interval: 1m
+    input_series:
+      - {series: 'ouro_tenant_pushed_bytes_total{tenant="steady"}', values: '0+9e8x200'}
+      - {series: 'ouro_tenant_pushed_bytes_total{tenant="loud"}', values: '0+1e6x150 1e9+9e8x50'}
+      - {series: 'ouro_tenant_pushed_bytes_total{tenant="new"}', values: '_x150 0+9e8x50'}
+      - {series: 'ouro_tenant_pushed_bytes_total{tenant="small"}', values: '0x150 0+1e6x50'}
+      - {series: 'ouro_tenant_refused_pushes_total{tenant="loud", reason="rate_limited"}', values: '0x150 1+1x50'}
+      - {series: 'ouro_tenant_refused_rows_total{tenant="new", reason="per_user_series_limit"}', values: '0x150 1+1x50'}
+      - {series: 'ouro_tenant_refused_rows_total{tenant="small", reason="line_too_long"}', values: '0+1x200'}
+      - {series: 'ouro_tenant_query_seconds_total{tenant="loud"}', values: '0+200x200'}
+      - {series: 'ouro_tenant_query_seconds_total{tenant="small"}', values: '0+20x200'}
+      - {series: 'ouro_tenant_query_wait_seconds_total{tenant="small"}', values: '0x150 0+120x50'}
+    promql_expr_test:
+      - expr: count by (alertname, instance, tenant, signal) (ALERTS{alertstate="firing", alertname!="OuroNotScraped"})
+        eval_time: 150m
+        exp_samples: []
+      - expr: count by (alertname, instance, tenant, signal) (ALERTS{alertstate="firing", alertname!="OuroNotScraped"})
+        eval_time: 180m
+        exp_samples:
+          - {labels: '{alertname="OuroTenantSurge", tenant="loud"}', value: 1}
+          - {labels: '{alertname="OuroTenantSurge", tenant="new"}', value: 1}
+          - {labels: '{alertname="OuroTenantLimited", tenant="loud"}', value: 1}
+          - {labels: '{alertname="OuroTenantLimited", tenant="new"}', value: 1}
+          - {labels: '{alertname="OuroTenantQueryLoad", tenant="loud"}', value: 1}
+
+  - name: failures that last fire
+    interval: 1m
+    input_series:
+      - {series: 'ouro_flush_failures_total', values: '0x30 1+1x60'}
+      - {series: 'ouro_tls_failed_reloads_total', values: '0x30 1+1x60'}
+      - {series: 'ouro_tls_refused_total{reason="expired"}', values: '0x30 1+1x60'}
+      - {series: 'ouro_query_failures_total', values: '0x30 1+1x60'}
+      - {series: 'ouro_rule_failures_total', values: '0x30 1+1x60'}
+      - {series: 'ouro_tls_refused_total{reason="timeout"}', values: '0+1x90'}
+      - {series: 'ouro_object_store_away', values: '0x90'}
+      - {series: 'ouro_queries_total', values: '0+2x90'}
+      - {series: 'ouro_access_copy_age_seconds', values: '1x30 60+60x60'}
+      - {series: 'ouro_members{role="querier"}', values: '1x30 0x60'}
+      - {series: 'ouro_members{role="ruler", instance="a"}', values: '1x90'}
+      - {series: 'ouro_members{role="ruler", instance="b"}', values: '1x30 0x60'}
+      - {series: 'ouro_tls_left_seconds', values: '9e6x50 9000x40'}
+      - {series: 'ouro_build_info{version="1"}', values: '1x200'}
+      - {series: 'ouro_build_info{version="2"}', values: '1x200'}
+    promql_expr_test:
+      - expr: count by (alertname, instance, tenant, signal) (ALERTS{alertstate="firing", alertname!="OuroNotScraped"})
+        eval_time: 30m
+        exp_samples: []
+      - expr: count by (alertname, instance, tenant, signal) (ALERTS{alertstate="firing", alertname!="OuroNotScraped"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="OuroFlushesFailing"}', value: 1}
+          - {labels: '{alertname="OuroCertificateRefused"}', value: 1}
+          - {labels: '{alertname="OuroMembersRefused"}', value: 1}
+          - {labels: '{alertname="OuroQueriesFailing"}', value: 1}
+          - {labels: '{alertname="OuroRulesFailing"}', value: 1}
+          - {labels: '{alertname="OuroCredentialsStale"}', value: 1}
+          - {labels: '{alertname="OuroRoleMissing"}', value: 1}
+          - {labels: '{alertname="OuroMemberLost"}', value: 1}
+          - {labels: '{alertname="OuroMembersDisagree"}', value: 1}
+          - {labels: '{alertname="OuroCertificateEndsNow"}', value: 1}
+      - expr: count by (alertname, instance, tenant, signal) (ALERTS{alertstate="firing", alertname!="OuroNotScraped"})
+        eval_time: 190m
+        exp_samples:
+          - {labels: '{alertname="OuroVersionsMixed"}', value: 1}
+          - {labels: '{alertname="OuroCertificateRefused"}', value: 1}
+      - expr: count(ALERTS{alertstate="firing", alertname="OuroNotScraped"})
+        eval_time: 220m
+        exp_samples: [{labels: '{}', value: 1}]

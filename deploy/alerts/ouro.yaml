@@ -1,7 +1,7 @@
-# Alerts for Prometheus, over Ouro's own meters (`GET /metrics` of every process). `critical` is worth waking somebody,
+# Alerts for Prometheus, over Ouro's own metrics (`GET /metrics` of every process). `critical` is worth waking somebody,
 # `warning` waits for the morning. Labels that a set-up does not have, such as `namespace`, are empty in the texts.
 #
-# ouro.test.yaml tests them: promtool test rules ouro.test.yaml
+# docs/runbook.md has an entry for each alert. ouro.test.yaml tests them: promtool test rules ouro.test.yaml
 groups:
   - name: ouro-writes
     rules:
@@ -14,23 +14,31 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of the pushes to {{ $labels.job }} fail'
           description: >-
-            Pushes are answered with 5xx for no fault of their senders. Agents try again, so nothing is lost until their
-            buffers are full. The distributors' logs and the answers say why. `a shard has no leader that answers`: look
-            at /ring for ingesters that are lost or lag. An error that names ingester.memory.heads or
-            ingester.consensus.journal.max_size: ingesters are out of memory or disk because flushes do not get through; see
-            OuroObjectStoreAway and OuroFlushStalled. One that names distributor.inflight: start more distributors.
+            Pushes get 5xx. Agents retry, so no rows are lost until their buffers are full. `ouro why` shows the error.
+          runbook: docs/runbook.md#ouropushesfailing
+
+      - alert: OuroPushesSlow
+        expr: |
+          histogram_quantile(0.99, sum by (namespace, job, signal, le)
+            (rate(ouro_request_duration_seconds_bucket{kind="push", route!="/ingest/lines"}[5m]))) > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the slowest 1% of pushes of {{ $labels.signal }} take over {{ $value | humanizeDuration }}'
+          description: >-
+            Agents fall behind. A push waits for its body, and then for the disks of two ingesters.
+          runbook: docs/runbook.md#ouropushesslow
 
       - alert: OuroObjectStoreAway
-        expr: ouro_object_store_away == 1
+        expr: max without (fault) (ouro_object_store_away or ouro_fault{fault="object_store"}) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} cannot reach the object store'
           description: >-
-            Writes and reads go on, and what is acked stays on the ingesters' disks; but the log grows, and when it is
-            full (OuroJournalFilling) writes are refused. The ingester's log has the store's own answer. Look at: the
-            store itself, its credentials (expired keys, a changed role), its certificate, DNS and the way there.
-            Flushes catch up by themselves when it is back.
+            Pushes continue until the journal is full, but queries can miss older rows. The log has the answer of the
+            store.
+          runbook: docs/runbook.md#ouroobjectstoreaway
 
       - alert: OuroFlushStalled
         expr: |
@@ -42,9 +50,9 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has rows to flush and flushes nothing'
           description: >-
-            Heads are flushed at least every 15 minutes (ingester.flush.age), and the object store is not known to be
-            away. Look for `flush` in the ingester's log, and at /ring whether the control group has a leader: without
-            one no segment gets into the catalog. A restart of the ingester loses nothing and starts the flush anew.
+            The journal grows although the object store works. Check ingester.flush.age, and that the control group has
+            a leader.
+          runbook: docs/runbook.md#ouroflushstalled
 
       - alert: OuroFlushesFailing
         expr: increase(ouro_flush_failures_total[30m]) > 5 and on (namespace, job, instance) ouro_object_store_away == 0
@@ -53,19 +61,37 @@ groups:
         annotations:
           summary: 'flushes of {{ $labels.instance }} fail now and then'
           description: >-
-            {{ $value | humanize }} tries failed in 30 minutes, and others got through: an object store that is slow or
-            limits requests (503 SlowDown), or a network that drops. The ingester's log has the answers. Rows stay in
-            the log until a try succeeds.
+            The object store is slow or limits requests. Rows stay in the journal until a flush succeeds.
+          runbook: docs/runbook.md#ouroflushesfailing
 
       - alert: OuroJournalFilling
-        expr: ouro_journal_bytes / ouro_journal_limit_bytes > 0.75
+        expr: ouro_journal_bytes / (ouro_journal_capacity_bytes or ouro_journal_limit_bytes) > 0.75
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'the log of {{ $labels.instance }} is {{ $value | humanizePercentage }} full, then writes are refused'
+          summary: 'the journal of {{ $labels.instance }} is {{ $value | humanizePercentage }} full'
           description: >-
-            The log keeps what is not flushed yet. Usually the object store is away (OuroObjectStoreAway) or too slow:
-            mend that first. To gain time, raise ingester.consensus.journal.max_size and, before that, the volume.
+            Pushes are refused when the journal reaches its limit or fills its disk. Usually the object store is away or
+            too slow.
+          runbook: docs/runbook.md#ourojournalfilling
+
+      - alert: OuroJournalFull
+        expr: ouro_fault{fault="journal_full"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: 'the journal or the disk of {{ $labels.instance }} is full'
+          description: >-
+            This ingester refuses pushes. Free or grow its disk, or repair the object store.
+          runbook: docs/runbook.md#ourojournalfull
+
+      - alert: OuroJournalFailed
+        expr: ouro_fault{fault="journal_failed"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} cannot write its journal'
+          description: >-
+            After an I/O error, this ingester stores nothing until it is restarted. Check its disk.
+          runbook: docs/runbook.md#ourojournalfailed
 
       - alert: OuroHeadsFilling
         expr: |
@@ -76,10 +102,8 @@ groups:
         annotations:
           summary: 'the heads of {{ $labels.instance }} take {{ $value | humanizePercentage }} of their memory'
           description: >-
-            Over their limit (ingester.memory.heads) writes are refused. Either flushes do not get through
-            (OuroObjectStoreAway, OuroFlushStalled), or there are more series than there is memory for: ouro_head_series
-            says how many. Raise the limit together with the pod's memory, add ingesters, or lower limits.max_series of
-            the tenant that has so many.
+            Above ingester.memory.heads, pushes are refused. Either flushes fail, or there are too many series.
+          runbook: docs/runbook.md#ouroheadsfilling
 
       - alert: OuroInFlightFilling
         expr: |
@@ -90,24 +114,23 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has {{ $value | humanizePercentage }} of the pushes on their way that it may have'
           description: >-
-            Over the limit (distributor.inflight, ingester.memory.in_flight) pushes are answered with 503, and agents try
-            again. Pushes wait for the disks of two ingesters: look at these disks first, and whether one ingester lags
-            (/ring). If all are fast, start more distributors or ingesters.
+            Above distributor.inflight or ingester.memory.in_flight, pushes get 503. Look for slow ingesters with `ouro
+            shards`.
+          runbook: docs/runbook.md#ouroinflightfilling
 
   - name: ouro-compactor
     rules:
       - alert: OuroCompactorMissing
         expr: |
           sum by (namespace, job) (ouro_compactor_leads) != 1
+            or max by (namespace, job) (ouro_members{role="compactor"}) == 0
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: '{{ $value }} compactors have the lease, one should'
           description: >-
-            None: segments are not merged and nothing is deleted, so queries get slower day by day. Look at the
-            compactors' logs, and at /ring whether the control group has a leader. More than one for so long: two
-            clusters are scraped as one job, else clocks or the network are badly broken; no row is in danger, since the
-            catalog takes work under one lease only.
+            Without a compactor, nothing is merged or deleted, and queries get slower day by day.
+          runbook: docs/runbook.md#ourocompactormissing
 
       - alert: OuroCompactorFailing
         expr: sum by (namespace, job, instance) (increase(ouro_compactor_failures_total[1h])) > 2
@@ -116,8 +139,8 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} failed {{ $value | humanize }} times within an hour'
           description: >-
-            Its log says at what: a bucket that was not looked through is tried again (OuroObjectStoreAway), segments or
-            blocks that `cannot be merged` stay as they are and can still be read.
+            Merges or the maintenance of the bucket fail, and are retried. The log of the compactor has the error.
+          runbook: docs/runbook.md#ourocompactorfailing
 
       - alert: OuroBlocksDamaged
         expr: max by (namespace, job) (ouro_compactor_damaged_merges) > 0
@@ -125,9 +148,8 @@ groups:
         annotations:
           summary: 'blocks of {{ $value }} merges are damaged for good'
           description: >-
-            The log of the compactor that keeps the bucket names them, and what is wrong with what they were made of.
-            Queries answer without their rows, and say so. If the bucket keeps versions, or there is a backup, put these
-            objects back; nothing else of them is deleted until their retention has passed. Look at the disks behind it.
+            Queries answer without these rows, with a warning. The log of the compactor names the objects.
+          runbook: docs/runbook.md#ouroblocksdamaged
 
       - alert: OuroCompactorLags
         expr: max by (namespace, job) (ouro_compactor_lag_seconds) > 2 * 24 * 3600
@@ -136,9 +158,8 @@ groups:
         annotations:
           summary: 'the oldest segment has waited for {{ $value | humanizeDuration }} to be merged'
           description: >-
-            Segments are merged within a day (compactor.window) and shortly after it. Either more is written than one
-            compactor can merge (it is busy all the time: give it more cores and memory, and compactor.job_bytes), or it
-            cannot merge this one: its log says so. If compactor.window is longer than a day, change the threshold too.
+            Queries read many small objects and get slower. `ouro compactor status` shows the remaining work.
+          runbook: docs/runbook.md#ourocompactorlags
 
   - name: ouro-members
     rules:
@@ -149,8 +170,8 @@ groups:
         annotations:
           summary: 'no process of Ouro is scraped'
           description: >-
-            Either all of them are down, or Prometheus does not find them; no other alert of this file can fire
-            meanwhile. Look at Prometheus' targets, then at the processes.
+            All processes are down, or Prometheus does not reach them. No other alert can fire.
+          runbook: docs/runbook.md#ouronotscraped
 
       - alert: OuroMemberLost
         expr: |
@@ -161,10 +182,9 @@ groups:
         annotations:
           summary: 'there are {{ $value }} live members of role {{ $labels.role }}, there were more'
           description: >-
-            /ring names the lost one. With three replicas a cluster works on without one ingester, not without two of
-            different zones. If it was taken away on purpose, this ends by itself within three hours. If not: bring it
-            back with its disk. An ingester that stays away is replaced by others after 5 minutes
-            (ingester.placement.replace_after); one that lost its disk may come back empty under the same name.
+            The cluster works without one ingester, but not without two of different zones. `ouro ring` names the lost
+            member.
+          runbook: docs/runbook.md#ouromemberlost
 
       - alert: OuroRoleMissing
         expr: max by (namespace, job, role) (ouro_members{role=~"distributor|ingester|querier"}) == 0
@@ -173,9 +193,18 @@ groups:
         annotations:
           summary: 'there is no live {{ $labels.role }}'
           description: >-
-            Without distributors nothing is written, without queriers nothing is read, without ingesters neither. Are
-            the processes there (kubectl get pods), and what do their logs say last? If they run and are not seen, they
-            refuse each other: ouro_tls_refused_total says for which reason.
+            Pushes need distributors, queries need queriers, and both need ingesters.
+          runbook: docs/runbook.md#ourorolemissing
+
+      - alert: OuroMemberAlone
+        expr: ouro_fault{fault="no_members"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} reaches no other member'
+          description: >-
+            This member can do no work. Its log says what each seed answered.
+          runbook: docs/runbook.md#ouromemberalone
 
       - alert: OuroMembersDisagree
         expr: |
@@ -185,9 +214,29 @@ groups:
         annotations:
           summary: 'members disagree about who is there: some see {{ $value }} of role {{ $labels.role }}, others fewer'
           description: >-
-            The network between members is cut, or some refuse others' certificates. Compare /ring of two members that
-            differ (`ouro_members` by instance shows which). Look at: network policies and firewalls for the port of
-            members (4100), ouro_tls_refused_total, clocks. Every shard whose majority is on one side works on there.
+            The network between members is cut, or some refuse the certificates of others. Shards work where they have a
+            majority.
+          runbook: docs/runbook.md#ouromembersdisagree
+
+      - alert: OuroControlLost
+        expr: max by (namespace, job) (ouro_fault{fault="control_lost"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'most voters of the control group have lost their disks'
+          description: >-
+            Nothing can be flushed, and no shard can move. Bring the disks back, or rebuild the catalog from the bucket.
+          runbook: docs/runbook.md#ourocontrollost
+
+      - alert: OuroDrainUnfinished
+        expr: ouro_ingester_draining == 1
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has been draining for hours'
+          description: >-
+            The ingester was drained and not stopped, or its replicas cannot move.
+          runbook: docs/runbook.md#ourodrainunfinished
 
       - alert: OuroVersionsMixed
         expr: count by (namespace, job) (count by (namespace, job, version) (ouro_build_info)) > 1
@@ -196,8 +245,8 @@ groups:
         annotations:
           summary: '{{ $value }} versions of Ouro run side by side'
           description: >-
-            An upgrade was not finished. In Kubernetes with ingester.zones the ingesters have to be restarted by hand,
-            zone by zone: `helm get notes` says how.
+            An upgrade has not finished. `ouro ring` shows the version of each member.
+          runbook: docs/runbook.md#ouroversionsmixed
 
   - name: ouro-certificates
     rules:
@@ -208,9 +257,8 @@ groups:
         annotations:
           summary: 'the certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}'
           description: >-
-            It should have been renewed by now. With cert-manager: kubectl describe certificate, and its own log.
-            Without: issue a new one into the same files. Members take it over within 30 s, without a restart. If the
-            files are new already, see OuroCertificateRefused.
+            The certificate should have been renewed by now. Members load new files without a restart.
+          runbook: docs/runbook.md#ourocertificateends
 
       - alert: OuroCertificateEndsNow
         expr: ouro_tls_left_seconds < 2 * 24 * 3600
@@ -218,8 +266,8 @@ groups:
         annotations:
           summary: 'the certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}'
           description: >-
-            After that all others refuse this member, and a service whose members share a certificate is gone as a
-            whole. See OuroCertificateEnds for what to do.
+            After that, all other members refuse this one. Renew the certificate now.
+          runbook: docs/runbook.md#ourocertificateendsnow
 
       - alert: OuroCertificateRefused
         expr: increase(ouro_tls_failed_reloads_total[6h]) > 0
@@ -227,9 +275,8 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} refused a new certificate'
           description: >-
-            It goes on with the one before, until that ends. Its log has a line `new certificates are invalid` with the
-            reason: key and certificate that do not belong together, another cluster or role, an authority that is not
-            in the ca file.
+            The member uses its previous certificate until that ends, and would fail to restart. Its log has the reason.
+          runbook: docs/runbook.md#ourocertificaterefused
 
       - alert: OuroMembersRefused
         expr: |
@@ -240,11 +287,8 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} refuses connections of members: {{ $labels.reason }}'
           description: >-
-            Somebody connects with a certificate that does not count here; the log names it. `expired`, `not yet valid`:
-            renew it, or look at the clock. `unknown authority`: the ca files of members differ, as in the middle of a
-            change of authority. `foreign cluster`: a member of another cluster has an address of this one among its
-            seeds, and is kept out as it should be. `wrong role`, `wrong name`, `unnamed`: its certificate was issued
-            for something else.
+            A process connects with a certificate that is not valid here. The log names it.
+          runbook: docs/runbook.md#ouromembersrefused
 
   - name: ouro-reads
     rules:
@@ -257,9 +301,21 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of the queries to {{ $labels.job }} end in an error'
           description: >-
-            Errors of those who ask count too: one dashboard with a broken query can do it, and then nobody else is
-            concerned. Ask something simple (ouro query up). If that fails, its answer says what is missing; if it
-            works, look who asks what.
+            Queries over their limits count too, so one dashboard can cause this. ouro_tenant_query_failures_total names
+            the tenant.
+          runbook: docs/runbook.md#ouroqueriesfailing
+
+      - alert: OuroQueriesSlow
+        expr: |
+          histogram_quantile(0.9, sum by (namespace, job, signal, le)
+            (rate(ouro_request_duration_seconds_bucket{kind="query"}[5m]))) > 10
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the slowest 10% of queries take over {{ $value | humanizeDuration }}'
+          description: >-
+            Dashboards load slowly. The log lines `slow query` of the queriers have the tenant, the query and its cost.
+          runbook: docs/runbook.md#ouroqueriesslow
 
       - alert: OuroRulesFailing
         expr: increase(ouro_rule_failures_total[15m]) > 0
@@ -268,10 +324,8 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot record {{ $value | humanize }} rules in 15 minutes'
           description: >-
-            Recorded series have gaps from here on, or alerts are blind: those that fire are not sent again, and
-            Alertmanager resolves them after a few minutes. The ruler's log has a line `a rule was not
-            evaluated` with tenant, group, rule and the reason: the answer of a querier, or of a distributor. So has
-            /prometheus/api/v1/rules, for the rule's tenant, as lastError.
+            Recorded series have gaps, and alerts cannot fire. /prometheus/api/v1/rules has the error as lastError.
+          runbook: docs/runbook.md#ourorulesfailing
 
       - alert: OuroRulesMissed
         expr: increase(ouro_rule_groups_missed_total[15m]) > 0
@@ -280,9 +334,8 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} missed {{ $value | humanize }} evaluations of rule groups in 15 minutes'
           description: >-
-            Groups take longer than their interval, or wait too long for others. Compare evaluationTime and interval in
-            /prometheus/api/v1/rules. A rule that is heavy wants a longer interval, or to be built from recorded series;
-            many groups want more rulers, or a higher ruler.concurrency if the queriers have room.
+            Rule groups take longer than their interval, or wait for others.
+          runbook: docs/runbook.md#ourorulesmissed
 
       - alert: OuroRulesNotEvaluated
         expr: |
@@ -292,9 +345,8 @@ groups:
         annotations:
           summary: '{{ $value }} groups of rules are evaluated by no ruler'
           description: >-
-            Nothing is recorded and nobody alerted by them. Rulers hold groups under a lease of the control group. Their
-            logs say `failed to renew the rule lease`: look at /ring whether the control group has a leader. If a
-            ruler died, others follow after ruler.lease.
+            These rules neither record nor alert. Rulers need a lease from the control group.
+          runbook: docs/runbook.md#ourorulesnotevaluated
 
       - alert: OuroRuleFileBad
         expr: ouro_rule_file_faults > 0
@@ -303,9 +355,8 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot use {{ $value }} rule files'
           description: >-
-            The groups of such a file are those from before it was changed, or none if the ruler was started since. The
-            ruler's log, and the warnings of /prometheus/api/v1/rules for the file's tenant, say what is wrong and where;
-            promtool check rules finds it before it is rolled out.
+            The ruler keeps the previous groups of such a file until it restarts. Its log names the mistake.
+          runbook: docs/runbook.md#ourorulefilebad
 
       - alert: OuroAlertsNotSent
         expr: increase(ouro_notifications_total{outcome=~"failed|dropped"}[15m]) > 0
@@ -314,9 +365,61 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} could not tell {{ $labels.alertmanager }} of {{ $value | humanize }} alerts'
           description: >-
-            Alerts that fire are not heard of there. `failed`: the log has the Alertmanager's answer (`an Alertmanager
-            was not told`). `dropped`: it answers too slowly, and more wait than ruler.alertmanagers' queue. They are
-            sent again by themselves every ruler.resend_delay.
+            Firing alerts do not reach this Alertmanager. The log of the ruler has its answer.
+          runbook: docs/runbook.md#ouroalertsnotsent
+
+  - name: ouro-tenants
+    rules:
+      - alert: OuroTenantLimited
+        expr: |
+          sum by (namespace, job, tenant, reason)
+            (rate(ouro_tenant_refused_pushes_total{reason="rate_limited"}[5m])) > 0
+          or sum by (namespace, job, tenant, reason)
+            (rate(ouro_tenant_refused_rows_total{reason=~".*series_limit"}[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'tenant {{ $labels.tenant }} is over a limit: {{ $labels.reason }}'
+          description: >-
+            Rows of this tenant arrive late or are lost. `ouro why` names the limit.
+          runbook: docs/runbook.md#ourotenantlimited
+
+      - alert: OuroTenantSurge
+        expr: |
+          sum by (namespace, job, tenant) (rate(ouro_tenant_pushed_bytes_total[5m])) > 1024 * 1024
+            unless sum by (namespace, job, tenant) (rate(ouro_tenant_pushed_bytes_total[5m]))
+              < 5 * sum by (namespace, job, tenant) (rate(ouro_tenant_pushed_bytes_total[1h] offset 1h))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'tenant {{ $labels.tenant }} pushes {{ $value | humanize1024 }}B/s, over five times as much as before'
+          description: >-
+            This tenant is new or sends far more than an hour ago. Its ingestion_rate protects the others.
+          runbook: docs/runbook.md#ourotenantsurge
+
+      - alert: OuroTenantQueryLoad
+        expr: |
+          sum by (namespace, job, tenant) (rate(ouro_tenant_query_seconds_total[5m]))
+            / ignoring (tenant) group_left sum by (namespace, job) (rate(ouro_tenant_query_seconds_total[5m])) > 0.5
+          and ignoring (tenant) sum by (namespace, job) (rate(ouro_tenant_query_wait_seconds_total[5m])) > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'queries are queued, and tenant {{ $labels.tenant }} uses {{ $value | humanizePercentage }} of the query time'
+          description: >-
+            The queriers are saturated. Their log lines `slow query` name the queries, callers and dashboards of this
+            tenant.
+          runbook: docs/runbook.md#ourotenantqueryload
+
+      - alert: OuroLimitsInvalid
+        expr: ouro_fault{fault="invalid_limits"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the settings file of {{ $labels.instance }} is invalid'
+          description: >-
+            The previous limits stay in force, and a restart would fail. The log names the key.
+          runbook: docs/runbook.md#ourolimitsinvalid
 
   - name: ouro-access
     rules:
@@ -327,5 +430,6 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot update its tokens and sessions'
           description: >-
-            This member accepts the tokens that it knows, including any that were revoked since, and answers 503 to new
-            ones. Check with `ouro shards` that the control group has a leader, and that this member reaches the ingesters.
+            This member still accepts revoked tokens, and answers 503 to new ones. Check that the control group has a
+            leader.
+          runbook: docs/runbook.md#ourocredentialsstale
