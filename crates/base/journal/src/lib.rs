@@ -9,6 +9,7 @@
 //! invalid anywhere else cause [`JournalError::Corrupt`], never a silently shorter log. ARCHITECTURE.md describes the
 //! format and its reasons.
 
+mod disk_space;
 mod error;
 #[doc(hidden)]
 pub mod faults;
@@ -27,6 +28,7 @@ mod record;
 mod round;
 mod settings;
 
+pub use disk_space::DiskSpace;
 pub use error::JournalError;
 pub use journal::{Journal, JournalCounters};
 pub use journal_file::EntryHandle;

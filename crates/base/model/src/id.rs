@@ -13,6 +13,17 @@ impl GroupId {
     pub const CONTROL: GroupId = GroupId(1);
 }
 
+/// The name for operators: `control`, or that of the shard.
+impl fmt::Display for GroupId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match ShardId::from_group(*self) {
+            Some(shard) => shard.fmt(f),
+            None if *self == GroupId::CONTROL => f.write_str("control"),
+            None => self.0.fmt(f),
+        }
+    }
+}
+
 /// A range of the hash space of one signal, replicated by one Raft group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ShardId {

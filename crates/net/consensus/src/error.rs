@@ -10,13 +10,13 @@ pub enum ConsensusError {
     #[error("consensus.{text}")]
     Settings { text: String },
     /// This node is not the leader. Nothing was logged; retry at `leader` if it is known.
-    #[error("node {me} does not lead group {}, {}", group.0, leader_text(*leader))]
+    #[error("this node does not lead group {group}, {}", leader_text(*leader))]
     NotLeader { group: GroupId, me: NodeId, leader: Option<NodeId> },
     /// Too much is in flight. Nothing was logged; retry later.
-    #[error("group {} has {used} of {what}, the limit is {limit} ({setting})", group.0)]
+    #[error("group {group} has {used} of {what}, the limit is {limit} ({setting})")]
     Busy { group: GroupId, what: &'static str, used: ByteSize, limit: ByteSize, setting: &'static str },
     /// Too many reads wait for a confirmation of the leader. Retry later.
-    #[error("group {} has {limit} waiting reads, which is the limit", group.0)]
+    #[error("group {group} has {limit} waiting reads, which is the limit")]
     TooManyReads { group: GroupId, limit: usize },
     #[error("an entry of {bytes} is larger than {limit}, half a segment (ingester.consensus.journal.segment_size)")]
     TooLarge { bytes: ByteSize, limit: ByteSize },
@@ -24,31 +24,31 @@ pub enum ConsensusError {
     #[error("{}", full_text(*used, *limit, *disk))]
     JournalFull { used: ByteSize, limit: ByteSize, disk: bool },
     /// The node lost leadership before the entry was committed. It may still be committed by the next leader.
-    #[error("node {me} lost leadership of group {} before the entry was committed; it may still be committed", group.0)]
+    #[error("this node lost leadership of group {group} before the entry was committed; it may still be committed")]
     LeadershipLost { group: GroupId, me: NodeId },
     /// There is no leader, or too few members are reachable.
-    #[error("group {} did not answer within {waited:?}", group.0)]
+    #[error("group {group} did not answer within {waited:?}")]
     Timeout { group: GroupId, waited: Duration },
     /// The membership did not change.
-    #[error("the members of group {} cannot be changed: {why}", group.0)]
+    #[error("the members of group {group} cannot be changed: {why}")]
     MemberChange { group: GroupId, why: String },
     /// A snapshot can only cover entries that were applied.
-    #[error("group {} has applied up to {applied}, a snapshot at {through} is ahead of that", group.0)]
+    #[error("group {group} has applied up to {applied}, a snapshot at {through} is ahead of that")]
     NotApplied { group: GroupId, through: u64, applied: u64 },
     /// The log does not hold this entry, or it is not committed yet.
-    #[error("group {} has no committed entry {index}, its log holds {first} to {committed}", group.0)]
+    #[error("group {group} has no committed entry {index}, its log holds {first} to {committed}")]
     NoEntry { group: GroupId, index: u64, first: u64, committed: u64 },
-    #[error("group {} is open already", group.0)]
+    #[error("group {group} is open already")]
     AlreadyOpen { group: GroupId },
-    #[error("group {} is being opened or removed; retry later", group.0)]
+    #[error("group {group} is being opened or removed; retry later")]
     Transitioning { group: GroupId },
     /// The group can only be opened again without voters, as a future member.
-    #[error("group {} was removed from this node", group.0)]
+    #[error("group {group} was removed from this node")]
     Removed { group: GroupId },
     #[error("{} belongs to node {found}, this is node {me}", dir.display())]
     WrongNode { dir: PathBuf, found: NodeId, me: NodeId },
     /// The files of a group are damaged or inconsistent. The replica must not start from them.
-    #[error("the log of group {} cannot be opened: {why}", group.0)]
+    #[error("the log of group {group} cannot be opened: {why}")]
     Corrupt { group: GroupId, why: String },
     #[error("the node is stopping")]
     Stopping,
@@ -96,11 +96,8 @@ impl From<journal::JournalError> for ConsensusError {
     }
 }
 
-fn leader_text(leader: Option<NodeId>) -> String {
-    match leader {
-        Some(node) => format!("node {node} does"),
-        None => "and no leader is known".to_owned(),
-    }
+fn leader_text(leader: Option<NodeId>) -> &'static str {
+    if leader.is_some() { "another one does" } else { "and no leader is known" }
 }
 
 fn full_text(used: ByteSize, limit: ByteSize, disk: bool) -> String {

@@ -88,7 +88,7 @@ fn read_entries(shared: &HostShared, wanted: FetchRequest) -> FetchedEntries {
             // The log was truncated meanwhile: the follower gets the snapshot instead.
             Err(journal::JournalError::NotFound { .. }) => break,
             Err(error) => {
-                tracing::error!(group = group.0, index, %error, "cannot read an entry for a follower");
+                tracing::error!(%group, index, %error, "cannot read an entry for a follower");
                 break;
             }
         }

@@ -208,7 +208,7 @@ impl GroupSlot {
 
     /// Marks the group as failed on this node.
     pub(crate) fn fail(&self, why: String) {
-        tracing::error!(group = self.group.0, "{why}");
+        tracing::error!(group = %self.group, "{why}");
         let _ = self.end_error.set(ConsensusError::Failed(why));
     }
 

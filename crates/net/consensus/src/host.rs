@@ -192,6 +192,16 @@ impl RaftHost {
         *lock(&self.inner.shared.stats)
     }
 
+    /// Why the host has failed. It accepts nothing afterwards.
+    pub fn failure(&self) -> Option<String> {
+        self.inner.shared.failed.get().cloned()
+    }
+
+    /// Measures the disk of the journal and the snapshots.
+    pub fn disk_space(&self) -> std::io::Result<journal::DiskSpace> {
+        journal::DiskSpace::measure(self.inner.shared.files.path_on_disk())
+    }
+
     /// The group whose entries keep the journal's oldest file, while the journal is over three quarters of its limit or
     /// its disk is full. Its leader should flush and call `propose_truncation`, which truncates the log of every
     /// member.

@@ -315,7 +315,7 @@ impl Storage for ReplicaLog {
             match self.files.read(self.group, base.index) {
                 Ok(file) => snapshot.data = file.data,
                 Err(error) => {
-                    tracing::error!(group = self.group.0, %error, "cannot read a snapshot to send");
+                    tracing::error!(group = %self.group, %error, "cannot read a snapshot to send");
                     return Err(later);
                 }
             }

@@ -166,12 +166,17 @@ impl RoundRunner {
         }
         match room {
             Err(error) if stalled => {
-                self.is_full = true;
+                self.set_full(true);
                 Err(error.into())
             }
             // Other errors return when the round is written.
             _ => Ok(()),
         }
+    }
+
+    fn set_full(&mut self, is_full: bool) {
+        self.is_full = is_full;
+        self.stats.journal_full_count += u64::from(is_full);
     }
 
     fn tick(&mut self, now: Instant) {
@@ -281,6 +286,7 @@ impl RoundRunner {
         stats.groups = self.replicas.len() as u64;
         stats.leading = self.replicas.values().filter(|replica| replica.is_leader()).count() as u64;
         (stats.syncs, stats.journal_segments, stats.journal_bytes) = (journal.syncs, journal.files, journal.bytes);
+        stats.journal_spare_bytes = journal.spare_bytes;
         (stats.messages_sent, stats.batches_sent) = (self.outbox.messages, self.outbox.sent_batches);
         *lock(&self.shared.stats) = *stats;
         self.publish_pressure();

@@ -144,6 +144,10 @@ impl SnapshotDirectory {
         self.dir.join(format!("{:016x}-{index:016x}", group.0))
     }
 
+    pub(crate) fn path_on_disk(&self) -> &Path {
+        &self.dir
+    }
+
     fn reserve_path(&self) -> PathBuf {
         self.dir.join("reserve")
     }

@@ -111,7 +111,7 @@ fn write_snapshot(shared: &HostShared, cut: TruncationJob) -> HostCommand {
             HostCommand::Truncate(inbox::LogTruncation { slot, base, min_applied, answer: None })
         }
         Err(error) => {
-            tracing::warn!(group = group.0, through = base.index, %error, "log truncation failed; will retry");
+            tracing::warn!(%group, through = base.index, %error, "log truncation failed; will retry");
             HostCommand::TruncationFailed { group }
         }
     }

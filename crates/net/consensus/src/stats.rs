@@ -18,6 +18,10 @@ pub struct ConsensusStats {
     /// Journal files in use, and their bytes on disk.
     pub journal_segments: u64,
     pub journal_bytes: u64,
+    /// Bytes of empty journal files that are kept for reuse.
+    pub journal_spare_bytes: u64,
+    /// How often the journal had no room for plain entries.
+    pub journal_full_count: u64,
     /// Raft messages sent, and the batches that carried them.
     pub messages_sent: u64,
     pub batches_sent: u64,

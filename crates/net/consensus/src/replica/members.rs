@@ -88,12 +88,12 @@ impl RaftReplica {
             let applied = applied.and_then(|change| self.node.apply_conf_change(&change).map_err(|e| e.to_string()));
             match &applied {
                 Ok(members) => {
-                    tracing::info!(group = self.slot.group.0, index = entry.index, ?members, "group members changed");
+                    tracing::debug!(group = %self.slot.group, index = entry.index, ?members, "group members changed");
                     self.slot.push_members(entry.index, members.clone());
                 }
                 // All replicas get the same error: the change has no effect.
                 Err(error) => tracing::error!(
-                    group = self.slot.group.0,
+                    group = %self.slot.group,
                     index = entry.index,
                     error,
                     "membership change had no effect"

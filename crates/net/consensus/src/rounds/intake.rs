@@ -145,7 +145,7 @@ impl RoundRunner {
         let own = JournalSpace::for_message(message);
         let all = needs.plus(own);
         let room = self.journal.reserve_room(all.records, all.bytes);
-        self.is_full = room.is_err();
+        self.set_full(room.is_err());
         let taken = match room {
             Ok(()) => true,
             Err(journal::JournalError::Full { disk, .. }) => {
@@ -180,7 +180,7 @@ impl RoundRunner {
         // Checked before the proposals go to Raft, which cannot return them.
         let all = needs.plus(total_space(proposals.iter()));
         let room = self.journal.reserve_room(all.records, all.bytes).map_err(ConsensusError::from);
-        self.is_full = room.is_err();
+        self.set_full(room.is_err());
         let mut urgent_room = Ok(());
         if self.is_full {
             let urgent = needs.plus(total_space(proposals.iter().filter(|proposal| proposal.mark != EntryMark::Plain)));
