@@ -147,8 +147,15 @@ impl RaftReplica {
         self.is_new
     }
 
+    /// Whether this node was removed, has returned, and still lacks entries that it had before. These may be committed,
+    /// so it must not vote, not even for itself: in an old snapshot it can be the only voter.
+    fn lacks_former_entries(&self) -> bool {
+        let log = &self.node.raft.raft_log;
+        (log.last_term(), log.last_index()) < self.store().state.removed_last
+    }
+
     fn should_campaign(&self) -> bool {
-        self.campaigns_at_start && self.is_only_voter() && !self.is_leader()
+        self.campaigns_at_start && self.is_only_voter() && !self.is_leader() && !self.lacks_former_entries()
     }
 
     /// Waits until all committed entries are handed over, because they may change the members.
@@ -162,7 +169,7 @@ impl RaftReplica {
 
     pub(crate) fn campaign(&mut self) {
         if let Err(error) = self.node.campaign() {
-            tracing::warn!(group = self.slot.group.0, %error, "cannot start an election");
+            tracing::warn!(group = %self.slot.group, %error, "cannot start an election");
         }
     }
 
@@ -170,7 +177,8 @@ impl RaftReplica {
     pub(crate) fn tick(&mut self, now: u64, election_ticks: usize) -> bool {
         self.current_tick = now;
         self.seed_election_timeout(election_ticks);
-        let mut wants = self.node.tick();
+        // The only effect of ticks on a follower is to start an election.
+        let mut wants = (self.is_leader() || !self.lacks_former_entries()) && self.node.tick();
         if !self.reads.is_idle() {
             self.reads.tick(now);
             wants = true;
@@ -212,7 +220,7 @@ impl RaftReplica {
     pub(crate) fn step_message(&mut self, message: Message) -> bool {
         if !self.is_valid_message(&message) {
             tracing::warn!(
-                group = self.slot.group.0,
+                group = %self.slot.group,
                 from = message.from,
                 kind = ?message.get_msg_type(),
                 "dropped a raft message that does not fit this replica"
@@ -243,11 +251,7 @@ impl RaftReplica {
             MessageType::MsgHeartbeat => message.commit <= log.last_index() || message.term < self.node.raft.term,
             MessageType::MsgSnapshot => message.get_snapshot().get_metadata().index > 0,
             MessageType::MsgReadIndex | MessageType::MsgReadIndexResp => message.entries.len() == 1,
-            // Entries that this node acknowledged before it was removed may be committed. It must not vote until it has
-            // them again.
-            MessageType::MsgRequestVote | MessageType::MsgRequestPreVote => {
-                (log.last_term(), log.last_index()) >= self.store().state.removed_last
-            }
+            MessageType::MsgRequestVote | MessageType::MsgRequestPreVote => !self.lacks_former_entries(),
             MessageType::MsgAppendResponse
             | MessageType::MsgRequestVoteResponse
             | MessageType::MsgRequestPreVoteResponse

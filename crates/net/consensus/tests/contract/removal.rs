@@ -91,6 +91,29 @@ async fn a_node_that_lost_its_entries_does_not_vote() {
     wait_until("all have it", || voters().iter().all(|node| cluster.recorder(*node).entries() == expected)).await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_former_only_voter_does_not_elect_itself_from_an_old_snapshot() {
+    let mut cluster = RaftTestCluster::new(settings());
+    voters().into_iter().for_each(|node| cluster.stop_node(node));
+    let (first, second) = (NodeId(4), NodeId(5));
+    cluster.start_node(first, &[first]);
+    cluster.start_node(second, &[]);
+    cluster.propose("before").await;
+    cluster.group(first).add_learner(second).await.expect("is added");
+    wait_until("it has the log", || cluster.recorder(second).count() == 1).await;
+    cluster.group(first).promote_learner(second).await.expect("is promoted");
+    while cluster.group(second).status().voters.contains(&first) {
+        cluster.transfer_leadership(second).await;
+        // Fails until the new leader has committed an entry, or if it loses an election.
+        let _ = cluster.group(second).remove_member(first).await;
+    }
+    cluster.host(first).remove_group(GROUP).await.expect("is removed");
+    cluster.open_group_on(first, &[]).expect("opens");
+    cluster.propose("after").await;
+    cluster.group(second).add_learner(first).await.expect("is added");
+    wait_until("it has the whole log", || cluster.recorder(first).entries() == ["before", "after"]).await;
+}
+
 #[tokio::test]
 async fn removal_fails_pending_calls_and_leaves_other_groups_alone() {
     let node = SingleNode::new(settings());
