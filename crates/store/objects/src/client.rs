@@ -1,12 +1,12 @@
 //! Creates the client for a store's URL. Its own retries are disabled; `request_policy` retries instead.
 
 use futures::future::BoxFuture;
-use object_store::aws::AmazonS3Builder;
-use object_store::azure::MicrosoftAzureBuilder;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService, ReqwestConnector,
 };
-use object_store::gcp::GoogleCloudStorageBuilder;
+use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey};
 use object_store::memory::InMemory;
 use object_store::multipart::MultipartStore;
 use object_store::path::Path;
@@ -46,6 +46,14 @@ pub fn open_client(url: &Url, options: BTreeMap<String, String>) -> Result<Store
         ObjectStoreScheme::Memory => Ok(with_prefix(InMemory::new(), path)),
         _ => Err(Error::NotSupported { source: "this kind of object store is not supported".into() }),
     }
+}
+
+/// Whether any kind of store has an option of this name.
+pub fn is_known_option(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    name.parse::<AmazonS3ConfigKey>().is_ok()
+        || name.parse::<GoogleConfigKey>().is_ok()
+        || name.parse::<AzureConfigKey>().is_ok()
 }
 
 fn with_prefix(store: impl ObjectStore + MultipartStore, path: Path) -> StoreClient {

@@ -92,7 +92,7 @@ impl StorageCounters {
             }
             let seconds = counts.micros.load(Relaxed) as f64 / 1e6;
             let help = "Total duration of these requests.";
-            out.gauge("ouro_object_store_request_seconds_total", help, &[("operation", name)], seconds);
+            out.float_counter("ouro_object_store_request_seconds_total", help, &[("operation", name)], seconds);
             let (help, bytes) = ("Bytes read and written by these requests.", counts.bytes.load(Relaxed));
             out.counter("ouro_object_store_bytes_total", help, &[("operation", name)], bytes);
         }

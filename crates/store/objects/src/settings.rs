@@ -1,5 +1,6 @@
 //! The settings of the object store.
 
+use crate::client::is_known_option;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, fmt, time::Duration};
 
@@ -29,6 +30,17 @@ impl Default for ObjectStorageSettings {
 const SECRETS: [&str; 5] = ["secret", "token", "key", "password", "credential"];
 
 impl ObjectStorageSettings {
+    /// Refuses unknown options. With a misspelled `endpoint`, for example, requests would go to another store.
+    pub fn check(&self) -> Result<(), String> {
+        match self.options.keys().find(|name| !is_known_option(name)) {
+            None => Ok(()),
+            Some(name) => Err(format!(
+                "objects.options.{name} is not an option of any object store; common ones are endpoint, region, \
+                 access_key_id, secret_access_key, allow_http and virtual_hosted_style_request"
+            )),
+        }
+    }
+
     /// Returns a copy that is safe to print: the values of options that may be secrets are replaced.
     pub fn redacted(&self) -> ObjectStorageSettings {
         let mut copy = self.clone();
@@ -53,6 +65,22 @@ impl fmt::Debug for ObjectStorageSettings {
 mod tests {
     use super::*;
     use crate::store::ObjectStorage;
+
+    #[test]
+    fn misspelled_options_are_refused() {
+        let check = |name: &str| {
+            ObjectStorageSettings { options: [(name.into(), "hush".into())].into(), ..Default::default() }.check()
+        };
+        for name in
+            ["AWS_ACCESS_KEY_ID", "allow_http", "role_arn", "web_identity_token_file", "service_account", "sas_key"]
+        {
+            assert_eq!(check(name), Ok(()));
+        }
+        for name in ["endpont", "secret_acess_key", "allow-http", ""] {
+            let error = check(name).expect_err(name);
+            assert!(error.starts_with(&format!("objects.options.{name} ")) && !error.contains("hush"), "{error}");
+        }
+    }
 
     #[test]
     fn secrets_are_redacted() {

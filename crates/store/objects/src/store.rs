@@ -11,10 +11,17 @@ use bytes::Bytes;
 use futures::TryStreamExt;
 use object_store::multipart::MultipartStore;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, local::LocalFileSystem, path::Path};
+use settings::redact_text;
 use std::{fmt, path::PathBuf, sync::Arc, time::Duration, time::SystemTime};
 use telemetry::Exposition;
 use tokio::time::{error::Elapsed, timeout};
 use url::Url;
+
+/// The name that probes ask for. No such object exists.
+const PROBE_NAME: &str = "probe";
+const PROBE_ATTEMPTS: usize = 3;
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+const PROBE_RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// A bucket with a prefix, or a local folder. Cheap to clone.
 #[derive(Clone)]
@@ -48,7 +55,7 @@ impl ObjectStorage {
         settings: &ObjectStorageSettings,
         default_folder: &std::path::Path,
     ) -> Result<ObjectStorage, ObjectStorageError> {
-        let bad = |why: String| ObjectStorageError::Url { url: settings.url.clone(), why };
+        let bad = |why: String| ObjectStorageError::Url { url: redact_text(&settings.url), why: redact_text(&why) };
         if settings.url.is_empty() {
             return ObjectStorage::local(default_folder, settings.timeout);
         }
@@ -151,6 +158,21 @@ impl ObjectStorage {
         Ok(self.request(StorageOperation::Head, name, |_| 0, || self.client.head(&path)).await?.size)
     }
 
+    /// Checks within ten seconds that the store answers and accepts the credentials. Returns the last failure otherwise.
+    /// Probes are not counted as requests, and leave the budget of retries to these.
+    pub async fn probe(&self) -> Result<(), String> {
+        let mut failure = String::new();
+        for _ in 0..PROBE_ATTEMPTS {
+            failure = match timeout(PROBE_TIMEOUT, self.client.head(&Path::from(PROBE_NAME))).await {
+                Ok(Ok(_) | Err(object_store::Error::NotFound { .. })) => return Ok(()),
+                Ok(Err(error)) => describe_failure(&error),
+                Err(_) => format!("no answer within {PROBE_TIMEOUT:?}"),
+            };
+            tokio::time::sleep(PROBE_RETRY_DELAY).await;
+        }
+        Err(failure)
+    }
+
     /// Deletes an object. Succeeds if there is none.
     pub async fn delete(&self, name: &str) -> Result<(), ObjectStorageError> {
         let path = Path::from(name);
@@ -233,11 +255,18 @@ impl ObjectStorage {
                 Err(ObjectStorageError::NotFound { name: name.to_owned() })
             }
             Ok(Err(error)) => {
-                Err(ObjectStorageError::Failed { operation, name: name.to_owned(), why: error.to_string() })
+                Err(ObjectStorageError::Failed { operation, name: name.to_owned(), why: describe_failure(&error) })
             }
             Err(_) => Err(ObjectStorageError::Timeout { operation, name: name.to_owned(), limit }),
         }
     }
+}
+
+/// Adds the root cause, such as a refused connection or an invalid certificate, which the client's text omits.
+fn describe_failure(error: &dyn std::error::Error) -> String {
+    let root = std::iter::successors(error.source(), |cause| cause.source()).last();
+    let (text, root) = (error.to_string(), root.map(ToString::to_string).unwrap_or_default());
+    redact_text(&if text.contains(&root) { text } else { format!("{text}: {root}") })
 }
 
 /// Shows only the name, because the clients' own output includes key ids.
