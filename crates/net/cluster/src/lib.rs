@@ -28,6 +28,6 @@ pub use error::MembershipError;
 pub use gossip::{Gossip, GossipOutput, MembershipChange};
 pub use member::{ADDRESS_LIMIT, ClusterMember, NAME_LIMIT, VERSION_LIMIT, ZONE_LIMIT};
 pub use member_list::{LostMember, MemberConflict, MemberList};
-pub use membership::{Membership, MembershipDriver, OutgoingPackets};
+pub use membership::{Membership, MembershipDriver, OutgoingPackets, resolve_seeds};
 pub use packet::PACKET_LIMIT;
 pub use settings::{ClusterSettings, GossipSettings};

@@ -4,6 +4,7 @@ mod driver;
 mod seeds;
 
 pub use driver::MembershipDriver;
+pub use seeds::resolve_seeds;
 
 use crate::counters::MembershipCounters;
 use crate::error::MembershipError;

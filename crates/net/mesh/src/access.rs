@@ -12,6 +12,7 @@ const ALLOWED_ROLES: &[(&str, &[Role])] = &[
     ("/ouro.v1.Raft/", &[Ingester]),
     ("/ouro.v1.Groups/Status", ALL_ROLES),
     ("/ouro.v1.Groups/Change", &[Ingester]),
+    ("/ouro.v1.Groups/Drain", &[Ingester, Querier]),
     ("/ouro.v1.Ingest/Append", &[Distributor]),
     ("/ouro.v1.Ingest/Flush", &[Distributor, Querier, Ingester]),
     // Compactors check whether heads still have rows that are to be deleted.
@@ -30,6 +31,8 @@ const ALLOWED_ROLES: &[(&str, &[Role])] = &[
     ("/ouro.v1.Credentials/RecordUse", ALL_ROLES),
     // Queriers collect the refusals of all distributors.
     ("/api/v1/ouro/refused", &[Querier]),
+    // Distributors tell each other how much of the ingestion rates they have used.
+    ("/distributor/", &[Distributor]),
     // The state of rule groups that a ruler evaluates.
     ("/ruler/", &[Ruler]),
     // Queriers forward users' requests for rules.
@@ -68,6 +71,7 @@ mod tests {
             (Querier, "/ouro.v1.Control/Delete", true),
             (Distributor, "/ouro.v1.Control/Delete", false),
             (Ingester, "/ouro.v1.Raft/Send", true),
+            (Distributor, "/ouro.v1.Groups/Drain", false),
             (Compactor, "/ouro.v1.Raft/Send", false),
             (Ruler, "/prometheus/api/v1/query", true),
             (Querier, "/prometheus/api/v1/query", false),

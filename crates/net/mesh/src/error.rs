@@ -13,4 +13,6 @@ pub enum MeshError {
     /// Members are identified by their certificates, so the certificate must have the configured name.
     #[error("the certificate is for {certificate:?}, but cluster.member is {settings:?}")]
     Name { certificate: String, settings: String },
+    #[error("a member named {name:?} is running at {address}; stop it first, or use another name (cluster.member)")]
+    NameInUse { name: String, address: String },
 }

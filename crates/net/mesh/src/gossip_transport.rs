@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 use transport::v1::gossip_client::GossipClient;
 use transport::v1::gossip_server::Gossip;
-use transport::v1::{TellReply, TellRequest};
+use transport::v1::{FindMemberReply, FindMemberRequest, TellReply, TellRequest};
 
 /// Timeout of a request. Later gossip is useless, because newer packets replace it.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
@@ -56,7 +56,10 @@ pub(crate) async fn send_packets(links: LinkPool, mut outgoing: OutgoingPackets)
 }
 
 /// Receives packets from other members.
-pub(crate) struct GossipReceiver(pub Membership);
+pub(crate) struct GossipReceiver {
+    pub membership: Membership,
+    pub own_name: String,
+}
 
 #[tonic::async_trait]
 impl Gossip for GossipReceiver {
@@ -66,7 +69,13 @@ impl Gossip for GossipReceiver {
             .packets
             .into_iter()
             .take(MAX_PACKETS_PER_REQUEST)
-            .for_each(|packet| self.0.receive(packet));
+            .for_each(|packet| self.membership.receive(packet));
         Ok(Response::new(TellReply {}))
+    }
+
+    async fn find_member(&self, request: Request<FindMemberRequest>) -> Result<Response<FindMemberReply>, Status> {
+        let (name, members) = (request.into_inner().name, self.membership.members().borrow().clone());
+        let address = members.by_name(&name).map(|member| member.address.clone()).unwrap_or_default();
+        Ok(Response::new(FindMemberReply { address, is_responder: name == self.own_name }))
     }
 }

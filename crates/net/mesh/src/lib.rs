@@ -3,27 +3,34 @@
 //! All traffic between members uses one port per member and mutual TLS: gossip, Raft, appends and reads. In reading
 //! order:
 //!
-//! - `mesh` joins the cluster.
+//! - `mesh` joins the cluster. `seed_checks` refuses a name that is in use, and explains why a member stays alone.
 //! - `member_server` accepts connections, and `access` restricts what each role may call.
 //! - `link_pool` connects to other members, and `gossip_transport` sends and receives gossip packets.
 //! - `shard_directory` finds the leaders of shards, and `leader_lookup` detects that an unresponsive node no longer
 //!   leads.
-//! - `status_pages` serves status pages, with the cluster state that `overview` collects.
+//! - `group_reports` asks the ingesters about their Raft groups; `control_watcher` detects a lost control group.
+//! - `status_pages` and `readiness` serve status pages, with the cluster state that `overview` collects.
 
 mod access;
+mod control_watcher;
 mod error;
 mod gossip_transport;
+mod group_reports;
 mod leader_lookup;
 mod link_pool;
 mod member_server;
 mod mesh;
 mod overview;
+mod readiness;
+mod seed_checks;
 mod shard_directory;
 mod status_pages;
 
 pub use error::MeshError;
+pub use group_reports::GroupReports;
 pub use identity::PeerIdentity;
 pub use mesh::{JoiningMember, Mesh, random_id};
 pub use overview::{ClusterOverview, GroupOverview, ReplicaOverview, collect_overview};
+pub use readiness::ReadinessPage;
 pub use shard_directory::ShardDirectory;
-pub use status_pages::{StatusPages, ready_details, router};
+pub use status_pages::{StatusPages, router};

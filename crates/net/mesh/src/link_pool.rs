@@ -1,11 +1,13 @@
 //! Connections to other members: opened at first use, then kept, and reopened when they break.
 
+use futures::TryFutureExt;
 use hyper_util::rt::TokioIo;
 use identity::{ExpectedPeer, PeerConnector};
 use std::collections::HashMap;
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 use transport::{ServiceLink, link};
@@ -59,17 +61,22 @@ impl LinkPool {
     }
 }
 
-fn connect(connector: PeerConnector, to: LinkTarget) -> ServiceLink {
+pub(crate) fn connect(connector: PeerConnector, to: LinkTarget) -> ServiceLink {
     link::connect_with(tower::service_fn(move |_: http::Uri| {
-        let (connector, to) = (connector.clone(), to.clone());
-        async move {
-            let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(&to.address)).await;
-            let stream = stream.map_err(|_| timeout_error(&to.address))??;
-            stream.set_nodelay(true)?;
-            let (stream, _) = connector.connect(stream, to.expect).await.map_err(io::Error::other)?;
-            Ok::<_, io::Error>(TokioIo::new(stream))
-        }
+        open_stream(connector.clone(), to.clone()).map_ok(TokioIo::new)
     }))
+}
+
+/// Connects and completes the TLS handshake.
+pub(crate) async fn open_stream(
+    connector: PeerConnector,
+    to: LinkTarget,
+) -> io::Result<impl AsyncRead + AsyncWrite + Unpin> {
+    let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(&to.address)).await;
+    let stream = stream.map_err(|_| timeout_error(&to.address))??;
+    stream.set_nodelay(true)?;
+    let (stream, _) = connector.connect(stream, to.expect).await.map_err(io::Error::other)?;
+    Ok(stream)
 }
 
 fn timeout_error(address: &str) -> io::Error {

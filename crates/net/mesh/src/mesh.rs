@@ -1,9 +1,11 @@
 //! Joins a cluster, and gives access to its members.
 
+use crate::control_watcher::watch_control_group;
 use crate::error::MeshError;
 use crate::gossip_transport;
 use crate::link_pool::{LinkPool, LinkTarget};
 use crate::member_server;
+use crate::seed_checks::SeedChecks;
 use axum::Router;
 use cluster::{ClusterMember, MemberList, Membership, MembershipDriver, OutgoingPackets};
 use identity::{ExpectedPeer, OwnIdentity};
@@ -42,6 +44,7 @@ pub struct JoiningMember {
     listener: TcpListener,
     driver: MembershipDriver,
     outgoing: OutgoingPackets,
+    seeds: SeedChecks,
 }
 
 impl Mesh {
@@ -59,6 +62,8 @@ impl Mesh {
         if named && certificate != name {
             return Err(MeshError::Name { certificate, settings: name });
         }
+        let seeds = SeedChecks { settings: cluster.clone(), connector: identity.connector() };
+        seeds.check_name_is_free(&name).await?;
         let refused = |source| MeshError::Listen { address: cluster.listen, source };
         let listener = TcpListener::bind(cluster.listen).await.map_err(refused)?;
         let me = ClusterMember {
@@ -83,7 +88,7 @@ impl Mesh {
             closed: watch::Sender::new(false),
             turn: None,
         };
-        Ok(JoiningMember { mesh, identity, listener, driver, outgoing })
+        Ok(JoiningMember { mesh, identity, listener, driver, outgoing, seeds })
     }
 
     /// Creates a member of a simulated cluster. The caller runs the driver, delivers the gossip packets and provides
@@ -222,13 +227,16 @@ impl JoiningMember {
 
     /// Serves these services and routes to other members, and announces this member. Continues until `Mesh::leave`.
     pub fn serve(self, services: Routes, routes: Router, node: &ProcessNode) -> Mesh {
-        let JoiningMember { mesh, identity, listener, driver, outgoing } = self;
-        let gossip = GossipServer::new(gossip_transport::GossipReceiver(mesh.membership.clone()));
+        let JoiningMember { mesh, identity, listener, driver, outgoing, seeds } = self;
+        let (membership, own_name) = (mesh.membership.clone(), mesh.me.name.clone());
+        let gossip = GossipServer::new(gossip_transport::GossipReceiver { membership, own_name });
         let routes = services.add_service(gossip).into_axum_router().merge(routes);
         let door = member_server::serve(listener, identity.acceptor(), routes, mesh.closed.subscribe());
         node.spawn("mesh: door", door);
         node.spawn("mesh: gossip out", gossip_transport::send_packets(mesh.links.clone(), outgoing));
         node.spawn("mesh: gossip", driver.run());
+        node.spawn_until_stop("mesh: seeds", seeds.watch_isolation(mesh.clone(), node.health().clone()));
+        node.spawn_until_stop("mesh: control group", watch_control_group(mesh.clone(), node.health().clone()));
         let mut closed = mesh.closed.subscribe();
         node.spawn(
             "mesh: certificates",

@@ -1,20 +1,14 @@
 //! The state of the whole cluster: members, shards, leaders, replication lag and moves.
 
+use crate::group_reports::GroupReports;
 use crate::mesh::Mesh;
-use cluster::{ClusterMember, MemberList};
-use model::{GroupId, Role, ShardCounts, ShardId};
+use cluster::MemberList;
+use model::{GroupId, ShardCounts};
 use placement::PlacementTable;
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::task::JoinSet;
-use tokio::time::timeout;
-use transport::v1::groups_client::GroupsClient;
-use transport::v1::{GroupStatus, GroupsRequest};
-
-/// Timeout for an ingester's status.
-const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+use transport::v1::GroupStatus;
 
 #[derive(Debug, Clone, Serialize)]
 pub struct ClusterOverview {
@@ -52,60 +46,44 @@ pub struct ReplicaOverview {
     pub voter: bool,
     /// Number of entries that it lacks, if the leader reported it.
     pub lag: Option<u64>,
-    /// Whether the leader heard from it recently.
+    /// Whether the leader heard from it recently. Without a leader, whether it answered this request.
     pub active: bool,
 }
 
 /// Collects the status of all ingesters.
 pub async fn collect_overview(mesh: &Mesh, table: &PlacementTable) -> ClusterOverview {
     let members = mesh.members().borrow().clone();
-    let mut asked = JoinSet::new();
-    for member in members.with_role(Role::Ingester).cloned() {
-        let link = mesh.link(&member);
-        asked.spawn(async move {
-            let answer = timeout(STATUS_TIMEOUT, GroupsClient::new(link).status(GroupsRequest::default())).await;
-            (member, answer.ok().and_then(Result::ok).map(|reply| reply.into_inner().groups))
-        });
-    }
-    let (mut silent, mut led) = (Vec::new(), BTreeMap::<u64, (Arc<ClusterMember>, GroupStatus)>::new());
-    let mut known = BTreeSet::new();
-    for (member, groups) in asked.join_all().await {
-        let Some(groups) = groups else {
-            silent.push(member.name.clone());
-            continue;
-        };
-        for group in groups {
-            known.insert(group.group);
-            let newer = led.get(&group.group).is_none_or(|(_, other)| other.term < group.term);
-            if group.serves && newer {
-                led.insert(group.group, (member.clone(), group));
-            }
-        }
-    }
-    known.extend(table.groups().map(|(group, _)| group.0));
-    silent.sort_unstable();
+    let reports = GroupReports::fetch(mesh, None).await;
+    let leaders = reports.leader_statuses();
+    let known: BTreeSet<GroupId> =
+        table.groups().map(|(id, _)| id).chain(leaders.keys().copied()).chain([GroupId::CONTROL]).collect();
     let name = |node: u64| member_name(&members, table, node);
-    let groups = known.into_iter().map(|id| describe_group(GroupId(id), led.get(&id), table, name)).collect();
+    let describe = |id| describe_group(id, leaders.get(&id).copied(), &reports, table, name);
+    let groups = known.into_iter().map(describe).collect();
     let (shards, version) = (table.writable(), table.version());
-    ClusterOverview { cluster: mesh.cluster().to_owned(), members, shards, version, groups, silent }
+    ClusterOverview { cluster: mesh.cluster().to_owned(), members, shards, version, groups, silent: reports.silent }
 }
 
 fn describe_group(
     id: GroupId,
-    led: Option<&(Arc<ClusterMember>, GroupStatus)>,
+    leader_status: Option<&GroupStatus>,
+    reports: &GroupReports,
     table: &PlacementTable,
     name: impl Fn(u64) -> String,
 ) -> GroupOverview {
-    let label = ShardId::from_group(id).map_or_else(|| "control".to_owned(), |shard| shard.to_string());
+    let label = id.to_string();
     let placed = table.group(id).map(|placed| placed.nodes.as_slice()).unwrap_or_default();
-    let Some((leader, status)) = led else {
-        let replica = |node: &u64| ReplicaOverview { member: name(*node), voter: true, lag: None, active: false };
+    let Some(status) = leader_status.filter(|status| status.serves) else {
+        let replica = |node: &u64| {
+            let active = reports.status_on(*node, id).is_some();
+            ReplicaOverview { member: name(*node), voter: true, lag: None, active }
+        };
         let replicas = placed.iter().map(replica).collect();
         return GroupOverview { name: label, leader: None, term: 0, replicas, entries: 0, moving: false };
     };
     let replica = |node: u64, voter: bool| {
         let progress = status.progress.iter().find(|p| p.node == node);
-        let leads = node == leader.id;
+        let leads = node == status.leader;
         let lag = progress.map(|p| status.last.saturating_sub(p.matched)).or(leads.then_some(0));
         ReplicaOverview { member: name(node), voter, lag, active: leads || progress.is_some_and(|p| p.active) }
     };
@@ -116,7 +94,7 @@ fn describe_group(
     let entries = (status.last + 1).saturating_sub(status.first);
     // Members of the control group without a vote remain learners.
     let moving = id != GroupId::CONTROL && (!status.learners.is_empty() || placed.len() != status.voters.len());
-    GroupOverview { name: label, leader: Some(leader.name.clone()), term: status.term, replicas, entries, moving }
+    GroupOverview { name: label, leader: Some(name(status.leader)), term: status.term, replicas, entries, moving }
 }
 
 /// The name of a member, also if it is down.

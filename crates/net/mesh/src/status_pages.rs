@@ -2,6 +2,7 @@
 
 use crate::mesh::Mesh;
 use crate::overview::{ClusterOverview, collect_overview};
+use crate::readiness::ReadinessPage;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{Html, IntoResponse, Response};
@@ -21,10 +22,21 @@ pub struct StatusPages {
     pub table: watch::Receiver<Arc<PlacementTable>>,
     /// The effective settings without secrets.
     pub config: Arc<str>,
-    /// The lines that `/ready?verbose` adds.
-    pub details: Arc<str>,
+    pub readiness: ReadinessPage,
     /// Writes the metrics of the service.
     pub write_metrics: Arc<dyn Fn(&mut Exposition) + Send + Sync>,
+}
+
+impl StatusPages {
+    /// Returns all metrics of this member.
+    pub fn exposition(&self) -> Exposition {
+        let mut out = Exposition::default();
+        out.gauge("ouro_build_info", "The version of Ouro.", &[("version", env!("CARGO_PKG_VERSION"))], 1.0);
+        self.readiness.health.write_metrics(&mut out);
+        self.mesh.write_metrics(&mut out);
+        (self.write_metrics)(&mut out);
+        out
+    }
 }
 
 pub fn router(page: StatusPages) -> Router {
@@ -36,19 +48,9 @@ pub fn router(page: StatusPages) -> Router {
         .with_state(page)
 }
 
-/// Returns `details` if the request has the parameter `verbose`.
-pub fn ready_details<'a>(uri: &Uri, details: &'a str) -> &'a str {
-    let mut names = uri.query().unwrap_or_default().split('&').filter_map(|pair| pair.split('=').next());
-    if names.any(|name| name == "verbose") { details } else { "" }
-}
-
 async fn ready(State(page): State<StatusPages>, uri: Uri) -> (StatusCode, String) {
-    let details = ready_details(&uri, &page.details);
     let (shards, members) = (page.table.borrow().writable(), page.mesh.members().borrow().clone());
-    match not_ready_reason(page.mesh.me(), &members, shards.logs + shards.metrics) {
-        Some(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {why}\n{details}")),
-        None => (StatusCode::OK, format!("ready\n{details}")),
-    }
+    page.readiness.render(&uri, not_ready_reason(page.mesh.me(), &members, shards.logs + shards.metrics))
 }
 
 /// Why the process is not ready: another process has its name, or it does not know any shards yet.
@@ -62,11 +64,7 @@ fn not_ready_reason(me: &ClusterMember, members: &MemberList, shards: u32) -> Op
 }
 
 async fn metrics(State(page): State<StatusPages>) -> impl IntoResponse {
-    let mut out = Exposition::default();
-    out.gauge("ouro_build_info", "The version of Ouro.", &[("version", env!("CARGO_PKG_VERSION"))], 1.0);
-    page.mesh.write_metrics(&mut out);
-    (page.write_metrics)(&mut out);
-    ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], out.to_text())
+    ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], page.exposition().to_text())
 }
 
 /// Returns HTML if the client accepts it, otherwise JSON.

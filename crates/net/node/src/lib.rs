@@ -1,7 +1,8 @@
 //! The runtime of a process: named tasks, a stop signal, thread pools, fair read permits, a memory limit for queries,
-//! tenant limits that follow the settings file, and the common part of all `main` functions.
+//! tenant limits that follow the settings file, its faults, and the common part of all `main` functions.
 
 mod compute_pools;
+mod health;
 mod limit_watcher;
 mod memory_watcher;
 mod node;
@@ -10,6 +11,7 @@ mod read_permits;
 mod task_gate;
 
 pub use compute_pools::{ComputePools, WorkKind};
+pub use health::{ProcessFault, ProcessHealth};
 pub use node::{ProcessNode, StopSignal};
 pub use read_permits::{ReadCounts, ReadPermit, ReadPermits};
 #[doc(hidden)]

@@ -1,5 +1,6 @@
 //! Applies changes of tenant limits in the settings file while the process runs.
 
+use crate::health::{ProcessFault, ProcessHealth};
 use crate::node::{ProcessNode, StopSignal};
 use model::TenantId;
 use serde::{Deserialize, Serialize};
@@ -46,8 +47,8 @@ impl ProcessNode {
     pub fn watch_limits(&self, overrides: LimitOverrides, check: LimitCheck) -> Arc<LimitTable> {
         let table = Arc::new(LimitTable::new(&overrides));
         if self.sources().file_path().is_some() {
-            let watch =
-                LimitWatcher { sources: self.sources().clone(), seen: None, overrides, check, table: table.clone() };
+            let (sources, health) = (self.sources().clone(), self.health().clone());
+            let watch = LimitWatcher { sources, seen: None, overrides, check, table: table.clone(), health };
             self.spawn("limits", watch.run(self.stop_signal()));
         }
         table
@@ -62,6 +63,7 @@ struct LimitWatcher {
     overrides: LimitOverrides,
     check: LimitCheck,
     table: Arc<LimitTable>,
+    health: ProcessHealth,
 }
 
 impl LimitWatcher {
@@ -91,8 +93,9 @@ impl LimitWatcher {
                 }
                 self.table.replace(&overrides);
                 self.overrides = overrides;
+                self.health.report(ProcessFault::InvalidLimits, None);
             }
-            Err(why) => tracing::error!(file = shown, why, "the limits stay as they are: the settings file is invalid"),
+            Err(why) => self.health.report(ProcessFault::InvalidLimits, Some(why)),
         }
     }
 
@@ -116,7 +119,8 @@ mod tests {
     fn watch(path: &Path) -> LimitWatcher {
         let (table, overrides) = (Arc::default(), LimitOverrides::default());
         let check: LimitCheck = |limits| if limits.shards == 13 { Err("13 brings bad luck".into()) } else { Ok(()) };
-        LimitWatcher { sources: SettingsSources::default().with_file(Some(path)), seen: None, overrides, check, table }
+        let sources = SettingsSources::default().with_file(Some(path));
+        LimitWatcher { sources, seen: None, overrides, check, table, health: ProcessHealth::default() }
     }
 
     #[tokio::test]

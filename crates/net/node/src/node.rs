@@ -1,6 +1,7 @@
 //! Owns the tasks of a process: names them, signals them to stop, waits for them, and reports those that did not end.
 
 use crate::compute_pools::ComputePools;
+use crate::health::ProcessHealth;
 use crate::memory_watcher;
 use crate::task_gate::TaskGate;
 use settings::SettingsSources;
@@ -20,6 +21,7 @@ struct ProcessNodeState {
     stop: watch::Sender<bool>,
     tasks: Mutex<Vec<(String, JoinHandle<()>)>>,
     compute: ComputePools,
+    health: ProcessHealth,
     sources: SettingsSources,
     gate: Option<TaskGate>,
 }
@@ -63,8 +65,8 @@ impl ProcessNode {
     }
 
     fn from_parts(compute: ComputePools, sources: SettingsSources, gate: Option<TaskGate>) -> ProcessNode {
-        let (stop, tasks) = (watch::Sender::new(false), Mutex::default());
-        ProcessNode { inner: Arc::new(ProcessNodeState { stop, tasks, compute, sources, gate }) }
+        let (stop, tasks, health) = (watch::Sender::new(false), Mutex::default(), ProcessHealth::default());
+        ProcessNode { inner: Arc::new(ProcessNodeState { stop, tasks, compute, health, sources, gate }) }
     }
 
     pub fn sources(&self) -> &SettingsSources {
@@ -73,6 +75,10 @@ impl ProcessNode {
 
     pub fn stop_signal(&self) -> StopSignal {
         StopSignal(self.inner.stop.subscribe())
+    }
+
+    pub fn health(&self) -> &ProcessHealth {
+        &self.inner.health
     }
 
     pub fn compute(&self) -> &ComputePools {

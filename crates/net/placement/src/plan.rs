@@ -56,6 +56,25 @@ pub enum PlacementStep {
     Leave { group: GroupId, node: u64 },
 }
 
+impl PlacementStep {
+    /// Describes the step for operators, with the names that `table` has for the nodes.
+    pub fn describe(&self, table: &PlacementTable) -> String {
+        let name = |node: u64| table.node(node).map_or("a former ingester", |known| known.name.as_str());
+        let (group, change) = match *self {
+            Self::Join { group, node } => (group, format!("placing a replica on {}", name(node))),
+            Self::Learn { group, node, .. } => (group, format!("copying the log to {}", name(node))),
+            Self::Promote { group, node, .. } => (group, format!("{} has caught up and gets a vote", name(node))),
+            Self::Transfer { group, leader, node } => (group, format!("leader {} → {}", name(leader), name(node))),
+            Self::Remove { group, node, .. } => (group, format!("removing the replica on {}", name(node))),
+            Self::Leave { group, node } => (group, format!("releasing the log on {}", name(node))),
+        };
+        match group {
+            GroupId::CONTROL => format!("control group: {change}"),
+            shard => format!("shard {shard}: {change}"),
+        }
+    }
+}
+
 /// Returns the next steps, at most one per group. `found` has the groups whose leaders answered; groups without a
 /// leader are left unchanged.
 pub fn plan_steps(
@@ -104,7 +123,7 @@ fn next_control_step(
     ingesters: &[PlacementIngester],
     rules: &PlacementRules,
 ) -> Option<PlacementStep> {
-    let alive = || ingesters.iter().filter(|ingester| ingester.alive);
+    let alive = || ingesters.iter().filter(|ingester| ingester.alive && !ingester.evicts_replicas);
     let is_named = |ingester: &&PlacementIngester| rules.control_voters.contains(&ingester.name);
     let mut voters: Vec<u64> = alive().filter(is_named).map(|ingester| ingester.id).collect();
     // A voter that is temporarily down remains a voter. It is replaced only by another node with its name.
@@ -116,7 +135,9 @@ fn next_control_step(
     others.sort_by_key(|i| (!found.voters.contains(&i.id), i.name.as_str()));
     let replicas = rules.control_voters.len().max(1);
     let missing = replicas.saturating_sub(voters.len()).min(others.len());
-    let learners: Vec<u64> = others.split_off(missing).iter().map(|i| i.id).collect();
+    let mut learners: Vec<u64> = others.split_off(missing).iter().map(|i| i.id).collect();
+    // A drained ingester keeps its copy, from which it learns which shards to close.
+    learners.extend(ingesters.iter().filter(|i| i.alive && i.evicts_replicas).map(|i| i.id));
     voters.extend(others.iter().map(|i| i.id));
     let rules = PlacementRules { replicas, ..rules.clone() };
     next_group_step(

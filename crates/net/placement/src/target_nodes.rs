@@ -14,6 +14,8 @@ pub struct PlacementIngester {
     pub alive: bool,
     /// Whether it is about to stop. It then takes no leadership.
     pub draining: bool,
+    /// Whether an operator drains it. Its replicas and its vote in the control group then move to others.
+    pub evicts_replicas: bool,
 }
 
 /// Returns the nodes that should hold each group, in order of preference. Selection is by name, so an ingester that
@@ -23,7 +25,9 @@ pub fn select_target_nodes(
     groups: &[GroupId],
     replicas: usize,
 ) -> Vec<(GroupId, Vec<u64>)> {
-    let members = ingesters.iter().map(|i| RingMember { name: i.name.clone(), zone: i.zone.clone() });
+    let is_evicting = |name: &str| ingesters.iter().any(|i| i.name == name && i.evicts_replicas);
+    let staying = ingesters.iter().filter(|i| !is_evicting(&i.name));
+    let members = staying.map(|i| RingMember { name: i.name.clone(), zone: i.zone.clone() });
     let ring = HashRing::new(members);
     // If two nodes have the same name, the live one is selected.
     let node_of = |name: &str| {
@@ -44,7 +48,7 @@ mod tests {
 
     fn ingester(id: u64, name: &str, alive: bool) -> PlacementIngester {
         let zone = format!("zone-{}", name.len() % 2);
-        PlacementIngester { id, name: name.into(), zone, alive, draining: false }
+        PlacementIngester { id, name: name.into(), zone, alive, draining: false, evicts_replicas: false }
     }
 
     #[test]

@@ -1675,6 +1675,12 @@ pub struct GroupsReply {
     pub node: u64,
     #[prost(message, repeated, tag = "2")]
     pub groups: ::prost::alloc::vec::Vec<GroupStatus>,
+    /// The node is being drained and should hold no replica. Absent in versions that cannot drain.
+    #[prost(bool, optional, tag = "3")]
+    pub evicts_replicas: ::core::option::Option<bool>,
+    /// Its setting ingester.placement.control.
+    #[prost(string, repeated, tag = "4")]
+    pub control_voters: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GroupStatus {
@@ -1727,6 +1733,22 @@ pub struct ChangeRequest {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ChangeReply {}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DrainRequest {
+    /// Absent: nothing changes.
+    #[prost(bool, optional, tag = "1")]
+    pub draining: ::core::option::Option<bool>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DrainReply {
+    #[prost(bool, tag = "1")]
+    pub draining: bool,
+    /// The groups that still need this node.
+    #[prost(uint64, repeated, tag = "2")]
+    pub groups: ::prost::alloc::vec::Vec<u64>,
+    #[prost(string, repeated, tag = "3")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Change {
@@ -1880,6 +1902,25 @@ pub mod groups_client {
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Groups", "Change"));
             self.inner.unary(req, path, codec).await
         }
+        /// Begins or ends the drain of this node, and reports its progress.
+        pub async fn drain(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DrainRequest>,
+        ) -> std::result::Result<tonic::Response<super::DrainReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/Drain");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Groups", "Drain"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -1905,6 +1946,11 @@ pub mod groups_server {
             &self,
             request: tonic::Request<super::ChangeRequest>,
         ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status>;
+        /// Begins or ends the drain of this node, and reports its progress.
+        async fn drain(
+            &self,
+            request: tonic::Request<super::DrainRequest>,
+        ) -> std::result::Result<tonic::Response<super::DrainReply>, tonic::Status>;
     }
     #[derive(Debug)]
     pub struct GroupsServer<T> {
@@ -2053,6 +2099,49 @@ pub mod groups_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ChangeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ouro.v1.Groups/Drain" => {
+                    #[allow(non_camel_case_types)]
+                    struct DrainSvc<T: Groups>(pub Arc<T>);
+                    impl<T: Groups> tonic::server::UnaryService<super::DrainRequest>
+                    for DrainSvc<T> {
+                        type Response = super::DrainReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DrainRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Groups>::drain(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DrainSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -2515,6 +2604,20 @@ pub struct TellRequest {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TellReply {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FindMemberRequest {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FindMemberReply {
+    /// Empty if no live member has this name.
+    #[prost(string, tag = "1")]
+    pub address: ::prost::alloc::string::String,
+    /// The process that answers has this name.
+    #[prost(bool, tag = "2")]
+    pub is_responder: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SendRequest {
     /// The node that sends.
     #[prost(uint64, tag = "1")]
@@ -2623,6 +2726,30 @@ pub mod gossip_client {
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Gossip", "Tell"));
             self.inner.unary(req, path, codec).await
         }
+        /// Looks up a live member without joining. Older versions do not implement it.
+        pub async fn find_member(
+            &mut self,
+            request: impl tonic::IntoRequest<super::FindMemberRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::FindMemberReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Gossip/FindMember",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Gossip", "FindMember"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -2643,6 +2770,11 @@ pub mod gossip_server {
             &self,
             request: tonic::Request<super::TellRequest>,
         ) -> std::result::Result<tonic::Response<super::TellReply>, tonic::Status>;
+        /// Looks up a live member without joining. Older versions do not implement it.
+        async fn find_member(
+            &self,
+            request: tonic::Request<super::FindMemberRequest>,
+        ) -> std::result::Result<tonic::Response<super::FindMemberReply>, tonic::Status>;
     }
     #[derive(Debug)]
     pub struct GossipServer<T> {
@@ -2748,6 +2880,49 @@ pub mod gossip_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = TellSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ouro.v1.Gossip/FindMember" => {
+                    #[allow(non_camel_case_types)]
+                    struct FindMemberSvc<T: Gossip>(pub Arc<T>);
+                    impl<T: Gossip> tonic::server::UnaryService<super::FindMemberRequest>
+                    for FindMemberSvc<T> {
+                        type Response = super::FindMemberReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FindMemberRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Gossip>::find_member(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = FindMemberSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

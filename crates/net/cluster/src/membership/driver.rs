@@ -134,6 +134,9 @@ fn log_change(change: MembershipChange) {
         MembershipChange::Down(member) => {
             tracing::warn!(member = member.name, address = member.address, "member is down");
         }
+        MembershipChange::Replaced { old, new } if new.draining && !old.draining => {
+            tracing::info!(member = new.name, "member is draining");
+        }
         MembershipChange::Replaced { old, new } => {
             let (was, draining) = (&old.address, new.draining);
             tracing::info!(member = new.name, was, address = new.address, draining, "member changed");

@@ -7,7 +7,7 @@ use std::time::Duration;
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// All current addresses of the seeds, except those of `own`.
-pub(super) async fn resolve_seeds(seeds: Vec<String>, own: String) -> Vec<String> {
+pub async fn resolve_seeds(seeds: Vec<String>, own: String) -> Vec<String> {
     let mut found = BTreeSet::new();
     for seed in &seeds {
         let addresses = resolve_name(seed).await;

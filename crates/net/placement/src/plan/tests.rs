@@ -17,7 +17,14 @@ fn rules() -> PlacementRules {
 }
 
 fn ingester(id: u64, name: usize) -> PlacementIngester {
-    PlacementIngester { id, name: format!("i-{name}"), zone: format!("z-{}", name % 3), alive: true, draining: false }
+    PlacementIngester {
+        id,
+        name: format!("i-{name}"),
+        zone: format!("z-{}", name % 3),
+        alive: true,
+        draining: false,
+        evicts_replicas: false,
+    }
 }
 
 fn group(index: u32) -> GroupId {
@@ -208,6 +215,43 @@ fn growth_moves_a_few_at_a_time() {
         world.run_until_settled();
         world.check_settled();
     }
+}
+
+#[test]
+fn drained_ingesters_hold_nothing_until_the_drain_is_undone() {
+    for drained in [&[1][..], &[5], &[1, 2], &[2, 5]] {
+        let mut world = SimulatedGroups::new(5, 12);
+        for is_draining in [false, true, false] {
+            for ingester in world.ingesters.iter_mut().filter(|i| drained.contains(&i.id)) {
+                (ingester.draining, ingester.evicts_replicas) = (is_draining, is_draining);
+            }
+            world.run_until_settled();
+            world.check_settled();
+            let votes = world.groups.values().any(|group| group.voters.iter().any(|node| drained.contains(node)));
+            assert_eq!(votes, !is_draining, "{drained:?}");
+        }
+    }
+}
+
+#[test]
+fn replicas_stay_if_no_ingester_can_take_them() {
+    let mut world = SimulatedGroups::new(3, 4);
+    for at in 0..3 {
+        world.ingesters[at].evicts_replicas = true;
+        world.run_until_settled();
+        assert!(world.groups.values().all(|group| group.voters.len() == REPLICAS));
+    }
+}
+
+#[test]
+fn steps_are_described_with_names() {
+    let mut table = PlacementTable::default();
+    for node in [0, 1] {
+        table.apply(&PlacementCommand::Meet { node, name: format!("i-{node}"), zone: "a".into() }.encode());
+    }
+    let transfer = |group| PlacementStep::Transfer { group, leader: 0, node: 1 }.describe(&table);
+    assert_eq!(transfer(group(2)), "shard logs-2: leader i-0 → i-1");
+    assert_eq!(transfer(GroupId::CONTROL), "control group: leader i-0 → i-1");
 }
 
 #[test]

@@ -1,0 +1,27 @@
+//! The answer of `/ready`, for members and for a single process.
+
+use axum::http::{StatusCode, Uri};
+use node::ProcessHealth;
+
+#[derive(Clone)]
+pub struct ReadinessPage {
+    pub health: ProcessHealth,
+    /// Whether anyone may see the causes of faults. The route needs no credential.
+    pub shows_causes: bool,
+    /// The lines that the parameter `verbose` adds.
+    pub details: &'static str,
+}
+
+impl ReadinessPage {
+    /// Returns 503 if the caller or the process has a reason, otherwise 200. Both list the current faults.
+    pub fn render(&self, uri: &Uri, unready_reason: Option<String>) -> (StatusCode, String) {
+        let mut names = uri.query().unwrap_or_default().split('&').filter_map(|pair| pair.split('=').next());
+        let details = if names.any(|name| name == "verbose") { self.details } else { "" };
+        let faults = self.health.describe_faults(self.shows_causes).concat();
+        match unready_reason.or_else(|| self.health.unready_reason()) {
+            Some(reason) => (StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {reason}\n{faults}{details}")),
+            None if faults.is_empty() => (StatusCode::OK, format!("ready\n{details}")),
+            None => (StatusCode::OK, format!("ready, but {faults}{details}")),
+        }
+    }
+}

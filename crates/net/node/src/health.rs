@@ -1,0 +1,163 @@
+//! The current faults of a process, and whether it is ready. Each fault appears in the log, in the metric `ouro_fault`
+//! and in the answer of `/ready`.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use telemetry::Exposition;
+use tokio::time::Instant;
+
+/// A fault that is reported repeatedly is logged once in this time.
+const MIN_LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+/// A lasting condition that needs an operator.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ProcessFault {
+    ControlLost,
+    JournalFailed,
+    JournalFull,
+    NoMembers,
+    ObjectStore,
+    Upload,
+    InvalidLimits,
+}
+
+impl ProcessFault {
+    const ALL: [ProcessFault; 7] = [
+        Self::ControlLost,
+        Self::JournalFailed,
+        Self::JournalFull,
+        Self::NoMembers,
+        Self::ObjectStore,
+        Self::Upload,
+        Self::InvalidLimits,
+    ];
+
+    fn label(self) -> &'static str {
+        match self {
+            Self::ControlLost => "control_lost",
+            Self::JournalFailed => "journal_failed",
+            Self::JournalFull => "journal_full",
+            Self::NoMembers => "no_members",
+            Self::ObjectStore => "object_store",
+            Self::Upload => "upload",
+            Self::InvalidLimits => "invalid_limits",
+        }
+    }
+
+    fn summary(self) -> &'static str {
+        match self {
+            Self::ControlLost => {
+                "most voters of the control group have lost their disks. If the disks are gone for good, stop all \
+                 members, move the ingesters' data folders aside, and run `ouro catalog rebuild --lost`"
+            }
+            Self::JournalFailed => "the journal has failed; check the disk and restart this process",
+            Self::JournalFull => "the journal is full, so writes are refused",
+            Self::NoMembers => "no other member of the cluster is reachable (cluster.seeds)",
+            Self::ObjectStore => "the object store is unavailable",
+            Self::Upload => "flushes cannot write to the object store; their rows stay in the journal",
+            Self::InvalidLimits => "the settings file is invalid, so the limits stay as they are",
+        }
+    }
+}
+
+/// Cheap to clone.
+#[derive(Clone, Default)]
+pub struct ProcessHealth(Arc<Mutex<HealthState>>);
+
+#[derive(Default)]
+struct HealthState {
+    faults: BTreeMap<ProcessFault, RaisedFault>,
+    unready_reason: Option<String>,
+}
+
+struct RaisedFault {
+    cause: String,
+    since: Instant,
+    logged: Option<Instant>,
+}
+
+impl ProcessHealth {
+    fn lock(&self) -> MutexGuard<'_, HealthState> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Raises a fault with this cause, or clears it if there is none.
+    pub fn report(&self, fault: ProcessFault, cause: Option<String>) {
+        let (faults, now) = (&mut self.lock().faults, Instant::now());
+        let Some(cause) = cause else {
+            if let Some(raised) = faults.remove(&fault) {
+                tracing::info!(fault = fault.label(), seconds = (now - raised.since).as_secs(), "fault cleared");
+            }
+            return;
+        };
+        let raised = faults.entry(fault).or_insert(RaisedFault { cause: String::new(), since: now, logged: None });
+        // Invalid limits are reported only once for each edit of the file.
+        if fault == ProcessFault::InvalidLimits || raised.logged.is_none_or(|at| now - at >= MIN_LOG_INTERVAL) {
+            tracing::error!(fault = fault.label(), cause, "{}", fault.summary());
+            raised.logged = Some(now);
+        }
+        raised.cause = cause;
+    }
+
+    pub fn has_fault(&self, fault: ProcessFault) -> bool {
+        self.lock().faults.contains_key(&fault)
+    }
+
+    /// Sets what the process waits for after its start. Anyone can read the text.
+    pub fn set_unready_reason(&self, reason: Option<String>) {
+        self.lock().unready_reason = reason;
+    }
+
+    /// Why the process should get no requests. Most faults are no reason: they hit all members alike, and each can
+    /// still do part of its work.
+    pub fn unready_reason(&self) -> Option<String> {
+        match self.has_fault(ProcessFault::JournalFailed) {
+            true => Some("rows cannot be stored".to_owned()),
+            false => self.lock().unready_reason.clone(),
+        }
+    }
+
+    /// Returns a line for each fault. Causes name buckets, files and addresses.
+    pub fn describe_faults(&self, shows_causes: bool) -> Vec<String> {
+        let describe = |(fault, raised): (&ProcessFault, &RaisedFault)| {
+            let cause = if shows_causes { &raised.cause } else { "see the log" };
+            format!("{} (for {} s): {cause}\n", fault.summary(), raised.since.elapsed().as_secs())
+        };
+        self.lock().faults.iter().map(describe).collect()
+    }
+
+    pub fn write_metrics(&self, out: &mut Exposition) {
+        for fault in ProcessFault::ALL {
+            let help = "1 while the process has this fault; its log has the cause.";
+            out.gauge("ouro_fault", help, &[("fault", fault.label())], self.has_fault(fault).into());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_fault_has_its_first_time_and_its_last_cause() {
+        let health = ProcessHealth::default();
+        for cause in ["first", "last"] {
+            health.report(ProcessFault::ObjectStore, Some(cause.into()));
+            tokio::time::sleep(Duration::from_secs(2)).await;
+        }
+        assert_eq!(health.describe_faults(true), ["the object store is unavailable (for 4 s): last\n"]);
+        assert_eq!(health.describe_faults(false), ["the object store is unavailable (for 4 s): see the log\n"]);
+        health.report(ProcessFault::ObjectStore, None);
+        assert!(health.describe_faults(true).is_empty());
+    }
+
+    #[test]
+    fn only_a_failed_journal_ends_readiness() {
+        for fault in ProcessFault::ALL {
+            let health = ProcessHealth::default();
+            health.report(fault, Some(String::new()));
+            assert_eq!(health.unready_reason().is_some(), fault == ProcessFault::JournalFailed, "{fault:?}");
+        }
+    }
+}
