@@ -136,6 +136,14 @@ impl TestClient {
         assert_eq!(answer.status, 204, "{}", answer.text);
     }
 
+    /// Waits until `/ready` answers with this status and contains the text.
+    pub async fn wait_readiness(&self, status: u16, text: &str) {
+        wait_until(&format!("/ready answers {status} with {text:?}"), async || {
+            self.get("", "/ready", &[]).await.is_ok_and(|answer| answer.status == status && answer.text.contains(text))
+        })
+        .await;
+    }
+
     /// Returns the sum of a metric of `/metrics` over all its series, or the one series if `name` has labels. Panics if
     /// there is none.
     pub async fn read_metric(&self, name: &str) -> f64 {

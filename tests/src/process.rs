@@ -1,7 +1,7 @@
 //! Runs the program under test: writes its settings, starts it, waits until it is ready, and kills, stops or terminates
 //! it.
 
-use crate::client::TestClient;
+use crate::client::{TestClient, wait_until};
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
@@ -233,6 +233,26 @@ impl TestProcess {
 
     pub fn stderr(&self) -> String {
         lock(&self.stderr).clone()
+    }
+
+    /// Waits until the process reports a fault with this text in its log and under `/ready`, and in its metrics.
+    pub async fn wait_fault(&self, fault: &str, text: &str) {
+        let client = self.client();
+        let is_logged =
+            || self.stderr().lines().any(|line| ["ERROR", fault, text].iter().all(|word| line.contains(word)));
+        wait_until(&format!("the fault {fault} is reported with {text:?}"), async || {
+            let ready = client.get("", "/ready", &[]).await.expect("an answer");
+            is_logged() && ready.text.contains(text) && self.has_fault(fault).await
+        })
+        .await;
+    }
+
+    pub async fn wait_fault_cleared(&self, fault: &str) {
+        wait_until(&format!("the fault {fault} is cleared"), async || !self.has_fault(fault).await).await;
+    }
+
+    async fn has_fault(&self, fault: &str) -> bool {
+        self.client().read_metric(&format!("ouro_fault{{fault={fault:?}}}")).await == 1.0
     }
 
     /// Sends SIGKILL, and waits until the process has exited.

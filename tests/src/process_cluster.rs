@@ -291,11 +291,7 @@ impl ProcessCluster {
 
     /// Waits until `/ready` of a member answers 200.
     pub async fn wait_ready(&self, name: &str) {
-        let client = self.client(name);
-        wait_until(&format!("{name} is ready"), async || {
-            client.get("", "/ready", &[]).await.is_ok_and(|answer| answer.status == 200)
-        })
-        .await;
+        self.client(name).wait_readiness(200, "ready").await;
     }
 
     pub fn client(&self, name: &str) -> TestClient {

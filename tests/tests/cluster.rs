@@ -7,6 +7,8 @@ mod access_routes;
 mod access_tokens;
 #[path = "cluster/api.rs"]
 mod api;
+#[path = "cluster/backup.rs"]
+mod backup;
 #[path = "cluster/catalog_rebuild.rs"]
 mod catalog_rebuild;
 #[path = "cluster/certificates.rs"]
@@ -21,8 +23,12 @@ mod delete_requests;
 mod disk_cache;
 #[path = "cluster/distributor_querier_crash.rs"]
 mod distributor_querier_crash;
+#[path = "cluster/drain.rs"]
+mod drain;
 #[path = "cluster/export.rs"]
 mod export;
+#[path = "cluster/fault_reports.rs"]
+mod fault_reports;
 #[path = "cluster/grafana_explore.rs"]
 mod grafana_explore;
 #[path = "cluster/ingester_failures.rs"]
@@ -37,6 +43,8 @@ mod noisy_neighbours;
 mod object_tools;
 #[path = "cluster/overload.rs"]
 mod overload;
+#[path = "cluster/own_telemetry.rs"]
+mod own_telemetry;
 #[path = "cluster/partial_answers.rs"]
 mod partial_answers;
 #[path = "cluster/peer_cache.rs"]

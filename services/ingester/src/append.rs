@@ -11,6 +11,7 @@ use prost::Message;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use tracing::Instrument;
 use transport::v1;
 use wire::batch::{ShardBatch, ShardLogEntry};
 
@@ -117,7 +118,8 @@ async fn propose_batches<H: ShardHead>(
 ) -> Result<v1::AppendReply, IngesterError> {
     let ids: Vec<BatchId> = seen.iter().map(|(id, _)| *id).collect();
     shard.store_decoded(seen);
-    let proposed = shard.group()?.propose(data).await;
+    let span = telemetry::child_span!("replicate and apply", shard = %shard.id);
+    let proposed = shard.group()?.propose(data).instrument(span).await;
     shard.drop_decoded(&ids);
     let reply = proposed.map_err(|source| IngesterError::Consensus { shard: shard.id, source })?.reply;
     // This node's own state machine encoded the reply.

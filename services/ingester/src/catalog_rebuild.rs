@@ -11,6 +11,7 @@ pub async fn rebuild_if_empty(control: &ControlReplica, store: &ObjectStorage) -
     if control.catalog().version() > 0 || control.table().borrow().version() > 0 {
         return Ok(());
     }
+    control.adopt_restored_backup(store).await?;
     let found = audit::rebuild_catalog(store)
         .await
         .map_err(|error| IngesterError::CatalogRebuild { why: error.to_string() })?;

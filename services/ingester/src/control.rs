@@ -2,6 +2,7 @@
 //! elections of HA replicas and the credentials. Every ingester has a copy. The initial ingesters vote, the others are
 //! learners.
 
+mod backup;
 mod credentials;
 pub(crate) mod deletes;
 mod elections;

@@ -10,19 +10,19 @@ pub enum IngesterError {
     OpenLog { folder: PathBuf, why: String },
     #[error("the folder {} cannot be used: {error}", folder.display())]
     DataFolder { folder: PathBuf, error: std::io::Error },
-    #[error("group {} is not kept here", group.0)]
+    #[error("group {group} is not kept here")]
     UnknownGroup { group: model::GroupId },
     #[error("shard {shard} is not kept here")]
     ShardNotHere { shard: ShardId },
-    #[error("shard {shard} is not led here, {}", match leader { Some(node) => format!("node {node} leads it"), None => "and no leader is known".to_owned() })]
+    #[error("shard {shard} is not led here, {}", if leader.is_some() { "another ingester leads it" } else { "and no leader is known" })]
     NotLeading { shard: ShardId, leader: Option<consensus::NodeId> },
     #[error("shard {shard}: {source}")]
     Consensus { shard: ShardId, source: consensus::ConsensusError },
     #[error("the control group: {0}")]
     Control(consensus::ConsensusError),
-    #[error("node {node} is not among the ingesters that are known now")]
+    #[error("the leader is not among the live ingesters")]
     UnknownPeer { node: u64 },
-    #[error("node {node}: {why}")]
+    #[error("the request to the leader failed: {why}")]
     PeerFailed { node: u64, why: String },
     #[error("the control group refused: {why}")]
     Placement { why: String },
@@ -60,8 +60,8 @@ pub enum IngesterError {
     LogEntry { shard: ShardId, index: u64, why: String },
     #[error("shard {shard} was not flushed within {waited:?}; the flush continues")]
     FlushLate { shard: ShardId, waited: std::time::Duration },
-    #[error("the object store could not be reached within {waited:?}: {why}")]
-    StoreUnavailable { waited: std::time::Duration, why: String },
+    #[error("the object store is unavailable, and the flush waits for it: {why}")]
+    StoreUnavailable { why: String },
 }
 
 impl IngesterError {

@@ -16,13 +16,12 @@ use crate::shard_snapshot::FlushPosition;
 use block::SegmentMeta;
 use bytes::Bytes;
 use catalog::{CatalogCommand, CatalogReply, SegmentEntry};
-use node::{ComputePools, StopSignal, WorkKind};
+use node::{ComputePools, ProcessFault, ProcessHealth, StopSignal, WorkKind};
 use objects::ObjectStorage;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use wire::batch::ShardLogEntry;
 
@@ -34,18 +33,13 @@ pub struct HeadFlusher {
     pub compute: ComputePools,
     pub settings: FlushSettings,
     pub counters: Arc<FlushCounters>,
-    /// The current outage of the object store, if any.
-    pub outage: watch::Sender<Option<StoreOutage>>,
+    pub health: ProcessHealth,
 }
 
 /// How long a flush request waits. The flush itself continues.
 const FLUSH_WAIT_TIMEOUT: Duration = Duration::from_secs(45);
-
-#[derive(Debug, Clone)]
-pub struct StoreOutage {
-    pub since: SystemTime,
-    pub why: String,
-}
+/// How often a waiting flush request checks that the object store is available.
+const STORE_PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Counters start with the process.
 #[derive(Debug, Default)]
@@ -146,26 +140,11 @@ impl HeadFlusher {
         let mut pause = Duration::from_millis(200).min(self.settings.retry);
         while let Err(error) = self.store.put(name, data.clone()).await {
             self.counters.failures.fetch_add(1, Ordering::Relaxed);
-            let why = error.to_string();
-            let known = self.outage.send_if_modified(|away| match away {
-                Some(away) => {
-                    away.why = why.clone();
-                    false
-                }
-                None => {
-                    *away = Some(StoreOutage { since: SystemTime::now(), why: why.clone() });
-                    true
-                }
-            });
-            if known {
-                tracing::warn!(error = why, "object store unavailable; writes continue, flushes wait");
-            }
+            self.health.report(ProcessFault::Upload, Some(error.to_string()));
             tokio::time::sleep(pause).await;
             pause = (pause * 2).min(self.settings.retry);
         }
-        if self.outage.send_replace(None).is_some() {
-            tracing::info!("object store available again");
-        }
+        self.health.report(ProcessFault::Upload, None);
     }
 
     /// Adds the segment to the catalog, and logs that the shard is flushed.
@@ -216,11 +195,11 @@ impl HeadFlusher {
 }
 
 /// Flushes a shard that this node leads. With `wait`, returns once all rows that were acknowledged before are in the
-/// catalog.
+/// catalog, or fails as soon as the object store is found to be unavailable.
 pub async fn request_flush<H: ShardHead>(
     shard: &Arc<LocalShard<H>>,
     wait: bool,
-    away: &watch::Receiver<Option<StoreOutage>>,
+    store: &ObjectStorage,
 ) -> Result<(), IngesterError> {
     shard.wait_until_serving(REPLAY_TIMEOUT).await?;
     // Confirm leadership: a newer leader may have acknowledged rows that are missing here.
@@ -231,11 +210,19 @@ pub async fn request_flush<H: ShardHead>(
     if !wait {
         return Ok(());
     }
-    match timeout(FLUSH_WAIT_TIMEOUT, flushed).await {
-        Ok(flushed) => flushed,
-        Err(_) => Err(match away.borrow().as_ref() {
-            Some(away) => IngesterError::StoreUnavailable { waited: FLUSH_WAIT_TIMEOUT, why: away.why.clone() },
-            None => IngesterError::FlushLate { shard: shard.id, waited: FLUSH_WAIT_TIMEOUT },
-        }),
+    let late = IngesterError::FlushLate { shard: shard.id, waited: FLUSH_WAIT_TIMEOUT };
+    tokio::select! {
+        biased;
+        flushed = timeout(FLUSH_WAIT_TIMEOUT, flushed) => flushed.unwrap_or(Err(late)),
+        why = wait_for_outage(store) => Err(IngesterError::StoreUnavailable { why }),
+    }
+}
+
+async fn wait_for_outage(store: &ObjectStorage) -> String {
+    loop {
+        tokio::time::sleep(STORE_PROBE_INTERVAL).await;
+        if let Err(why) = store.probe().await {
+            return why;
+        }
     }
 }

@@ -1,14 +1,20 @@
 //! Reports the state of this node's groups, and changes the members of those that it leads.
 
+use crate::drain;
 use crate::ingester::Ingester;
+use crate::settings::PlacementSettings;
 use consensus::{NodeId, RaftGroup};
+use mesh::Mesh;
 use model::GroupId;
 use std::time::Duration;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 use transport::status;
 use transport::v1::groups_server::Groups;
-use transport::v1::{Change, ChangeReply, ChangeRequest, GroupStatus, GroupsReply, GroupsRequest, MemberProgress};
+use transport::v1::{
+    Change, ChangeReply, ChangeRequest, DrainReply, DrainRequest, GroupStatus, GroupsReply, GroupsRequest,
+    MemberProgress,
+};
 
 /// How long a change may take to be committed.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -36,18 +42,45 @@ fn group_status(group: &RaftGroup, serves: bool) -> GroupStatus {
     }
 }
 
+pub struct GroupsService {
+    pub ingester: Ingester,
+    pub mesh: Mesh,
+    pub settings: PlacementSettings,
+}
+
 #[tonic::async_trait]
-impl Groups for Ingester {
+impl Groups for GroupsService {
     async fn status(&self, request: Request<GroupsRequest>) -> Result<Response<GroupsReply>, Status> {
         let only = request.into_inner().group;
-        let groups = self.groups().into_iter().filter(|(group, _)| only == 0 || group.id().0 == only);
+        let groups = self.ingester.groups().into_iter().filter(|(group, _)| only == 0 || group.id().0 == only);
         let groups = groups.map(|(group, serves)| group_status(&group, serves)).collect();
-        Ok(Response::new(GroupsReply { node: self.me().0, groups }))
+        Ok(Response::new(GroupsReply {
+            node: self.ingester.me().0,
+            groups,
+            evicts_replicas: Some(self.ingester.evicts_replicas()),
+            control_voters: self.settings.control.clone(),
+        }))
+    }
+
+    async fn drain(&self, request: Request<DrainRequest>) -> Result<Response<DrainReply>, Status> {
+        let GroupsService { ingester, mesh, settings } = self;
+        let mut warnings = Vec::new();
+        match request.into_inner().draining {
+            Some(true) if !ingester.evicts_replicas() => {
+                warnings
+                    .extend(drain::check_other_ingesters(mesh, settings).await.map_err(Status::failed_precondition)?);
+                drain::set_draining(ingester, mesh, true).await;
+            }
+            Some(false) if ingester.evicts_replicas() => drain::set_draining(ingester, mesh, false).await,
+            _ => {}
+        }
+        let groups = drain::remaining_groups(ingester).await.map_err(|e| e.status())?;
+        Ok(Response::new(DrainReply { draining: ingester.evicts_replicas(), groups, warnings }))
     }
 
     async fn change(&self, request: Request<ChangeRequest>) -> Result<Response<ChangeReply>, Status> {
         let request = request.into_inner();
-        let group = self.group(GroupId(request.group)).map_err(|e| e.status())?;
+        let group = self.ingester.group(GroupId(request.group)).map_err(|e| e.status())?;
         let node = NodeId(request.node);
         let changing = async {
             match request.change() {
@@ -61,7 +94,7 @@ impl Groups for Ingester {
                 }),
             }
         };
-        let late = || format!("group {} did not commit the change within {CHANGE_TIMEOUT:?}", request.group);
+        let late = || format!("group {} did not commit the change within {CHANGE_TIMEOUT:?}", group.id());
         match timeout(CHANGE_TIMEOUT, changing).await {
             Ok(Ok(())) => Ok(Response::new(ChangeReply {})),
             Ok(Err(error)) => Err(status::grpc_status(error.reason(), error.to_string())),

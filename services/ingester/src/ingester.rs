@@ -4,9 +4,11 @@ use crate::append::{self, InFlightBytes};
 use crate::catalog_rebuild;
 use crate::control::{ControlReplica, deletes};
 use crate::error::IngesterError;
-use crate::flush::{self, FlushCounters, HeadFlusher, StoreOutage};
+use crate::flush::{self, FlushCounters, HeadFlusher};
+use crate::journal_watcher::watch_journal;
 use crate::log_shard_head::{self, LogShardHead};
 use crate::metric_shard_head::MetricShardHead;
+use crate::node_id::WAITING_FOR_STORE;
 use crate::open_shards::OpenShards;
 use crate::peers::IngesterPeers;
 use crate::select::{self, SelectMessages};
@@ -17,15 +19,15 @@ use crate::shard_supervisor::ShardSupervisor;
 use bytes::Bytes;
 use consensus::{NoPeers, RaftGroup, RaftHost};
 use model::{ByteSize, GroupId, ShardCounts, ShardId, Signal, TenantId, TimeRange};
-use node::{ComputePools, ProcessNode};
+use node::{ComputePools, ProcessFault, ProcessHealth, ProcessNode};
 use objects::ObjectStorage;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use telemetry::Exposition;
 use tenancy::{LimitTable, TenantLimits};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::Semaphore;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use transport::{rows, status, v1};
@@ -60,7 +62,10 @@ struct IngesterShared {
     read_permits: Arc<Semaphore>,
     in_flight: InFlightBytes,
     counters: Arc<FlushCounters>,
-    outage: watch::Receiver<Option<StoreOutage>>,
+    store: ObjectStorage,
+    health: ProcessHealth,
+    /// Set while an operator drains this node.
+    evicts_replicas: AtomicBool,
 }
 
 /// An open log with the control group.
@@ -69,13 +74,6 @@ pub(crate) struct OpenedLog {
     pub me: consensus::NodeId,
     pub control: ControlReplica,
     pub peers: IngesterPeers,
-}
-
-/// The health of an ingester.
-#[derive(Debug, Clone)]
-pub struct IngesterHealth {
-    /// Set while flushes cannot reach the object store. Writes and reads continue.
-    pub store_outage: Option<StoreOutage>,
 }
 
 impl Ingester {
@@ -106,10 +104,12 @@ impl Ingester {
         let host = host.map_err(IngesterError::Control)?;
         let control = ControlReplica::open(&host, &[SINGLE_NODE_ID], IngesterPeers::none())?;
         control.wait_for_leadership().await?;
+        node.health().set_unready_reason(Some(WAITING_FOR_STORE.to_owned()));
         while let Err(error) = catalog_rebuild::rebuild_if_empty(&control, &store).await {
             tracing::warn!(%error, "first start: waiting for the object store, which may have rows already");
             tokio::time::sleep(STORE_RETRY_DELAY).await;
         }
+        node.health().set_unready_reason(None);
         let opened = OpenedLog { host, me: SINGLE_NODE_ID, control, peers: IngesterPeers::none() };
         let (keeper, ingester) = Ingester::assemble(opened, settings, limits, store, node);
         let table = keeper.place_all(shards).await?;
@@ -127,14 +127,15 @@ impl Ingester {
         node: &ProcessNode,
     ) -> (ShardSupervisor, Ingester) {
         let OpenedLog { host, me, control, peers } = opened;
-        let (outage, watched) = watch::channel(None);
+        let journal_limit = settings.consensus.journal.max_size;
+        node.spawn_until_stop("ingester: journal", watch_journal(host.clone(), journal_limit, node.health().clone()));
         let flusher = HeadFlusher {
             control: control.clone(),
-            store,
+            store: store.clone(),
             compute: node.compute().clone(),
             settings: settings.flush.clone(),
             counters: Arc::default(),
-            outage,
+            health: node.health().clone(),
         };
         let supervisor = ShardSupervisor {
             host: host.clone(),
@@ -153,11 +154,13 @@ impl Ingester {
             limits,
             compute: node.compute().clone(),
             memory: settings.memory.clone(),
-            journal_limit: settings.consensus.journal.max_size,
+            journal_limit,
             read_permits: Arc::new(Semaphore::new(settings.reads)),
             in_flight: InFlightBytes::new(settings.memory.in_flight),
             counters: supervisor.flusher.counters.clone(),
-            outage: watched,
+            store,
+            health: node.health().clone(),
+            evicts_replicas: AtomicBool::new(false),
             host,
             me,
             peers,
@@ -182,7 +185,7 @@ impl Ingester {
 
     /// The control group's log is truncated instead of flushed. The host truncates logs without data by itself.
     async fn flush_oldest(&self, oldest: GroupId) {
-        tracing::debug!(group = oldest.0, "journal under pressure; flushing its oldest shard");
+        tracing::debug!(group = %oldest, "journal under pressure; flushing its oldest shard");
         let Some(shard) = ShardId::from_group(oldest) else { return self.inner.control.truncate_log().await };
         let Ok(group) = self.group(oldest) else { return };
         match group.status().leader {
@@ -239,8 +242,12 @@ impl Ingester {
         &self.inner.control
     }
 
-    pub fn health(&self) -> IngesterHealth {
-        IngesterHealth { store_outage: self.inner.outage.borrow().clone() }
+    pub(crate) fn evicts_replicas(&self) -> bool {
+        self.inner.evicts_replicas.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_evicts_replicas(&self, evicts: bool) {
+        self.inner.evicts_replicas.store(evicts, Ordering::Relaxed);
     }
 
     /// Closes the log. Acknowledged rows are in it, so no flush is needed.
@@ -312,8 +319,8 @@ impl Ingester {
     pub(crate) async fn flush_shard(&self, shard: ShardId, wait: bool) -> Result<(), IngesterError> {
         let inner = &self.inner;
         match shard.signal {
-            Signal::Logs => flush::request_flush(&inner.logs.find(shard)?, wait, &inner.outage).await,
-            Signal::Metrics => flush::request_flush(&inner.metrics.find(shard)?, wait, &inner.outage).await,
+            Signal::Logs => flush::request_flush(&inner.logs.find(shard)?, wait, &inner.store).await,
+            Signal::Metrics => flush::request_flush(&inner.metrics.find(shard)?, wait, &inner.store).await,
         }
     }
 
@@ -324,11 +331,13 @@ impl Ingester {
             out,
             &inner.host.stats(),
             &inner.counters,
-            inner.outage.borrow().is_some(),
+            inner.health.has_fault(ProcessFault::Upload),
             inner.in_flight.used(),
             inner.counters.failures.load(Ordering::Relaxed),
         );
         crate::own_metrics::write_limits(out, &inner.memory, inner.journal_limit);
+        crate::own_metrics::write_disk(out, &inner.host, inner.journal_limit);
+        out.gauge("ouro_ingester_draining", "1 after `ouro drain`.", &[], self.evicts_replicas().into());
         self.write_head_metrics(out, Signal::Logs, &inner.logs.all().iter().map(|s| s.stats()).collect::<Vec<_>>());
         self.write_head_metrics(
             out,

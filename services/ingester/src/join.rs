@@ -1,8 +1,10 @@
 //! An ingester in a cluster: it joins, keeps the shards that are placed on it, and transfers leadership before it
 //! leaves.
 
+use crate::catch_up;
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
+use crate::groups::GroupsService;
 use crate::ingester::{Ingester, OpenedLog};
 use crate::mesh_transport::{self, MeshTransport};
 use crate::node_id;
@@ -64,7 +66,9 @@ impl Ingester {
         let ClusterJoinOptions { settings, shards, cluster, tls, .. } = place;
         let member = cluster.member_name().map_err(mesh::MeshError::from)?;
         let names = &settings.placement.control;
+        node.health().set_unready_reason(Some(node_id::WAITING_FOR_STORE.to_owned()));
         let me = node_id::node_id(&folder, &cluster.name, &member, names, &store, rand::random).await?;
+        node.health().set_unready_reason(None);
         let joining = Mesh::open(cluster, tls, Role::Ingester, me.0).await?;
         let mesh = joining.mesh().clone();
         let (carrier, unreached) = MeshTransport::new(me, mesh.clone());
@@ -78,6 +82,7 @@ impl Ingester {
         let seat = JoiningNode { host, me, mesh, settings, shards };
         let (ingester, services) = Ingester::start(seat, limits, store, node).map_err(|e| broken(e.to_string()))?;
         let mesh = joining.serve(services, Router::new(), node);
+        catch_up::stay_unready_until_caught_up(mesh.clone(), ingester.control().table(), node);
         Ok((ingester, mesh))
     }
 
@@ -100,9 +105,9 @@ impl Ingester {
         keeper.open_placed(&control.table().borrow().clone())?;
         node.spawn("ingester: placement", keeper.run(control.table(), node.stop_signal()));
         let steer = PlacementLoop::new(control, store, mesh.clone(), settings.placement.clone(), shards);
-        node.spawn("ingester: steering", steer.run(node.stop_signal()));
+        node.spawn_until_stop("ingester: steering", steer.run());
         node.spawn("ingester: log pressure", ingester.clone().watch_pressure(node.clone()));
-        let services = member_services(&ingester, &mesh);
+        let services = member_services(&ingester, &mesh, settings);
         Ok((ingester, services))
     }
 
@@ -130,7 +135,7 @@ impl Ingester {
             sleep(DRAIN_CHECK_INTERVAL).await;
         }
         let left = self.led_groups().len();
-        if left > 0 {
+        if left > 0 && has_remaining_peers(mesh) {
             tracing::warn!(
                 groups = left,
                 "some groups still led here; others elect a leader when this ingester is gone"
@@ -152,14 +157,15 @@ async fn transfer_leadership(group: RaftGroup, mesh: &Mesh) {
     let followers = group.progress().into_iter().filter(|p| p.is_voter && p.is_active && stays(p.node));
     let Some(heir) = followers.max_by_key(|progress| progress.matched) else { return };
     if let Err(error) = group.transfer_leadership(heir.node).await {
-        tracing::debug!(group = group.id().0, %error, "leadership transfer failed");
+        tracing::debug!(group = %group.id(), %error, "leadership transfer failed");
     }
 }
 
-fn member_services(ingester: &Ingester, mesh: &Mesh) -> Routes {
+fn member_services(ingester: &Ingester, mesh: &Mesh, settings: &IngesterSettings) -> Routes {
+    let groups = GroupsService { ingester: ingester.clone(), mesh: mesh.clone(), settings: settings.placement.clone() };
     let raft = mesh_transport::RaftReceiver { host: ingester.host(), mesh: mesh.clone() };
     ingester
         .services()
-        .add_service(GroupsServer::new(ingester.clone()))
+        .add_service(GroupsServer::new(groups))
         .add_service(RaftServer::new(raft).max_decoding_message_size(MAX_MESSAGE_BYTES))
 }

@@ -7,18 +7,25 @@
 //!
 //! In a cluster, `join` enters and leaves it; `mesh_transport` carries Raft messages; `shard_supervisor` opens and closes
 //! shards as the placement assigns them; on the leader of the control group, `placement_loop` changes the placement,
-//! based on the state that every node's `groups` service reports. `api` lets operators flush everything.
+//! based on the state that every node's `groups` service reports. `catch_up` decides when the node is ready.
+//!
+//! For operators, `api` flushes everything, `drain_api` and `drain` move the replicas off a node, and `journal_watcher`
+//! reports faults of the disk.
 
 mod api;
 mod append;
 mod catalog_rebuild;
+mod catch_up;
 mod control;
+mod drain;
+mod drain_api;
 mod error;
 mod flush;
 mod groups;
 mod in_process;
 mod ingester;
 mod join;
+mod journal_watcher;
 mod leadership;
 mod log_shard_head;
 mod mesh_transport;
@@ -40,8 +47,9 @@ mod shard_supervisor;
 pub mod simulated;
 
 pub use api::flush_router;
+pub use drain_api::{DrainProgress, drain_router};
 pub use error::IngesterError;
-pub use ingester::{Ingester, IngesterHealth};
+pub use ingester::Ingester;
 pub use join::ClusterJoinOptions;
 pub use node_id::INITIAL_INGESTERS_PREFIX;
 pub use settings::{FlushSettings, HeadMemorySettings, IngesterSettings, PlacementSettings};

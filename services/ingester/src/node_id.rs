@@ -21,6 +21,8 @@ use xxhash_rust::xxh3::xxh3_64;
 const NAMED_ID_BIT: u64 = 1 << 63;
 /// The delay between requests while the object store does not answer.
 const STORE_RETRY_DELAY: Duration = Duration::from_secs(2);
+/// What `/ready` says meanwhile.
+pub const WAITING_FOR_STORE: &str = "the first start is waiting for the object store (objects.url)";
 /// The prefix of the records: one object for each initial ingester, with the names of all of them.
 pub const INITIAL_INGESTERS_PREFIX: &str = "control/first";
 /// Written before the record. If a crash comes between the two, the ingester has not voted yet and may keep its initial

@@ -44,6 +44,15 @@ pub fn write_limits(out: &mut Exposition, memory: &HeadMemorySettings, journal: 
     }
 }
 
+pub fn write_disk(out: &mut Exposition, host: &consensus::RaftHost, journal_limit: ByteSize) {
+    let (Ok(disk), log) = (host.disk_space(), host.stats()) else { return };
+    out.gauge("ouro_data_disk_bytes", "Size of the journal's disk.", &[], disk.total_bytes as f64);
+    out.gauge("ouro_data_disk_free_bytes", "Free space on the journal's disk.", &[], disk.free_bytes as f64);
+    let capacity = disk.free_bytes.saturating_add(log.journal_bytes + log.journal_spare_bytes).min(journal_limit.0);
+    let help = "Size that the journal can reach, within its limit and on its disk.";
+    out.gauge("ouro_journal_capacity_bytes", help, &[], capacity as f64);
+}
+
 pub fn write_heads(out: &mut Exposition, signal: Signal, stats: &[ShardHeadStats]) {
     let labels = &[("signal", signal.name())];
     let sum = |value: fn(&ShardHeadStats) -> u64| stats.iter().map(value).sum::<u64>() as f64;

@@ -5,10 +5,8 @@ use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::settings::PlacementSettings;
 use cluster::ClusterMember;
-use futures::future::join_all;
-use mesh::Mesh;
+use mesh::{GroupReports, Mesh};
 use model::{GroupId, Role, ShardCounts};
-use node::StopSignal;
 use objects::ObjectStorage;
 use placement::{
     GroupReplicas, MemberProgress, PlacementCommand, PlacementIngester, PlacementReply, PlacementRules, PlacementStep,
@@ -19,10 +17,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 use transport::v1::groups_client::GroupsClient;
-use transport::v1::{Change, ChangeRequest, GroupStatus, GroupsRequest};
+use transport::v1::{Change, ChangeRequest, GroupStatus};
 
-/// How long an ingester may take to report its groups.
-const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long an ingester may take to change a group.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(12);
 
@@ -37,6 +33,8 @@ pub struct PlacementLoop {
     leading_since: Option<(u64, Instant)>,
     /// Since when ingesters have been away.
     away_since: HashMap<u64, Instant>,
+    /// Whether ingesters were being drained at their last report.
+    evicts_replicas: HashMap<u64, bool>,
     /// The readable shards, and since when all of them have had a leader.
     readable_since: Option<(ShardCounts, Instant)>,
 }
@@ -57,19 +55,21 @@ impl PlacementLoop {
             shards,
             leading_since: None,
             away_since: HashMap::new(),
+            evicts_replicas: HashMap::new(),
             readable_since: None,
         }
     }
 
-    /// Runs every `placement.interval` until the process stops.
-    pub async fn run(mut self, mut stopping: StopSignal) {
+    /// Runs every `placement.interval`.
+    pub async fn run(mut self) {
         loop {
-            tokio::select! {
-                () = stopping.wait() => return,
-                () = tokio::time::sleep(self.settings.interval) => {}
-            }
-            if let Err(error) = self.reconcile().await {
-                tracing::debug!(%error, "placement check failed; will retry");
+            tokio::time::sleep(self.settings.interval).await;
+            match self.reconcile().await {
+                Ok(()) => {}
+                Err(error @ IngesterError::CatalogRebuild { .. }) => {
+                    tracing::warn!(%error, "no shard can begin; will retry")
+                }
+                Err(error) => tracing::debug!(%error, "placement check failed; will retry"),
             }
         }
     }
@@ -78,6 +78,7 @@ impl PlacementLoop {
         let Some(term) = self.control.leading_term() else {
             (self.leading_since, self.readable_since) = (None, None);
             self.away_since.clear();
+            self.evicts_replicas.clear();
             return Ok(());
         };
         let now = Instant::now();
@@ -90,9 +91,12 @@ impl PlacementLoop {
         let members = self.mesh.members().borrow().clone();
         let live: Vec<Arc<ClusterMember>> = members.with_role(Role::Ingester).cloned().collect();
         self.record_ingesters(&live).await?;
+        let reports = GroupReports::fetch(&self.mesh, None).await;
+        self.evicts_replicas.extend(reports.replies.iter().map(|(member, reply)| (member.id, reply.evicts_replicas())));
         let ingesters = self.current_ingesters(&live, now);
         self.begin_shards(&ingesters, now - since).await?;
-        let found = self.fetch_groups(&live).await;
+        // Groups whose leader did not answer are left unchanged.
+        let found = reports.leader_statuses().into_iter().map(|(id, status)| (id, group_state(status))).collect();
         self.open_for_reads(&found).await?;
         self.open_for_writes(&found, now).await?;
         let rules = PlacementRules {
@@ -102,9 +106,10 @@ impl PlacementLoop {
             control_voters: self.settings.control.clone(),
         };
         for step in placement::plan_steps(&self.table(), &ingesters, &found, &rules) {
-            tracing::info!(?step, "placement");
+            let change = step.describe(&self.table());
+            tracing::info!("{change}");
             if let Err(error) = self.apply_step(&step).await {
-                tracing::warn!(?step, %error, "a placement step failed; will retry");
+                tracing::warn!(step = change, %error, "a placement step failed; will retry");
             }
         }
         self.forget_gone(&ingesters, &found).await
@@ -126,7 +131,8 @@ impl PlacementLoop {
         Ok(())
     }
 
-    /// The live ingesters, and those that have been away for less than `replace_after`.
+    /// The live ingesters, and those that have been away for less than `replace_after`. A drained one is not
+    /// expected back.
     fn current_ingesters(&mut self, live: &[Arc<ClusterMember>], now: Instant) -> Vec<PlacementIngester> {
         let table = self.table();
         self.away_since.retain(|node, _| !live.iter().any(|member| member.id == *node));
@@ -134,10 +140,11 @@ impl PlacementLoop {
         for (id, node) in table.nodes() {
             let member = live.iter().find(|member| member.id == id);
             let away = member.is_none().then(|| now - *self.away_since.entry(id).or_insert(now));
-            if away.is_none_or(|away| away < self.settings.replace_after) {
+            let evicts_replicas = self.evicts_replicas.get(&id) == Some(&true);
+            if away.is_none_or(|away| away < self.settings.replace_after && !evicts_replicas) {
                 let draining = member.is_some_and(|member| member.draining);
                 let (name, zone) = (node.name.clone(), node.zone.clone());
-                found.push(PlacementIngester { id, name, zone, alive: member.is_some(), draining });
+                found.push(PlacementIngester { id, name, zone, alive: member.is_some(), draining, evicts_replicas });
             }
         }
         found
@@ -156,28 +163,6 @@ impl PlacementLoop {
         let groups = placement::select_target_nodes(&alive, &unplaced, self.settings.replicas);
         tracing::info!(shards = groups.len(), ingesters = alive.len(), "placing new shards");
         check_reply(self.control.begin_groups(groups).await?)
-    }
-
-    /// The state of all groups, as their leaders report it.
-    async fn fetch_groups(&self, live: &[Arc<ClusterMember>]) -> BTreeMap<GroupId, GroupReplicas> {
-        let answers = join_all(live.iter().map(|member| self.fetch_status(member))).await;
-        let mut found: BTreeMap<GroupId, GroupReplicas> = BTreeMap::new();
-        for (node, status) in answers.into_iter().flatten() {
-            let id = GroupId(status.group);
-            if status.leader == node && found.get(&id).is_none_or(|other| other.term < status.term) {
-                found.insert(id, group_state(node, status));
-            }
-        }
-        found
-    }
-
-    async fn fetch_status(&self, member: &ClusterMember) -> Vec<(u64, GroupStatus)> {
-        let mut client = GroupsClient::new(self.mesh.link(member));
-        match timeout(STATUS_TIMEOUT, client.status(GroupsRequest::default())).await {
-            Ok(Ok(reply)) => reply.into_inner().groups.into_iter().map(|group| (member.id, group)).collect(),
-            // Its groups then seem to have no leader, so they are left unchanged.
-            Ok(Err(_)) | Err(_) => Vec::new(),
-        }
     }
 
     /// Makes new shards readable once all of them have a leader. Queries would wait for a shard without one.
@@ -286,18 +271,18 @@ fn all_have_leaders(shards: ShardCounts, found: &BTreeMap<GroupId, GroupReplicas
     all.all(|shard| found.contains_key(&shard.group()))
 }
 
-fn group_state(node: u64, status: GroupStatus) -> GroupReplicas {
+fn group_state(status: &GroupStatus) -> GroupReplicas {
     let last = status.last;
-    let progress = status.progress.into_iter().map(|p| MemberProgress {
+    let progress = status.progress.iter().map(|p| MemberProgress {
         node: p.node,
         lag: last.saturating_sub(p.matched),
         active: p.active,
     });
     GroupReplicas {
-        leader: node,
+        leader: status.leader,
         term: status.term,
-        voters: status.voters,
-        learners: status.learners,
+        voters: status.voters.clone(),
+        learners: status.learners.clone(),
         progress: progress.collect(),
     }
 }

@@ -1,8 +1,10 @@
 //! The HTTP port of a single process or of a member. Every route on it is behind the access gate.
 
 use crate::settings::OuroSettings;
+use crate::status::readiness_page;
 use anyhow::Context;
 use axum::Router;
+use axum::http::{Uri, header};
 use gate::AccessGate;
 use http_server::HttpServer;
 use mesh::ShardDirectory;
@@ -11,8 +13,13 @@ use objects::ObjectStorage;
 use querier::Querier;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use telemetry::Exposition;
 use tenancy::{LimitTable, RefusalLog};
+use tokio::sync::oneshot;
+
+/// Requests wait this long for a process that is starting, before they get 503.
+const MAX_START_WAIT: Duration = Duration::from_millis(500);
 
 pub fn start_gate(
     settings: &OuroSettings,
@@ -49,6 +56,36 @@ impl ApiPort {
         Ok(ApiPort { url: format!("{scheme}://{}", server.local_addr()?), server })
     }
 
+    /// Runs `start`, and meanwhile answers all requests with 503 and the reason. Returns `None` at the stop signal.
+    pub async fn answer_while_starting<T>(
+        &self,
+        settings: &OuroSettings,
+        node: &ProcessNode,
+        start: impl Future<Output = anyhow::Result<T>>,
+    ) -> anyhow::Result<Option<T>> {
+        let (server, page) = (self.server.try_clone(&settings.http)?, readiness_page(settings, node));
+        let routes = Router::new().fallback(move |uri: Uri| async move {
+            let reason = page.health.unready_reason().unwrap_or_else(|| "starting".to_owned());
+            ([(header::RETRY_AFTER, "1")], page.render(&uri, Some(reason)))
+        });
+        let (starting, mut started) = oneshot::channel::<()>();
+        let (accepting, closed) = oneshot::channel::<()>();
+        node.spawn_until_stop("answers while starting", async move {
+            if tokio::time::timeout(MAX_START_WAIT, &mut started).await.is_err() {
+                server.serve(routes, async move { drop((started.await, accepting)) }).await;
+            }
+        });
+        let mut stopping = node.stop_signal();
+        let result = tokio::select! {
+            result = start => result.map(Some),
+            () = stopping.wait() => Ok(None),
+        };
+        // No connection may reach these routes once the caller says that the process is ready.
+        drop(starting);
+        let _ = closed.await;
+        result
+    }
+
     /// The URL for a browser on this machine, which cannot open an unspecified address.
     pub fn local_url(&self) -> String {
         self.url.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//[::1]:")
@@ -74,6 +111,7 @@ impl ApiPort {
     /// Serves until the stop signal.
     pub async fn serve(self, routes: Router, gate: &Arc<AccessGate>, node: &ProcessNode) {
         let mut stopping = node.stop_signal();
-        self.server.serve(gate.protect(routes), async move { stopping.wait().await }).await;
+        let routes = self.server.metrics().measure(gate.protect(routes), crate::observe::classify_route);
+        self.server.serve(routes, async move { stopping.wait().await }).await;
     }
 }

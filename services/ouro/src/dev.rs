@@ -2,6 +2,7 @@
 //! bucket.
 
 mod member;
+mod monitoring;
 
 use crate::args::DevArgs;
 use crate::certs;
@@ -66,7 +67,10 @@ async fn watch_members(
     }
     match args.json {
         true => println!("{}", describe_cluster(plan, data, program, members)),
-        false => print_banner(plan, data, program, started.elapsed(), members),
+        false => {
+            monitoring::save_dashboard(&plan.url(Role::Querier)).await;
+            print_banner(plan, data, program, started.elapsed(), members);
+        }
     }
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -108,12 +112,14 @@ fn print_banner(plan: &ClusterPlan, data: &Path, program: &Path, took: Duration,
     println!("  in a browser   {query}/");
     println!("  in Grafana     Loki {query}, Prometheus {query}/prometheus");
     println!("  ring           {query}/ring, or ouro shards --address {query}");
+    println!("  own metrics    tenant ouro has the members' metrics, logs, traces, alerts and a dashboard");
     for (planned, member) in plan.members.iter().zip(members) {
         let (name, zone, url) = (&planned.name, &planned.zone, planned.url());
         println!("  {name:<14} zone {zone}, pid {:>7}, {url}", member.pid());
     }
     if let Some(first) = plan.members.first() {
         println!("  restart one    {}", first.command(program, data).join(" "));
+        println!("  drain one      ouro drain {} --address {query} (needs --ingesters 4 or more)", first.name);
     }
 }
 

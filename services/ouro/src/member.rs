@@ -1,7 +1,9 @@
 //! Runs one service as a member of a cluster. On the port for members, certificates take the place of the access gate.
 
 use crate::api_port::{ApiPort, start_gate, web_router};
+use crate::observe::{self, ObservedProcess};
 use crate::settings::OuroSettings;
+use crate::status::{open_watched_store, readiness_page};
 use axum::Router;
 use compactor::Compactor;
 use distributor::{Distributor, LeaderAppender};
@@ -15,7 +17,7 @@ use placement::PlacementTable;
 use querier::Querier;
 use ruler::{Ruler, RulerBackend};
 use std::sync::Arc;
-use telemetry::Exposition;
+use telemetry::{CapturedLog, Exposition};
 use tokio::sync::watch;
 use tonic::service::Routes;
 
@@ -27,19 +29,60 @@ pub struct MemberServer {
 
 type MetricsWriter = Box<dyn Fn(&mut Exposition) + Send + Sync>;
 
+/// A member that has joined its cluster, and does not serve its HTTP API yet.
+struct StartedMember {
+    mesh: Mesh,
+    table: watch::Receiver<Arc<PlacementTable>>,
+    gate: Arc<AccessGate>,
+    routes: Router,
+    write_metrics: MetricsWriter,
+    handover: ShutdownHandover,
+}
+
+/// What a member hands over to others before it leaves.
+enum ShutdownHandover {
+    Nothing,
+    Leadership(Ingester),
+    RuleLeases(Ruler),
+}
+
+impl ShutdownHandover {
+    async fn leave_cluster(self, mesh: &Mesh) {
+        match self {
+            Self::Nothing => mesh.leave().await,
+            Self::Leadership(ingester) => {
+                ingester.leave(mesh).await;
+                ingester.shutdown().await;
+            }
+            Self::RuleLeases(ruler) => {
+                ruler.wait_until_left().await;
+                mesh.leave().await;
+            }
+        }
+    }
+}
+
 impl MemberServer {
     /// Joins the cluster and serves until the stop signal.
-    pub async fn serve(self) -> anyhow::Result<()> {
-        match self.role {
-            Role::Distributor => self.serve_distributor().await,
-            Role::Ingester => self.serve_ingester().await,
-            Role::Querier => self.serve_querier().await,
-            Role::Compactor => self.serve_compactor().await,
-            Role::Ruler => self.serve_ruler().await,
+    pub async fn serve(self, captured: CapturedLog) -> anyhow::Result<()> {
+        let port = ApiPort::bind(&self.settings).await?;
+        match port.answer_while_starting(&self.settings, &self.node, self.start()).await? {
+            Some(member) => self.serve_api(port, member, captured).await,
+            None => Ok(()),
         }
     }
 
-    async fn serve_distributor(&self) -> anyhow::Result<()> {
+    async fn start(&self) -> anyhow::Result<StartedMember> {
+        match self.role {
+            Role::Distributor => self.start_distributor().await,
+            Role::Ingester => self.start_ingester().await,
+            Role::Querier => self.start_querier().await,
+            Role::Compactor => self.start_compactor().await,
+            Role::Ruler => self.start_ruler().await,
+        }
+    }
+
+    async fn start_distributor(&self) -> anyhow::Result<StartedMember> {
         let MemberServer { settings, node, .. } = self;
         let (joining, directory) = self.join().await?;
         let limits = settings.watch_limits(node)?;
@@ -50,17 +93,26 @@ impl MemberServer {
         let mut stopping = node.stop_signal();
         node.spawn("elections", distributor.clone().follow_elections(async move { stopping.wait().await }));
         let routes = distributor::router(distributor.clone());
-        let for_members = routes.clone().merge(accounts::refusal_router(gate.clone(), None));
+        let for_members = routes
+            .clone()
+            .merge(accounts::refusal_router(gate.clone(), None))
+            .merge(distributor::peer_router(distributor.clone()));
         let mesh = joining.serve(Routes::default(), trust_callers(for_members), node);
+        node.spawn_until_stop("ingestion rates", distributor::share_rates(distributor.clone(), mesh.clone()));
         let write_metrics = Box::new(move |out: &mut _| distributor.write_metrics(out));
-        let served = self.serve_api(&mesh, directory.watch(), gate, routes, write_metrics).await;
-        mesh.leave().await;
-        served
+        Ok(StartedMember {
+            mesh,
+            table: directory.watch(),
+            gate,
+            routes,
+            write_metrics,
+            handover: ShutdownHandover::Nothing,
+        })
     }
 
-    async fn serve_ingester(&self) -> anyhow::Result<()> {
+    async fn start_ingester(&self) -> anyhow::Result<StartedMember> {
         let MemberServer { settings, node, .. } = self;
-        let store = settings.open_store()?;
+        let store = open_watched_store(settings, node)?;
         let limits = settings.watch_limits(node)?;
         let options = ClusterJoinOptions {
             data: &settings.data,
@@ -72,18 +124,18 @@ impl MemberServer {
         let (ingester, mesh) = Ingester::join(options, limits.clone(), store.clone(), node).await?;
         let directory = self.follow_placement(&mesh);
         let gate = start_gate(settings, &directory, limits, Arc::default(), node)?;
-        let routes = ingester::flush_router(directory).merge(accounts::router(gate.clone()));
-        let (placement, measured) = (ingester.control().table(), ingester.clone());
+        let routes = ingester::flush_router(directory)
+            .merge(ingester.control().snapshot_router())
+            .merge(ingester::drain_router(mesh.clone()))
+            .merge(accounts::router(gate.clone()));
+        let (table, measured) = (ingester.control().table(), ingester.clone());
         let write_metrics = with_store_metrics(store, move |out| measured.write_metrics(out));
-        let served = self.serve_api(&mesh, placement, gate, routes, write_metrics).await;
-        ingester.leave(&mesh).await;
-        ingester.shutdown().await;
-        served
+        Ok(StartedMember { mesh, table, gate, routes, write_metrics, handover: ShutdownHandover::Leadership(ingester) })
     }
 
-    async fn serve_querier(&self) -> anyhow::Result<()> {
+    async fn start_querier(&self) -> anyhow::Result<StartedMember> {
         let MemberServer { settings, node, .. } = self;
-        let store = settings.open_store()?;
+        let store = open_watched_store(settings, node)?;
         let (joining, directory) = self.join().await?;
         let limits = settings.watch_limits(node)?;
         let gate = start_gate(settings, &directory, limits.clone(), Arc::default(), node)?;
@@ -94,17 +146,23 @@ impl MemberServer {
         let routes = routes
             .merge(web_router(settings, &querier, &store, &gate))
             .merge(querier::ruler_proxy_routes(mesh.clone()))
+            .merge(ingester::drain_router(mesh.clone()))
             .merge(accounts::router(gate.clone()))
             .merge(accounts::refusal_router(gate.clone(), Some(mesh.clone())));
         let write_metrics = with_store_metrics(store, move |out| querier.write_metrics(out));
-        let served = self.serve_api(&mesh, directory.watch(), gate, routes, write_metrics).await;
-        mesh.leave().await;
-        served
+        Ok(StartedMember {
+            mesh,
+            table: directory.watch(),
+            gate,
+            routes,
+            write_metrics,
+            handover: ShutdownHandover::Nothing,
+        })
     }
 
-    async fn serve_compactor(&self) -> anyhow::Result<()> {
+    async fn start_compactor(&self) -> anyhow::Result<StartedMember> {
         let MemberServer { settings, node, .. } = self;
-        let store = settings.open_store()?;
+        let store = open_watched_store(settings, node)?;
         let (joining, directory) = self.join().await?;
         let limits = settings.watch_limits(node)?;
         let gate = start_gate(settings, &directory, limits.clone(), Arc::default(), node)?;
@@ -114,12 +172,17 @@ impl MemberServer {
         node.spawn("compactor", compactor.clone().run(node.stop_signal()));
         let routes = compactor::router(compactor.clone());
         let write_metrics = with_store_metrics(store, move |out| compactor.write_metrics(out));
-        let served = self.serve_api(&mesh, directory.watch(), gate, routes, write_metrics).await;
-        mesh.leave().await;
-        served
+        Ok(StartedMember {
+            mesh,
+            table: directory.watch(),
+            gate,
+            routes,
+            write_metrics,
+            handover: ShutdownHandover::Nothing,
+        })
     }
 
-    async fn serve_ruler(&self) -> anyhow::Result<()> {
+    async fn start_ruler(&self) -> anyhow::Result<StartedMember> {
         let MemberServer { settings, node, .. } = self;
         let (joining, directory) = self.join().await?;
         let backend = RulerBackend::Cluster(joining.mesh().clone());
@@ -130,10 +193,8 @@ impl MemberServer {
         let for_members = ruler::peer_router(ruler.clone()).merge(routes.clone());
         let mesh = joining.serve(Routes::default(), trust_callers(for_members), node);
         let write_metrics = Box::new(move |out: &mut _| measured.write_metrics(out));
-        let served = self.serve_api(&mesh, directory.watch(), gate, routes, write_metrics).await;
-        ruler.wait_until_left().await;
-        mesh.leave().await;
-        served
+        let handover = ShutdownHandover::RuleLeases(ruler);
+        Ok(StartedMember { mesh, table: directory.watch(), gate, routes, write_metrics, handover })
     }
 
     /// Binds the port for members, with a new random id.
@@ -149,30 +210,28 @@ impl MemberServer {
         directory
     }
 
-    /// Serves `routes` and the status pages until the stop signal. The member is still in the cluster afterwards.
-    async fn serve_api(
-        &self,
-        mesh: &Mesh,
-        table: watch::Receiver<Arc<PlacementTable>>,
-        gate: Arc<AccessGate>,
-        routes: Router,
-        write_service_metrics: MetricsWriter,
-    ) -> anyhow::Result<()> {
+    /// Serves the member's routes and the status pages until the stop signal, then leaves the cluster.
+    async fn serve_api(&self, port: ApiPort, member: StartedMember, captured: CapturedLog) -> anyhow::Result<()> {
         let MemberServer { role, settings, node } = self;
-        let port = ApiPort::bind(settings).await.inspect_err(|_| node.stop())?;
+        let StartedMember { mesh, table, gate, routes, write_metrics: write_service_metrics, handover } = member;
         if *role == Role::Ingester {
             port.accept_local_logins(&gate, &settings.data, node);
         }
-        let write_port_metrics = port.metrics_writer(gate.clone());
+        let (write_port_metrics, measured) = (port.metrics_writer(gate.clone()), node.clone());
         let write_metrics = Arc::new(move |out: &mut Exposition| {
+            observe::write_process_metrics(&measured, out);
             write_port_metrics(out);
             write_service_metrics(out);
         });
-        let (config, details) = (settings.render().into(), settings.describe_access().into());
-        let pages = mesh::router(StatusPages { mesh: mesh.clone(), table, config, details, write_metrics });
+        let (config, readiness) = (settings.render().into(), readiness_page(settings, node));
+        let pages = StatusPages { mesh: mesh.clone(), table, config, readiness, write_metrics };
+        let routes = routes.merge(mesh::router(pages.clone()));
+        let exposition = Box::new(move || pages.exposition());
+        observe::start(settings, node, ObservedProcess { role: Some(*role), captured, exposition, distributor: None })?;
         let (me, purpose) = (mesh.me(), api_purpose(*role));
         println!("{role} {} is ready: {purpose} {}, members reach it at {}", me.name, port.url, me.address);
-        port.serve(routes.merge(pages), &gate, node).await;
+        port.serve(routes, &gate, node).await;
+        handover.leave_cluster(&mesh).await;
         Ok(())
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::api_port::{ApiPort, start_gate, web_router};
 use crate::banner;
-use crate::observe::SelfObserver;
+use crate::observe::{self, ObservedProcess};
 use crate::settings::OuroSettings;
 use crate::status::{self, ProcessStatus};
 use anyhow::Context;
@@ -24,16 +24,20 @@ use telemetry::CapturedLog;
 pub async fn serve(settings: OuroSettings, node: ProcessNode, captured: CapturedLog) -> anyhow::Result<()> {
     let start = Instant::now();
     let port = ApiPort::bind(&settings).await?;
-    let roles = ServiceRoles::open(&settings, &node).await?;
+    let opening = ServiceRoles::open(&settings, &node);
+    let Some(roles) = port.answer_while_starting(&settings, &node, opening).await? else { return Ok(()) };
     port.accept_local_logins(&roles.gate, &settings.data, &node);
     let write_port_metrics = port.metrics_writer(roles.gate.clone());
-    let process = ProcessStatus { roles: roles.clone(), settings: Arc::new(settings.clone()), write_port_metrics };
+    let process = ProcessStatus {
+        roles: roles.clone(),
+        node: node.clone(),
+        settings: Arc::new(settings.clone()),
+        write_port_metrics,
+    };
     let app = roles.router(&settings).merge(status::router(process.clone()));
-    if settings.observe.enabled {
-        let push = trust_callers(distributor::router(roles.distributor.clone()));
-        let observer = SelfObserver { process, captured, push, interval: settings.observe.interval };
-        node.spawn("observer", observer.run(node.stop_signal()));
-    }
+    let distributor = Some(trust_callers(distributor::router(roles.distributor.clone())));
+    let exposition = Box::new(move || process.exposition());
+    observe::start(&settings, &node, ObservedProcess { role: None, captured, exposition, distributor })?;
     tracing::info!(version = env!("CARGO_PKG_VERSION"), listen = %port.url, data = %settings.data.display(), "ready");
     banner::print_banner(&settings, &port.local_url(), &roles.gate, start.elapsed()).await;
     port.serve(app, &roles.gate, &node).await;
@@ -62,7 +66,7 @@ impl ServiceRoles {
         std::fs::create_dir_all(&settings.data)
             .with_context(|| format!("cannot create the data folder {}", settings.data.display()))?;
         let limits = settings.watch_limits(node)?;
-        let store = settings.open_store()?;
+        let store = status::open_watched_store(settings, node)?;
         let (shards, compute) = (settings.shards, node.compute().clone());
         let ingester =
             Ingester::open(&settings.data, &settings.ingester, shards, limits.clone(), store.clone(), node).await?;
@@ -96,6 +100,7 @@ impl ServiceRoles {
             .merge(web_router(settings, &self.querier, &self.store, &self.gate))
             .merge(ruler::router(self.ruler.clone()))
             .merge(ingester::flush_router(self.directory.clone()))
+            .merge(self.ingester.control().snapshot_router())
             .merge(compactor::router(self.compactor.clone()))
             .merge(accounts::router(self.gate.clone()))
             .merge(accounts::refusal_router(self.gate.clone(), None))

@@ -1,19 +1,29 @@
-//! The routes `/ready`, `/metrics` and `/config`.
+//! The routes `/ready`, `/metrics` and `/config` of a single process, and the sources of `/ready` in any process.
 
 use crate::server::ServiceRoles;
 use crate::settings::OuroSettings;
 use axum::Router;
 use axum::extract::State;
-use axum::http::{Uri, header};
+use axum::http::{StatusCode, Uri, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
+use gate::AccessMode;
+use mesh::ReadinessPage;
+use node::{ProcessFault, ProcessNode};
+use objects::ObjectStorage;
 use std::sync::Arc;
+use std::time::Duration;
 use telemetry::Exposition;
+
+/// How often the object store is probed while it is available, and while it is not.
+const STORE_PROBE_INTERVAL: Duration = Duration::from_secs(15);
+const STORE_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The state of the process that these routes report.
 #[derive(Clone)]
 pub struct ProcessStatus {
     pub roles: ServiceRoles,
+    pub node: ProcessNode,
     pub settings: Arc<OuroSettings>,
     pub write_port_metrics: Arc<dyn Fn(&mut Exposition) + Send + Sync>,
 }
@@ -26,21 +36,28 @@ pub fn router(process: ProcessStatus) -> Router {
         .with_state(process)
 }
 
-/// Returns 200, because requests are only accepted once all services are open. An unavailable object store is
-/// mentioned, but the process stays ready: reads and writes continue.
-async fn ready(State(process): State<ProcessStatus>, uri: Uri) -> String {
-    let state = match process.roles.ingester.health().store_outage {
-        None => "ready\n".into(),
-        Some(away) => {
-            let since = away.since.elapsed().unwrap_or_default().as_secs();
-            // The route is public, and the error names the bucket.
-            let why = if process.roles.gate.is_open() { &away.why } else { "see the log" };
-            format!(
-                "ready, but the object store has been unavailable for {since} s: {why}; reads and writes continue\n"
-            )
+pub fn readiness_page(settings: &OuroSettings, node: &ProcessNode) -> ReadinessPage {
+    let shows_causes = settings.access.mode == AccessMode::Open;
+    ReadinessPage { health: node.health().clone(), shows_causes, details: settings.describe_access() }
+}
+
+/// Opens the object store and keeps probing it, so that an outage is reported before a flush or a query needs the store.
+pub fn open_watched_store(settings: &OuroSettings, node: &ProcessNode) -> anyhow::Result<ObjectStorage> {
+    let store = settings.open_store()?;
+    let (probed, health) = (store.clone(), node.health().clone());
+    node.spawn_until_stop("object store probes", async move {
+        loop {
+            let failure = probed.probe().await.err();
+            let pause = if failure.is_some() { STORE_RETRY_DELAY } else { STORE_PROBE_INTERVAL };
+            health.report(ProcessFault::ObjectStore, failure);
+            tokio::time::sleep(pause).await;
         }
-    };
-    state + mesh::ready_details(&uri, process.settings.describe_access())
+    });
+    Ok(store)
+}
+
+async fn ready(State(process): State<ProcessStatus>, uri: Uri) -> (StatusCode, String) {
+    readiness_page(&process.settings, &process.node).render(&uri, None)
 }
 
 async fn metrics(State(process): State<ProcessStatus>) -> impl IntoResponse {
@@ -58,8 +75,9 @@ impl ProcessStatus {
     pub fn exposition(&self) -> Exposition {
         let mut out = Exposition::default();
         out.gauge("ouro_build_info", "Which Ouro this is.", &[("version", env!("CARGO_PKG_VERSION"))], 1.0);
-        out.gauge("process_resident_memory_bytes", "Memory of the process.", &[], resident_memory());
+        crate::observe::write_process_metrics(&self.node, &mut out);
         (self.write_port_metrics)(&mut out);
+        self.node.health().write_metrics(&mut out);
         let roles = &self.roles;
         roles.distributor.write_metrics(&mut out);
         roles.ingester.write_metrics(&mut out);
@@ -69,10 +87,4 @@ impl ProcessStatus {
         roles.store.write_metrics(&mut out);
         out
     }
-}
-
-/// Reads `/proc/self/statm`, which counts pages of 4 KiB. Returns 0 if the file does not exist.
-fn resident_memory() -> f64 {
-    let statm = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    statm.split_whitespace().nth(1).and_then(|pages| pages.parse::<f64>().ok()).unwrap_or(0.0) * 4096.0
 }

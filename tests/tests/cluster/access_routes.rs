@@ -34,12 +34,12 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("reader admin", "/api/v1/ouro/", "overview errors changes event complete dashboards dashboards/{id}"),
     ("manager admin", "/api/v1/ouro/", "links links/{id}"),
     ("monitor admin", "", "/metrics"),
-    ("admin", "", "/config /flush /catalog /ring"),
+    ("admin", "", "/config /flush /snapshot /catalog /ring /ring/drain/{member}"),
     ("admin", "/compactor/", "status expired delete_tenant delete_tenant_status"),
     ("admin", "/api/v1/ouro/", "sessions sessions/{id} groups groups/{name}"),
 ];
 /// Served only on the port for members.
-const MEMBER_ROUTE: &str = "/ruler/groups";
+const MEMBER_ROUTES: [&str; 2] = ["/ruler/groups", "/distributor/accepted"];
 
 fn routes() -> impl Iterator<Item = (String, &'static str)> {
     ROUTES
@@ -75,7 +75,7 @@ fn every_route_has_an_entry() {
     for folder in ["../crates", "../services"] {
         find_routes(&Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), &mut found);
     }
-    let listed = routes().map(|(route, _)| route).chain([MEMBER_ROUTE.to_owned()]).collect();
+    let listed = routes().map(|(route, _)| route).chain(MEMBER_ROUTES.map(String::from)).collect();
     let different: Vec<_> = found.symmetric_difference(&listed).collect();
     assert!(different.is_empty(), "ROUTES and the sources differ in {different:?}");
 }
@@ -112,7 +112,9 @@ async fn walk_routes(server: TestClient, credentials: &[(&str, String)], unseen:
     let mut clients: Vec<_> = credentials.iter().map(|(name, token)| (*name, server.with_token(token))).collect();
     let admin = clients.last().expect("the administrator").1.clone();
     clients.push(("none", server));
-    assert_eq!(admin.get("team", MEMBER_ROUTE, &[]).await.expect("an answer").status, 404);
+    for route in MEMBER_ROUTES {
+        assert_eq!(admin.get("team", route, &[]).await.expect("an answer").status, 404);
+    }
     for (route, allowed) in routes() {
         let path = route.replace(['{', '}'], "");
         let options = admin.send("OPTIONS", &path, &[("x-scope-orgid", "team")], "").await.expect("an answer");
@@ -153,7 +155,7 @@ async fn all_routes_of_a_single_process_check_rights() {
     let credentials = create_credentials(&process.client(), home.data()).await;
     let mut unseen = routes().map(|(route, _)| route).collect();
     walk_routes(process.client(), &credentials, &mut unseen).await;
-    assert_eq!(Vec::from_iter(unseen), ["/ring"]);
+    assert_eq!(Vec::from_iter(unseen), ["/ring", "/ring/drain/{member}"]);
 }
 
 #[tokio::test]

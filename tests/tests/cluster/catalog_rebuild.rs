@@ -6,7 +6,7 @@ use crate::object_tools::run_client;
 use model::Role;
 use ouro_tests::client::wait_until;
 use ouro_tests::ledger::{PushGenerator, RowLedger};
-use ouro_tests::process_cluster::ClusterSpec;
+use ouro_tests::process_cluster::{ClusterSpec, RunningMembers};
 use std::fs;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -62,10 +62,18 @@ async fn a_cluster_rebuilds_its_catalog_from_the_bucket() {
     .await;
     ledger.send_many(&cluster.distributor_client(), &generator, 3).await;
     cluster.client("ingester-0").flush().await;
-    drop(std::mem::take(&mut running).into_values().map(|process| process.kill()).collect::<Vec<_>>());
-    for name in cluster.ingesters() {
-        fs::remove_dir_all(cluster.data_folder(&name).join("raft")).expect("the disk is lost");
+    let lose_disks = |running: &mut RunningMembers| {
+        running.clear();
+        for name in cluster.ingesters() {
+            fs::remove_dir_all(cluster.data_folder(&name).join("raft")).expect("the disk is lost");
+        }
+    };
+    lose_disks(&mut running);
+    cluster.members.iter().for_each(|member| cluster.start(&mut running, &member.name));
+    for process in running.values() {
+        process.wait_fault("control_lost", "ouro catalog rebuild --lost").await;
     }
+    lose_disks(&mut running);
 
     let config = cluster.settings_path("ingester-0");
     let rebuild = |more: &[&str]| {

@@ -309,6 +309,9 @@ async fn writes_resume_when_others_free_the_disk() {
     let process = home.start();
     let refused = push_until_full(&process.client(), &generator, &mut ledger).await;
     ledger.check_rows(&process.client(), "while the disk is full").await;
+    process.wait_fault("journal_full", "its disk has").await;
+    let capacity = process.client().read_metric("ouro_journal_capacity_bytes").await;
+    assert!(capacity <= f64::from(14 << 20), "the disk limits the journal, not {capacity}");
     // The process must start although the disk is full.
     process.kill();
     let process = home.start();
@@ -348,6 +351,7 @@ async fn flushes_free_a_journal_at_its_limit() {
         ledger.record_acked(&refused);
         ledger.check_rows(&client, "once there is room again").await;
     }
+    process.wait_fault("journal_full", "at most 4 MiB").await;
     process.kill();
     ledger.check_rows(&home.start().client(), "started again").await;
 }

@@ -127,6 +127,7 @@ async fn invalid_settings_are_reported() {
         ("[ingester]\nmemroy = 1\n", &["memroy", "settings.toml"]),
         ("[shards]\nlogs = 0\n", &["shards.logs"]),
         ("[ingester.consensus.journal]\nsegment_size = \"1KiB\"\n", &["segment_size", "1 KiB"]),
+        ("[objects.options]\nregoin = \"x\"\n", &["objects.options.regoin"]),
         ("[objects]\nurl = \"ftp://x\"\n", &["ftp://x"]),
     ] {
         let home = ProgramHome::without_settings(env!("CARGO_BIN_EXE_ouro-under-test")).replace_settings(settings);

@@ -2,6 +2,7 @@
 
 use crate::{REPORT_FOLDER, new_cluster};
 use model::Role;
+use ouro_tests::client::wait_until;
 use ouro_tests::cluster_load::ClusterLoad;
 use ouro_tests::process_cluster::ClusterSpec;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -63,4 +64,40 @@ async fn a_request_in_flight_is_answered_after_sigterm() {
     assert_eq!(end.status.code(), Some(0), "{}", end.stderr);
     ledger.record_acked(&body);
     ledger.check_rows(&cluster.querier_client(), "after the distributor exited").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_ingester_is_ready_once_its_replicas_have_caught_up() {
+    let cluster = new_cluster(ClusterSpec::default());
+    let mut running = cluster.start_all().await;
+    cluster.wait_settled(3).await;
+    for name in cluster.ingesters() {
+        cluster.wait_ready(&name).await;
+    }
+    // The last ingester stays ready, and its replicas are not shown as silent.
+    running.retain(|name, _| name != "ingester-1" && name != "ingester-2");
+    wait_until("a shard without a leader has one active replica", async || {
+        let shard = &cluster.fetch_ring().await["groups"][1];
+        let active = shard["replicas"].as_array().expect("replicas").iter().filter(|replica| replica["active"] == true);
+        shard["leader"].is_null() && active.count() == 1
+    })
+    .await;
+    cluster.wait_ready("ingester-0").await;
+    // A cold start needs a majority, and no more.
+    cluster.stop(&mut running, "ingester-0");
+    cluster.start(&mut running, "ingester-0");
+    cluster.client("ingester-0").wait_readiness(503, "logs-0 (no leader)").await;
+    cluster.start(&mut running, "ingester-1");
+    cluster.wait_ready("ingester-0").await;
+    cluster.wait_ready("ingester-1").await;
+    // After a lost disk, readiness means that the next ingester can go.
+    std::fs::remove_dir_all(cluster.data_folder("ingester-2")).expect("the disk is lost");
+    cluster.start(&mut running, "ingester-2");
+    cluster.wait_ready("ingester-2").await;
+    running.remove("ingester-0");
+    wait_until("the two others lead all shards", async || {
+        let leads = cluster.count_leads().await;
+        !leads.contains_key("ingester-0") && leads.values().sum::<usize>() == 8
+    })
+    .await;
 }

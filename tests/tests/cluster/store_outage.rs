@@ -21,13 +21,13 @@ async fn wait_reported_away(client: &TestClient) {
     wait_until("the store is reported as away", async || client.read_metric("ouro_object_store_away").await == 1.0)
         .await;
     let ready = client.get_text("/ready").await;
-    assert!(ready.contains("ready") && ready.contains("the object store has been unavailable"), "{ready}");
+    assert!(ready.contains("ready") && ready.contains("flushes cannot write to the object store"), "{ready}");
 }
 
 async fn wait_reported_back(client: &TestClient) {
     wait_until("the store is reported as back", async || client.read_metric("ouro_object_store_away").await == 0.0)
         .await;
-    assert_eq!(client.get_text("/ready").await, "ready\n");
+    client.wait_readiness(200, "ready\n").await;
 }
 
 #[tokio::test]

@@ -14,8 +14,8 @@ pub async fn show_ring(args: ShowArgs) -> anyhow::Result<()> {
     }
     let ring: Value = serde_json::from_str(&text)?;
     let mut rows: Vec<Vec<String>> =
-        array_items(&ring["members"]["live"]).map(|member| member_row(member, "alive")).collect();
-    rows.extend(array_items(&ring["members"]["down"]).map(|lost| member_row(&lost["member"], "lost")));
+        array_items(&ring["members"]["live"]).map(|member| member_row(member, true)).collect();
+    rows.extend(array_items(&ring["members"]["down"]).map(|lost| member_row(&lost["member"], false)));
     print!("{}", format_table(&["member", "role", "zone", "address", "version", "state"], &rows));
     Ok(())
 }
@@ -37,9 +37,13 @@ pub async fn show_shards(args: ShowArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn member_row(member: &Value, state: &str) -> Vec<String> {
-    let draining = member["draining"].as_bool() == Some(true);
-    let state = if draining { "draining" } else { state };
+fn member_row(member: &Value, is_live: bool) -> Vec<String> {
+    let state = match (is_live, member["draining"] == true) {
+        (true, false) => "alive",
+        (true, true) => "draining",
+        (false, true) => "left",
+        (false, false) => "lost",
+    };
     let cells = ["name", "role", "zone", "address", "version"].map(|key| format_value(&member[key]));
     cells.into_iter().chain([state.to_owned()]).collect()
 }

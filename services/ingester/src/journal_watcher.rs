@@ -1,0 +1,33 @@
+//! Reports a full or failed journal as a fault of the process.
+
+use consensus::RaftHost;
+use model::ByteSize;
+use node::{ProcessFault, ProcessHealth};
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The journal counts as full for this long after it had no room. Flushes free it again and again, and a scrape between
+/// two refusals should still see the fault.
+const FULL_HOLD_TIME: Duration = Duration::from_secs(60);
+
+pub async fn watch_journal(host: RaftHost, limit: ByteSize, health: ProcessHealth) {
+    let (mut full_count, mut last_full) = (0, Instant::now());
+    loop {
+        sleep(CHECK_INTERVAL).await;
+        health.report(ProcessFault::JournalFailed, host.failure());
+        let stats = host.stats();
+        if stats.journal_full_count > full_count {
+            (full_count, last_full) = (stats.journal_full_count, Instant::now());
+            let (used, free) = (stats.journal_bytes, host.disk_space().map_or(0, |disk| disk.free_bytes));
+            let cause = format!(
+                "its disk has {} free, and it takes {} of at most {limit} (ingester.consensus.journal.max_size)",
+                ByteSize(free),
+                ByteSize(used)
+            );
+            health.report(ProcessFault::JournalFull, Some(cause));
+        } else if last_full.elapsed() >= FULL_HOLD_TIME {
+            health.report(ProcessFault::JournalFull, None);
+        }
+    }
+}
