@@ -3,19 +3,18 @@
 //! `catalog/VERSION.json.zst`, with the version as 16 hexadecimal digits: the catalog as JSON in one zstd frame with a
 //! checksum.
 
+use crate::compression::{compress, decompress};
 use crate::error::AuditError;
 use catalog::Catalog;
 use objects::ObjectStorage;
-use std::io::{Read, Write};
 
-const COPIES_FOLDER: &str = "catalog";
+pub(crate) const COPIES_FOLDER: &str = "catalog";
 /// The newest copy, and two more in case it is damaged.
 const MAX_COPIES: usize = 3;
-const ZSTD_LEVEL: i32 = 3;
 
 /// Writes a copy and deletes the oldest ones.
 pub async fn save_copy(store: &ObjectStorage, catalog: &Catalog) -> Result<(), AuditError> {
-    store.put(&copy_name(catalog.version()), encode_copy(catalog)?.into()).await?;
+    store.put(&copy_name(catalog.version()), compress(&catalog.encode())?.into()).await?;
     for old in list_copies(store).await?.into_iter().skip(MAX_COPIES) {
         store.delete(&old).await?;
     }
@@ -48,16 +47,8 @@ async fn list_copies(store: &ObjectStorage) -> Result<Vec<String>, AuditError> {
     Ok(names)
 }
 
-fn encode_copy(catalog: &Catalog) -> Result<Vec<u8>, std::io::Error> {
-    let mut encoder = zstd::Encoder::new(Vec::new(), ZSTD_LEVEL)?;
-    encoder.include_checksum(true)?;
-    encoder.write_all(&catalog.encode())?;
-    encoder.finish()
-}
-
 fn decode_copy(data: &[u8]) -> Result<Catalog, String> {
-    let mut text = Vec::new();
-    zstd::Decoder::new(data).and_then(|mut all| all.read_to_end(&mut text)).map_err(|error| error.to_string())?;
+    let text = decompress(data).map_err(|error| error.to_string())?;
     Catalog::decode(&text).map_err(|error| error.to_string())
 }
 

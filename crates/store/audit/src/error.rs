@@ -20,4 +20,14 @@ pub enum AuditError {
     Rows { tenant: TenantId, rows: u64, found: u64 },
     #[error("the object is named {name}, but contains {is}")]
     Name { name: String, is: String },
+    #[error(transparent)]
+    Catalog(#[from] catalog::CatalogError),
+    #[error("the backup has an unknown format")]
+    BackupFormat(#[from] serde_json::Error),
+    #[error("{name} in the repository is damaged or missing")]
+    DamagedBackup { name: String },
+    #[error("{store} is not empty, it has {name}; restore to a new bucket, prefix or folder")]
+    NotEmpty { store: String, name: String },
+    #[error("the restore of backup {id} is unfinished; continue it with `ouro restore --id {id}`")]
+    UnfinishedRestore { id: String },
 }

@@ -1,10 +1,12 @@
 //! Tools for segments and blocks: `inspect` lists what an object contains, `verify` checks all of its data,
 //! `bucket_audit` compares a catalog with the bucket, and `catalog_rebuild` restores a lost catalog.
-//! `usage_reports` keeps what tenants sent and stored, day by day.
+//! `usage_reports` keeps what tenants sent and stored, day by day. `backup` copies a cluster to another store and back.
 
+pub mod backup;
 mod bucket_audit;
 pub mod catalog_copies;
 mod catalog_rebuild;
+mod compression;
 mod error;
 mod inspect;
 mod loaded_object;

@@ -182,6 +182,11 @@ impl Catalog {
         }
     }
 
+    /// For a store that has only the listed objects, so that no block can be merged again from its inputs.
+    pub fn forget_merge_inputs(&mut self) {
+        self.origins = MergeRecords::default();
+    }
+
     fn set_shard(&mut self, shard: ShardId, next: ShardEntry) {
         match self.shards.iter_mut().find(|(id, _)| *id == shard) {
             Some((_, entry)) => *entry = next,

@@ -1,6 +1,6 @@
 //! Finds the objects that are named on the command line.
 
-use crate::args::StoreArgs;
+use crate::args::{RepositoryArgs, StoreArgs};
 use ::settings::SettingsSources;
 use anyhow::Context;
 use catalog::{ObjectName, object_name::OBJECT_FOLDERS};
@@ -47,6 +47,25 @@ pub fn open_store(args: &StoreArgs) -> anyhow::Result<ObjectStorage> {
         folder.display()
     );
     Ok(ObjectStorage::open(&objects, &folder)?)
+}
+
+/// Like `open_store`, but creates a missing folder.
+pub fn create_store(args: &StoreArgs) -> anyhow::Result<ObjectStorage> {
+    let StoreLocation { data, objects } = StoreLocation::load(args)?;
+    Ok(ObjectStorage::open(&objects, &data.join("objects"))?)
+}
+
+/// Opens the store of backups. Without a settings file of its own, it shares the options of a store of the same kind.
+pub fn open_repository(args: &RepositoryArgs, store: &StoreArgs) -> anyhow::Result<ObjectStorage> {
+    let Some((scheme, _)) = args.location.split_once("://") else {
+        return Ok(ObjectStorage::open(&ObjectStorageSettings::default(), Path::new(&args.location))?);
+    };
+    let settings = match args.repository_config.as_deref() {
+        Some(file) => SettingsSources::default().with_file(Some(file)).load::<StoreLocation>()?.objects,
+        None => Some(StoreLocation::load(store)?.objects).filter(|own| own.url.starts_with(scheme)).unwrap_or_default(),
+    };
+    let settings = ObjectStorageSettings { url: args.location.clone(), ..settings };
+    ObjectStorage::open(&settings, Path::new(".")).context("cannot open the repository")
 }
 
 /// An object, and its name within the bucket if it is a segment or block.

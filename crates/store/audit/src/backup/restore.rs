@@ -1,0 +1,60 @@
+//! Fills an empty object store from a backup. Ingesters with empty disks then rebuild the catalog from it.
+
+use super::manifest::BackupManifest;
+use super::repository::BackupRepository;
+use super::{MAX_CONCURRENT_COPIES, TransferProgress};
+use crate::catalog_copies;
+use crate::error::AuditError;
+use futures::{StreamExt, TryStreamExt, stream};
+use objects::{ObjectStorage, ObjectStorageError};
+use std::collections::HashSet;
+
+/// Holds the id of the backup from the first write of a restore to the last.
+const UNFINISHED_MARKER: &str = "control/restore/unfinished";
+/// The credentials of the snapshot, until a new control group has taken them over.
+pub const RESTORED_CREDENTIALS: &str = "control/restore/credentials.json";
+
+/// Restores a backup, or continues an unfinished restore of it.
+///
+/// # Errors
+/// Nothing is written if the target has other contents, or the repository lacks an object.
+pub async fn restore_backup(
+    manifest: &BackupManifest,
+    repository: &BackupRepository,
+    target: &ObjectStorage,
+    progress: TransferProgress<'_>,
+) -> Result<(), AuditError> {
+    let mut catalog = manifest.snapshot.catalog()?;
+    catalog.forget_merge_inputs();
+    repository.check_copies_exist(manifest).await?;
+    let present: HashSet<String> = target.list("").await?.into_iter().map(|object| object.name).collect();
+    match (unfinished_restore(target).await?, present.iter().min()) {
+        (Some(id), _) if id == manifest.id => {}
+        (Some(id), _) => return Err(AuditError::UnfinishedRestore { id }),
+        (None, Some(name)) => return Err(AuditError::NotEmpty { store: target.describe(), name: name.clone() }),
+        (None, None) => target.put(UNFINISHED_MARKER, manifest.id.clone().into()).await?,
+    }
+    let absent = manifest.objects.iter().filter(|copy| !present.contains(&copy.name));
+    let copies = stream::iter(absent).map(async |copy| {
+        target.put(&copy.name, repository.read_copy(copy).await?).await?;
+        progress(copy.bytes);
+        Ok::<_, AuditError>(())
+    });
+    copies.buffer_unordered(MAX_CONCURRENT_COPIES).try_collect::<()>().await?;
+    catalog_copies::save_copy(target, &catalog).await?;
+    target.put(RESTORED_CREDENTIALS, manifest.snapshot.credentials.get().to_owned().into()).await?;
+    Ok(target.delete(UNFINISHED_MARKER).await?)
+}
+
+/// Fails if the store has only a part of a backup. No cluster may begin with it.
+pub async fn check_restore_finished(store: &ObjectStorage) -> Result<(), AuditError> {
+    unfinished_restore(store).await?.map_or(Ok(()), |id| Err(AuditError::UnfinishedRestore { id }))
+}
+
+/// The id of the backup that the store has only a part of.
+pub async fn unfinished_restore(store: &ObjectStorage) -> Result<Option<String>, AuditError> {
+    match store.get(UNFINISHED_MARKER).await {
+        Err(ObjectStorageError::NotFound { .. }) => Ok(None),
+        id => Ok(Some(String::from_utf8_lossy(&id?).into_owned())),
+    }
+}

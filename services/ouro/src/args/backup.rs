@@ -1,0 +1,48 @@
+//! The arguments of `ouro backup` and `ouro restore`.
+
+use super::{ConnectionArgs, StoreArgs};
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+
+#[derive(Debug, clap::Args)]
+pub struct BackupArgs {
+    #[command(flatten)]
+    pub repository: RepositoryArgs,
+    /// Afterwards, delete all but this many backups [default: keep all].
+    #[arg(long, value_name = "COUNT")]
+    pub keep: Option<NonZeroUsize>,
+    /// Complete the backup even if the object store has lost objects.
+    #[arg(long)]
+    pub allow_missing: bool,
+    #[command(flatten)]
+    pub store: StoreArgs,
+    #[command(flatten)]
+    pub server: ConnectionArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct RestoreArgs {
+    #[command(flatten)]
+    pub repository: RepositoryArgs,
+    /// The backup to use [default: the newest].
+    #[arg(long)]
+    pub id: Option<String>,
+    /// Only list the backups.
+    #[arg(long, conflicts_with_all = ["id", "check"])]
+    pub list: bool,
+    /// Only read the whole backup and compare its checksums.
+    #[arg(long)]
+    pub check: bool,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct RepositoryArgs {
+    /// Where the backups are: a folder, or a URL such as s3://bucket/prefix.
+    #[arg(value_name = "REPOSITORY")]
+    pub location: String,
+    /// Settings file with `objects.options` for the repository [default: the options of the object store].
+    #[arg(long, value_name = "FILE")]
+    pub repository_config: Option<PathBuf>,
+}

@@ -1,0 +1,120 @@
+//! `ouro backup` and `ouro restore`.
+
+use super::object_location::{create_store, data_folder, open_repository, open_store};
+use crate::args::{BackupArgs, RestoreArgs};
+use crate::commands::format_table;
+use anyhow::{Context, bail, ensure};
+use audit::backup::{self, BackupManifest, BackupRepository};
+use client::http::ApiClient;
+use indicatif::{ProgressBar, ProgressStyle};
+use model::ByteSize;
+use objects::ObjectStorage;
+use reqwest::Method;
+
+/// Each snapshot leaves less to copy than the one before, unless the cluster writes faster than the backup copies.
+const MAX_SNAPSHOTS: usize = 20;
+
+pub async fn create_backup(args: BackupArgs) -> anyhow::Result<()> {
+    let (source, server) = (open_store(&args.store)?, ApiClient::new(&args.server)?);
+    let repository = BackupRepository::new(open_repository(&args.repository, &args.store)?);
+    let flushed = server.change(Method::POST, "/flush?wait=true", String::new()).await;
+    flushed.context("cannot flush; --address must be an ingester or a single process")?;
+    let progress = new_progress_bar()?;
+    let manifest = copy_until_consistent(&server, &source, &repository, &progress).await?;
+    progress.finish_and_clear();
+    if let Some(name) = manifest.missing.first().filter(|_| !args.allow_missing) {
+        bail!(
+            "{} lacks {} objects, such as {name}. Check that --config or --data names the store of this server. If the \
+             objects are lost, --allow-missing backs up the rest",
+            source.describe(),
+            manifest.missing.len()
+        );
+    }
+    repository.write_manifest(&manifest).await?;
+    println!("{} is complete; {} were copied", describe_backup(&manifest), ByteSize(progress.position()));
+    if let Some(keep) = args.keep {
+        repository.prune(keep.get()).await?.iter().for_each(|id| println!("backup {id} is deleted"));
+    }
+    Ok(())
+}
+
+/// Copies snapshots until the compactor has deleted no object of one. An object that is missing twice is lost, because
+/// objects leave the catalog before they are deleted.
+async fn copy_until_consistent(
+    server: &ApiClient,
+    source: &ObjectStorage,
+    repository: &BackupRepository,
+    progress: &ProgressBar,
+) -> anyhow::Result<BackupManifest> {
+    let mut missing_before = Vec::new();
+    for _ in 0..MAX_SNAPSHOTS {
+        let snapshot = serde_json::from_str(&server.get("/snapshot", &[]).await?)?;
+        let manifest = backup::copy_snapshot(snapshot, source, repository, &|bytes| progress.inc(bytes)).await?;
+        if manifest.missing.iter().all(|name| missing_before.contains(name)) {
+            return Ok(manifest);
+        }
+        missing_before = manifest.missing;
+        progress.suspend(|| println!("{} objects are gone; continuing with a newer snapshot", missing_before.len()));
+    }
+    bail!("objects are deleted faster than they are copied; raise compactor.grace and run the backup again")
+}
+
+pub async fn restore_backup(args: RestoreArgs) -> anyhow::Result<()> {
+    let location = &args.repository.location;
+    ensure!(location.contains("://") || std::path::Path::new(location).is_dir(), "{location} is not a folder");
+    let repository = BackupRepository::new(open_repository(&args.repository, &args.store)?);
+    let ids = repository.list_backups().await?;
+    let id = args.id.as_ref().or(ids.last()).with_context(|| format!("{location} has no complete backup"))?;
+    ensure!(ids.contains(id), "{location} has no backup {id}; --list shows the backups");
+    if args.list {
+        return print_backups(&repository, ids).await;
+    }
+    let (manifest, progress) = (repository.read_manifest(id).await?, new_progress_bar()?);
+    let outcome = if args.check {
+        repository.verify(&manifest, &|bytes| progress.inc(bytes)).await?;
+        "matches its checksums".to_owned()
+    } else {
+        let log = data_folder(&args.store)?.join("raft");
+        let target = create_store(&args.store)?;
+        // A server that was started too early has an empty log, and waits for the rest.
+        let is_resumed = backup::unfinished_restore(&target).await?.is_some();
+        ensure!(
+            is_resumed || !log.exists(),
+            "{} is the log of another server; restore with an empty data folder",
+            log.display()
+        );
+        backup::restore_backup(&manifest, &repository, &target, &|bytes| progress.inc(bytes)).await?;
+        format!("is restored to {}; start Ouro with empty disks", target.describe())
+    };
+    progress.finish_and_clear();
+    println!("{} {outcome}", describe_backup(&manifest));
+    Ok(())
+}
+
+async fn print_backups(repository: &BackupRepository, ids: Vec<String>) -> anyhow::Result<()> {
+    let mut rows = Vec::new();
+    for id in ids {
+        let manifest = repository.read_manifest(&id).await?;
+        let (objects, missing) = (manifest.object_count().to_string(), manifest.missing.len().to_string());
+        rows.push(vec![id, objects, missing, ByteSize(manifest.total_bytes()).to_string()]);
+    }
+    print!("{}", format_table(&["id", "objects", "missing", "size"], &rows));
+    Ok(())
+}
+
+fn describe_backup(manifest: &BackupManifest) -> String {
+    let missing = match manifest.missing.len() {
+        0 => String::new(),
+        count => format!(", {count} objects missing"),
+    };
+    format!(
+        "backup {} ({} objects, {}{missing})",
+        manifest.id,
+        manifest.object_count(),
+        ByteSize(manifest.total_bytes())
+    )
+}
+
+fn new_progress_bar() -> anyhow::Result<ProgressBar> {
+    Ok(ProgressBar::new_spinner().with_style(ProgressStyle::with_template("{spinner} {bytes}, {bytes_per_sec}")?))
+}
