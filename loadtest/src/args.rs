@@ -1,6 +1,7 @@
 //! The command line.
 
 use crate::corpus_files::args::CorpusCommand;
+use crate::scenario::ScenarioCommand;
 use clap::{Args as ClapArgs, Parser, Subcommand};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -15,6 +16,8 @@ pub struct LoadtestArgs {
 
 #[derive(Debug, Subcommand)]
 pub enum LoadtestCommand {
+    /// Push and query like a whole installation, and check latency objectives.
+    Run(ScenarioCommand),
     /// Push logs as Loki agents do: Traefik access logs and Python application logs.
     Logs(LogsCommand),
     /// Push metrics by Prometheus remote write: cAdvisor and Traefik.
@@ -188,7 +191,7 @@ fn parse_fraction(text: &str) -> Result<f64, String> {
     if (0.0..=1.0).contains(&number) { Ok(number) } else { Err(format!("{number} is not between 0 and 1")) }
 }
 
-fn parse_positive(text: &str) -> Result<f64, String> {
+pub(crate) fn parse_positive(text: &str) -> Result<f64, String> {
     let number: f64 = text.parse().map_err(|_| format!("{text:?} is not a number"))?;
     if number > 0.0 && number.is_finite() { Ok(number) } else { Err(format!("{number} is not above 0")) }
 }
@@ -207,6 +210,7 @@ mod tests {
         for bad in ["--rate 1 --max", "--rate 0", "--tenants 0", "--for soon", "--rate nan"] {
             assert!(parse(&format!("loadtest logs --target http://x {bad}")).is_err(), "{bad}");
         }
+        assert!(parse("loadtest run spike --target http://x --chaos 1s").is_err(), "only own processes are killed");
         assert!(parse("loadtest metrics --target http://x --churn 1.5").is_err());
     }
 }

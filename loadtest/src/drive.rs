@@ -4,15 +4,14 @@ use crate::args::{LoadArgs, TargetArgs};
 use crate::corpus::{BodyGenerator, BodyId, RunWorkload};
 use crate::counters::LoadCounters;
 use crate::report::RunReport;
-use crate::send::{PushSender, build_client};
+use crate::send::PushSender;
 use crate::state::LaneRecord;
-use crate::urls::TargetUrls;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
+use reqwest::header::HeaderValue;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -27,20 +26,8 @@ pub async fn run_lanes(
     reading: &TargetArgs,
 ) -> anyhow::Result<(RunReport, Vec<LaneRecord>)> {
     let meter = Arc::new(LoadCounters::default());
-    let mut headers = HeaderMap::new();
-    for (name, value) in corpus.headers() {
-        headers.insert(HeaderName::from_static(name), HeaderValue::from_static(value));
-    }
-    let sender = Arc::new(PushSender {
-        client: build_client(reading, load.timeout)?,
-        urls: TargetUrls::new(&reading.push, reading.target.as_ref(), "--push")?,
-        path: corpus.path(),
-        headers,
-        counters: Arc::clone(&meter),
-        in_flight: Semaphore::new(load.in_flight as usize),
-        give_up: reading.give_up,
-        expects_written_count: matches!(&*corpus, BodyGenerator::Metrics(metrics) if metrics.rw2()),
-    });
+    let sender =
+        Arc::new(PushSender::new(&corpus, reading, load.timeout, load.in_flight as usize, Arc::clone(&meter))?);
     let (stop, stopped) = watch::channel(false);
     let start = Instant::now();
     let mut lanes = JoinSet::new();

@@ -11,6 +11,7 @@
 //! - [`logs`] and [`metrics`]: the generated rows. [`corpus`]: the common interface of both.
 //! - [`send`] and [`drive`]: pushing at a given rate. [`history`]: pushing historical metrics instead.
 //! - [`state`]: the outcomes of all bodies. [`counters`] and [`report`]: statistics of a run. [`verify`]: reading back.
+//! - [`scenario`]: pushes and queries of whole installations, with objectives and killed processes.
 //! - [`corpus_files`]: bodies in files, for benchmarks that push the same bytes to several systems.
 
 pub mod args;
@@ -23,6 +24,7 @@ pub mod history;
 pub mod logs;
 pub mod metrics;
 pub mod report;
+pub mod scenario;
 pub mod seed;
 pub mod send;
 pub mod state;
@@ -41,6 +43,7 @@ use std::sync::Arc;
 /// changed.
 pub async fn run_command(args: LoadtestArgs) -> anyhow::Result<ExitCode> {
     match args.command {
+        LoadtestCommand::Run(command) => scenario::run_scenario(command).await,
         LoadtestCommand::Logs(command) => run_load(RunWorkload::logs(&command)?, &command.load, &command.reading).await,
         LoadtestCommand::Metrics(command) => {
             run_load(RunWorkload::metrics(&command)?, &command.load, &command.reading).await
@@ -92,7 +95,7 @@ async fn report_result(
         report.verify = Some(findings);
     }
     if let Some(path) = json {
-        report.write(path)?;
+        report::write_json(&report, path)?;
     }
     Ok(code)
 }

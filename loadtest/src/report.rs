@@ -1,6 +1,6 @@
 //! The statistics of a run, as text and as JSON.
 
-use crate::counters::{ErrorCount, LoadCounters};
+use crate::counters::{ErrorCount, LatencyHistogram, LoadCounters};
 use crate::verify::VerifyFindings;
 use anyhow::Context;
 use serde::Serialize;
@@ -41,11 +41,19 @@ pub struct LatencyQuantiles {
     pub max: f64,
 }
 
+impl LatencyQuantiles {
+    /// In milliseconds.
+    pub fn new(histogram: &LatencyHistogram) -> LatencyQuantiles {
+        let [p50, p90, p99, max] =
+            [0.5, 0.9, 0.99, 1.0].map(|share| histogram.quantile(share).as_micros() as f64 / 1e3);
+        LatencyQuantiles { p50, p90, p99, max }
+    }
+}
+
 impl RunReport {
     /// `in_time` has the rows and bytes that were acknowledged before the end of the time.
     pub fn new(path: &str, target: &str, elapsed: Duration, in_time: (u64, u64), meter: &LoadCounters) -> RunReport {
         let (rows, raw_bytes) = (meter.rows.load(Relaxed), meter.raw_bytes.load(Relaxed));
-        let millis = |duration: Duration| (duration.as_secs_f64() * 1e6).round() / 1e3;
         let seconds = elapsed.as_secs_f64();
         RunReport {
             path: path.into(),
@@ -57,21 +65,15 @@ impl RunReport {
             wire_bytes: meter.wire_bytes.load(Relaxed),
             rows_per_second: in_time.0 as f64 / seconds,
             megabytes_per_second: in_time.1 as f64 / seconds / 1e6,
-            latency_ms: LatencyQuantiles {
-                p50: millis(meter.latency.quantile(0.5)),
-                p90: millis(meter.latency.quantile(0.9)),
-                p99: millis(meter.latency.quantile(0.99)),
-                max: millis(meter.latency.max()),
-            },
+            latency_ms: LatencyQuantiles::new(&meter.latency),
             errors: meter.errors(),
             verify: None,
         }
     }
+}
 
-    pub fn write(&self, path: &Path) -> anyhow::Result<()> {
-        std::fs::write(path, serde_json::to_vec_pretty(self)?)
-            .with_context(|| format!("cannot write {}", path.display()))
-    }
+pub fn write_json(report: &impl Serialize, path: &Path) -> anyhow::Result<()> {
+    std::fs::write(path, serde_json::to_vec_pretty(report)?).with_context(|| format!("cannot write {}", path.display()))
 }
 
 impl fmt::Display for RunReport {

@@ -1,7 +1,7 @@
 //! Pushes a body and retries until the result is definite.
 
 use crate::args::TargetArgs;
-use crate::corpus::PushBody;
+use crate::corpus::{BodyGenerator, PushBody};
 use crate::counters::LoadCounters;
 use crate::state::BodyOutcome;
 use crate::urls::TargetUrls;
@@ -42,6 +42,28 @@ enum AttemptResult {
 }
 
 impl PushSender {
+    pub fn new(
+        corpus: &BodyGenerator,
+        target: &TargetArgs,
+        timeout: Duration,
+        in_flight: usize,
+        counters: Arc<LoadCounters>,
+    ) -> anyhow::Result<PushSender> {
+        let headers = corpus.headers().iter();
+        Ok(PushSender {
+            client: build_client(target, timeout)?,
+            urls: TargetUrls::new(&target.push, target.target.as_ref(), "--push")?,
+            path: corpus.path(),
+            headers: headers
+                .map(|(name, value)| (HeaderName::from_static(name), HeaderValue::from_static(value)))
+                .collect(),
+            counters,
+            in_flight: Semaphore::new(in_flight),
+            give_up: target.give_up,
+            expects_written_count: matches!(corpus, BodyGenerator::Metrics(metrics) if metrics.rw2()),
+        })
+    }
+
     /// Sends a body, and retries with the same bytes while the target is unavailable or refuses it temporarily.
     pub async fn send(&self, tenant: &HeaderValue, body: &PushBody) -> BodyOutcome {
         let (mut first_failure, mut pause, mut all_certain) = (None, INITIAL_BACKOFF, true);

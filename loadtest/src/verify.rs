@@ -17,6 +17,7 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
 use indicatif::{ProgressBar, ProgressStyle};
 use reqwest::Client;
+use std::sync::Arc;
 use std::time::Duration;
 pub use tally::{RowTally, VerifyFindings};
 use tokio::time::Instant;
@@ -34,12 +35,7 @@ pub async fn verify_run(
     reading: &TargetArgs,
 ) -> anyhow::Result<VerifyFindings> {
     tokio::time::sleep(reading.settle).await;
-    let reader = TargetReader {
-        client: build_client(reading, QUERY_TIMEOUT)?,
-        urls: TargetUrls::new(&reading.query, reading.target.as_ref(), "--query")?,
-        give_up: reading.give_up,
-        counters: LoadCounters::default(),
-    };
+    let reader = TargetReader::new(reading, QUERY_TIMEOUT, Arc::default())?;
     let lanes = state.lanes.iter().filter(|lane| !lane.bases.is_empty());
     let bar = ProgressBar::new(lanes.clone().count() as u64);
     bar.set_style(ProgressStyle::with_template("reading back {wide_bar} {pos}/{len} lanes, {elapsed_precise}")?);
@@ -73,10 +69,15 @@ pub struct TargetReader {
     client: Client,
     urls: TargetUrls,
     give_up: Duration,
-    counters: LoadCounters,
+    counters: Arc<LoadCounters>,
 }
 
 impl TargetReader {
+    pub fn new(target: &TargetArgs, timeout: Duration, counters: Arc<LoadCounters>) -> anyhow::Result<TargetReader> {
+        let urls = TargetUrls::new(&target.query, target.target.as_ref(), "--query")?;
+        Ok(TargetReader { client: build_client(target, timeout)?, urls, give_up: target.give_up, counters })
+    }
+
     /// Sends a GET request for a tenant.
     pub async fn get(&self, tenant: &str, path: &str, query: &[(&str, String)]) -> anyhow::Result<Bytes> {
         let (start, mut pause) = (Instant::now(), Duration::from_millis(100));

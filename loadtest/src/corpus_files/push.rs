@@ -49,7 +49,7 @@ pub async fn push_corpus_files(args: &CorpusPushArgs) -> anyhow::Result<ExitCode
     let report = RunReport::new("", &sender.urls.joined(), start.elapsed(), totals, &counters);
     println!("{report}");
     if let Some(path) = &args.json {
-        report.write(path)?;
+        crate::report::write_json(&report, path)?;
     }
     if failed_bodies > 0 {
         eprintln!("{failed_bodies} bodies were not acknowledged");

@@ -137,3 +137,17 @@ async fn saved_runs_are_verified_after_a_restart() {
         assert_eq!(result["verify"]["missing"], 1);
     }
 }
+
+/// The first answers take longer than the run. A closed loop would send fewer requests, and report the retries' latency.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stalled_target_gets_all_arrivals_and_misses_its_objective() {
+    let (dir, mut requests) = (tempfile::tempdir().expect("a folder"), Vec::new());
+    for (fault, limit, misses) in [(StoreFault::None, "5m", 0), (StoreFault::LateAnswer { tries: 3 }, "500ms", 1)] {
+        let command = format!("run community --only logs --for 300ms --timeout 500ms --verify --slo max<{limit}");
+        let (success, result) = run_loadtest(&FaultyStore::start(fault).await, dir.path(), &command).await;
+        assert_eq!((success, result["missed_objectives"].as_array().map(Vec::len)), (misses == 0, Some(misses)));
+        assert!(result["verify"]["acked"].as_u64() > Some(100) && result["verify"]["missing"] == 0, "{result:#}");
+        requests.push(result["sources"][0]["requests"].clone());
+    }
+    assert_eq!(requests[0], requests[1]);
+}

@@ -1,0 +1,69 @@
+//! The command line of `loadtest run`.
+
+use super::objective::ServiceObjective;
+use super::profile::{LoadProfile, TrafficSource};
+use crate::args::{TargetArgs, parse_positive};
+use anyhow::ensure;
+use std::path::PathBuf;
+use std::time::Duration;
+
+#[derive(Debug, clap::Args)]
+pub struct ScenarioCommand {
+    pub(super) profile: LoadProfile,
+    /// How long to run. The profile's shape is stretched to this time.
+    #[arg(long = "for", default_value = "60s", value_parser = settings::duration::parse)]
+    pub(super) period: Duration,
+    /// A factor for all rates.
+    #[arg(long, default_value_t = 1.0, value_parser = parse_positive)]
+    pub(super) scale: f64,
+    /// Send only these sources of the profile, such as logs,logql.
+    #[arg(long, value_name = "SOURCES", value_delimiter = ',')]
+    only: Vec<String>,
+    /// Exit with 3 unless these hold: 'logs.p99<250ms,failed<0.1%,slowdown<2'.
+    #[arg(long, value_name = "OBJECTIVES", value_delimiter = ',')]
+    pub(super) slo: Vec<ServiceObjective>,
+    /// Start a temporary cluster with this `ouro` program, and use it as the target.
+    #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["target", "push", "query"])]
+    pub(super) start: Option<PathBuf>,
+    /// The first port of that cluster.
+    #[arg(long, default_value_t = 3400)]
+    pub(super) base_port: u16,
+    /// Kill and restart one member of that cluster after another, with this pause in between.
+    #[arg(long, value_name = "PAUSE", value_parser = settings::duration::parse)]
+    #[arg(requires = "start", conflicts_with_all = ["target", "push", "query"])]
+    pub(super) chaos: Option<Duration>,
+    /// Read back and check every row afterwards.
+    #[arg(long)]
+    pub(super) verify: bool,
+    /// The seed of data, arrivals and kills.
+    #[arg(long, default_value_t = 7)]
+    pub(super) seed: u64,
+    /// The timeout of one attempt.
+    #[arg(long, default_value = "10s", value_parser = settings::duration::parse)]
+    pub(super) timeout: Duration,
+    /// Write the result to this file.
+    #[arg(long)]
+    pub(super) json: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) target: TargetArgs,
+}
+
+impl ScenarioCommand {
+    /// The sources to run. Fails if --only or --slo names another one.
+    pub(super) fn select_sources(&self) -> anyhow::Result<Vec<TrafficSource>> {
+        ensure!(!self.period.is_zero(), "--for must be longer than 0s");
+        let mut sources = self.profile.sources(self.seed);
+        check_names(self.only.iter(), &sources)?;
+        sources.retain(|source| self.only.is_empty() || self.only.iter().any(|name| name == source.name));
+        check_names(self.slo.iter().filter_map(|objective| objective.source.as_ref()), &sources)?;
+        Ok(sources)
+    }
+}
+
+fn check_names<'a>(names: impl Iterator<Item = &'a String>, sources: &[TrafficSource]) -> anyhow::Result<()> {
+    let known: Vec<&str> = sources.iter().map(|source| source.name).collect();
+    for name in names {
+        ensure!(known.contains(&name.as_str()), "this run has no source {name:?}, only {}", known.join(", "));
+    }
+    Ok(())
+}

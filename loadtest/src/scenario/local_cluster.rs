@@ -1,0 +1,145 @@
+//! A temporary cluster of `ouro dev`. Its members are the only processes that `--chaos` kills.
+
+use super::usage::RoleUsage;
+use crate::seed::SeededRng;
+use anyhow::{Context, ensure};
+use rustix::process::{Pid, Signal, kill_process};
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader};
+use std::net::TcpListener;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const READY_TIMEOUT: Duration = Duration::from_secs(90);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a killed member stays down.
+const DOWNTIME: Duration = Duration::from_secs(2);
+
+/// Dropping it stops all members and deletes their data.
+pub struct LocalCluster {
+    members: Vec<LocalMember>,
+    /// `ouro dev`, then the members that were restarted.
+    children: Vec<Child>,
+    variables: Vec<(&'static str, String)>,
+    client: reqwest::Client,
+    folder: tempfile::TempDir,
+}
+
+/// An entry of `members` in the output of `ouro dev --json`.
+#[derive(Deserialize)]
+struct LocalMember {
+    role: String,
+    name: String,
+    pid: u32,
+    http: String,
+    command: Vec<String>,
+}
+
+impl LocalCluster {
+    /// Returns when all members are ready.
+    pub async fn start(
+        program: &Path,
+        base_port: u16,
+        variables: Vec<(&'static str, String)>,
+    ) -> anyhow::Result<LocalCluster> {
+        TcpListener::bind(("127.0.0.1", base_port)).with_context(|| format!("cannot use --base-port {base_port}"))?;
+        crypto::install();
+        let client = reqwest::Client::builder().no_proxy().timeout(READY_TIMEOUT).build()?;
+        let mut cluster =
+            LocalCluster { members: Vec::new(), children: Vec::new(), variables, client, folder: tempfile::tempdir()? };
+        let mut command = Command::new(program);
+        command.args(["dev", "--json", "--distributors=2", "--queriers=2", &format!("--base-port={base_port}")]);
+        command.arg("--data").arg(cluster.folder.path()).stdout(Stdio::piped());
+        let output = cluster.spawn(&mut command)?.stdout.take().context("no output")?;
+        let line = tokio::task::spawn_blocking(|| BufReader::new(output).lines().next()).await?;
+        let description: serde_json::Value = serde_json::from_str(&line.context("the cluster did not start")??)?;
+        cluster.members = Vec::deserialize(&description["members"])?;
+        cluster.wait_until_ready().await?;
+        Ok(cluster)
+    }
+
+    pub fn urls(&self, role: &str) -> Vec<String> {
+        self.members.iter().filter(|member| member.role == role).map(|member| member.http.clone()).collect()
+    }
+
+    /// Kills one member at a time, every other time an ingester, until `period` is over. Returns their names.
+    pub async fn kill_members(&mut self, pause: Duration, period: Duration, seed: u64) -> anyhow::Result<Vec<String>> {
+        let (start, mut rng, mut killed) = (Instant::now(), SeededRng::new(&[seed]), Vec::new());
+        while start.elapsed() + pause < period {
+            sleep(pause).await;
+            // A member that answers still has its process id.
+            self.wait_until_ready().await?;
+            let has_turn = |at: &usize| (self.members[*at].role == "ingester") == killed.len().is_multiple_of(2);
+            let candidates: Vec<usize> = (0..self.members.len()).filter(has_turn).collect();
+            let victim = candidates[rng.below(candidates.len() as u64) as usize];
+            self.kill_and_restart(victim).await?;
+            killed.push(self.members[victim].name.clone());
+        }
+        Ok(killed)
+    }
+
+    async fn kill_and_restart(&mut self, index: usize) -> anyhow::Result<()> {
+        let member = &self.members[index];
+        send_signal(member.pid, Signal::KILL)?;
+        sleep(DOWNTIME).await;
+        let log = std::fs::File::options().append(true).open(self.folder.path().join(&member.name).join("log"))?;
+        let mut command = Command::new(&member.command[0]);
+        command.args(&member.command[1..]).stdout(log.try_clone()?).stderr(log);
+        self.members[index].pid = self.spawn(&mut command)?.id();
+        self.wait_until_ready().await
+    }
+
+    /// Returns the usage by role. The flush adds the cost of encoding the last rows.
+    pub async fn flush_and_measure(&self) -> anyhow::Result<BTreeMap<String, RoleUsage>> {
+        self.client.post(format!("{}/flush?wait=true", self.urls("ingester")[0])).send().await?.error_for_status()?;
+        let mut roles = BTreeMap::<String, RoleUsage>::new();
+        for member in &self.members {
+            if let Some(usage) = RoleUsage::of_process(member.pid) {
+                roles.entry(member.role.clone()).or_default().include(&usage);
+            }
+        }
+        Ok(roles)
+    }
+
+    async fn wait_until_ready(&self) -> anyhow::Result<()> {
+        let deadline = Instant::now() + READY_TIMEOUT;
+        for LocalMember { name, http, .. } in &self.members {
+            while !self
+                .client
+                .get(format!("{http}/ready"))
+                .send()
+                .await
+                .is_ok_and(|answer| answer.status().is_success())
+            {
+                ensure!(Instant::now() < deadline, "{name} is not ready after {READY_TIMEOUT:?}");
+                sleep(POLL_INTERVAL).await;
+            }
+        }
+        Ok(())
+    }
+
+    fn spawn(&mut self, command: &mut Command) -> anyhow::Result<&mut Child> {
+        let child = command.envs(self.variables.clone()).stdin(Stdio::null()).spawn();
+        let index = self.children.len();
+        self.children.push(child.with_context(|| format!("cannot start {}", command.get_program().display()))?);
+        Ok(&mut self.children[index])
+    }
+}
+
+impl Drop for LocalCluster {
+    fn drop(&mut self) {
+        for child in &self.children {
+            let _ = send_signal(child.id(), Signal::TERM);
+        }
+        for child in &mut self.children {
+            let _ = child.wait();
+        }
+    }
+}
+
+fn send_signal(pid: u32, signal: Signal) -> anyhow::Result<()> {
+    Ok(kill_process(Pid::from_raw(pid.try_into()?).context("no process id")?, signal)?)
+}

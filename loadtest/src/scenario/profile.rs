@@ -1,0 +1,135 @@
+//! The traffic of typical installations.
+
+use crate::corpus::{BodyId, RunWorkload, WorkloadKind};
+use crate::drive::unix_nanos;
+use std::f64::consts::TAU;
+use std::ops::Range;
+
+/// The part of a run with the spike or the noisy tenant.
+pub const SURGE: Range<f64> = 0.35..0.75;
+/// `limits.ingestion_rate` in the chart's profile `community`, in bytes per second.
+const COMMUNITY_RATE_LIMIT: f64 = 256.0 * 1024.0;
+const TEMPLATES: u32 = 4;
+
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+pub enum LoadProfile {
+    /// A package index: 58,000 lines/s on average over one day's curve, and 100,000 series of 500 pods.
+    Pypi,
+    /// 500 small tenants, and for a while one that sends 100 times its limit of 256 KiB/s.
+    Community,
+    /// 5,000 lines/s, and for a while ten times as many.
+    Spike,
+}
+
+#[derive(Debug, Clone)]
+pub struct TrafficSource {
+    pub name: &'static str,
+    /// The rows that it pushes or queries.
+    pub workload: RunWorkload,
+    pub is_query: bool,
+    /// Rows or queries per second.
+    pub rate: f64,
+    pub shape: RateShape,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum RateShape {
+    Flat,
+    /// From half the rate at night to one and a half at noon.
+    Daily,
+    Spike,
+    /// Only during the surge. Such requests are expected to be refused: they are neither retried nor judged.
+    Noise,
+}
+
+impl RateShape {
+    /// The factor for the rate after this fraction of the run. It is highest at 0.5.
+    pub fn factor(self, progress: f64) -> f64 {
+        match (self, SURGE.contains(&progress)) {
+            (RateShape::Daily, _) => 1.0 - 0.5 * (TAU * progress).cos(),
+            (RateShape::Spike, true) => 10.0,
+            (RateShape::Noise, false) => 0.0,
+            _ => 1.0,
+        }
+    }
+}
+
+impl LoadProfile {
+    pub fn sources(self, seed: u64) -> Vec<TrafficSource> {
+        let push = |name, tenants, kind, rate, shape| {
+            let tenant_prefix = if shape == RateShape::Noise { "noisy-" } else { "load-" }.to_owned();
+            TrafficSource {
+                name,
+                workload: RunWorkload { seed, tenants, tenant_prefix, kind },
+                is_query: false,
+                rate,
+                shape,
+            }
+        };
+        let lines = |streams, lanes, batch| WorkloadKind::Logs { streams, lanes, batch, templates: TEMPLATES };
+        let scrapes = |tenants: u32, series: u32| {
+            let kind = WorkloadKind::Metrics { series, churn: 0.0, rw2: false };
+            push("metrics", tenants, kind, f64::from(tenants * series) / 15.0, RateShape::Flat)
+        };
+        let (logs, metrics, queries_per_second) = match self {
+            Self::Pypi => (push("logs", 1, lines(500, 20, 500), 58_000.0, RateShape::Daily), scrapes(1, 100_000), 0.5),
+            Self::Community => (push("logs", 500, lines(5, 1, 10), 1000.0, RateShape::Flat), scrapes(500, 100), 10.0),
+            Self::Spike => (push("logs", 10, lines(50, 2, 250), 5000.0, RateShape::Spike), scrapes(10, 1000), 2.0),
+        };
+        let queries = [logs.queried("logql", queries_per_second), metrics.queried("promql", queries_per_second)];
+        let mut sources = [[logs, metrics], queries].concat();
+        if let Self::Community = self {
+            let mut noisy = push("noisy", 1, lines(100, 4, 500), 0.0, RateShape::Noise);
+            noisy.rate = 100.0 * COMMUNITY_RATE_LIMIT / noisy.mean_row_bytes();
+            // Also 100 times the queries of another tenant.
+            let queries = TrafficSource { shape: RateShape::Noise, ..noisy.queried("noisy-logql", 4.0) };
+            sources.extend([noisy, queries]);
+        }
+        sources
+    }
+
+    /// The limits that the profile assumes.
+    pub fn server_variables(self, scale: f64) -> Vec<(&'static str, String)> {
+        match self {
+            Self::Pypi => vec![("OURO_LIMITS__SHARDS", "4".into())],
+            Self::Community => vec![
+                ("OURO_LIMITS__INGESTION_RATE", format!("{:.0}B", COMMUNITY_RATE_LIMIT * scale)),
+                ("OURO_LIMITS__INGESTION_BURST", "8MiB".into()),
+            ],
+            Self::Spike => Vec::new(),
+        }
+    }
+}
+
+impl TrafficSource {
+    fn queried(&self, name: &'static str, rate: f64) -> TrafficSource {
+        TrafficSource { name, workload: self.workload.clone(), is_query: true, rate, shape: RateShape::Flat }
+    }
+
+    fn mean_row_bytes(&self) -> f64 {
+        let corpus = self.workload.generator();
+        let base = corpus.next_base_time(unix_nanos(), None);
+        let ids =
+            (0..corpus.lanes()).flat_map(|lane| (0..TEMPLATES).map(move |number| BodyId { tenant: 0, lane, number }));
+        let bodies = ids.map(|id| corpus.body(id, base));
+        let (bytes, rows) = bodies.fold((0, 0), |(bytes, rows), body| (bytes + body.raw_len, rows + body.rows));
+        bytes as f64 / f64::from(rows)
+    }
+
+    /// The path for range queries, and the panels of a dashboard.
+    pub fn dashboard(&self, prometheus_prefix: &str) -> (String, [&'static str; 2]) {
+        match self.workload.kind {
+            WorkloadKind::Logs { .. } => (
+                "/loki/api/v1/query_range".to_owned(),
+                [r#"{node="node-00"} |= "GET""#, r#"sum by (app) (count_over_time({node="node-00"}[1m]))"#],
+            ),
+            WorkloadKind::Metrics { .. } => (
+                format!("{prometheus_prefix}/api/v1/query_range"),
+                [
+                    "sum by (namespace) (rate(container_cpu_usage_seconds_total[1m]))",
+                    "topk(5, container_memory_working_set_bytes)",
+                ],
+            ),
+        }
+    }
+}
