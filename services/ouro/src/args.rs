@@ -1,10 +1,15 @@
 //! Command-line arguments.
 
 mod access;
+mod backup;
 
 pub use access::{GroupsSubcommand, LoginArgs, ScopeArgs, SessionsSubcommand, TokensSubcommand};
+pub use backup::{BackupArgs, RepositoryArgs, RestoreArgs};
 pub use client::ConnectionArgs;
 
+use crate::commands::DrainArgs;
+use crate::plan::PlanArgs;
+use crate::rollout::RolloutArgs;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use client::{ExportArgs, PushArgs};
 use model::Role;
@@ -52,8 +57,8 @@ pub struct ServeArgs {
 const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
     ("Commands", &["push", "errors", "changed", "query", "tail", "labels", "metrics", "export", "why"]),
     ("Access", &["login", "tokens", "groups", "sessions"]),
-    ("Clusters", &["dev", "run", "certs", "ring", "shards", "compactor"]),
-    ("Stored data", &["inspect", "verify", "catalog"]),
+    ("Clusters", &["plan", "dev", "run", "certs", "ring", "shards", "drain", "rollout", "compactor"]),
+    ("Stored data", &["backup", "restore", "inspect", "verify", "catalog"]),
 ];
 
 impl OuroArgs {
@@ -127,9 +132,19 @@ pub enum OuroCommand {
     Ring(ShowArgs),
     /// List the shards of a cluster with leader, replicas and lag.
     Shards(ShowArgs),
+    /// Move all replicas away from ingesters, so that they can be removed.
+    Drain(DrainArgs),
+    /// In Kubernetes: enlarge volumes, and restart outdated ingesters one by one.
+    Rollout(RolloutArgs),
+    /// Estimate the replicas, resources and monthly cost of a cluster.
+    Plan(PlanArgs),
     /// Show the work of the compactor, or delete a tenant.
     #[command(subcommand)]
     Compactor(CompactorSubcommand),
+    /// Copy all rows, tokens and dashboards of a running server or cluster to a repository.
+    Backup(BackupArgs),
+    /// Fill an empty object store from a backup, or list and check backups.
+    Restore(RestoreArgs),
     /// Show the contents of a segment or block, and the size of each part.
     Inspect(InspectArgs),
     /// Read whole segments and blocks, and report damaged ones.

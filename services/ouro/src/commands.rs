@@ -2,6 +2,7 @@
 
 mod access;
 mod compactor;
+mod drain;
 mod empty_result;
 mod json_output;
 mod labels;
@@ -18,6 +19,7 @@ mod time_range;
 
 pub use access::{run_groups_command, run_sessions_command, run_tokens_command};
 pub use compactor::run_compactor_command;
+pub use drain::{DrainArgs, drain_members};
 pub use labels::show_labels;
 pub use log_insights::{show_changes, show_errors};
 pub use metrics::show_metrics;

@@ -8,6 +8,7 @@
 //! - `commands` has those that use the HTTP API of a running server, and `stored` those that read the object
 //!   store.
 //! - `dev` runs a local cluster, and `certs` creates certificates for members. `login` lets the administrator in.
+//! - `plan` sizes a cluster, and `rollout` upgrades one in Kubernetes.
 
 mod api_port;
 mod args;
@@ -19,7 +20,9 @@ mod dev;
 mod login;
 mod member;
 mod observe;
+mod plan;
 mod preflight;
+mod rollout;
 mod server;
 mod settings;
 mod status;
@@ -53,7 +56,10 @@ pub fn run(args: OuroArgs) -> ExitCode {
         Some(OuroCommand::Sessions(command)) => commands::run_command(commands::run_sessions_command(command)),
         Some(OuroCommand::Ring(show)) => commands::run_command(commands::show_ring(show)),
         Some(OuroCommand::Shards(show)) => commands::run_command(commands::show_shards(show)),
+        Some(OuroCommand::Drain(drain)) => commands::run_command(commands::drain_members(drain)),
         Some(OuroCommand::Compactor(command)) => commands::run_command(commands::run_compactor_command(command)),
+        Some(OuroCommand::Backup(backup)) => commands::run_command(stored::create_backup(backup)),
+        Some(OuroCommand::Restore(restore)) => commands::run_command(stored::restore_backup(restore)),
         Some(OuroCommand::Inspect(inspect)) => commands::run_command(stored::inspect_object(inspect)),
         Some(OuroCommand::Verify(verify)) => commands::run_command(stored::verify_objects(verify)),
         Some(OuroCommand::Catalog(CatalogSubcommand::Verify(verify))) => {
@@ -62,6 +68,8 @@ pub fn run(args: OuroArgs) -> ExitCode {
         Some(OuroCommand::Catalog(CatalogSubcommand::Rebuild(rebuild))) => {
             commands::run_command(stored::rebuild_catalog(rebuild))
         }
+        Some(OuroCommand::Plan(args)) => commands::run_command(async move { plan::print_plan(&args) }),
+        Some(OuroCommand::Rollout(args)) => commands::run_command(rollout::roll_out(args)),
         Some(OuroCommand::Dev(dev)) => commands::run_command(dev::run_cluster(dev)),
         Some(OuroCommand::Certs(command)) => commands::run_command(async move { certs::run_certs_command(&command) }),
         Some(OuroCommand::Run(RunArgs { role, serve })) => run_server(&serve, Some(role)),
@@ -106,7 +114,7 @@ fn run_server(args: &ServeArgs, role: Option<Role>) -> ExitCode {
     };
     let log = settings.log.clone();
     process::run(&log, sources, async move |node, captured| match role {
-        Some(role) => member::MemberServer { role, settings, node }.serve().await,
+        Some(role) => member::MemberServer { role, settings, node }.serve(captured).await,
         None => server::serve(settings, node, captured).await,
     })
 }

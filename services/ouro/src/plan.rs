@@ -1,0 +1,42 @@
+//! `ouro plan`: estimates the size and cost of a cluster. docs/capacity.md has the measurements behind it.
+
+mod args;
+mod estimate;
+
+pub use args::PlanArgs;
+
+use crate::commands::format_table;
+use estimate::{CapacityPlan, ServiceSize};
+use model::ByteSize;
+
+pub fn print_plan(args: &PlanArgs) -> anyhow::Result<()> {
+    let plan = CapacityPlan::new(args);
+    if args.json {
+        println!("{}", serde_json::to_string_pretty(&plan)?);
+        return Ok(());
+    }
+    println!(
+        "{:.0} lines/s on average, {} a day; sized for {} times that, and {} series\n",
+        plan.lines_per_second,
+        ByteSize(plan.raw_bytes_per_day),
+        args.peak,
+        args.series
+    );
+    let services: Vec<_> = plan.services.iter().map(service_row).collect();
+    println!("{}", format_table(&["service", "replicas", "cores each", "memory GiB", "disk GiB"], &services));
+    println!(
+        "bucket: {}; shards.logs, and limits.shards of a tenant that sends it all: {}\n",
+        ByteSize(plan.bucket_bytes),
+        plan.log_shards
+    );
+    let costs = plan.monthly_costs.iter().chain([(&"total", &plan.monthly_total)]);
+    let costs: Vec<_> = costs.map(|(item, cost)| vec![item.to_string(), format!("{cost:.0}")]).collect();
+    println!("{}", format_table(&["cost", "a month"], &costs));
+    println!("This is an estimate. --help lists the assumed load and prices.");
+    Ok(())
+}
+
+fn service_row(service: &ServiceSize) -> Vec<String> {
+    let numbers = [service.replicas, service.cores, service.memory_gib, service.disk_gib];
+    [service.role.to_string()].into_iter().chain(numbers.map(|number| number.to_string())).collect()
+}
