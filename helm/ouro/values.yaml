@@ -19,6 +19,7 @@ fullnameOverride: ""
 
 cluster:
   # Members of clusters with different names refuse each other. Never change it: ingesters' ids are made of it.
+  # Each release in a namespace needs its own.
   name: ouro
 
 # Where segments rest.
@@ -33,7 +34,7 @@ objects:
   #   an S3 server by path style: region, endpoint: https://s3.example.org, virtual_hosted_style_request: "false"
   options: {}
   # An existing Secret whose keys are such options too: access_key_id and secret_access_key, or AWS_ACCESS_KEY_ID and
-  # AWS_SECRET_ACCESS_KEY. A value of digits alone has to stand in double quotes within the Secret.
+  # AWS_SECRET_ACCESS_KEY. Other keys are refused. After a change, `helm upgrade` restarts the pods that use it.
   secret: ""
   # The store's own authority, beside the public ones: a ConfigMap or a Secret, and the key of the PEM in it.
   ca:
@@ -90,7 +91,10 @@ tls:
 
 # Takes pushes.
 distributor:
+  # null leaves the number to an autoscaler of your own.
   replicas: 2
+  # A HorizontalPodAutoscaler in place of `replicas`. cpuPercent is relative to the requested CPU.
+  autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 10, cpuPercent: 70}
   resources:
     requests: {cpu: 500m, memory: 1Gi}
     limits: {memory: 2Gi}
@@ -99,7 +103,7 @@ distributor:
 
 # Keeps what is not in the object store yet, on volumes.
 ingester:
-  # May be raised and lowered; one at a time when lowered, with a look at /ring between.
+  # May be raised, and lowered (see hooks.drain).
   replicas: 3
   # How many of them keep each row: 3 survive the loss of one.
   replication: 3
@@ -114,9 +118,11 @@ ingester:
   # topology.kubernetes.io/zone says it, which Kubernetes sets from 1.35 on.
   zoneFrom: node
   volume:
-    # The log takes 16GiB before writes are refused (ingester.consensus.journal.max_size): enough for an outage of the
-    # object store that is as long as these take to fill.
+    # The log may fill 80 % of it while the object store is away; then writes are refused. It can be raised if the
+    # storage class allows expansion (see hooks.rollout).
     size: 20Gi
+    # Only with `helm template`, which cannot look it up: the size at the first install, once `size` differs.
+    initialSize: ""
     # Empty: the cluster's default.
     storageClass: ""
   resources:
@@ -131,7 +137,9 @@ ingester:
 
 # Answers queries.
 querier:
+  # Both as for distributors.
   replicas: 2
+  autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 10, cpuPercent: 70}
   # So much of what is asked for again stays on the node's disk (an emptyDir), and need not come from the object store a second
   # time, also after the container was started anew. "0": nothing.
   cache: 10Gi
@@ -169,6 +177,7 @@ ruler:
 single:
   volume:
     size: 20Gi
+    initialSize: ""
     storageClass: ""
   resources:
     requests: {cpu: 500m, memory: 1Gi}
@@ -185,6 +194,18 @@ pod:
   priorityClassName: ""
   # Variables of the container, as in a pod.
   env: []
+  # Existing Secrets, mounted as /secrets/NAME/KEY. For passwords of notifications, set ruler.pod.secrets.
+  secrets: []
+
+# Jobs that run during `helm upgrade`. Give it a --timeout that covers them.
+hooks:
+  # Before: `ouro drain` for the ingesters that are removed. With http.tlsSecret, that Secret also needs ca.crt.
+  drain: true
+  # With access.mode tokens: the entry of access.tokens to drain with. It needs admin: true.
+  token: ""
+  # Afterwards: `ouro rollout` enlarges volumes, and restarts ingesters with `zones` one by one. Its Role allows that
+  # for the ingesters of this release only.
+  rollout: true
 
 serviceAccount:
   create: true
@@ -210,7 +231,8 @@ http:
   # needs its controller's annotation for HTTPS backends.
   tlsSecret: ""
 
-# One host for both: pushes go to the distributors, all else to the queriers. See above before it is opened. OTLP by gRPC
+# One host for both: pushes go to the distributors, queries to the queriers. Routes for operators, such as /config, /flush
+# and /compactor, are left out. See above before it is opened. OTLP by gRPC
 # passes only if the controller speaks HTTP/2 to the pods (Traefik: serversscheme h2c); OTLP by HTTP always does.
 ingress:
   enabled: false
@@ -227,7 +249,7 @@ networkPolicy:
   clients: []
 
 monitoring:
-  # These two need the Prometheus operator.
+  # Needs the Prometheus operator.
   serviceMonitor:
     enabled: false
     interval: 30s
@@ -236,7 +258,14 @@ monitoring:
     # With http.tlsSecret: the tlsConfig of the endpoint, such as ca and serverName.
     tlsConfig: {}
     labels: {}
-  # deploy/alerts/ouro.yaml as a PrometheusRule.
+  # deploy/alerts/ouro.yaml.
   alerts:
+    # As a PrometheusRule, for the operator.
     enabled: false
+    # As a ConfigMap with a rule file.
+    configMap: false
     labels: {}
+  # deploy/dashboards/ouro.json, with the label that Grafana's sidecar looks for. One serves all releases.
+  dashboards:
+    configMap: false
+    labels: {grafana_dashboard: "1"}

@@ -12,6 +12,8 @@ Json = dict[str, Any]
 
 def check_access(documents: list[Json], notes: str, mode: str) -> None:
     for config in of(documents, "ConfigMap"):
+        if "ouro.yaml" not in config["data"]:
+            continue
         found = yaml.safe_load(config["data"]["ouro.yaml"]).get("access", {}).get("mode", "open")
         expect(title(config), found == mode, f"has access.mode {found}")
     expect("the notes", ("ACCESS IS OPEN" in notes) == (mode == "open"), "must warn exactly if access is open")
@@ -27,4 +29,5 @@ def check_restarts(render: Callable[[Json], list[Json]]) -> None:
 
     team = {"access": {"settings": {"groups": {"new": {"admin": True}}}}, "tenants": {"new": {"shards": 2}}}
     expect("a new team", pods(team) == pods({}), "restarts pods")
+    expect("a new limit", pods({"limits": {"max_series": 5}}) == pods({}), "restarts pods")
     expect("a new mode", not any(pod in pods({}) for pod in pods({"access": {"mode": "tokens"}})), "leaves pods running")

@@ -1,54 +1,74 @@
-"""A fake Kubernetes API server, with just enough for a chart that looks up a ConfigMap in the cluster."""
+"""A fake Kubernetes API server, with just enough for the chart's lookups and for `ouro rollout`."""
 
 import http.server
 import json
 import threading
+import urllib.parse
+from typing import Any, Self
 
-import yaml
+Json = dict[str, Any]
 
-RESOURCES = [{"name": kind.lower() + "s", "singularName": kind.lower(), "namespaced": True, "kind": kind, "verbs": []}
-             for kind in ("ConfigMap", "Secret")]
-ANSWERS = {
+
+def resource_list(version: str, *kinds: str) -> Json:
+    resources = [{"name": kind.lower() + "s", "namespaced": True, "kind": kind, "verbs": []} for kind in kinds]
+    return {"kind": "APIResourceList", "groupVersion": version, "resources": resources}
+
+
+DISCOVERY: dict[str, Json] = {
     "/version": {"major": "1", "minor": "30", "gitVersion": "v1.30.0"},
     "/api": {"kind": "APIVersions", "versions": ["v1"]},
     "/apis": {"kind": "APIGroupList", "apiVersion": "v1", "groups": []},
-    "/api/v1": {"kind": "APIResourceList", "groupVersion": "v1", "resources": RESOURCES},
+    "/api/v1": resource_list("v1", "ConfigMap", "Secret"),
+    "/apis/apps/v1": resource_list("apps/v1", "StatefulSet"),
 }
 MISSING = {"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "NotFound", "code": 404}
 
 
 class ApiServer:
-    """A server on 127.0.0.1 with one ConfigMap. `with ApiServer(…) as kubeconfig` starts and stops it."""
+    """Serves the objects of one namespace on 127.0.0.1, within a `with` block."""
 
-    def __init__(self, namespace, name, data):
-        place = f"/api/v1/namespaces/{namespace}/configmaps/{name}"
-        metadata = {"namespace": namespace, "name": name}
-        answers = ANSWERS | {place: {"kind": "ConfigMap", "apiVersion": "v1", "metadata": metadata, "data": data}}
+    def __init__(self, objects: list[Json]) -> None:
+        self.objects = objects
+        answer = self.answer
 
         class Handler(http.server.BaseHTTPRequestHandler):
-            def do_GET(self):
-                answer = answers.get(self.path.partition("?")[0])
-                body = json.dumps(answer or MISSING).encode()
-                self.send_response(200 if answer else 404)
+            def do_GET(self) -> None:
+                url = urllib.parse.urlsplit(self.path)
+                sent = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "{}")
+                selector = dict(urllib.parse.parse_qsl(url.query)).get("labelSelector", "")
+                labels = dict(urllib.parse.parse_qsl(selector, separator=","))
+                path = url.path.partition("/namespaces/")[2].split("/")[1:]
+                status, found = (200, DISCOVERY[url.path]) if url.path in DISCOVERY else answer(self.command, path, labels, sent)
+                self.send_response(status)
                 self.send_header("Content-Type", "application/json")
-                self.send_header("Content-Length", str(len(body)))
                 self.end_headers()
-                self.wfile.write(body)
+                self.wfile.write(json.dumps(found).encode())
 
-            def log_message(self, *_):
+            do_POST = do_PATCH = do_GET
+
+            def log_message(self, *_: Any) -> None:
                 pass
 
         self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-
-    def __enter__(self):
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
-        cluster = {"server": f"http://127.0.0.1:{self.server.server_port}"}
-        context = {"name": "here", "context": {"cluster": "here", "user": "nobody"}}
-        return yaml.safe_dump({
-            "apiVersion": "v1", "kind": "Config", "current-context": "here", "contexts": [context],
-            "clusters": [{"name": "here", "cluster": cluster}], "users": [{"name": "nobody", "user": {}}],
+        self.url = f"http://127.0.0.1:{self.server.server_port}"
+        self.kubeconfig = json.dumps({
+            "apiVersion": "v1", "kind": "Config", "current-context": "here",
+            "contexts": [{"name": "here", "context": {"cluster": "here", "user": "nobody"}}],
+            "clusters": [{"name": "here", "cluster": {"server": self.url}}], "users": [{"name": "nobody", "user": {}}],
         })
 
-    def __exit__(self, *_):
+    def answer(self, method: str, path: list[str], labels: Json, body: Json) -> tuple[int, Json]:
+        """Returns a list or one object. `path` is what follows the namespace."""
+        found = [item for item in self.objects
+                 if [item["kind"].lower() + "s"] == path[:1] and labels.items() <= item["metadata"].get("labels", {}).items()]
+        if len(path) == 1:
+            return 200, {"kind": "List", "apiVersion": "v1", "items": found}
+        return next(((200, item) for item in found if item["metadata"]["name"] == path[1]), (404, MISSING))
+
+    def __enter__(self) -> Self:
+        threading.Thread(target=self.server.serve_forever, args=(0.01,), daemon=True).start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
         self.server.shutdown()
         self.server.server_close()

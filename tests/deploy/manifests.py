@@ -114,6 +114,9 @@ def others(documents, names):
     for ingress in of(documents, "Ingress"):
         for path in ingress["spec"]["rules"][0]["http"]["paths"]:
             names.need(title(ingress), "Service", path["backend"]["service"]["name"])
+    scaled = {scaler["spec"]["scaleTargetRef"]["name"] for scaler in of(documents, "HorizontalPodAutoscaler")}
+    unsized = {d["metadata"]["name"] for d in of(documents, "Deployment") if "replicas" not in d["spec"]}
+    expect("the chart", scaled == unsized, f"has autoscalers for {scaled}, and no replicas for {unsized}")
     issuers = {d["metadata"]["name"] for d in of(documents, "Issuer")}
     for certificate in of(documents, "Certificate"):
         issuer = certificate["spec"]["issuerRef"]

@@ -1,4 +1,4 @@
-"""Checks that the Ingress sends all routes of the distributor to distributors, and everything else to queriers."""
+"""Checks that the Ingress sends all routes of the distributor to distributors, tenants' other routes to queriers, and no more."""
 
 import re
 from pathlib import Path
@@ -8,7 +8,9 @@ from manifests import expect, of, title
 
 # A document or a part of one.
 Json = dict[str, Any]
-SOURCES = Path(__file__).resolve().parents[2] / "services/distributor/src"
+ROOT = Path(__file__).resolve().parents[2]
+SOURCES = ROOT / "services/distributor/src"
+OPERATOR_ROUTES = ["/config", "/flush", "/snapshot", "/catalog", "/metrics", "/ring", "/ring/drain/a", "/compactor/status"]
 
 
 def distributor_routes() -> set[str]:
@@ -16,7 +18,8 @@ def distributor_routes() -> set[str]:
     texts = [path.read_text() for path in SOURCES.rglob("*.rs") if path.name != "tests.rs"]
     routes = {route for text in texts for route in re.findall(r'\.route\(\s*"([^"]+)"', text)}
     expect("the distributor", len(routes) >= 10, f"has only the routes {sorted(routes)}: are they written differently?")
-    return routes
+    # These are on the port for members.
+    return {route for route in routes if not route.startswith("/distributor/")}
 
 
 def backend(paths: list[Json], request: str) -> str:
@@ -24,8 +27,8 @@ def backend(paths: list[Json], request: str) -> str:
     def fits(path: Json) -> bool:
         prefix = path["path"].rstrip("/") + "/"
         return bool(path["path"] == request or path["pathType"] == "Prefix" and request.startswith(prefix))
-    chosen = max(filter(fits, paths), key=lambda path: (path["pathType"] == "Exact", len(path["path"])))
-    return str(chosen["backend"]["service"]["name"])
+    chosen = max(filter(fits, paths), key=lambda path: (path["pathType"] == "Exact", len(path["path"])), default=None)
+    return str(chosen["backend"]["service"]["name"]) if chosen else ""
 
 
 def pushes_reach_distributors(documents: list[Json]) -> None:
@@ -37,3 +40,13 @@ def pushes_reach_distributors(documents: list[Json]) -> None:
         expect(title(ingress), not lost, f"sends {lost} to queriers; they belong to distributors")
         others = {path["path"] for path in paths if path["backend"]["service"]["name"].endswith("-push")} - routes
         expect(title(ingress), not others, f"sends {sorted(others)} to distributors, which have no such routes")
+
+
+def only_tenants_are_served(documents: list[Json]) -> None:
+    """The gate's policy names every route that is not for the administrator."""
+    policy = (ROOT / "crates/access/gate/src/route_policy.rs").read_text().partition("#[cfg(test)]")[0]
+    for ingress in of(documents, "Ingress"):
+        paths = ingress["spec"]["rules"][0]["http"]["paths"]
+        for route in OPERATOR_ROUTES + re.findall(r'"(/[^"]*)"', policy):
+            service = backend(paths, route)
+            expect(title(ingress), bool(service) != (route in OPERATOR_ROUTES), f"sends {route} to {service or 'no Service'}")

@@ -20,7 +20,9 @@ ingester:
   control: 1
   settings: {ingester: {flush: {rows: 20000000, age: 5m}}, shards: {logs: 8, metrics: 8}}
 compactor: {replicas: 0}
+querier: {autoscaling: {enabled: true}}
 ruler:
+  pod: {secrets: [notifications]}
   rules:
     team-a:
       - name: requests
@@ -43,4 +45,5 @@ networkPolicy:
   clients: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
 monitoring:
   serviceMonitor: {enabled: true, labels: {release: prometheus}}
-  alerts: {enabled: true, labels: {release: prometheus}}
+  dashboards: {configMap: true}
+  alerts: {enabled: true, configMap: true, labels: {release: prometheus}}

@@ -55,6 +55,12 @@ helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version | replace "+" "_" }
 {{- toJson $sets -}}
 {{- end }}
 
+{{/* The same for either mode. */}}
+{{- define "ouro.statefulSets" -}}
+{{- $single := list (dict "name" (include "ouro.fullname" .) "zone" "" "replicas" 1) -}}
+{{- ternary (toJson $single) (include "ouro.ingesters" .) (eq .Values.mode "single") -}}
+{{- end }}
+
 {{/* The ingesters that begin the control group, as JSON: the first of each zone, then the second of each … Zones have
      as many ingesters as the next one or one more, so all of these are there if there are as many ingesters. */}}
 {{- define "ouro.control" -}}
@@ -68,7 +74,7 @@ helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version | replace "+" "_" }
 {{- slice $names 0 (int .Values.ingester.control) | toJson -}}
 {{- end }}
 
-{{/* The paths that distributors serve, as JSON. Everything else goes to queriers. */}}
+{{/* The paths that distributors serve, as JSON. */}}
 {{- define "ouro.pushPaths" -}}
 {{- list
   "/loki/api/v1/push" "/api/prom/push"
@@ -78,6 +84,14 @@ helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version | replace "+" "_" }
   "/opentelemetry.proto.collector.logs.v1.LogsService/Export"
   "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export"
   "/ingest/lines" "/.well-known/fastly/logging/challenge"
+  | toJson -}}
+{{- end }}
+
+{{/* The paths of queriers that are for tenants, by path type, as JSON. Operators' routes are not among them. */}}
+{{- define "ouro.queryPaths" -}}
+{{- dict
+  "Exact" (list "/" "/ready" "/graph")
+  "Prefix" (list "/loki" "/prometheus" "/api" "/alertmanager" "/ui" "/auth" "/config/tenant")
   | toJson -}}
 {{- end }}
 

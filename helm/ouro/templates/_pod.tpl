@@ -16,6 +16,9 @@ metadata:
   annotations:
     # Restarts pods for the settings that they do not reload.
     ouro/settings: {{ list $atStart $rules | toJson | sha256sum }}
+    {{- if and $stores $values.objects.secret }}
+    ouro/store-secret: {{ include "ouro.storeSecretHash" $root | quote }}
+    {{- end }}
     {{- with $pod.annotations }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
@@ -131,7 +134,6 @@ spec:
         - name: members
           containerPort: 4100
         {{- end }}
-      # The port opens when the log on disk is open, which takes as long as the log is long.
       startupProbe:
         tcpSocket:
           port: http
@@ -172,7 +174,13 @@ spec:
         - name: cache
           mountPath: /cache
         {{- end }}
+        {{- range $i, $name := $pod.secrets }}
+        - {name: secret-{{ $i }}, mountPath: /secrets/{{ $name }}, readOnly: true}
+        {{- end }}
   volumes:
+    {{- range $i, $name := $pod.secrets }}
+    - {name: secret-{{ $i }}, secret: {secretName: {{ $name | quote }}, defaultMode: 0440}}
+    {{- end }}
     {{- if eq .role "compactor" }}
     # For copies of what is merged.
     - name: data

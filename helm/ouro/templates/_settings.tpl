@@ -54,11 +54,9 @@
 {{- $files := dict "ca" "/etc/ouro/tls/ca.crt" "certificate" "/etc/ouro/tls/tls.crt" "key" "/etc/ouro/tls/tls.key" -}}
 {{- $_ := set $settings "tls" (set $files "names" $names) -}}
 {{- end -}}
-{{- if ne .role "ruler" -}}
 {{- $_ := set $settings "limits" $values.limits -}}
 {{- with $values.tenants -}}
 {{- $_ := set $settings "tenants" . -}}
-{{- end -}}
 {{- end -}}
 {{- if and (include "ouro.stores" .role) $values.objects.url -}}
 {{- $_ := set $settings "objects" (dict "url" $values.objects.url "options" $values.objects.options) -}}
@@ -69,7 +67,8 @@
 {{- if eq .role "ingester" -}}
 {{- $control := include "ouro.control" $root | fromJsonArray -}}
 {{- $placement := dict "control" $control "replicas" $values.ingester.replication -}}
-{{- $_ := set $settings "ingester" (dict "placement" $placement) -}}
+{{- $journal := dict "max_size" (include "ouro.journalSize" $values.ingester.volume.size) -}}
+{{- $_ := set $settings "ingester" (dict "placement" $placement "consensus" (dict "journal" $journal)) -}}
 {{- end -}}
 {{- if include "ouro.caches" . -}}
 {{- $disk := dict "folder" "/cache" "size" (printf "%sB" $values.querier.cache) -}}
@@ -79,6 +78,12 @@
 {{- $_ := set $settings "ruler" (dict "folder" "/etc/ouro/rules") -}}
 {{- end -}}
 {{- mergeOverwrite (deepCopy $settings) (deepCopy (get $values .role).settings) | toYaml -}}
+{{- end }}
+
+{{/* 80 % of a volume's size. */}}
+{{- define "ouro.journalSize" -}}
+{{- $number := regexFind "^[0-9]+" . -}}
+{{- printf "%.1f%sB" (mulf $number 0.8) (trimPrefix $number .) -}}
 {{- end }}
 
 {{/* The section `access`. Empty with the default values, so that older images accept the file. */}}

@@ -39,6 +39,9 @@ spec:
       {{- with .Values.networkPolicy.clients }}
       from:
         {{- toYaml . | nindent 8 }}
+        - podSelector:
+            matchLabels:
+              {{- include "ouro.hookSelector" $ | nindent 14 }}
       {{- end }}
 {{- end }}
 {{- if .Values.ingress.enabled }}
@@ -78,11 +81,15 @@ spec:
                 port:
                   name: http
           {{- end }}
-          - path: /
-            pathType: Prefix
+          {{- range $type, $paths := include "ouro.queryPaths" . | fromJson }}
+          {{- range $path := $paths }}
+          - path: {{ $path }}
+            pathType: {{ $type }}
             backend:
               service:
                 name: {{ $name }}-query
                 port:
                   name: http
+          {{- end }}
+          {{- end }}
 {{- end }}

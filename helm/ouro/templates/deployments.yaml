@@ -8,7 +8,10 @@ metadata:
   labels:
     {{- include "ouro.labels" (dict "root" $ "part" $role) | nindent 4 }}
 spec:
-  replicas: {{ (get $.Values $role).replicas }}
+  {{- $service := get $.Values $role }}
+  {{- if not (or (dig "autoscaling" "enabled" false $service) (kindIs "invalid" $service.replicas)) }}
+  replicas: {{ $service.replicas }}
+  {{- end }}
   strategy:
     {{- if eq $role "compactor" }}
     # One at a time holds the lease and works: a new one beside it would wait for it.

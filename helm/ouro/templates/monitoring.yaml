@@ -42,6 +42,28 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  {{- $.Files.Get "alerts.yaml" | nindent 2 }}
+  {{- include "ouro.alerts" $ | nindent 2 }}
+{{- end }}
+{{- end }}
+{{- $files := dict "alerts" (dict "yaml" (include "ouro.alerts" .)) "dashboards" (dict "json" (.Files.Get "dashboard.json")) }}
+{{- range $kind, $file := $files }}
+{{- with get $.Values.monitoring $kind }}
+{{- if .configMap }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "ouro.fullname" $ }}-{{ $kind }}
+  labels:
+    {{- include "ouro.labels" (dict "root" $ "part" "monitoring") | nindent 4 }}
+    {{- with .labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+data:
+  {{- range $extension, $text := $file }}
+  {{ include "ouro.fullname" $ }}-{{ $kind }}.{{ $extension }}: |
+    {{- $text | nindent 4 }}
+  {{- end }}
+{{- end }}
 {{- end }}
 {{- end }}

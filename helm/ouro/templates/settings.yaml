@@ -1,3 +1,6 @@
+{{- if .Release.IsInstall }}
+{{- include "ouro.checkNeighbours" . }}
+{{- end }}
 {{- $roles := ternary (list "single") (list "distributor" "ingester" "querier" "compactor" "ruler") (eq .Values.mode "single") }}
 {{- range $role := $roles }}
 ---

@@ -1,11 +1,7 @@
 {{- $single := eq .Values.mode "single" }}
 {{- $role := ternary "single" "ingester" $single }}
 {{- $service := get .Values $role }}
-{{- $sets := include "ouro.ingesters" . | fromJsonArray }}
-{{- if $single }}
-{{- $sets = list (dict "name" (include "ouro.fullname" .) "zone" "" "replicas" 1) }}
-{{- end }}
-{{- range $set := $sets }}
+{{- range $set := include "ouro.statefulSets" . | fromJsonArray }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -16,16 +12,17 @@ metadata:
 spec:
   replicas: {{ $set.replicas }}
   serviceName: {{ include "ouro.fullname" $ }}-members
-  # An ingester is ready when it knows the shards, which takes a majority of the control group.
+  # An ingester is ready when its replicas have caught up, which takes a majority of the control group.
   podManagementPolicy: Parallel
   updateStrategy:
     {{- if $set.zone }}
     # Kubernetes would restart one pod of each zone at the same time, which is every replica of some shards.
+    # The hook in rollout.yaml restarts them one by one.
     type: OnDelete
     {{- else }}
     type: RollingUpdate
     {{- end }}
-  # Time to catch up, before the next one goes.
+  # A version that fails soon after its start does not reach the next pod.
   minReadySeconds: 15
   selector:
     matchLabels:
@@ -48,5 +45,5 @@ spec:
         {{- end }}
         resources:
           requests:
-            storage: {{ $service.volume.size }}
+            storage: {{ include "ouro.claimSize" (dict "root" $ "name" $set.name "volume" $service.volume) }}
 {{- end }}

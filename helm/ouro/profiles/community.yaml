@@ -1,0 +1,17 @@
+# Hundreds of small tenants in three zones. Set objects.url and ingester.zones. `loadtest run community` is its load.
+access: {mode: tokens}
+limits:
+  ingestion_rate: 256KiB
+  ingestion_burst: 8MiB
+  max_series: 20000
+  retention: {logs: 14d, metrics: 90d}
+  query_memory: 256MiB
+  query_bytes: 16GiB
+  query_timeout: 30s
+distributor: {autoscaling: {enabled: true, maxReplicas: 6}}
+querier: {autoscaling: {enabled: true, maxReplicas: 6}}
+ingester:
+  # The schema refuses these placeholders.
+  zones: [YOUR-FIRST-ZONE, YOUR-SECOND-ZONE, YOUR-THIRD-ZONE]
+ruler: {replicas: 2}
+networkPolicy: {enabled: true}

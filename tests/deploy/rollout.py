@@ -1,0 +1,71 @@
+"""Runs the chart's rollout hook against a fake Kubernetes that enforces the hook's Role and replaces evicted pods."""
+
+from collections.abc import Callable
+
+from api_server import ApiServer, Json
+from manifests import expect, of
+
+# An evicted pod moves on by one phase with each listing.
+NEXT_PHASE = {"terminating": "absent", "absent": "starting", "starting": "ready"}
+
+
+class FakeCluster(ApiServer):
+    """All pods are outdated, the last one is broken, and all volumes are too small."""
+
+    def __init__(self, documents: list[Json]) -> None:
+        super().__init__([])
+        self.rules = of(documents, "Role")[0]["rules"]
+        sets = [item | {"status": {"updateRevision": "new"}} for item in of(documents, "StatefulSet")]
+        self.labels = sets[0]["spec"]["selector"]["matchLabels"]
+        self.phases = {f"{item['metadata']['name']}-{n}": "ready" for item in sets for n in range(item["spec"]["replicas"])}
+        self.phases[max(self.phases)] = "broken"
+        self.claims: list[Json] = [
+            {"kind": "PersistentVolumeClaim", "metadata": {"name": f"data-{pod}", "labels": self.labels},
+             "spec": {"resources": {"requests": {"storage": "1Gi"}}}, "status": {"phase": "Bound"}}
+            for pod in [*self.phases, "of-a-removed-ingester"]]
+        self.lasting = sets + self.claims
+        self.evicted: list[str] = []
+        self.has_budget = False
+
+    def pod(self, name: str, phase: str) -> Json:
+        revision = "new" if name in self.evicted and phase != "terminating" else "old"
+        metadata = {"name": name, "uid": name, "labels": self.labels | {"controller-revision-hash": revision},
+                    "deletionTimestamp": "now" if phase == "terminating" else None}
+        ready = {"type": "Ready", "status": str(phase in ("ready", "terminating"))}
+        return {"kind": "Pod", "metadata": metadata, "status": {"conditions": [ready]}}
+
+    def answer(self, method: str, path: list[str], labels: Json, body: Json) -> tuple[int, Json]:
+        verb = {"GET": "list", "POST": "create", "PATCH": "patch"}[method]
+        if not any(verb in rule["verbs"] and "/".join(path[::2]) in rule["resources"]
+                   and set(path[1:2]) <= set(rule.get("resourceNames", [])) for rule in self.rules):
+            return 403, {"message": f"the Role does not allow to {verb} {path}"}
+        if method == "POST":
+            return self.evict(path[1])
+        self.objects = self.lasting + [self.pod(name, phase) for name, phase in self.phases.items() if phase != "absent"]
+        if path == ["pods"]:
+            self.phases = {name: NEXT_PHASE.get(phase, phase) for name, phase in self.phases.items()}
+        status, found = super().answer(method, path, labels, body)
+        found.update(body)
+        return status, found
+
+    def evict(self, pod: str) -> tuple[int, Json]:
+        if any(phase != "ready" for name, phase in self.phases.items() if name != pod):
+            return 500, {"message": f"{pod} was evicted during {self.phases}"}
+        if not self.has_budget:
+            self.has_budget = True
+            return 429, {}
+        self.evicted.append(pod)
+        self.phases[pod] = "terminating"
+        return 201, {}
+
+
+def check_rollout(documents: list[Json], run_program: Callable[[list[str]], str]) -> None:
+    [job] = of(documents, "Job")
+    args = job["spec"]["template"]["spec"]["containers"][0]["args"]
+    args = [arg for arg in args if not arg.startswith(("--address", "--token-file", "--ca-file"))]
+    with FakeCluster(documents) as cluster:
+        run_program([*args, f"--address={cluster.url}", "--interval=1ms", "--timeout=1m"])
+    expect("the rollout", sorted(cluster.evicted) == sorted(cluster.phases), f"evicted {cluster.evicted}")
+    expect("the rollout", set(cluster.phases.values()) == {"ready"}, f"ended during {cluster.phases}")
+    sizes = {claim["spec"]["resources"]["requests"]["storage"] for claim in cluster.claims[:-1]}
+    expect("the rollout", sizes == {str(100 << 30)}, f"left volumes of {sizes}")
