@@ -5,7 +5,7 @@ use crate::error::QueryError;
 use crate::execution::request_scope::{RequestOrigin, set_request_origin};
 use crate::querier::Querier;
 use axum::body::Bytes;
-use axum::extract::{FromRequest, FromRequestParts, RawPathParams, Request};
+use axum::extract::{FromRequest, FromRequestParts, MatchedPath, RawPathParams, Request};
 use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
@@ -56,13 +56,14 @@ impl FromRequest<Querier> for ApiRequest {
             .map_err(|error| (transport::status::http_status(error.reason()), error.to_string()).into_response())?;
         let path = RawPathParams::from_request_parts(&mut parts, querier).await.map_err(IntoResponse::into_response)?;
         let path_name = path.iter().map(|(_, value)| value).collect();
+        let route = parts.extensions.get().cloned();
         let (headers, uri) = (std::mem::take(&mut parts.headers), parts.uri.clone());
         let body = Bytes::from_request(Request::from_parts(parts, body), querier)
             .await
             .map_err(IntoResponse::into_response)?;
         let params = RequestParams::parse(uri.query(), &headers, &body);
         let request = ApiRequest { querier: querier.clone(), caller, params, headers, body, path_name };
-        set_request_origin(request.describe_origin(uri.path()));
+        set_request_origin(request.describe_origin(route));
         Ok(request)
     }
 }
@@ -73,7 +74,7 @@ impl ApiRequest {
         Ok(tenancy::admit_reads(&self.querier.state.limits, &self.caller)?)
     }
 
-    fn describe_origin(&self, path: &str) -> RequestOrigin {
+    fn describe_origin(&self, route: Option<MatchedPath>) -> RequestOrigin {
         let shorten = |text: &str| text[..text.floor_char_boundary(MAX_LOGGED_BYTES)].to_owned();
         let header = |name: &str| self.headers.get(name)?.to_str().ok().map(shorten);
         let times = ["time", "start", "end", "since", "step"].into_iter();
@@ -82,7 +83,7 @@ impl ApiRequest {
             caller: self.caller.credential().map(|credential| credential.name.clone()),
             request_id: header(REQUEST_ID_HEADER),
             dashboard: header("x-dashboard-uid"),
-            path: shorten(path),
+            route,
             query: self.params.get("query").or(self.params.get("match[]")).map(shorten),
             range: shorten(&range.join("&")),
         }

@@ -112,7 +112,7 @@ impl Drop for RunningQuery<'_> {
                     caller = self.origin.caller,
                     request_id = self.origin.request_id,
                     dashboard = self.origin.dashboard,
-                    path = self.origin.path,
+                    route = self.origin.route.as_ref().map(|route| route.as_str()),
                     query = self.origin.query,
                     range = self.origin.range,
                     ?took,

@@ -2,7 +2,7 @@
 //! the response is sent.
 
 use axum::body::Body;
-use axum::extract::Request;
+use axum::extract::{MatchedPath, Request};
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::middleware::Next;
 use axum::response::Response;
@@ -29,7 +29,7 @@ pub struct RequestOrigin {
     pub request_id: Option<String>,
     /// The id of a dashboard in Grafana.
     pub dashboard: Option<String>,
-    pub path: String,
+    pub route: Option<MatchedPath>,
     pub query: Option<String>,
     /// The parameters for time, as they were sent.
     pub range: String,
