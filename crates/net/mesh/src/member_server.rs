@@ -63,6 +63,8 @@ pub(crate) async fn serve(
             serve_connection(stream, acceptor, routes, closed).await;
         });
     }
+    // New connections are refused at once, instead of waiting for a handshake that never comes.
+    drop(listener);
     while connections.join_next().await.is_some() {}
 }
 
