@@ -31,8 +31,10 @@ pub fn push_headers() -> HeaderMap {
 
 impl SelfObserver {
     pub async fn run(mut self) {
-        // Push early for the first time, so that a new user's first query has results.
-        tokio::time::sleep(Duration::from_millis(200).min(self.interval)).await;
+        // Push early for the first time, so that a new user's first query has results. A cluster is not ready
+        // that soon.
+        let first_pause = Duration::from_millis(if self.instance.is_some() { 10_000 } else { 200 });
+        tokio::time::sleep(first_pause.min(self.interval)).await;
         let (mut unsent, mut described) = (Vec::new(), None::<Instant>);
         loop {
             self.push_lines(&mut unsent).await;
