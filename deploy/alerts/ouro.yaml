@@ -112,7 +112,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} has {{ $value | humanizePercentage }} of the pushes on their way that it may have'
+          summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory for pushes in flight'
           description: >-
             Above distributor.inflight or ingester.memory.in_flight, pushes get 503. Look for slow ingesters with `ouro
             shards`.
