@@ -28,7 +28,7 @@ pub fn member_settings(role: Role, data: &Path, push_url: &str) -> anyhow::Resul
 pub async fn save_dashboard(query_url: &str) {
     let saved = async {
         let client = client::http::http_client_builder(query_url).timeout(SAVE_TIMEOUT).build()?;
-        let url = format!("{query_url}/api/v1/ouro/dashboards/ouro");
+        let url = format!("{query_url}/api/v1/ouro/dashboards/ouro-cluster");
         let request = |method| client.request(method, &url).header(tenancy::TENANT_HEADER, OURO_TENANT);
         if request(http::Method::GET).send().await?.status() == http::StatusCode::NOT_FOUND {
             request(http::Method::PUT).body(DASHBOARD).send().await?.error_for_status()?;
