@@ -3,6 +3,7 @@
 //! ingesters vote, the others are learners.
 
 mod alerting;
+mod backup;
 mod credentials;
 pub(crate) mod deletes;
 mod elections;

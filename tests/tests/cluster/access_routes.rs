@@ -43,12 +43,12 @@ const ROUTES: &[(&str, &str, &str)] = &[
     (EDITABLE, "", "/api/v2/alerts /api/v1/ouro/dashboards/{id}"),
     ("manager admin", "", "/api/v1/alerts"),
     ("monitor admin", "", "/metrics"),
-    ("admin", "", "/config /flush /catalog /ring"),
+    ("admin", "", "/config /flush /snapshot /catalog /ring /ring/drain/{member}"),
     ("admin", "/compactor/", "status expired delete_tenant delete_tenant_status"),
     ("admin", "/api/v1/ouro/", "sessions sessions/{id} groups groups/{name}"),
 ];
 /// Served only on the port for members.
-const MEMBER_ROUTES: [&str; 2] = ["/ruler/groups", "/ruler/alerts"];
+const MEMBER_ROUTES: [&str; 3] = ["/ruler/groups", "/ruler/alerts", "/distributor/accepted"];
 
 fn routes() -> impl Iterator<Item = (String, &'static str)> {
     ROUTES
@@ -84,7 +84,7 @@ fn every_route_has_an_entry() {
     for folder in ["../crates", "../services"] {
         find_routes(&Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), &mut found);
     }
-    let listed = routes().map(|(route, _)| route).chain(MEMBER_ROUTES.map(str::to_owned)).collect();
+    let listed = routes().map(|(route, _)| route).chain(MEMBER_ROUTES.map(String::from)).collect();
     let different: Vec<_> = found.symmetric_difference(&listed).collect();
     assert!(different.is_empty(), "ROUTES and the sources differ in {different:?}");
 }
@@ -167,7 +167,7 @@ async fn all_routes_of_a_single_process_check_rights() {
     let credentials = create_credentials(&process.client(), home.data()).await;
     let mut unseen = routes().map(|(route, _)| route).collect();
     walk_routes(process.client(), &credentials, &mut unseen).await;
-    assert_eq!(Vec::from_iter(unseen), ["/ring"]);
+    assert_eq!(Vec::from_iter(unseen), ["/ring", "/ring/drain/{member}"]);
 }
 
 #[tokio::test]
