@@ -16,7 +16,7 @@ export default defineConfig(({ command }) => ({
   },
   server: {
     host: "127.0.0.1",
-    proxy: { "^/(api|auth|loki|prometheus)": { target: server, ws: true } },
+    proxy: { "^/(alertmanager|api|auth|loki|prometheus)": { target: server, ws: true } },
   },
   test: {
     projects: [

@@ -7,7 +7,6 @@ import {
   nowSeconds,
   openPage,
   pushMetrics,
-  savePicture,
   startOuro,
   waitUntilLoaded,
 } from "./harness";
@@ -50,7 +49,7 @@ beforeAll(async () => {
 });
 
 test("rules are listed by urgency, with labels, graph and a link to silence", async () => {
-  const page = await openPage(ouro.pageUrl("alerts", { tenant, refresh: "off" }));
+  const page = await openPage(ouro.pageUrl("alerts", { tenant, refresh: "off" }), { expectedErrors: /status of 503/ });
   const states = () => page.locator(".disclosure .badge").allTextContents();
   const refreshed = () =>
     page
@@ -69,7 +68,6 @@ test("rules are listed by urgency, with labels, graph and a link to silence", as
   await firing.getByRole("button", { name: "threshold" }).waitFor();
   await checkAccessibility(page);
   await checkFitsPhone(page);
-  await savePicture(page, "alerts");
 
   await page.getByRole("searchbox").fill("host=web-1");
   await expect.poll(states).toEqual(["pending"]);

@@ -8,7 +8,9 @@ const embedded = await startOuro({ web: { folder: "" } });
 const tenant = "shell";
 
 test("a range is typed in the reader's zone, stays across pages, and is undone by going back", async () => {
-  const page = await openPage(ouro.pageUrl("", { tenant, from: "tomorrow" }));
+  const page = await openPage(ouro.pageUrl("", { tenant, from: "tomorrow" }), {
+    expectedErrors: /status of 503.*alertmanager/,
+  });
   await page.getByRole("button", { name: /Last 1 h CES?T/ }).press("Enter");
   await checkAccessibility(page);
   await page.getByLabel("To", { exact: true }).fill("2024-07-01 15:00");

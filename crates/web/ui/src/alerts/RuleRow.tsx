@@ -1,18 +1,17 @@
 // A rule and its alerts, with all their labels in sight.
 
-import { parseSampleValue } from "../api/grid";
-import type { Labels } from "../api/query";
-import { ExternalLink } from "../components/ExternalLink";
-import { formatNumber, plural } from "../format/number";
-import { formatAgo, formatTime } from "../format/time";
-import { setParams, useParams } from "../shell/router";
-import { useSession } from "../shell/session";
+import { plural } from "../format/number";
+import { formatDuration } from "../format/time";
+import { pageUrl, setParams, useParams } from "../shell/router";
+import { AlertRow } from "./AlertRow";
+import { GroupButtons } from "./GroupEditor";
+import type { DeliveryState } from "./notifications/delivery";
 import { RuleGraph } from "./RuleGraph";
-import { type ActiveAlert, activeSince, type ListedRule, silenceUrl, STATUS_TONES } from "./rules";
+import { type ListedRule, STATUS_TONES } from "./rules";
 
 const MAX_ALERTS_WHEN_CLOSED = 5;
 
-export function RuleRow({ rule }: { rule: ListedRule }) {
+export function RuleRow({ rule, delivery }: { rule: ListedRule; delivery: DeliveryState }) {
   const isOpen = useParams().get("rule") === rule.id;
   const alerts = isOpen ? rule.alerts : rule.alerts.slice(0, MAX_ALERTS_WHEN_CLOSED);
   const hidden = rule.alerts.length - alerts.length;
@@ -29,7 +28,7 @@ export function RuleRow({ rule }: { rule: ListedRule }) {
       <div class="rule-detail">
         {rule.lastError && <p class="notice error">{rule.lastError}</p>}
         {alerts.map((alert) => (
-          <AlertRow key={JSON.stringify(alert.labels)} alert={alert} isOpen={isOpen} />
+          <AlertRow key={JSON.stringify(alert.labels)} rule={rule} alert={alert} delivery={delivery} isOpen={isOpen} />
         ))}
         {hidden > 0 && (
           <p>
@@ -38,45 +37,27 @@ export function RuleRow({ rule }: { rule: ListedRule }) {
             </button>
           </p>
         )}
+        {isOpen && <RuleDefinition rule={rule} />}
         {isOpen && <RuleGraph rule={rule} />}
       </div>
     </li>
   );
 }
 
-function AlertRow({ alert, isOpen }: { alert: ActiveAlert; isOpen: boolean }) {
-  const { alertmanager_url, tenant } = useSession();
-  const { summary, ...annotations }: Labels = alert.annotations ?? {};
-  const labels = Object.entries(alert.labels).filter(([name]) => name !== "alertname");
-  const since = activeSince(alert);
-
+function RuleDefinition({ rule }: { rule: ListedRule }) {
+  const { query, group, duration, signal = "metrics" } = rule;
+  const origins = { file: "the file", shipped: "Ouro's rule set", mimir: "the namespace", loki: "the Loki namespace" };
   return (
-    <div>
+    <>
+      <pre class="code-block">{query}</pre>
       <div class="row">
-        <div class="row alert-labels">
-          {labels.map(([name, value]) => (
-            <code key={name} class="badge">
-              {name}={value}
-            </code>
-          ))}
-          {summary}
-        </div>
-        <code title={`Value: ${alert.value}`}>{formatNumber(parseSampleValue(alert.value))}</code>
-        <span class="muted small">
-          {alert.state}, active since {formatTime(since)} ({formatAgo(since)})
-        </span>
-        {alertmanager_url && (
-          <ExternalLink class="button small" href={silenceUrl(alertmanager_url, alert.labels, tenant)}>
-            Silence
-          </ExternalLink>
-        )}
+        <p class="muted small alert-labels">
+          From {origins[group.source ?? "file"]} {group.file}; evaluated every {formatDuration(group.interval)}
+          {duration ? `; fires after ${formatDuration(duration)}` : ""}.{" "}
+          <a href={pageUrl(signal, { query })}>Open in {signal === "logs" ? "Logs" : "Metrics"}</a>
+        </p>
+        <GroupButtons group={group} />
       </div>
-      {isOpen &&
-        Object.entries(annotations).map(([name, text]) => (
-          <p key={name} class="small">
-            <span class="muted">{name}:</span> <ExternalLink href={text}>{text}</ExternalLink>
-          </p>
-        ))}
-    </div>
+    </>
   );
 }

@@ -1,19 +1,33 @@
-// Thresholds of rules.
+// Thresholds of rules, and the lines behind their alerts.
 
 import { expect, test } from "vitest";
-import { splitThreshold } from "./rules";
+import { linesQuery, splitThreshold } from "./rules";
 
 test.each([
   ["up < 1", "up", 1],
   ["a / b\n>= 1e-02\n", "a / b", 0.01],
+  ['(rate({a="b"} |= ") or #"[1m]) > 2)', 'rate({a="b"} |= ") or #"[1m])', 2],
   ["count(a > 1) > -2.5", "count(a > 1)", -2.5],
 ])("%j has a threshold", (query, expression, threshold) => {
   expect(splitThreshold(query)).toEqual({ expression, threshold });
 });
 
-test.each(["", "up == 0", "a > 1 and b > 2", "a > bool 1", "a > 2 * 3", "count(a > 1)", "a # > 1"])(
+test.each(["", "up == 0", "a > 1 and b > 2", "a > bool 1", "a > 2 * 3", "count(a > 1)", "a # > 1", "(a) / (b > 1)"])(
   "%j has none",
   (query) => {
     expect(splitThreshold(query)).toEqual({ expression: query });
   },
 );
+
+test.each([
+  ['sum by (app) (rate({app=~".+"} |= ")[" [5m])) / rate({b="c"}[5m])', '{app="shop"} |= ")["'],
+  ['rate({a="b"}[5m] offset 1h != "x" | json)', '{a="b"} != "x" | json | app="shop"'],
+  ['rate(({a="b"} | (x="1" or y="2"))[5m] offset 1h)', '{a="b"} | (x="1" or y="2") | app="shop"'],
+  ['max_over_time({app="shop"} | logfmt | unwrap bytes(size) | __error__="" [1m]) by (app)', '{app="shop"} | logfmt'],
+  ["vector(1)", null],
+])("the lines behind %s", (query, expected) => {
+  const labels = { severity: "page" };
+  expect(linesQuery({ name: "A", signal: "logs", query, labels }, { ...labels, alertname: "A", app: "shop" })).toBe(
+    expected,
+  );
+});

@@ -2,6 +2,7 @@
 
 import type { Labels } from "../api/query";
 import { formatLabels } from "../format/labels";
+import { firstLogQuery, joinQuery, withFilter } from "../logs/query";
 
 export interface ActiveAlert {
   labels: Labels;
@@ -14,18 +15,23 @@ export interface ActiveAlert {
 interface ApiRule {
   name: string;
   query: string;
+  signal?: "logs" | "metrics";
   /** Recording rules have none. */
   state?: "firing" | "pending" | "inactive" | "unknown";
   /** The rule's `for`, in seconds. */
   duration?: number;
   labels?: Labels;
   alerts?: ActiveAlert[];
+  health?: "ok" | "err" | "unknown";
   lastError?: string;
 }
 
 export interface RuleGroup {
   name: string;
+  /** The namespace, if the group has a `source`. */
   file: string;
+  /** Groups from files have none. */
+  source?: "mimir" | "loki" | "shipped";
   interval: number;
   rules: ApiRule[];
 }
@@ -54,12 +60,17 @@ export function listRules(groups: RuleGroup[]): ListedRule[] {
       ...rule,
       group,
       // Names of rules need not be unique.
-      id: `${group.file}/${group.name}/${index}`,
-      status: rule.lastError && rule.state !== "firing" ? "broken" : (rule.state ?? "recording"),
+      id: `${group.source ?? "file"}/${group.file}/${group.name}/${index}`,
+      status: statusOf(rule),
       alerts: (rule.alerts ?? []).toSorted((a, b) => activeSince(a) - activeSince(b)),
     })),
   );
   return rules.toSorted((a, b) => urgency(a) - urgency(b));
+}
+
+function statusOf({ state, health, lastError }: ApiRule): ListedRule["status"] {
+  if (lastError && state !== "firing") return "broken";
+  return state === "inactive" && health === "unknown" ? "unknown" : (state ?? "recording");
 }
 
 export function activeSince(alert: ActiveAlert): number {
@@ -72,12 +83,37 @@ export function searchText({ name, group, labels = {}, alerts }: ListedRule): st
   return [name, group.name, ...pairs.map((pair) => pair.join("="))].join(" ");
 }
 
+const STRING_LITERAL = /"(?:[^"\\]|\\.)*"|`[^`]*`/g;
+
+/** The server prints each binary operation of LogQL in parentheses. */
+function withoutParentheses(query: string): string {
+  const inner = /^\((.*)\)$/s.exec(query)?.[1] ?? query;
+  let depth = 0;
+  for (const character of inner.replace(STRING_LITERAL, "")) {
+    depth += Number(character === "(") - Number(character === ")");
+    if (depth < 0) return query;
+  }
+  return inner;
+}
+
 /** Splits `expression > 5`, so that a graph can also show the values on the good side of the threshold. */
 export function splitThreshold(query: string): { expression: string; threshold?: number } {
-  const match = query.trim().match(/^(.+?)\s*[<>]=?\s*(-?\d*\.?\d+(?:e[+-]?\d+)?)$/is);
+  const match = withoutParentheses(query.trim()).match(/^(.+?)\s*[<>]=?\s*(-?\d*\.?\d+(?:e[+-]?\d+)?)$/is);
   // Set operators bind less tightly than the comparison, and a comment could contain it.
-  if (!match || /\b(and|or|unless)\b|#/i.test(query)) return { expression: query };
+  if (!match || /\b(and|or|unless)\b|#/i.test(query.replace(STRING_LITERAL, ""))) return { expression: query };
   return { expression: match[1], threshold: Number(match[2]) };
+}
+
+/** Returns LogQL for the lines behind an alert of a log rule. Labels that the rule adds are not in the lines. */
+export function linesQuery(rule: ApiRule, alertLabels: Labels): string | null {
+  let query = rule.signal === "logs" ? firstLogQuery(rule.query) : null;
+  if (!query) return null;
+  for (const [name, value] of Object.entries(alertLabels)) {
+    if (name === "alertname" || Object.hasOwn(rule.labels ?? {}, name)) continue;
+    const isSelected: boolean = query.matchers.some((matcher) => matcher.startsWith(`${name}=`));
+    query = withFilter(query, { name, value, source: isSelected ? "label" : "pipeline" }, "=");
+  }
+  return joinQuery(query);
 }
 
 /** The ruler adds the label `tenant`. Without it, the silence would match the alerts of other tenants too. */

@@ -8,7 +8,7 @@ export interface RequestOptions {
   signal?: AbortSignal;
   method?: "GET" | "POST" | "PUT" | "DELETE";
   headers?: Record<string, string>;
-  /** Sent as JSON. */
+  /** Sent as JSON, unless it is a `Blob`. */
   body?: unknown;
   /** By default the tenant in the URL; `null` sends none. */
   tenant?: string | null;
@@ -39,13 +39,14 @@ export async function request(path: string, options: RequestOptions = {}): Promi
   const { params = {}, signal, method, body, tenant = route.value.params.get("tenant") } = options;
   const headers = new Headers(options.headers);
   if (tenant) headers.set("X-Scope-OrgID", tenant);
-  if (body !== undefined) headers.set("Content-Type", "application/json");
+  const payload = body instanceof Blob ? body : JSON.stringify(body);
+  if (typeof payload === "string") headers.set("Content-Type", "application/json");
 
   const form = withParams(params);
   const needsForm = /\/query(_range)?$/.test(path) && form.toString().length > MAX_QUERY_STRING_BYTES;
   const pending = needsForm
     ? fetch(serverUrl(path), { signal, headers, method: "POST", body: form })
-    : fetch(serverUrl(path, params), { signal, headers, method, body: JSON.stringify(body) });
+    : fetch(serverUrl(path, params), { signal, headers, method, body: payload });
   const response = await pending.catch((error: unknown) => {
     throw signal?.aborted ? error : new ApiError("Cannot reach the server. Check that it runs, then try again.", 0);
   });
@@ -66,11 +67,18 @@ export async function requestData<T>(path: string, options?: RequestOptions): Pr
   return (await requestJson<{ data: T }>(path, options)).data;
 }
 
-/** Prometheus' routes wrap the text in JSON; the others do not. */
+/** Prometheus' routes wrap the text in a JSON object, Alertmanager's in a JSON string, and the others not at all. */
 function errorText(body: string): string {
   try {
-    return String(JSON.parse(body).error ?? body);
+    const json = JSON.parse(body);
+    return typeof json === "string" ? json : String(json.error ?? body);
   } catch {
     return body.trim();
   }
+}
+
+/** For `catch`: turns the status 404 into `null`. */
+export function nullIfMissing(error: unknown): null {
+  if (error instanceof ApiError && error.status === 404) return null;
+  throw error;
 }

@@ -7,10 +7,12 @@ interface DialogProps {
   title: string;
   onClose: () => void;
   isWide?: boolean;
+  /** Asks before it closes. */
+  hasUnsavedChanges?: boolean;
   children: ComponentChildren;
 }
 
-export function Dialog({ title, onClose, isWide, children }: DialogProps) {
+export function Dialog({ title, onClose, isWide, hasUnsavedChanges, children }: DialogProps) {
   const ref = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => {
     const dialog = ref.current!;
@@ -19,18 +21,30 @@ export function Dialog({ title, onClose, isWide, children }: DialogProps) {
     return () => dialog.close();
   }, []);
 
+  function close() {
+    if (!hasUnsavedChanges || confirm("Discard your changes?")) onClose();
+  }
+
+  // Browsers let a page prevent only the first of several `cancel` events, but every key.
+  function guardEscape(event: KeyboardEvent) {
+    if (event.key !== "Escape" || !hasUnsavedChanges) return;
+    event.preventDefault();
+    close();
+  }
+
   return (
     <dialog
       ref={ref}
       class={isWide ? "wide" : undefined}
       aria-label={title}
       onCancel={(event) => event.target === ref.current && onClose()}
-      onMouseDown={(event) => event.target === ref.current && onClose()}
+      onKeyDown={guardEscape}
+      onMouseDown={(event) => event.target === ref.current && close()}
     >
       <div class="stack">
         <h2>{title}</h2>
         {children}
-        <button type="button" class="quiet dialog-close" aria-label="Close" onClick={onClose}>
+        <button type="button" class="quiet dialog-close" aria-label="Close" onClick={close}>
           ×
         </button>
       </div>

@@ -43,6 +43,22 @@ export function splitQuery(text: string): LogQuery | null {
   };
 }
 
+/** Returns the first log query inside a metric query, without `unwrap` and what follows it. */
+export function firstLogQuery(metricQuery: string): LogQuery | null {
+  const tokens: string[] = metricQuery.match(TOKEN) ?? [];
+  let [text, depth, isInRange] = ["", 0, false];
+  for (const token of tokens.slice(tokens.indexOf("{"))) {
+    depth += Number(token === "(") - Number(token === ")");
+    if (depth < 0) break;
+    // The range and its offset stand before the stages or after them.
+    isInRange = token === "[" || (isInRange && !/^[|!]/.test(token));
+    if (!isInRange) text += token;
+  }
+  const query = splitQuery(text);
+  const unwrap = query?.stages.findIndex((stage) => /^\|\s*unwrap\s/.test(stage)) ?? -1;
+  return query && unwrap >= 0 ? { ...query, stages: query.stages.slice(0, unwrap) } : query;
+}
+
 const beginsStage = (token: string, stage: string) =>
   token.startsWith("|") || (token.startsWith("!") && !OPEN_COMPARISON.test(stage));
 

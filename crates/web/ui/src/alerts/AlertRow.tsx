@@ -1,0 +1,84 @@
+// An alert with its labels, and whether anybody hears of it.
+
+import { Fragment } from "preact";
+import { parseSampleValue } from "../api/grid";
+import type { Labels } from "../api/query";
+import { ExternalLink } from "../components/ExternalLink";
+import { formatNumber } from "../format/number";
+import { formatAgo, formatTime } from "../format/time";
+import { pageUrl } from "../shell/router";
+import { useSession } from "../shell/session";
+import { type DeliveryState, deliveryOf } from "./notifications/delivery";
+import { type ActiveAlert, activeSince, linesQuery, type ListedRule, silenceUrl } from "./rules";
+import { SilenceButton } from "./silences/SilenceForm";
+
+interface AlertRowProps {
+  rule: ListedRule;
+  alert: ActiveAlert;
+  delivery: DeliveryState;
+  isOpen: boolean;
+}
+
+export function AlertRow({ rule, alert, delivery, isOpen }: AlertRowProps) {
+  const { alertmanager_url, tenant } = useSession();
+  const { summary, ...annotations }: Labels = alert.annotations ?? {};
+  const labels = Object.entries(alert.labels).filter(([name]) => name !== "alertname");
+  const since = activeSince(alert);
+  const query = linesQuery(rule, alert.labels);
+  const { silence, isInhibited, isUnrouted, sentLabels } = deliveryOf(alert, delivery);
+
+  return (
+    <div>
+      <div class="row">
+        <div class="row alert-labels">
+          {labels.map(([name, value]) => (
+            <code key={name} class="badge">
+              {name}={value}
+            </code>
+          ))}
+          {summary}
+          {silence && (
+            <a class="badge accent" title={silence.comment} href={pageUrl("alerts", { view: "silences" })}>
+              silenced until {formatTime(Date.parse(silence.endsAt) / 1000)}
+            </a>
+          )}
+          {isInhibited && <span class="badge accent">inhibited by another alert</span>}
+          {isUnrouted && !alertmanager_url && <span class="badge warning">notifies nobody</span>}
+        </div>
+        <code title={`Value: ${alert.value}`}>{formatNumber(parseSampleValue(alert.value))}</code>
+        <span class="muted small">
+          {alert.state}, active since {formatTime(since)} ({formatAgo(since)})
+        </span>
+        {query && (
+          <a class="button small" href={pageUrl("logs", { query })}>
+            Lines
+          </a>
+        )}
+        {alertmanager_url ? (
+          <ExternalLink class="button small" href={silenceUrl(alertmanager_url, alert.labels, tenant)}>
+            Silence
+          </ExternalLink>
+        ) : (
+          <SilenceButton class="small" label="Silence" labels={sentLabels} />
+        )}
+      </div>
+      {isOpen && <Annotations annotations={annotations} />}
+    </div>
+  );
+}
+
+function Annotations({ annotations }: { annotations: Labels }) {
+  const texts = Object.entries(annotations).map(([name, text]) => [name, text.trimEnd()]);
+  return (
+    <dl class="alert-annotations small">
+      {texts.map(([name, text]) => (
+        <Fragment key={name}>
+          <dt class="muted">{name}</dt>
+          <dd class={text.includes("\n") ? "mono" : undefined}>
+            {/\s/.test(text) ? text : <ExternalLink href={text}>{text}</ExternalLink>}
+          </dd>
+        </Fragment>
+      ))}
+    </dl>
+  );
+}

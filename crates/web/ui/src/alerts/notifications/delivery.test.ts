@@ -1,0 +1,22 @@
+// Finding the alert of a rule among Alertmanager's.
+
+import { expect, test } from "vitest";
+import type { Labels } from "../../api/query";
+import { findRouted } from "./delivery";
+
+const SENT: Labels[] = [
+  { host: "a", disk: "1", tenant: "t" },
+  { host: "a", tenant: "t" },
+  { host: "a", tenant: "u" },
+];
+
+test.each<[Labels, Labels | undefined]>([
+  [{ host: "a", disk: "1" }, SENT[0]],
+  [{ host: "a" }, SENT[1]],
+  [{ host: "a", tenant: "u" }, SENT[2]],
+  [{ disk: "1", tenant: "overwritten" }, SENT[0]],
+  [{ host: "b" }, undefined],
+])("%j was sent as %j", (own, sent) => {
+  const alerts = SENT.map((labels) => ({ labels }));
+  expect(findRouted(own, alerts)?.labels).toBe(sent);
+});
