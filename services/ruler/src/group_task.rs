@@ -23,7 +23,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenancy::LimitTable;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -114,8 +114,7 @@ impl GroupTask {
                     Ok(()) => continue,
                     Err(_) => return,
                 },
-                () = sleep(until_next(unix_millis(), last, interval)) => {}
-                () = self.catch_up() => {}
+                () = self.catch_up(Instant::now() + until_next(unix_millis(), last, interval)) => {}
             }
             let now = unix_millis();
             let time = now - now.rem_euclid(interval);
@@ -167,7 +166,7 @@ impl GroupTask {
         }
         let alerts = services.notifier.enqueue(&self.group.tenant, &outcome.due_alerts);
         self.outbox.add(alerts, time);
-        // A group that takes longer than its interval never gets to `catch_up`.
+        // A group that takes longer than its interval has no time in `catch_up`.
         self.deliver_within(DELIVERY_TIMEOUT.min(self.group.interval / 10)).await;
         Ok(())
     }
@@ -177,20 +176,22 @@ impl GroupTask {
         self.queue.check_budget(budget, self.took, self.group.interval)
     }
 
-    /// Never returns, and can be dropped at any point.
-    async fn catch_up(&mut self) {
-        // A step that does not fit between two evaluations would be begun again and again.
+    /// Returns when the next evaluation is due and no step of the backfill is running. Can be dropped at any point.
+    async fn catch_up(&mut self, due: Instant) {
+        // A step that does not fit between two evaluations would cause the next gap.
         let has_time = self.took < self.group.interval / 2 && self.check_budget().is_ok();
         let GroupTask { services, group, lease, queue, memory, backfill, outbox, .. } = self;
         let filled = async {
-            while has_time && backfill.is_due() && lease.check().is_ok() {
+            while has_time && Instant::now() < due && backfill.is_due() && lease.check().is_ok() {
                 if !queue.run(backfill.step(&services.evaluator, group, lease, memory)).await {
                     backfill.wait_for_agents(group);
                 }
             }
         };
-        futures::future::join(outbox.deliver(&services.dispatchers, &group.tenant, lease), filled).await;
-        std::future::pending().await
+        let _ =
+            futures::future::join(timeout_at(due, outbox.deliver(&services.dispatchers, &group.tenant, lease)), filled)
+                .await;
+        sleep_until(due).await;
     }
 
     async fn deliver_within(&mut self, patience: Duration) {
