@@ -263,6 +263,9 @@ tests:
       - {series: 'ouro_tls_failed_reloads_total', values: '0x30 1+1x60'}
       - {series: 'ouro_tls_refused_total{reason="expired"}', values: '0x30 1+1x60'}
       - {series: 'ouro_query_failures_total', values: '0x30 1+1x60'}
+      - {series: 'ouro_receiver_notifications_total{config="operator", outcome="failed"}', values: '0x30 1+1x60'}
+      - {series: 'ouro_receiver_notifications_total{config="tenant", outcome="failed"}', values: '0+1x90'}
+      - {series: 'ouro_notification_file_fault', values: '0x30 1x60'}
       - {series: 'ouro_rule_failures_total', values: '0x30 1+1x60'}
       - {series: 'ouro_tls_refused_total{reason="timeout"}', values: '0+1x90'}
       - {series: 'ouro_object_store_away', values: '0x90'}
@@ -288,7 +291,8 @@ tests:
           - {labels: '{alertname="OuroRulesFailing"}', value: 1}
           - {labels: '{alertname="OuroCredentialsStale"}', value: 1}
           - {labels: '{alertname="OuroRoleMissing"}', value: 1}
-          - {labels: '{alertname="OuroMemberLost"}', value: 1}
+          - {labels: '{alertname="OuroNotificationsFailing"}', value: 1}
+          - {labels: '{alertname="OuroNotificationFileBad"}', value: 1}
           - {labels: '{alertname="OuroMembersDisagree"}', value: 1}
           - {labels: '{alertname="OuroCertificateEndsNow"}', value: 1}
       - expr: count by (alertname, instance, tenant, signal) (ALERTS{alertstate="firing", alertname!="OuroNotScraped"})

@@ -175,7 +175,7 @@ groups:
 
       - alert: OuroMemberLost
         expr: |
-          max by (namespace, job, role) (ouro_members)
+          max by (namespace, job, role) (ouro_members{role!~"distributor|querier"})
             < max by (namespace, job, role) (max_over_time(ouro_members[3h]))
         for: 10m
         labels: {severity: warning}
@@ -358,6 +358,26 @@ groups:
             The ruler keeps the previous groups of such a file until it restarts. Its log names the mistake.
           runbook: docs/runbook.md#ourorulefilebad
 
+      - alert: OuroNotificationsFailing
+        expr: increase(ouro_receiver_notifications_total{config="operator", outcome="failed"}[5m]) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} cannot notify a receiver by {{ $labels.integration }}'
+          description: >-
+            Nobody learns of the alerts for this receiver. The ruler retries, and its log has the reason.
+          runbook: docs/runbook.md#ouronotificationsfailing
+
+      - alert: OuroNotificationFileBad
+        expr: ouro_notification_file_fault == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot use ruler.notifications.file'
+          description: >-
+            The ruler keeps the previous configuration, but would not start again. Its log names the mistake.
+          runbook: docs/runbook.md#ouronotificationfilebad
+
       - alert: OuroAlertsNotSent
         expr: increase(ouro_notifications_total{outcome=~"failed|dropped"}[15m]) > 0
         for: 10m
@@ -389,6 +409,7 @@ groups:
           sum by (namespace, job, tenant) (rate(ouro_tenant_pushed_bytes_total[5m])) > 1024 * 1024
             unless sum by (namespace, job, tenant) (rate(ouro_tenant_pushed_bytes_total[5m]))
               < 5 * sum by (namespace, job, tenant) (rate(ouro_tenant_pushed_bytes_total[1h] offset 1h))
+            and on (namespace, job) ouro_tenant_pushed_bytes_total offset 2h
         for: 15m
         labels: {severity: warning}
         annotations:

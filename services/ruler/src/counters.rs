@@ -38,11 +38,15 @@ impl RulerCounters {
         ] {
             out.counter(name, help, &[], count.load(Ordering::Relaxed));
         }
-        // Counters have whole numbers here, so the sum of seconds is a gauge.
         let seconds = self.evaluation_micros.load(Ordering::Relaxed) as f64 / 1e6;
-        out.gauge("ouro_rule_groups_seconds_total", "How long groups were evaluated in all.", &[], seconds);
+        out.float_counter("ouro_rule_groups_seconds_total", "How long groups were evaluated in all.", &[], seconds);
         let lag = self.lag_millis.load(Ordering::Relaxed) as f64 / 1e3;
-        out.gauge("ouro_rule_groups_lag_seconds_total", "Time from when groups were due to their end.", &[], lag);
+        out.float_counter(
+            "ouro_rule_groups_lag_seconds_total",
+            "Time from when groups were due to their end.",
+            &[],
+            lag,
+        );
     }
 }
 

@@ -163,7 +163,7 @@ impl PlannedMember {
             let (control, replicas) = (plan.control_members(), plan.replicas);
             text.push_str(&format!("[ingester.placement]\ncontrol = {control:?}\nreplicas = {replicas}\n"));
         }
-        text.push_str(&super::monitoring::member_settings(role, data, &plan.url(Role::Distributor))?);
+        text.push_str(&super::monitoring::member_settings(&plan.url(Role::Distributor)));
         std::fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))
     }
 }
