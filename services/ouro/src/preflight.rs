@@ -81,7 +81,10 @@ impl PreflightFindings {
         }
         for alertmanager in &ruler.alertmanagers {
             if let Err(why) = reqwest::Url::parse(&alertmanager.url) {
-                self.add_problem("ruler.alertmanagers", format_args!("{:?} is not a URL: {why}", alertmanager.url));
+                self.add_problem(
+                    "ruler.alertmanagers",
+                    format_args!("{:?} is not a URL: {why}", alertmanager.shown_url()),
+                );
             }
             for file in
                 [&alertmanager.password_file, &alertmanager.ca].into_iter().filter(|f| !f.as_os_str().is_empty())

@@ -193,7 +193,9 @@ async fn run_query_work(
             Ok(collect_warnings(&partials))
         }
     };
-    query.outcome = Some(result.as_ref().map(drop).map_err(|error| error.text.clone()));
+    // The text of an error can quote rows, which must not reach the tenant `ouro`.
+    query.outcome =
+        Some(result.as_ref().map(drop).map_err(|error| transport::status::http_status(error.reason).to_string()));
     result
 }
 

@@ -198,10 +198,9 @@ impl RulerSettings {
 }
 
 impl AlertmanagerSettings {
-    /// The URL for messages, without user and password. It need not be valid.
+    /// The URL for messages. It need not be valid.
     pub fn shown_url(&self) -> String {
-        let Some((login, rest)) = self.url.rsplit_once('@') else { return self.url.clone() };
-        login.split_once("://").map_or(rest.to_owned(), |(scheme, _)| format!("{scheme}://{rest}"))
+        settings::redact_url(&self.url)
     }
 
     /// Converts and validates the headers.
@@ -236,7 +235,7 @@ mod tests {
         assert!(shown.contains("X-Scope-OrgID = \"all\""), "{shown}");
         for (name, value, word) in [("a b", "c", "name"), ("a", "b\nc", "value")] {
             let why = with(name, value).check().expect_err("refused");
-            assert!(why.contains("http://a/am") && why.contains(word), "{why}");
+            assert!(why.contains("<hidden>@a/am") && why.contains(word), "{why}");
         }
         let mut both = with("a", "b");
         (both.alertmanagers[0].user, both.alertmanagers[0].bearer_token_file) = ("u".into(), "f".into());

@@ -129,9 +129,19 @@ async fn distributors_share_the_ingestion_rate() {
     })
     .await;
     // The line is too long to be stored, but uses up the burst. The small ones cannot do that within the timeout.
-    assert_ne!(push_line(&first, "loud", 1 << 20).await, 429);
-    wait_until("the second refuses", async || push_line(&second, "loud", 1).await == 429).await;
+    // A report that is lost is not sent again, so further tenants try.
+    let mut polls = 0;
+    wait_until("the second refuses", async || {
+        let tenant = format!("loud-{}", polls / 100);
+        if polls % 100 == 0 {
+            assert_ne!(push_line(&first, &tenant, 1 << 20).await, 429);
+        }
+        polls += 1;
+        push_line(&second, &tenant, 1).await == 429
+    })
+    .await;
     assert_ne!(push_line(&second, "quiet", 1).await, 429);
-    let refused = r#"ouro_tenant_refused_pushes_total{tenant="loud",reason="rate_limited"}"#;
+    let refused =
+        &format!(r#"ouro_tenant_refused_pushes_total{{tenant="loud-{}",reason="rate_limited"}}"#, (polls - 1) / 100);
     assert_eq!(second.read_metric(refused).await, 1.0);
 }

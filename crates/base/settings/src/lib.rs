@@ -18,4 +18,4 @@ mod value_deserializer;
 pub use file_pattern::matching_files;
 pub use load::{SettingsError, SettingsSources};
 pub use memory_limit::{MemoryLimit, MemorySettings};
-pub use secrets::{redact_text, render_toml};
+pub use secrets::{redact_key, redact_text, redact_url, render_toml};

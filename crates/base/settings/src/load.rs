@@ -219,7 +219,7 @@ fn with_source(mut error: figment::Error, settings: &Figment) -> figment::Error 
 /// One line per error: `limits.shards: invalid type: … (in ouro.yaml); the default is 1`.
 fn describe_errors(error: figment::Error, defaults: &Dict) -> String {
     let lines = error.into_iter().map(|e| {
-        let key = if e.path.is_empty() { String::new() } else { format!("{}: ", e.path.join(".")) };
+        let key = if e.path.is_empty() { String::new() } else { format!("{}: ", crate::redact_key(&e.path.join("."))) };
         let place = e.metadata.as_ref().map_or(String::new(), |m| format!(" ({})", m.name));
         let hint = match &e.kind {
             Kind::UnknownField(name, known) => {

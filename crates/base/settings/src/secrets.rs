@@ -38,7 +38,13 @@ fn find_secrets(key: &str, value: &Spanned<DeValue<'_>>, edits: &mut Vec<(Range<
         }
         DeValue::Array(values) => values.iter().for_each(|value| find_secrets(key, value, edits)),
         DeValue::String(text) if !text.is_empty() => {
-            let shown = if is_secret(key, text) { HIDDEN.to_owned() } else { redact_text(text) };
+            let shown = if is_secret(key, text) {
+                HIDDEN.to_owned()
+            } else if key.ends_with("url") {
+                redact_url(text)
+            } else {
+                redact_text(text)
+            };
             edits.extend((shown != *text).then(|| (value.span(), shown)));
         }
         _ => {}
@@ -73,6 +79,16 @@ pub fn redact_text(text: &str) -> String {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let secrets = words.filter_map(|word| word.strip_prefix("ouro_")?.rsplit('_').next()).filter(|end| end.len() >= 32);
     secrets.fold(text.clone(), |text, secret| text.replace(secret, "…"))
+}
+
+/// Like [`redact_text`] for one URL, which may lack its scheme.
+pub fn redact_url(url: &str) -> String {
+    redact_user(url, true).filter(|_| !url.contains("://")).unwrap_or_else(|| redact_text(url))
+}
+
+/// Cuts a key where its value begins: YAML reads `{secret_access_key:hush}` as a key without a value.
+pub fn redact_key(key: &str) -> String {
+    key.find([':', '=', ' ']).map_or_else(|| key.to_owned(), |at| format!("{}{HIDDEN}", &key[..=at]))
 }
 
 /// Does not parse URLs, because errors quote invalid ones: often those with a password that is not percent-encoded.
@@ -125,13 +141,14 @@ mod tests {
             assert_eq!(redact_text(&text.replace('*', "hush")), text.replace('*', HIDDEN));
         }
         assert_eq!(redact_text("http://me:a/b@c #\"d@host"), "http://me:<hidden>@host");
+        assert_eq!(redact_key("headers.Authorization:Bearer hush"), "headers.Authorization:<hidden>");
     }
 
     #[test]
     fn only_secrets_are_hidden_in_settings() {
         let text = r#"
             tls = { key = "a.key", password_file = "a", password = "", client_secret = "*" }
-            objects.options = { region = "r", AWS_SECRET_ACCESS_KEY = "*" }
+            objects.options = { region = "r", proxy_url = "me:*@host", AWS_SECRET_ACCESS_KEY = "*" }
             peers = [{ urls = ["http://me:*@host"], headers = { X-Team = "*", X-Scope-OrgID = "a" } }]
         "#;
         let parse = |text: String| text.parse::<toml::Table>().expect("TOML");

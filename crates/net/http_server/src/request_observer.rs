@@ -132,7 +132,8 @@ impl ObservedRequest {
         let given = request.headers().get(REQUEST_ID).filter(|id| is_valid_id(id.as_bytes())).cloned();
         let id = given.unwrap_or_else(|| format_id(trace.trace_id));
         request.headers_mut().insert(REQUEST_ID, id.clone());
-        let span = trace.server_span(format_args!("{} {}", request.method(), route.pattern));
+        // A client can make up a method of any length.
+        let span = trace.server_span(format_args!("{:.16} {}", request.method().as_str(), route.pattern));
         ObservedRequest { route, id, span, started: Instant::now(), status: CLIENT_LEFT }
     }
 

@@ -32,7 +32,7 @@ const SECRETS: [&str; 5] = ["secret", "token", "key", "password", "credential"];
 impl ObjectStorageSettings {
     /// Refuses unknown options. With a misspelled `endpoint`, for example, requests would go to another store.
     pub fn check(&self) -> Result<(), String> {
-        match self.options.keys().find(|name| !is_known_option(name)) {
+        match self.options.keys().find(|name| !is_known_option(name)).map(|name| settings::redact_key(name)) {
             None => Ok(()),
             Some(name) => Err(format!(
                 "objects.options.{name} is not an option of any object store; common ones are endpoint, region, \

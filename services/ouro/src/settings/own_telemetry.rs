@@ -83,7 +83,9 @@ fn check_url(key: &str, url: &str) -> Result<(), String> {
 fn parse_headers(key: &str, headers: &BTreeMap<String, String>) -> Result<HeaderMap, String> {
     let parse = |(name, value): (&String, &String)| {
         let header = HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value.trim()).ok());
-        header.ok_or_else(|| format!("{key}: the name or the value of {name:?} is not valid in HTTP"))
+        header.ok_or_else(|| {
+            format!("{key}: the name or the value of {:?} is not valid in HTTP", settings::redact_key(name))
+        })
     };
     headers.iter().map(parse).collect()
 }

@@ -31,7 +31,7 @@ type AlertBatch = (TenantId, Vec<PostedAlert>);
 pub(super) struct AlertmanagerClient {
     settings: AlertmanagerSettings,
     url: Url,
-    /// The URL without its password, for logs and metrics.
+    /// The URL without its secrets, for logs and metrics.
     name: String,
     headers: HeaderMap,
     client: Client,
@@ -50,7 +50,8 @@ impl AlertmanagerClient {
         url.set_path(&(prefix + PATH));
         let mut shown = url.clone();
         // Fails for URLs that cannot have a password.
-        let _ = shown.set_password(None);
+        let _ = if url.password().is_some() { shown.set_password(None) } else { shown.set_username("") };
+        shown.set_query(None);
         let headers = settings.header_map().map_err(bad)?;
         crypto::install();
         let mut builder = Client::builder().connect_timeout(CONNECT_TIMEOUT).timeout(settings.timeout);
