@@ -3,6 +3,8 @@
 
 use regex::Regex;
 use regex_syntax::hir::{Class, Hir, HirKind};
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
 
 /// Maximum size of a compiled regular expression in bytes; larger ones are rejected.
 const MAX_REGEX_BYTES: usize = 4 << 20;
@@ -10,6 +12,10 @@ const MAX_REGEX_BYTES: usize = 4 << 20;
 const MAX_TEXTS: usize = 4096;
 /// Maximum total length of these texts in bytes.
 const MAX_TEXT_BYTES: usize = 256 << 10;
+/// Bounds of the cache of compiled expressions.
+const MAX_CACHED_REGEXES: usize = 256;
+const MAX_CACHED_REGEX_BYTES: usize = 64 << 10;
+const MAX_CACHED_PATTERN_BYTES: usize = 256;
 
 /// A pattern anchored at both ends; `.` matches newlines.
 #[derive(Debug, Clone)]
@@ -38,7 +44,7 @@ impl MatcherPattern {
         {
             return Ok(simple);
         }
-        let regex = regex::RegexBuilder::new(&format!("^(?s:{text})$")).size_limit(MAX_REGEX_BYTES).build()?;
+        let regex = compile_anchored(text)?;
         let prefix = parsed.map(|hir| literal_prefix(&hir)).unwrap_or_default();
         Ok(MatcherPattern::Automaton { prefix, regex })
     }
@@ -62,6 +68,26 @@ impl MatcherPattern {
             _ => None,
         }
     }
+}
+
+/// Rules and dashboards repeat their patterns, and compiling `5..` takes longer than the rest of a small query. Each
+/// clone has its own search state, so the cached values do not grow.
+fn compile_anchored(text: &str) -> Result<Regex, regex::Error> {
+    static CACHE: Mutex<BTreeMap<String, Regex>> = Mutex::new(BTreeMap::new());
+    let lock_cache = || CACHE.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(regex) = lock_cache().get(text) {
+        return Ok(regex.clone());
+    }
+    let compile = |max_bytes| regex::RegexBuilder::new(&format!("^(?s:{text})$")).size_limit(max_bytes).build();
+    let Some(Ok(regex)) = (text.len() <= MAX_CACHED_PATTERN_BYTES).then(|| compile(MAX_CACHED_REGEX_BYTES)) else {
+        return compile(MAX_REGEX_BYTES);
+    };
+    let mut cache = lock_cache();
+    if cache.len() == MAX_CACHED_REGEXES {
+        cache.clear();
+    }
+    cache.insert(text.to_owned(), regex.clone());
+    Ok(regex)
 }
 
 fn simplify(hir: &Hir) -> Option<MatcherPattern> {
