@@ -5,6 +5,7 @@ pub const REGRESSION_SEEDS: &[(u64, &str)] = &[
     (40, "a head that was rebuilt from the log after a flush of another leader contained repeated batches twice"),
     (56, "like seed 40, with the first of the repeated batches already in a segment"),
     (70, "a request to flush and wait never returned if the leader lost its lead meanwhile"),
+    (124, "a node whose journal failed between two rounds kept leading, and refused all proposals"),
     (
         502,
         "after a power loss, nodes restarted with a configuration older than the committed one, and requested votes \

@@ -123,6 +123,9 @@ impl RoundRunner {
         let begun = Instant::now();
         if let Err(error) = self.check_room() {
             self.reject_contents(mail, &error);
+            if !self.is_stalled {
+                return Err(error);
+            }
             if begun >= self.next_tick {
                 self.next_tick = begun + self.shared.settings.tick;
                 self.start_truncations();
@@ -169,6 +172,8 @@ impl RoundRunner {
                 self.set_full(true);
                 Err(error.into())
             }
+            // No round will be written again. The host must fail, or it would keep leading and refuse every proposal.
+            Err(error @ journal::JournalError::Poisoned { .. }) => Err(error.into()),
             // Other errors return when the round is written.
             _ => Ok(()),
         }
