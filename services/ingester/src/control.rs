@@ -21,7 +21,7 @@ use state::ControlState;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// A snapshot is stored after one log entry for each this many segments in the catalog. The cost of snapshots thus
 /// stays proportional to that of entries, and a small catalog has a short log, which does not keep journal files from
@@ -31,6 +31,8 @@ const SEGMENTS_PER_ENTRY: u64 = 16;
 const NOTE_BYTES_PER_ENTRY: u64 = 4096;
 const ELECTIONS_PER_ENTRY: u64 = 32;
 const CREDENTIALS_PER_ENTRY: u64 = 16;
+/// How long the leader may take to confirm that this node's copy is current.
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// This node's copy of the state, and a handle to change it. Cheap to clone.
 #[derive(Clone)]
@@ -157,6 +159,12 @@ impl ControlReplica {
     /// This node's copy of the placement.
     pub fn table(&self) -> watch::Receiver<Arc<PlacementTable>> {
         self.shared.table.subscribe()
+    }
+
+    /// The placement with all changes that were committed before the call. `None` if no leader confirms that in time.
+    pub async fn confirmed_table(&self) -> Option<Arc<PlacementTable>> {
+        self.group().ok()?.read_index(Instant::now() + CONFIRM_TIMEOUT).await.ok()?;
+        Some(self.shared.table.borrow().clone())
     }
 
     /// Waits until the placement is newer than `known`, for at most `max_wait`.

@@ -8,11 +8,6 @@ use crate::settings::PlacementSettings;
 use mesh::{GroupReports, Mesh};
 use model::GroupId;
 use std::collections::BTreeSet;
-use std::time::Duration;
-use tokio::time::Instant;
-
-/// How long the control group may take to confirm that this node's placement is current.
-const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Fails with the reason if the other ingesters cannot take over. Returns a warning if they have too few zones.
 pub async fn check_other_ingesters(mesh: &Mesh, settings: &PlacementSettings) -> Result<Option<String>, String> {
@@ -51,7 +46,7 @@ pub async fn set_draining(ingester: &Ingester, mesh: &Mesh, is_draining: bool) {
 /// The shards that are placed on this node, and the control group until it confirms that this node has no vote.
 pub async fn remaining_groups(ingester: &Ingester) -> Result<Vec<u64>, IngesterError> {
     let (me, control) = (ingester.me(), ingester.control().group()?);
-    let is_current = control.read_index(Instant::now() + CONFIRM_TIMEOUT).await.is_ok();
+    let is_current = ingester.control().confirmed_table().await.is_some();
     let may_vote = !is_current || control.status().voters.contains(&me);
     let table = ingester.control().table().borrow().clone();
     let shards = table.groups().filter(|(_, placed)| placed.nodes.contains(&me.0)).map(|(group, _)| group.0);

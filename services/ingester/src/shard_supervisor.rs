@@ -53,8 +53,14 @@ impl ShardSupervisor {
 
     /// Closes shards that are no longer placed on this node. The group has removed this node before the placement did.
     async fn close_removed<H: ShardHead>(&self, shards: &OpenShards<H>, table: &PlacementTable) {
-        let is_here = |id: ShardId| table.shard(id).is_some_and(|placed| placed.nodes.contains(&self.me.0));
-        for shard in shards.all().into_iter().filter(|shard| !is_here(shard.id)) {
+        let is_here =
+            |id, table: &PlacementTable| table.shard(id).is_some_and(|placed| placed.nodes.contains(&self.me.0));
+        if shards.all().iter().all(|shard| is_here(shard.id, table)) {
+            return;
+        }
+        // A replay of the control log publishes old tables, and the shard may have returned since.
+        let Some(table) = self.flusher.control.confirmed_table().await else { return };
+        for shard in shards.all().into_iter().filter(|shard| !is_here(shard.id, &table)) {
             shards.remove(shard.id);
             shard.is_closed.send_replace(true);
             match self.host.remove_group(shard.id.group()).await {
