@@ -40,6 +40,8 @@ pub struct HeadFlusher {
 const FLUSH_WAIT_TIMEOUT: Duration = Duration::from_secs(45);
 /// How often a waiting flush request checks that the object store is available.
 const STORE_PROBE_INTERVAL: Duration = Duration::from_secs(2);
+/// It fails once no probe has succeeded for this long.
+const MAX_STORE_OUTAGE: Duration = Duration::from_secs(7);
 
 /// Counters start with the process.
 #[derive(Debug, Default)]
@@ -195,7 +197,7 @@ impl HeadFlusher {
 }
 
 /// Flushes a shard that this node leads. With `wait`, returns once all rows that were acknowledged before are in the
-/// catalog, or fails as soon as the object store is found to be unavailable.
+/// catalog, or fails early if the object store stays unavailable.
 pub async fn request_flush<H: ShardHead>(
     shard: &Arc<LocalShard<H>>,
     wait: bool,
@@ -219,10 +221,13 @@ pub async fn request_flush<H: ShardHead>(
 }
 
 async fn wait_for_outage(store: &ObjectStorage) -> String {
+    let mut last_success = Instant::now();
     loop {
         tokio::time::sleep(STORE_PROBE_INTERVAL).await;
-        if let Err(why) = store.probe().await {
-            return why;
+        match store.probe().await {
+            Ok(()) => last_success = Instant::now(),
+            Err(why) if last_success.elapsed() >= MAX_STORE_OUTAGE => return why,
+            Err(_) => {}
         }
     }
 }
