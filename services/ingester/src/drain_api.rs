@@ -1,12 +1,13 @@
 //! `/ring/drain/{member}`: `POST` begins to drain an ingester, `DELETE` undoes that, and `GET` shows the progress.
 
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::get;
 use axum::{Json, Router};
 use cluster::ClusterMember;
-use mesh::Mesh;
+use mesh::{GroupReports, Mesh, ShardDirectory};
 use model::{GroupId, Role};
+use placement::PlacementTable;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,15 +26,26 @@ pub struct DrainProgress {
     pub warnings: Vec<String>,
 }
 
-pub fn drain_router(mesh: Mesh) -> Router {
-    Router::new().route("/ring/drain/{member}", get(drain).post(drain).delete(drain)).with_state(mesh)
+#[derive(Deserialize)]
+struct DrainParams {
+    /// Treat a member that is not live as draining. Its replicas move after `ingester.placement.replace_after`.
+    #[serde(default)]
+    allow_absent: bool,
+}
+
+pub fn drain_router(mesh: Mesh, directory: ShardDirectory) -> Router {
+    Router::new().route("/ring/drain/{member}", get(drain).post(drain).delete(drain)).with_state((mesh, directory))
 }
 
 async fn drain(
-    State(mesh): State<Mesh>,
+    State((mesh, directory)): State<(Mesh, ShardDirectory)>,
+    Query(params): Query<DrainParams>,
     Path(name): Path<String>,
     method: Method,
 ) -> Result<Json<DrainProgress>, (StatusCode, String)> {
+    if params.allow_absent && mesh.members().borrow().by_name(&name).is_none() {
+        return Ok(Json(progress_of_absent(&mesh, &directory.table(), &name).await));
+    }
     let ingester = find_ingester(&mesh, &name)?;
     let request = DrainRequest { draining: (!method.is_safe()).then_some(method == Method::POST) };
     let reply = timeout(REQUEST_TIMEOUT, GroupsClient::new(mesh.link(&ingester)).drain(request)).await;
@@ -41,6 +53,16 @@ async fn drain(
     let DrainReply { draining, groups, warnings } = reply.map_err(|error| describe_error(&name, &error))?.into_inner();
     let remaining = groups.into_iter().map(|group| GroupId(group).to_string()).collect();
     Ok(Json(DrainProgress { draining, remaining, warnings }))
+}
+
+async fn progress_of_absent(mesh: &Mesh, table: &PlacementTable, name: &str) -> DrainProgress {
+    // A node that this copy of the placement does not know yet may have the name too.
+    let may_include = |nodes: &[u64]| nodes.iter().any(|node| table.node(*node).is_none_or(|known| known.name == name));
+    let reports = GroupReports::fetch(mesh, Some(GroupId::CONTROL)).await;
+    let may_vote = reports.leader_statuses().get(&GroupId::CONTROL).is_none_or(|status| may_include(&status.voters));
+    let shards = table.groups().filter(|(_, placed)| may_include(&placed.nodes)).map(|(group, _)| group);
+    let remaining = may_vote.then_some(GroupId::CONTROL).into_iter().chain(shards).map(|group| group.to_string());
+    DrainProgress { draining: true, remaining: remaining.collect(), warnings: vec![format!("{name} is not running")] }
 }
 
 fn find_ingester(mesh: &Mesh, name: &str) -> Result<Arc<ClusterMember>, (StatusCode, String)> {

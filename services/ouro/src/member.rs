@@ -124,9 +124,9 @@ impl MemberServer {
         let (ingester, mesh) = Ingester::join(options, limits.clone(), store.clone(), node).await?;
         let directory = self.follow_placement(&mesh);
         let gate = start_gate(settings, &directory, limits, Arc::default(), node)?;
-        let routes = ingester::flush_router(directory)
+        let routes = ingester::flush_router(directory.clone())
             .merge(ingester.control().snapshot_router())
-            .merge(ingester::drain_router(mesh.clone()))
+            .merge(ingester::drain_router(mesh.clone(), directory.clone()))
             .merge(accounts::router(gate.clone()));
         let (table, measured) = (ingester.control().table(), ingester.clone());
         let write_metrics = with_store_metrics(store, move |out| measured.write_metrics(out));
@@ -146,7 +146,7 @@ impl MemberServer {
         let routes = routes
             .merge(web_router(settings, &querier, &store, &gate))
             .merge(querier::ruler_proxy_routes(mesh.clone()))
-            .merge(ingester::drain_router(mesh.clone()))
+            .merge(ingester::drain_router(mesh.clone(), directory.clone()))
             .merge(accounts::router(gate.clone()))
             .merge(accounts::refusal_router(gate.clone(), Some(mesh.clone())));
         let write_metrics = with_store_metrics(store, move |out| querier.write_metrics(out));

@@ -26,7 +26,9 @@ async fn a_drained_ingester_can_be_removed() {
     let address = cluster.member("querier-0").url();
     let drain = |words: &[&str]| run_client(&[&["drain", "--address", &address, "--timeout", "1m"], words].concat());
 
-    drain(&["ingester-1"]).expect("drained");
+    let refusal = drain(&["ingester-1", "ingester-0"]).expect_err("none would remain");
+    assert!(refusal.contains("ingester-1 takes replicas again"), "{refusal}");
+    drain(&["--allow-absent", "ingester-1", "ingester-7"]).expect("drained");
     for (member, why) in [("ingester-0", "0 ingesters would remain"), ("querier-0", "no replicas"), ("a/b", "no live")]
     {
         let refusal = drain(&[member]).expect_err(why);
@@ -39,7 +41,7 @@ async fn a_drained_ingester_can_be_removed() {
     let output = drain(&["ingester-0"]).expect("drained");
     assert!(output.ends_with("ingester-0 holds no replicas and can be stopped\n"), "{output}");
     let log = running.remove("ingester-0").expect("it runs").kill().stderr;
-    assert!(log.contains("control group: leader ingester-0 → ingester-1"), "{log}");
+    assert!(log.contains("control group: ingester-1 has caught up and gets a vote"), "{log}");
     ledger.check_rows(&cluster.querier_client(), "without the drained ingester").await;
     cluster.client("ingester-1").flush().await;
 }
