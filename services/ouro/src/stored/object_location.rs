@@ -28,7 +28,9 @@ impl StoreLocation {
             .with_file(args.config.as_deref())
             .with_environment()
             .with_flag("data", args.data.clone());
-        Ok(sources.load()?)
+        let location: StoreLocation = sources.load()?;
+        location.objects.check().map_err(anyhow::Error::msg)?;
+        Ok(location)
     }
 }
 
@@ -65,6 +67,7 @@ pub fn open_repository(args: &RepositoryArgs, store: &StoreArgs) -> anyhow::Resu
         None => Some(StoreLocation::load(store)?.objects).filter(|own| own.url.starts_with(scheme)).unwrap_or_default(),
     };
     let settings = ObjectStorageSettings { url: args.location.clone(), ..settings };
+    settings.check().map_err(anyhow::Error::msg)?;
     ObjectStorage::open(&settings, Path::new(".")).context("cannot open the repository")
 }
 

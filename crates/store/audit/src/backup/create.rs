@@ -9,7 +9,11 @@ use catalog::object_name::OBJECT_FOLDERS;
 use futures::{StreamExt, stream};
 use objects::{ObjectStorage, ObjectStorageError};
 use std::collections::HashMap;
+use tokio::sync::Semaphore;
 use xxhash_rust::xxh3::xxh3_64;
+
+/// A backup may run in the container of an ingester. A larger object is copied alone.
+const MAX_BYTES_IN_FLIGHT: u64 = 128 << 20;
 
 /// Copies the segments and blocks of the snapshot's catalog, and all documents, unless the repository has them.
 ///
@@ -27,7 +31,7 @@ pub async fn copy_snapshot(
 
     // Documents change under the same name, so they are always read, and first, to be close to the snapshot.
     let documents = listed.iter().filter(|object| is_document(&object.name));
-    let mut to_read: Vec<(&String, i64)> = documents.map(|object| (&object.name, 0)).collect();
+    let mut to_read: Vec<_> = documents.map(|object| (&object.name, 0, object.bytes)).collect();
     let by_entry: HashMap<_, _> = stored.iter().map(|copy| ((&copy.name, copy.created, copy.bytes), copy)).collect();
     let segments = catalog.segments().map(|segment| (&segment.name, segment.created, segment.bytes));
     for (name, created, bytes) in
@@ -35,11 +39,13 @@ pub async fn copy_snapshot(
     {
         match by_entry.get(&(name, created, bytes)) {
             Some(&copy) => manifest.objects.push(copy.clone()),
-            None => to_read.push((name, created)),
+            None => to_read.push((name, created, bytes)),
         }
     }
 
-    let copy_object = async |(name, created): (&String, i64)| {
+    let memory = Semaphore::new(MAX_BYTES_IN_FLIGHT as usize);
+    let copy_object = async |(name, created, bytes): (&String, i64, u64)| {
+        let _permit = memory.acquire_many(bytes.min(MAX_BYTES_IN_FLIGHT) as u32).await;
         let data = source.get(name).await?;
         let copy = ObjectCopy { name: name.clone(), created, bytes: data.len() as u64, checksum: xxh3_64(&data) };
         if !stored.contains(&copy) {
