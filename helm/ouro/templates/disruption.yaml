@@ -9,6 +9,8 @@ metadata:
     {{- include "ouro.labels" (dict "root" $ "part" $role) | nindent 4 }}
 spec:
   maxUnavailable: 1
+  # Otherwise two broken pods could not be replaced.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       {{- include "ouro.selector" $ | nindent 6 }}

@@ -5,7 +5,7 @@
 
 mod next_step;
 
-use anyhow::{bail, ensure};
+use anyhow::{Context, bail, ensure};
 use client::ConnectionArgs;
 use client::http::{api_client_builder, normalize_address};
 use next_step::{RolloutStep, WorkloadState, parse_quantity};
@@ -40,16 +40,20 @@ pub struct RolloutArgs {
 
 pub async fn roll_out(args: RolloutArgs) -> anyhow::Result<()> {
     let (mut previous, mut since) = (None, Instant::now());
+    // A storage class without expansion must not keep the pods on their old version.
+    let mut volumes = Ok(());
     loop {
-        let step = args.read_state().await?.next_step(args.volume_size);
+        let step = args.read_state().await?.next_step(if volumes.is_ok() { args.volume_size } else { 0 });
         if previous.as_ref() != Some(&step) {
             println!("{step}");
             since = Instant::now();
         }
         match &step {
-            RolloutStep::Done => return Ok(()),
+            RolloutStep::Done => return volumes,
             RolloutStep::Wait { .. } => {}
-            RolloutStep::Grow { claim } => args.grow_volume(claim).await?,
+            RolloutStep::Grow { claim } => {
+                volumes = args.grow_volume(claim).await.with_context(|| format!("cannot enlarge {claim}"))
+            }
             RolloutStep::Evict { pod, uid } => args.evict_pod(pod, uid).await?,
         }
         ensure!(since.elapsed() < args.timeout, "still {step} after {:?} (--timeout)", args.timeout);

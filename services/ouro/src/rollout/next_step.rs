@@ -34,12 +34,13 @@ impl WorkloadState {
         }
     }
 
-    /// A pod is restarted only while all others are ready. It need not be ready itself, so that an upgrade can repair it.
+    /// A ready pod is restarted only while all are available. One that is not ready is restarted at once, so that an
+    /// upgrade can repair it.
     fn next_restart(&self) -> RolloutStep {
         let (mut unready, mut outdated) = (Vec::new(), Vec::new());
         for set in &self.sets {
             if set["status"]["observedGeneration"] != set["metadata"]["generation"] {
-                unready.push(name_of(set).to_owned());
+                return RolloutStep::Wait { names: name_of(set).to_owned() };
             }
             for name in pod_names(set) {
                 let pod =
@@ -50,7 +51,13 @@ impl WorkloadState {
                 }
             }
         }
-        match outdated.into_iter().find(|pod| unready.iter().all(|name| name == name_of(pod))) {
+        if unready.is_empty() {
+            // A pod is available once it has been ready for `minReadySeconds`.
+            let is_settling =
+                |set: &&Value| set["status"]["availableReplicas"].as_u64() < set["spec"]["replicas"].as_u64();
+            unready.extend(self.sets.iter().filter(is_settling).map(|set| name_of(set).to_owned()));
+        }
+        match outdated.into_iter().find(|pod| unready.is_empty() || !is_ready(pod)) {
             Some(pod) => RolloutStep::Evict { pod: name_of(pod).into(), uid: text_at(pod, "/metadata/uid").into() },
             None if unready.is_empty() => RolloutStep::Done,
             None => RolloutStep::Wait { names: unready.join(", ") },
