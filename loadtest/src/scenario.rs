@@ -46,6 +46,7 @@ pub async fn run_scenario(mut command: ScenarioCommand) -> anyhow::Result<ExitCo
 
 async fn measure(command: &mut ScenarioCommand) -> anyhow::Result<ScenarioReport> {
     let sources = command.select_sources()?;
+    let generators: Vec<_> = sources.iter().map(|source| source.prepare_generator()).collect();
     let mut cluster = None;
     if let Some(program) = &command.start {
         let limits = command.profile.server_variables(command.scale);
@@ -59,16 +60,17 @@ async fn measure(command: &mut ScenarioCommand) -> anyhow::Result<ScenarioReport
             None => Ok(Vec::new()),
         }
     };
-    let traffic = try_join_all(sources.iter().map(|source| run_source(source, command)));
+    let traffic =
+        try_join_all(sources.iter().zip(&generators).map(|(source, corpus)| run_source(source, corpus, command)));
     let (results, killed) = tokio::try_join!(traffic, chaos)?;
     report.killed = killed;
     if let Some(cluster) = cluster.as_ref().filter(|_| command.chaos.is_none()) {
         report.usage = cluster.flush_and_measure().await?;
     }
-    for (summary, pushed) in results {
+    for ((summary, pushed), corpus) in results.into_iter().zip(&generators) {
         report.sources.push(summary);
         if command.verify {
-            let found = verify_run(&pushed.workload.generator(), &pushed, &command.target).await?;
+            let found = verify_run(corpus, &pushed, &command.target).await?;
             report.verify = Some(VerifyFindings::merge(report.verify.unwrap_or_default(), found));
         }
     }

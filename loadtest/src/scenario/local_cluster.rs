@@ -18,7 +18,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a killed member stays down.
 const DOWNTIME: Duration = Duration::from_secs(2);
 
-/// Dropping it stops all members and deletes their data.
+/// Dropping it stops all members and deletes their folder, unless one of them did not become ready.
 pub struct LocalCluster {
     members: Vec<LocalMember>,
     /// `ouro dev`, then the members that were restarted.
@@ -54,6 +54,7 @@ impl LocalCluster {
         command.args(["dev", "--json", "--distributors=2", "--queriers=2", &format!("--base-port={base_port}")]);
         command.arg("--data").arg(cluster.folder.path()).stdout(Stdio::piped());
         let output = cluster.spawn(&mut command)?.stdout.take().context("no output")?;
+        cluster.folder.disable_cleanup(true);
         let line = tokio::task::spawn_blocking(|| BufReader::new(output).lines().next()).await?;
         let description: serde_json::Value = serde_json::from_str(&line.context("the cluster did not start")??)?;
         cluster.members = Vec::deserialize(&description["members"])?;
@@ -104,7 +105,8 @@ impl LocalCluster {
         Ok(roles)
     }
 
-    async fn wait_until_ready(&self) -> anyhow::Result<()> {
+    async fn wait_until_ready(&mut self) -> anyhow::Result<()> {
+        self.folder.disable_cleanup(true);
         let deadline = Instant::now() + READY_TIMEOUT;
         for LocalMember { name, http, .. } in &self.members {
             while !self
@@ -114,10 +116,15 @@ impl LocalCluster {
                 .await
                 .is_ok_and(|answer| answer.status().is_success())
             {
-                ensure!(Instant::now() < deadline, "{name} is not ready after {READY_TIMEOUT:?}");
+                ensure!(
+                    Instant::now() < deadline,
+                    "{name} is not ready after {READY_TIMEOUT:?}; see its log in {}",
+                    self.folder.path().display()
+                );
                 sleep(POLL_INTERVAL).await;
             }
         }
+        self.folder.disable_cleanup(false);
         Ok(())
     }
 

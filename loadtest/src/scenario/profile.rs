@@ -1,9 +1,10 @@
 //! The traffic of typical installations.
 
-use crate::corpus::{BodyId, RunWorkload, WorkloadKind};
+use crate::corpus::{BodyGenerator, BodyId, PushBody, RunWorkload, WorkloadKind};
 use crate::drive::unix_nanos;
 use std::f64::consts::TAU;
 use std::ops::Range;
+use std::sync::Arc;
 
 /// The part of a run with the spike or the noisy tenant.
 pub const SURGE: Range<f64> = 0.35..0.75;
@@ -106,13 +107,19 @@ impl TrafficSource {
         TrafficSource { name, workload: self.workload.clone(), is_query: true, rate, shape: RateShape::Flat }
     }
 
+    /// Returns a generator that has built its templates. During a run, that would count as the target's latency.
+    pub fn prepare_generator(&self) -> Arc<BodyGenerator> {
+        let corpus = self.workload.generator();
+        if !self.is_query {
+            distinct_bodies(&corpus).for_each(drop);
+        }
+        corpus
+    }
+
     fn mean_row_bytes(&self) -> f64 {
         let corpus = self.workload.generator();
-        let base = corpus.next_base_time(unix_nanos(), None);
-        let ids =
-            (0..corpus.lanes()).flat_map(|lane| (0..TEMPLATES).map(move |number| BodyId { tenant: 0, lane, number }));
-        let bodies = ids.map(|id| corpus.body(id, base));
-        let (bytes, rows) = bodies.fold((0, 0), |(bytes, rows), body| (bytes + body.raw_len, rows + body.rows));
+        let (bytes, rows) =
+            distinct_bodies(&corpus).fold((0, 0), |(bytes, rows), body| (bytes + body.raw_len, rows + body.rows));
         bytes as f64 / f64::from(rows)
     }
 
@@ -132,4 +139,10 @@ impl TrafficSource {
             ),
         }
     }
+}
+
+fn distinct_bodies(corpus: &BodyGenerator) -> impl Iterator<Item = PushBody> {
+    let base = corpus.next_base_time(unix_nanos(), None);
+    let ids = (0..corpus.lanes()).flat_map(|lane| (0..TEMPLATES).map(move |number| BodyId { tenant: 0, lane, number }));
+    ids.map(move |id| corpus.body(id, base))
 }

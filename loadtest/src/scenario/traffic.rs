@@ -5,7 +5,7 @@ use super::args::ScenarioCommand;
 use super::profile::{RateShape, TrafficSource};
 use super::summary::{SourceMeter, SourceSummary};
 use crate::args::TargetArgs;
-use crate::corpus::BodyId;
+use crate::corpus::{BodyGenerator, BodyId};
 use crate::drive::unix_nanos;
 use crate::seed::SeededRng;
 use crate::send::PushSender;
@@ -24,12 +24,13 @@ const QUERY_RANGE_SECONDS: i64 = 300;
 /// Returns the results of a source and what it pushed, once all of its requests have ended.
 pub async fn run_source(
     source: &TrafficSource,
+    corpus: &Arc<BodyGenerator>,
     command: &ScenarioCommand,
 ) -> anyhow::Result<(SourceSummary, SavedRun)> {
     let give_up = if source.shape == RateShape::Noise { Duration::ZERO } else { command.target.give_up };
     let target = TargetArgs { give_up, ..command.target.clone() };
     let runner = SourceRunner { source, command, target, meter: Arc::default() };
-    let lanes = if source.is_query { runner.query().await.map(|()| Vec::new()) } else { runner.push().await }?;
+    let lanes = if source.is_query { runner.query().await.map(|()| Vec::new()) } else { runner.push(corpus).await }?;
     Ok((runner.meter.summarize(source, command.period), SavedRun::new(source.workload.clone(), lanes)))
 }
 
@@ -42,11 +43,10 @@ struct SourceRunner<'a> {
 
 impl SourceRunner<'_> {
     /// The lanes of all tenants take turns.
-    async fn push(&self) -> anyhow::Result<Vec<LaneRecord>> {
+    async fn push(&self, corpus: &Arc<BodyGenerator>) -> anyhow::Result<Vec<LaneRecord>> {
         let (workload, counters) = (&self.source.workload, self.meter.attempts.clone());
-        let corpus = workload.generator();
         let sender =
-            Arc::new(PushSender::new(&corpus, &self.target, self.command.timeout, MAX_PENDING_REQUESTS, counters)?);
+            Arc::new(PushSender::new(corpus, &self.target, self.command.timeout, MAX_PENDING_REQUESTS, counters)?);
         let tenants = (0..workload.tenants).map(|tenant| HeaderValue::try_from(workload.tenant(tenant)));
         let tenants = tenants.collect::<Result<Vec<_>, _>>()?;
         let count = workload.tenants * corpus.lanes();
