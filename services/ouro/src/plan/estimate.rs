@@ -12,13 +12,13 @@ struct RowCost {
 }
 
 // Measured; docs/capacity.md names the command for each.
-const DISTRIBUTOR_CPU_SECONDS: RowCost = RowCost { logs: 2.0, metrics: 1.0 };
+const DISTRIBUTOR_CPU_SECONDS: RowCost = RowCost { logs: 7.5, metrics: 2.6 };
 /// All three replicas together, with the flush.
-const INGESTER_CPU_SECONDS: RowCost = RowCost { logs: 12.0, metrics: 8.0 };
+const INGESTER_CPU_SECONDS: RowCost = RowCost { logs: 21.5, metrics: 5.3 };
 const MERGE_CPU_SECONDS: RowCost = RowCost { logs: 7.5, metrics: 0.057 };
 const PARSE_CPU_SECONDS_PER_GB: f64 = 0.28;
 /// Pushes as agents compress them, which is how they are replicated and logged.
-const JOURNAL_BYTES: RowCost = RowCost { logs: 200e6, metrics: 30e6 };
+const JOURNAL_BYTES: RowCost = RowCost { logs: 286e6, metrics: 40e6 };
 const BUCKET_BYTES: RowCost = RowCost { logs: 54e6, metrics: 0.9e6 };
 const MEMORY_BYTES_PER_SERIES: f64 = 500.0;
 

@@ -1,0 +1,29 @@
+# 5 billion requests a day in three zones, as `ouro plan --requests-per-day 5e9 --retention 30d` sizes it.
+# Set objects.url and ingester.zones. `loadtest run pypi` is its load.
+access: {mode: tokens}
+limits:
+  shards: 8
+  retention: {logs: 30d, metrics: 30d}
+  query_memory: 1GiB
+distributor:
+  autoscaling: {enabled: true}
+  resources:
+    requests: {cpu: 1, memory: 1Gi}
+ingester:
+  # The schema refuses these placeholders.
+  zones: [YOUR-FIRST-ZONE, YOUR-SECOND-ZONE, YOUR-THIRD-ZONE]
+  volume: {size: 100Gi}
+  resources:
+    requests: {cpu: 1500m, memory: 4Gi}
+    limits: {memory: 4Gi}
+  settings: {shards: {logs: 8}}
+querier:
+  autoscaling: {enabled: true}
+  resources:
+    requests: {cpu: 1500m, memory: 4Gi}
+    limits: {memory: 4Gi}
+compactor:
+  resources:
+    requests: {cpu: 2, memory: 4Gi}
+    limits: {memory: 4Gi}
+networkPolicy: {enabled: true}
