@@ -3,7 +3,7 @@
 {{- with $leaving := include "ouro.leavingIngesters" . | fromJsonArray }}
 {{- $scheme := ternary "https" "http" (ne $.Values.http.tlsSecret "") }}
 {{- $address := printf "--address=%s://%s-query.%s.svc:3100" $scheme (include "ouro.fullname" $) $.Release.Namespace }}
-{{- $args := concat (list "drain" $address) $leaving }}
+{{- $args := concat (list "drain" "--allow-absent" $address) $leaving }}
 {{- $files := list }}
 {{- if eq $.Values.access.mode "tokens" }}
 {{- $token := get $.Values.access.tokens $.Values.hooks.token | required "hooks.token: to remove ingesters, name an entry of access.tokens with admin: true" }}
