@@ -8,7 +8,7 @@ use crate::group::{GroupKey, RuleGroup};
 use crate::group_task::scheduler::GroupScheduler;
 use crate::group_task::{GroupServices, GroupTask, GroupTaskCommand};
 use crate::notify::AlertNotifier;
-use crate::runtime::{lock, unix_millis};
+use crate::runtime::{lock, millis, unix_millis};
 use crate::settings::RulerSettings;
 use crate::slot_lease::{RuleLeaseClient, SlotLease, SlotLeases};
 use crate::sources::document_copy::DocumentCopy;
@@ -232,7 +232,11 @@ impl RulerTask {
         };
         let free: Vec<u32> =
             held.keys().filter(|slot| !self.wanted_slots.contains(slot) && !is_kept(slot)).copied().collect();
-        if let Err(error) = self.leases.renew(&self.wanted_slots, &free).await {
+        // A ruler that has just started may not know an ingester yet.
+        let is_starting = unix_millis() - self.ruler.inner.started_at < millis(self.lease_duration);
+        if let Err(error) = self.leases.renew(&self.wanted_slots, &free).await
+            && !is_starting
+        {
             tracing::warn!(%error, "failed to renew the rule lease; will retry");
         }
         let held = self.leases.held();

@@ -167,14 +167,14 @@ impl RulerSettings {
     /// Checks values that types cannot check.
     pub fn check(&self) -> Result<(), String> {
         for (name, duration, least) in [
-            ("interval", self.interval, Duration::from_secs(1)),
-            ("reload", self.reload, Duration::from_millis(100)),
-            ("lease", self.lease, Duration::from_secs(1)),
-            ("notifications.timeout", self.notifications.timeout, Duration::from_millis(100)),
-            ("timeout", self.timeout, Duration::from_millis(1)),
+            ("ruler.interval", self.interval, Duration::from_secs(1)),
+            ("ruler.reload", self.reload, Duration::from_millis(100)),
+            ("ruler.lease", self.lease, Duration::from_secs(1)),
+            ("ruler.notifications.timeout", self.notifications.timeout, Duration::from_millis(100)),
+            ("ruler.timeout", self.timeout, Duration::from_millis(1)),
         ] {
             if duration < least {
-                return Err(format!("ruler.{name} is {duration:?}, it must be at least {least:?}"));
+                return Err(format!("{name} is {duration:?}, it must be at least {least:?}"));
             }
         }
         if self.concurrency == 0 {
