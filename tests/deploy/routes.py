@@ -47,6 +47,6 @@ def only_tenants_are_served(documents: list[Json]) -> None:
     policy = (ROOT / "crates/access/gate/src/route_policy.rs").read_text().partition("#[cfg(test)]")[0]
     for ingress in of(documents, "Ingress"):
         paths = ingress["spec"]["rules"][0]["http"]["paths"]
-        for route in OPERATOR_ROUTES + re.findall(r'"(/[^"]*)"', policy):
+        for route in OPERATOR_ROUTES + re.findall(r'"(/(?!{)[^"]*)"', policy):
             service = backend(paths, route)
             expect(title(ingress), bool(service) != (route in OPERATOR_ROUTES), f"sends {route} to {service or 'no Service'}")

@@ -42,7 +42,7 @@ fn user_routes() -> Router<ApiTarget> {
     let all = list.clone().merge(endpoint(PUT, rule_config::replace_namespaces));
     let namespace = list.merge(delete.clone()).merge(endpoint(POST, rule_config::set_group));
     let group = delete.merge(endpoint(GET, rule_config::get_group));
-    let alerts = endpoint(GET, alerts::list).merge(endpoint(POST, alerts::post));
+    let post_alerts = endpoint(POST, alerts::post);
     let config = endpoint(GET, notification_config::get)
         .merge(endpoint(POST, notification_config::set))
         .merge(endpoint(DELETE, notification_config::delete));
@@ -59,8 +59,8 @@ fn user_routes() -> Router<ApiTarget> {
         .route("/api/prom/rules/{namespace}", namespace)
         .route("/api/prom/rules/{namespace}/{group}", group)
         .route("/api/v1/alerts", config)
-        .route("/api/v2/alerts", alerts.clone())
-        .route("/alertmanager/api/v2/alerts", alerts)
+        .route("/api/v2/alerts", endpoint(GET, alerts::list_at_root).merge(post_alerts.clone()))
+        .route("/alertmanager/api/v2/alerts", endpoint(GET, alerts::list).merge(post_alerts))
         .route("/alertmanager/api/v2/alerts/groups", endpoint(GET, alerts::list_groups))
         .route("/alertmanager/api/v2/receivers", endpoint(GET, alerts::list_receivers))
         .route("/alertmanager/api/v2/status", endpoint(GET, notification_config::status))

@@ -56,7 +56,8 @@ async fn invalid_requests_change_nothing() {
     call(&client, "POST", path, &valid).await.assert_status("valid", 202, &[]);
     let before = call(&client, "GET", MIMIR, "").await.text;
     let silence = |value, end| {
-        json!({ "matchers": [{ "name": "a", "value": value, "isRegex": true }], "endsAt": format!("{end}-01-01T00:00:00Z") }).to_string()
+        let matcher = json!({ "name": "a", "value": value, "isRegex": true });
+        json!({ "matchers": [matcher], "endsAt": format!("{end}-01-01T00:00:00Z") }).to_string()
     };
     for (method, path, body, status, words) in [
         ("POST", path, "name: g\nrules: [\n".into(), 400, "line 3"),

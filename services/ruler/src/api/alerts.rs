@@ -36,6 +36,17 @@ pub async fn list(request: RulerRequest) -> RulerResponse {
     run_blocking(|| json_response(alerts.select(&request)?.into_iter().map(|alert| alert.json).collect()))
 }
 
+/// At the root, a client takes Ouro for the tenant's Alertmanager. If an external one has that job, the list would lack
+/// its silences and the alerts of its other senders.
+pub async fn list_at_root(request: RulerRequest) -> RulerResponse {
+    let has_config = request.ruler.inner.services.dispatchers.services.has_operator_config()
+        || request.fetch_saved().await?.config.is_some();
+    if !has_config && !request.ruler.settings().alertmanagers.is_empty() {
+        return Err(RulerError::NotFound("ask the external Alertmanager (ruler.alertmanagers)".into()));
+    }
+    list(request).await
+}
+
 pub async fn list_groups(request: RulerRequest) -> RulerResponse {
     let alerts = TenantAlerts::fetch(&request).await?;
     run_blocking(|| {
@@ -48,7 +59,9 @@ pub async fn list_groups(request: RulerRequest) -> RulerResponse {
                     .push(json.clone());
             }
         }
-        json_response(groups.iter().map(|((labels, name, _), alerts)| json!({ "labels": labels, "receiver": { "name": name }, "alerts": alerts })).collect())
+        let show =
+            |((labels, name, _), alerts)| json!({ "labels": labels, "receiver": { "name": name }, "alerts": alerts });
+        json_response(groups.into_iter().map(show).collect())
     })
 }
 

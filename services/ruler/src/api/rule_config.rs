@@ -63,7 +63,10 @@ pub async fn replace_namespaces(request: RulerRequest) -> RulerResponse {
         }
         Ok::<_, RulerError>(())
     })?;
-    let is_replaced = |key: &DocumentKey| matches!(key, DocumentKey::RuleGroup { namespace, .. } if namespaces.binary_search(namespace).is_ok());
+    let is_replaced = |key: &DocumentKey| match key {
+        DocumentKey::RuleGroup { namespace, .. } => namespaces.binary_search(namespace).is_ok(),
+        _ => false,
+    };
     save(&request, &groups, &is_replaced).await
 }
 
