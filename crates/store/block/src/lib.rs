@@ -6,6 +6,7 @@
 mod decompress;
 mod directory;
 mod error;
+mod head_part;
 mod local_copy;
 mod part;
 mod segment;
@@ -14,6 +15,7 @@ mod writer;
 pub use decompress::decompress;
 pub use directory::{BlockMeta, ContainerDirectory, ContainerMeta, PartEntry, SectionEntry, SegmentMeta};
 pub use error::BlockError;
+pub use head_part::{HEAD_PART_LEASE, HeadPart, HeadPartPool};
 pub use part::{MemorySections, ObjectSource, PartSections, TenantPart};
 pub use segment::SegmentReader;
 pub use writer::{write_block, write_segment};
