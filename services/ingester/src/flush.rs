@@ -64,14 +64,17 @@ impl HeadFlusher {
                 () = tokio::time::sleep(self.settings.check) => false,
                 () = shard.flush_requested.notified() => true,
             };
-            if !(wanted || self.is_due(&shard)) {
-                continue;
-            }
+            // A full segment does not make the rows after it due: they would become a small segment.
+            let due_through = match wanted || self.is_due(&shard) {
+                true => Some(shard.rows_through()),
+                false => shard.frozen_through(),
+            };
+            let Some(through) = due_through else { continue };
             tokio::select! {
                 // Rows that were not flushed stay in the log.
                 () = stopping.wait() => return,
                 _ = closed.wait_for(|closed| *closed) => return,
-                result = self.flush_through(&shard, shard.rows_through()) => if let Err(error) = result {
+                result = self.flush_through(&shard, through) => if let Err(error) = result {
                     tracing::error!(shard = %shard.id, %error, "flush failed; its rows stay in the log; will retry");
                     self.counters.failures.fetch_add(1, Ordering::Relaxed);
                 },
@@ -79,10 +82,11 @@ impl HeadFlusher {
         }
     }
 
+    /// Whether the rows that are not frozen must be flushed.
     fn is_due<H: ShardHead>(&self, shard: &LocalShard<H>) -> bool {
         let (stats, limits) = (shard.stats(), &self.settings);
         let is_old = || shard.oldest_arrival().is_some_and(|since| Instant::now() - since >= limits.age);
-        shard.has_frozen_rows() || stats.active_rows > 0 && (limits.frees_enough_memory(&stats) || is_old())
+        stats.active_rows > 0 && (limits.frees_enough_memory(&stats) || is_old())
     }
 
     /// Flushes until everything up to a log index is in the object store. One flush may not reach it, because rows that

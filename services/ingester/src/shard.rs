@@ -170,9 +170,9 @@ impl<H: ShardHead> LocalShard<H> {
         self.memory.load(Ordering::Relaxed)
     }
 
-    /// Whether frozen rows wait to be flushed.
-    pub fn has_frozen_rows(&self) -> bool {
-        !self.lock().frozen.is_empty()
+    /// The last entry of the frozen rows that wait to be flushed, if there are any.
+    pub fn frozen_through(&self) -> Option<u64> {
+        self.lock().frozen.back().map(|cut| cut.through)
     }
 
     pub fn oldest_arrival(&self) -> Option<Instant> {
