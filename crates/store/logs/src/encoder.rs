@@ -3,86 +3,107 @@
 use crate::error::LogStoreError;
 use crate::frame::FrameCompressor;
 use crate::group_rows::GroupRows;
-use crate::head::{IndexedBatch, StreamLabels, TenantStreams};
-use crate::index::{DATA_SECTION, INDEX_SECTION, LogPartIndex, PerSection, ROW_GROUP_SECTIONS};
+use crate::head::{EncodedBatches, TenantBatches};
+use crate::index::{DATA_SECTION, INDEX_SECTION, LogPartIndex, PerSection, ROW_GROUP_SECTIONS, RowGroupEntry};
 use crate::reader::LogPartReader;
 use crate::row_group::{self, EncoderBuffers, SectionBuffers};
 use crate::settings::LogStoreSettings;
+use crate::sorted_streams::SortedStreams;
 use block::{MemorySections, TenantPart};
-use model::{LabelSets, Labels, PackedLabels, TenantId, TimeRange};
-use std::sync::{Arc, Mutex, PoisonError};
+use model::{Labels, PackedLabels, TenantId, TimeRange};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Buffers and learned templates, reused for every row group and tenant of a flush or merge.
 pub struct LogEncoder {
     pub rows: GroupRows,
     buffers: EncoderBuffers,
     compressor: FrameCompressor,
+    /// Whether it was used since the last call of [`release_idle_buffers`].
+    was_used: bool,
 }
 
 /// Ratio of uncompressed bodies to the DATA section, for logs that compress moderately well.
 const TYPICAL_COMPRESSION_RATIO: u64 = 12;
 
-/// An encoder that is not in use, kept for the next flush or merge because of the templates it has learned.
+/// An encoder that is not in use, kept for the next row group because of the templates it has learned.
 static IDLE_ENCODER: Mutex<Option<LogEncoder>> = Mutex::new(None);
 
+fn lock_idle_encoder() -> MutexGuard<'static, Option<LogEncoder>> {
+    IDLE_ENCODER.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Frees the buffers that a [`crate::PartTask`] left for the next one, if none has run since the last call.
+pub fn release_idle_buffers() {
+    if let Some(encoder) = lock_idle_encoder().as_mut()
+        && !std::mem::take(&mut encoder.was_used)
+    {
+        encoder.release_memory();
+    }
+}
+
 impl LogEncoder {
-    fn new() -> Result<LogEncoder, LogStoreError> {
+    pub fn new() -> Result<LogEncoder, LogStoreError> {
         Ok(LogEncoder {
             rows: GroupRows::default(),
             buffers: EncoderBuffers::new(),
             compressor: FrameCompressor::new()?,
+            was_used: false,
         })
     }
 
     /// Takes the idle encoder, or creates one.
     pub fn acquire() -> Result<LogEncoder, LogStoreError> {
-        let idle = IDLE_ENCODER.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let idle = lock_idle_encoder().take();
         idle.map_or_else(LogEncoder::new, Ok)
     }
 
-    /// Makes the encoder available to the next flush or merge. Frees its buffers, which are as large as the largest row
-    /// group and would otherwise stay allocated for minutes.
-    pub fn release(mut self) {
-        self.rows = GroupRows::default();
-        self.buffers.release_memory();
-        *IDLE_ENCODER.lock().unwrap_or_else(PoisonError::into_inner) = Some(self);
+    /// Makes it the idle encoder, with its buffers: getting their pages from the kernel again would cost a tenth of the
+    /// next row group.
+    pub fn keep(mut self) {
+        self.was_used = true;
+        *lock_idle_encoder() = Some(self);
     }
 
-    /// Encodes the rows of these batches, which must be in log order.
-    pub fn encode<'a>(
+    /// Makes it the idle encoder, without its buffers.
+    pub fn release(mut self) {
+        self.release_memory();
+        self.keep();
+    }
+
+    /// Frees the buffers, which are as large as the largest row group. The templates stay.
+    pub fn release_memory(&mut self) {
+        self.rows = GroupRows::default();
+        self.buffers.release_memory();
+    }
+
+    /// Encodes all batches of a tenant. Copies the row groups that its head has encoded.
+    pub fn encode(
         &mut self,
-        tenant: &TenantId,
-        streams: &TenantStreams,
-        batches: impl Iterator<Item = &'a IndexedBatch> + Clone,
+        batches: &TenantBatches,
         settings: &LogStoreSettings,
     ) -> Result<TenantPart, LogStoreError> {
-        let bytes: u64 = batches.clone().map(|batch| u64::from(batch.body_len)).sum();
-        let (labels, ranks) = sort_streams(&streams.all_labels())?;
-        let mut building = LogPartBuilder::new(settings);
-        building.index.streams = Arc::new(labels);
-        let mut batches = batches.peekable();
+        let all = batches.slice(0..batches.len());
+        let bytes: u64 = all.clone().map(|batch| u64::from(batch.body_len)).sum();
+        let streams = SortedStreams::of_batches(&batches.streams, all)?;
+        let mut builder = LogPartBuilder::with_streams(settings, &streams);
         // A vector that grows by doubling is copied and briefly held twice. Reserved pages that are never touched cost
         // nothing.
-        building.sections.get_mut(DATA_SECTION).reserve((bytes / TYPICAL_COMPRESSION_RATIO) as usize);
-        while batches.peek().is_some() {
-            let (mut bytes, mut rows) = (0u64, 0u64);
-            let group: Vec<&IndexedBatch> = std::iter::from_fn(|| {
-                // At least one batch, then as many as fit into the row group.
-                let fits = |next: &&IndexedBatch| {
-                    bytes == 0 && rows == 0
-                        || bytes + u64::from(next.body_len) <= settings.row_group.0
-                            && rows + u64::from(next.rows) <= u64::from(settings.group_rows)
-                };
-                let next = batches.next_if(fits)?;
-                bytes += u64::from(next.body_len);
-                rows += u64::from(next.rows);
-                Some(next)
-            })
-            .collect();
-            self.rows.load_batches(group.into_iter(), streams, &ranks)?;
-            building.add_row_group(self)?;
+        builder.sections.get_mut(DATA_SECTION).reserve((bytes / TYPICAL_COMPRESSION_RATIO) as usize);
+        let parts = {
+            let mut progress = batches.progress();
+            progress.is_flushed = true;
+            progress.parts.clone()
+        };
+        for group in batches.groups() {
+            match parts.find(&group) {
+                Some(encoded) => builder.copy_row_group(encoded, &streams),
+                None => {
+                    self.rows.load_batches(batches.slice(group), &batches.streams, &streams)?;
+                    builder.add_row_group(self)?;
+                }
+            }
         }
-        building.finish(tenant, self)
+        builder.finish(&batches.tenant, self)
     }
 }
 
@@ -99,11 +120,17 @@ impl LogPartBuilder {
         LogPartBuilder { index, sections: SectionBuffers::default(), verify: settings.verify }
     }
 
+    pub fn with_streams(settings: &LogStoreSettings, streams: &SortedStreams) -> LogPartBuilder {
+        let mut builder = LogPartBuilder::new(settings);
+        builder.index.streams = streams.labels();
+        builder
+    }
+
     /// Returns the number of a stream. It must sort after all streams added before, or be the last of them.
     pub fn add_stream(&mut self, labels: &Labels) -> Result<u32, LogStoreError> {
         let labels = labels.as_packed();
         if self.index.streams.last() != Some(labels) && !Arc::make_mut(&mut self.index.streams).push(labels) {
-            return Err(label_sets_too_large());
+            return Err(LogStoreError::label_sets_too_large());
         }
         Ok(self.index.streams.len() as u32 - 1)
     }
@@ -115,7 +142,7 @@ impl LogPartBuilder {
 
     /// Encodes the encoder's rows as a row group, if there are any.
     pub fn add_row_group(&mut self, encoder: &mut LogEncoder) -> Result<(), LogStoreError> {
-        let LogEncoder { rows, buffers, compressor } = encoder;
+        let LogEncoder { rows, buffers, compressor, .. } = encoder;
         if rows.rows.is_empty() {
             return Ok(());
         }
@@ -129,6 +156,18 @@ impl LogPartBuilder {
         }
         self.index.groups.push(group);
         Ok(())
+    }
+
+    /// Appends the row group of a head part. Its ranges stay as they are, because the index stores only their lengths.
+    fn copy_row_group(&mut self, encoded: &EncodedBatches, streams: &SortedStreams) {
+        for kind in ROW_GROUP_SECTIONS {
+            self.sections.get_mut(kind).extend_from_slice(encoded.part.section(kind));
+        }
+        self.index.groups.extend(encoded.entry.iter().map(|entry| entry.with_streams(|id| streams.known_rank(id))));
+    }
+
+    pub fn last_group(&self) -> Option<&RowGroupEntry> {
+        self.index.groups.last()
     }
 
     /// Bytes of the lines and metadata added so far.
@@ -160,24 +199,4 @@ impl SectionBuffers {
         let tail = |kind: u8| (kind, self.get(kind)[*lengths.get(kind) as usize..].to_vec().into());
         MemorySections(ROW_GROUP_SECTIONS.map(tail).into())
     }
-}
-
-/// Sorts the label sets. Also returns the rank of each stream number.
-fn sort_streams(names: &StreamLabels) -> Result<(LabelSets, Vec<u32>), LogStoreError> {
-    let all: Vec<PackedLabels<'_>> = names.iter().collect();
-    let mut order: Vec<u32> = (0..all.len() as u32).collect();
-    order.sort_unstable_by_key(|number| all[*number as usize]);
-    let bytes = all.iter().map(|labels| labels.as_str().len()).sum();
-    let (mut sorted, mut ranks) = (LabelSets::with_capacity(all.len(), bytes), vec![0; all.len()]);
-    for (rank, number) in order.into_iter().enumerate() {
-        ranks[number as usize] = rank as u32;
-        if !sorted.push(all[number as usize]) {
-            return Err(label_sets_too_large());
-        }
-    }
-    Ok((sorted, ranks))
-}
-
-fn label_sets_too_large() -> LogStoreError {
-    LogStoreError::Encode { what: "the label sets of a part", why: "they have more than 4 GiB".to_owned() }
 }

@@ -37,6 +37,10 @@ impl LogStoreError {
         }
     }
 
+    pub(crate) fn label_sets_too_large() -> LogStoreError {
+        LogStoreError::Encode { what: "the label sets of a part", why: "they have more than 4 GiB".to_owned() }
+    }
+
     pub(crate) fn corrupt(why: &'static str) -> LogStoreError {
         LogStoreError::Corrupt { why }
     }

@@ -35,7 +35,8 @@ impl FrozenLogs {
         self.generation.counts()
     }
 
-    /// Encodes the tenants in order of their names. One row group at a time is in memory, beside the encoded part.
+    /// Encodes the tenants in order of their names. Row groups that the head has encoded are copied. Of the others, one
+    /// at a time is in memory, beside the encoded part.
     pub fn encode(&self) -> LogPartIter {
         let tenants = self.tenants().into_iter();
         LogPartIter { frozen: self.clone(), tenants, encoder: None }
@@ -55,7 +56,7 @@ impl Iterator for LogPartIter {
     fn next(&mut self) -> Option<Self::Item> {
         loop {
             let tenant = self.tenants.next()?;
-            let (streams, chunks) = self.frozen.generation.batches(&tenant)?;
+            let batches = self.frozen.generation.batches(&tenant)?;
             let encoder = match self.encoder.as_mut() {
                 Some(encoder) => encoder,
                 None => match LogEncoder::acquire() {
@@ -63,8 +64,7 @@ impl Iterator for LogPartIter {
                     Err(error) => return Some(Err(error)),
                 },
             };
-            let batches = chunks.iter().flat_map(|chunk| chunk.iter());
-            match encoder.encode(&tenant, &streams, batches, &self.frozen.settings) {
+            match encoder.encode(&batches, &self.frozen.settings) {
                 Ok(part) if part.rows == 0 => continue,
                 Ok(part) => return Some(Ok(part)),
                 Err(error) => {

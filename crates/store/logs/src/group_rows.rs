@@ -2,6 +2,7 @@
 
 use crate::error::LogStoreError;
 use crate::head::{IndexedBatch, TenantStreams};
+use crate::sorted_streams::SortedStreams;
 use model::{Labels, LogPage, TimeRange};
 use wire::loki;
 use xxhash_rust::xxh3::xxh3_128;
@@ -53,19 +54,31 @@ struct BatchRows {
 }
 
 impl GroupRows {
-    /// Reads the batches of one row group. `ranks` maps stream numbers to their index in the sorted list.
+    /// Reads the batches of one row group.
     pub fn load_batches<'a>(
         &mut self,
-        batches: impl Iterator<Item = &'a IndexedBatch>,
+        batches: impl Iterator<Item = &'a IndexedBatch> + Clone,
         streams: &TenantStreams,
-        ranks: &[u32],
+        sorted: &SortedStreams,
     ) -> Result<(), LogStoreError> {
-        self.text.clear();
+        let bytes: usize = batches.clone().map(|batch| batch.body_len as usize).sum();
+        if u32::try_from(bytes).is_err() {
+            let why = "its bodies have more than 4 GiB".to_owned();
+            return Err(LogStoreError::Encode { what: "a row group", why });
+        }
+        // The bodies overwrite all of the text. Growing it would copy the old one, and hold both for a moment.
+        if bytes > self.text.capacity() {
+            self.text = Vec::new();
+            self.text.reserve_exact(bytes.next_power_of_two());
+        }
+        self.text.resize(bytes, 0);
         self.metadata.clear();
         self.unsorted.clear();
         self.batch_rows.clear();
+        let mut start = 0;
         for batch in batches {
-            self.add_batch(batch, streams, ranks)?;
+            self.add_batch(batch, start, streams, sorted)?;
+            start += batch.body_len as usize;
         }
         self.sort();
         self.drop_duplicates(None);
@@ -137,22 +150,22 @@ impl GroupRows {
         self.rows.iter().map(|r| u64::from(r.end - r.start) + u64::from(r.meta_end - r.meta_start)).sum()
     }
 
-    fn add_batch(&mut self, batch: &IndexedBatch, streams: &TenantStreams, ranks: &[u32]) -> Result<(), LogStoreError> {
-        let base = self.text.len();
-        let end = base + batch.body_len as usize;
-        if u32::try_from(end).is_err() {
-            return Err(LogStoreError::Encode {
-                what: "a row group",
-                why: "its bodies have more than 4 GiB".to_owned(),
-            });
-        }
-        self.text.resize(end, 0);
-        inflate_into(batch, &mut self.text[base..])?;
-        let body = &self.text[base..];
+    /// Decompresses a batch into the text at `base`, and adds its rows.
+    fn add_batch(
+        &mut self,
+        batch: &IndexedBatch,
+        base: usize,
+        streams: &TenantStreams,
+        sorted: &SortedStreams,
+    ) -> Result<(), LogStoreError> {
+        let body = &mut self.text[base..][..batch.body_len as usize];
+        inflate_into(batch, body)?;
+        let body = &*body;
         let error = |source| LogStoreError::InvalidBody { index: batch.index, source };
         for stream in loki::streams(body) {
             let stream = stream.map_err(error)?;
-            let id = streams.find_id(loki::stream_key(stream.labels)).ok_or_else(|| LogStoreError::InvalidLabels {
+            let id = streams.find_id(loki::stream_key(stream.labels));
+            let rank = id.and_then(|id| sorted.rank(id)).ok_or_else(|| LogStoreError::InvalidLabels {
                 index: batch.index,
                 why: "the body has a stream that is missing in the header".to_owned(),
             })?;
@@ -178,7 +191,7 @@ impl GroupRows {
             }
             let end = self.unsorted.len() as u32;
             if start < end {
-                self.batch_rows.push(BatchRows { rank: ranks[id as usize], start, end });
+                self.batch_rows.push(BatchRows { rank, start, end });
             }
         }
         Ok(())

@@ -1,20 +1,28 @@
-//! The head for logs: an index of the recent rows of one shard, for all tenants. The rows themselves stay in the
-//! journal.
+//! The head for logs: the recent rows of one shard, for all tenants. It indexes batches, whose bodies stay in the
+//! journal, and keeps encoded parts of them for queries and for the flush.
 
 mod generation;
+mod part_encoder;
+mod parts;
 mod streams;
+mod tenant_batches;
 
-use generation::KnownStreams;
-pub(crate) use generation::{IndexedBatch, LogGeneration};
+pub(crate) use generation::LogGeneration;
+use generation::{AppliedBatch, KnownStreams};
+pub(crate) use part_encoder::PartEncoder;
+pub use part_encoder::PartTask;
+pub(crate) use parts::{EncodedBatches, MIN_PART_COST, read_cost};
 pub use streams::stream_key;
 pub(crate) use streams::{StreamLabels, TenantStreams};
+pub(crate) use tenant_batches::{IndexedBatch, TenantBatches};
 
 use crate::error::LogStoreError;
 use crate::frozen::FrozenLogs;
 use crate::settings::LogStoreSettings;
 use crate::view::LogHeadView;
+use block::HeadPartPool;
 use bytes::Bytes;
-use model::{Labels, Signal, TimeRange};
+use model::{ByteSize, Labels, Signal, TimeRange};
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tenancy::LimitTable;
@@ -25,15 +33,16 @@ pub trait StoredPayload: Send + Sync {
     fn read(&self) -> std::io::Result<Bytes>;
 }
 
-/// The batches since the last flush, by tenant and stream. Costs about a hundred bytes per batch and per stream in it,
-/// independent of the size of the lines, because these stay in the journal.
+/// The batches since the last flush, by tenant and stream. The index costs about a hundred bytes per batch and per stream
+/// in it. Parts take the memory of their pool; without room there, the lines are only in the journal.
 pub struct LogHead {
-    settings: LogStoreSettings,
+    encoder: Arc<PartEncoder>,
     /// Tenant limits that say how to find a stream's `service_name`. `None`: labels stay as sent.
     limits: Option<Arc<LimitTable>>,
     state: Mutex<LogHeadState>,
 }
 
+#[derive(Default)]
 struct LogHeadState {
     active: Arc<LogGeneration>,
     /// Generations that are cut but not dropped yet, oldest first, each with its last log index.
@@ -42,6 +51,8 @@ struct LogHeadState {
     known_streams: Arc<KnownStreams>,
     /// Number of applied batches.
     sequence: u64,
+    /// Number of calls of `tick`.
+    ticks: u64,
 }
 
 /// What a head holds.
@@ -67,24 +78,23 @@ pub struct LogHeadCounts {
 }
 
 impl LogHead {
+    /// Creates a head with a pool of its own that has no limit.
     pub fn new(settings: LogStoreSettings) -> LogHead {
-        LogHead::build(settings, None)
+        LogHead::build(settings, None, Arc::new(HeadPartPool::new(ByteSize(u64::MAX))))
     }
 
-    /// Creates a head that adds the `service_name` that each tenant's limits ask for (`limits.discover.service_name`).
-    /// This happens once per stream, so pushes need not be rewritten.
-    pub fn with_limits(settings: LogStoreSettings, limits: Arc<LimitTable>) -> LogHead {
-        LogHead::build(settings, Some(limits))
+    /// Creates a head that keeps its parts in `pool`, and adds the `service_name` that each tenant's limits ask for
+    /// (`limits.discover.service_name`). That happens once per stream, so pushes need not be rewritten.
+    pub fn with_limits(settings: LogStoreSettings, limits: Arc<LimitTable>, pool: Arc<HeadPartPool>) -> LogHead {
+        LogHead::build(settings, Some(limits), pool)
     }
 
-    fn build(settings: LogStoreSettings, limits: Option<Arc<LimitTable>>) -> LogHead {
-        let state =
-            LogHeadState { active: Arc::default(), frozen: Vec::new(), known_streams: Arc::default(), sequence: 0 };
-        LogHead { settings, limits, state: Mutex::new(state) }
+    fn build(settings: LogStoreSettings, limits: Option<Arc<LimitTable>>, pool: Arc<HeadPartPool>) -> LogHead {
+        LogHead { encoder: Arc::new(PartEncoder { settings, pool }), limits, state: Mutex::default() }
     }
 
     /// Adds the batch of log entry `index`. Reads `payload` only if the batch has unknown streams, and does not keep
-    /// it. Later reads use `stored`.
+    /// it. Later reads use `stored`. Returns whether a row group became full, so that `part_tasks` has work.
     ///
     /// # Errors
     /// The batch does not hold log lines, or its body or labels are invalid. It is then not added.
@@ -94,7 +104,7 @@ impl LogHead {
         header: &BatchHeader,
         payload: &Bytes,
         stored: Arc<dyn StoredPayload>,
-    ) -> Result<(), LogStoreError> {
+    ) -> Result<bool, LogStoreError> {
         if header.format.signal() != Signal::Logs {
             return Err(LogStoreError::WrongSignal { index });
         }
@@ -106,7 +116,9 @@ impl LogHead {
                 // The labels of all streams are known now, unless a cut happened meanwhile.
                 if checked.is_some_and(|checked| Arc::ptr_eq(&checked, &state.active)) {
                     state.sequence += 1;
-                    return state.active.add_batch(index, state.sequence, header, &missing, stored);
+                    let LogHeadState { sequence, ticks, .. } = *state;
+                    let batch = AppliedBatch { index, sequence, tick: ticks, header, payload: stored };
+                    return state.active.add_batch(batch, &missing, &self.encoder.settings);
                 }
                 (state.active.clone(), state.known_streams.clone())
             };
@@ -125,7 +137,7 @@ impl LogHead {
         let cut = std::mem::take(&mut state.active);
         state.known_streams = Arc::new(cut.known_streams());
         state.frozen.push((through, cut.clone()));
-        FrozenLogs::new(through, cut, self.settings.clone())
+        FrozenLogs::new(through, cut, self.encoder.settings.clone())
     }
 
     /// Drops the generations that were cut at or before log index `through`. Call it once the catalog has their
@@ -137,8 +149,34 @@ impl LogHead {
     /// Returns a consistent view of the current rows. The cost depends only on the number of generations.
     pub fn view(&self) -> LogHeadView {
         let state = self.lock();
-        let frozen = state.frozen.iter().map(|(_, generation)| generation.clone());
-        LogHeadView::new(frozen.chain([state.active.clone()]).collect(), state.sequence)
+        LogHeadView::new(state.generations(), state.sequence, state.ticks, self.encoder.clone())
+    }
+
+    /// Advances the clock by which pending batches become due. Call it twice a second.
+    pub fn tick(&self) {
+        self.lock().ticks += 1;
+    }
+
+    /// Returns the work that keeps queries cheap: full row groups without a part, and pending batches that queries
+    /// read or whose tenant has stopped sending.
+    pub fn part_tasks(&self) -> Vec<PartTask> {
+        let (generations, now) = {
+            let state = self.lock();
+            (state.generations(), state.ticks)
+        };
+        let tasks_of = |generation: &Arc<LogGeneration>| {
+            generation.filter_map_tenants(|batches| PartTask::find(&self.encoder, batches, now))
+        };
+        generations.iter().rev().flat_map(tasks_of).collect()
+    }
+
+    /// The memory of the parts in bytes. The cost grows with the number of tenants.
+    pub fn part_bytes(&self) -> u64 {
+        let of_tenant = |batches: &TenantBatches| {
+            Some(batches.progress().parts.iter().map(|encoded| encoded.part.size()).sum::<u64>())
+        };
+        let generations = self.lock().generations();
+        generations.iter().flat_map(|generation| generation.filter_map_tenants(of_tenant)).sum()
     }
 
     pub fn stats(&self) -> LogHeadStats {
@@ -187,6 +225,14 @@ impl LogHead {
     fn lock(&self) -> MutexGuard<'_, LogHeadState> {
         // No code panics while it holds the lock with a half-finished change.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl LogHeadState {
+    /// Oldest first.
+    fn generations(&self) -> Vec<Arc<LogGeneration>> {
+        let frozen = self.frozen.iter().map(|(_, generation)| generation.clone());
+        frozen.chain([self.active.clone()]).collect()
     }
 }
 

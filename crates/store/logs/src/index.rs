@@ -75,6 +75,13 @@ impl RowGroupEntry {
         self.runs.iter().fold(TimeRange::EMPTY, |all, run| all.union(run.times))
     }
 
+    /// Returns a copy with other stream numbers, which must be in the same order for it to be stored.
+    pub fn with_streams(&self, renumber: impl Fn(u32) -> u32) -> RowGroupEntry {
+        let mut entry = self.clone();
+        entry.runs.iter_mut().for_each(|run| run.stream = renumber(run.stream));
+        entry
+    }
+
     /// Returns the rows of a page.
     pub fn rows_of_page(&self, page: usize, page_rows: u32) -> Range<u32> {
         let start = (page as u64 * u64::from(page_rows)).min(self.rows.into()) as u32;

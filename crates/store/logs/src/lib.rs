@@ -1,10 +1,10 @@
 //! Log lines inside the store: the recent rows of a shard, their encoding as one tenant's part of a segment, and the
 //! reader of such a part.
 //!
-//! In the order in which a row passes through them: [`LogHead`] indexes batches whose bodies stay in the journal.
-//! [`FrozenLogs`] is what a flush takes from the head. An encoder splits lines into templates and typed columns, one
-//! row group at a time. [`LogPartReader`] returns the lines byte for byte. [`LogMerge`] merges several parts into one.
-//! FORMAT.md beside this crate describes the format.
+//! In the order in which a row passes through them: [`LogHead`] indexes batches whose bodies stay in the journal. An
+//! encoder splits their lines into templates and typed columns, one row group at a time, and the head keeps these as
+//! parts for queries. [`FrozenLogs`] is what a flush takes from the head. [`LogPartReader`] returns the lines byte for
+//! byte. [`LogMerge`] merges several parts into one. FORMAT.md beside this crate describes the format.
 
 mod column;
 mod encoder;
@@ -22,12 +22,14 @@ mod row_counts;
 mod row_group;
 mod selection;
 mod settings;
+mod sorted_streams;
 mod varint;
 mod view;
 
+pub use encoder::release_idle_buffers;
 pub use error::LogStoreError;
 pub use frozen::{FrozenLogs, LogPartIter};
-pub use head::{LogHead, LogHeadCounts, LogHeadStats, StoredPayload, stream_key};
+pub use head::{LogHead, LogHeadCounts, LogHeadStats, PartTask, StoredPayload, stream_key};
 pub use merge::{LogMerge, LogPageFilter};
 pub use reader::{GroupTimes, LayoutCache, LogPageIter, LogPartReader, RowPart, StreamRun, VisitedRows};
 pub use selection::LineSelection;

@@ -3,12 +3,12 @@
 use model::ByteSize;
 use serde::{Deserialize, Serialize};
 
-/// How a flush encodes logs. These settings affect new segments and blocks only; readers take what they need from the
+/// How logs are encoded. These settings affect new segments and blocks only; readers take what they need from the
 /// data itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LogStoreSettings {
-    /// Uncompressed size of one row group, in bytes. A flush needs about three times as much memory. Lower it on
+    /// Uncompressed size of one row group, in bytes. Encoding one needs about three times as much memory. Lower it on
     /// machines with little memory; larger row groups compress better.
     pub row_group: ByteSize,
     /// Maximum number of rows in one row group. The last batch may exceed it.

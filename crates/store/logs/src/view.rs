@@ -1,15 +1,17 @@
 //! Consistent reads of a head.
 
 mod duplicates;
+mod parts;
 
 use crate::error::LogStoreError;
 use crate::group_rows;
-use crate::head::{IndexedBatch, LogGeneration, StreamLabels, TenantStreams, stream_key};
+use crate::head::{IndexedBatch, LogGeneration, PartEncoder, StreamLabels, TenantBatches, TenantStreams, stream_key};
 use crate::selection::{LineSelection, RowQuota};
 use duplicates::DuplicateFilter;
 use memchr::memmem::Finder;
 use model::{Labels, LogPage, Matcher, PackedLabels, TenantId, TimeRange};
 use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 
 /// The rows that were in a head when the view was taken. They stay readable as long as the view exists.
@@ -18,11 +20,34 @@ pub struct LogHeadView {
     generations: Vec<Arc<LogGeneration>>,
     /// Batches with a higher sequence number arrived later.
     max_sequence: u64,
+    /// The head's tick when the view was taken.
+    tick: u64,
+    encoder: Arc<PartEncoder>,
+    /// Set by `split_parts`: for each generation, the positions of the tenant's batches that remain to be read.
+    remaining: Option<Vec<Vec<Range<usize>>>>,
+}
+
+/// The batches of one tenant and generation that a view has.
+struct VisibleBatches {
+    batches: TenantBatches,
+    positions: Vec<Range<usize>>,
+}
+
+impl VisibleBatches {
+    fn overlapping(&self, range: TimeRange) -> impl Iterator<Item = &IndexedBatch> {
+        let all = self.positions.iter().flat_map(|positions| self.batches.slice(positions.clone()));
+        all.filter(move |batch| batch.times.overlaps(range))
+    }
 }
 
 impl LogHeadView {
-    pub(crate) fn new(generations: Vec<Arc<LogGeneration>>, max_sequence: u64) -> LogHeadView {
-        LogHeadView { generations, max_sequence }
+    pub(crate) fn new(
+        generations: Vec<Arc<LogGeneration>>,
+        max_sequence: u64,
+        tick: u64,
+        encoder: Arc<PartEncoder>,
+    ) -> LogHeadView {
+        LogHeadView { generations, max_sequence, tick, encoder, remaining: None }
     }
 
     /// Returns each tenant with rows at least once.
@@ -66,23 +91,20 @@ impl LogHeadView {
         after: u64,
     ) -> HeadPages {
         let mut work: Vec<PendingBatch> = Vec::new();
-        for generation in &self.generations {
-            let Some((streams, mut chunks)) = generation.batches(tenant) else { continue };
-            chunks.retain(|chunk| chunk.last().is_some_and(|batch| batch.index > after));
-            if chunks.is_empty() {
-                continue;
-            }
+        for visible in self.visible_batches(tenant, after) {
+            let streams = &visible.batches.streams;
             let names = streams.all_labels();
             let wanted: Arc<[bool]> = names.iter().map(|labels| selection.matches(labels)).collect();
-            for batch in self.overlapping_batches(&chunks, selection.range).filter(|batch| batch.index > after) {
-                // A stream that arrived after the snapshot of the labels has no entry.
-                let is_wanted = |id: u32| wanted.get(id as usize).copied().unwrap_or(false);
-                let wanted_streams =
-                    batch.streams.iter().filter(|s| is_wanted(s.stream) && s.times.overlaps(selection.range));
-                let times = wanted_streams.fold(TimeRange::EMPTY, |all, stream| all.union(stream.times));
+            for batch in visible.overlapping(selection.range) {
+                let times = selected_times(batch, &wanted, selection.range);
                 if !times.is_empty() {
-                    let (streams, labels, wanted) = (streams.clone(), names.clone(), wanted.clone());
-                    work.push(PendingBatch { streams, labels, wanted, batch: batch.clone(), times });
+                    work.push(PendingBatch {
+                        streams: streams.clone(),
+                        labels: names.clone(),
+                        wanted: wanted.clone(),
+                        batch: batch.clone(),
+                        times,
+                    });
                 }
             }
         }
@@ -117,11 +139,10 @@ impl LogHeadView {
         range: TimeRange,
         mut give: impl FnMut(PackedLabels<'_>),
     ) {
-        for generation in &self.generations {
-            let Some((streams, chunks)) = generation.batches(tenant) else { continue };
-            let names = streams.all_labels();
+        for visible in self.visible_batches(tenant, 0) {
+            let names = visible.batches.streams.all_labels();
             let mut present = vec![false; names.len()];
-            for batch in self.overlapping_batches(&chunks, range) {
+            for batch in visible.overlapping(range) {
                 for stream in batch.streams.iter().filter(|s| s.times.overlaps(range)) {
                     if let Some(present) = present.get_mut(stream.stream as usize) {
                         *present = true;
@@ -135,21 +156,34 @@ impl LogHeadView {
 
     /// Upper bound of the tenant's rows within the range: all rows of the batches that overlap it.
     pub fn max_rows(&self, tenant: &TenantId, range: TimeRange) -> u64 {
-        let batches = self.generations.iter().filter_map(|generation| generation.batches(tenant));
-        batches
-            .map(|(_, chunks)| self.overlapping_batches(&chunks, range).map(|b| u64::from(b.rows)).sum::<u64>())
-            .sum()
+        let rows_of =
+            |visible: VisibleBatches| visible.overlapping(range).map(|batch| u64::from(batch.rows)).sum::<u64>();
+        self.visible_batches(tenant, 0).map(rows_of).sum()
     }
 
-    fn overlapping_batches<'a>(
-        &self,
-        chunks: &'a [Arc<Vec<IndexedBatch>>],
-        range: TimeRange,
-    ) -> impl Iterator<Item = &'a IndexedBatch> + use<'a> {
-        let bound = self.max_sequence;
-        let all = chunks.iter().flat_map(|chunk| chunk.iter());
-        all.filter(move |batch| batch.sequence <= bound && batch.times.overlaps(range))
+    /// Returns the batches of log entries after `after`, for each generation that has some.
+    fn visible_batches(&self, tenant: &TenantId, after: u64) -> impl Iterator<Item = VisibleBatches> {
+        self.generations.iter().enumerate().filter_map(move |(number, generation)| {
+            let batches = generation.batches(tenant)?;
+            let start = batches.partition_point(|batch| batch.index <= after);
+            let all = 0..self.visible_end(&batches);
+            let mut positions = self.remaining.as_ref().map_or_else(|| Vec::from([all]), |all| all[number].clone());
+            positions.iter_mut().for_each(|positions| positions.start = positions.start.max(start));
+            positions.retain(|positions| !positions.is_empty());
+            (!positions.is_empty()).then_some(VisibleBatches { batches, positions })
+        })
     }
+
+    /// Returns the position of the first batch that arrived after the view was taken.
+    fn visible_end(&self, batches: &TenantBatches) -> usize {
+        batches.partition_point(|batch| batch.sequence <= self.max_sequence)
+    }
+}
+
+/// Returns the time range of the `wanted` streams in a batch, as far as they overlap `range`.
+fn selected_times(batch: &IndexedBatch, wanted: &[bool], range: TimeRange) -> TimeRange {
+    let selected = batch.streams.iter().filter(|own| wanted[own.stream as usize] && own.times.overlaps(range));
+    selected.fold(TimeRange::EMPTY, |all, own| all.union(own.times))
 }
 
 /// Reads the selected rows of one batch after the other.

@@ -1,6 +1,9 @@
 //! Rows that are added to a head come back unchanged, from the head and from the encoded part.
 
-use block::{MemorySections, PartSections, TenantPart};
+#[path = "contract/head_parts.rs"]
+mod head_parts;
+
+use block::{HeadPartPool, MemorySections, PartSections, TenantPart};
 use bytes::Bytes;
 use model::{BatchId, ByteSize, Labels, LogPage, Matcher, TenantId, TimeRange};
 use objects::ReadCosts;
@@ -89,6 +92,10 @@ fn small_settings() -> LogStoreSettings {
     LogStoreSettings { row_group: ByteSize(200_000), page_rows: 100, verify: true, ..LogStoreSettings::default() }
 }
 
+fn pool(limit: u64) -> Arc<HeadPartPool> {
+    Arc::new(HeadPartPool::new(ByteSize(limit)))
+}
+
 fn open(part: TenantPart) -> LogPartReader {
     let sections: Arc<dyn PartSections> = Arc::new(MemorySections(part.sections));
     LogPartReader::open(sections).expect("opens")
@@ -127,8 +134,11 @@ fn tenant(name: &str) -> TenantId {
 fn streams_get_the_service_name_of_their_tenants_limits() {
     let overrides = r#"{"tenants": {"plain": {"discover": {"service_name": []}}}}"#;
     let limits = tenancy::LimitTable::new(&serde_json::from_str(overrides).expect("limits"));
-    let mut store =
-        TestStore { head: LogHead::with_limits(small_settings(), Arc::new(limits)), reads: Arc::default(), next: 1 };
+    let mut store = TestStore {
+        head: LogHead::with_limits(small_settings(), Arc::new(limits), pool(u64::MAX)),
+        reads: Arc::default(),
+        next: 1,
+    };
     let line = |labels: &str, time| TestLine { labels: labels.into(), time, text: "x".into(), metadata: Vec::new() };
     let sent = [
         line(r#"{app="web"}"#, 1),
@@ -456,7 +466,7 @@ fn invalid_batches_are_refused() {
     let (bad, bad_payload) = batch("t", &[TestLine { labels: "{app=".into(), ..line("a", 1, "x") }]);
     assert!(apply(&bad, &bad_payload).is_err_and(|e| e.contains("labels are not valid")));
     assert_eq!(head.stats().active.batches, 0);
-    assert_eq!(apply(&good, &payload), Ok(()));
+    assert_eq!(apply(&good, &payload), Ok(false));
     assert_eq!(head.stats().active.batches, 1);
 }
 

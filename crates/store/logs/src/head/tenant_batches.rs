@@ -1,0 +1,163 @@
+//! One tenant's batches in a generation, and their division into row groups.
+
+use super::parts::{ArrivalTicks, EncodedBatches, PartList, read_cost};
+use super::{StoredPayload, TenantStreams};
+use crate::settings::LogStoreSettings;
+use model::{TenantId, TimeRange};
+use std::ops::Range;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+const BATCHES_PER_CHUNK: usize = 64;
+
+/// A batch with all that is known without reading its body.
+#[derive(Clone)]
+pub struct IndexedBatch {
+    pub index: u64,
+    pub sequence: u64,
+    pub rows: u32,
+    pub body_len: u32,
+    pub times: TimeRange,
+    pub streams: Box<[BatchStream]>,
+    pub payload: Arc<dyn StoredPayload>,
+}
+
+/// Time range of one stream in a batch.
+#[derive(Clone, Copy)]
+pub struct BatchStream {
+    pub stream: u32,
+    pub times: TimeRange,
+}
+
+/// A clone is a snapshot of the batches, and costs one pointer per chunk. It shares streams and parts with the
+/// original.
+#[derive(Clone)]
+pub struct TenantBatches {
+    pub tenant: TenantId,
+    pub streams: Arc<TenantStreams>,
+    pub arrivals: ArrivalTicks,
+    /// In log order.
+    chunks: Vec<Arc<Vec<IndexedBatch>>>,
+    /// The positions at which full row groups end.
+    group_ends: Vec<usize>,
+    /// Bytes and rows since the last of them.
+    open_bytes: u64,
+    open_rows: u64,
+    encoding: Arc<EncodingState>,
+}
+
+#[derive(Default)]
+struct EncodingState {
+    progress: Mutex<EncodingProgress>,
+    /// Held while pending batches are encoded, so that the panels of a dashboard share that work.
+    pending_lock: Mutex<()>,
+    /// Held while a full row group is encoded.
+    full_group_lock: Mutex<()>,
+}
+
+#[derive(Default)]
+pub struct EncodingProgress {
+    pub parts: PartList,
+    /// The tick at which a query first read the batches that are pending now.
+    pub pending_read_at: Option<u64>,
+    /// A batch could not be encoded. No more parts are made; the flush reports the error.
+    pub has_failed: bool,
+    /// The flush has encoded all batches, so parts are made only for queries.
+    pub is_flushed: bool,
+}
+
+impl TenantBatches {
+    pub fn new(tenant: TenantId, tick: u64) -> TenantBatches {
+        TenantBatches {
+            tenant,
+            streams: Arc::default(),
+            arrivals: ArrivalTicks { first: tick, last: tick },
+            chunks: Vec::new(),
+            group_ends: Vec::new(),
+            open_bytes: 0,
+            open_rows: 0,
+            encoding: Arc::default(),
+        }
+    }
+
+    /// Adds a batch. Returns whether that ended a row group, which has at least one batch and then as many as fit.
+    pub fn push(&mut self, batch: IndexedBatch, tick: u64, settings: &LogStoreSettings) -> bool {
+        let bytes = u64::from(batch.body_len);
+        let rows = u64::from(batch.rows);
+        let fits =
+            self.open_bytes + bytes <= settings.row_group.0 && self.open_rows + rows <= u64::from(settings.group_rows);
+        let ends_group = !fits && !self.open_group().is_empty();
+        if ends_group {
+            self.group_ends.push(self.len());
+            self.open_bytes = 0;
+            self.open_rows = 0;
+        }
+        self.open_bytes += bytes;
+        self.open_rows += rows;
+        self.arrivals.last = tick;
+        match self.chunks.last_mut() {
+            Some(chunk) if chunk.len() < BATCHES_PER_CHUNK => Arc::make_mut(chunk).push(batch),
+            _ => self.chunks.push(Arc::new(vec![batch])),
+        }
+        ends_group
+    }
+
+    pub fn len(&self) -> usize {
+        self.chunks.last().map_or(0, |last| (self.chunks.len() - 1) * BATCHES_PER_CHUNK + last.len())
+    }
+
+    pub fn get(&self, position: usize) -> &IndexedBatch {
+        &self.chunks[position / BATCHES_PER_CHUNK][position % BATCHES_PER_CHUNK]
+    }
+
+    pub fn slice(&self, positions: Range<usize>) -> impl Iterator<Item = &IndexedBatch> + Clone {
+        positions.map(|position| self.get(position))
+    }
+
+    /// Returns the position of the first batch for which `is_before` is false. Batches for which it is true must come
+    /// first.
+    pub fn partition_point(&self, is_before: impl Fn(&IndexedBatch) -> bool) -> usize {
+        let full = self.chunks.partition_point(|chunk| chunk.last().is_some_and(&is_before));
+        self.chunks.get(full).map_or(self.len(), |chunk| full * BATCHES_PER_CHUNK + chunk.partition_point(&is_before))
+    }
+
+    /// What it costs to read some batches as lines.
+    pub fn read_cost(&self, positions: Range<usize>) -> u64 {
+        self.slice(positions).map(read_cost).sum()
+    }
+
+    /// The batches of each row group to which no more will be added.
+    pub fn full_groups(&self) -> impl Iterator<Item = Range<usize>> {
+        let starts = std::iter::once(0).chain(self.group_ends.iter().copied());
+        starts.zip(&self.group_ends).map(|(start, end)| start..*end)
+    }
+
+    /// The batches of the last row group.
+    pub fn open_group(&self) -> Range<usize> {
+        self.group_ends.last().copied().unwrap_or(0)..self.len()
+    }
+
+    /// The batches of each row group.
+    pub fn groups(&self) -> impl Iterator<Item = Range<usize>> {
+        self.full_groups().chain([self.open_group()])
+    }
+
+    pub fn progress(&self) -> MutexGuard<'_, EncodingProgress> {
+        self.encoding.progress.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn add_part(&self, part: EncodedBatches) {
+        let mut progress = self.progress();
+        progress.parts.insert(part);
+        progress.pending_read_at = None;
+    }
+
+    /// Waits until nobody else encodes this tenant's pending batches.
+    pub fn lock_pending(&self) -> MutexGuard<'_, ()> {
+        self.encoding.pending_lock.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits until nobody else encodes one of this tenant's full row groups.
+    pub fn lock_full_group(&self) -> MutexGuard<'_, ()> {
+        self.encoding.full_group_lock.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

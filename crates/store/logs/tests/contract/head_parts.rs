@@ -1,0 +1,187 @@
+//! A head's parts and its remaining lines have every row, and the flush takes full row groups as they are.
+
+use super::*;
+use block::HeadPart;
+use ouro_logs::LogHeadView;
+
+/// The kinds of all sections of a part of logs.
+const SECTIONS: Range<u8> = 1..7;
+
+impl TestStore {
+    fn with_pool(limit: u64) -> TestStore {
+        let head = LogHead::with_limits(small_settings(), Arc::default(), pool(limit));
+        TestStore { head, ..TestStore::new(small_settings()) }
+    }
+
+    /// Adds batches of about 20 kB, ten for each row group. Later batches have streams that sort first.
+    fn add_batches(&mut self, count: usize) -> Vec<TestLine> {
+        let mut all = Vec::new();
+        for _ in 0..count {
+            let number = self.next as i64;
+            let app = format!("app-{}", 99 - number / 7 % 99);
+            let text = |row: i64| format!("request {number}.{row} {}", "was served in time ".repeat(48));
+            let lines: Vec<TestLine> = (0..20).map(|row| line(&app, number * 100 + row, &text(row))).collect();
+            self.add("a", &lines);
+            all.extend(lines);
+        }
+        all
+    }
+
+    fn run_tasks(&self) {
+        for mut task in self.head.part_tasks() {
+            while task.run_step().expect("encodes") {}
+        }
+    }
+
+    fn tick(&self, count: usize) {
+        (0..count).for_each(|_| self.head.tick());
+        self.run_tasks();
+    }
+
+    fn query(&self, selection: &LineSelection) {
+        self.head.view().encode_selected(&tenant("a"), selection).expect("encodes");
+    }
+
+    /// Returns the number of parts, and of the rows that are in none.
+    fn shape(&self) -> (usize, u64) {
+        let (parts, rest) = self.head.view().split_parts(&tenant("a"));
+        (parts.len(), rest.max_rows(&tenant("a"), TimeRange::ALL))
+    }
+}
+
+fn lines_of_part(part: &HeadPart) -> Vec<TestLine> {
+    let sections = SECTIONS.map(|kind| (kind, Bytes::copy_from_slice(part.section(kind)))).collect();
+    lines_of(LogPartReader::open(Arc::new(MemorySections(sections))).expect("opens").pages(&LineSelection::all()))
+}
+
+fn lines_of_view(view: &LogHeadView) -> Vec<TestLine> {
+    let (parts, rest) = view.split_parts(&tenant("a"));
+    let mut lines = lines_of(rest.pages(&tenant("a"), &LineSelection::all()));
+    lines.extend(parts.iter().flat_map(|part| lines_of_part(part)));
+    sorted(&lines)
+}
+
+#[test]
+fn the_flush_reads_no_batch_of_an_encoded_row_group_again() {
+    let mut store = TestStore::new(small_settings());
+    let lines = store.add_batches(34);
+    store.run_tasks();
+    assert_eq!(store.shape(), (3, 4 * 20));
+    let [part] = &store.encode()[..] else { panic!("one tenant") };
+    assert_eq!(store.reads.load(Ordering::Relaxed), 34);
+    let reader = open(part.clone());
+    reader.verify().expect("is whole");
+    assert_eq!(lines_of(reader.pages(&LineSelection::all())), sorted(&lines));
+}
+
+#[test]
+fn what_the_flush_has_encoded_is_not_encoded_again() {
+    let mut store = TestStore::new(small_settings());
+    store.add_batches(34);
+    let mut begun = store.head.part_tasks();
+    store.encode();
+    assert!(!begun[0].run_step().expect("does nothing"));
+    store.tick(100);
+    assert_eq!(store.reads.load(Ordering::Relaxed), 34);
+}
+
+#[test]
+fn a_query_encodes_pending_batches_once_and_the_full_row_group_replaces_that() {
+    let mut store = TestStore::new(small_settings());
+    store.add_batches(2);
+    store.query(&LineSelection::all());
+    assert_eq!(store.shape(), (0, 40), "too few lines for a part");
+    store.add_batches(4);
+    store.query(&LineSelection { range: TimeRange::new(100, 110), ..LineSelection::all() });
+    assert_eq!(store.shape(), (0, 120), "the query needs too few of them");
+    store.query(&LineSelection::all());
+    store.query(&LineSelection::all());
+    assert_eq!((store.shape(), store.reads.load(Ordering::Relaxed)), ((1, 0), 6));
+    store.add_batches(4);
+    store.query(&LineSelection::all());
+    assert_eq!(store.shape(), (2, 0));
+    store.add_batches(1);
+    store.run_tasks();
+    assert_eq!(store.shape(), (1, 20));
+}
+
+#[test]
+fn pending_batches_are_encoded_only_if_they_are_read_or_their_tenant_pauses() {
+    let steady = || {
+        let mut store = TestStore::new(small_settings());
+        for _ in 0..5 {
+            store.add_batches(1);
+            store.tick(4);
+        }
+        assert_eq!(store.reads.load(Ordering::Relaxed), 0);
+        store
+    };
+    let read = steady();
+    assert_eq!(read.shape(), (0, 100));
+    read.tick(4);
+    assert_eq!(read.shape(), (1, 0));
+    let paused = steady();
+    paused.tick(40);
+    assert_eq!(paused.shape(), (1, 0));
+    paused.encode();
+    assert_eq!(paused.reads.load(Ordering::Relaxed), 5, "the flush takes that part too");
+}
+
+#[test]
+fn a_full_pool_leaves_rows_as_lines() {
+    let mut store = TestStore::with_pool(1);
+    store.add_batches(34);
+    store.run_tasks();
+    store.query(&LineSelection::all());
+    assert_eq!(store.shape(), (1, 24 * 20));
+    assert_eq!(store.encode()[0].rows, 34 * 20);
+}
+
+#[test]
+fn a_query_leaves_a_huge_batch_to_the_background() {
+    let mut store = TestStore::new(LogStoreSettings::default());
+    store.add("a", &[line("x", 1, &"a".repeat(9 << 20))]);
+    store.add_batches(4);
+    store.query(&LineSelection::all());
+    assert_eq!(store.shape(), (1, 1));
+}
+
+#[test]
+fn an_unreadable_batch_is_reported_once() {
+    let store = TestStore::new(small_settings());
+    let (header, payload) = batch("a", &[line("x", 1, &"long ".repeat(20_000))]);
+    let lost = Arc::new(CountingPayload(Bytes::new(), Arc::default()));
+    store.head.apply(1, &header, &payload, lost).expect("applies");
+    assert!(store.head.view().encode_selected(&tenant("a"), &LineSelection::all()).is_err());
+    store.query(&LineSelection::all());
+    store.tick(100);
+    assert_eq!(store.shape(), (0, 1));
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(12))]
+
+    #[test]
+    fn parts_and_lines_have_every_row_once(steps in prop::collection::vec(0..12usize, 1..24)) {
+        let mut store = TestStore::new(small_settings());
+        let mut lines = Vec::new();
+        let mut flushed = Vec::new();
+        for step in steps {
+            let before = store.head.view();
+            let known = lines.len();
+            match step {
+                0..=5 => lines.extend(store.add_batches(step + 1)),
+                6 | 7 => store.query(&LineSelection::all()),
+                8 => store.run_tasks(),
+                9 => store.tick(50),
+                10 => flushed.extend(store.encode()),
+                _ => prop_assert_eq!(lines_of_view(&store.head.view()), sorted(&lines)),
+            }
+            prop_assert_eq!(before.max_rows(&tenant("a"), TimeRange::ALL), known as u64);
+        }
+        prop_assert_eq!(lines_of_view(&store.head.view()), sorted(&lines));
+        flushed.extend(store.encode());
+        let stored = flushed.into_iter().flat_map(|part| open(part).pages(&LineSelection::all()));
+        prop_assert_eq!(lines_of(stored), sorted(&lines));
+    }
+}
