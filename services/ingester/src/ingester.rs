@@ -6,8 +6,9 @@ use crate::catalog_rebuild;
 use crate::control::{ControlReplica, deletes};
 use crate::error::IngesterError;
 use crate::flush::{self, FlushCounters, HeadFlusher};
+use crate::head_parts::PartWorker;
 use crate::journal_watcher::watch_journal;
-use crate::log_shard_head::{self, LogShardHead};
+use crate::log_shard_head::{LogHeadSettings, LogShardHead};
 use crate::metric_shard_head::MetricShardHead;
 use crate::node_id::WAITING_FOR_STORE;
 use crate::open_shards::OpenShards;
@@ -18,6 +19,7 @@ use crate::shard::LocalShard;
 use crate::shard_head::{ShardHead, ShardHeadStats, ShardQuery};
 use crate::shard_supervisor::ShardSupervisor;
 use audit::ownership::HeartbeatWatch;
+use block::HeadPartPool;
 use bytes::Bytes;
 use consensus::{NoPeers, RaftGroup, RaftHost};
 use model::{ByteSize, GroupId, ShardCounts, ShardId, Signal, TenantId, TimeRange};
@@ -56,6 +58,7 @@ struct IngesterShared {
     control: ControlReplica,
     logs: Arc<OpenShards<LogShardHead>>,
     metrics: Arc<OpenShards<MetricShardHead>>,
+    head_parts: Arc<HeadPartPool>,
     limits: Arc<LimitTable>,
     compute: ComputePools,
     memory: HeadMemorySettings,
@@ -151,10 +154,15 @@ impl Ingester {
             node: node.clone(),
             logs: Arc::default(),
             metrics: Arc::default(),
-            logs_settings: log_shard_head::LogHeadSettings { encoding: settings.logs.clone(), limits: limits.clone() },
+            logs_settings: LogHeadSettings::new(settings, limits.clone()),
             metrics_settings: settings.metrics,
         };
+        let LogHeadSettings { pool, full_groups, .. } = supervisor.logs_settings.clone();
+        let shards = supervisor.logs.clone();
+        let worker = PartWorker { shards, pool: pool.clone(), compute: node.compute().clone(), full_groups };
+        node.spawn_until_stop("ingester: parts of heads", worker.run());
         let inner = IngesterShared {
+            head_parts: pool,
             control,
             logs: supervisor.logs.clone(),
             metrics: supervisor.metrics.clone(),
@@ -250,6 +258,11 @@ impl Ingester {
         &self.inner.control
     }
 
+    /// The encoded parts of heads, for a querier in the same process.
+    pub fn head_parts(&self) -> Arc<HeadPartPool> {
+        self.inner.head_parts.clone()
+    }
+
     pub fn bucket_claims(&self) -> &BucketClaims {
         &self.inner.claims
     }
@@ -296,6 +309,7 @@ impl Ingester {
     async fn select(&self, request: v1::SelectRequest) -> Result<SelectMessages, Status> {
         let bad = |e: rows::MalformedMessage| status::grpc_status(model::Reason::BadInput, e.to_string());
         let what = request.what();
+        let parts = request.parts();
         let shard = rows::decode_shard(request.shard).map_err(bad)?;
         let has_regex = request.matchers.iter().any(rows::is_regex);
         let decoding = async move { rows::decode_matchers(request.matchers) };
@@ -315,6 +329,7 @@ impl Ingester {
             max_bytes: request.max_bytes,
             accepts_packed: request.together,
             stored_until: request.folds_after,
+            parts,
         };
         let (inner, reads) = (&self.inner, &self.inner.read_permits);
         let messages = match shard.signal {
@@ -353,6 +368,7 @@ impl Ingester {
         );
         crate::own_metrics::write_limits(out, &inner.memory, inner.journal_limit);
         crate::own_metrics::write_disk(out, &inner.host, inner.journal_limit);
+        out.gauge("ouro_head_part_bytes", "Memory of encoded lines in heads.", &[], inner.head_parts.used().0 as f64);
         out.gauge("ouro_ingester_draining", "1 after `ouro drain`.", &[], self.evicts_replicas().into());
         self.write_head_metrics(out, Signal::Logs, &inner.logs.all().iter().map(|s| s.stats()).collect::<Vec<_>>());
         self.write_head_metrics(
@@ -404,6 +420,16 @@ impl v1::read_server::Read for Ingester {
     async fn select(&self, request: Request<v1::SelectRequest>) -> Result<Response<Self::SelectStream>, Status> {
         let messages = Ingester::select(self, request.into_inner()).await?;
         Ok(Response::new(ReceiverStream::new(messages)))
+    }
+
+    async fn read_part(&self, request: Request<v1::ReadPartRequest>) -> Result<Response<v1::ReadPartReply>, Status> {
+        let v1::ReadPartRequest { tenant, id, start, end } = request.into_inner();
+        let read = || {
+            let id = u128::from_le_bytes(id[..].try_into().ok()?);
+            self.inner.head_parts.read(&TenantId::new(&tenant).ok()?, id, start..end)
+        };
+        let missing = || status::grpc_status(model::Reason::NotFound, "this ingester has no such part of a head");
+        Ok(Response::new(v1::ReadPartReply { data: read().ok_or_else(missing)? }))
     }
 }
 

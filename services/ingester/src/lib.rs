@@ -1,9 +1,9 @@
 //! Keeps shards: their logs, their recent rows, and their flushes to the object store.
 //!
-//! The path of a row: `append` takes a distributor's batches and logs them; `shard_machine` applies committed entries
-//! to the shard's head; `flush` writes heads as segments and adds them to the catalog in the `control` group; `select`
-//! reads heads for queriers, and `pushdown` evaluates parts of queries on them. `shard_head` is the interface that logs
-//! and metrics implement.
+//! The path of a row: `append` takes a distributor's batches and logs them; `shard_state_machine` applies committed
+//! entries to the shard's head; `head_parts` encodes lines there; `flush` writes heads as segments and adds them to the
+//! catalog in the `control` group; `select` reads heads for queriers, and `pushdown` evaluates parts of queries on them.
+//! `shard_head` is the interface that logs and metrics implement.
 //!
 //! In a cluster, `join` enters and leaves it; `mesh_transport` carries Raft messages; `shard_supervisor` opens and closes
 //! shards as the placement assigns them; on the leader of the control group, `placement_loop` changes the placement,
@@ -25,6 +25,7 @@ mod drain_api;
 mod error;
 mod flush;
 mod groups;
+mod head_parts;
 mod in_process;
 mod ingester;
 mod join;

@@ -1,23 +1,28 @@
-//! The head of a logs shard: an index over batches, whose lines stay in the log.
+//! The head of a logs shard: an index over batches, whose lines stay in the log, and encoded parts of them.
 
 use crate::error::IngesterError;
 use crate::pushdown;
+use crate::settings::IngesterSettings;
 use crate::shard_head::{
     AdmittedBatch, EmitReply, HeadReply, PayloadLocation, QueryResources, ShardHead, ShardHeadStats, ShardQuery,
     ValueEmitter, emit_labels, emit_tenants,
 };
-use block::TenantPart;
+use block::{HeadPart, HeadPartPool, TenantPart};
 use bytes::Bytes;
 use metrics::AdmissionLimits;
 use std::sync::Arc;
 use tenancy::LimitTable;
+use tokio::sync::Notify;
 use transport::{rows, v1};
 use wire::batch::ShardBatch;
 
 /// The most bytes of new lines in one answer to a tail. It ends with a complete log entry, and the querier asks again.
 const MAX_TAIL_BYTES: usize = 4 << 20;
 
-pub struct LogShardHead(logs::LogHead);
+pub struct LogShardHead {
+    rows: logs::LogHead,
+    full_groups: Arc<Notify>,
+}
 
 /// The settings of log heads.
 #[derive(Clone)]
@@ -26,6 +31,28 @@ pub struct LogHeadSettings {
     pub encoding: logs::LogStoreSettings,
     /// Tenants' limits, which say how streams get their `service_name`.
     pub limits: Arc<LimitTable>,
+    /// The memory of the encoded parts of all heads.
+    pub pool: Arc<HeadPartPool>,
+    /// Notified when a row group is full and can be encoded.
+    pub full_groups: Arc<Notify>,
+}
+
+impl LogHeadSettings {
+    pub fn new(settings: &IngesterSettings, limits: Arc<LimitTable>) -> LogHeadSettings {
+        let pool = Arc::new(HeadPartPool::new(settings.memory.parts));
+        LogHeadSettings { encoding: settings.logs.clone(), limits, pool, full_groups: Arc::default() }
+    }
+}
+
+impl LogShardHead {
+    pub fn rows(&self) -> &logs::LogHead {
+        &self.rows
+    }
+}
+
+fn line_selection(query: &ShardQuery) -> logs::LineSelection {
+    let ShardQuery { matchers, range, contains, .. } = query;
+    logs::LineSelection { matchers: matchers.clone(), range: *range, contains: contains.clone(), needs_lines: true }
 }
 
 impl logs::StoredPayload for PayloadLocation {
@@ -46,7 +73,8 @@ impl ShardHead for LogShardHead {
     type Decoded = ();
 
     fn new(settings: &LogHeadSettings) -> LogShardHead {
-        LogShardHead(logs::LogHead::with_limits(settings.encoding.clone(), settings.limits.clone()))
+        let LogHeadSettings { encoding, limits, pool, full_groups } = settings.clone();
+        LogShardHead { rows: logs::LogHead::with_limits(encoding, limits, pool), full_groups }
     }
 
     /// Lines are accepted in any order and of any age, so there is nothing to check.
@@ -55,11 +83,14 @@ impl ShardHead for LogShardHead {
     }
 
     fn apply(&self, index: u64, batch: &ShardBatch, _: Option<()>, rest: PayloadLocation) -> Result<(), IngesterError> {
-        Ok(self.0.apply(index, &batch.header, &batch.payload, Arc::new(rest))?)
+        if self.rows.apply(index, &batch.header, &batch.payload, Arc::new(rest))? {
+            self.full_groups.notify_one();
+        }
+        Ok(())
     }
 
     fn freeze(&self, through: u64) -> logs::FrozenLogs {
-        self.0.freeze(through)
+        self.rows.freeze(through)
     }
 
     fn encode(frozen: &logs::FrozenLogs) -> Result<Vec<TenantPart>, IngesterError> {
@@ -67,18 +98,18 @@ impl ShardHead for LogShardHead {
     }
 
     fn drop_frozen(&self, through: u64) {
-        self.0.drop_frozen(through);
+        self.rows.drop_frozen(through);
     }
 
     /// Streams are dropped with their generation.
     fn drop_idle_series(&self) {}
 
     fn view(&self) -> logs::LogHeadView {
-        self.0.view()
+        self.rows.view()
     }
 
     fn stats(&self) -> ShardHeadStats {
-        let logs::LogHeadStats { active, frozen } = self.0.stats();
+        let logs::LogHeadStats { active, frozen } = self.rows.stats();
         ShardHeadStats {
             rows: active.rows + frozen.rows,
             raw_bytes: active.raw_bytes + frozen.raw_bytes,
@@ -93,19 +124,25 @@ impl ShardHead for LogShardHead {
     // Lines are scanned, not held.
     const ROWS_LIMIT: &str = "limits.query_bytes";
 
+    fn split_parts(view: logs::LogHeadView, query: &ShardQuery) -> (Vec<Arc<HeadPart>>, logs::LogHeadView) {
+        if query.parts == v1::PartUse::Unspecified {
+            return (Vec::new(), view);
+        }
+        if query.parts == v1::PartUse::Encode
+            && let Err(error) = view.encode_selected(&query.tenant, &line_selection(query))
+        {
+            tracing::warn!(tenant = %query.tenant, %error, "cannot encode recent lines; queries are slower");
+        }
+        view.split_parts(&query.tenant)
+    }
+
     fn select(
         view: &logs::LogHeadView,
         question: &ShardQuery,
         means: &QueryResources,
         emit: EmitReply<'_>,
     ) -> Result<(), IngesterError> {
-        let ShardQuery { tenant, what, matchers, range, contains, limit, newest, after_index, .. } = question;
-        let selection = || logs::LineSelection {
-            matchers: matchers.clone(),
-            range: *range,
-            contains: contains.clone(),
-            needs_lines: true,
-        };
+        let ShardQuery { tenant, what, matchers, range, limit, newest, after_index, .. } = question;
         match what {
             v1::What::Series => emit_labels(view.series(tenant, matchers, *range), emit),
             v1::What::Tenants => emit_tenants(&view.tenants(), emit),
@@ -115,7 +152,7 @@ impl ShardHead for LogShardHead {
                 values.finish();
             }
             v1::What::Rows => {
-                let selection = selection();
+                let selection = line_selection(question);
                 let mut pages = match (limit, newest) {
                     (None, _) => view.pages(tenant, &selection),
                     (Some(limit), false) => view.oldest_pages(tenant, &selection, *limit),
@@ -131,7 +168,7 @@ impl ShardHead for LogShardHead {
                 }
             }
             v1::What::Arrived => {
-                let mut pages = view.pages_after(tenant, &selection(), *after_index);
+                let mut pages = view.pages_after(tenant, &line_selection(question), *after_index);
                 let (mut sent, mut through) = (0, *after_index);
                 while let Some(page) = pages.next() {
                     let page = page?;

@@ -33,6 +33,7 @@ pub fn write_counters(
 pub fn write_limits(out: &mut Exposition, memory: &HeadMemorySettings, journal: ByteSize) {
     for (name, help, limit) in [
         ("ouro_head_memory_limit_bytes", "Memory limit of heads (ingester.memory.heads).", memory.heads),
+        ("ouro_head_part_limit_bytes", "Memory limit of encoded lines (ingester.memory.parts).", memory.parts),
         (
             "ouro_ingester_in_flight_limit_bytes",
             "Memory limit of batches in flight (ingester.memory.in_flight).",
@@ -68,11 +69,12 @@ mod tests {
 
     #[test]
     fn limits_are_those_of_the_settings() {
-        let memory = HeadMemorySettings { heads: ByteSize::mib(3), in_flight: ByteSize::mib(2) };
+        let memory =
+            HeadMemorySettings { heads: ByteSize::mib(3), parts: ByteSize::mib(4), in_flight: ByteSize::mib(2) };
         let mut out = Exposition::default();
         write_limits(&mut out, &memory, ByteSize::mib(1));
         let text = out.to_text();
-        for (name, mib) in [("head_memory", 3), ("ingester_in_flight", 2), ("journal", 1)] {
+        for (name, mib) in [("head_memory", 3), ("head_part", 4), ("ingester_in_flight", 2), ("journal", 1)] {
             let line = format!("ouro_{name}_limit_bytes {}\n", mib << 20);
             assert!(text.contains(&line), "{line} is not in {text}");
         }

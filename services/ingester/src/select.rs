@@ -8,6 +8,8 @@ use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::shard::LocalShard;
 use crate::shard_head::{HeadReply, QueryResources, ShardHead, ShardQuery};
+use block::HeadPart;
+use bytes::Bytes;
 use model::ByteSize;
 use node::ComputePools;
 use std::sync::Arc;
@@ -26,7 +28,7 @@ const MIN_MESSAGE_BYTES: usize = 64 << 10;
 
 pub type SelectMessages = mpsc::Receiver<Result<v1::SelectReply, Status>>;
 
-/// Answers a query: first a `View` that says where the head begins, then the rows.
+/// Answers a query: first a `View` that says where the head begins and lists its parts, then the other rows.
 pub async fn select_from_head<H: ShardHead>(
     shard: &Arc<LocalShard<H>>,
     query: ShardQuery,
@@ -43,12 +45,10 @@ pub async fn select_from_head<H: ShardHead>(
     let (sender, receiver) = mpsc::channel(MAX_QUEUED_MESSAGES);
     // The reader must know all delete requests up to now.
     let version = flushed.version.max(control.catalog().deletes().changed_version());
-    let first = HeadReply::View(v1::View { flushed: flushed.through, version, applied });
-    // The channel is empty, so this cannot fail.
-    let _ = sender.try_send(Ok(v1::SelectReply { reply: Some(first) }));
+    let start = v1::View { flushed: flushed.through, version, applied, parts: Vec::new() };
     if compute.is_inline() {
         let mut all = Vec::new();
-        send_answer::<H>(&view, &query, &query_resources(|| false, compute), |message| {
+        send_answer::<H>(start, view, query, &query_resources(|| false, compute), |message| {
             all.push(message);
             true
         });
@@ -67,7 +67,7 @@ pub async fn select_from_head<H: ShardHead>(
         // A closed channel means that the reader is gone.
         let channel = sender.clone();
         let means = query_resources(move || channel.is_closed(), &compute);
-        send_answer::<H>(&view, &query, &means, |message| sender.blocking_send(message).is_ok());
+        send_answer::<H>(start, view, query, &means, |message| sender.blocking_send(message).is_ok());
     });
     Ok(receiver)
 }
@@ -81,6 +81,28 @@ fn query_resources(gone: impl Fn() -> bool + Send + Sync + 'static, compute: &Co
 }
 
 fn send_answer<H: ShardHead>(
+    start: v1::View,
+    view: H::View,
+    mut question: ShardQuery,
+    means: &QueryResources,
+    mut send: impl FnMut(Result<v1::SelectReply, Status>) -> bool,
+) {
+    let (parts, view) = H::split_parts(view, &question);
+    // Like an object, a part can have a line that was sent again later.
+    let part_times = parts.iter().map(|part| part.times()).filter(|times| times.overlaps(question.range));
+    question.stored_until = question.stored_until.max(part_times.map(|times| times.max).max());
+    let start = v1::View { parts: parts.into_iter().map(|part| describe_part(&part)).collect(), ..start };
+    if send(Ok(v1::SelectReply { reply: Some(HeadReply::View(start)) })) {
+        send_rows::<H>(&view, &question, means, send);
+    }
+}
+
+fn describe_part(part: &HeadPart) -> v1::HeadPart {
+    let id = Bytes::copy_from_slice(&part.id().to_le_bytes());
+    v1::HeadPart { id, size: part.size(), min_time: part.times().min, max_time: part.times().max }
+}
+
+fn send_rows<H: ShardHead>(
     view: &H::View,
     question: &ShardQuery,
     means: &QueryResources,

@@ -10,7 +10,7 @@ use std::time::Duration;
 pub struct IngesterSettings {
     /// When heads are flushed to the object store.
     pub flush: FlushSettings,
-    /// Memory limits of heads and of batches in flight.
+    /// Memory limits of heads, of their encoded lines, and of batches in flight.
     pub memory: HeadMemorySettings,
     /// The most concurrent reads of heads. One query reads every shard of its signal. Further reads wait for up to 5
     /// seconds and then fail.
@@ -51,6 +51,9 @@ pub struct FlushSettings {
 pub struct HeadMemorySettings {
     /// The memory limit of all heads. Above it, writes are refused with 503 until a flush has freed memory.
     pub heads: ByteSize,
+    /// Memory for recent log lines in encoded form, about a twentieth of their size. Above it, heads are flushed early,
+    /// and queries parse further lines from the journal, which takes up to 30 times as long.
+    pub parts: ByteSize,
     /// The memory limit of batches that are being logged and applied. Above it, writes are refused with 503.
     pub in_flight: ByteSize,
 }
@@ -161,6 +164,6 @@ impl Default for FlushSettings {
 
 impl Default for HeadMemorySettings {
     fn default() -> HeadMemorySettings {
-        HeadMemorySettings { heads: ByteSize::mib(1024), in_flight: ByteSize::mib(128) }
+        HeadMemorySettings { heads: ByteSize::mib(1024), parts: ByteSize::mib(256), in_flight: ByteSize::mib(128) }
     }
 }

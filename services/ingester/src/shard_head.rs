@@ -1,7 +1,7 @@
 //! The interface of a head: what a shard needs from it, for logs and metrics alike.
 
 use crate::error::IngesterError;
-use block::TenantPart;
+use block::{HeadPart, TenantPart};
 use bytes::Bytes;
 use metrics::AdmissionLimits;
 use model::{Labels, Matcher, PackedLabels, TenantId, TimeRange};
@@ -52,6 +52,11 @@ pub trait ShardHead: Send + Sync + Sized + 'static {
 
     /// The name of the setting that limits the bytes of rows in a query's answer.
     const ROWS_LIMIT: &str;
+
+    /// Returns the encoded parts that the querier reads by itself, and a view of the other rows. May block.
+    fn split_parts(view: Self::View, _: &ShardQuery) -> (Vec<Arc<HeadPart>>, Self::View) {
+        (Vec::new(), view)
+    }
 
     /// Emits the answer message by message, until `emit` returns false.
     fn select(
@@ -113,6 +118,7 @@ pub struct ShardQuery {
     pub accepts_packed: bool,
     /// Send lines up to this time as they are instead of evaluating them, because objects may contain them too.
     pub stored_until: Option<i64>,
+    pub parts: v1::PartUse,
 }
 
 /// The resources of a running query.

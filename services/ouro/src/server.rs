@@ -81,6 +81,7 @@ impl ServiceRoles {
         let gate = start_gate(settings, &directory, limits.clone(), distributor.refusals().clone(), node)?;
         let own = settings.querier.clone().with_data_folder(&settings.data);
         let querier = Querier::new(directory.clone(), None, store.clone(), limits.clone(), &own, node);
+        querier.read_heads_directly(ingester.head_parts());
         let scratch = (store.clone(), settings.data.join("scratch"));
         let compactor = Compactor::new(settings.compactor.clone(), directory.clone(), scratch, limits.clone(), compute);
         node.spawn("compactor", compactor.clone().run(node.stop_signal()));

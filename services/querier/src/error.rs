@@ -1,5 +1,6 @@
 //! The error type of queries.
 
+use crate::object_cache::head_parts::HeadPartName;
 use catalog::ObjectName;
 use model::Reason;
 
@@ -24,9 +25,9 @@ impl QueryError {
         }
     }
 
-    /// Returns the object that is damaged or missing, if that is the cause.
+    /// Returns the object or head part that is damaged or missing, if that is the cause.
     pub fn unreadable_object(&self) -> Option<&str> {
-        let is_ours = |word: &&str| ObjectName::parse(word).is_some();
+        let is_ours = |word: &&str| ObjectName::parse(word).is_some() || HeadPartName::parse(word).is_some();
         let mut words = self.text.split([' ', ':']);
         matches!(self.reason, Reason::Internal | Reason::NotFound).then(|| words.find(is_ours)).flatten()
     }

@@ -14,6 +14,7 @@ use crate::execution::partial_response::PartialResponse;
 use crate::execution::read_budget::ReadBudget;
 use crate::execution::request_scope::RequestKind;
 use crate::execution::retention_filter::RetentionFilter;
+use crate::object_cache::head_parts::HeadPartName;
 use crate::querier::Querier;
 use crate::rows::federation::{FederatedRows, combine_limits};
 use crate::rows::tenant_rows::TenantRows;
@@ -225,10 +226,14 @@ async fn run_with_permit(
     tokio::time::timeout(left.saturating_add(CANCEL_GRACE), running).await.map_err(late)?
 }
 
-/// Whether a failed query can succeed without an object. It can if the object was merged while the query ran, because
-/// its rows are then in another object. If the object is damaged or lost, it can if the client accepts partial answers.
+/// Whether a failed query can succeed without an object. It can if the object was merged while the query ran, or was a
+/// part of a head, because its rows are then elsewhere. If the object is damaged or lost, it can if the client accepts
+/// partial answers.
 async fn skip_unreadable_object(querier: &Querier, error: &QueryError, partials: &[Arc<PartialResponse>]) -> bool {
     let Some(object) = error.unreadable_object() else { return false };
+    if HeadPartName::parse(object).is_some() {
+        return true;
+    }
     match querier.state.backends.catalog.newest().await {
         Ok(catalog) if !catalog.contains(object) => true,
         _ if partials.iter().any(|partial| partial.require_complete || partial.is_skipped(object)) => false,

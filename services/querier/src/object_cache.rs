@@ -1,6 +1,7 @@
 //! Reads segments and blocks: the catalog's copy, opened objects, and cached subranges of them.
 
 pub mod catalog_copy;
+pub mod head_parts;
 pub mod object_readers;
 pub mod peer_queriers;
 pub mod prefetch;

@@ -4,6 +4,7 @@ use crate::error::QueryError;
 use crate::execution::query_log::QueryLog;
 use crate::log_rows::summaries::{SummaryCache, new_summary_cache};
 use crate::object_cache::catalog_copy::CatalogCopy;
+use crate::object_cache::head_parts::HeadPartClient;
 use crate::object_cache::object_readers::ObjectReaders;
 use crate::object_cache::peer_queriers::PeerQueriers;
 use crate::object_cache::prefetch;
@@ -52,8 +53,13 @@ impl QueryBackends {
         let catalog = Arc::new(CatalogCopy::new(directory.clone(), settings.catalog_age));
         QueryBackends {
             control: directory.control_link(),
-            heads: ShardHeads::new(directory),
-            object_readers: ObjectReaders::new(ranges, catalog.clone(), settings.indexes),
+            heads: ShardHeads::new(directory.clone()),
+            object_readers: ObjectReaders::new(
+                ranges,
+                HeadPartClient::new(directory),
+                catalog.clone(),
+                settings.indexes,
+            ),
             summaries: new_summary_cache(settings.summaries),
             catalog,
             peers,
@@ -118,6 +124,11 @@ impl Querier {
             query_log: QueryLog::new(settings.slow_query),
         };
         Querier { state: Arc::new(inner) }
+    }
+
+    /// Reads the parts of heads from the memory of an ingester in this process, which must be the only one.
+    pub fn read_heads_directly(&self, pool: Arc<block::HeadPartPool>) {
+        self.state.backends.object_readers.head_parts.set_local_pool(pool);
     }
 
     pub async fn newest_catalog(&self) -> Result<Arc<Catalog>, QueryError> {

@@ -12,7 +12,8 @@ pub struct QuerierSettings {
     /// next queries. Increase it if queries over many objects are slow at the start.
     pub indexes: ByteSize,
     /// Memory for cached data of segments and blocks. It is not used if objects are files on this machine. The queriers
-    /// of a cluster divide the objects among themselves, so the total cache size is the sum over all queriers.
+    /// of a cluster divide the objects among themselves, so the total cache size is the sum over all queriers. Each also
+    /// keeps here what it reads of the encoded lines in heads.
     pub cache: ByteSize,
     /// A second cache for data of segments and blocks, on disk.
     pub disk_cache: DiskCacheSettings,

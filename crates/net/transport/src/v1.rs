@@ -3765,6 +3765,38 @@ pub struct SelectRequest {
     /// Folded, logs: rows up to this time may be in objects, too. They are not folded but given as LogRows.
     #[prost(sfixed64, optional, tag = "14")]
     pub folds_after: ::core::option::Option<i64>,
+    #[prost(enumeration = "PartUse", tag = "15")]
+    pub parts: i32,
+}
+/// A block of one tenant in the memory of a leader. It never changes.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HeadPart {
+    /// 16 bytes: a hash of its content.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub id: ::prost::bytes::Bytes,
+    #[prost(uint64, tag = "2")]
+    pub size: u64,
+    /// Both included.
+    #[prost(sint64, tag = "3")]
+    pub min_time: i64,
+    #[prost(sint64, tag = "4")]
+    pub max_time: i64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadPartRequest {
+    #[prost(string, tag = "1")]
+    pub tenant: ::prost::alloc::string::String,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub id: ::prost::bytes::Bytes,
+    #[prost(uint64, tag = "3")]
+    pub start: u64,
+    #[prost(uint64, tag = "4")]
+    pub end: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadPartReply {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub data: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Matcher {
@@ -3827,7 +3859,7 @@ pub struct Many {
 }
 /// Where a head begins: it has the rows after log index `flushed`; those up to it are in segments that the catalog
 /// knows since `version`.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct View {
     #[prost(uint64, tag = "1")]
     pub flushed: u64,
@@ -3836,6 +3868,9 @@ pub struct View {
     /// It has no rows yet of what comes after this log index.
     #[prost(uint64, tag = "3")]
     pub applied: u64,
+    /// All of the tenant's parts, in the order of the log. They may have rows after `applied`.
+    #[prost(message, repeated, tag = "4")]
+    pub parts: ::prost::alloc::vec::Vec<HeadPart>,
 }
 /// Some values of a label, each of them once in an answer.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3974,6 +4009,38 @@ pub struct ExemplarRow {
     pub value: f64,
     #[prost(sint64, tag = "3")]
     pub time: i64,
+}
+/// Whether rows that a head has encoded are listed as parts in the View. The rest of the answer then leaves them out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum PartUse {
+    /// No: the answer has all rows. Leaders of older versions always answer like this.
+    Unspecified = 0,
+    Existing = 1,
+    /// The query evaluates all selected rows, so the leader first encodes those that are in no part.
+    Encode = 2,
+}
+impl PartUse {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "PART_USE_UNSPECIFIED",
+            Self::Existing => "PART_USE_EXISTING",
+            Self::Encode => "PART_USE_ENCODE",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "PART_USE_UNSPECIFIED" => Some(Self::Unspecified),
+            "PART_USE_EXISTING" => Some(Self::Existing),
+            "PART_USE_ENCODE" => Some(Self::Encode),
+            _ => None,
+        }
+    }
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -4133,6 +4200,25 @@ pub mod read_client {
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Read", "Select"));
             self.inner.server_streaming(req, path, codec).await
         }
+        /// A range of a part that a View listed. It renews the part's lease. NOT_FOUND if this ingester does not have it.
+        pub async fn read_part(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReadPartRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReadPartReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Read/ReadPart");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Read", "ReadPart"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -4159,6 +4245,11 @@ pub mod read_server {
             &self,
             request: tonic::Request<super::SelectRequest>,
         ) -> std::result::Result<tonic::Response<Self::SelectStream>, tonic::Status>;
+        /// A range of a part that a View listed. It renews the part's lease. NOT_FOUND if this ingester does not have it.
+        async fn read_part(
+            &self,
+            request: tonic::Request<super::ReadPartRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReadPartReply>, tonic::Status>;
     }
     #[derive(Debug)]
     pub struct ReadServer<T> {
@@ -4278,6 +4369,49 @@ pub mod read_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ouro.v1.Read/ReadPart" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReadPartSvc<T: Read>(pub Arc<T>);
+                    impl<T: Read> tonic::server::UnaryService<super::ReadPartRequest>
+                    for ReadPartSvc<T> {
+                        type Response = super::ReadPartReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReadPartRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Read>::read_part(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReadPartSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

@@ -1,7 +1,8 @@
 //! A shard on a single-node log, with flushes by another leader.
 
 use super::*;
-use crate::log_shard_head::LogShardHead;
+use crate::log_shard_head::{LogHeadSettings, LogShardHead};
+use crate::settings::IngesterSettings;
 use consensus::{CommittedEntry, FollowerMode, NoPeers, NodeId, RaftHost, StateMachine};
 use model::{Signal, TenantId, TimeRange};
 use prost::Message;
@@ -36,8 +37,7 @@ impl StateMachine for TestShardMachine {
 async fn open_shard(dir: &Path, flush: &FlushSettings) -> (RaftHost, Arc<LocalShard<LogShardHead>>) {
     let (id, me) = (ShardId::new(Signal::Logs, 0), NodeId(1));
     let host = RaftHost::open(dir, me, consensus::ConsensusSettings::default(), Arc::new(NoPeers)).expect("opens");
-    let settings =
-        crate::log_shard_head::LogHeadSettings { encoding: logs::LogStoreSettings::default(), limits: Arc::default() };
+    let settings = LogHeadSettings::new(&IngesterSettings::default(), Arc::default());
     let shard = LocalShard::new(id, me, &settings, flush);
     host.open_group(id.group(), &[me], Box::new(TestShardMachine(shard.clone()))).expect("a group");
     crate::leadership::wait_for_leadership(shard.group().expect("attached"), &shard.leading_term).await.expect("leads");

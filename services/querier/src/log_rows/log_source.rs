@@ -9,6 +9,7 @@ use crate::execution::read_counters::ReadCounters;
 use crate::log_rows::duplicate_rows::{self, StoredStreams};
 use crate::log_rows::ordered_pages::{OrderedPages, PageSelection, PendingObject};
 use crate::log_rows::row_group_ranges::{RowGroupRange, RowGroupView, assign_row_groups, split_into_producers};
+use crate::object_cache::head_parts::HeadPartName;
 use crate::pushdown::head_pushdown::LogHeadPartials;
 use crate::pushdown::peer_tasks::{PeerTasks, ReplySender, collect_partial_result, read_cost};
 use crate::querier::{Querier, QueryBackends};
@@ -25,7 +26,7 @@ use logql::LogqlOptions;
 use model::{ByteSize, LogPage, ShardId, Signal, TenantId, TimeCutoff, TimeGrid, TimeRange};
 use std::sync::Arc;
 use transport::v1::slices_client::SlicesClient;
-use transport::v1::{self, FoldLinesRequest, FoldReply, What, select_reply::Reply};
+use transport::v1::{self, FoldLinesRequest, FoldReply, PartUse, What, select_reply::Reply};
 use transport::{ServiceLink, link::MAX_MESSAGE_BYTES, rows};
 
 /// Another querier gets a task only for at least this many rows.
@@ -65,7 +66,14 @@ impl TenantRows {
         let query = self.head_query(What::Rows, matchers, range);
         // These rows are streamed, not held, so they count as read bytes.
         let max_bytes = self.budget.remaining_read();
-        let query = HeadQuery { signal: Signal::Logs, contains, limit: in_order(*limit), newest, max_bytes, ..query };
+        let parts = match (&self.tail_start, in_order(*limit)) {
+            // A tail continues after the log index of the view, and parts may reach beyond it.
+            (Some(_), _) => PartUse::Unspecified,
+            (None, Some(_)) => PartUse::Existing,
+            (None, None) => PartUse::Encode,
+        };
+        let query =
+            HeadQuery { signal: Signal::Logs, contains, limit: in_order(*limit), newest, max_bytes, parts, ..query };
         let mut snapshot = self.snapshot(&query)?;
         let mut limit = *limit;
         if limit.is_some() && snapshot.hidden.may_hide_selection(matchers) {
@@ -129,7 +137,9 @@ impl TenantRows {
         work: &[u8],
     ) -> (Vec<RowGroupRange>, PeerTasks<Vec<RowGroupRange>>) {
         let mut others = PeerTasks::new();
-        let total: u64 = pieces.iter().map(RowGroupRange::row_count).sum();
+        // Peers read only segments and blocks.
+        let is_stored = |piece: &RowGroupRange| HeadPartName::parse(&piece.name).is_none();
+        let total: u64 = pieces.iter().filter(|piece| is_stored(piece)).map(RowGroupRange::row_count).sum();
         let mut peers = self.backends.peers.available();
         peers.truncate((total / MIN_ROWS_PER_PEER).saturating_sub(1) as usize);
         if peers.is_empty() {
@@ -143,8 +153,10 @@ impl TenantRows {
             Some((owner, _)) => peers.iter().position(|(peer, _)| *peer == owner).map(|peer| 1 + peer),
             None => Some(0),
         };
-        let mut parts = assign_row_groups(pieces, ways, max_rows, owner).into_iter();
-        let own = parts.next().unwrap_or_default();
+        let (stored, in_heads): (Vec<_>, Vec<_>) = pieces.into_iter().partition(is_stored);
+        let mut parts = assign_row_groups(stored, ways, max_rows, owner).into_iter();
+        let mut own = parts.next().unwrap_or_default();
+        own.extend(in_heads);
         for (part, (name, link)) in parts.zip(peers).filter(|(part, _)| !part.is_empty()) {
             let piece = |piece: &RowGroupRange| {
                 let groups = piece.groups();

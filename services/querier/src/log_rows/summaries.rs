@@ -93,7 +93,7 @@ impl TenantRows {
         let key = SummarizedRows::RowGroup { object: rows.name.clone(), group: rows.first_group, resolution };
         let cached = self.backends.summaries.get_or_insert_with(&(self.tenant.clone(), key), || {
             let all_rows = RowGroupView { selection: LineSelection::all(), hidden: Arc::default(), ..view.clone() };
-            summarize(&all_rows).map(|summaries| CachedSummaries { summaries, entries: 0..0 })
+            summarize(&all_rows).map(|summaries| CachedSummaries { summaries })
         });
         Ok(cached?.summaries)
     }

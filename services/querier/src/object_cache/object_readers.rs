@@ -1,12 +1,13 @@
-//! Opens segments and blocks, and caches their indexes for the next query.
+//! Opens segments, blocks and parts of heads, and caches their indexes for the next query.
 
 use crate::error::QueryError;
 use crate::execution::parallel_reads::map_in_parallel;
 use crate::execution::read_budget::ReadBudget;
 use crate::object_cache::catalog_copy::CatalogCopy;
+use crate::object_cache::head_parts::{HeadPartClient, HeadPartName, ListedPart};
 use crate::object_cache::subrange_cache::SubrangeCache;
 use block::SegmentReader;
-use model::{ByteSize, Signal, TenantId};
+use model::{ByteSize, ShardId, Signal, TenantId};
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{OptionsBuilder, Weighter};
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use std::sync::Arc;
 /// Opened objects and readers. The tenant is part of each reader's key.
 pub struct ObjectReaders {
     subranges: SubrangeCache,
+    pub head_parts: Arc<HeadPartClient>,
     /// Lists the sizes of objects.
     catalog: Arc<CatalogCopy>,
     directories: Cache<String, Arc<SegmentReader>>,
@@ -64,7 +66,12 @@ impl<R> Weighter<(String, TenantId), Arc<R>> for ReaderWeighter<R> {
 impl ObjectReaders {
     /// `indexes` is the total size of the caches. Each signal gets half; a quarter of the half for logs is for the
     /// encodings of row groups.
-    pub fn new(subranges: SubrangeCache, catalog: Arc<CatalogCopy>, indexes: ByteSize) -> ObjectReaders {
+    pub fn new(
+        subranges: SubrangeCache,
+        head_parts: HeadPartClient,
+        catalog: Arc<CatalogCopy>,
+        indexes: ByteSize,
+    ) -> ObjectReaders {
         let half = indexes.0 / 2;
         let layouts = half / 4;
         let (logs, metrics) = (
@@ -73,7 +80,8 @@ impl ObjectReaders {
         );
         let layouts = Arc::new(logs::LayoutCache::new(layouts));
         let (directories, disjoint_runs) = (Cache::new(MAX_OPEN_DIRECTORIES), Cache::new(MAX_DISJOINT_RUNS));
-        ObjectReaders { subranges, catalog, directories, logs, layouts, metrics, disjoint_runs }
+        let head_parts = Arc::new(head_parts);
+        ObjectReaders { subranges, head_parts, catalog, directories, logs, layouts, metrics, disjoint_runs }
     }
 
     /// Returns a reader for a tenant's logs in an object, or `None` if the object has none. Reads count against
@@ -96,6 +104,13 @@ impl ObjectReaders {
             }
         };
         Ok(Some(reader.with_sections(|sections| reading.track_reads(sections))))
+    }
+
+    /// Drops the readers of parts that a leader no longer lists. They would fill the cache, since parts live briefly.
+    pub fn forget_dropped_parts(&self, tenant: &TenantId, shard: ShardId, listed: &[ListedPart]) {
+        for name in self.head_parts.replace_listing(tenant, shard, listed) {
+            self.logs.remove(&(name.to_string(), tenant.clone()));
+        }
     }
 
     /// Whether objects are files on this machine.
@@ -165,6 +180,13 @@ impl ObjectReaders {
     }
 
     fn open_directory(&self, name: &str, reading: &ReadBudget) -> Result<Arc<SegmentReader>, QueryError> {
+        if let Some(part) = HeadPartName::parse(name) {
+            let opened = match self.head_parts.open_local(&part) {
+                Some(local) => SegmentReader::open(local),
+                None => SegmentReader::open(self.subranges.open_head_part(&self.head_parts, part)),
+            };
+            return opened.map(Arc::new).map_err(in_object(name));
+        }
         if let Some(segment) = self.directories.get(name) {
             return Ok(segment);
         }

@@ -1,5 +1,5 @@
 //! Reads byte ranges of segments and blocks from memory, from the disk cache, from another querier's cache, or from the
-//! object store.
+//! object store. Parts of heads are read from memory, or from the leader that has them.
 //!
 //! Objects are read in aligned subranges, so that adjacent reads need one request. Sequential reads are detected and
 //! the next subranges are prefetched.
@@ -13,6 +13,7 @@ mod disk_cache;
 mod readahead;
 
 use crate::error::QueryError;
+use crate::object_cache::head_parts::{HeadPartClient, HeadPartName};
 use crate::object_cache::peer_queriers::PeerQueriers;
 use crate::settings::QuerierSettings;
 use bytes::{Bytes, BytesMut};
@@ -74,6 +75,15 @@ impl SubrangeKey {
     }
 }
 
+/// Where subranges that are not cached come from.
+#[derive(Clone)]
+enum RangeOrigin {
+    Store,
+    /// The querier that caches the object, or else the store.
+    Peer,
+    Head(Arc<HeadPartClient>, HeadPartName),
+}
+
 /// Cheap to clone.
 #[derive(Clone)]
 pub struct SubrangeCache {
@@ -128,13 +138,12 @@ impl SubrangeCache {
         self.state.store.is_local()
     }
 
-    /// Returns the subranges of a range of at most [`MAX_CACHED_READ_BYTES`]. `allow_peers` allows requests to other
-    /// queriers.
+    /// Returns the subranges of a range of at most [`MAX_CACHED_READ_BYTES`].
     async fn read_subranges(
         &self,
         object: &Arc<str>,
         range: Range<u64>,
-        allow_peers: bool,
+        origin: &RangeOrigin,
         tally: &ReadCosts,
     ) -> Result<Vec<Bytes>, objects::ObjectStorageError> {
         let inner = &self.state;
@@ -150,7 +159,9 @@ impl SubrangeCache {
                 GuardResult::Timeout => {}
             }
         }
-        if let Some(disk) = self.state.disk.as_ref().filter(|_| !wanted.is_empty()) {
+        // Parts of heads do not live long enough for the disk.
+        let disk = inner.disk.as_ref().filter(|_| !matches!(origin, RangeOrigin::Head(..)));
+        if let Some(disk) = disk.filter(|_| !wanted.is_empty()) {
             let found = disk.get_all(wanted.iter().map(|(at, _)| tiles[*at].clone()).collect()).await;
             let mut rest = Vec::with_capacity(wanted.len());
             for ((at, guard), found) in wanted.into_iter().zip(found) {
@@ -169,7 +180,7 @@ impl SubrangeCache {
         let runs = wanted.chunk_by(|(at, _), (next, _)| at + 1 == *next).map(|run| run[0].0..run[run.len() - 1].0 + 1);
         let read = async |run: Range<usize>| {
             let range = tiles[run.start].start..tiles[run.end - 1].end;
-            let data = self.read_missing(object, range.clone(), allow_peers, tally).await?;
+            let data = self.read_missing(object, range.clone(), origin, tally).await?;
             Ok::<_, objects::ObjectStorageError>((run, range.start, data))
         };
         let runs = try_join_all(runs.map(read)).await?;
@@ -183,12 +194,11 @@ impl SubrangeCache {
         }
         let each = all.into_iter().zip(&tiles).map(async |(data, tile)| match data {
             Some(data) => Ok(data),
-            None => {
-                inner.cache.get_or_insert_async(tile, self.read_missing(object, tile.range(), allow_peers, tally)).await
-            }
+            None => inner.cache.get_or_insert_async(tile, self.read_missing(object, tile.range(), origin, tally)).await,
         });
         let all = try_join_all(each).await?;
-        if let Some(disk) = self.state.disk.as_ref().filter(|_| !allow_peers || inner.peers.owner(object).is_none()) {
+        if let Some(disk) = disk.filter(|_| matches!(origin, RangeOrigin::Store) || inner.peers.owner(object).is_none())
+        {
             tiles.iter().zip(&all).for_each(|(tile, data)| disk.record_access(tile, data));
         }
         Ok(all)
@@ -203,7 +213,7 @@ impl SubrangeCache {
         }
         if self.state.peers.owner(object).is_none() {
             let range = size.saturating_sub(len) / SUBRANGE_BYTES * SUBRANGE_BYTES..size;
-            let _ = self.read_subranges(&object.into(), range, false, &ReadCosts::default()).await;
+            let _ = self.read_subranges(&object.into(), range, &RangeOrigin::Store, &ReadCosts::default()).await;
         }
     }
 
@@ -212,11 +222,16 @@ impl SubrangeCache {
         &self,
         object: &str,
         range: Range<u64>,
-        allow_peers: bool,
+        origin: &RangeOrigin,
         tally: &ReadCosts,
     ) -> Result<Bytes, objects::ObjectStorageError> {
         let inner = &self.state;
-        if let Some((peer, link)) = inner.peers.owner(object).filter(|_| allow_peers) {
+        let peer = match origin {
+            RangeOrigin::Store => None,
+            RangeOrigin::Peer => inner.peers.owner(object),
+            RangeOrigin::Head(client, part) => return client.read(part, range).await,
+        };
+        if let Some((peer, link)) = peer {
             match read_from_peer(link, object, range.clone(), tally).await {
                 Ok(data) => {
                     inner.counters.peer_reads.fetch_add(1, Relaxed);
@@ -315,7 +330,7 @@ impl transport::v1::ranges_server::Ranges for SubrangeCache {
         let _permit = self.state.peer_read_permits.acquire().await;
         self.state.counters.served_to_peers.fetch_add(1, Relaxed);
         let tally = ReadCosts::default();
-        let data = self.read_subranges(&object.into(), start..end, false, &tally).await;
+        let data = self.read_subranges(&object.into(), start..end, &RangeOrigin::Store, &tally).await;
         let data = concat_bytes(data.map_err(QueryError::from).map_err(|e| status::grpc_status(e.reason, e.text))?);
         Ok(Response::new(RangeReply { data, requests: tally.requests(), fetched: tally.bytes() }))
     }

@@ -1,7 +1,8 @@
 //! Evaluates parts of a query on shard leaders, with the rows in their heads, so that only partial results are sent.
 //!
-//! Log lines are counted individually, so it does not matter where each is evaluated. An object can have a line of a
-//! head too, if an agent sent it twice. Leaders therefore return lines up to the newest time in objects unevaluated.
+//! Log lines are counted individually, so it does not matter where each is evaluated. Leaders evaluate those that are
+//! in no encoded part. An object or a part can have such a line too, if an agent sent it twice. Leaders therefore return
+//! lines up to the newest time in objects and in their parts unevaluated.
 //!
 //! A metric series must be evaluated as a whole. That works if no object has samples of the same time range, and if the
 //! series is in only one shard. It can be in two: the shard depends on the bytes that were sent, and two senders may
@@ -15,7 +16,7 @@ use eval::source::PartialResult;
 use model::{LogPage, Matcher, Reason, ShardId, Signal, TimeRange};
 use std::collections::HashSet;
 use std::sync::atomic::Ordering::Relaxed;
-use transport::v1::{Folded, What, select_reply::Reply};
+use transport::v1::{Folded, PartUse, What, select_reply::Reply};
 
 /// The maximum bytes of lines that leaders may return unevaluated. With more, all lines are read.
 const MAX_UNFOLDED_BYTES: usize = 16 << 20;
@@ -71,10 +72,15 @@ impl TenantRows {
     ) -> Result<Option<LogHeadPartials>, QueryError> {
         let mut folds_after = self.backends.catalog.last_fetched().newest_time(Signal::Logs, &self.tenant, range);
         let mut snapshot = loop {
-            let query = self.head_query(What::Folded, matchers, range);
-            let query = HeadQuery { signal: Signal::Logs, argument: work, stored_until: folds_after, ..query };
+            let query = HeadQuery {
+                signal: Signal::Logs,
+                argument: work,
+                stored_until: folds_after,
+                parts: PartUse::Encode,
+                ..self.head_query(What::Folded, matchers, range)
+            };
             let Ok(snapshot) = self.try_snapshot(&query).await? else { return Ok(None) };
-            let newest = snapshot.objects.iter().map(|name| snapshot.object_times(name, &self.tenant).max).max();
+            let newest = snapshot.newest_stored_time(&self.tenant);
             if newest <= folds_after {
                 break snapshot;
             }

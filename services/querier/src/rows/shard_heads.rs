@@ -2,6 +2,7 @@
 
 use crate::error::QueryError;
 use crate::execution::partial_response::PartialResponse;
+use crate::object_cache::head_parts::ListedPart;
 use bytes::Bytes;
 use mesh::ShardDirectory;
 use model::{Matcher, Reason, ShardId, Signal, TenantId, TimeRange};
@@ -11,7 +12,7 @@ use std::vec;
 use tokio::time::Instant;
 use tonic::Streaming;
 use tracing::Instrument;
-use transport::v1::{SelectReply, SelectRequest, View, What, read_client::ReadClient, select_reply::Reply};
+use transport::v1::{PartUse, SelectReply, SelectRequest, View, What, read_client::ReadClient, select_reply::Reply};
 use transport::{ServiceLink, link::MAX_MESSAGE_BYTES, rows};
 
 /// How long to look for a shard's leader. An election takes less.
@@ -44,6 +45,8 @@ pub struct HeadQuery<'a> {
     pub argument: &'a [u8],
     /// Lines up to this time are not evaluated but returned as they are.
     pub stored_until: Option<i64>,
+    /// Whether encoded rows are listed as parts instead of returned.
+    pub parts: PartUse,
 }
 
 impl<'a> HeadQuery<'a> {
@@ -62,6 +65,7 @@ impl<'a> HeadQuery<'a> {
             max_bytes: u64::MAX,
             argument: &[],
             stored_until: None,
+            parts: PartUse::Unspecified,
         }
     }
 }
@@ -75,6 +79,8 @@ pub struct HeadStream {
     pub catalog_version: u64,
     /// The last log index that this answer includes.
     pub applied: u64,
+    /// The encoded rows, which the messages leave out.
+    pub parts: Vec<ListedPart>,
     messages: Streaming<SelectReply>,
     /// Replies of the last message that have not been taken yet.
     buffered: vec::IntoIter<SelectReply>,
@@ -163,10 +169,6 @@ impl ShardHeads {
         names.filter_map(|name| TenantId::new(&name).ok()).collect()
     }
 
-    pub async fn query_one(&self, shard: ShardId, query: &HeadQuery<'_>) -> Result<HeadStream, QueryError> {
-        self.query_shard(shard, query, TAIL_LEADER_TIMEOUT).await
-    }
-
     async fn query_shard(
         &self,
         shard: ShardId,
@@ -188,6 +190,7 @@ impl ShardHeads {
             work: Bytes::copy_from_slice(query.argument),
             together: true,
             folds_after: query.stored_until,
+            parts: query.parts.into(),
         };
         let call = |link: ServiceLink| {
             let mut client = ReadClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
@@ -201,12 +204,13 @@ impl ShardHeads {
         let span = telemetry::child_span!("read head", %shard);
         let (first, messages) =
             self.directory.call_leader(shard, Instant::now() + timeout, call).instrument(span).await?;
-        let Some(Reply::View(View { flushed, version: catalog_version, applied })) = first else {
+        let Some(Reply::View(View { flushed, version: catalog_version, applied, parts })) = first else {
             return Err(QueryError::new(
                 Reason::Internal,
                 format!("shard {shard} answered without the start of its head"),
             ));
         };
-        Ok(HeadStream { shard, flushed, catalog_version, applied, messages, buffered: Vec::new().into_iter() })
+        let parts = parts.iter().map(|part| ListedPart::decode(shard, query.tenant, part)).collect::<Result<_, _>>()?;
+        Ok(HeadStream { shard, flushed, catalog_version, applied, parts, messages, buffered: Vec::new().into_iter() })
     }
 }

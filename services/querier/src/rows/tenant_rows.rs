@@ -5,11 +5,14 @@
 //! those in blocks and in the shard's segments that start before `flushed`. A block that has rows of a head means that
 //! the head was asked before a flush that has been merged since; then all heads are asked again. The same catalog lists
 //! the delete requests that hide rows ([`crate::rows::hidden_rows`]).
+//!
+//! A head may list some of its rows as encoded parts. These are read like objects, after all segments and blocks.
 
 use crate::error::QueryError;
 use crate::execution::partial_response::PartialResponse;
 use crate::execution::read_budget::{MemoryCharge, ReadBudget};
 use crate::execution::retention_filter::RetentionFilter;
+use crate::object_cache::head_parts::ListedPart;
 use crate::object_cache::object_readers::in_object;
 use crate::promql_range_query::closed_range::ClosedRange;
 use crate::pushdown::series_peer_tasks;
@@ -26,12 +29,13 @@ use model::{
     Exemplar, Labels, Matcher, MetricMetadata, PackedLabels, Reason, SeriesSamples, ShardId, Signal, TenantId,
     TimeRange,
 };
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tenancy::TenantLimits;
 use tokio::runtime::Handle;
-use transport::{rows, v1::What, v1::select_reply::Reply};
+use transport::rows;
+use transport::v1::{PartUse, What, select_reply::Reply};
 
 /// Reads block, so this is used on the read pool only. Cheap to clone.
 #[derive(Clone)]
@@ -58,11 +62,13 @@ pub(crate) const SNAPSHOT_ATTEMPTS: usize = 20;
 const LABEL_SET_OVERHEAD_BYTES: usize = 48;
 pub(crate) const SNAPSHOT_RETRY_PAUSE: Duration = Duration::from_millis(100);
 
-/// Rows of heads, and the names of the objects that have the remaining rows, oldest first.
+/// Rows of heads, and the names of the objects and head parts that have the remaining rows, oldest first.
 pub(crate) struct RowSnapshot {
     pub heads: HeadReplies,
     pub objects: Vec<String>,
     catalog: Arc<Catalog>,
+    /// The time ranges of the head parts among `objects`.
+    part_times: HashMap<String, TimeRange>,
     /// The rows of heads and objects that must not be returned.
     pub hidden: Arc<HiddenRows>,
 }
@@ -70,9 +76,18 @@ pub(crate) struct RowSnapshot {
 impl RowSnapshot {
     /// Returns the time range of a tenant's rows in an object.
     pub(crate) fn object_times(&self, name: &str, tenant: &TenantId) -> TimeRange {
+        if let Some(times) = self.part_times.get(name) {
+            return *times;
+        }
         let segment = self.catalog.segment(name).and_then(|segment| segment.tenant(tenant));
         let block = self.catalog.block(name).map(|block| TimeRange::new(block.min, block.max));
         segment.map(|entry| TimeRange::new(entry.min, entry.max)).or(block).unwrap_or(TimeRange::ALL)
+    }
+
+    /// Returns the time of a tenant's newest row in segments and blocks.
+    pub(crate) fn newest_stored_time(&self, tenant: &TenantId) -> Option<i64> {
+        let stored = self.objects.iter().filter(|name| !self.part_times.contains_key(*name));
+        stored.map(|name| self.object_times(name, tenant).max).max()
     }
 }
 
@@ -209,6 +224,7 @@ impl TenantRows {
                 heads: HeadReplies::new(Vec::new(), self),
                 objects,
                 catalog: Arc::default(),
+                part_times: HashMap::new(),
                 hidden,
             }));
         }
@@ -218,16 +234,36 @@ impl TenantRows {
         // If a head is missing, no segment can repeat its rows, so all its segments are read.
         let missing = self.partial.skipped_shards().into_iter().map(|shard| (shard, u64::MAX));
         let flushed: Vec<_> = heads.iter().map(|head| (head.shard, head.flushed)).chain(missing).collect();
-        let mut objects = catalog.objects(signal, tenant, range, &flushed);
-        if let Ok(objects) = &mut objects {
-            objects.retain(|name| !self.partial.is_skipped(name));
+        let mut objects = match catalog.objects(signal, tenant, range, &flushed) {
+            Ok(objects) => objects,
+            Err(stale) => return Ok(Err(stale)),
+        };
+        objects.retain(|name| !self.partial.is_skipped(name));
+        let mut part_times = HashMap::new();
+        for part in self.select_parts(query, &heads) {
+            objects.push(part.name.to_string());
+            part_times.insert(part.name.to_string(), part.times);
         }
         if let Some(begun) = &self.tail_start {
             begun.set_positions(heads.iter().map(|head| (head.shard, head.applied)));
         }
         let asked = heads.iter().map(|head| head.catalog_version).min().unwrap_or(0);
         let hidden = self.hidden_rows(&catalog, signal, range, asked)?;
-        Ok(objects.map(|objects| RowSnapshot { heads: HeadReplies::new(heads, self), objects, catalog, hidden }))
+        Ok(Ok(RowSnapshot { heads: HeadReplies::new(heads, self), objects, catalog, part_times, hidden }))
+    }
+
+    /// Returns the parts of heads within a query's range, and keeps them readable until the query ends.
+    fn select_parts<'h>(&self, query: &HeadQuery<'_>, heads: &'h [HeadStream]) -> Vec<&'h ListedPart> {
+        let readers = &self.backends.object_readers;
+        if query.parts != PartUse::Unspecified {
+            heads.iter().for_each(|head| readers.forget_dropped_parts(query.tenant, head.shard, &head.parts));
+        }
+        let all = heads.iter().flat_map(|head| &head.parts);
+        let parts: Vec<&ListedPart> = all.filter(|part| part.times.overlaps(query.range)).collect();
+        if !parts.is_empty() {
+            readers.head_parts.renew_leases(parts.iter().map(|part| part.name.clone()).collect(), &self.budget);
+        }
+        parts
     }
 
     /// Like [`RowSnapshot::hidden`], but also for lines outside the range of the snapshot.

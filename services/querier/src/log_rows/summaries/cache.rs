@@ -1,9 +1,8 @@
 //! The summaries that a querier keeps, within `querier.summaries`.
 
 use insights::LogSummary;
-use model::{ByteSize, ShardId, TenantId};
+use model::{ByteSize, TenantId};
 use quick_cache::{Weighter, sync::Cache};
-use std::ops::Range;
 use std::sync::Arc;
 
 const USUAL_ENTRY_BYTES: u64 = 512 << 10;
@@ -15,14 +14,11 @@ pub type SummaryCache = Cache<(TenantId, SummarizedRows), CachedSummaries, Summa
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub enum SummarizedRows {
     RowGroup { object: Arc<str>, group: usize, resolution: i64 },
-    Head { shard: ShardId, selector_hash: u64 },
 }
 
 #[derive(Clone)]
 pub struct CachedSummaries {
     pub summaries: Vec<Arc<LogSummary>>,
-    /// For a head, the log entries with `start < index <= end`.
-    pub entries: Range<u64>,
 }
 
 #[derive(Clone)]

@@ -1,7 +1,8 @@
 //! One object, read by one query through the subrange cache.
 
 use super::readahead::ReadaheadTracker;
-use super::{MAX_CACHED_READ_BYTES, SUBRANGE_BYTES, SubrangeCache, concat_bytes};
+use super::{MAX_CACHED_READ_BYTES, RangeOrigin, SUBRANGE_BYTES, SubrangeCache, concat_bytes};
+use crate::object_cache::head_parts::{HeadPartClient, HeadPartName};
 use block::ObjectSource;
 use bytes::Bytes;
 use objects::{ObjectHandle, ObjectStorageError, ReadCosts};
@@ -15,6 +16,7 @@ pub struct CachedObject {
     ranges: SubrangeCache,
     name: Arc<str>,
     object: Arc<ObjectHandle>,
+    origin: RangeOrigin,
     /// The size in bytes, once it is known.
     size: Arc<OnceLock<u64>>,
     /// Counts what the reader requests from the object store.
@@ -37,11 +39,22 @@ impl SubrangeCache {
         let _within = self.state.runtime.enter();
         let object = Arc::new(self.state.store.object(name));
         let size = Arc::new(size.map(OnceLock::from).unwrap_or_default());
-        CachedObject { ranges: self.clone(), name: name.into(), object, size, tally, reads: Mutex::default() }
+        let origin = RangeOrigin::Peer;
+        CachedObject { ranges: self.clone(), name: name.into(), object, origin, size, tally, reads: Mutex::default() }
+    }
+
+    /// Returns a part of a head in another process, for blocking reads.
+    pub fn open_head_part(&self, client: &Arc<HeadPartClient>, part: HeadPartName) -> CachedObject {
+        let object = self.open_object(&part.to_string(), Some(part.size()), Arc::default());
+        CachedObject { origin: RangeOrigin::Head(client.clone(), part), ..object }
     }
 }
 
 impl CachedObject {
+    fn is_head_part(&self) -> bool {
+        matches!(self.origin, RangeOrigin::Head(..))
+    }
+
     /// Extends a range to whole subranges.
     fn align_to_subranges(&self, range: &Range<u64>) -> Result<Range<u64>, ObjectStorageError> {
         Ok(range.start / SUBRANGE_BYTES * SUBRANGE_BYTES
@@ -50,6 +63,9 @@ impl CachedObject {
 
     /// Counts subranges that this query reads for the first time.
     fn count_subranges(&self, around: &Range<u64>) {
+        if self.is_head_part() {
+            return;
+        }
         let mut reads = self.reads.lock().unwrap_or_else(PoisonError::into_inner);
         for tile in around.start / SUBRANGE_BYTES..around.end.div_ceil(SUBRANGE_BYTES) {
             if reads.counted_subranges.insert(tile) {
@@ -67,9 +83,10 @@ impl CachedObject {
         self.count_subranges(&around);
         for start in (around.start..around.end).step_by(MAX_CACHED_READ_BYTES as usize) {
             let (ranges, name, tally) = (self.ranges.clone(), self.name.clone(), self.tally.clone());
+            let origin = self.origin.clone();
             let part = start..around.end.min(start + MAX_CACHED_READ_BYTES);
             self.ranges.state.runtime.spawn(
-                async move { ranges.read_subranges(&name, part, true, &tally).await.map(drop) }.in_current_span(),
+                async move { ranges.read_subranges(&name, part, &origin, &tally).await.map(drop) }.in_current_span(),
             );
         }
     }
@@ -89,7 +106,7 @@ impl ObjectSource for CachedObject {
 
     fn read(&self, range: Range<u64>) -> Result<Bytes, ObjectStorageError> {
         let inner = &self.ranges.state;
-        if inner.store.is_local() {
+        if self.has_cheap_reads() {
             return self.object.read_counted(range, &self.tally);
         }
         let more = self.reads.lock().unwrap_or_else(PoisonError::into_inner).readahead.record_read(&range);
@@ -97,26 +114,34 @@ impl ObjectSource for CachedObject {
         self.count_subranges(&around);
         more.into_iter().for_each(|more| self.prefetch(more));
         if around.end.saturating_sub(around.start) > MAX_CACHED_READ_BYTES {
-            return inner.runtime.block_on(self.ranges.read_from_store(&self.name, range, &self.tally));
+            let origin = if self.is_head_part() { &self.origin } else { &RangeOrigin::Store };
+            return inner.runtime.block_on(self.ranges.read_missing(&self.name, range, origin, &self.tally));
         }
-        let data = inner.runtime.block_on(self.ranges.read_subranges(&self.name, around.clone(), true, &self.tally))?;
+        let subranges = self.ranges.read_subranges(&self.name, around.clone(), &self.origin, &self.tally);
+        let data = inner.runtime.block_on(subranges)?;
         let within = (range.start - around.start) as usize..(range.end - around.start) as usize;
         Ok(concat_bytes(data).slice(within))
     }
 
     fn prefetch(&self, range: Range<u64>) {
-        if !self.ranges.state.store.is_local() {
+        if !self.has_cheap_reads() {
             self.prefetch(range);
         }
     }
 
     fn has_cheap_reads(&self) -> bool {
-        self.object.is_local()
+        self.object.is_local() && !self.is_head_part()
     }
 
     fn with_costs(self: Arc<Self>, tally: &Arc<ReadCosts>) -> Arc<dyn ObjectSource> {
-        let (ranges, name) = (self.ranges.clone(), self.name.clone());
-        let (object, size, tally) = (self.object.clone(), self.size.clone(), tally.clone());
-        Arc::new(CachedObject { ranges, name, object, size, tally, reads: Mutex::default() })
+        Arc::new(CachedObject {
+            ranges: self.ranges.clone(),
+            name: self.name.clone(),
+            object: self.object.clone(),
+            origin: self.origin.clone(),
+            size: self.size.clone(),
+            tally: tally.clone(),
+            reads: Mutex::default(),
+        })
     }
 }

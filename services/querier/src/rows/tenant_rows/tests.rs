@@ -3,6 +3,7 @@
 
 mod aggregated;
 mod deleted;
+mod head_parts;
 mod held;
 #[path = "../../../../../crates/query/logql/tests/source/memory.rs"]
 mod memory;
@@ -46,7 +47,7 @@ impl TestChoices {
         usize::from(self.bytes[self.at % self.bytes.len()]) % count
     }
 
-    /// Randomly flushes shards, completely or up to the catalog entry only, and merges objects.
+    /// Randomly encodes parts of heads, flushes shards, completely or up to the catalog entry only, and merges objects.
     fn flush_and_merge(&mut self, world: &TestWorld, shards: u32) {
         for shard in 0..shards {
             match self.choose(6) {
@@ -56,6 +57,7 @@ impl TestChoices {
                     world.write_segment(shard);
                     world.drop_flushed(shard);
                 }
+                3 | 4 => world.encode_parts(shard),
                 _ => {}
             }
         }

@@ -7,7 +7,7 @@ use crate::object_cache::subrange_cache::SubrangeCache;
 use crate::querier::{Querier, QueryBackends};
 use crate::rows::tenant_rows::TenantRows;
 use crate::settings::QuerierSettings;
-use block::{BlockMeta, SegmentMeta, SegmentReader, TenantPart};
+use block::{BlockMeta, HeadPartPool, SegmentMeta, SegmentReader, TenantPart};
 use bytes::Bytes;
 use catalog::{
     BlockEntry, Catalog, CatalogCommand, CatalogReply, CompactionLease, MergeInputs, ObjectName, RowPlace,
@@ -63,6 +63,7 @@ struct IngesterState {
     shards: Vec<TestShard>,
     catalog: Catalog,
     blocks: u32,
+    pool: Arc<HeadPartPool>,
 }
 
 /// Cheap to clone.
@@ -105,15 +106,20 @@ impl logs::StoredPayload for FakePayload {
 
 impl TestWorld {
     pub fn new(signal: Signal, shards: u32) -> TestWorld {
+        let pool = Arc::new(HeadPartPool::new(ByteSize(u64::MAX)));
+        let labels_as_sent = r#"{"tenants": {"acme": {"discover": {"service_name": []}}}}"#;
+        let limits = Arc::new(LimitTable::new(&serde_json::from_str(labels_as_sent).expect("limits")));
         let shard = |index| {
             let head = match signal {
-                Signal::Logs => TestHead::Logs(logs::LogHead::new(logs_settings())),
+                Signal::Logs => {
+                    TestHead::Logs(logs::LogHead::with_limits(logs_settings(), limits.clone(), pool.clone()))
+                }
                 Signal::Metrics => TestHead::Metrics(metrics::MetricHead::new(metrics_settings())),
             };
             TestShard { id: ShardId::new(signal, index), head, applied: 0, flushed: (0, 0), pending_flush: None }
         };
-        let mut state =
-            IngesterState { shards: (0..shards).map(shard).collect(), catalog: Catalog::default(), blocks: 0 };
+        let all = (0..shards).map(shard).collect();
+        let mut state = IngesterState { shards: all, catalog: Catalog::default(), blocks: 0, pool };
         state.catalog.apply(
             &CatalogCommand::Lease(CompactionLease { holder: "one".into(), ..CompactionLease::default() }).encode(),
         );
@@ -197,6 +203,20 @@ impl TestWorld {
             }
             TestHead::Metrics(head) => drop(head.apply(shard.applied, header, body).expect("applies")),
         }
+    }
+
+    /// Encodes the full row groups of a log head as parts.
+    pub fn encode_parts(&self, shard: u32) {
+        let TestHead::Logs(head) = &self.ingesters.lock().shards[shard as usize].head else { return };
+        for mut task in head.part_tasks() {
+            while task.run_step().expect("encodes") {}
+        }
+    }
+
+    /// Ends the leases of all parts.
+    pub fn expire_leases(&self) {
+        let state = self.ingesters.lock();
+        (0..2).for_each(|_| state.pool.expire_leases());
     }
 
     /// Adds a segment to the catalog. The head still has its rows.
@@ -365,7 +385,20 @@ impl TestShard {
     fn select(&self, request: v1::SelectRequest, changed: u64) -> (Vec<Rows>, Result<(), Status>) {
         let (tenant, range) = (tenant(), TimeRange::new(request.min_time, request.max_time));
         let matchers = rows::decode_matchers(request.matchers.clone()).expect("matchers");
+        let (parts, lines) = match &self.head {
+            TestHead::Logs(head) if request.parts() != v1::PartUse::Unspecified && self.id.index != OUTDATED_SHARD => {
+                let (parts, rest) = head.view().split_parts(&tenant);
+                (parts, Some(rest))
+            }
+            _ => (Vec::new(), None),
+        };
+        let stored_until = request.folds_after.max(parts.iter().map(|part| part.times().max).max());
+        let describe = |part: &Arc<block::HeadPart>| {
+            let id = Bytes::copy_from_slice(&part.id().to_le_bytes());
+            v1::HeadPart { id, size: part.size(), min_time: part.times().min, max_time: part.times().max }
+        };
         let mut replies = vec![Rows::View(v1::View {
+            parts: parts.iter().map(describe).collect(),
             flushed: self.flushed.0,
             version: self.flushed.1.max(changed),
             applied: self.applied,
@@ -395,8 +428,9 @@ impl TestShard {
         }
         match &self.head {
             TestHead::Logs(head) if request.what() == v1::What::Folded => {
-                let (view, mut range) = (head.view(), range);
-                if let Some(after) = request.folds_after {
+                let view = lines.unwrap_or_else(|| head.view());
+                let mut range = range;
+                if let Some(after) = stored_until {
                     let stored = TimeRange::new(range.min, range.max.min(after));
                     let selection = logs::LineSelection { matchers, range: stored, ..logs::LineSelection::all() };
                     let pages = view.pages(&tenant, &selection);
@@ -416,7 +450,7 @@ impl TestShard {
             }
             TestHead::Logs(head) => {
                 let selection = logs::LineSelection { matchers, range, contains: request.contains, needs_lines: true };
-                let view = head.view();
+                let view = lines.unwrap_or_else(|| head.view());
                 if request.what == i32::from(v1::What::Arrived) {
                     let pages = view.pages_after(&tenant, &selection, request.after);
                     replies.extend(pages.map(|page| Rows::Logs(rows::encode_log_page(page.expect("a page")))));
@@ -541,6 +575,13 @@ impl Read for FakeIngesters {
         let replies = replies.into_iter().map(|reply| Ok(v1::SelectReply { reply: Some(reply) }));
         let replies: Vec<_> = replies.chain(end.err().map(Err)).collect();
         Ok(Response::new(stream::iter(replies)))
+    }
+
+    async fn read_part(&self, request: Request<v1::ReadPartRequest>) -> Result<Response<v1::ReadPartReply>, Status> {
+        let v1::ReadPartRequest { id, start, end, .. } = request.into_inner();
+        let id = u128::from_le_bytes(id[..].try_into().expect("an id"));
+        let data = self.lock().pool.read(&tenant(), id, start..end).ok_or_else(|| Status::not_found("no such part"))?;
+        Ok(Response::new(v1::ReadPartReply { data }))
     }
 }
 
