@@ -35,6 +35,8 @@ mod export;
 mod fault_reports;
 #[path = "cluster/grafana_explore.rs"]
 mod grafana_explore;
+#[path = "cluster/head_parts.rs"]
+mod head_parts;
 #[path = "cluster/ingester_failures.rs"]
 mod ingester_failures;
 #[path = "cluster/journal_faults.rs"]
