@@ -1,6 +1,8 @@
 """Corpus files of `loadtest corpus`, and the queries of the benchmark for them."""
 
+import io
 import json
+import struct
 import subprocess
 import urllib.parse
 from collections.abc import Iterator
@@ -14,6 +16,11 @@ QUERIES = Path(__file__).parent / "benchmark" / "queries.json"
 # The options of `loadtest corpus push --kind`.
 PUSH_APIS = {"logs": "loki", "metrics": "prometheus"}
 
+# The options of corpora for one small tenant. 500 of them have as many rows as a default corpus.
+SMALL_TENANT_OPTIONS = {"logs": ["--mb=2", "--batch-kb=64"], "metrics": ["--series=200"]}
+# Precedes each body in a file (src/corpus_files/body_file.rs): its length, rows, raw bytes, and the length of the tenant.
+BODY_HEADER = struct.Struct("<IIIH")
+
 
 class Corpus:
     """The files of one signal (`logs` or `metrics`) in a folder. `loadtest` is the program that writes and pushes them."""
@@ -24,9 +31,14 @@ class Corpus:
     def exists(self) -> bool:
         return self._manifest_file().exists()
 
-    def generate(self) -> None:
-        """Writes the files with the default options."""
-        self._run_loadtest(self.signal, "--out", self.folder)
+    def generate(self, tenants: int = 1) -> None:
+        """Writes the files: of one large tenant without a name, or of small ones with equal rows, named 1, 2 and so on."""
+        if tenants == 1:
+            self._run_loadtest(self.signal, "--out", self.folder)
+            return
+        self._run_loadtest(self.signal, "--out", self.folder, *SMALL_TENANT_OPTIONS[self.signal])
+        for file in self._body_files():
+            repeat_for_tenants(file, tenants)
 
     def manifest(self) -> dict[str, Any]:
         """Returns the number of rows, their bytes, and the time of the first and last one in Unix seconds."""
@@ -37,8 +49,7 @@ class Corpus:
 
     def push(self, url: str) -> None:
         """Pushes all files. Raises `LoadtestError` if a body was not acknowledged."""
-        files = sorted(self.folder.glob(f"{self.signal}-*.blk"))
-        self._run_loadtest("push", "--url", url, "--kind", PUSH_APIS[self.signal], *files)
+        self._run_loadtest("push", "--url", url, "--kind", PUSH_APIS[self.signal], *self._body_files())
 
     def queries(self, api: str, file: Path = QUERIES) -> Iterator[tuple[str, str]]:
         """Yields the title and the path of each query for an API, which is a section of the file."""
@@ -60,5 +71,21 @@ class Corpus:
         if result.returncode != 0:
             raise LoadtestError(f"loadtest corpus {arguments[0]} failed: {result.stdout}")
 
+    def _body_files(self) -> list[Path]:
+        return sorted(self.folder.glob(f"{self.signal}-*.blk"))
+
     def _manifest_file(self) -> Path:
         return self.folder / f"{self.signal}-manifest.json"
+
+
+def repeat_for_tenants(file: Path, tenants: int) -> None:
+    """Rewrites a file so that all tenants push its first body, then all push the second, and so on."""
+    bodies = io.BytesIO(file.read_bytes())
+    with open(file, "wb") as output:
+        while header := bodies.read(BODY_HEADER.size):
+            length, rows, raw_bytes, tenant_length = BODY_HEADER.unpack(header)
+            bodies.seek(tenant_length, io.SEEK_CUR)
+            body = bodies.read(length)
+            for tenant in range(1, tenants + 1):
+                name = str(tenant).encode()
+                output.write(BODY_HEADER.pack(length, rows, raw_bytes, len(name)) + name + body)

@@ -22,6 +22,12 @@ def free_port() -> int:
         return port
 
 
+def process_cpu_seconds(pid: int) -> float:
+    """Returns the user and system CPU seconds of all threads of a process."""
+    # The clock that clock_getcpuclockid(3) returns. /proc/PID/stat has steps of 10 ms.
+    return time.clock_gettime(~pid << 3 | 2)
+
+
 class Server:
     """A server on a port of the loopback interface. Its output is appended to a log file."""
 
@@ -58,8 +64,7 @@ class Server:
 
     def cpu(self) -> float:
         """Returns the user and system CPU seconds."""
-        # The clock that clock_getcpuclockid(3) returns for a process. /proc/PID/stat has steps of 10 ms.
-        return time.clock_gettime(~self.process.pid << 3 | 2)
+        return process_cpu_seconds(self.process.pid)
 
     def written_bytes(self) -> int:
         """Returns the bytes that the process has written to disk."""

@@ -31,6 +31,7 @@ class System:
     arguments: list[str]
     ready: str
     flush: tuple[str, str] | None = None
+    tenant_header: str | None = None
     config: str = ""
     logs: SignalPaths | None = None
     metrics: SignalPaths | None = None
@@ -43,14 +44,15 @@ class System:
         """Returns the path of the first program that exists."""
         return next((found for program in self.programs if (found := shutil.which(program))), None)
 
-    def start(self, program: str, folder: Path, log: Path) -> Server:
-        """Starts the system with its data in `folder/data`, which must not exist."""
+    def start(self, program: str, folder: Path, log: Path, tenant: str | None = None) -> Server:
+        """Starts the system with its data in `folder/data`, which must not exist. Requests are sent as `tenant`."""
         data, config, port = folder / "data", folder / "config", free_port()
         data.mkdir()
         values = {"DATA": data, "CONFIG": config, "ADDRESS": f"127.0.0.1:{port}", "PORT": port, "SECOND_PORT": free_port()}
         config.write_text(Template(self.config).substitute(values))
         command = [program, *(Template(argument).substitute(values) for argument in self.arguments)]
-        return Server(command, port, log, self.ready, HEADERS)
+        tenant_headers = {self.tenant_header: tenant} if self.tenant_header and tenant else {}
+        return Server(command, port, log, self.ready, HEADERS | tenant_headers)
 
 
 def read_systems(file: Path = SYSTEMS) -> dict[str, System]:
