@@ -100,7 +100,7 @@ impl LogSource for SegmentSource {
             let parts: Vec<_> = readers.iter().map(|reader| reader.pages(&log_selection(selection))).collect();
             Box::new(move |take: RowSink<'_>| {
                 for (number, pages) in (run << 16..).zip(parts) {
-                    if ouro_querier::templated_rows::produce_rows(pages, number, take).map_err(source_error)?.is_break()
+                    if stored_logs::templated_rows::produce_rows(pages, number, take).map_err(source_error)?.is_break()
                     {
                         break;
                     }

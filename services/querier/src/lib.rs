@@ -30,7 +30,5 @@ mod tail;
 pub use api::insight_api::insight_router;
 pub use api::router;
 pub use error::QueryError;
-#[doc(hidden)]
-pub use log_rows::templated_rows;
 pub use querier::Querier;
 pub use settings::QuerierSettings;

@@ -5,6 +5,4 @@ pub mod duplicate_rows;
 pub mod log_source;
 pub mod ordered_pages;
 pub mod row_group_ranges;
-#[doc(hidden)]
 pub mod summaries;
-pub mod templated_rows;

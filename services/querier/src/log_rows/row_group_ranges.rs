@@ -4,7 +4,6 @@
 use crate::error::QueryError;
 use crate::log_rows::detected_levels;
 use crate::log_rows::duplicate_rows::{self, RangeWithDuplicates};
-use crate::log_rows::templated_rows;
 use crate::object_cache::object_readers::in_object;
 use crate::rows::hidden_rows::{self, VisibleRows};
 use delete_filter::HiddenRows;
@@ -14,6 +13,7 @@ use model::TimeGrid;
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
+use stored_logs::templated_rows;
 use tenancy::TenantLimits;
 
 /// With fewer rows, another thread costs more than it saves.

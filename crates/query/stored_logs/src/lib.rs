@@ -1,0 +1,5 @@
+//! Connects the stored parts of the crate `logs` with the query crates, which know no storage format.
+//!
+//! - [`templated_rows`] passes the rows of a part to an engine as templates and columns.
+
+pub mod templated_rows;
