@@ -9,8 +9,19 @@ const MAX_ROUTE_BYTES: usize = 48;
 /// English has shorter words that consist of hexadecimal digits.
 const MIN_HEX_ID_BYTES: usize = 7;
 
+/// A table is faster than a `match`, whose branches cannot be predicted in ids and paths.
+const DELIMITERS: [bool; 256] = {
+    let mut table = [false; 256];
+    let mut byte = 0;
+    while byte < 128 {
+        table[byte as usize] = matches!(byte, 0..=b' ' | b'"' | b'\'' | b'(' | b')' | b'[' | b']' | b'{' | b'}' | b':'..=b'>' | b',' | b'|');
+        byte += 1;
+    }
+    table
+};
+
 fn is_delimiter(byte: u8) -> bool {
-    matches!(byte, 0..=b' ' | b'"' | b'\'' | b'(' | b')' | b'[' | b']' | b'{' | b'}' | b':'..=b'>' | b',' | b'|')
+    DELIMITERS[usize::from(byte)]
 }
 
 /// Appends `text` with its variable words masked. Neighbouring ones, such as the parts of a time, share a wildcard.
@@ -50,9 +61,7 @@ fn is_variable_name(word: &str) -> bool {
 
 /// Appends the route of a path or URL: its first segment after `/api` and a version, as in `/api/v2/orders/<_>`.
 pub fn route_into(target: &str, out: &mut String) {
-    let end = target.bytes().position(|byte| byte == b'?' || (byte != b':' && is_delimiter(byte)));
-    let target = &target[..end.unwrap_or(target.len())];
-    let mut segments = target.split('/').skip(if target.starts_with("http") { 3 } else { 1 });
+    let mut segments = path_segments(target).skip(if target.starts_with("http") { 3 } else { 1 });
     let limit = out.len() + MAX_ROUTE_BYTES;
     while let Some(segment) = segments.next() {
         let is_prefix = matches!(segment.as_bytes(), b"api" | [b'v', b'0'..=b'9']);
@@ -64,6 +73,18 @@ pub fn route_into(target: &str, out: &mut String) {
             return out.extend(segments.next().filter(|next| !next.is_empty()).map(|_| "/<_>"));
         }
     }
+}
+
+/// Splits at slashes, up to the query or a delimiter. Scans only the segments that are asked for.
+fn path_segments(target: &str) -> impl Iterator<Item = &str> {
+    let ends_segment = |byte: u8| matches!(byte, b'/' | b'?') || (is_delimiter(byte) && byte != b':');
+    let mut remaining = Some(target);
+    std::iter::from_fn(move || {
+        let text = remaining?;
+        let (segment, rest) = text.split_at(text.bytes().position(ends_segment).unwrap_or(text.len()));
+        remaining = rest.strip_prefix('/');
+        Some(segment)
+    })
 }
 
 #[cfg(test)]
@@ -101,6 +122,8 @@ mod tests {
                 ("/simple/requests/", "/simple/<_>"),
                 ("https://example.org:8443/api/v2/orders/17", "/api/v2/orders/<_>"),
                 ("/2026/03", "/<_>"),
+                ("/a b/c", "/a"),
+                ("/a?next=/b", "/a"),
                 ("*", ""),
             ],
         );

@@ -30,12 +30,12 @@ pub fn is_frame(line: &str) -> bool {
 
 /// Matches `KeyError`, `java.io.IOException` and `django.core.exceptions.ImproperlyConfigured`.
 pub fn is_exception_name(word: &str) -> bool {
-    if !word.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_') {
+    let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'$');
+    if !word.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_') || !word.bytes().all(is_name_byte) {
         return false;
     }
     let (module, class) = word.rsplit_once('.').unwrap_or(("", word));
     class.starts_with(|c: char| c.is_ascii_uppercase())
-        && word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._$".contains(&byte))
         && (["Error", "Exception", "DoesNotExist", "NotFound"].iter().any(|end| class.ends_with(end))
             || ["exceptions", "errors", ".exc"].iter().any(|end| module.ends_with(end)))
 }

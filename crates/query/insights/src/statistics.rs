@@ -115,11 +115,13 @@ pub fn find_rise(steps: CountSteps, errors: &[u64], lines: &[u64]) -> Option<Ran
 }
 
 const SHORTEST_DURATION_SECONDS: f64 = 1e-4;
-const BUCKETS_PER_DOUBLING: f64 = 2.0;
+const BUCKETS_PER_DOUBLING: u8 = 2;
 pub const DURATION_BUCKETS: usize = 48;
 
 pub fn duration_bucket(seconds: f64) -> u8 {
-    (((seconds / SHORTEST_DURATION_SECONDS).log2() * BUCKETS_PER_DOUBLING) as u8).min(DURATION_BUCKETS as u8 - 1)
+    // The integer logarithm of the power is many times faster than a multiple of `f64::log2`.
+    let power = (seconds / SHORTEST_DURATION_SECONDS).powi(BUCKETS_PER_DOUBLING.into());
+    ((power as u64).checked_ilog2().unwrap_or(0) as u8).min(DURATION_BUCKETS as u8 - 1)
 }
 
 /// Interpolates a quantile, in seconds, from the counts of all buckets.
@@ -127,7 +129,9 @@ pub fn duration_quantile(buckets: &[u64], quantile: f64) -> Option<f64> {
     let mut rank = quantile * buckets.iter().sum::<u64>() as f64;
     for (bucket, count) in buckets.iter().map(|count| *count as f64).enumerate() {
         if rank < count {
-            return Some(SHORTEST_DURATION_SECONDS * ((bucket as f64 + rank / count) / BUCKETS_PER_DOUBLING).exp2());
+            return Some(
+                SHORTEST_DURATION_SECONDS * ((bucket as f64 + rank / count) / f64::from(BUCKETS_PER_DOUBLING)).exp2(),
+            );
         }
         rank -= count;
     }

@@ -4,7 +4,7 @@ mod templated_rows;
 
 use crate::line_pattern::LinePattern;
 use crate::severity::LineSeverity;
-use crate::statistics::duration_bucket;
+use crate::statistics::{DURATION_BUCKETS, duration_bucket};
 use crate::steps::to_seconds;
 use eval::source::{RowBatch, SourceError};
 use hashbrown::HashMap;
@@ -95,8 +95,8 @@ struct LineCounter {
     streams: Vec<StreamSummary>,
     stream_ids: HashMap<Labels, usize>,
     series_ids: HashMap<(usize, u32), usize>,
-    /// The last count of each stream and bucket.
-    duration_ids: HashMap<(usize, u8), usize>,
+    /// For each bucket, where its last count was added. The entry there may be another's after a change of the stream.
+    last_durations: Vec<usize>,
     /// The classes of templated rows, by a hash of all that decides them.
     known_rows: HashMap<u64, LineClass>,
     /// The stream of the current rows, and the level that its labels state.
@@ -118,6 +118,7 @@ impl SummaryBuilder {
     }
 
     pub fn finish(&mut self) -> LogSummary {
+        self.plans.forget_template_numbers();
         let LineCounter { resolution_seconds, pattern_ids, mut streams, .. } = std::mem::take(&mut self.counter);
         let mut patterns = vec![LinePattern::default(); pattern_ids.len()];
         pattern_ids.into_iter().for_each(|(pattern, id)| patterns[id as usize] = pattern);
@@ -137,6 +138,7 @@ impl SummaryBuilder {
 impl LineCounter {
     fn begin_stream(&mut self, labels: &Labels) {
         self.level = LineSeverity::of_labels(labels);
+        self.last_durations.resize(DURATION_BUCKETS, 0);
         self.stream = *self.stream_ids.entry(labels.clone()).or_insert_with(|| {
             self.streams.push(StreamSummary {
                 labels: labels.clone(),
@@ -175,14 +177,18 @@ impl LineCounter {
 
     fn classify(&mut self, line: &str, metadata: Option<&Labels>) -> LineClass {
         let duration = self.pattern.read_line(line, metadata, self.level).map(duration_bucket);
-        let pattern = self.pattern_ids.get(&self.pattern).copied().unwrap_or_else(|| {
+        LineClass { pattern: self.pattern_id(), duration }
+    }
+
+    /// Returns the id of the current pattern.
+    fn pattern_id(&mut self) -> u32 {
+        self.pattern_ids.get(&self.pattern).copied().unwrap_or_else(|| {
             let (count, next_id) =
                 (&mut self.patterns_by_severity[self.pattern.severity as usize], self.pattern_ids.len() as u32);
             *count += 1;
             let pattern = if *count > MAX_PATTERNS { self.pattern.overflow() } else { self.pattern.clone() };
             *self.pattern_ids.entry(pattern).or_insert(next_id)
-        });
-        LineClass { pattern, duration }
+        })
     }
 
     fn count_line(&mut self, class: LineClass, time_ns: i64) {
@@ -199,9 +205,9 @@ impl LineCounter {
             _ => series[id].counts.push((time, 1)),
         }
         let Some(bucket) = class.duration else { return };
-        let id = self.duration_ids.entry((self.stream, bucket)).or_insert(durations.len());
+        let id = &mut self.last_durations[usize::from(bucket)];
         match durations.get_mut(*id) {
-            Some(last) if last.time == time && last.count < u16::MAX => last.count += 1,
+            Some(last) if last.time == time && last.bucket == bucket && last.count < u16::MAX => last.count += 1,
             _ => {
                 *id = durations.len();
                 durations.push(DurationCount { time, bucket, count: 1 });

@@ -5,24 +5,46 @@
 
 use super::{LineClass, LineCounter};
 use crate::line_fields::{KnownField, LineFields, parse_duration};
+use crate::line_pattern::LinePattern;
 use crate::masking::{mask_into, route_into};
 use crate::severity::LineSeverity;
 use crate::statistics::duration_bucket;
 use eval::source::{SourceError, TemplatedRows};
 use hashbrown::HashMap;
+use hashbrown::hash_map::Entry;
+use memchr::memchr;
 use model::{LineTemplate, TextColumn};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// A column is read for all rows of a batch. So lines are cheaper for a template with less than this part of them.
 const RARE_TEMPLATE_DIVISOR: usize = 32;
+/// Lines are cheaper for fewer rows too, unless they would need many more columns than the plan.
 const MIN_TEMPLATE_ROWS: usize = 8;
 const MAX_PLANS: usize = 1024;
+const MAX_KNOWN_PATTERNS: usize = 10_000;
 const MAX_EXAMPLE_BYTES: usize = 8 << 10;
 
-/// By a hash of the template's literals. `None` for templates whose lines must be read.
+/// What is known about templates and their rows.
 #[derive(Default)]
-pub struct TemplatePlans(HashMap<u64, Option<TemplatePlan>>);
+pub struct TemplatePlans {
+    /// By a hash of the template's literals. `None` for templates whose lines must be read.
+    plans: HashMap<u64, Option<TemplatePlan>>,
+    known_patterns: KnownPatterns,
+    /// The [`TemplatedRows::template_group`] of the last batch, and its templates by their numbers.
+    template_group: u64,
+    templates: HashMap<u32, HashedTemplate>,
+}
+
+/// The pattern and the duration of rows, by a hash of all that decides them. Unlike a [`LineClass`], they are valid in
+/// later summaries too.
+type KnownPatterns = HashMap<u64, (LinePattern, Option<u8>)>;
+
+struct HashedTemplate {
+    template: LineTemplate,
+    hash: u64,
+}
 
 struct TemplatePlan {
     example: String,
@@ -36,27 +58,45 @@ struct DecidingSlot {
     /// Its value in the example.
     span: Range<usize>,
     field: KnownField,
+    /// Whether it is the whole duration of a request. Rows that differ only in it share a pattern.
+    is_duration: bool,
+}
+
+/// The rows of a batch that have one template.
+struct TemplateRows<'r> {
+    template: &'r HashedTemplate,
+    rows: &'r [usize],
 }
 
 impl TemplatePlans {
+    /// Must be called before rows of another source, whose groups may have the same numbers.
+    pub fn forget_template_numbers(&mut self) {
+        self.templates.clear();
+    }
+
     pub fn count_rows(&mut self, batch: &mut dyn TemplatedRows, counter: &mut LineCounter) -> Result<(), SourceError> {
         counter.begin_stream(batch.labels());
-        if self.0.len() > MAX_PLANS {
-            self.0.clear();
-        }
+        self.begin_batch(batch.template_group());
         let row_count = batch.times().len();
-        let mut by_template: HashMap<u32, Vec<usize>> = HashMap::new();
-        (0..row_count)
-            .zip(batch.templates())
-            .for_each(|(row, number)| by_template.entry(*number).or_default().push(row));
-        let (mut classes, mut unplanned) = (vec![None; row_count], Vec::new());
-        by_template.retain(|_, rows| rows.len() >= MIN_TEMPLATE_ROWS.max(row_count / RARE_TEMPLATE_DIVISOR));
-        for (number, rows) in by_template {
-            let template = batch.template(number)?;
-            match self.0.get(&hash_literals(&template)) {
-                Some(Some(plan)) => plan.classify_rows(&template, batch, &rows, counter, &mut classes)?,
-                Some(None) => {}
-                None => unplanned.push((rows[0], template)),
+        let mut classes = vec![None; row_count];
+        // The first row and the number of each template without a plan.
+        let mut unplanned = Vec::new();
+        for (number, rows) in group_by_template(batch.templates()) {
+            if rows.len() < row_count / RARE_TEMPLATE_DIVISOR {
+                continue;
+            }
+            let template = match self.templates.entry(number) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(unknown) => unknown.insert(HashedTemplate::new(batch.template(number)?)),
+            };
+            let are_many = rows.len() >= MIN_TEMPLATE_ROWS;
+            match self.plans.get(&template.hash) {
+                Some(Some(plan)) if are_many || 2 * plan.slots.len() <= template.template.slots.len() => {
+                    let rows = TemplateRows { template, rows: &rows };
+                    plan.classify_rows(rows, batch, counter, &mut self.known_patterns, &mut classes)?;
+                }
+                None if are_many => unplanned.push((rows[0], number)),
+                _ => {}
             }
         }
         let rest: Vec<usize> = (0..row_count).filter(|row| classes[*row].is_none()).collect();
@@ -64,10 +104,11 @@ impl TemplatePlans {
             let page = batch.read_lines(&rest)?;
             for (at, row) in rest.into_iter().enumerate().take(page.len()) {
                 classes[row] = Some(counter.classify(page.line(at), None));
-                if let Some((_, template)) = unplanned.iter().find(|(first, _)| *first == row)
+                if let Some((_, number)) = unplanned.iter().find(|(first, _)| *first == row)
                     && !is_odd_request(page.line(at))
                 {
-                    self.0.insert(hash_literals(template), TemplatePlan::new(template, page.line(at)));
+                    let HashedTemplate { template, hash } = &self.templates[number];
+                    self.plans.insert(*hash, TemplatePlan::new(template, page.line(at)));
                 }
             }
         }
@@ -76,11 +117,39 @@ impl TemplatePlans {
         }
         Ok(())
     }
+
+    fn begin_batch(&mut self, template_group: u64) {
+        if std::mem::replace(&mut self.template_group, template_group) != template_group {
+            self.forget_template_numbers();
+        }
+        // The hashes of rows depend on the plan, and another example may give a template another plan.
+        if self.plans.len() > MAX_PLANS {
+            self.plans.clear();
+            self.known_patterns.clear();
+        }
+        if self.known_patterns.len() > MAX_KNOWN_PATTERNS {
+            self.known_patterns.clear();
+        }
+    }
 }
 
-fn hash_literals(template: &LineTemplate) -> u64 {
-    let literals = template.slots.iter().map(|(literal, _)| literal).chain([&template.suffix]);
-    literals.fold(0, |hash, literal| xxh3_64_with_seed(literal.as_bytes(), hash))
+/// Returns the rows of each template number.
+fn group_by_template(templates: &[u32]) -> BTreeMap<u32, Vec<usize>> {
+    let mut groups: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
+    let mut start = 0;
+    for run in templates.chunk_by(|a, b| a == b) {
+        groups.entry(run[0]).or_default().extend(start..start + run.len());
+        start += run.len();
+    }
+    groups
+}
+
+impl HashedTemplate {
+    fn new(template: LineTemplate) -> HashedTemplate {
+        let literals = template.slots.iter().map(|(literal, _)| literal).chain([&template.suffix]);
+        let hash = literals.fold(0, |hash, literal| xxh3_64_with_seed(literal.as_bytes(), hash));
+        HashedTemplate { template, hash }
+    }
 }
 
 /// Finds the values of a template's slots in one of its lines.
@@ -100,6 +169,12 @@ fn find_slots(template: &LineTemplate, line: &str) -> Option<Vec<Range<usize>>> 
     Some(spans)
 }
 
+/// Returns the position of `part`, if it is a slice of `line`.
+fn span_in(line: &str, part: &str) -> Option<Range<usize>> {
+    let start = part.as_ptr().addr().checked_sub(line.as_ptr().addr())?;
+    (start <= line.len()).then(|| start..start + part.len())
+}
+
 impl TemplatePlan {
     fn new(template: &LineTemplate, line: &str) -> Option<TemplatePlan> {
         let spans = find_slots(template, line)?;
@@ -108,14 +183,13 @@ impl TemplatePlan {
         }
         let fields = LineFields::parse(line);
         let is_title = fields.is_title();
+        let field_spans: Vec<_> =
+            fields.iter().filter_map(|(field, part)| Some((field, span_in(line, part)?))).collect();
         let plan_slot = |(index, span): (usize, Range<usize>)| {
             let value = line.get(span.clone())?;
-            let start_of = |part: &str| part.as_ptr().addr() - line.as_ptr().addr();
-            let field = match fields
-                .iter()
-                .find(|(_, part)| start_of(part) <= span.end && span.start <= start_of(part) + part.len())
-            {
-                Some((KnownField::Path, path)) if !is_title && start_of(path) < span.start => return None,
+            let touched = field_spans.iter().find(|(_, part)| part.start <= span.end && span.start <= part.end);
+            let field = match touched.cloned() {
+                Some((KnownField::Path, path)) if !is_title && path.start < span.start => return None,
                 Some((KnownField::Path | KnownField::Duration, _)) if is_title => KnownField::Message,
                 Some((field, _)) => field,
                 None if is_timestamp(value) => return None,
@@ -123,38 +197,85 @@ impl TemplatePlan {
                 None if is_title || line[span.end..].starts_with('=') => KnownField::Message,
                 None => return None,
             };
-            Some(DecidingSlot { index, span, field })
+            let is_duration = field == KnownField::Duration && touched.is_some_and(|(_, part)| *part == span);
+            Some(DecidingSlot { index, span, field, is_duration })
         };
         let slots = spans.into_iter().enumerate().filter_map(plan_slot).collect();
         Some(TemplatePlan { example: line.to_owned(), is_title, slots, duration_unit: fields.duration_unit })
     }
 
+    /// Sets the classes of the rows, except of those whose lines must be read.
     fn classify_rows(
         &self,
-        template: &LineTemplate,
+        TemplateRows { template, rows }: TemplateRows<'_>,
         batch: &mut dyn TemplatedRows,
-        rows: &[usize],
         counter: &mut LineCounter,
+        known_patterns: &mut KnownPatterns,
         classes: &mut [Option<LineClass>],
     ) -> Result<(), SourceError> {
-        let mut keys = vec![hash_literals(template) ^ counter.level.map_or(0, |level| level as u64 + 1); rows.len()];
+        let mut keys = vec![template.hash ^ counter.level.map_or(0, |level| level as u64 + 1); rows.len()];
+        let mut durations = vec![None; rows.len()];
         let mut columns = Vec::with_capacity(self.slots.len());
         for slot in &self.slots {
-            let column = SlotValues::read(batch, template.slots[slot.index].1)?;
-            self.add_to_keys(slot.field, &column, rows, &mut keys);
+            // The slot is missing only if two templates have the same hash.
+            let Some((_, column)) = template.template.slots.get(slot.index) else { return Ok(()) };
+            let column = SlotValues::read(batch, *column)?;
+            if slot.is_duration {
+                durations = rows.iter().map(|row| self.duration_of(&column, *row)).collect();
+                keys.iter_mut().zip(&durations).for_each(|(key, duration)| mix(key, duration.is_some().into()));
+            } else {
+                self.add_to_keys(slot.field, &column, rows, &mut keys);
+            }
             columns.push(column);
         }
-        for (row, key) in rows.iter().zip(keys) {
-            classes[*row] = counter.known_rows.get(&key).copied().or_else(|| {
-                // A row of another kind than the example depends on other slots, so its line must be read.
-                let line = Some(self.line_with(&columns, *row))
-                    .filter(|line| LineFields::parse(line).is_title() == self.is_title)?;
-                let class = counter.classify(&line, None);
+        for ((row, key), duration) in rows.iter().zip(keys).zip(durations) {
+            let class = counter.known_rows.get(&key).copied().or_else(|| {
+                let (pattern, duration) = match known_patterns.entry(key) {
+                    Entry::Occupied(known) => known.into_mut(),
+                    Entry::Vacant(unknown) => {
+                        unknown.insert(self.read_pattern(&columns, *row, counter.level, duration)?)
+                    }
+                };
+                counter.pattern.clone_from(pattern);
+                let class = LineClass { pattern: counter.pattern_id(), duration: *duration };
                 counter.known_rows.insert(key, class);
                 Some(class)
             });
+            // Only some patterns have a duration. It is then the row's own.
+            classes[*row] = class
+                .map(|class| LineClass { duration: class.duration.map(|known| duration.unwrap_or(known)), ..class });
         }
         Ok(())
+    }
+
+    /// Returns the pattern and the duration of a row, or `None` if they depend on other slots than in the example.
+    fn read_pattern(
+        &self,
+        columns: &[SlotValues],
+        row: usize,
+        level: Option<LineSeverity>,
+        slot_duration: Option<u8>,
+    ) -> Option<(LinePattern, Option<u8>)> {
+        let line = self.line_with(columns, row);
+        let mut pattern = LinePattern::default();
+        let duration = pattern.read_line(&line, None, level).map(duration_bucket);
+        let has_other_duration = duration.zip(slot_duration).is_some_and(|(of_line, of_slot)| of_line != of_slot);
+        let is_like_example = LineFields::parse(&line).is_title() == self.is_title && !has_other_duration;
+        is_like_example.then_some((pattern, duration))
+    }
+
+    /// Returns the [`duration_bucket`] of a value, if it is a duration.
+    fn duration_of(&self, column: &SlotValues, row: usize) -> Option<u8> {
+        let seconds = match column {
+            SlotValues::Numbers(numbers) => self.to_seconds(numbers[row]),
+            SlotValues::Texts(texts) if texts.codes[row] == TextColumn::NONE => None,
+            SlotValues::Texts(texts) => parse_duration(texts.get(texts.codes[row]), self.duration_unit),
+        };
+        seconds.map(duration_bucket)
+    }
+
+    fn to_seconds(&self, duration: f64) -> Option<f64> {
+        self.duration_unit.filter(|_| duration >= 0.0).map(|unit| unit * duration)
     }
 
     fn add_to_keys(&self, field: KnownField, column: &SlotValues, rows: &[usize], keys: &mut [u64]) {
@@ -182,9 +303,7 @@ impl TemplatePlan {
     fn hash_number(&self, field: KnownField, number: f64) -> u64 {
         match field {
             KnownField::Level | KnownField::Status => number.to_bits(),
-            KnownField::Duration => {
-                hash_duration(self.duration_unit.filter(|_| number >= 0.0).map(|unit| unit * number))
-            }
+            KnownField::Duration => hash_duration(self.to_seconds(number)),
             _ => 0,
         }
     }
@@ -195,7 +314,10 @@ impl TemplatePlan {
         match field {
             KnownField::Duration => return hash_duration(parse_duration(value, self.duration_unit)),
             KnownField::Level | KnownField::Status | KnownField::Method => buffer.push_str(value),
-            _ if value.contains('\\') || value.starts_with("[GIN]") || LineSeverity::of_klog(value).is_some() => {
+            _ if memchr(b'\\', value.as_bytes()).is_some()
+                || value.starts_with("[GIN]")
+                || LineSeverity::of_klog(value).is_some() =>
+            {
                 buffer.push_str(value)
             }
             KnownField::Path => route_into(value, buffer),
