@@ -154,11 +154,7 @@ impl<'l> LineFields<'l> {
 
     /// Reads `"GET /path HTTP/1.1" 200 …` `GET /path 200 12 ms`, and uWSGI's `GET /path => … (HTTP/1.1 200)`.
     fn read_access_line(&mut self, line: &'l str) -> Option<()> {
-        let (method, rest) = memchr::memchr_iter(b'/', line.as_bytes()).find_map(|slash| {
-            let before = line[..slash].strip_suffix(' ')?;
-            let method = METHODS.iter().find(|method| before.ends_with(*method))?;
-            Some((&before[before.len() - method.len()..], &line[slash..]))
-        })?;
+        let (method, rest) = find_method(line)?;
         let (path, rest) = rest.split_once(' ')?;
         let from_status = if rest.starts_with("=> ") { rest.split_once("(HTTP/")?.1 } else { rest };
         let status = from_status.split([' ', ')', '\r']).take(2).find(|word| is_status(word))?;
@@ -188,6 +184,15 @@ impl<'l> LineFields<'l> {
         self.add("path", path);
         self.add("status_code", status);
     }
+}
+
+/// Returns the first method that a path follows, and the text from that path on.
+pub fn find_method(line: &str) -> Option<(&str, &str)> {
+    memchr::memchr_iter(b'/', line.as_bytes()).find_map(|slash| {
+        let before = line[..slash].strip_suffix(' ')?;
+        let method = METHODS.iter().find(|method| before.ends_with(*method))?;
+        Some((&before[before.len() - method.len()..], &line[slash..]))
+    })
 }
 
 fn is_status(text: &str) -> bool {

@@ -4,12 +4,12 @@
 //! classified once for each combination of their masked values.
 
 use super::{LineClass, LineCounter};
-use crate::line_fields::{KnownField, LineFields, parse_duration};
+use crate::line_fields::{KnownField, LineFields, find_method, parse_duration};
 use crate::line_pattern::LinePattern;
 use crate::masking::{mask_into, route_into};
 use crate::severity::LineSeverity;
 use crate::statistics::duration_bucket;
-use eval::source::{SourceError, TemplatedRows};
+use eval::source::{ColumnCheck, SourceError, TemplatedRows};
 use hashbrown::HashMap;
 use hashbrown::hash_map::Entry;
 use memchr::memchr;
@@ -60,6 +60,8 @@ struct DecidingSlot {
     field: KnownField,
     /// Whether it is the whole duration of a request. Rows that differ only in it share a pattern.
     is_duration: bool,
+    /// Whether its value in the example is a number.
+    is_number: bool,
 }
 
 /// The rows of a batch that have one template.
@@ -198,7 +200,8 @@ impl TemplatePlan {
                 None => return None,
             };
             let is_duration = field == KnownField::Duration && touched.is_some_and(|(_, part)| *part == span);
-            Some(DecidingSlot { index, span, field, is_duration })
+            let is_number = value.starts_with(|c: char| c.is_ascii_digit()) && value.parse::<f64>().is_ok();
+            Some(DecidingSlot { index, span, field, is_duration, is_number })
         };
         let slots = spans.into_iter().enumerate().filter_map(plan_slot).collect();
         Some(TemplatePlan { example: line.to_owned(), is_title, slots, duration_unit: fields.duration_unit })
@@ -219,7 +222,7 @@ impl TemplatePlan {
         for slot in &self.slots {
             // The slot is missing only if two templates have the same hash.
             let Some((_, column)) = template.template.slots.get(slot.index) else { return Ok(()) };
-            let column = SlotValues::read(batch, *column)?;
+            let column = SlotValues::read(batch, *column, slot)?;
             if slot.is_duration {
                 durations = rows.iter().map(|row| self.duration_of(&column, *row)).collect();
                 keys.iter_mut().zip(&durations).for_each(|(key, duration)| mix(key, duration.is_some().into()));
@@ -268,6 +271,7 @@ impl TemplatePlan {
     fn duration_of(&self, column: &SlotValues, row: usize) -> Option<u8> {
         let seconds = match column {
             SlotValues::Numbers(numbers) => self.to_seconds(numbers[row]),
+            SlotValues::MaskedNumbers => None,
             SlotValues::Texts(texts) if texts.codes[row] == TextColumn::NONE => None,
             SlotValues::Texts(texts) => parse_duration(texts.get(texts.codes[row]), self.duration_unit),
         };
@@ -284,6 +288,7 @@ impl TemplatePlan {
             SlotValues::Numbers(numbers) => {
                 keyed_rows.for_each(|(key, row)| mix(key, self.hash_number(field, numbers[*row])))
             }
+            SlotValues::MaskedNumbers => keyed_rows.for_each(|(key, _)| mix(key, 0)),
             SlotValues::Texts(texts) => {
                 let (mut hashes, mut buffer) = (vec![None; texts.len()], String::new());
                 for (key, row) in keyed_rows {
@@ -334,6 +339,7 @@ impl TemplatePlan {
         for (slot, column) in self.slots.iter().zip(columns).rev() {
             match column {
                 SlotValues::Numbers(numbers) => line.replace_range(slot.span.clone(), &numbers[row].to_string()),
+                SlotValues::MaskedNumbers => {}
                 SlotValues::Texts(texts) if texts.codes[row] == TextColumn::NONE => {}
                 SlotValues::Texts(texts) => line.replace_range(slot.span.clone(), texts.get(texts.codes[row])),
             }
@@ -345,14 +351,22 @@ impl TemplatePlan {
 enum SlotValues {
     Numbers(Vec<f64>),
     Texts(TextColumn),
+    /// Numbers in a message. They are not read, because all are masked like the one in the example.
+    MaskedNumbers,
 }
 
 impl SlotValues {
-    fn read(batch: &mut dyn TemplatedRows, column: u32) -> Result<SlotValues, SourceError> {
-        match batch.column_numbers(column)? {
-            Some(numbers) => Ok(SlotValues::Numbers(numbers)),
-            None => batch.column(column).map(SlotValues::Texts),
+    fn read(batch: &mut dyn TemplatedRows, column: u32, slot: &DecidingSlot) -> Result<SlotValues, SourceError> {
+        if slot.is_number {
+            if slot.field == KnownField::Message && batch.check_column(column, &|_| false)? == ColumnCheck::Group(true)
+            {
+                return Ok(SlotValues::MaskedNumbers);
+            }
+            if let Some(numbers) = batch.column_numbers(column)? {
+                return Ok(SlotValues::Numbers(numbers));
+            }
         }
+        batch.column(column).map(SlotValues::Texts)
     }
 }
 
@@ -361,6 +375,7 @@ fn is_odd_request(line: &str) -> bool {
     let fields = LineFields::parse(line);
     fields.is_title()
         && (line.contains(" HTTP/")
+            || find_method(line).is_some()
             || fields.get(KnownField::Status).is_some_and(|status| status.parse::<u32>().is_ok()))
 }
 
