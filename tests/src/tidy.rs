@@ -31,6 +31,8 @@ const VAGUE_WORDS: [&str; 8] = ["util", "utils", "common", "helper", "helpers", 
 /// Crates without I/O, which may not depend on tokio.
 pub const PURE_CRATES: [&str; 10] =
     ["model", "block", "logs", "metrics", "catalog", "rule_leases", "credentials", "eval", "promql", "logql"];
+/// Stands for the packages that a profile does not name.
+const OTHER_PACKAGES: &str = "all other packages";
 // Split in two, so that this file does not break the rule.
 const UNFINISHED_MACROS: [&str; 3] = [concat!("todo", "!("), concat!("unimplemented", "!("), concat!("dbg", "!(")];
 
@@ -193,6 +195,30 @@ pub fn check_pure_crates(members: &[WorkspaceMember]) -> Vec<RuleViolation> {
         }
     }
     found
+}
+
+/// Checks that a profile of the workspace's manifest gives no package a lower level than 3, also by inheritance.
+pub fn check_full_optimization(manifest: &SourceFile, profile: &str) -> Vec<RuleViolation> {
+    let table: toml::Table = manifest.text.parse().unwrap_or_default();
+    let find_profile = |name: &str| table.get("profile")?.get(name);
+    let lineage = std::iter::successors(find_profile(profile), |child| find_profile(child.get("inherits")?.as_str()?));
+    let mut levels = BTreeMap::new();
+    for settings in lineage {
+        let packages = settings.get("package").and_then(toml::Value::as_table).into_iter().flatten();
+        let packages = packages.map(|(name, settings)| (name.as_str(), settings));
+        for (name, settings) in packages.chain([(OTHER_PACKAGES, settings)]) {
+            if let Some(level) = settings.get("opt-level") {
+                levels.entry(name).or_insert(level.as_integer());
+            }
+        }
+    }
+    levels.entry(OTHER_PACKAGES).or_insert(None);
+    let header = manifest.lines().find(|(_, line)| *line == format!("[profile.{profile}]"));
+    let line = header.map_or(1, |(number, _)| number);
+    let lower = levels.into_iter().filter(|(_, level)| *level != Some(3));
+    lower
+        .map(|(name, _)| manifest.violation(line, format!("the profile {profile} needs opt-level = 3 for {name}")))
+        .collect()
 }
 
 /// Checks that a page mentions every crate, by its package name or folder.

@@ -89,6 +89,12 @@ fn pure_crates_have_no_runtime() {
 }
 
 #[test]
+fn packages_are_fully_optimized() {
+    assert!(read_file("deploy/package").text.contains("cargo build --profile dist "));
+    assert_no_violations(tidy::check_full_optimization(&read_file("Cargo.toml"), "dist"));
+}
+
+#[test]
 fn the_architecture_page_mentions_every_crate() {
     let members = read_manifests();
     assert_no_violations(tidy::check_mentions(&read_file(ARCHITECTURE_PAGE), &members));

@@ -149,3 +149,20 @@ fn references_to_missing_code_are_found() {
     check("`log::index`, `log::HeadIndex`, `log::index::read_head` and `std::fmt`, `log` and log::x", &[]);
     check("a\n`log::tail`\n`log::read`\n", &[2, 3]);
 }
+
+#[test]
+fn lower_optimization_levels_are_found() {
+    let release = "[profile.release.package]\nurl = { opt-level = 's' }\nnom = { debug = true }\n";
+    let dist = "[profile.dist]\ninherits = 'release'\nopt-level = 3\n[profile.dist.package]\n";
+    for (profile, words, want) in [
+        (format!("{dist}url = {{ opt-level = 3 }}"), "", &[][..]),
+        (format!("{dist}'*' = {{ opt-level = 3 }}"), "for url", &[4]),
+        (format!("{dist}url = {{ debug = true }}"), "for url", &[4]),
+        (format!("{dist}url = {{ opt-level = 3 }}\ntoml = {{ opt-level = 2 }}"), "for toml", &[4]),
+        ("[profile.dist]\nopt-level = 1".to_owned(), "for all other packages", &[4]),
+        (String::new(), "for all other packages", &[1]),
+    ] {
+        let found = check_full_optimization(&file("Cargo.toml", &format!("{release}{profile}")), "dist");
+        assert_eq!(lines(&found, words), want, "{profile}");
+    }
+}
