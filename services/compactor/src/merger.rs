@@ -18,6 +18,7 @@ use node::{ComputePools, WorkKind};
 use objects::ObjectStorage;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use stored_logs::summaries::add_summaries;
 use tenancy::LimitTable;
 
 /// Parts up to this size are read completely.
@@ -266,7 +267,8 @@ impl TenantMerge {
         let tenant = &self.tenant;
         match &mut self.merge {
             SignalMerge::Logs(merge) => {
-                Some(merge.next()?.map_err(|source| CompactorError::Logs { tenant: tenant.clone(), source }))
+                let part = merge.next()?.map(add_summaries);
+                Some(part.map_err(|source| CompactorError::Logs { tenant: tenant.clone(), source }))
             }
             SignalMerge::Metrics(merge) => {
                 Some(merge.next()?.map_err(|source| CompactorError::Metrics { tenant: tenant.clone(), source }))

@@ -11,6 +11,7 @@ use block::{HeadPart, HeadPartPool, TenantPart};
 use bytes::Bytes;
 use metrics::AdmissionLimits;
 use std::sync::Arc;
+use stored_logs::summaries::add_summaries;
 use tenancy::LimitTable;
 use tokio::sync::Notify;
 use transport::{rows, v1};
@@ -94,7 +95,7 @@ impl ShardHead for LogShardHead {
     }
 
     fn encode(frozen: &logs::FrozenLogs) -> Result<Vec<TenantPart>, IngesterError> {
-        Ok(frozen.encode().collect::<Result<_, _>>()?)
+        Ok(frozen.encode().map(|part| part.map(add_summaries)).collect::<Result<_, _>>()?)
     }
 
     fn drop_frozen(&self, through: u64) {

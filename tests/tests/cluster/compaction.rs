@@ -33,7 +33,7 @@ pub fn object_files(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// Waits until the catalog has no segments, and the object store has no other objects than the catalog's blocks.
-async fn wait_all_merged(client: &TestClient, objects: &Path) {
+pub async fn wait_all_merged(client: &TestClient, objects: &Path) {
     wait_until("all segments are merged and deleted", async || {
         let segments = client.read_metric("ouro_compactor_objects{kind=\"segment\"}").await;
         let blocks = client.read_metric("ouro_compactor_objects{kind=\"block\"}").await;

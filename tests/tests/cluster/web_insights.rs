@@ -1,5 +1,6 @@
 //! The home page and "What changed?" over heads and objects, with deletes, and with invalid requests.
 
+use crate::compaction::{COMPACTOR_SETTINGS, wait_all_merged};
 use crate::{PROGRAM, new_home};
 use ouro_tests::client::TestClient;
 use ouro_tests::ledger::now_ms;
@@ -72,6 +73,40 @@ async fn a_missing_variable_is_found_until_its_lines_are_deleted() {
     );
     let errors = client.get_json("team", "/api/v1/ouro/errors", &[]).await.to_string();
     assert!(errors.contains("GET /a 500") && !errors.contains("KeyError"), "{errors}");
+}
+
+#[tokio::test]
+async fn segments_and_blocks_are_counted_without_reading_their_rows() {
+    // The summaries take less than the limit, and the rows more.
+    let limit = "[limits]\nquery_bytes = \"16KiB\"\n";
+    let mut home = new_home(limit);
+    let process = home.start();
+    let start = now_ms() / 1000 - 1800;
+    let entry = |row: i64| {
+        let time_ns = start * 1_000_000_000 + row * 50_000_000 + row.pow(4) % 49_999_991;
+        json!([time_ns.to_string(), format!("GET /a/{row} 200 5ms")])
+    };
+    let body = json!({"streams": [{"stream": {"app": "site"}, "values": (0..12_000).map(entry).collect::<Value>()}]});
+    let headers = [("x-scope-orgid", "team"), ("content-type", "application/json")];
+    let pushed = process.client().send("POST", "/loki/api/v1/push", &headers, body.to_string()).await;
+    pushed.expect("an answer").assert_status("a push", 204, &[]);
+    process.client().flush().await;
+    let check = async |client: TestClient, source: &str| {
+        let overview = client.get_json("team", "/api/v1/ouro/overview", &[]).await;
+        assert_eq!(overview["applications"][0]["requests"], 12_000, "{source}");
+        // A short range is counted by the second, which is not stored.
+        let [first, last] = [start, start + 600].map(|second| second.to_string());
+        let range = [("start", first.as_str()), ("end", last.as_str())];
+        let zoomed = client.get("team", "/api/v1/ouro/overview", &range).await.expect("an answer");
+        assert!(zoomed.text.contains("limits.query_bytes"), "{source}: {}", zoomed.text);
+    };
+    check(process.client(), "a segment").await;
+    process.terminate();
+
+    home.write_test_settings(&format!("{limit}{COMPACTOR_SETTINGS}[querier]\ncatalog_age = \"200ms\"\n"));
+    let process = home.start();
+    wait_all_merged(&process.client(), &home.data().join("objects")).await;
+    check(process.client(), "a block").await;
 }
 
 #[tokio::test]

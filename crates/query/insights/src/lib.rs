@@ -5,7 +5,7 @@
 //! - `line_fields` finds level, message and request in JSON, logfmt and text. `stack_trace` knows exceptions.
 //! - `line_pattern` gives each line a pattern: its `severity`, and a title without variable words (`masking`). That
 //!   depends on the line alone, so counts of different row groups can be added.
-//! - `summary` counts the patterns of a row group by stream and time. Queriers cache these summaries.
+//! - `summary` counts the patterns of a row group by stream and time. These summaries are stored and cached.
 //! - `tally` adds summaries up on the steps of a request (`steps`), and `variants` merges similar patterns.
 //! - `overview` and `changes` build their responses of a tally, with the tests in `statistics`.
 
@@ -32,4 +32,4 @@ pub use overview::{ApplicationHealth, ErrorReport, OverviewReport, RequestFigure
 pub use report::{InsightInput, PatternReport};
 pub use severity::LineSeverity;
 pub use steps::{COARSE_RESOLUTION_SECONDS, SecondsInterval};
-pub use summary::{LogSummary, SummaryBuilder};
+pub use summary::{LogSummary, SUMMARY_VERSION, SummaryBuilder};

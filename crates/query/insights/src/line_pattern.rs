@@ -1,4 +1,6 @@
 //! The pattern of a line: how severe it is, and what it says apart from its variable words.
+//!
+//! Patterns are stored. A change that gives a line another one must raise [`SUMMARY_VERSION`](crate::SUMMARY_VERSION).
 
 use crate::line_fields::{KnownField, LineFields, parse_duration, strip_runtime_prefix};
 use crate::masking::{WILDCARD, mask_into, route_into};

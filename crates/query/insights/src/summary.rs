@@ -1,6 +1,9 @@
-//! Counts of lines by stream, pattern and time. A summary does not depend on a request, so it can be cached.
+//! Counts of lines by stream, pattern and time. A summary does not depend on a request, so it can be stored.
 
+mod encoding;
 mod templated_rows;
+
+pub use encoding::SUMMARY_VERSION;
 
 use crate::line_pattern::LinePattern;
 use crate::severity::LineSeverity;
@@ -18,6 +21,7 @@ const MAX_RELEASE_BYTES: usize = 200;
 /// Labels and structured metadata that name a release, the best first.
 pub const RELEASE_LABELS: [&str; 5] = ["release", "service_version", "app_version", "version", "image"];
 
+#[derive(Debug, PartialEq)]
 pub struct LogSummary {
     pub(crate) resolution_seconds: i64,
     pub(crate) times: TimeRange,
@@ -25,6 +29,7 @@ pub struct LogSummary {
     pub(crate) streams: Vec<StreamSummary>,
 }
 
+#[derive(Debug, PartialEq)]
 pub(crate) struct StreamSummary {
     pub labels: Labels,
     pub series: Vec<CountSeries>,
@@ -34,12 +39,14 @@ pub(crate) struct StreamSummary {
 }
 
 /// The requests of one time and one [`duration_bucket`].
+#[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct DurationCount {
     pub time: u32,
     pub bucket: u8,
     pub count: u16,
 }
 
+#[derive(Debug, PartialEq)]
 pub(crate) struct CountSeries {
     /// An index into [`LogSummary::patterns`].
     pub pattern: u32,

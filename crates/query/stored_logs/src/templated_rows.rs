@@ -29,7 +29,7 @@ struct TemplatedPart<'p, 'l> {
     object: u32,
 }
 
-fn source_error(error: logs::LogStoreError) -> SourceError {
+pub(crate) fn source_error(error: logs::LogStoreError) -> SourceError {
     SourceError { reason: error.reason(), text: error.to_string() }
 }
 
@@ -77,4 +77,4 @@ impl TemplatedRows for TemplatedPart<'_, '_> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

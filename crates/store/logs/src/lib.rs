@@ -23,6 +23,7 @@ mod row_group;
 mod selection;
 mod settings;
 mod sorted_streams;
+mod summary_section;
 mod varint;
 mod view;
 
@@ -34,4 +35,5 @@ pub use merge::{LogMerge, LogPageFilter};
 pub use reader::{GroupTimes, LayoutCache, LogPageIter, LogPartReader, RowPart, StreamRun, VisitedRows};
 pub use selection::LineSelection;
 pub use settings::LogStoreSettings;
+pub use summary_section::SummarySectionBuilder;
 pub use view::{HeadPages, LogHeadView};

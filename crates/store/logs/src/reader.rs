@@ -9,6 +9,7 @@ mod row_group;
 mod row_part;
 mod runs;
 mod search;
+mod summaries;
 
 use crate::column::ints;
 use crate::error::LogStoreError;

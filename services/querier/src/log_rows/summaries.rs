@@ -1,7 +1,8 @@
 //! Summaries of a tenant's lines for the crate `insights`: those of `heads`, and one for each row group.
 //!
-//! Row groups never change, so their summaries are cached with all streams and times. A row group with rows that a
-//! delete request or the retention hides is summarized anew for each request.
+//! Row groups never change, so their summaries are cached with all streams and times. Most summaries by the minute are
+//! stored in the objects; the others are computed. A row group with rows that a delete request or the retention hides
+//! is summarized anew for each request.
 
 mod cache;
 mod heads;
@@ -16,16 +17,17 @@ use delete_filter::HiddenRows;
 use eval::source::RowProducer;
 use eval::threads::{SpareThreads, run_parallel};
 use insights::{COARSE_RESOLUTION_SECONDS, LogSummary, SecondsInterval, SummaryBuilder};
-use logs::LineSelection;
+use logs::{LineSelection, LogStoreError};
 use model::{Labels, Matcher, Signal, TimeGrid, TimeRange};
 use std::cmp::Reverse;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use stored_logs::summaries::{MAX_UNSUMMARIZED_ROWS, read_summary};
 
 /// Lines are counted by the second for requests up to this length, and in parts of objects with few rows.
 const MAX_FINE_SECONDS: i64 = 20 * 60;
-const MAX_FINE_ROWS: u64 = 10_000;
+const MAX_FINE_ROWS: u64 = MAX_UNSUMMARIZED_ROWS;
 /// A large tenant gets a shorter history.
 const MAX_HISTORY_ROWS: u64 = 50_000_000;
 
@@ -65,6 +67,7 @@ impl TenantRows {
         let work = |()| {
             let (mut builder, mut summaries) = (SummaryBuilder::default(), Vec::new());
             while let Some(group) = groups.get(next_group.fetch_add(1, Relaxed)) {
+                self.budget.check()?;
                 summaries.extend(hold(self.summarize_group(group, request, &view, &mut builder)?)?);
             }
             Ok(summaries)
@@ -92,6 +95,11 @@ impl TenantRows {
         }
         let key = SummarizedRows::RowGroup { object: rows.name.clone(), group: rows.first_group, resolution };
         let cached = self.backends.summaries.get_or_insert_with(&(self.tenant.clone(), key), || {
+            if resolution == COARSE_RESOLUTION_SECONDS
+                && let Some(summary) = read_stored_summary(rows)
+            {
+                return Ok(CachedSummaries { summaries: vec![Arc::new(summary)], entries: 0..0 });
+            }
             let all_rows = RowGroupView { selection: LineSelection::all(), hidden: Arc::default(), ..view.clone() };
             summarize(&all_rows).map(|summaries| CachedSummaries { summaries })
         });
@@ -116,6 +124,16 @@ impl TenantRows {
         })?;
         added.map(|()| Arc::new(builder.finish()))
     }
+}
+
+/// Returns `None` after an error too: the rows may still be readable, and otherwise their error is reported.
+fn read_stored_summary(rows: &RowGroupRange) -> Option<LogSummary> {
+    read_summary(&rows.reader, rows.first_group).unwrap_or_else(|error| {
+        if let LogStoreError::Corrupt { why } = error {
+            tracing::warn!(object = %rows.name, group = rows.first_group, why, "damaged summary; reading the rows instead");
+        }
+        None
+    })
 }
 
 fn split_into_groups(range: &RowGroupRange) -> impl Iterator<Item = SummarizedGroup> {

@@ -22,8 +22,12 @@ impl StoredPayload for LinePayload {
     }
 }
 
-/// Builds a part of a segment from lines, given as labels, nanoseconds and text.
 fn build_reader(lines: &[(&str, i64, String)]) -> LogPartReader {
+    LogPartReader::open(Arc::new(MemorySections(build_part(lines).sections))).expect("opens")
+}
+
+/// Builds a part of a segment from lines, given as labels, nanoseconds and text.
+pub fn build_part(lines: &[(&str, i64, String)]) -> block::TenantPart {
     let tenant = TenantId::new("acme").expect("a tenant");
     let settings =
         logs::LogStoreSettings { row_group: ByteSize(64 << 10), page_rows: 50, verify: true, ..Default::default() };
@@ -51,8 +55,7 @@ fn build_reader(lines: &[(&str, i64, String)]) -> LogPartReader {
         let payload: bytes::Bytes = wire::snappy::compress(&body).into();
         head.apply(number, &header, &payload, Arc::new(LinePayload(payload.clone()))).expect("applies");
     }
-    let part = head.freeze(lines.len() as u64).encode().next().expect("a part").expect("encodes");
-    LogPartReader::open(Arc::new(MemorySections(part.sections))).expect("opens")
+    head.freeze(lines.len() as u64).encode().next().expect("a part").expect("encodes")
 }
 
 /// Returns rows only as lines.
@@ -271,13 +274,14 @@ fn describe_summary(reader: &LogPartReader, as_templates: bool) -> serde_json::V
 
 #[test]
 fn summaries_of_columns_equal_those_of_lines() {
-    let values: [(&str, &[&str]); 6] = [
+    let values: [(&str, &[&str]); 7] = [
         ("$level", &["INFO", "ERROR", "warn"]),
         ("$method", &["GET", "GET", "POST"]),
         ("$path", &["/", "/a/1", "/a/2?q=x", "/b", "/api/v1/c"]),
         ("$status", &["200", "200", "0", "404", "503"]),
         ("$word", &["ann", "17", "S3_URL", "a/b", "é", "KeyError:"]),
         ("$number", &["0.5", "12.25", "3"]),
+        ("$unit", &["ms", "ms", "s", "", "h"]),
     ];
     for format in [
         r#"{"id":$number,"level":"$level","msg":"$word is $word","error":"$word"}"#,
@@ -290,7 +294,12 @@ fn summaries_of_columns_equal_those_of_lines() {
         r#"2026-03-01T10:00:00.1Z stdout F {"level":"$level","msg":"hello $word"}"#,
         "2026-03-01 10:00:00,123 $level job $word took $number path=$path",
         "$word '$word'",
+        "$level retry $status of $number by $word",
         r#"{"path":"$path","user":"$word","status":$status,"duration_ms":$number}"#,
+        r#"{"path":"$path","status":$status,"took":"$number$unit","error":"$word"}"#,
+        "$method $path $status $numbers by $word in $numberms",
+        "$method $path ms $status $number ms",
+        "GET $path ms 200 $number",
     ] {
         let line = |row: i64| {
             let fill = |line: String, (name, all): &(&str, &[&str])| {
