@@ -27,8 +27,9 @@ pub enum MemoryLimit {
 
 /// Settings whose default is at most `memory / divisor` in a process with all roles. A process with one role gets twice
 /// as much for each.
-const MEMORY_SHARES: [(&str, u64); 8] = [
+const MEMORY_SHARES: [(&str, u64); 9] = [
     ("ingester.memory.heads", 4),
+    ("ingester.memory.parts", 8),
     ("ingester.memory.in_flight", 16),
     ("ingester.flush.memory", 8),
     ("distributor.inflight", 16),

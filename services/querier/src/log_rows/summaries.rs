@@ -1,4 +1,5 @@
-//! Summaries of a tenant's lines for the crate `insights`: those of `heads`, and one for each row group.
+//! Summaries of a tenant's lines for the crate `insights`: one for each row group, and one of the lines that heads
+//! have not encoded.
 //!
 //! Row groups never change, so their summaries are cached with all streams and times. Most summaries by the minute are
 //! stored in the objects; the others are computed. A row group with rows that a delete request or the retention hides
@@ -9,7 +10,7 @@ mod heads;
 
 pub use self::cache::{SummaryCache, new_summary_cache};
 
-use self::cache::{CachedSummaries, SummarizedRows};
+use self::cache::SummaryKey;
 use crate::error::QueryError;
 use crate::log_rows::row_group_ranges::{RowGroupRange, RowGroupView};
 use crate::rows::tenant_rows::TenantRows;
@@ -61,20 +62,21 @@ impl TenantRows {
         let mut groups: Vec<_> = ranges.iter().flat_map(split_into_groups).collect();
         let complete_since = limit_history(&mut groups, request);
         let (view, next_group) = (self.row_group_view(wanted, heads.hidden, true, TimeGrid::ALL), AtomicUsize::new(0));
-        let hold = |summaries: Vec<Arc<LogSummary>>| {
-            self.budget.hold(summaries.iter().map(|summary| summary.memory_bytes()).sum()).map(|()| summaries)
-        };
+        let hold = |summary: Arc<LogSummary>| self.budget.hold(summary.memory_bytes()).map(|()| summary);
         let work = |()| {
-            let (mut builder, mut summaries) = (SummaryBuilder::default(), Vec::new());
+            let mut builder = SummaryBuilder::default();
+            let mut summaries = Vec::new();
             while let Some(group) = groups.get(next_group.fetch_add(1, Relaxed)) {
                 self.budget.check()?;
-                summaries.extend(hold(self.summarize_group(group, request, &view, &mut builder)?)?);
+                summaries.push(hold(self.summarize_group(group, request, &view, &mut builder)?)?);
             }
-            Ok(summaries)
+            Ok::<_, QueryError>(summaries)
         };
-        let parts = run_parallel(threads, |ways| Ok::<_, QueryError>(vec![(); ways.min(groups.len())]), work)?;
-        let parts = std::iter::once(hold(heads.summaries)).chain(parts).collect::<Result<Vec<_>, _>>()?;
-        Ok((parts.concat(), complete_since))
+        let mut summaries = vec![hold(heads.summary)?];
+        for part in run_parallel(threads, |ways| Ok::<_, QueryError>(vec![(); ways.min(groups.len())]), work)? {
+            summaries.extend(part?);
+        }
+        Ok((summaries, complete_since))
     }
 
     fn summarize_group(
@@ -83,27 +85,25 @@ impl TenantRows {
         request: &SummaryRequest,
         view: &RowGroupView,
         builder: &mut SummaryBuilder,
-    ) -> Result<Vec<Arc<LogSummary>>, QueryError> {
+    ) -> Result<Arc<LogSummary>, QueryError> {
         let is_zoomed =
             request.interval.seconds() <= MAX_FINE_SECONDS && times.overlaps(request.interval.nanoseconds());
         let resolution = if is_zoomed || rows.reader.rows() <= MAX_FINE_ROWS { 1 } else { COARSE_RESOLUTION_SECONDS };
-        let mut summarize = |view: &RowGroupView| {
-            Ok(vec![self.summarize(view.row_producer(vec![rows.clone()]), resolution, builder)?])
-        };
+        let mut summarize =
+            |view: &RowGroupView| self.summarize(view.row_producer(vec![rows.clone()]), resolution, builder);
         if self.may_hide(&view.hidden, *times, || rows.reader.series(&request.matchers, *times)) {
             return summarize(view);
         }
-        let key = SummarizedRows::RowGroup { object: rows.name.clone(), group: rows.first_group, resolution };
-        let cached = self.backends.summaries.get_or_insert_with(&(self.tenant.clone(), key), || {
+        let key =
+            SummaryKey { tenant: self.tenant.clone(), object: rows.name.clone(), group: rows.first_group, resolution };
+        self.backends.summaries.get_or_insert_with(&key, || {
             if resolution == COARSE_RESOLUTION_SECONDS
                 && let Some(summary) = read_stored_summary(rows)
             {
-                return Ok(CachedSummaries { summaries: vec![Arc::new(summary)], entries: 0..0 });
+                return Ok(Arc::new(summary));
             }
-            let all_rows = RowGroupView { selection: LineSelection::all(), hidden: Arc::default(), ..view.clone() };
-            summarize(&all_rows).map(|summaries| CachedSummaries { summaries })
-        });
-        Ok(cached?.summaries)
+            summarize(&RowGroupView { selection: LineSelection::all(), hidden: Arc::default(), ..view.clone() })
+        })
     }
 
     fn may_hide(&self, hidden: &HiddenRows, times: TimeRange, streams: impl FnOnce() -> Vec<Labels>) -> bool {

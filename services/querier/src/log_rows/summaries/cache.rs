@@ -9,24 +9,23 @@ const USUAL_ENTRY_BYTES: u64 = 512 << 10;
 /// An estimate for a key and its place in the cache.
 const KEY_BYTES: usize = 256;
 
-pub type SummaryCache = Cache<(TenantId, SummarizedRows), CachedSummaries, SummaryWeighter>;
+pub type SummaryCache = Cache<SummaryKey, Arc<LogSummary>, SummaryWeighter>;
 
+/// A row group of an object or head part, and the seconds by which its lines are counted.
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub enum SummarizedRows {
-    RowGroup { object: Arc<str>, group: usize, resolution: i64 },
-}
-
-#[derive(Clone)]
-pub struct CachedSummaries {
-    pub summaries: Vec<Arc<LogSummary>>,
+pub struct SummaryKey {
+    pub tenant: TenantId,
+    pub object: Arc<str>,
+    pub group: usize,
+    pub resolution: i64,
 }
 
 #[derive(Clone)]
 pub struct SummaryWeighter;
 
-impl Weighter<(TenantId, SummarizedRows), CachedSummaries> for SummaryWeighter {
-    fn weight(&self, _: &(TenantId, SummarizedRows), cached: &CachedSummaries) -> u64 {
-        cached.summaries.iter().fold(KEY_BYTES, |bytes, summary| bytes + summary.memory_bytes()) as u64
+impl Weighter<SummaryKey, Arc<LogSummary>> for SummaryWeighter {
+    fn weight(&self, _: &SummaryKey, summary: &Arc<LogSummary>) -> u64 {
+        (KEY_BYTES + summary.memory_bytes()) as u64
     }
 }
 

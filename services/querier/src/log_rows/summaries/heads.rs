@@ -13,7 +13,7 @@ use std::sync::Arc;
 use transport::v1::{PartUse, What};
 
 pub struct SummarizedHeads {
-    pub summaries: Vec<Arc<LogSummary>>,
+    pub summary: Arc<LogSummary>,
     /// The objects and head parts with all other rows.
     pub objects: Vec<String>,
     pub hidden: Arc<HiddenRows>,
@@ -34,7 +34,7 @@ impl TenantRows {
         })?;
         let hidden = self.all_hidden_lines(&snapshot)?;
         let rows = produce_pages(filter_pages(hidden.clone(), head_pages(snapshot.heads, None)));
-        let summaries = vec![self.summarize(rows, 1, &mut SummaryBuilder::default())?];
-        Ok(SummarizedHeads { summaries, objects: snapshot.objects, hidden })
+        let summary = self.summarize(rows, 1, &mut SummaryBuilder::default())?;
+        Ok(SummarizedHeads { summary, objects: snapshot.objects, hidden })
     }
 }
