@@ -100,7 +100,7 @@ fn for_each_id(text: &[u8], mut found: impl FnMut(u128)) {
 }
 
 /// Words and ids that a matching line must contain. Empty if there are none.
-#[derive(Default, Debug)]
+#[derive(Default, Debug, Clone)]
 pub struct FilterProbes {
     words: Vec<u64>,
     ids: Vec<u128>,

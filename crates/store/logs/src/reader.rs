@@ -25,6 +25,7 @@ use bytes::Bytes;
 pub use layout_cache::LayoutCache;
 use layout_cache::PartLayouts;
 use model::{LabelSets, Labels, Matcher, PackedLabels, TimeCutoff, TimeRange};
+use pages::RoundedTimes;
 pub use pages::{LogPageIter, VisitedRows};
 use row_group::{RowGroupLayout, RowGroupReader};
 pub use row_part::RowPart;
@@ -109,8 +110,24 @@ impl LogPartReader {
 
     /// Like `pages`, for some row groups.
     pub fn pages_in_groups(&self, selection: &LineSelection, groups: Range<usize>) -> LogPageIter {
+        self.pages_of_streams(self.match_streams(&selection.matchers).into(), selection, groups)
+    }
+
+    /// Like `pages_in_groups`, with the result of [`LogPartReader::match_streams`] instead of the matchers.
+    pub fn pages_of_streams(
+        &self,
+        wanted: Arc<[bool]>,
+        selection: &LineSelection,
+        groups: Range<usize>,
+    ) -> LogPageIter {
         let groups = groups.start..groups.end.min(self.0.index.groups.len());
-        self.select(selection, groups.collect(), None)
+        LogPageIter::new(self.clone(), wanted, selection, groups.collect(), None)
+    }
+
+    /// Returns the times of all rows of the `wanted` streams in a row group. Empty if the row group does not exist.
+    pub fn stream_times(&self, wanted: &[bool], group: usize) -> TimeRange {
+        let runs = self.0.index.groups.get(group).into_iter().flat_map(|group| &group.runs);
+        runs.filter(|run| wanted[run.stream as usize]).fold(TimeRange::EMPTY, |all, run| all.union(run.times))
     }
 
     /// Estimates from the index how many rows of the `wanted` streams each row group has within a range.
@@ -162,7 +179,7 @@ impl LogPartReader {
     }
 
     fn select(&self, selection: &LineSelection, order: Vec<usize>, quota: Option<RowQuota>) -> LogPageIter {
-        LogPageIter::new(self.clone(), self.match_streams(&selection.matchers), selection, order, quota)
+        LogPageIter::new(self.clone(), self.match_streams(&selection.matchers).into(), selection, order, quota)
     }
 
     /// Returns the times of the selected rows by stream, without reading lines. Ignores `selection.contains`.
@@ -280,7 +297,7 @@ impl LogPartState {
             Some(layouts) => layouts.get_or_read(group, read)?,
             None => Arc::new(read()?),
         };
-        RowGroupReader::new(self, meta, layout)
+        RowGroupReader::new(self, group, layout)
     }
 
     /// Announces a range that will be read.
@@ -294,7 +311,7 @@ impl LogPartState {
         &self,
         number: usize,
         rows: Range<u32>,
-        count_interval: Option<CountInterval>,
+        rounded: Option<RoundedTimes>,
         (columns, ids): (bool, bool),
     ) {
         let group = &self.index.groups[number];
@@ -302,14 +319,14 @@ impl LogPartState {
         if !self.layouts.as_ref().is_some_and(|layouts| layouts.contains(number)) {
             self.prefetch(DATA_SECTION, group.header.start..group.dictionaries.end);
         }
-        if let Some(interval) = count_interval {
+        if let Some(RoundedTimes::FromCounts(interval)) = rounded {
             self.prefetch(self.index.row_counts_section(), group.row_counts[interval as usize].clone());
         }
         if ids {
             self.prefetch(IDS_SECTION, group.ids.clone());
         }
         for (kind, ranges, _) in
-            [(TIMES_SECTION, &group.times, count_interval.is_none()), (DATA_SECTION, &group.pages, columns)]
+            [(TIMES_SECTION, &group.times, rounded.is_none()), (DATA_SECTION, &group.pages, columns)]
                 .into_iter()
                 .filter(|(.., wanted)| *wanted)
         {

@@ -18,9 +18,10 @@ impl QueryContext {
 }
 
 pub fn text_bytes(text: &str) -> usize {
-    let escaped = text.bytes().filter(|byte| *byte < 0x20 || *byte == b'"' || *byte == b'\\').count();
-    let controls = if escaped == 0 { 0 } else { text.bytes().filter(|byte| *byte < 0x20).count() };
-    text.len() + 3 + escaped + 4 * controls
+    let added = |byte: &u8| 5 * u16::from(*byte < 0x20) + u16::from(*byte == b'"' || *byte == b'\\');
+    // Narrow sums let the compiler use vector instructions.
+    let chunks = text.as_bytes().chunks(usize::from(u16::MAX / 5));
+    text.len() + 3 + chunks.map(|chunk| usize::from(chunk.iter().map(added).sum::<u16>())).sum::<usize>()
 }
 
 pub fn labels_bytes(labels: &Labels) -> usize {

@@ -35,8 +35,10 @@ pub struct StoredStreams<'s> {
     budget: Arc<ReadBudget>,
     row_groups: Vec<RowGroupRange>,
     runs: Vec<StoredRun>,
+    /// The position of each stream in `last_runs`, by its key.
+    streams: HashMap<u64, usize>,
     /// The last run of each stream.
-    last_run: HashMap<u64, usize>,
+    last_runs: Vec<Option<usize>>,
     /// The newest time of all runs.
     newest: i64,
     group_times: GroupTimesCache,
@@ -75,15 +77,24 @@ impl<'s> StoredStreams<'s> {
             budget: reading.clone(),
             row_groups,
             runs: Vec::new(),
-            last_run: HashMap::new(),
+            streams: HashMap::new(),
+            last_runs: Vec::new(),
             newest: i64::MIN,
             group_times: GroupTimesCache::default(),
             charge: reading.charge(),
         };
         for (number, piece) in all.row_groups.iter().enumerate() {
             all.charge.resize(all.runs.len() * size_of::<StoredRun>())?;
+            // Labels are hashed once for each object, not for each of its row groups.
+            let mut positions = vec![None; piece.selected_streams.len()];
             for run in piece.reader.runs(&piece.selected_streams, range, piece.groups()) {
-                let previous = all.last_run.insert(run.key, all.runs.len());
+                let stream = *positions[run.stream as usize].get_or_insert_with(|| {
+                    *all.streams.entry(piece.reader.stream_key(&run)).or_insert_with(|| {
+                        all.last_runs.push(None);
+                        all.last_runs.len() - 1
+                    })
+                });
+                let previous = all.last_runs[stream].replace(all.runs.len());
                 let newest = previous.map_or(i64::MIN, |before: usize| all.runs[before].newest).max(run.times.max);
                 all.newest = all.newest.max(newest);
                 all.runs.push(StoredRun { range_index: number, run, previous, newest });
@@ -135,7 +146,7 @@ impl<'s> StoredStreams<'s> {
         let mut key = DefaultHasher::new();
         self.tenant.hash(&mut key);
         for StoredRun { range_index, run, .. } in [&self.runs[at], &self.runs[other]] {
-            (&self.row_groups[*range_index].name, run.group, run.key).hash(&mut key);
+            (&self.row_groups[*range_index].name, run.group, run.stream).hash(&mut key);
         }
         let key = key.finish();
         if self.object_readers.disjoint_runs.get(&key).is_some() {
@@ -190,7 +201,8 @@ impl<'s> StoredStreams<'s> {
             return Ok(page);
         }
         let times = TimeRange::new(oldest, page.times.iter().max().copied().unwrap_or(i64::MIN));
-        let last = self.last_run.get(&logs::stream_key(page.labels.as_packed())).copied();
+        let last =
+            self.streams.get(&logs::stream_key(page.labels.as_packed())).and_then(|stream| self.last_runs[*stream]);
         let overlapping: Vec<usize> = self.overlapping_runs(last, times).collect();
         let (mut own, mut stored) = (page.times.clone(), HashSet::new());
         own.sort_unstable();

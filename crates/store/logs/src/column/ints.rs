@@ -138,7 +138,15 @@ fn unpack_bits(
         let bits = (u128::from_le_bytes(bytes) >> (at % 8)) as u64;
         min.wrapping_add((bits & mask) as i64)
     };
-    out.extend((0..count).map(|position| {
+    // Eight bytes are enough for narrow numbers, and much faster to shift.
+    let narrow = if (1..=56).contains(&width) { count.min(data.len().saturating_sub(8) * 8 / width) } else { 0 };
+    out.reserve(count);
+    out.extend((0..narrow).map(|position| {
+        let at = position * width;
+        let bytes = data[at / 8..].first_chunk().copied().unwrap_or_default();
+        min.wrapping_add((u64::from_le_bytes(bytes) >> (at % 8) & mask) as i64)
+    }));
+    out.extend((narrow..count).map(|position| {
         let at = position * width;
         let rest = &data[at / 8..];
         let bytes = rest.first_chunk().copied().unwrap_or_else(|| {

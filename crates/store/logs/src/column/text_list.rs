@@ -6,6 +6,7 @@ use crate::error::LogStoreError;
 use crate::frame::{self, FrameCompressor};
 use crate::varint::{self, VarintCursor};
 use memchr::memmem::Finder;
+use std::sync::OnceLock;
 
 /// Each value ends with a newline. Used if no value contains one.
 const LAYOUT_NEWLINES: u8 = 0;
@@ -66,8 +67,9 @@ pub fn pack_page<'a>(
 #[derive(Debug, Default, Clone)]
 pub struct TextList {
     text: Vec<u8>,
-    /// Start and end of each value.
-    spans: Vec<(u32, u32)>,
+    count: usize,
+    /// Start and end of each value. Values that end with newlines are split on first use: a search does not need that.
+    spans: OnceLock<Vec<(u32, u32)>>,
 }
 
 impl TextList {
@@ -81,7 +83,7 @@ impl TextList {
         }
         let texts = cursor.read_count(count)?;
         ints::unpack_page(cursor.read_bytes()?, (count, count), numbers)?;
-        if numbers.iter().any(|number| !(0..texts as i64).contains(number)) {
+        if numbers.iter().map(|number| *number as u64).max().is_some_and(|last| last >= texts as u64) {
             return Err(LogStoreError::corrupt("a value refers to an unknown text"));
         }
         TextList::unpack(cursor.0, texts)
@@ -100,61 +102,95 @@ impl TextList {
         if count > text.len() {
             return Err(LogStoreError::corrupt("a list has fewer texts than stated"));
         }
-        let mut spans = Vec::with_capacity(count);
-        match *kind {
-            LAYOUT_NEWLINES => {
-                let mut start = 0;
-                for end in memchr::memchr_iter(b'\n', &text) {
-                    spans.push((start, end as u32));
-                    start = end as u32 + 1;
-                }
-                if start as usize != text.len() {
-                    return Err(LogStoreError::corrupt("the last text of a list has no newline"));
-                }
+        let spans = match *kind {
+            LAYOUT_NEWLINES if text.last().is_some_and(|last| *last != b'\n') => {
+                return Err(LogStoreError::corrupt("the last text of a list has no newline"));
             }
-            LAYOUT_LENGTHS => {
-                let mut cursor = VarintCursor(&text);
-                let lengths = (0..count).map(|_| cursor.read_varint()).collect::<Result<Vec<_>, _>>()?;
-                let mut start = (text.len() - cursor.0.len()) as u64;
-                for len in lengths {
-                    let end = start.saturating_add(len);
-                    if end > text.len() as u64 {
-                        return Err(LogStoreError::corrupt("a list of texts ends too early"));
-                    }
-                    spans.push((start as u32, end as u32));
-                    start = end;
-                }
+            LAYOUT_NEWLINES if count_newlines(&text) != count => {
+                return Err(LogStoreError::corrupt("a list has more or fewer texts than stated"));
             }
+            LAYOUT_NEWLINES => OnceLock::new(),
+            LAYOUT_LENGTHS => read_spans(&text, count)?.into(),
             _ => return Err(LogStoreError::corrupt("a list of texts has an unknown layout")),
-        }
-        if spans.len() != count {
-            return Err(LogStoreError::corrupt("a list has more texts than stated"));
-        }
-        Ok(TextList { text, spans })
+        };
+        Ok(TextList { text, count, spans })
     }
 
-    /// Appends the positions of the values that contain a text, in ascending order.
-    pub fn find_containing(&self, finder: &Finder<'_>, found: &mut Vec<usize>) {
-        let (mut from, mut position) = (0, 0);
+    pub fn count(&self) -> usize {
+        self.count
+    }
+
+    /// Returns the values that contain a text, which must not be empty, with their positions in ascending order.
+    pub fn find_containing(&self, finder: &Finder<'_>) -> Vec<(usize, &[u8])> {
+        let spans = self.spans.get();
+        let mut found = Vec::new();
+        // The value at `position` is the first one that does not end before `from`.
+        let mut from = 0;
+        let mut position = 0;
         while let Some(hit) = self.text.get(from..).and_then(|rest| finder.find(rest)).map(|hit| from + hit) {
-            position +=
-                self.spans[position..].partition_point(|(_, end)| (*end as usize) < hit + finder.needle().len());
-            let Some((start, end)) = self.spans.get(position) else { return };
-            if *start as usize <= hit {
-                found.push(position);
-                from = *end as usize;
-                position += 1;
-            } else {
-                // The match spans two values, or lies before the first one.
-                from = hit + 1;
+            let (start, end) = match spans {
+                Some(spans) => {
+                    position += spans[position..].partition_point(|(_, end)| *end as usize <= hit);
+                    let Some((start, end)) = spans.get(position) else { break };
+                    (*start as usize, *end as usize)
+                }
+                None => {
+                    position += count_newlines(&self.text[from..hit]);
+                    let start = memchr::memrchr(b'\n', &self.text[..hit]).map_or(0, |newline| newline + 1);
+                    (start, hit + memchr::memchr(b'\n', &self.text[hit..]).unwrap_or(0))
+                }
+            };
+            if hit < start {
+                from = start;
+                continue;
             }
+            if hit + finder.needle().len() <= end {
+                found.push((position, &self.text[start..end]));
+            }
+            // Later matches that begin in this value add nothing.
+            from = end + usize::from(spans.is_none());
+            position += 1;
         }
+        found
     }
 
+    #[inline]
     pub fn get(&self, at: usize) -> Option<&[u8]> {
-        let (start, end) = *self.spans.get(at)?;
+        let (start, end) = *self.spans.get_or_init(|| self.split_at_newlines()).get(at)?;
         self.text.get(start as usize..end as usize)
     }
+
+    fn split_at_newlines(&self) -> Vec<(u32, u32)> {
+        let mut spans = Vec::with_capacity(self.count);
+        let mut start = 0;
+        for end in memchr::memchr_iter(b'\n', &self.text) {
+            spans.push((start, end as u32));
+            start = end as u32 + 1;
+        }
+        spans
+    }
+}
+
+/// `memchr` counts with vector instructions, without visiting each match.
+fn count_newlines(text: &[u8]) -> usize {
+    memchr::memchr_iter(b'\n', text).count()
+}
+
+/// Returns the start and end of each value of a list that begins with their lengths.
+fn read_spans(text: &[u8], count: usize) -> Result<Vec<(u32, u32)>, LogStoreError> {
+    let mut cursor = VarintCursor(text);
+    let lengths = (0..count).map(|_| cursor.read_varint()).collect::<Result<Vec<_>, _>>()?;
+    let mut spans = Vec::with_capacity(count);
+    let mut start = (text.len() - cursor.0.len()) as u64;
+    for len in lengths {
+        let end = start.saturating_add(len);
+        if end > text.len() as u64 {
+            return Err(LogStoreError::corrupt("a list of texts ends too early"));
+        }
+        spans.push((start as u32, end as u32));
+        start = end;
+    }
+    Ok(spans)
 }
 
 #[cfg(test)]
@@ -164,22 +200,33 @@ mod tests {
     #[test]
     fn lists_round_trip() {
         let mut compressor = FrameCompressor::new().expect("a context");
-        for values in [vec![], vec![""], vec!["a", "", "b\nc", "d"], vec!["same"; 5000], vec!["\n", "\n\n"]] {
+        let lists = [
+            vec![],
+            vec![""],
+            vec!["a", "", "b\nc", "d"],
+            vec!["a", "b", "", "", "aab", "ba", "ab"],
+            vec!["same"; 5000],
+            vec!["\n", "\n\n"],
+        ];
+        for values in lists {
             let mut out = Vec::new();
             let bytes = values.iter().map(|v| v.as_bytes());
             pack(bytes, &mut compressor, &mut Vec::new(), &mut out).expect("packs");
             let texts = TextList::unpack(&out, values.len()).expect("unpacks");
+            let check_searches = || {
+                for needle in ["a", "\n", "a\n", "\nb", "c\nd", "ab", "same", "zz"] {
+                    let containing = values.iter().enumerate().filter(|(_, value)| value.contains(needle));
+                    let want: Vec<_> = containing.map(|(at, value)| (at, value.as_bytes())).collect();
+                    assert_eq!(texts.find_containing(&Finder::new(needle)), want, "{needle:?} in {values:?}");
+                }
+            };
+            check_searches();
             assert_eq!(texts.get(values.len()), None);
             for (at, value) in values.iter().enumerate() {
                 assert_eq!(texts.get(at), Some(value.as_bytes()));
             }
-            for needle in ["a", "\n", "c\nd", "same", "zz"] {
-                let has = |value: &&str| value.contains(needle);
-                let want: Vec<usize> = values.iter().enumerate().filter(|(_, v)| has(v)).map(|(at, _)| at).collect();
-                let mut found = Vec::new();
-                texts.find_containing(&Finder::new(needle), &mut found);
-                assert_eq!(found, want, "{needle:?} in {values:?}");
-            }
+            // Now the values are split.
+            check_searches();
             assert!(TextList::unpack(&out, values.len() + 1).is_err());
             for len in 0..out.len() {
                 let _ = TextList::unpack(&out[..len], values.len());

@@ -1,6 +1,7 @@
 //! A column of an opened row group, and one decoded page of it.
 
 use super::row_group::IdPoolReader;
+use super::search::ValueHit;
 use crate::column::form::ValueForm;
 use crate::column::relation::{self, RelationTerm};
 use crate::column::text_list::TextList;
@@ -15,8 +16,8 @@ pub struct ColumnReader {
     pub(super) kind: Arc<ColumnKind>,
     id_pool: Arc<IdPoolReader>,
     pub(super) page: PageValues,
-    /// The last search text, and which dictionary entries contain it.
-    pub(super) dictionary_hits: Option<(Vec<u8>, Vec<bool>)>,
+    /// The dictionary entries that a search found. The search is the same for the whole row group.
+    pub(super) dictionary_hits: Option<Vec<ValueHit>>,
 }
 
 /// How the values of a column are stored. Shared between readers.
@@ -59,6 +60,8 @@ pub(super) struct PageValues {
     /// Position in the page, and range of the text in the frame.
     pub exceptions: Vec<(u32, std::ops::Range<u32>)>,
     pub texts: TextList,
+    /// The row whose value was looked up last, and the number of values before that row.
+    pub last_lookup: (usize, usize),
 }
 
 impl ColumnKind {
@@ -93,6 +96,11 @@ impl ColumnKind {
             KIND_TEXTS => ColumnKind::Texts,
             _ => return Err(LogStoreError::corrupt("a column has an unknown encoding")),
         })
+    }
+
+    /// Returns whether the numbers are positions in the id pool.
+    pub fn is_pooled(&self) -> bool {
+        matches!(self, ColumnKind::Typed(typed) if typed.form.is_pooled())
     }
 
     /// Approximate memory use in bytes, with everything unpacked.
@@ -133,14 +141,12 @@ impl ColumnReader {
         (self.page.stored, self.page.count) = (stored, count);
         self.page.decoded = false;
         self.page.ready = false;
+        self.page.last_lookup = (0, 0);
     }
 
     /// Returns the id pool, if the numbers are positions in it.
     pub fn id_pool(&self) -> Option<&IdPoolReader> {
-        match &*self.kind {
-            ColumnKind::Typed(typed) if typed.form.is_pooled() => Some(&self.id_pool),
-            _ => None,
-        }
+        self.kind.is_pooled().then_some(&*self.id_pool)
     }
 
     pub fn is_ready(&self) -> bool {
@@ -302,10 +308,10 @@ impl TypedColumn {
     }
 }
 
-impl ColumnReader {
+impl ColumnKind {
     /// Describes the encoding in a word or two.
     pub fn describe(&self) -> String {
-        match &*self.kind {
+        match self {
             ColumnKind::Constant(_) => "constant".to_owned(),
             ColumnKind::Typed(typed) => {
                 let numbers: Vec<&str> = typed
@@ -321,7 +327,7 @@ impl ColumnReader {
     }
 
     pub fn dictionary_len(&self) -> u64 {
-        match &*self.kind {
+        match self {
             ColumnKind::Dictionary(DictionaryReader { packed, .. }) => (packed.len() + frame::CHECKSUM_BYTES) as u64,
             _ => 0,
         }

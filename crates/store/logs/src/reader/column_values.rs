@@ -30,19 +30,27 @@ impl ColumnReader {
     fn text_column_of_range(&self, run: Range<usize>) -> Result<Option<TextColumn>, LogStoreError> {
         let [numbers, seconds] = &self.page.numbers;
         let Some(own) = numbers.get(run.clone()).filter(|own| !own.is_empty()) else { return Ok(None) };
-        let (min, max) = own.iter().fold((i64::MAX, i64::MIN), |(min, max), n| (min.min(*n), max.max(*n)));
-        if !seconds.is_empty() || !self.page.exceptions.is_empty() || max.abs_diff(min) >= MAX_TABLE_RANGE {
+        if !seconds.is_empty() || !self.page.exceptions.is_empty() {
             return Ok(None);
         }
-        let mut coded = ValueCoder::new(own.len());
+        let (min, max) = match &*self.kind {
+            ColumnKind::Texts => (0, self.page.texts.count() as i64),
+            _ => own.iter().fold((i64::MAX, i64::MIN), |(min, max), n| (min.min(*n), max.max(*n))),
+        };
+        if max.abs_diff(min) >= MAX_TABLE_RANGE {
+            return Ok(None);
+        }
+        let mut coded = ValueCoder::new(0);
+        let mut row_codes = vec![0; own.len()];
         let mut codes = vec![TextColumn::NONE; max.abs_diff(min) as usize + 1];
-        for (at, number) in own.iter().enumerate() {
+        for (at, (number, row_code)) in own.iter().zip(&mut row_codes).enumerate() {
             let code = &mut codes[number.wrapping_sub(min) as usize];
             if *code == TextColumn::NONE {
                 *code = coded.add_code(self, run.start + at)?;
             }
-            coded.codes.push(*code);
+            *row_code = *code;
         }
+        coded.codes = row_codes;
         coded.finish().map(Some)
     }
 

@@ -1,7 +1,7 @@
 //! Rebuilds the lines of a page from templates and columns.
 
 use super::LogPartState;
-use super::column::ColumnReader;
+use super::column::{ColumnKind, ColumnReader};
 use super::row_group::{ChannelLayout, ChannelReader, PageRegion, StoredTemplate};
 use crate::column::ints;
 use crate::column::relation::{RelationTerm, TIME_UNITS, TermSource};
@@ -14,99 +14,109 @@ use std::sync::Arc;
 
 /// One page of a channel.
 pub struct PageChannel<'a> {
-    templates: &'a [StoredTemplate],
-    columns: &'a mut [ColumnReader],
-    /// Result of the `FragmentFilter` for each template. The filter is the same for the whole row group.
-    pub(super) template_matches: &'a mut Vec<Option<(bool, bool)>>,
+    layout: &'a ChannelLayout,
+    pub(super) channel: &'a mut ChannelReader,
     /// The template of each row of the page.
     row_templates: Vec<u32>,
-    /// How many rows have each template.
-    rows_per_template: Vec<u32>,
+    /// The templates that these rows have. Most templates of a row group are in few of its pages.
+    used_templates: Vec<u32>,
+    /// For each column, how many values the page has, and how many of them belong to `row_templates`.
+    value_counts: Vec<(usize, usize)>,
     /// Number of values of each column that belong to rows before `next_row`.
     passed_values: Vec<u32>,
     next_row: usize,
     times: Arc<Vec<i64>>,
     /// Where to read the exact times, if `times` are rounded.
     exact: Option<ExactTimes<'a>>,
-    /// For each column, the row of the last lookup, and the number of values before that row.
-    value_starts: Vec<(usize, usize)>,
     region: PageRegion<'a>,
-    /// The range of each column's page.
-    frames: Vec<Range<u64>>,
+    /// The bounds of the frames: of the template numbers, then of each column.
+    frames: Vec<u64>,
+}
+
+/// Returns how often each of `templates` numbers occurs.
+fn count_templates(numbers: &[i64], templates: usize) -> Result<Vec<usize>, LogStoreError> {
+    let mut counts = vec![0; templates];
+    for alike in numbers.chunk_by(|a, b| a == b) {
+        let Some(count) = usize::try_from(alike[0]).ok().and_then(|number| counts.get_mut(number)) else {
+            return Err(LogStoreError::corrupt("a row refers to an unknown template"));
+        };
+        *count += alike.len();
+    }
+    Ok(counts)
 }
 
 impl<'a> PageChannel<'a> {
-    /// Opens the first `until` of `count` rows. `row_templates` has the encoded templates of all rows. `frames` has the
-    /// range of each column's page.
+    /// Opens the first `until` of `count` rows. `frames` has the bounds of the channel's frames.
     pub fn open(
         (layout, channel): (&'a ChannelLayout, &'a mut ChannelReader),
         times: &Arc<Vec<i64>>,
         (count, until): (usize, usize),
         exact: Option<ExactTimes<'a>>,
-        row_templates: &[u8],
         region: PageRegion<'a>,
-        frames: Vec<Range<u64>>,
+        frames: Vec<u64>,
     ) -> Result<PageChannel<'a>, LogStoreError> {
-        let mut ids = Vec::new();
-        let data = if row_templates.is_empty() { &[][..] } else { frame::open(row_templates)? };
+        let frame = region.read(frames[0]..frames[1])?;
+        let data = if frame.is_empty() { &[][..] } else { frame::open(&frame)? };
         let data = if layout.row_templates.has_pages() { data } else { &[] };
-        layout.row_templates.decode_page(data, count, &mut ids)?;
-        if ids.iter().any(|id| !(0..layout.templates.len() as i64).contains(id)) {
-            return Err(LogStoreError::corrupt("a row refers to an unknown template"));
-        }
-        // Number of rows of each template, and number of values of each column.
-        let tally = |ids: &[i64]| {
-            let mut uses = vec![0u32; layout.templates.len()];
-            for alike in ids.chunk_by(|a, b| a == b) {
-                uses[alike[0] as usize] += alike.len() as u32;
+        let mut numbers = Vec::new();
+        layout.row_templates.decode_page(data, count, &mut numbers)?;
+        let (opened, later) = numbers.split_at(until.min(numbers.len()));
+        let opened_rows = count_templates(opened, layout.templates.len())?;
+        let later_rows = count_templates(later, layout.templates.len())?;
+
+        let mut used_templates = Vec::new();
+        let mut value_counts = vec![(0, 0); layout.columns.len()];
+        for (number, (opened, later)) in opened_rows.into_iter().zip(later_rows).enumerate() {
+            if opened + later == 0 {
+                continue;
             }
-            let mut counts = vec![0usize; channel.columns.len()];
-            for (template, uses) in layout.templates.iter().zip(&uses) {
-                for (_, column) in &template.slots {
-                    counts[*column as usize] += *uses as usize;
-                }
+            used_templates.extend((opened > 0).then_some(number as u32));
+            for (_, column) in &layout.templates[number].slots {
+                let (stored, count) = &mut value_counts[*column as usize];
+                *stored += opened + later;
+                *count += opened;
             }
-            (uses, counts)
-        };
-        let (mut uses, stored) = tally(&ids);
-        let mut counts = stored.clone();
-        if until < ids.len() {
-            ids.truncate(until);
-            (uses, counts) = tally(&ids);
         }
-        let row_templates: Vec<u32> = ids.iter().map(|id| *id as u32).collect();
-        for (column, (stored, count)) in channel.columns.iter_mut().zip(stored.iter().zip(&counts)) {
-            column.select_page(*stored, *count);
+        for (column, (stored, count)) in channel.columns.iter_mut().zip(&value_counts) {
+            column.iter_mut().for_each(|column| column.select_page(*stored, *count));
         }
-        let passed_values = vec![0; counts.len()];
-        let (templates, columns) = (layout.templates.as_slice(), channel.columns.as_mut_slice());
-        let value_starts = vec![(0, 0); counts.len()];
-        let template_matches = &mut channel.template_matches;
         Ok(PageChannel {
-            templates,
-            columns,
-            template_matches,
-            row_templates,
-            rows_per_template: uses,
-            passed_values,
+            layout,
+            channel,
+            row_templates: opened.iter().map(|number| *number as u32).collect(),
+            used_templates,
+            passed_values: vec![0; value_counts.len()],
+            value_counts,
             next_row: 0,
             times: times.clone(),
             exact,
-            value_starts,
             region,
             frames,
         })
     }
 
+    /// Returns the reader of a column, which must exist.
+    #[inline]
+    fn reader(&mut self, column: usize) -> &mut ColumnReader {
+        self.channel.columns[column].get_or_insert_with(|| {
+            let mut reader = Box::new(ColumnReader::new(&self.layout.columns[column], &self.channel.ids));
+            let (stored, count) = self.value_counts[column];
+            reader.select_page(stored, count);
+            reader
+        })
+    }
+
     /// Decodes the page of a column, without the terms of derived numbers.
     fn decode_column(&mut self, column: usize) -> Result<(), LogStoreError> {
-        self.columns[column].decode_page(|| self.region.read(self.frames[column].clone()))
+        let frame = self.frames[column + 1]..self.frames[column + 2];
+        let region = self.region.clone();
+        self.reader(column).decode_page(|| region.read(frame))
     }
 
     /// Decodes the page of a column, and of the columns that it is derived from.
     #[cold]
     fn prepare_column(&mut self, column: usize) -> Result<(), LogStoreError> {
-        let terms: Vec<Vec<RelationTerm>> = self.columns[column].terms().map(<[RelationTerm]>::to_vec).collect();
+        let terms: Vec<Vec<RelationTerm>> = self.reader(column).terms().map(<[RelationTerm]>::to_vec).collect();
         self.decode_column(column)?;
         for (part, term) in terms.iter().enumerate().flat_map(|(part, terms)| terms.iter().map(move |t| (part, *t))) {
             match term.source {
@@ -115,27 +125,29 @@ impl<'a> PageChannel<'a> {
                         self.times = exact.read(self.times.len())?;
                     }
                     let times = self.value_times(column, unit);
-                    self.columns[column].add_term(part, times.into_iter(), term.negative)?;
+                    self.reader(column).add_term(part, times.into_iter(), term.negative)?;
                 }
                 TermSource::Number(number) => {
                     let (other, other_part) = (number as usize / 2, number as usize % 2);
-                    let source = self.columns.get(other).filter(|_| other != column);
-                    let source =
-                        source.ok_or(LogStoreError::Corrupt { why: "a column is derived from an unknown column" })?;
-                    if source.terms().nth(other_part).is_none_or(|terms| !terms.is_empty()) {
+                    if other == column || other >= self.layout.columns.len() {
+                        return Err(LogStoreError::corrupt("a column is derived from an unknown column"));
+                    }
+                    if self.reader(other).terms().nth(other_part).is_none_or(|terms| !terms.is_empty()) {
                         return Err(LogStoreError::corrupt("a column is derived from a derived column"));
                     }
                     self.decode_column(other)?;
-                    if let Ok([own, other]) = self.columns.get_disjoint_mut([column, other]) {
+                    if let Ok([Some(own), Some(other)]) = self.channel.columns.get_disjoint_mut([column, other]) {
                         own.add_term(part, other.numbers(other_part).iter().copied(), term.negative)?;
                     }
                 }
             }
         }
-        if let Some(ids) = self.columns[column].id_pool() {
-            ids.read_ids(self.region.inner, self.columns[column].numbers(0))?;
+        let inner = self.region.inner;
+        let reader = self.reader(column);
+        if let Some(ids) = reader.id_pool() {
+            ids.read_ids(inner, reader.numbers(0))?;
         }
-        self.columns[column].mark_ready();
+        reader.mark_ready();
         Ok(())
     }
 
@@ -162,7 +174,7 @@ impl<'a> PageChannel<'a> {
 
     /// Returns whether each row has exactly one value of a column, given the values per template.
     fn has_one_each(&self, uses: &[usize]) -> bool {
-        uses.iter().zip(&self.rows_per_template).all(|(uses, rows)| *uses == 1 || *rows == 0)
+        self.used_templates.iter().all(|template| uses[*template as usize] == 1)
     }
 
     /// Skips rows without rebuilding their lines.
@@ -170,10 +182,12 @@ impl<'a> PageChannel<'a> {
         if row == self.next_row {
             return;
         }
-        let mut uses = vec![0u32; self.templates.len()];
+        let mut uses = vec![0u32; self.templates().len()];
         self.row_templates[self.next_row..row].iter().for_each(|id| uses[*id as usize] += 1);
-        for (template, uses) in self.templates.iter().zip(uses).filter(|(_, uses)| *uses > 0) {
-            template.slots.iter().for_each(|(_, column)| self.passed_values[*column as usize] += uses);
+        for template in self.used_templates.iter().map(|template| *template as usize) {
+            for (_, column) in &self.layout.templates[template].slots {
+                self.passed_values[*column as usize] += uses[template];
+            }
         }
         self.next_row = row;
     }
@@ -181,31 +195,45 @@ impl<'a> PageChannel<'a> {
     /// Returns the rows of the page that contain the pooled id at `position`.
     fn rows_with_id(&mut self, position: i64) -> Result<Vec<usize>, LogStoreError> {
         let mut found = Vec::new();
-        for at in (0..self.columns.len()).filter(|at| self.columns[*at].id_pool().is_some()).collect::<Vec<_>>() {
-            self.decode_column(at)?;
-            let mut hits =
-                self.columns[at].numbers(0).iter().enumerate().filter(|(_, n)| **n == position).map(|(v, _)| v);
-            let Some(mut next) = hits.next() else { continue };
-            let uses = self.values_per_row(at as u32);
-            let mut value = 0;
-            'rows: for (row, id) in self.row_templates.iter().enumerate() {
-                value += uses[*id as usize];
-                while next < value {
-                    found.push(row);
-                    match hits.next() {
-                        Some(hit) => next = hit,
-                        None => break 'rows,
-                    }
-                }
+        for (column, kind) in self.layout.columns.iter().enumerate() {
+            if self.value_counts[column].1 == 0 || !kind.is_pooled() {
+                continue;
             }
+            self.decode_column(column)?;
+            let numbers = self.reader(column).numbers(0).iter().enumerate();
+            let hits: Vec<usize> = numbers.filter(|(_, number)| **number == position).map(|(at, _)| at).collect();
+            found.extend(self.rows_of_values(column as u32, hits));
         }
         found.sort_unstable();
         found.dedup();
         Ok(found)
     }
 
-    pub fn templates(&self) -> &[StoredTemplate] {
-        self.templates
+    /// Replaces positions in the page of a column, which must be ascending, with their rows.
+    pub fn rows_of_values(&self, column: u32, mut positions: Vec<usize>) -> Vec<usize> {
+        if positions.is_empty() {
+            return positions;
+        }
+        let uses = self.values_per_row(column);
+        if self.has_one_each(&uses) {
+            positions.retain(|row| *row < self.row_templates.len());
+            return positions;
+        }
+        let mut rows = self.row_templates.iter().enumerate();
+        // A row, and the number of values up to its end.
+        let mut current = (0, 0);
+        let find_row = |position: usize| {
+            while current.1 <= position {
+                let (row, template) = rows.next()?;
+                current = (row, current.1 + uses[*template as usize]);
+            }
+            Some(current.0)
+        };
+        positions.into_iter().map_while(find_row).collect()
+    }
+
+    pub fn templates(&self) -> &'a [StoredTemplate] {
+        &self.layout.templates
     }
 
     /// The template of each row.
@@ -213,14 +241,15 @@ impl<'a> PageChannel<'a> {
         &self.row_templates
     }
 
-    pub fn columns(&self) -> usize {
-        self.columns.len()
+    pub fn columns(&self) -> &'a [Arc<ColumnKind>] {
+        &self.layout.columns
     }
 
     pub fn column_mut(&mut self, column: u32) -> Result<&mut ColumnReader, LogStoreError> {
-        self.columns
-            .get_mut(column as usize)
-            .ok_or(LogStoreError::Corrupt { why: "a template refers to an unknown column" })
+        if column as usize >= self.layout.columns.len() {
+            return Err(LogStoreError::corrupt("a template refers to an unknown column"));
+        }
+        Ok(self.reader(column as usize))
     }
 
     /// Returns a column, with its page decoded.
@@ -228,12 +257,16 @@ impl<'a> PageChannel<'a> {
         if !self.column_mut(column)?.is_ready() {
             self.prepare_column(column as usize)?;
         }
-        Ok(&self.columns[column as usize])
+        Ok(self.reader(column as usize))
     }
 
-    /// Returns how many values of a column a row has, by template.
-    pub fn values_per_row(&self, column: u32) -> Vec<usize> {
-        self.templates.iter().map(|t| t.slots.iter().filter(|(_, c)| *c == column).count()).collect()
+    /// Returns how many values of a column a row has, by template. 0 for templates that no row has.
+    fn values_per_row(&self, column: u32) -> Vec<usize> {
+        let mut uses = vec![0; self.templates().len()];
+        for template in self.used_templates.iter().map(|template| *template as usize) {
+            uses[template] = self.templates()[template].slots.iter().filter(|(_, own)| *own == column).count();
+        }
+        uses
     }
 
     /// Returns the position of the first value of each row in a column. Fastest if called in the order of rows.
@@ -242,31 +275,36 @@ impl<'a> PageChannel<'a> {
         if self.has_one_each(&uses) {
             return ValuePositions::Range(rows);
         }
-        let values_of = |row: &u32| uses[*row as usize];
-        let (row, passed) = self.value_starts[column as usize];
-        let (row, passed) = if row <= rows.start { (row, passed) } else { (0, 0) };
+        let values_of = |template: &u32| uses[*template as usize];
+        let last_lookup = self.reader(column as usize).page.last_lookup;
+        let (row, passed) = if last_lookup.0 <= rows.start { last_lookup } else { (0, 0) };
         let start = passed + self.row_templates[row..rows.start].iter().map(values_of).sum::<usize>();
-        self.value_starts[column as usize] = (rows.start, start);
-        let positions = self.row_templates[rows].iter().scan(start, move |next, row| {
-            let (position, uses) = (*next, values_of(row));
-            *next += uses;
-            Some((uses > 0).then_some(position))
+        self.reader(column as usize).page.last_lookup = (rows.start, start);
+        let templates = &self.row_templates[rows];
+        if templates.iter().all(|template| values_of(template) == 1) {
+            return ValuePositions::Range(start..start + templates.len());
+        }
+        let mut next = start;
+        let positions = templates.iter().map(|template| {
+            let position = next;
+            next += values_of(template);
+            (next > position).then_some(position)
         });
         ValuePositions::List(positions.collect())
     }
 
     /// Appends the text of the next row.
     fn append_line(&mut self, out: &mut Vec<u8>) -> Result<(), LogStoreError> {
-        let template = &self.templates[self.row_templates[self.next_row] as usize];
+        let template = &self.templates()[self.row_templates[self.next_row] as usize];
         self.next_row += 1;
         for (literal, column) in &template.slots {
             out.extend_from_slice(&template.text[literal.start as usize..literal.end as usize]);
             let position = self.passed_values[*column as usize] as usize;
             self.passed_values[*column as usize] += 1;
-            if !self.columns[*column as usize].is_ready() {
-                self.prepare_column(*column as usize)?;
+            match &self.channel.columns[*column as usize] {
+                Some(reader) if reader.is_ready() => reader.append(position, out)?,
+                _ => self.column(*column)?.append(position, out)?,
             }
-            self.columns[*column as usize].append(position, out)?;
         }
         out.extend_from_slice(&template.text[template.last_literal.start as usize..template.last_literal.end as usize]);
         Ok(())
@@ -295,7 +333,7 @@ impl ExactTimes<'_> {
 
 /// Positions of the values of some rows in the page of a column.
 pub enum ValuePositions {
-    /// Each row of the page has one value.
+    /// Each of the rows has one value.
     Range(Range<usize>),
     List(Vec<Option<usize>>),
 }
@@ -305,6 +343,8 @@ pub struct PageLines<'a> {
     lines: PageChannel<'a>,
     metadata: Option<PageChannel<'a>>,
     text: Vec<u8>,
+    /// The rows that searches must cover.
+    searched_rows: Vec<Range<usize>>,
     /// If set, only these rows are returned, in order.
     candidate_rows: Option<Vec<usize>>,
     /// Result of `match_fragments`.
@@ -321,6 +361,7 @@ impl<'a> PageLines<'a> {
             lines,
             metadata: channels.next(),
             text: Vec::new(),
+            searched_rows: Vec::new(),
             candidate_rows: None,
             fragment_matches: None,
         })
@@ -332,7 +373,7 @@ impl<'a> PageLines<'a> {
     }
 
     pub fn template(&self, number: u32) -> Option<&StoredTemplate> {
-        self.lines.templates.get(number as usize)
+        self.lines.templates().get(number as usize)
     }
 
     /// Returns the values of some rows in a column.
@@ -358,22 +399,28 @@ impl<'a> PageLines<'a> {
         Ok((self.lines.column(column)?.check_page(test)?, false))
     }
 
-    /// Restricts the rows to those that contain the pooled id at `position`.
-    pub fn restrict_to_id(&mut self, position: i64) -> Result<(), LogStoreError> {
-        self.candidate_rows = Some(self.lines.rows_with_id(position)?);
-        Ok(())
+    /// Restricts the rows to those that contain the pooled id at `position`. Returns whether there are any.
+    pub fn restrict_to_id(&mut self, position: i64) -> Result<bool, LogStoreError> {
+        Ok(!self.candidate_rows.insert(self.lines.rows_with_id(position)?).is_empty())
+    }
+
+    /// Sets the rows in which `restrict_to_text` and `match_fragments` search.
+    pub fn search_in(&mut self, rows: Vec<Range<usize>>) {
+        self.searched_rows = rows;
     }
 
     /// Restricts the rows to those that may contain a text.
     pub fn restrict_to_text(&mut self, finder: &Finder<'_>) -> Result<(), LogStoreError> {
-        self.candidate_rows = Some(self.lines.rows_containing(finder)?);
+        let FragmentMatches { undecided, .. } = self.lines.search(&self.searched_rows, finder, None)?;
+        self.candidate_rows = Some(undecided);
         Ok(())
     }
 
     /// Applies a filter to the rows of the page. Later calls return the first result.
     pub fn match_fragments(&mut self, filter: &FragmentFilter<'_>) -> Result<&FragmentMatches, LogStoreError> {
         if self.fragment_matches.is_none() {
-            self.fragment_matches = Some(self.lines.match_fragments(filter)?);
+            let finder = Finder::new(filter.required_text);
+            self.fragment_matches = Some(self.lines.search(&self.searched_rows, &finder, Some(filter))?);
         }
         self.fragment_matches.as_ref().ok_or(LogStoreError::Corrupt { why: "there is no page" })
     }

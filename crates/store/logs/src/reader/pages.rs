@@ -13,6 +13,7 @@ use memchr::memmem::Finder;
 use model::{LogPage, StreamRowCounts, TimeCutoff, TimeGrid, TimeRange};
 use std::collections::VecDeque;
 use std::ops::{ControlFlow, Range};
+use std::sync::Arc;
 
 /// Shorter search texts occur in too many lines for a search by columns to pay off.
 const MIN_SEARCHED_BYTES: usize = 3;
@@ -25,7 +26,7 @@ const PREFETCHED_PAGES: u32 = 16;
 /// Reads the selected rows page by page. Ends after an error.
 pub struct LogPageIter {
     reader: LogPartReader,
-    wanted: Vec<bool>,
+    wanted: Arc<[bool]>,
     range: TimeRange,
     probes: FilterProbes,
     finders: Vec<Finder<'static>>,
@@ -62,12 +63,20 @@ pub enum VisitedRows<'p, 'l> {
     Part(RowPart<'p, 'l>),
 }
 
+/// Where the next tick of each selected row is found without reading its time.
+#[derive(Clone, Copy)]
+pub enum RoundedTimes {
+    /// The rows of each selected run have the same tick.
+    FromIndex,
+    FromCounts(CountInterval),
+}
+
 /// A row group that is read now or next.
 struct PlannedGroup {
     group: usize,
     reader: Option<RowGroupReader>,
-    /// The interval of the row counts that replace exact times.
-    count_interval: Option<CountInterval>,
+    /// What replaces exact times.
+    rounded: Option<RoundedTimes>,
     /// Selected rows: stream number and row range in the group.
     parts: Vec<(u32, Range<u32>)>,
     /// The selected rows contain this id in a column of ids.
@@ -104,7 +113,7 @@ impl LogPageIter {
     /// Reads the rows of the wanted streams that match the rest of the selection, from the row groups in `order`.
     pub(super) fn new(
         reader: LogPartReader,
-        wanted: Vec<bool>,
+        wanted: Arc<[bool]>,
         selection: &LineSelection,
         order: Vec<usize>,
         quota: Option<RowQuota>,
@@ -162,19 +171,30 @@ impl LogPageIter {
         LogPageIter { counts_rows, needs_ids: false, time_grid: grid, ..self }
     }
 
-    /// Returns the longest count interval that is exact enough for all selected rows of a row group.
-    fn find_count_interval(&self, group: &RowGroupEntry) -> Option<CountInterval> {
-        let is_wanted = |run: &&GroupRun| self.wanted[run.stream as usize] && run.times.overlaps(self.range);
+    /// Returns the cheapest source of times that is exact enough for all selected rows of a row group.
+    fn find_rounded_times(&self, group: &RowGroupEntry) -> Option<RoundedTimes> {
+        let has_counts = |interval: &CountInterval| !group.row_counts[*interval as usize].is_empty();
+        // Row groups with counts have no structured metadata.
+        if self.time_grid == TimeGrid::ALL || !CountInterval::ALL.iter().any(has_counts) {
+            return None;
+        }
+        let selected_runs = || group.runs.iter().filter(|run| self.is_selected(run));
+        let has_one_tick = |run: &GroupRun| {
+            let tick = self.time_grid.next_tick(run.times.min);
+            self.range.min <= run.times.min && run.times.max <= tick && tick <= self.range.max
+        };
+        if selected_runs().all(has_one_tick) {
+            return Some(RoundedTimes::FromIndex);
+        }
         let is_exact = |interval: &CountInterval| {
             self.time_grid.is_multiple_of(interval.nanos())
-                && !group.row_counts[*interval as usize].is_empty()
-                && group
-                    .runs
-                    .iter()
-                    .filter(is_wanted)
-                    .all(|run| row_counts::can_count_run(self.time_grid, run, self.range))
+                && selected_runs().all(|run| row_counts::can_count_run(self.time_grid, run, self.range))
         };
-        CountInterval::ALL.into_iter().rev().find(is_exact)
+        CountInterval::ALL.into_iter().rev().filter(has_counts).find(is_exact).map(RoundedTimes::FromCounts)
+    }
+
+    fn is_selected(&self, run: &GroupRun) -> bool {
+        self.wanted[run.stream as usize] && run.times.overlaps(self.range)
     }
 
     /// Returns the counts of the selected rows in the next row group, if its row counts are enough for that.
@@ -186,22 +206,24 @@ impl LogPageIter {
             return Ok(None);
         }
         let Some(group) = self.order.get(self.next).map(|number| &groups[*number]) else { return Ok(None) };
-        let is_wanted = |run: &GroupRun| self.wanted[run.stream as usize] && run.times.overlaps(self.range);
-        let Some(interval) = self.find_count_interval(group).filter(|_| group.runs.iter().any(is_wanted)) else {
-            return Ok(None);
-        };
+        let is_wanted = |run: &GroupRun| self.is_selected(run);
+        let Some(rounded) = self.find_rounded_times(group) else { return Ok(None) };
         let (mut all, mut labels) = (Vec::new(), Ok(()));
-        row_counts::decode(
-            &inner.read_row_counts(group, interval)?,
-            &group.runs,
-            interval,
-            (self.time_grid, self.range),
-            is_wanted,
-            |run, counts| match inner.labels(run.stream) {
-                Ok(own) => all.push(StreamRowCounts { labels: own, counts }),
-                Err(error) => labels = Err(error),
-            },
-        )?;
+        let mut take = |run: &GroupRun, counts| match inner.labels(run.stream) {
+            Ok(own) => all.push(StreamRowCounts { labels: own, counts }),
+            Err(error) => labels = Err(error),
+        };
+        match rounded {
+            RoundedTimes::FromIndex => {
+                for run in group.runs.iter().filter(|run| is_wanted(run)) {
+                    take(run, vec![(self.time_grid.next_tick(run.times.min), run.rows)]);
+                }
+            }
+            RoundedTimes::FromCounts(interval) => {
+                let counts = inner.read_row_counts(group, interval)?;
+                row_counts::decode(&counts, &group.runs, interval, (self.time_grid, self.range), is_wanted, take)?;
+            }
+        }
         labels?;
         (self.next, self.current) = (self.next + 1, None);
         Ok(Some(all))
@@ -255,10 +277,17 @@ impl LogPageIter {
         let local = |rows: &Range<u32>| (rows.start - base) as usize..(rows.end - base) as usize;
         // Rows after the last selected one are not decoded.
         let until = |parts: &[(u32, Range<u32>)]| parts.iter().map(|(_, rows)| local(rows).end).max().unwrap_or(0);
+        if let Some(position) = position {
+            // Few pages have the id, so the times of the others are not read.
+            let mut lines = reader.lines(&inner, page, (&Arc::default(), until(&parts)), (false, true))?;
+            if !lines.restrict_to_id(position)? {
+                return Ok(true);
+            }
+        }
         // Times may be rounded only for callers of `visit`, which agree to that by `with_time_grid`.
-        let rounded = current.count_interval.filter(|_| take.is_some() && !reader.has_metadata());
+        let rounded = current.rounded.filter(|_| take.is_some() && !reader.has_metadata());
         let times = match rounded {
-            Some(interval) => reader.rounded_times(&inner, page, interval, self.time_grid)?,
+            Some(rounded) => reader.rounded_times(&inner, page, rounded, self.time_grid)?,
             None => reader.times(&inner, page, until(&parts))?,
         };
         // Without a search in lines, the quota can count all rows before any line is built.
@@ -309,6 +338,7 @@ impl LogPageIter {
             (&times, until(&parts)),
             (rounded.is_some(), position.is_some() || take.is_some() && without_metadata),
         )?;
+        lines.search_in(parts.iter().map(|(_, rows)| local(rows)).collect());
         if let Some(take) = take.filter(|_| without_metadata) {
             for (stream, rows) in parts {
                 let (rows, labels) = (local(&rows), inner.labels(stream)?);
@@ -322,7 +352,7 @@ impl LogPageIter {
         }
         let longest = self.finders.iter().map(|finder| (finder.needle().len(), finder)).max_by_key(|(len, _)| *len);
         match (position, longest) {
-            (Some(position), _) => lines.restrict_to_id(position)?,
+            (Some(position), _) => _ = lines.restrict_to_id(position)?,
             (None, Some((MIN_SEARCHED_BYTES.., longest))) => lines.restrict_to_text(longest)?,
             (None, _) => {}
         }
@@ -383,16 +413,42 @@ impl LogPageIter {
                 }
                 self.current = None;
             }
-            self.plan_groups()?;
-            match self.planned_groups.pop_front() {
-                Some(next) => {
-                    let times = inner.index.groups[next.group].times();
-                    let is_needed = self.quota.as_ref().is_none_or(|quota| quota.may_need(times));
-                    self.current = Some(next).filter(|_| is_needed && times.overlaps(self.useful_range()));
-                }
-                None => return Ok(None),
+            self.current = self.take_planned_group()?;
+            if self.current.is_none() {
+                return Ok(None);
             }
         }
+    }
+
+    /// Returns the next row group whose rows may still be needed.
+    fn take_planned_group(&mut self) -> Result<Option<PlannedGroup>, LogStoreError> {
+        loop {
+            self.plan_groups()?;
+            let Some(next) = self.planned_groups.pop_front() else { return Ok(None) };
+            let times = self.reader.0.index.groups[next.group].times();
+            if self.quota.as_ref().is_none_or(|quota| quota.may_need(times)) && times.overlaps(self.useful_range()) {
+                return Ok(Some(next));
+            }
+        }
+    }
+
+    /// Splits off the pages of the next row group, so that another thread can read them. They share the cutoff, but
+    /// do not count towards a limit.
+    pub fn next_row_group(&mut self) -> Option<Result<LogPageIter, LogStoreError>> {
+        let group = self.take_planned_group().map_err(|error| self.fail(error)).transpose()?;
+        Some(group.map(|group| LogPageIter {
+            reader: self.reader.clone(),
+            wanted: self.wanted.clone(),
+            probes: self.probes.clone(),
+            finders: self.finders.clone(),
+            order: Vec::new(),
+            quota: None,
+            cutoff: self.cutoff.clone(),
+            current: Some(group),
+            planned_groups: VecDeque::new(),
+            ready_pages: VecDeque::new(),
+            ..*self
+        }))
     }
 
     fn is_all_wanted(&self) -> bool {
@@ -428,8 +484,9 @@ impl LogPageIter {
         if self.counts_rows {
             let inner = &self.reader.0;
             for group in self.order.iter().take(MAX_PREFETCHED_GROUPS).map(|number| &inner.index.groups[*number]) {
-                let marks = self.find_count_interval(group).map(|interval| group.row_counts[interval as usize].clone());
-                marks.into_iter().for_each(|marks| inner.prefetch(inner.index.row_counts_section(), marks));
+                if let Some(RoundedTimes::FromCounts(interval)) = self.find_rounded_times(group) {
+                    inner.prefetch(inner.index.row_counts_section(), group.row_counts[interval as usize].clone());
+                }
             }
             return Ok(());
         }
@@ -482,18 +539,13 @@ impl LogPageIter {
                 true => first.max(last.saturating_sub(max_rows))..last,
                 false => first..last.min(first.saturating_add(max_rows)),
             };
-            let count_interval = self.find_count_interval(group);
+            let rounded = self.find_rounded_times(group);
             let columns = self.needs_lines || !self.finders.is_empty();
-            inner.prefetch_rows(
-                number,
-                rows,
-                count_interval,
-                (columns, columns && (self.needs_ids || pool_id.is_some())),
-            );
+            inner.prefetch_rows(number, rows, rounded, (columns, columns && (self.needs_ids || pool_id.is_some())));
             self.planned_groups.push_back(PlannedGroup {
                 group: number,
                 reader: None,
-                count_interval,
+                rounded,
                 parts,
                 pool_id,
                 pages_read: 0,

@@ -3,12 +3,14 @@
 use super::LogPartState;
 use super::column::{ColumnKind, ColumnReader};
 use super::lines::{ExactTimes, PageChannel, PageLines};
+use super::pages::RoundedTimes;
+use super::search::TemplateHit;
 use crate::column::id_pool::{IDS_PER_CHUNK, IdPacking, PackedIds};
 use crate::column::ints;
 use crate::error::LogStoreError;
 use crate::frame;
-use crate::index::{DATA_SECTION, IDS_SECTION, RowGroupEntry};
-use crate::row_counts::{self, CountInterval};
+use crate::index::{DATA_SECTION, IDS_SECTION, LogPartIndex, RowGroupEntry};
+use crate::row_counts;
 use crate::varint::VarintCursor;
 use bytes::Bytes;
 use model::TimeGrid;
@@ -32,13 +34,13 @@ pub struct RowGroupLayout {
 pub struct ChannelLayout {
     pub row_templates: ints::IntDecoder,
     pub templates: Vec<StoredTemplate>,
-    columns: Vec<Arc<ColumnKind>>,
+    pub columns: Vec<Arc<ColumnKind>>,
 }
 
 /// A row group that is read by one caller.
 pub struct RowGroupReader {
-    meta: RowGroupEntry,
-    page_rows: u32,
+    index: Arc<LogPartIndex>,
+    group: usize,
     layout: Arc<RowGroupLayout>,
     ids: Arc<IdPoolReader>,
     channels: Vec<ChannelReader>,
@@ -52,9 +54,11 @@ pub struct RowGroupReader {
 
 /// Decoded data of a channel.
 pub struct ChannelReader {
-    pub columns: Vec<ColumnReader>,
-    /// Result of a `FragmentFilter` for each template.
-    pub template_matches: Vec<Option<(bool, bool)>>,
+    /// Created on first use: row groups have hundreds of columns, and most queries read a few.
+    pub columns: Vec<Option<Box<ColumnReader>>>,
+    pub ids: Arc<IdPoolReader>,
+    /// What a search found in each template. The search is the same for the whole row group.
+    pub template_hits: Vec<Option<TemplateHit>>,
 }
 
 pub struct StoredTemplate {
@@ -125,24 +129,23 @@ impl RowGroupLayout {
 impl RowGroupReader {
     pub fn new(
         inner: &LogPartState,
-        meta: &RowGroupEntry,
+        group: usize,
         layout: Arc<RowGroupLayout>,
     ) -> Result<RowGroupReader, LogStoreError> {
         let (section, range) = match &layout.legacy_ids {
             Some(range) => (DATA_SECTION, range.clone()),
-            None => (IDS_SECTION, meta.ids.clone()),
+            None => (IDS_SECTION, inner.index.groups[group].ids.clone()),
         };
         let ids = Arc::new(IdPoolReader::new(section, range, layout.ids.0, layout.ids.1)?);
-        let columns =
-            |channel: &ChannelLayout| channel.columns.iter().map(|kind| ColumnReader::new(kind, &ids)).collect();
-        let channels = layout
-            .channels
-            .iter()
-            .map(|channel| ChannelReader { columns: columns(channel), template_matches: Vec::new() });
-        let (channels, meta, page_rows) = (channels.collect(), meta.clone(), inner.index.page_rows);
+        let open = |channel: &ChannelLayout| ChannelReader {
+            columns: channel.columns.iter().map(|_| None).collect(),
+            ids: ids.clone(),
+            template_hits: Vec::new(),
+        };
+        let channels = layout.channels.iter().map(open).collect();
         Ok(RowGroupReader {
-            meta,
-            page_rows,
+            index: inner.index.clone(),
+            group,
             layout,
             ids,
             channels,
@@ -157,8 +160,12 @@ impl RowGroupReader {
         self.channels.len() > 1
     }
 
+    fn meta(&self) -> &RowGroupEntry {
+        &self.index.groups[self.group]
+    }
+
     fn row_count(&self, page: usize) -> usize {
-        let rows = self.meta.rows_of_page(page, self.page_rows);
+        let rows = self.meta().rows_of_page(page, self.index.page_rows);
         (rows.end - rows.start) as usize
     }
 
@@ -166,30 +173,35 @@ impl RowGroupReader {
     pub fn times(&mut self, inner: &LogPartState, page: usize, until: usize) -> Result<Arc<Vec<i64>>, LogStoreError> {
         let count = self.row_count(page);
         let mut times = Arc::get_mut(&mut self.last_times).map(std::mem::take).unwrap_or_default();
-        inner.read_times(self.meta.times[page].clone(), &self.layout.times, (count, until.min(count)), &mut times)?;
+        inner.read_times(self.meta().times[page].clone(), &self.layout.times, (count, until.min(count)), &mut times)?;
         self.last_times = Arc::new(times);
         Ok(self.last_times.clone())
     }
 
-    /// Returns for each row of a page the next tick, based on row counts. `interval` and `grid` must be the same for
-    /// all pages.
+    /// Returns for each row of a page the next tick. `rounded` and `grid` must be the same for all pages.
     pub fn rounded_times(
         &mut self,
         inner: &LogPartState,
         page: usize,
-        interval: CountInterval,
+        rounded: RoundedTimes,
         grid: TimeGrid,
     ) -> Result<Arc<Vec<i64>>, LogStoreError> {
-        let ends = match &mut self.tick_ends {
-            Some(ends) => ends,
-            none => none.insert(row_counts::tick_ends(
-                &inner.read_row_counts(&self.meta, interval)?,
-                &self.meta.runs,
-                interval,
-                grid,
-            )?),
+        let meta = &self.index.groups[self.group];
+        let ends = match (&mut self.tick_ends, rounded) {
+            (Some(ends), _) => ends,
+            (none, RoundedTimes::FromIndex) => {
+                let ends = meta.runs.iter().scan(0u32, |end, run| {
+                    *end = end.saturating_add(run.rows);
+                    Some((*end, grid.next_tick(run.times.min)))
+                });
+                none.insert(ends.collect())
+            }
+            (none, RoundedTimes::FromCounts(interval)) => {
+                let counts = inner.read_row_counts(meta, interval)?;
+                none.insert(row_counts::tick_ends(&counts, &meta.runs, interval, grid)?)
+            }
         };
-        let rows = self.meta.rows_of_page(page, self.page_rows);
+        let rows = meta.rows_of_page(page, self.index.page_rows);
         let mut times = Arc::get_mut(&mut self.last_times).map(std::mem::take).unwrap_or_default();
         times.clear();
         let first = ends.partition_point(|(end, _)| *end <= rows.start);
@@ -236,32 +248,20 @@ impl RowGroupReader {
         (rounded, separately): (bool, bool),
     ) -> Result<PageLines<'a>, LogStoreError> {
         let count = self.row_count(page);
-        let region = PageRegion::open(inner, self.meta.pages[page].clone(), separately)?;
+        let region = PageRegion::open(inner, self.meta().pages[page].clone(), separately)?;
         let (head, body) = region.directory()?;
-        let (mut directory, mut next) = (VarintCursor(head), body);
-        let mut take = || -> Result<Range<u64>, LogStoreError> {
-            let len = directory.read_count((region.range.end - next) as usize)? as u64;
-            let start = next;
-            next += if len == 0 { 0 } else { len + frame::CHECKSUM_BYTES as u64 };
-            if next <= region.range.end {
-                Ok(start..next)
-            } else {
-                Err(LogStoreError::corrupt("a page ends too early"))
-            }
-        };
+        let mut directory = PageDirectory { lengths: VarintCursor(head), rest: body..region.range.end };
         // Rows with metadata, the second channel, never have rounded times.
-        let frame = self.meta.times[page].clone();
+        let frame = self.meta().times[page].clone();
         let mut exact = rounded.then_some(ExactTimes { inner, frame, decoder: &self.layout.times });
         let mut channels = Vec::with_capacity(self.channels.len());
         for (layout, channel) in self.layout.channels.iter().zip(&mut self.channels) {
-            let rows = region.read(take()?)?;
-            let frames = channel.columns.iter().map(|_| take()).collect::<Result<_, _>>()?;
+            let frames = directory.read_frames(1 + layout.columns.len())?;
             channels.push(PageChannel::open(
                 (layout, channel),
                 times,
                 (count, until),
                 exact.take(),
-                &rows,
                 region.clone(),
                 frames,
             )?);
@@ -369,11 +369,38 @@ pub struct PageRegion<'a> {
     bytes: Bytes,
 }
 
+/// The lengths of the frames of a page.
+struct PageDirectory<'d> {
+    lengths: VarintCursor<'d>,
+    /// Where the frames are whose lengths are not read yet.
+    rest: Range<u64>,
+}
+
+impl PageDirectory<'_> {
+    /// Returns where each of the next `count` frames begins, and where the last one ends.
+    fn read_frames(&mut self, count: usize) -> Result<Vec<u64>, LogStoreError> {
+        let mut bounds = vec![self.rest.start; count + 1];
+        let mut next = self.rest.start;
+        for bound in &mut bounds[1..] {
+            let len = self.lengths.read_varint()?;
+            if len > 0 {
+                next = next.saturating_add(len).saturating_add(frame::CHECKSUM_BYTES as u64);
+            }
+            *bound = next;
+        }
+        if next > self.rest.end {
+            return Err(LogStoreError::corrupt("a page ends too early"));
+        }
+        self.rest.start = next;
+        Ok(bounds)
+    }
+}
+
 impl<'a> PageRegion<'a> {
     /// Reads the whole page, or only its directory if separate reads of the columns pay off.
     fn open(inner: &'a LogPartState, range: Range<u64>, in_parts: bool) -> Result<PageRegion<'a>, LogStoreError> {
         let head = range.start..range.end.min(range.start + DIRECTORY_READ_BYTES);
-        if in_parts && range.end - range.start > inner.sections.read_size() {
+        if in_parts && range.end - range.start > inner.sections.read_size() / 4 {
             let region = PageRegion { inner, range: range.clone(), bytes: inner.read(DATA_SECTION, head)? };
             if region.directory().is_ok() {
                 return Ok(region);
@@ -393,6 +420,9 @@ impl<'a> PageRegion<'a> {
 
     pub fn read(&self, frame: Range<u64>) -> Result<Bytes, LogStoreError> {
         let (start, end) = (frame.start - self.range.start, frame.end - self.range.start);
+        if start == end {
+            return Ok(Bytes::new());
+        }
         if end <= self.bytes.len() as u64 {
             return Ok(self.bytes.slice(start as usize..end as usize));
         }
@@ -431,34 +461,34 @@ impl RowGroupReader {
     /// Returns the bytes of each column, named after its encoding and the text before its slot.
     pub fn sizes(&mut self, inner: &LogPartState) -> Result<Vec<(String, u64)>, LogStoreError> {
         let mut sizes = vec![
-            ("header".to_owned(), self.meta.header.end - self.meta.header.start),
-            ("filter".to_owned(), self.meta.filter.end - self.meta.filter.start),
-            ("times".to_owned(), self.meta.times.iter().map(|range| range.end - range.start).sum()),
+            ("header".to_owned(), self.meta().header.end - self.meta().header.start),
+            ("filter".to_owned(), self.meta().filter.end - self.meta().filter.start),
+            ("times".to_owned(), self.meta().times.iter().map(|range| range.end - range.start).sum()),
             (
                 "rows of seconds and minutes".to_owned(),
-                self.meta.row_counts.iter().map(|range| range.end - range.start).sum(),
+                self.meta().row_counts.iter().map(|range| range.end - range.start).sum(),
             ),
         ];
         let mut names: Vec<Vec<String>> = Vec::new();
-        for (layout, channel) in self.layout.channels.iter().zip(&self.channels) {
-            let mut of_columns = vec![String::new(); channel.columns.len()];
+        for layout in &self.layout.channels {
+            let mut of_columns = vec![String::new(); layout.columns.len()];
             for template in &layout.templates {
                 for (literal, column) in &template.slots {
                     let text = &template.text[literal.start as usize..literal.end as usize];
                     let text = String::from_utf8_lossy(&text[text.len().saturating_sub(32)..]).into_owned();
-                    let kind = channel.columns[*column as usize].describe();
+                    let kind = layout.columns[*column as usize].describe();
                     of_columns[*column as usize] = format!("{kind} {text}");
                 }
             }
             names.push(of_columns);
         }
-        for (channel, names) in self.channels.iter().zip(&names) {
+        for (channel, names) in self.layout.channels.iter().zip(&names) {
             for (column, name) in channel.columns.iter().zip(names) {
                 sizes.push((format!("dictionary of {name}"), column.dictionary_len()));
             }
         }
         sizes.push(("ids".to_owned(), self.ids.range.end - self.ids.range.start));
-        for page in &self.meta.pages {
+        for page in &self.meta().pages {
             let region = inner.read(DATA_SECTION, page.clone())?;
             let mut cursor = VarintCursor(&region);
             let mut directory = VarintCursor(cursor.read_bytes()?);

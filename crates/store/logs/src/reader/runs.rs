@@ -16,12 +16,11 @@ use std::sync::Arc;
 /// The rows of one stream in a row group.
 #[derive(Debug, Clone)]
 pub struct StreamRun {
-    /// The [`stream_key`] of its labels.
-    pub key: u64,
     pub group: usize,
     /// All of its times in the row group, not only the selected ones.
     pub times: TimeRange,
-    stream: u32,
+    /// The number of the stream in its part.
+    pub stream: u32,
     rows: Range<u32>,
 }
 
@@ -52,17 +51,21 @@ impl LogPartReader {
                 let rows = start..start.saturating_add(run.rows);
                 start = rows.end;
                 let is_wanted = wanted.get(run.stream as usize).copied().unwrap_or(false) && run.times.overlaps(range);
-                let labels = is_wanted.then(|| index.streams.get(run.stream as usize)).flatten()?;
-                Some(StreamRun { key: stream_key(labels), group, times: run.times, stream: run.stream, rows })
+                is_wanted.then_some(StreamRun { group, times: run.times, stream: run.stream, rows })
             })
         })
+    }
+
+    /// Returns the [`stream_key`] of a run's labels.
+    pub fn stream_key(&self, run: &StreamRun) -> u64 {
+        self.0.index.streams.get(run.stream as usize).map_or(0, stream_key)
     }
 
     /// Returns the lines of a run within a time range.
     pub fn run_pages(&self, run: &StreamRun, range: TimeRange) -> LogPageIter {
         let mut wanted = vec![false; self.0.index.streams.len()];
         wanted[run.stream as usize] = true;
-        LogPageIter::new(self.clone(), wanted, &LineSelection { range, ..LineSelection::all() }, vec![run.group], None)
+        self.pages_of_streams(wanted.into(), &LineSelection { range, ..LineSelection::all() }, run.group..run.group + 1)
     }
 
     /// Opens the times of a row group without the rest of it.

@@ -4,136 +4,145 @@ use super::column::{ColumnKind, ColumnReader, TypedColumn};
 use super::lines::{INVALID_UTF8, PageChannel};
 use super::row_group::StoredTemplate;
 use crate::column::form::ValueForm;
+use crate::column::text_list::TextList;
 use crate::error::LogStoreError;
-use hashbrown::HashMap;
 use memchr::memmem::Finder;
 use model::{FragmentFilter, FragmentMatches};
+use std::ops::Range;
 
-/// The values of a column that contain a text.
-pub enum TextHits {
-    None,
+/// A value that contains the search text.
+#[derive(Clone, Copy)]
+pub struct ValueHit {
+    /// Its position in a page or dictionary.
+    position: usize,
+    /// Whether it passes the filter.
+    passes: bool,
+}
+
+/// What the literals of a template tell about its lines.
+#[derive(Clone, Copy)]
+pub enum TemplateHit {
+    /// All pass the filter.
     All,
-    /// Positions in the page, ascending.
-    Positions(Vec<usize>),
+    /// A line passes the filter if one of its values does.
+    IfValuePasses,
+    /// A line must be tested if one of its values contains the search text.
+    TestIfValueContains,
+    /// All must be tested.
+    TestAll,
+}
+
+/// A text to search, and the filter that requires it, if lines should be decided without building them.
+#[derive(Clone, Copy)]
+struct TextSearch<'s> {
+    finder: &'s Finder<'s>,
+    filter: Option<&'s FragmentFilter<'s>>,
+}
+
+impl TextSearch<'_> {
+    /// Tests a value that contains the search text.
+    fn test(self, position: usize, text: &[u8]) -> Result<ValueHit, LogStoreError> {
+        let passes = match self.filter {
+            Some(filter) => (filter.matches)(std::str::from_utf8(text).map_err(|_| INVALID_UTF8)?),
+            None => false,
+        };
+        Ok(ValueHit { position, passes })
+    }
+
+    fn hits_in(self, texts: &TextList) -> Result<Vec<ValueHit>, LogStoreError> {
+        texts.find_containing(self.finder).into_iter().map(|(position, text)| self.test(position, text)).collect()
+    }
+
+    fn classify(self, template: &StoredTemplate) -> Result<TemplateHit, LogStoreError> {
+        Ok(match self.filter.filter(|filter| template.isolates_matches(filter)) {
+            Some(filter) if template.literals_pass(filter, self.finder)? => TemplateHit::All,
+            Some(_) => TemplateHit::IfValuePasses,
+            None if template.may_contain(self.finder) => TemplateHit::TestAll,
+            None => TemplateHit::TestIfValueContains,
+        })
+    }
 }
 
 impl PageChannel<'_> {
-    /// Returns the rows of the page that may contain a text, ascending.
-    pub fn rows_containing(&mut self, finder: &Finder<'_>) -> Result<Vec<usize>, LogStoreError> {
-        let may_contain: Vec<bool> = self.templates().iter().map(|template| template.may_contain(finder)).collect();
-        let mut found: Vec<usize> =
-            (0..self.row_templates().len()).filter(|row| may_contain[self.row_templates()[*row] as usize]).collect();
-        if found.len() < self.row_templates().len() {
-            for column in 0..self.columns() {
-                let hits = self.find_hits(column as u32, finder)?;
-                self.add_rows_with(column as u32, &hits, &mut found);
+    /// Finds the rows within `searched` whose lines pass a filter, and those that may contain its text but must be
+    /// tested as lines. Without a filter, all found rows are of the second kind. May also return rows outside of
+    /// `searched`.
+    pub fn search(
+        &mut self,
+        searched: &[Range<usize>],
+        finder: &Finder<'_>,
+        filter: Option<&FragmentFilter<'_>>,
+    ) -> Result<FragmentMatches, LogStoreError> {
+        let search = TextSearch { finder, filter };
+        let mut found = FragmentMatches::default();
+        let mut is_searched = vec![false; self.columns().len()];
+        let mut has_whole_templates = false;
+        for template in self.templates_of(searched) {
+            match self.template_hit(template, search)? {
+                TemplateHit::All | TemplateHit::TestAll => has_whole_templates = true,
+                _ => {
+                    self.templates()[template].slots.iter().for_each(|(_, column)| is_searched[*column as usize] = true)
+                }
             }
-            found.sort_unstable();
-            found.dedup();
+        }
+        if has_whole_templates {
+            for (row, template) in self.row_templates().iter().enumerate() {
+                match self.channel.template_hits[*template as usize] {
+                    Some(TemplateHit::All) => found.matched.push(row),
+                    Some(TemplateHit::TestAll) => found.undecided.push(row),
+                    _ => {}
+                }
+            }
+        }
+        for column in (0..).zip(is_searched).filter_map(|(column, is_searched)| is_searched.then_some(column)) {
+            let hits = self.value_hits(column, search)?;
+            let rows = self.rows_of_values(column, hits.iter().map(|hit| hit.position).collect());
+            for (row, hit) in rows.into_iter().zip(hits) {
+                match self.channel.template_hits[self.row_templates()[row] as usize] {
+                    Some(TemplateHit::IfValuePasses) if hit.passes => found.matched.push(row),
+                    Some(TemplateHit::TestIfValueContains) => found.undecided.push(row),
+                    _ => {}
+                }
+            }
+        }
+        for rows in [&mut found.matched, &mut found.undecided] {
+            rows.sort_unstable();
+            rows.dedup();
         }
         Ok(found)
     }
 
-    /// Returns the rows of the page whose lines pass a test, and those for which templates and values cannot tell.
-    pub fn match_fragments(&mut self, filter: &FragmentFilter<'_>) -> Result<FragmentMatches, LogStoreError> {
-        let finder = Finder::new(filter.required_text);
-        let templates = self.match_templates(filter, &finder)?;
-        let mut found: Vec<usize> =
-            (0..self.row_templates().len()).filter(|row| templates[self.row_templates()[*row] as usize].1).collect();
-        for column in 0..self.columns() as u32 {
-            let hits = self.find_hits(column, &finder)?;
-            let positions = match &hits {
-                TextHits::None => continue,
-                TextHits::All => (0..self.column(column)?.page.count).collect(),
-                TextHits::Positions(positions) => positions.clone(),
-            };
-            if templates.iter().any(|(tells, _)| !tells) {
-                let mut all = Vec::new();
-                self.add_rows_with(column, &hits, &mut all);
-                found.extend(all.into_iter().filter(|row| !templates[self.row_templates()[*row] as usize].0));
-            }
-            let (values, mut passed, mut text) = (self.column(column)?, Vec::new(), Vec::new());
-            let mut results = HashMap::new();
-            for position in positions {
-                let key = values.page.value_key(position).filter(|_| values.shares_texts());
-                let passes = match key.and_then(|key| results.get(&key)) {
-                    Some(passes) => *passes,
-                    None => {
-                        text.clear();
-                        values.append(position, &mut text)?;
-                        (filter.matches)(std::str::from_utf8(&text).map_err(|_| INVALID_UTF8)?)
-                    }
-                };
-                key.map(|key| results.insert(key, passes));
-                if passes {
-                    passed.push(position);
-                }
-            }
-            if !passed.is_empty() {
-                self.add_rows_with(column, &TextHits::Positions(passed), &mut found);
-            }
+    /// Returns the templates that some rows have, each once.
+    fn templates_of(&self, rows: &[Range<usize>]) -> Vec<usize> {
+        let mut is_used = vec![false; self.templates().len()];
+        for templates in rows.iter().filter_map(|rows| self.row_templates().get(rows.clone())) {
+            templates.iter().for_each(|template| is_used[*template as usize] = true);
         }
-        found.sort_unstable();
-        found.dedup();
-        let (matched, undecided) = found.into_iter().partition(|row| templates[self.row_templates()[*row] as usize].0);
-        Ok(FragmentMatches { matched, undecided })
+        (0..is_used.len()).filter(|template| is_used[*template]).collect()
     }
 
-    /// For each template in the page: whether literals and values can be tested separately, and the result for its
-    /// literals.
-    fn match_templates(
-        &mut self,
-        filter: &FragmentFilter<'_>,
-        finder: &Finder<'_>,
-    ) -> Result<Vec<(bool, bool)>, LogStoreError> {
-        let mut templates = std::mem::take(self.template_matches);
-        templates.resize(self.templates().len(), None);
-        for shape in self.row_templates() {
-            let verdict = &mut templates[*shape as usize];
-            if verdict.is_none() {
-                let template = &self.templates()[*shape as usize];
-                let is_isolated = template.isolates_matches(filter);
-                let found =
-                    if is_isolated { template.literals_pass(filter, finder)? } else { template.may_contain(finder) };
-                *verdict = Some((is_isolated, found));
-            }
-        }
-        let all = templates.iter().map(|verdict| verdict.unwrap_or_default()).collect();
-        *self.template_matches = templates;
-        Ok(all)
-    }
-
-    fn find_hits(&mut self, column: u32, finder: &Finder<'_>) -> Result<TextHits, LogStoreError> {
-        if self.column_mut(column)?.page.count == 0 {
-            return Ok(TextHits::None);
-        }
-        match self.column_mut(column)?.group_hits(finder)? {
-            Some(hits) => Ok(hits),
-            None => Ok(self.column(column)?.page_hits(finder)?),
+    fn template_hit(&mut self, template: usize, search: TextSearch<'_>) -> Result<TemplateHit, LogStoreError> {
+        let templates = self.templates();
+        self.channel.template_hits.resize(templates.len(), None);
+        match &mut self.channel.template_hits[template] {
+            Some(hit) => Ok(*hit),
+            none => Ok(*none.insert(search.classify(&templates[template])?)),
         }
     }
 
-    /// Adds the rows that have any of these values.
-    fn add_rows_with(&self, column: u32, hits: &TextHits, found: &mut Vec<usize>) {
-        let hits = match hits {
-            TextHits::None => return,
-            TextHits::All => &[][..],
-            TextHits::Positions(hits) if hits.is_empty() => return,
-            TextHits::Positions(hits) => hits,
+    /// Returns the values of a column that contain the search text, ascending. Decodes the page only if there may be
+    /// any.
+    fn value_hits(&mut self, column: u32, search: TextSearch<'_>) -> Result<Vec<ValueHit>, LogStoreError> {
+        let may_contain = match &*self.columns()[column as usize] {
+            ColumnKind::Constant(value) => search.finder.find(value).is_some(),
+            ColumnKind::Typed(typed) => typed.has_exceptions || typed.can_contain(search.finder.needle()),
+            ColumnKind::Dictionary(dictionary) => match &mut self.column_mut(column)?.dictionary_hits {
+                Some(hits) => !hits.is_empty(),
+                none => !none.insert(search.hits_in(dictionary.entries()?)?).is_empty(),
+            },
+            ColumnKind::Texts => true,
         };
-        let (all, mut hits) = (hits.is_empty(), hits.iter().peekable());
-        let mut next = 0;
-        let uses = self.values_per_row(column);
-        for (row, template) in self.row_templates().iter().enumerate() {
-            next += uses[*template as usize];
-            let mut hit = all && uses[*template as usize] > 0;
-            while hits.next_if(|position| **position < next).is_some() {
-                hit = true;
-            }
-            if hit {
-                found.push(row);
-            }
-        }
+        if may_contain { self.column(column)?.page_hits(search) } else { Ok(Vec::new()) }
     }
 }
 
@@ -169,7 +178,7 @@ impl StoredTemplate {
     /// end of a value.
     fn may_contain(&self, finder: &Finder<'_>) -> bool {
         let needle = finder.needle();
-        let literal = |range: &std::ops::Range<u32>| &self.text[range.start as usize..range.end as usize];
+        let literal = |range: &Range<u32>| &self.text[range.start as usize..range.end as usize];
         let literals = self.slots.iter().map(|(range, _)| literal(range)).chain([literal(&self.last_literal)]);
         for (at, text) in literals.enumerate() {
             let (after_slot, before_slot) = (at > 0, at < self.slots.len());
@@ -187,67 +196,46 @@ impl StoredTemplate {
 }
 
 impl ColumnReader {
-    /// Returns whether values are indexes of shared texts.
-    fn shares_texts(&self) -> bool {
-        matches!(*self.kind, ColumnKind::Dictionary(_) | ColumnKind::Texts)
-    }
-
-    /// Returns the values that contain a text, or `None` if the page is needed to tell.
-    fn group_hits(&mut self, finder: &Finder<'_>) -> Result<Option<TextHits>, LogStoreError> {
-        Ok(match &*self.kind {
-            ColumnKind::Constant(value) => {
-                Some(if finder.find(value).is_some() { TextHits::All } else { TextHits::None })
-            }
-            ColumnKind::Typed(typed) => {
-                (!typed.has_exceptions && !typed.can_contain(finder.needle())).then_some(TextHits::None)
-            }
-            ColumnKind::Dictionary(dictionary) => {
-                if self.dictionary_hits.as_ref().is_none_or(|(needle, _)| needle != finder.needle()) {
-                    let entries = dictionary.entries()?;
-                    let has = |at| finder.find(entries.get(at).unwrap_or_default()).is_some();
-                    self.dictionary_hits = Some((finder.needle().to_vec(), (0..dictionary.count).map(has).collect()));
-                }
-                let any = self.dictionary_hits.as_ref().is_some_and(|(_, hits)| hits.contains(&true));
-                (!any).then_some(TextHits::None)
-            }
-            ColumnKind::Texts => None,
-        })
-    }
-
-    /// Returns the values of the decoded page that contain a text.
-    fn page_hits(&self, finder: &Finder<'_>) -> Result<TextHits, LogStoreError> {
-        let mut found = Vec::new();
+    /// Returns the values of the decoded page that contain the search text.
+    fn page_hits(&self, search: TextSearch<'_>) -> Result<Vec<ValueHit>, LogStoreError> {
         match &*self.kind {
-            ColumnKind::Texts if self.page.numbers[0].is_empty() => self.page.texts.find_containing(finder, &mut found),
-            ColumnKind::Texts => {
-                let (mut texts, mut has) = (Vec::new(), vec![false; self.page.stored]);
-                self.page.texts.find_containing(finder, &mut texts);
-                texts.into_iter().for_each(|text| has[text] = true);
-                found.extend((0..self.page.count).filter(|at| has[self.page.numbers[0][*at] as usize]));
+            ColumnKind::Texts if self.page.numbers[0].is_empty() => search.hits_in(&self.page.texts),
+            ColumnKind::Texts => Ok(self.hits_by_code(&search.hits_in(&self.page.texts)?)),
+            ColumnKind::Dictionary(_) => Ok(self.hits_by_code(self.dictionary_hits.as_deref().unwrap_or_default())),
+            ColumnKind::Typed(typed) if !typed.can_contain(search.finder.needle()) => {
+                self.test_values(self.page.exceptions.iter().map(|(position, _)| *position as usize), search)
             }
-            ColumnKind::Dictionary(_) => {
-                let hits = self.dictionary_hits.as_ref().map_or(&[][..], |(_, hits)| hits);
-                let has =
-                    |code: &i64| usize::try_from(*code).ok().and_then(|at| hits.get(at)).copied().unwrap_or(false);
-                found.extend(self.page.numbers[0].iter().enumerate().filter(|(_, code)| has(code)).map(|(at, _)| at));
-            }
-            ColumnKind::Constant(_) | ColumnKind::Typed(_) => {
-                let exceptions = self.page.exceptions.iter().map(|(position, _)| *position as usize);
-                let positions: Vec<usize> = match &*self.kind {
-                    ColumnKind::Typed(typed) if !typed.can_contain(finder.needle()) => exceptions.collect(),
-                    _ => (0..self.page.count).collect(),
-                };
-                let mut text = Vec::new();
-                for position in positions {
-                    text.clear();
-                    self.append(position, &mut text)?;
-                    if finder.find(&text).is_some() {
-                        found.push(position);
-                    }
-                }
+            ColumnKind::Constant(_) | ColumnKind::Typed(_) => self.test_values(0..self.page.count, search),
+        }
+    }
+
+    /// Returns the values whose code is the position of one of the `entries`, which are ascending.
+    fn hits_by_code(&self, entries: &[ValueHit]) -> Vec<ValueHit> {
+        let Some(last) = entries.last() else { return Vec::new() };
+        let mut by_code = vec![None; last.position + 1];
+        entries.iter().for_each(|entry| by_code[entry.position] = Some(entry.passes));
+        let hit = |(position, code): (usize, &i64)| {
+            let passes = (*by_code.get(usize::try_from(*code).ok()?)?)?;
+            Some(ValueHit { position, passes })
+        };
+        self.page.numbers[0].iter().take(self.page.count).enumerate().filter_map(hit).collect()
+    }
+
+    fn test_values(
+        &self,
+        positions: impl Iterator<Item = usize>,
+        search: TextSearch<'_>,
+    ) -> Result<Vec<ValueHit>, LogStoreError> {
+        let mut hits = Vec::new();
+        let mut text = Vec::new();
+        for position in positions {
+            text.clear();
+            self.append(position, &mut text)?;
+            if search.finder.find(&text).is_some() {
+                hits.push(search.test(position, &text)?);
             }
         }
-        Ok(TextHits::Positions(found))
+        Ok(hits)
     }
 }
 
