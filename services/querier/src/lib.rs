@@ -7,6 +7,7 @@
 //! - `execution` runs a query on the read pool, within its memory budget and deadline. Its modules count what a query
 //!   reads, apply retention, and collect warnings about missing rows.
 //! - `range_query` evaluates PromQL range queries day by day, and caches the results of past days.
+//!   `result_cache` holds them, and partial results of LogQL metric queries.
 //! - `rows` combines heads with segments and blocks so that each row appears exactly once, also for several tenants.
 //!   `log_rows` reads lines, newest or oldest first or all of them.
 //! - `pushdown` evaluates parts of a query on shard leaders and on other queriers.
@@ -21,6 +22,7 @@ mod object_cache;
 mod promql_range_query;
 mod pushdown;
 mod querier;
+mod result_cache;
 mod rows;
 mod settings;
 #[doc(hidden)]

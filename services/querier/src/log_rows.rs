@@ -4,5 +4,6 @@ pub mod detected_levels;
 pub mod duplicate_rows;
 pub mod log_source;
 pub mod ordered_pages;
+pub mod partial_cache;
 pub mod row_group_ranges;
 pub mod summaries;

@@ -5,10 +5,9 @@
 //! times.
 
 pub mod closed_range;
-pub mod result_cache;
 
 use crate::error::QueryError;
-use crate::promql_range_query::result_cache::{CachedDay, DayKey, QueryKey, ResultCache, SourceObjects};
+use crate::result_cache::{CachedDay, DayKey, QueryKey, ResultCache, SourceObjects};
 use eval::EvalError;
 use eval::source::SeriesSource;
 use eval::value::{QueryAnnotations, QueryAnswer, QueryValue, SeriesPoints};

@@ -9,8 +9,8 @@ use crate::object_cache::object_readers::ObjectReaders;
 use crate::object_cache::peer_queriers::PeerQueriers;
 use crate::object_cache::prefetch;
 use crate::object_cache::subrange_cache::SubrangeCache;
-use crate::promql_range_query::result_cache::ResultCache;
 use crate::pushdown::peer_tasks;
+use crate::result_cache::ResultCache;
 use crate::rows::shard_heads::ShardHeads;
 use crate::settings::QuerierSettings;
 use crate::tail::OpenTails;
@@ -41,6 +41,8 @@ pub struct QueryBackends {
     /// The other queriers.
     pub peers: Arc<PeerQueriers>,
     pub peer_task_counters: peer_tasks::PeerTaskCounters,
+    /// `None` if `querier.results` is 0.
+    pub results: Option<Arc<ResultCache>>,
 }
 
 impl QueryBackends {
@@ -64,6 +66,7 @@ impl QueryBackends {
             catalog,
             peers,
             peer_task_counters: peer_tasks::PeerTaskCounters::default(),
+            results: ResultCache::new(settings),
         }
     }
 }
@@ -79,7 +82,6 @@ pub(crate) struct QuerierState {
     pub limits: Arc<LimitTable>,
     pub compute: ComputePools,
     pub subranges: SubrangeCache,
-    pub results: Option<Arc<ResultCache>>,
     pub tails: Arc<OpenTails>,
     /// Ends tails when the process stops.
     pub stopping: StopSignal,
@@ -118,7 +120,6 @@ impl Querier {
             limits,
             compute: node.compute().clone(),
             subranges,
-            results: ResultCache::new(settings),
             tails: Arc::default(),
             stopping: node.stop_signal(),
             query_log: QueryLog::new(settings.slow_query),
@@ -164,6 +165,6 @@ impl Querier {
         }
         self.state.subranges.write_metrics(out);
         self.state.backends.peer_task_counters.write_metrics(out);
-        self.state.results.iter().for_each(|results| results.write_metrics(out));
+        self.state.backends.results.iter().for_each(|results| results.write_metrics(out));
     }
 }

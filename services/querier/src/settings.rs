@@ -17,8 +17,8 @@ pub struct QuerierSettings {
     pub cache: ByteSize,
     /// A second cache for data of segments and blocks, on disk.
     pub disk_cache: DiskCacheSettings,
-    /// Memory for cached answers of PromQL range queries, for days (UTC) that are over. 0 disables it. The least used
-    /// answers are evicted first.
+    /// Memory for cached answers of PromQL range queries, for days (UTC) that are over, and for what LogQL metric
+    /// queries computed from stored lines. 0 disables it. The least used entries are evicted first.
     pub results: ByteSize,
     /// Memory for counts of log patterns, from which the home page, "What changed?" and `ouro errors` are answered.
     /// Increase it if these stay slow when they are repeated.

@@ -7,6 +7,7 @@ use model::{
     TextColumn, TimeCutoff, TimeGrid, TimeRange,
 };
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
 /// An error of a source. The text is shown to the user.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -125,6 +126,12 @@ pub trait LogSource {
     /// pages.
     fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError>;
 
+    /// Like `select`, but divided into scans that different threads can read. Scans with the lines that the query wants
+    /// first should come first.
+    fn select_scans(&self, selection: &LogSelection) -> Result<PageScans<'_>, SourceError> {
+        Ok(Box::new(std::iter::once(self.select(selection))))
+    }
+
     /// Like `select`, but lines are passed to a callback. With `as_templates`, lines that are stored as templates
     /// and variables are passed in that form, so that a query which needs only some fields does not assemble whole
     /// lines.
@@ -193,6 +200,29 @@ pub enum RowBatch<'r> {
     Templated(&'r mut dyn TemplatedRows),
     /// Rows that are only counted. Passed only if the selection allows it.
     Counted(StreamRowCounts),
+    /// Passed only if the selection has [`LogSelection::partials`].
+    Partial(PartialEvent<'r>),
+}
+
+/// Lets a source cache the partial results that the engine computes from rows that never change.
+#[derive(Debug, Clone, PartialEq)]
+pub struct PartialSpec {
+    /// Equal for queries that compute equal partial results from equal rows, whatever their time ranges are.
+    pub key: Arc<[u8]>,
+    /// A partial result has the rows of each interval between two ticks separately. An interval includes its end.
+    pub intervals: TimeGrid,
+    /// Replaces [`LogSelection::time_grid`] for the rows of a partial result.
+    pub time_grid: TimeGrid,
+}
+
+pub enum PartialEvent<'r> {
+    /// The rows up to `End` form a partial result. They must be within the range of the selection.
+    Begin,
+    /// The engine sets the encoded partial result, unless it is too large.
+    End(&'r mut Option<Vec<u8>>),
+    /// Stands for the rows of a partial result whose intervals end `within` a range. They must be within the range of
+    /// the selection.
+    Reuse { partial: &'r [u8], within: TimeRange },
 }
 
 /// Rows of one stream that are stored as templates and columns of variables. They have no structured metadata.
@@ -236,6 +266,8 @@ pub enum ColumnCheck {
 
 pub type PageIter<'a> = Box<dyn Iterator<Item = Result<LogPage, SourceError>> + Send + 'a>;
 
+pub type PageScans<'a> = Box<dyn Iterator<Item = Result<PageIter<'a>, SourceError>> + Send + 'a>;
+
 /// Which lines a query reads.
 #[derive(Debug, Clone, PartialEq)]
 pub struct LogSelection {
@@ -255,6 +287,8 @@ pub struct LogSelection {
     /// The times to which the query rounds up the time of each row. A source may round already, or return
     /// [`RowBatch::Counted`] if the query does not use the text of lines.
     pub time_grid: TimeGrid,
+    /// Set if partial results may be cached.
+    pub partials: Option<PartialSpec>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

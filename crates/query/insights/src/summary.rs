@@ -119,7 +119,7 @@ impl SummaryBuilder {
         match rows {
             RowBatch::Lines(page) => self.counter.add_page(&page),
             RowBatch::Templated(rows) => self.plans.count_rows(rows, &mut self.counter)?,
-            RowBatch::Counted(_) => {} // only for selections that need no lines
+            RowBatch::Counted(_) | RowBatch::Partial(_) => {} // only for metric queries
         }
         Ok(())
     }

@@ -1,17 +1,18 @@
 //! Evaluates log queries: the first or last matching lines of a time range, with their labels.
 
+mod line_search;
 mod top_lines;
 
+use line_search::find_top_lines;
 use top_lines::{LineCandidate, TopLines};
 
 use crate::ast::LogqlExpr;
 use crate::error::LogqlError;
 use crate::options::LogqlOptions;
 use crate::pipeline::LogPipeline;
-use crate::row::PipelineRow;
 use eval::budget::EvalBudget;
 use eval::source::{LogDirection, LogSelection, LogSource};
-use model::{Labels, LogPage, TimeCutoff, TimeRange};
+use model::{Labels, TimeRange};
 use std::collections::BTreeMap;
 
 /// Lines with the same labels, in the order of the query.
@@ -78,11 +79,12 @@ pub fn select_entries(
         limit: pipeline.is_empty().then_some(limit),
         cutoff: None,
         time_grid: model::TimeGrid::ALL,
+        partials: None,
     };
     loop {
         let budget = EvalBudget::new(options.max_memory, &*options.is_cancelled)
             .with_shared_memory(options.shared_memory.as_deref());
-        let best = find_top_lines(source, &selection, &pipeline, TopLines::new(limit, direction, &budget))?;
+        let best = find_top_lines(source, &selection, &pipeline, TopLines::new(limit, direction, &budget), options)?;
         // The source may have counted duplicates towards the limit, so lines may be missing. Read again without the
         // limit.
         if !best.has_repeats() || selection.limit.take().is_none() {
@@ -94,26 +96,6 @@ pub fn select_entries(
     }
 }
 
-/// Reads the selected lines and keeps the first `limit` in query order.
-fn find_top_lines<'b>(
-    source: &dyn LogSource,
-    selection: &LogSelection,
-    pipeline: &LogPipeline,
-    mut best: TopLines<'b>,
-) -> Result<TopLines<'b>, LogqlError> {
-    let horizon = TimeCutoff::new(selection.direction == LogDirection::Backward);
-    let selection = LogSelection { cutoff: Some(horizon.clone()), ..selection.clone() };
-    for page in source.select(&selection)? {
-        let page = page?;
-        best.budget().check_cancelled()?;
-        add_page(&page, pipeline, selection.range, &mut best)?;
-        if let Some(time) = best.cutoff_time() {
-            horizon.tighten(time);
-        }
-    }
-    Ok(best)
-}
-
 /// Returns strings that every line in the result of a log query must contain.
 ///
 /// # Errors
@@ -123,33 +105,6 @@ pub fn required_texts(expr: &LogqlExpr) -> Result<Vec<String>, LogqlError> {
         LogqlExpr::Log(log) => Ok(LogPipeline::new(&log.stages)?.contains()),
         _ => Err(LogqlError::WrongQueryType("expected a log query, got a metric query")),
     }
-}
-
-fn add_page(
-    page: &LogPage,
-    pipeline: &LogPipeline,
-    range: TimeRange,
-    best: &mut TopLines<'_>,
-) -> Result<(), LogqlError> {
-    let labels: Vec<(&str, &str)> = page.labels.iter().collect();
-    let mut row = PipelineRow::new(&labels);
-    let rows = pipeline.candidate_rows(page);
-    let count = rows.as_ref().map_or(page.len(), Vec::len);
-    for next in 0..count {
-        best.budget().check_cancelled()?;
-        // Start with the best rows, so that most of the others can be skipped.
-        let next = if best.is_forward() { next } else { count - 1 - next };
-        let at = rows.as_ref().map_or(next, |rows| rows[next]);
-        let time = page.times[at];
-        if !range.contains(time) || !best.accepts_time(time) || !pipeline.passes_line_filters(page, at) {
-            continue;
-        }
-        row.load(page, at);
-        if pipeline.run(&mut row) {
-            best.push(&row, page, at)?;
-        }
-    }
-    Ok(())
 }
 
 /// Groups lines by labels and keeps the query order within each group.

@@ -2,6 +2,7 @@
 
 mod accumulator;
 mod binary;
+mod partials;
 mod pushdown;
 mod range_aggregation;
 mod sample_collector;

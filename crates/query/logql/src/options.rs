@@ -4,6 +4,7 @@ use eval::threads::SpareThreads;
 use model::QueryMemory;
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Additional steps of a range whose ends are aligned to multiples of its step.
 pub(crate) const ALIGNMENT_STEPS: u64 = 2;
@@ -23,6 +24,11 @@ pub struct LogqlOptions {
     pub is_cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
     /// Returns a permit to use one more thread, if one is idle. The permit ends when it is dropped.
     pub spare_threads: Arc<SpareThreads>,
+    /// A log query uses more threads once it has run this long. Most have their lines before, and further threads would
+    /// only read lines that are not needed.
+    pub parallel_after: Duration,
+    /// Whether the source may cache and reuse partial results of metric queries.
+    pub caches_partials: bool,
     /// The value of `now` in templates, in Unix nanoseconds.
     pub now: i64,
 }
@@ -36,6 +42,8 @@ impl Default for LogqlOptions {
             max_steps: 11_000,
             is_cancelled: Arc::new(|| false),
             spare_threads: Arc::new(|| None),
+            parallel_after: Duration::from_millis(20),
+            caches_partials: false,
             now: 0,
         }
     }

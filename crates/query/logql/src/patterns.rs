@@ -57,6 +57,7 @@ pub fn mine_patterns(
         limit: None,
         cutoff: None,
         time_grid: model::TimeGrid::ALL,
+        partials: None,
     };
     let mut mining = PatternSampler {
         range,
@@ -73,7 +74,7 @@ pub fn mine_patterns(
                 Ok(())
             }
             RowBatch::Templated(part) => mining.add_templated_rows(part),
-            RowBatch::Counted(_) => Ok(()), // not requested by this selection
+            RowBatch::Counted(_) | RowBatch::Partial(_) => Ok(()), // not requested by this selection
         });
         if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     })?;

@@ -6,7 +6,7 @@ use crate::execution::request_scope::{RequestOrigin, set_request_origin};
 use crate::querier::Querier;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, MatchedPath, RawPathParams, Request};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
 use futures::future::BoxFuture;
@@ -73,6 +73,12 @@ impl ApiRequest {
     /// Checks that the caller may read every tenant of the request.
     pub fn admit_tenants(&self) -> Result<Vec<TenantAccess<ReadAccess>>, QueryError> {
         Ok(tenancy::admit_reads(&self.querier.state.limits, &self.caller)?)
+    }
+
+    /// Whether `Cache-Control: no-store` forbids cached results.
+    pub fn forbids_cached_results(&self) -> bool {
+        let values = self.headers.get_all(header::CACHE_CONTROL).iter().filter_map(|value| value.to_str().ok());
+        values.flat_map(|value| value.split(',')).any(|word| word.trim().eq_ignore_ascii_case("no-store"))
     }
 
     fn describe_origin(&self, route: Option<MatchedPath>) -> RequestOrigin {

@@ -26,6 +26,7 @@ use axum::Router;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use logql::LogqlOptions;
 use model::{Matcher, Signal, TimeRange};
 use std::time::Instant;
 
@@ -64,9 +65,11 @@ async fn answer_instant(request: &LokiRequest) -> Result<DataWithWarnings, Query
         ));
     }
     let start = Instant::now();
+    let caches_partials = !request.forbids_cached_results();
     request
         .run_query(move |context| {
-            let answer = logql::evaluate_instant(&rows_for(context, &expr), &expr, time, &query_options(context))?;
+            let options = LogqlOptions { caches_partials, ..query_options(context) };
+            let answer = logql::evaluate_instant(&rows_for(context, &expr), &expr, time, &options)?;
             context.reserve_answer(answer_size::value_bytes(&answer))?;
             Ok(loki_json::metric_data(&answer, LokiStats::new(&context.rows, start, 0)))
         })
@@ -83,17 +86,12 @@ async fn answer_range(request: &LokiRequest) -> Result<DataWithWarnings, QueryEr
     let begun = Instant::now();
     if expr.is_metric() {
         let (first, last, step) = request.steps(start, end)?;
+        let caches_partials = !request.forbids_cached_results();
         return request
             .run_query(move |context| {
                 check_query_range(&context.limits, start, end)?;
-                let answer = logql::evaluate_range(
-                    &rows_for(context, &expr),
-                    &expr,
-                    first,
-                    last,
-                    step,
-                    &query_options(context),
-                )?;
+                let options = LogqlOptions { caches_partials, ..query_options(context) };
+                let answer = logql::evaluate_range(&rows_for(context, &expr), &expr, first, last, step, &options)?;
                 context.reserve_answer(answer_size::value_bytes(&answer))?;
                 Ok(loki_json::metric_data(&answer, LokiStats::new(&context.rows, begun, 0)))
             })

@@ -200,7 +200,7 @@ async fn answer_range(request: request::PrometheusRequest) -> Result<(ResponseDa
     let text = params.get("query").unwrap_or("").to_owned();
     let expr = parse_promql(&text)?;
     let (stats, ready) = (params.get("stats").map(str::to_owned), Instant::now());
-    let results = request.querier.state.results.clone().filter(|_| !request.forbids_cached_results());
+    let results = request.querier.state.backends.results.clone().filter(|_| !request.forbids_cached_results());
     request
         .run_query(move |context| {
             check_query_range(context, start, end)?;

@@ -35,6 +35,7 @@ impl ReadCounters {
                 add_count(&self.pages, 1);
                 add_count(&self.lines, part.times().len());
             }
+            RowBatch::Partial(_) => {}
         }
     }
 

@@ -19,8 +19,8 @@ use bytes::Bytes;
 use catalog::ObjectName;
 use delete_filter::HiddenRows;
 use eval::source::{
-    LogDirection, LogSelection, LogSource, PageIter, PartialResult, PushdownPlan, RemoteResults, RowProducer,
-    SourceError, chain_producers, produce_pages,
+    LogDirection, LogSelection, LogSource, PageIter, PageScans, PartialResult, PushdownPlan, RemoteResults,
+    RowProducer, SourceError, chain_producers, produce_pages,
 };
 use logql::LogqlOptions;
 use model::{ByteSize, LogPage, ShardId, Signal, TenantId, TimeCutoff, TimeGrid, TimeRange};
@@ -126,7 +126,15 @@ impl TenantRows {
             as_templates,
             time_grid: ticks,
             level_limits: self.add_levels.then(|| self.limits.clone()),
+            partials: None,
         }
+    }
+
+    /// Returns the view for a metric query.
+    fn metric_view(&self, selection: &LogSelection, hidden: Arc<HiddenRows>, as_templates: bool) -> RowGroupView {
+        let view =
+            self.row_group_view(self.object_selection(selection, &hidden), hidden, as_templates, selection.time_grid);
+        view.with_partial_cache(self.backends.results.as_ref(), &self.tenant, selection.partials.as_ref())
     }
 
     /// Sends some of the row groups to other queriers. Returns the rest, which this querier evaluates.
@@ -188,8 +196,12 @@ async fn request_fold_lines(
 
 impl LogSource for TenantRows {
     fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
+        Ok(chain_scans(self.select_scans(selection)?))
+    }
+
+    fn select_scans(&self, selection: &LogSelection) -> Result<PageScans<'_>, SourceError> {
         if selection.limit.is_none() && selection.cutoff.is_none() {
-            return self.all_lines(selection);
+            return Ok(single_scan(self.all_lines(selection)?));
         }
         // Log queries with a limit remove duplicates themselves. A tail must see every row that the query reads, so the
         // horizon does not apply to it.
@@ -207,20 +219,21 @@ impl LogSource for TenantRows {
             objects.reverse();
         }
         let view = self.row_group_view(wanted.clone(), snapshot.hidden, false, TimeGrid::ALL);
-        let heads = head_pages(snapshot.heads, horizon.clone());
+        let heads = single_scan(head_pages(snapshot.heads, horizon.clone()));
         let segments = OrderedPages::new(
             self,
             PageSelection { selection: wanted, order, limit, cutoff: horizon },
             objects.into_iter(),
         );
-        let pages: PageIter<'_> = match order {
+        let scans: PageScans<'_> = match order {
             LogDirection::Backward => Box::new(heads.chain(segments)),
             LogDirection::Forward => Box::new(segments.chain(heads)),
         };
-        Ok(view.filter_pages(match &self.tail_start {
-            Some(begun) => begun.record_pages(pages, limit),
-            None => pages,
-        }))
+        let scans = match &self.tail_start {
+            Some(begun) => single_scan(begun.record_pages(chain_scans(scans), limit)),
+            None => scans,
+        };
+        Ok(Box::new(scans.map(move |scan| Ok(view.filter_pages(scan?)))))
     }
 
     fn select_rows(
@@ -233,11 +246,14 @@ impl LogSource for TenantRows {
         let (snapshot, wanted, _) = self.log_snapshot(&all)?;
         let mut stored = self.stored_streams(&snapshot, &wanted)?;
         let (pieces, repeated) = stored.split_duplicates()?;
-        let view = self.row_group_view(wanted, snapshot.hidden, as_templates, selection.time_grid);
-        let mut runs = split_into_producers(pieces, ways.saturating_sub(1).max(1), &view);
+        let view = self.metric_view(selection, snapshot.hidden, as_templates);
+        let mut runs = split_into_producers(pieces, ways, &view);
         let heads = duplicate_rows::remove_stored_from_pages(stored, head_pages(snapshot.heads, None));
-        runs.push(produce_pages(Box::new(view.deduplicated_pages(repeated).chain(view.filter_pages(heads)))));
-        Ok(if ways > 1 { runs } else { vec![chain_producers(runs)] })
+        let rest = produce_pages(Box::new(view.deduplicated_pages(repeated).chain(view.filter_pages(heads))));
+        // Heads have few lines outside of row groups, so these share a thread if no other is idle.
+        let last = if runs.len() < ways { None } else { runs.pop() };
+        runs.push(chain_producers(last.into_iter().chain([rest]).collect()));
+        Ok(runs)
     }
 
     fn push_down(
@@ -259,7 +275,7 @@ impl LogSource for TenantRows {
         let (pieces, repeated) = stored.split_duplicates()?;
         let lines = lines.into_iter().map(|page| stored.remove_stored(page)).collect::<Result<Vec<_>, _>>()?;
         let (own, tasks) = self.share_with_peers(pieces, range, task);
-        let view = self.row_group_view(wanted, snapshot.hidden, as_templates, selection.time_grid);
+        let view = self.metric_view(selection, snapshot.hidden, as_templates);
         let declined_view = view.clone();
         let divide = move |ways: usize| {
             let lines = view.filter_pages(Box::new(lines.into_iter().map(Ok)));
@@ -277,6 +293,14 @@ impl LogSource for TenantRows {
         };
         Ok(Some(PushdownPlan { local: Some(Box::new(divide)), finished: partials, remote: Some(Box::new(wait)) }))
     }
+}
+
+fn single_scan(pages: PageIter<'_>) -> PageScans<'_> {
+    Box::new(std::iter::once(Ok(pages)))
+}
+
+fn chain_scans<'a>(scans: PageScans<'a>) -> PageIter<'a> {
+    Box::new(scans.flat_map(|scan| scan.unwrap_or_else(|error| Box::new(std::iter::once(Err(error))))))
 }
 
 /// The ordinal of the first head. Heads come after all objects, because these have older rows of each shard.
@@ -350,7 +374,9 @@ impl LogSource for PeerLogSource<'_> {
             as_templates,
             time_grid: selection.time_grid,
             level_limits: None,
+            partials: None,
         };
+        let view = view.with_partial_cache(self.backends.results.as_ref(), &self.tenant, selection.partials.as_ref());
         let runs = split_into_producers(pieces, ways, &view).into_iter();
         Ok(runs.map(|run| self.counters.wrap_producer(run, &self.budget)).collect())
     }

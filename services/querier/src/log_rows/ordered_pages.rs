@@ -3,9 +3,10 @@
 
 use crate::error::QueryError;
 use crate::execution::parallel_reads::map_in_parallel;
+use crate::log_rows::row_group_ranges::name_object_in_errors;
 use crate::object_cache::object_readers::in_object;
 use crate::rows::tenant_rows::TenantRows;
-use eval::source::{LogDirection, SourceError};
+use eval::source::{LogDirection, PageIter, SourceError};
 use logs::{LineSelection, LogPageIter, LogPartReader};
 use model::{LogPage, TimeCutoff, TimeRange};
 use std::collections::VecDeque;
@@ -26,7 +27,8 @@ pub struct PageSelection {
     pub cutoff: Option<TimeCutoff>,
 }
 
-/// Returns the pages of one object after the other.
+/// Returns the pages of one object after the other, in scans that different threads can read: one for each row group,
+/// or one for each page if the reader counts rows towards a limit.
 pub struct OrderedPages<'r> {
     rows: &'r TenantRows,
     selection: PageSelection,
@@ -127,18 +129,29 @@ impl<'r> OrderedPages<'r> {
         Ok(())
     }
 
-    fn read_page(&mut self) -> Result<Option<LogPage>, QueryError> {
+    fn next_scan(&mut self) -> Result<Option<PageIter<'r>>, QueryError> {
         loop {
             while self.opened.is_empty() && !self.pending.is_empty() {
                 self.open_next_objects()?;
             }
             self.start_readahead()?;
             let Some(first) = self.opened.front_mut() else { return Ok(None) };
-            let page = if self.selection.may_match(first.object.times) { first.pages.next() } else { None };
-            if let Some(page) = page {
-                let mut page = page.map_err(in_object(&first.object.name))?;
-                page.receive_order.0 = first.object.ordinal;
-                return Ok(Some(page));
+            let PendingObject { name, times, ordinal } = &first.object;
+            let ordinal = *ordinal;
+            let scan: Option<PageIter<'r>> = match self.selection.limit {
+                _ if !self.selection.may_match(*times) => None,
+                Some(_) => {
+                    let page = first.pages.next().transpose().map_err(in_object(name))?;
+                    page.map(|page| Box::new(std::iter::once(Ok(page))) as PageIter<'r>)
+                }
+                None => {
+                    let pages = first.pages.next_row_group().transpose().map_err(in_object(name))?;
+                    pages.map(|pages| name_object_in_errors(name, pages))
+                }
+            };
+            if let Some(scan) = scan {
+                let in_order = move |page: LogPage| LogPage { receive_order: (ordinal, page.receive_order.1), ..page };
+                return Ok(Some(Box::new(scan.map(move |page| page.map(in_order)))));
             }
             self.readahead_groups = first.pages.prefetch_groups();
             self.opened.pop_front();
@@ -146,11 +159,11 @@ impl<'r> OrderedPages<'r> {
     }
 }
 
-impl Iterator for OrderedPages<'_> {
-    type Item = Result<LogPage, SourceError>;
+impl<'r> Iterator for OrderedPages<'r> {
+    type Item = Result<PageIter<'r>, SourceError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let next = self.read_page();
+        let next = self.next_scan();
         if next.is_err() {
             (self.opened, self.pending) = Default::default();
         }

@@ -4,20 +4,25 @@
 use crate::error::QueryError;
 use crate::log_rows::detected_levels;
 use crate::log_rows::duplicate_rows::{self, RangeWithDuplicates};
+use crate::log_rows::partial_cache::{PartialCache, PartialSlot};
 use crate::object_cache::object_readers::in_object;
+use crate::result_cache::CachedPartial;
 use crate::rows::hidden_rows::{self, VisibleRows};
 use delete_filter::HiddenRows;
-use eval::source::{PageIter, RowBatch, RowProducer};
+use eval::source::{PageIter, PartialEvent, RowBatch, RowProducer, RowSink, SourceError};
 use logs::{LineSelection, LogPartReader};
-use model::TimeGrid;
+use model::{TimeGrid, TimeRange};
 use std::collections::VecDeque;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 use stored_logs::templated_rows;
 use tenancy::TenantLimits;
 
 /// With fewer rows, another thread costs more than it saves.
 const MIN_ROWS_PER_THREAD: u64 = if cfg!(test) { 4 } else { 1 << 15 };
+
+/// Merging this many bytes of a partial result takes about as long as reading a row.
+const PARTIAL_BYTES_PER_ROW: u64 = 16;
 
 /// How many ranges of remote objects are prefetched at once.
 const READAHEAD_RANGES: usize = 3;
@@ -45,6 +50,36 @@ pub struct RowGroupView {
     pub time_grid: TimeGrid,
     /// The limits with the settings for level detection, if each line needs a level.
     pub level_limits: Option<Arc<TenantLimits>>,
+    pub partials: Option<PartialCache>,
+}
+
+/// The selected rows of some row groups within a time range.
+pub struct RowGroupScan {
+    pub row_groups: RowGroupRange,
+    pub range: TimeRange,
+    pub time_grid: TimeGrid,
+}
+
+/// What a thread passes to the engine next.
+pub enum ScanStep {
+    Read(RowGroupScan),
+    /// Reads rows, and caches the partial result that the engine computes from them.
+    Record(RowGroupScan, PartialSlot),
+    /// See [`PartialEvent::Reuse`].
+    Reuse {
+        partial: Arc<CachedPartial>,
+        within: TimeRange,
+    },
+}
+
+impl ScanStep {
+    /// Estimates the work in rows.
+    fn cost(&self) -> u64 {
+        match self {
+            ScanStep::Read(scan) | ScanStep::Record(scan, _) => scan.row_groups.row_count(),
+            ScanStep::Reuse { partial, .. } => partial.encoded.len() as u64 / PARTIAL_BYTES_PER_ROW,
+        }
+    }
 }
 
 impl RowGroupRange {
@@ -61,6 +96,11 @@ impl RowGroupRange {
             group_rows: rows[first_group..end].to_vec(),
             selected_streams,
         })
+    }
+
+    /// Returns the pages of the selected streams. Ignores `selection.matchers`.
+    fn pages(&self, selection: &LineSelection) -> logs::LogPageIter {
+        self.reader.pages_of_streams(self.selected_streams.clone(), selection, self.groups())
     }
 }
 
@@ -130,23 +170,23 @@ pub fn name_object_in_errors<'a>(name: &str, pages: logs::LogPageIter) -> PageIt
     Box::new(pages.map(move |page| page.map_err(|error| in_object(&name)(error).into())))
 }
 
-/// Returns ranges with their pages, and starts prefetching for the next ones.
+/// Opens the pages of ranges a few ranges ahead, and starts prefetching for them.
 struct PrefetchedRanges<I> {
     waiting: I,
-    started: VecDeque<(RowGroupRange, logs::LogPageIter)>,
+    started: VecDeque<(Arc<str>, logs::LogPageIter)>,
 }
 
-impl<I: Iterator<Item = (RowGroupRange, logs::LogPageIter)>> Iterator for PrefetchedRanges<I> {
-    type Item = Result<(RowGroupRange, logs::LogPageIter), QueryError>;
+impl<I: Iterator<Item = (Arc<str>, logs::LogPageIter)>> Iterator for PrefetchedRanges<I> {
+    type Item = Result<(Arc<str>, logs::LogPageIter), QueryError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         while self.started.len() <= READAHEAD_RANGES
-            && let Some((piece, mut pages)) = self.waiting.next()
+            && let Some((name, mut pages)) = self.waiting.next()
         {
             if let Err(error) = pages.start_prefetch() {
-                return Some(Err(in_object(&piece.name)(error)));
+                return Some(Err(in_object(&name)(error)));
             }
-            self.started.push_back((piece, pages));
+            self.started.push_back((name, pages));
         }
         self.started.pop_front().map(Ok)
     }
@@ -154,10 +194,25 @@ impl<I: Iterator<Item = (RowGroupRange, logs::LogPageIter)>> Iterator for Prefet
 
 /// Divides ranges between up to `ways` threads.
 pub fn split_into_producers<'a>(pieces: Vec<RowGroupRange>, ways: usize, view: &RowGroupView) -> Vec<RowProducer<'a>> {
+    let useful_ways = |rows: u64| (ways as u64).min(rows / MIN_ROWS_PER_THREAD).max(1);
     let total: u64 = pieces.iter().map(RowGroupRange::row_count).sum();
-    let ways = (ways as u64).min(total / MIN_ROWS_PER_THREAD).max(1);
-    let parts = assign_row_groups(pieces, ways as usize, total.div_ceil(ways), |_| None);
-    parts.into_iter().filter(|part| !part.is_empty()).map(|part| view.row_producer(part)).collect()
+    let ways = useful_ways(total);
+    let Some(partials) = &view.partials else {
+        let parts = assign_row_groups(pieces, ways as usize, total.div_ceil(ways), |_| None);
+        return parts.into_iter().filter(|part| !part.is_empty()).map(|part| view.row_producer(part)).collect();
+    };
+    let steps = partials.plan(&pieces, view.selection.range, ways as usize);
+    let total: u64 = steps.iter().map(ScanStep::cost).sum();
+    let ways = useful_ways(total);
+    let mut parts: Vec<Vec<ScanStep>> = (0..ways).map(|_| Vec::new()).collect();
+    let mut before = 0;
+    for step in steps {
+        // A step goes to the thread whose share has its middle.
+        let way = (before + step.cost() / 2) * ways / (total + 1);
+        before += step.cost();
+        parts[way as usize].push(step);
+    }
+    parts.into_iter().filter(|part| !part.is_empty()).map(|part| view.step_producer(part)).collect()
 }
 
 impl RowGroupView {
@@ -173,13 +228,10 @@ impl RowGroupView {
     /// Returns the rows of ranges as lines.
     pub fn line_pages<'a>(&self, pieces: Vec<RowGroupRange>) -> PageIter<'a> {
         let selection = self.selection.clone();
-        let waiting = pieces.into_iter().map(move |piece| {
-            let pages = piece.reader.pages_in_groups(&selection, piece.groups());
-            (piece, pages)
-        });
+        let waiting = pieces.into_iter().map(move |piece| (piece.name.clone(), piece.pages(&selection)));
         let pages = PrefetchedRanges { waiting, started: VecDeque::new() }.flat_map(|next| -> PageIter<'a> {
             match next {
-                Ok((piece, pages)) => name_object_in_errors(&piece.name, pages),
+                Ok((name, pages)) => name_object_in_errors(&name, pages),
                 Err(error) => Box::new(std::iter::once(Err(error.into()))),
             }
         });
@@ -190,43 +242,90 @@ impl RowGroupView {
     pub fn deduplicated_pages<'a>(&self, repeated: Vec<RangeWithDuplicates>) -> PageIter<'a> {
         let selection = LineSelection { needs_lines: true, ..self.selection.clone() };
         let pages = repeated.into_iter().flat_map(move |RangeWithDuplicates { row_groups, duplicates }| {
-            let pages = row_groups.reader.pages_in_groups(&selection, row_groups.groups());
+            let pages = row_groups.pages(&selection);
             duplicate_rows::remove_rows_from_pages(duplicates, name_object_in_errors(&row_groups.name, pages))
         });
         self.filter_pages(Box::new(pages))
     }
 
     pub fn row_producer<'a>(&self, pieces: Vec<RowGroupRange>) -> RowProducer<'a> {
+        let scan = |row_groups| RowGroupScan { row_groups, range: self.selection.range, time_grid: self.time_grid };
+        self.step_producer(pieces.into_iter().map(scan).map(ScanStep::Read).collect())
+    }
+
+    fn step_producer<'a>(&self, steps: Vec<ScanStep>) -> RowProducer<'a> {
         let view = self.clone();
-        // Rows are hidden individually, so counts per tick cannot be used.
-        let rounds = view.time_grid != TimeGrid::ALL && view.hidden.is_empty();
-        let ticks = if rounds { view.time_grid } else { TimeGrid::ALL };
-        let whole = !view.as_templates && !rounds || view.level_limits.is_some();
         Box::new(move |take| {
-            let waiting = pieces.into_iter().map(|piece| {
-                let pages = piece.reader.pages_in_groups(&view.selection, piece.groups());
-                let pages = if whole { pages } else { pages.with_time_grid(ticks) };
-                (piece, pages)
+            let scans = steps.iter().filter_map(|step| match step {
+                ScanStep::Read(scan) | ScanStep::Record(scan, _) => Some(scan),
+                ScanStep::Reuse { .. } => None,
             });
-            for (number, next) in (0..).zip(PrefetchedRanges { waiting, started: VecDeque::new() }) {
-                let (piece, pages) = next?;
-                if whole {
-                    for page in view.filter_pages(name_object_in_errors(&piece.name, pages)) {
-                        if take(RowBatch::Lines(page?)).is_break() {
-                            return Ok(());
-                        }
+            let waiting = scans.map(|scan| (scan.row_groups.name.clone(), view.open_scan(scan)));
+            let mut opened = (0..).zip(PrefetchedRanges { waiting, started: VecDeque::new() });
+            let mut read = |scan: &RowGroupScan, take: RowSink<'_>| match opened.next() {
+                Some((number, next)) => view.produce_scan(scan, next?.1, number, take),
+                None => Ok(ControlFlow::Continue(())),
+            };
+            for step in &steps {
+                let continues = match step {
+                    ScanStep::Read(scan) => read(scan, take)?.is_continue(),
+                    ScanStep::Reuse { partial, within } => {
+                        take(RowBatch::Partial(PartialEvent::Reuse { partial: &partial.encoded, within: *within }))
+                            .is_continue()
                     }
-                    continue;
-                }
-                let mut shown = VisibleRows::new(view.hidden.clone(), take);
-                let flow = templated_rows::produce_rows(pages, number, &mut |rows| shown.take(rows));
-                shown.ended()?;
-                if flow.map_err(in_object(&piece.name))?.is_break() {
-                    return Ok(());
+                    ScanStep::Record(scan, slot) => {
+                        let mut encoded = None;
+                        let continues = take(RowBatch::Partial(PartialEvent::Begin)).is_continue()
+                            && read(scan, take)?.is_continue()
+                            && take(RowBatch::Partial(PartialEvent::End(&mut encoded))).is_continue();
+                        encoded.into_iter().for_each(|encoded| slot.fill(encoded));
+                        continues
+                    }
+                };
+                if !continues {
+                    break;
                 }
             }
             Ok(())
         })
+    }
+
+    /// Returns the grid to which times are rounded, or `None` if rows are returned as whole lines.
+    fn stored_rows_grid(&self, scan: &RowGroupScan) -> Option<TimeGrid> {
+        // Rows are hidden individually, so counts per tick cannot be used.
+        let time_grid = if self.hidden.is_empty() { scan.time_grid } else { TimeGrid::ALL };
+        (self.level_limits.is_none() && (self.as_templates || time_grid != TimeGrid::ALL)).then_some(time_grid)
+    }
+
+    fn open_scan(&self, scan: &RowGroupScan) -> logs::LogPageIter {
+        let pages = scan.row_groups.pages(&LineSelection { range: scan.range, ..self.selection.clone() });
+        match self.stored_rows_grid(scan) {
+            Some(time_grid) => pages.with_time_grid(time_grid),
+            None => pages,
+        }
+    }
+
+    /// Passes the rows of a scan to `take`. `number` distinguishes the scans of a thread.
+    fn produce_scan(
+        &self,
+        scan: &RowGroupScan,
+        pages: logs::LogPageIter,
+        number: u32,
+        take: RowSink<'_>,
+    ) -> Result<ControlFlow<()>, SourceError> {
+        let name = &scan.row_groups.name;
+        if self.stored_rows_grid(scan).is_none() {
+            for page in self.filter_pages(name_object_in_errors(name, pages)) {
+                if take(RowBatch::Lines(page?)).is_break() {
+                    return Ok(ControlFlow::Break(()));
+                }
+            }
+            return Ok(ControlFlow::Continue(()));
+        }
+        let mut shown = VisibleRows::new(self.hidden.clone(), take);
+        let flow = templated_rows::produce_rows(pages, number, &mut |rows| shown.take(rows));
+        shown.ended()?;
+        Ok(flow.map_err(in_object(name))?)
     }
 }
 

@@ -6,7 +6,7 @@
 
 use crate::error::QueryError;
 use crate::promql_range_query::ClosedSource;
-use crate::promql_range_query::result_cache::SourceObjects;
+use crate::result_cache::SourceObjects;
 use crate::rows::federation::FederatedRows;
 use crate::rows::tenant_rows::TenantRows;
 use catalog::Catalog;

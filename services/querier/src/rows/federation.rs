@@ -12,8 +12,8 @@ use crate::promql_range_query::closed_range::ClosedRange;
 use crate::rows::series_partitions::MinSizeIter;
 use crate::rows::tenant_rows::TenantRows;
 use eval::source::{
-    LocalRows, LogSelection, LogSource, PageIter, PushdownPlan, RemoteResults, RemoteTasks, RowProducer, SelectHints,
-    SeriesIter, SeriesSource, SourceError, produce_pages,
+    LocalRows, LogSelection, LogSource, PageIter, PageScans, PushdownPlan, RemoteResults, RemoteTasks, RowProducer,
+    SelectHints, SeriesIter, SeriesSource, SourceError, produce_pages,
 };
 use futures::stream::{self, StreamExt, TryStreamExt};
 use model::{Exemplar, Labels, LabelsBuilder, Matcher, MetricMetadata, Signal, TenantId, TimeRange};
@@ -152,6 +152,10 @@ impl FederatedRows {
     fn count_series<'a>(&'a self, series: SeriesIter<'a>) -> SeriesIter<'a> {
         let least = series.size_hint().0;
         Box::new(MinSizeIter::new(least, self.counters.counting_series(self.budget.check_each(series))))
+    }
+
+    fn count_pages<'a>(&'a self, pages: PageIter<'a>) -> PageIter<'a> {
+        Box::new(self.budget.check_each(pages).inspect(|page| self.counters.count_page(page)))
     }
 
     fn wrap_producers<'a>(&'a self, runs: Vec<RowProducer<'a>>) -> Vec<RowProducer<'a>> {
@@ -391,7 +395,15 @@ impl LogSource for FederatedRows {
                 }))
             }
         };
-        Ok(Box::new(self.budget.check_each(pages).inspect(|page| self.counters.count_page(page))))
+        Ok(self.count_pages(pages))
+    }
+
+    fn select_scans(&self, selection: &LogSelection) -> Result<PageScans<'_>, SourceError> {
+        let Some(only) = self.single_tenant() else {
+            return Ok(Box::new(std::iter::once(LogSource::select(self, selection))));
+        };
+        let scans = self.budget.check_each(only.select_scans(selection)?);
+        Ok(Box::new(scans.map(|scan| Ok(self.count_pages(scan?)))))
     }
 
     /// With a single tenant, rows are returned as they are stored; with several, as lines.

@@ -79,8 +79,8 @@ impl<'t> VisibleRows<'t> {
     pub fn take(&mut self, rows: RowBatch<'_>) -> ControlFlow<()> {
         let page = match rows {
             RowBatch::Lines(page) => page,
-            // Counts are requested only if no rows are hidden.
-            RowBatch::Counted(counted) => return (self.sink)(RowBatch::Counted(counted)),
+            // These are requested only if no rows are hidden.
+            RowBatch::Counted(_) | RowBatch::Partial(_) => return (self.sink)(rows),
             RowBatch::Templated(part) => {
                 let times = part.times();
                 let (first, last) = (times.first().copied(), times.last().copied());
@@ -146,6 +146,7 @@ impl TenantRows {
                     limit: None,
                     cutoff: None,
                     time_grid: model::TimeGrid::ALL,
+                    partials: None,
                 };
                 for page in LogSource::select(self, &selection).map_err(failed)? {
                     see(&page.map_err(failed)?.labels);

@@ -65,7 +65,7 @@ impl<'b> TopLines<'b> {
         self.budget
     }
 
-    pub fn is_forward(&self) -> bool {
+    fn is_forward(&self) -> bool {
         self.order == LogDirection::Forward
     }
 
@@ -78,12 +78,6 @@ impl<'b> TopLines<'b> {
     fn last_time(&self) -> Option<(i64, usize)> {
         let last = if self.is_forward() { self.by_time.last_key_value() } else { self.by_time.first_key_value() };
         last.map(|(time, same)| (*time, same.len()))
-    }
-
-    /// Returns whether a line with this time can still be part of the result.
-    pub fn accepts_time(&self, time: i64) -> bool {
-        let is_needed = |(last, _)| if self.is_forward() { time <= last } else { time >= last };
-        self.count < self.limit || self.last_time().is_some_and(is_needed)
     }
 
     /// Returns the first time, in query order, from which on no line is needed; `None` while there are fewer than
@@ -188,7 +182,6 @@ fn build_candidate(row: &PipelineRow<'_>, page: &LogPage, order: ReceivedOrder, 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::TimeRange;
 
     /// Time and text of each row, in the order received. Each page has two of them, and pages are pushed in different
     /// orders.
@@ -204,10 +197,8 @@ mod tests {
             ROWS.iter().skip(number * 2).take(2).for_each(|(time, line)| page.push(*time, line, Labels::empty()));
             let mut row = PipelineRow::new(&[("app", "a")]);
             for at in 0..page.len() {
-                if TimeRange::ALL.contains(page.times[at]) && best.accepts_time(page.times[at]) {
-                    row.load(&page, at);
-                    best.push(&row, &page, at).expect("fits");
-                }
+                row.load(&page, at);
+                best.push(&row, &page, at).expect("fits");
             }
         }
         best.into_lines().into_iter().map(|line| (line.entry.time_ns, line.entry.line)).collect()

@@ -115,6 +115,43 @@ impl SampleAccumulator {
         }
     }
 
+    /// Adds the samples of an interval to the steps `first..=last`, as if they came after all others. `time` is any
+    /// time in the same windows. Returns the number of bytes allocated.
+    pub(super) fn merge_interval(&mut self, time: i64, state: &IntervalState, (first, last): (usize, usize)) -> usize {
+        match (self, state) {
+            (SampleAccumulator::Whole { counts, sums }, IntervalState::Whole { rows, sum }) => {
+                counts[first] += rows;
+                counts[last + 1] -= rows;
+                if !sums.is_empty() {
+                    sums[first] += sum;
+                    sums[last + 1] -= sum;
+                }
+            }
+            (SampleAccumulator::Sums(sums), IntervalState::Sum(other)) => {
+                sums[first..=last].iter_mut().for_each(|sum| merge_sums(sum, *other));
+            }
+            (SampleAccumulator::Means(means), IntervalState::Mean(other)) => {
+                means[first..=last].iter_mut().for_each(|mean| mean.merge(*other));
+            }
+            (SampleAccumulator::Extremes { max, best }, IntervalState::Extreme { best: other, .. }) => {
+                best[first..=last].iter_mut().for_each(|best| *best = pick_extreme(*max, *best, *other));
+            }
+            (SampleAccumulator::Edges { latest, edge }, IntervalState::Edge { edge: other, .. }) => {
+                edge[first..=last].iter_mut().for_each(|edge| *edge = pick_edge(*latest, *edge, *other));
+            }
+            (SampleAccumulator::Deviations(all), IntervalState::Deviation(other)) => {
+                all[first..=last].iter_mut().for_each(|deviation| deviation.merge(*other));
+            }
+            (SampleAccumulator::Samples(samples), IntervalState::Values(values)) => {
+                let before = samples.capacity();
+                samples.extend(values.iter().map(|value| (time, *value)));
+                return 16 * (samples.capacity() - before);
+            }
+            _ => debug_assert!(false, "the state is of another aggregation"),
+        }
+        0
+    }
+
     /// Returns whether an accumulator from another process belongs to this aggregation and number of steps.
     pub(super) fn is_compatible(&self, aggregation: &RangeAggregation, steps: usize) -> bool {
         let like = SampleAccumulator::new(aggregation, steps);
@@ -143,13 +180,7 @@ impl SampleAccumulator {
                 each(counts, others, |count, more| *count = count.wrapping_add(more));
                 each(sums, other_sums, |sum, more| *sum = sum.wrapping_add(more));
             }
-            (SampleAccumulator::Sums(sums), SampleAccumulator::Sums(others)) => {
-                each(sums, others, |sum, other| match (sum, other) {
-                    (Some(sum), Some(other)) => sum.merge(other),
-                    (sum @ None, other) => *sum = other,
-                    (Some(_), None) => {}
-                })
-            }
+            (SampleAccumulator::Sums(sums), SampleAccumulator::Sums(others)) => each(sums, others, merge_sums),
             (SampleAccumulator::Means(means), SampleAccumulator::Means(others)) => {
                 each(means, others, RunningMean::merge)
             }
@@ -251,6 +282,73 @@ impl SampleAccumulator {
             }
         }
         budget.check_cancelled()
+    }
+}
+
+/// The samples of one series within one interval of a partial result.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) enum IntervalState {
+    Whole { rows: i64, sum: i64 },
+    Sum(Option<KahanSum>),
+    Mean(RunningMean),
+    Extreme { max: bool, best: Option<f64> },
+    Edge { latest: bool, edge: Option<(i64, f64)> },
+    Deviation(RunningVariance),
+    Values(Vec<f64>),
+}
+
+impl IntervalState {
+    /// Returns the state without samples, or `None` if the aggregation needs the time of each sample.
+    pub(super) fn new(aggregation: &RangeAggregation) -> Option<IntervalState> {
+        Some(match SampleAccumulator::new(aggregation, 0) {
+            SampleAccumulator::Whole { .. } => IntervalState::Whole { rows: 0, sum: 0 },
+            SampleAccumulator::Sums(_) => IntervalState::Sum(None),
+            SampleAccumulator::Means(_) => IntervalState::Mean(RunningMean::default()),
+            SampleAccumulator::Extremes { max, .. } => IntervalState::Extreme { max, best: None },
+            SampleAccumulator::Edges { latest, .. } => IntervalState::Edge { latest, edge: None },
+            SampleAccumulator::Deviations(_) => IntervalState::Deviation(RunningVariance::default()),
+            SampleAccumulator::Samples(_) if aggregation.op == RangeOp::Quantile => IntervalState::Values(Vec::new()),
+            SampleAccumulator::Samples(_) => return None,
+        })
+    }
+
+    /// Adds a sample. Returns the number of bytes allocated.
+    #[inline]
+    pub(super) fn add(&mut self, time: i64, value: f64) -> usize {
+        match self {
+            IntervalState::Whole { rows, sum } => {
+                *rows += 1;
+                *sum += value as i64;
+            }
+            IntervalState::Sum(Some(sum)) => sum.add(value),
+            IntervalState::Sum(none) => *none = Some(KahanSum::new(value)),
+            IntervalState::Mean(mean) => mean.add(value),
+            IntervalState::Extreme { max, best } => *best = pick_extreme(*max, *best, Some(value)),
+            IntervalState::Edge { latest, edge } => *edge = pick_edge(*latest, *edge, Some((time, value))),
+            IntervalState::Deviation(deviation) => deviation.add(value),
+            IntervalState::Values(values) => {
+                let before = values.capacity();
+                values.push(value);
+                return 8 * (values.capacity() - before);
+            }
+        }
+        0
+    }
+
+    /// Adds rows. Only for aggregations that count rows.
+    pub(super) fn add_rows(&mut self, more: usize) {
+        debug_assert!(matches!(self, IntervalState::Whole { .. }));
+        if let IntervalState::Whole { rows, .. } = self {
+            *rows += more as i64;
+        }
+    }
+}
+
+fn merge_sums(sum: &mut Option<KahanSum>, other: Option<KahanSum>) {
+    match (sum, other) {
+        (Some(sum), Some(other)) => sum.merge(other),
+        (sum @ None, other) => *sum = other,
+        (Some(_), None) => {}
     }
 }
 

@@ -32,15 +32,21 @@ struct PushdownTask {
 }
 
 impl MetricEvaluation<'_> {
-    /// Encodes the task for other members. Returns `None` if the query text does not parse back to the same
-    /// aggregation.
-    pub(super) fn encode_task(&self, sampler: &RangeSampler<'_>) -> Option<Vec<u8>> {
-        let aggregation = MetricExpr::Range(Box::new(sampler.aggregation.clone()));
-        let query = format!("{aggregation:#}");
-        let is_same = matches!(parse(&query), Ok(LogqlExpr::Metric(read)) if read == aggregation);
-        let LogqlOptions { max_series, now, .. } = *self.options;
+    /// Encodes the task for other members. `query` is the [`RangeSampler::canonical_text`].
+    pub(super) fn encode_task(&self, sampler: &RangeSampler<'_>, query: String) -> Option<Vec<u8>> {
+        let LogqlOptions { max_series, now, caches_partials, .. } = *self.options;
         let task = PushdownTask { query, pushed: sampler.outer_grouping.cloned(), grid: self.grid, max_series, now };
-        is_same.then(|| postcard::to_stdvec(&task).ok()).flatten()
+        // Older members ignore what follows the task.
+        postcard::to_stdvec(&(task, caches_partials)).ok()
+    }
+}
+
+impl RangeSampler<'_> {
+    /// Returns the text of the range aggregation, if it parses back to the same aggregation.
+    pub(super) fn canonical_text(&self) -> Option<String> {
+        let aggregation = MetricExpr::Range(Box::new(self.aggregation.clone()));
+        let query = format!("{aggregation:#}");
+        matches!(parse(&query), Ok(LogqlExpr::Metric(read)) if read == aggregation).then_some(query)
     }
 }
 
@@ -72,14 +78,16 @@ pub fn evaluate_task(
     options: &LogqlOptions,
     emit: &mut dyn FnMut(Vec<u8>) -> Result<(), EvalError>,
 ) -> Result<(), LogqlError> {
-    let PushdownTask { query, pushed, grid, max_series, now } = postcard::from_bytes(task).map_err(invalid_message)?;
+    let (task, rest) = postcard::take_from_bytes(task).map_err(invalid_message)?;
+    let PushdownTask { query, pushed, grid, max_series, now } = task;
+    let caches_partials = postcard::from_bytes(rest).unwrap_or(false);
     let Ok(LogqlExpr::Metric(MetricExpr::Range(aggregation))) = parse(&query) else {
         return Err(invalid_message("the query is not a range aggregation"));
     };
     if grid.step < 1 || grid.steps as u64 > options.max_steps + ALIGNMENT_STEPS + 1 {
         return Err(invalid_message("the steps are out of range"));
     }
-    let options = LogqlOptions { max_series, now, ..options.clone() };
+    let options = LogqlOptions { max_series, now, caches_partials, ..options.clone() };
     let budget = EvalBudget::new(options.max_memory, &*options.is_cancelled)
         .with_shared_memory(options.shared_memory.as_deref());
     let evaluation = MetricEvaluation { source, grid, options: &options, budget: &budget };

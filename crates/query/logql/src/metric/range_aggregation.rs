@@ -1,7 +1,7 @@
 //! Evaluates range aggregations: turns rows into samples, and samples into one column for each series.
 
 use super::MetricEvaluation;
-use super::sample_collector::{SampleCollector, SeriesSet};
+use super::sample_collector::{SampleCollector, SeriesSet, StepWindows};
 use crate::ast::{GroupingClause, RangeAggregation, RangeOp, UnwrapConversion, UnwrapExpr};
 use crate::error::LogqlError;
 use crate::label_filter::CompiledLabelFilter;
@@ -54,6 +54,13 @@ impl MetricEvaluation<'_> {
         let (range, offset) = (aggregation.range, aggregation.offset);
         let first = self.grid.start.saturating_sub(offset).saturating_sub(range).saturating_add(1);
         let times = TimeRange::new(first, self.grid.end().saturating_sub(offset));
+        if self.grid.steps == 0 {
+            return Ok(SeriesSet::default());
+        }
+        let time_grid =
+            if sampler.needs_only_windows() { window_ticks(times, range, self.grid) } else { TimeGrid::ALL };
+        let query = sampler.canonical_text();
+        let partials = query.as_ref().and_then(|query| self.plan_partials(sampler, query, times, time_grid));
         let selection = LogSelection {
             matchers: aggregation.log.matchers.clone(),
             range: times,
@@ -62,15 +69,14 @@ impl MetricEvaluation<'_> {
             direction: LogDirection::Forward,
             limit: None,
             cutoff: None,
-            time_grid: if sampler.needs_only_windows() { window_ticks(times, range, self.grid) } else { TimeGrid::ALL },
+            time_grid,
+            partials: partials.as_ref().map(|plan| plan.spec.clone()),
         };
-        if self.grid.steps == 0 {
-            return Ok(SeriesSet::default());
-        }
         let MetricEvaluation { source, grid, options, budget } = *self;
-        let counting = SampleCollector { grid, options, budget, sampler, times };
+        let windows = StepWindows::new(aggregation, grid);
+        let counting = SampleCollector { grid, options, budget, sampler, times, windows, partials: partials.as_ref() };
         let as_templates = sampler.uses_columns();
-        let plan = match self.encode_task(sampler) {
+        let plan = match query.and_then(|query| self.encode_task(sampler, query)) {
             Some(task) => source.push_down(&selection, as_templates, &task)?,
             None => None,
         };
@@ -107,7 +113,7 @@ impl MetricEvaluation<'_> {
 }
 
 /// Returns the ticks at which all windows begin and end.
-fn window_ticks(times: TimeRange, range: i64, grid: StepGrid) -> TimeGrid {
+pub(super) fn window_ticks(times: TimeRange, range: i64, grid: StepGrid) -> TimeGrid {
     let (mut step, mut rest) = (range, if grid.steps > 1 { grid.step } else { 0 });
     while rest != 0 {
         (step, rest) = (rest, step % rest);
@@ -158,7 +164,7 @@ impl<'q> RangeSampler<'q> {
     }
 
     /// Returns whether only the windows that contain a row matter, and not its exact time.
-    fn needs_only_windows(&self) -> bool {
+    pub(super) fn needs_only_windows(&self) -> bool {
         let in_order = matches!(self.aggregation.op, RangeOp::First | RangeOp::Last | RangeOp::RateCounter);
         !in_order && (self.uses_columns() || !self.reads_lines())
     }

@@ -1,6 +1,7 @@
 //! Counts rows by series, in parallel, and merges the results.
 
 use super::accumulator::SampleAccumulator;
+use super::partials::{PartialPlan, PartialRecorder};
 use super::range_aggregation::RangeSampler;
 use super::templated_rows::TemplateCache;
 use crate::ast::RangeAggregation;
@@ -24,6 +25,8 @@ pub(super) struct SampleCollector<'c> {
     pub sampler: &'c RangeSampler<'c>,
     /// The times that any window contains.
     pub times: TimeRange,
+    pub windows: StepWindows,
+    pub partials: Option<&'c PartialPlan>,
 }
 
 /// The series found so far.
@@ -34,6 +37,8 @@ pub(super) struct SeriesSet {
     key: Vec<u8>,
     /// Bytes charged to the memory budget.
     charged: usize,
+    /// While this is set, it gets all samples, and their steps are its intervals.
+    pub recorder: Option<PartialRecorder>,
 }
 
 impl SampleCollector<'_> {
@@ -50,14 +55,30 @@ impl SampleCollector<'_> {
     pub(super) fn count_run(&self, visit: RowProducer<'_>) -> Result<SeriesSet, LogqlError> {
         let (mut set, mut cache, mut result) = (SeriesSet::default(), TemplateCache::default(), Ok(()));
         visit(&mut |rows| {
-            result = self.budget.check_cancelled().map_err(LogqlError::from).and_then(|()| match rows {
-                RowBatch::Lines(page) => self.count_page(&page, &mut set),
-                RowBatch::Counted(counted) => self.count_seconds(&counted, &mut set),
-                RowBatch::Templated(part) => self.count_templated_rows(part, &mut cache, &mut set),
-            });
+            result = self.count_batch(rows, &mut cache, &mut set);
             if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })?;
         result.map(|()| set)
+    }
+
+    fn count_batch(
+        &self,
+        rows: RowBatch<'_>,
+        cache: &mut TemplateCache,
+        set: &mut SeriesSet,
+    ) -> Result<(), LogqlError> {
+        self.budget.check_cancelled()?;
+        let collector = match self.partials.filter(|_| set.recorder.is_some()) {
+            Some(plan) => SampleCollector { times: plan.times, windows: plan.windows, ..*self },
+            None => *self,
+        };
+        match rows {
+            RowBatch::Lines(page) => collector.count_page(&page, set)?,
+            RowBatch::Counted(counted) => collector.count_seconds(&counted, set)?,
+            RowBatch::Templated(part) => collector.count_templated_rows(part, cache, set)?,
+            RowBatch::Partial(event) => self.handle_partial(event, set)?,
+        }
+        self.charge_recorded(set)
     }
 
     /// Merges the series of later rows.
@@ -101,9 +122,9 @@ impl SampleCollector<'_> {
         let mut page_series: Option<usize> = None;
         let plain =
             sampler.pipeline.only_filters_lines() && sampler.aggregation.unwrap.is_none() && page.metadata.is_empty();
-        let mut windows = self.windows();
+        let mut windows = self.windows;
         if plain && sampler.pipeline.is_empty() && !sampler.counts_bytes() {
-            return self.count_times(page, &mut windows, set);
+            return self.count_times(page, set);
         }
         let rows = sampler.pipeline.candidate_rows(page);
         for next in 0..rows.as_ref().map_or(page.len(), Vec::len) {
@@ -154,7 +175,7 @@ impl SampleCollector<'_> {
         StreamRowCounts { labels, counts }: &StreamRowCounts,
         set: &mut SeriesSet,
     ) -> Result<(), LogqlError> {
-        let (mut series, mut windows, mut rest) = (None, self.windows(), &counts[..]);
+        let (mut series, mut windows, mut rest) = (None, self.windows, &counts[..]);
         while !rest.is_empty() {
             let (seconds, steps) = windows.count_alike(rest.iter().map(|(time, _)| *time), self.times);
             let rows = rest[..seconds].iter().map(|(_, count)| *count as usize).sum();
@@ -164,19 +185,15 @@ impl SampleCollector<'_> {
                 Some(series) => series,
                 None => *series.insert(self.series_of_stream(labels, set)?),
             };
-            set.series[series].1.add_rows(rows, steps);
+            set.add_rows(series, rows, steps);
         }
         Ok(())
     }
 
     /// Adds rows for which only the time matters. Consecutive rows are mostly in the same windows and are added at
     /// once.
-    pub(super) fn count_times(
-        &self,
-        page: &LogPage,
-        windows: &mut StepWindows,
-        set: &mut SeriesSet,
-    ) -> Result<(), LogqlError> {
+    pub(super) fn count_times(&self, page: &LogPage, set: &mut SeriesSet) -> Result<(), LogqlError> {
+        let mut windows = self.windows;
         let mut series = None;
         let mut rest = &page.times[..];
         while !rest.is_empty() {
@@ -187,13 +204,9 @@ impl SampleCollector<'_> {
                 Some(series) => series,
                 None => *series.insert(self.series_of_stream(&page.labels, set)?),
             };
-            set.series[series].1.add_rows(count, steps);
+            set.add_rows(series, count, steps);
         }
         Ok(())
-    }
-
-    pub(super) fn windows(&self) -> StepWindows {
-        StepWindows::new(self.sampler.aggregation, self.grid)
     }
 
     /// Returns the series of a row.
@@ -239,6 +252,7 @@ impl SampleCollector<'_> {
 }
 
 /// Finds the steps whose windows contain a time.
+#[derive(Clone, Copy)]
 pub(super) struct StepWindows {
     grid: StepGrid,
     range: i64,
@@ -251,8 +265,18 @@ pub(super) struct StepWindows {
 
 impl StepWindows {
     pub(super) fn new(aggregation: &RangeAggregation, grid: StepGrid) -> StepWindows {
-        let RangeAggregation { range, offset, .. } = *aggregation;
-        StepWindows { grid, range, offset, same_steps: TimeRange::EMPTY, steps: (0, 0) }
+        StepWindows { offset: aggregation.offset, ..StepWindows::with_range(grid, aggregation.range) }
+    }
+
+    pub(super) fn with_range(grid: StepGrid, range: i64) -> StepWindows {
+        StepWindows { grid, range, offset: 0, same_steps: TimeRange::EMPTY, steps: (0, 0) }
+    }
+
+    /// Like `count_alike`, for sorted times.
+    pub(super) fn count_alike_sorted(&mut self, times: &[i64], within: TimeRange) -> (usize, Option<(usize, usize)>) {
+        let (_, steps) = self.count_alike(times.iter().copied().take(1), within);
+        let last = self.same_steps.max.min(within.max);
+        (if steps.is_some() { times.partition_point(|time| *time <= last).max(1) } else { 1 }, steps)
     }
 
     /// Returns how many of the first `times` are in the same windows, and the first and last step of these windows.
@@ -293,6 +317,16 @@ impl StepWindows {
 impl SeriesSet {
     /// Adds a sample to a series. Returns the number of bytes allocated, if any.
     pub(super) fn add_sample(&mut self, series: usize, time: i64, value: f64, steps: (usize, usize)) -> Option<usize> {
-        self.series[series].1.add(time, value, steps)
+        let Some(recorder) = &mut self.recorder else { return self.series[series].1.add(time, value, steps) };
+        recorder.add_sample(series, steps.0, time, value);
+        None
+    }
+
+    /// Adds rows to a series. Only for aggregations that count rows.
+    pub(super) fn add_rows(&mut self, series: usize, rows: usize, steps: (usize, usize)) {
+        match &mut self.recorder {
+            Some(recorder) => recorder.add_rows(series, steps.0, rows),
+            None => self.series[series].1.add_rows(rows, steps),
+        }
     }
 }

@@ -19,8 +19,6 @@ use std::rc::Rc;
 const MAX_CACHED_OUTCOMES: usize = 1 << 16;
 /// Largest number of value combinations that get an array for their outcomes.
 const TABLE: usize = 1 << 16;
-/// Largest number of value combinations whose rows are counted per window instead of one by one.
-const TALLIED: usize = 64;
 
 /// Caches the fields of templates and the outcomes of label combinations.
 #[derive(Default)]
@@ -28,7 +26,9 @@ pub(super) struct TemplateCache {
     group: Option<u64>,
     templates: HashMap<u32, Option<Rc<TemplateFields>>>,
     accepted_columns: HashMap<u32, bool>,
-    streams: HashMap<Labels, u32>,
+    /// Numbers the results of [`TemplateBlock::write_signature`].
+    signatures: HashMap<Vec<u8>, u32>,
+    /// By signature and the texts of a row.
     outcomes: HashMap<Vec<u8>, RowOutcome>,
     outcome_key: Vec<u8>,
 }
@@ -82,9 +82,7 @@ impl SampleCollector<'_> {
         };
         cache.select_group(part.template_group());
         let mut lines = Vec::new();
-        let mut shapes = part.templates().to_vec();
-        shapes.sort_unstable();
-        shapes.dedup();
+        let shapes = distinct_templates(part.templates());
         let mut coded: HashMap<u32, Rc<TextColumn>> = HashMap::new();
         for shape in shapes {
             self.budget.check_cancelled()?;
@@ -119,7 +117,7 @@ impl SampleCollector<'_> {
         let FragmentMatches { matched, undecided } = filter.with_sieve(sift).transpose()?.unwrap_or_default();
         let mut page = LogPage::new(part.labels().clone());
         page.times.extend(matched.iter().map(|row| part.times()[*row]));
-        self.count_times(&page, &mut self.windows(), set)?;
+        self.count_times(&page, set)?;
         if undecided.is_empty() { Ok(()) } else { self.count_page(&part.read_lines(&undecided)?, set) }
     }
 
@@ -133,49 +131,43 @@ impl SampleCollector<'_> {
         set: &mut SeriesSet,
         lines: &mut Vec<usize>,
     ) -> Result<(), LogqlError> {
-        let stream = cache.stream_number(part.labels());
-        let labels: Vec<(&str, &str)> = part.labels().iter().collect();
+        let signature = cache.signature(block, part.labels(), self.sampler);
         let (times, shapes) = (part.times(), part.templates());
         let mut table = vec![RowOutcome::Unknown; block.combination_count()];
         // If only the number of rows matters, the rows of a combination are added at once.
-        let is_tallied = self.sampler.only_counts() && (1..=TALLIED).contains(&table.len());
-        let mut tally = vec![0; if is_tallied { table.len() } else { 0 }];
-        let (mut windows, mut from) = (self.windows(), 0);
+        let mut tally = (self.sampler.only_counts() && !table.is_empty()).then(|| RowTally::new(table.len()));
+        let mut outcome_of = |row: usize, set: &mut SeriesSet| -> Result<RowOutcome, LogqlError> {
+            match block.combination_index(row).and_then(|place| table.get_mut(place)) {
+                Some(known) if *known != RowOutcome::Unknown => Ok(*known),
+                known => {
+                    let outcome = self.row_outcome(part, block, row, signature, cache, set)?;
+                    known.into_iter().for_each(|known| *known = outcome);
+                    Ok(outcome)
+                }
+            }
+        };
+        let (mut windows, mut from) = (self.windows, 0);
         while from < times.len() {
             self.budget.check_cancelled()?;
-            let (count, steps) = windows.count_alike(times[from..].iter().copied(), self.times);
+            let (count, steps) = windows.count_alike_sorted(&times[from..], self.times);
             let rows = from..from + count;
             from += count;
             let Some(steps) = steps else { continue };
-            if is_tallied {
-                block.tally_rows(rows.clone(), shape, shapes, &mut tally);
-                for place in 0..tally.len() {
-                    let count = std::mem::take(&mut tally[place]);
-                    let mut own = rows
-                        .clone()
-                        .filter(|row| shapes[*row] == shape && block.combination_index(*row) == Some(place));
-                    if count > 0 && table[place] == RowOutcome::Unknown {
-                        let Some(row) = own.clone().next() else { continue };
-                        table[place] = self.row_outcome(block, row, times[row], &labels, stream, cache, set)?;
-                    }
-                    match table[place] {
-                        RowOutcome::Sample(series, _) if count > 0 => set.series[series].1.add_rows(count, steps),
-                        RowOutcome::NeedsLine if count > 0 => lines.extend(&mut own),
-                        _ => {}
+            let own_rows = rows.clone().filter(|row| shapes[*row] == shape);
+            if let Some(tally) = &mut tally {
+                block.tally_rows(rows, shape, shapes, tally);
+                for (row, count) in tally.drain() {
+                    let is_alike = |other: &usize| block.combination_index(*other) == block.combination_index(row);
+                    match outcome_of(row, set)? {
+                        RowOutcome::Unknown | RowOutcome::Dropped => {}
+                        RowOutcome::NeedsLine => lines.extend(own_rows.clone().filter(is_alike)),
+                        RowOutcome::Sample(series, _) => set.add_rows(series, count, steps),
                     }
                 }
                 continue;
             }
-            for row in rows.filter(|row| shapes[*row] == shape) {
-                let place = block.combination_index(row).filter(|place| *place < table.len());
-                let mut outcome = place.map_or(RowOutcome::Unknown, |place| table[place]);
-                if outcome == RowOutcome::Unknown {
-                    outcome = self.row_outcome(block, row, times[row], &labels, stream, cache, set)?;
-                    if let Some(place) = place {
-                        table[place] = outcome;
-                    }
-                }
-                match outcome {
+            for row in own_rows {
+                match outcome_of(row, set)? {
                     RowOutcome::Unknown | RowOutcome::Dropped => {}
                     RowOutcome::NeedsLine => lines.push(row),
                     RowOutcome::Sample(series, value) => match block.row_sample(row, value) {
@@ -193,26 +185,26 @@ impl SampleCollector<'_> {
     }
 
     /// Returns the outcome of the stages for rows with the same labels as this one.
-    #[allow(clippy::too_many_arguments)] // called once, above
+    #[inline(never)]
     fn row_outcome(
         &self,
+        part: &dyn TemplatedRows,
         block: &TemplateBlock<'_>,
         row: usize,
-        time: i64,
-        labels: &[(&str, &str)],
-        stream: u32,
+        signature: u32,
         cache: &mut TemplateCache,
         set: &mut SeriesSet,
     ) -> Result<RowOutcome, LogqlError> {
         let sampler = self.sampler;
-        block.write_key(row, stream, &mut cache.outcome_key);
+        block.write_key(row, signature, &mut cache.outcome_key);
         if let Some(outcome) = cache.outcomes.get(&cache.outcome_key) {
             return Ok(*outcome);
         }
         self.budget.check_cancelled()?;
         let Some(parser) = sampler.pipeline.leading_parser() else { return Ok(RowOutcome::NeedsLine) };
-        let mut parsed = PipelineRow::new(labels);
-        parsed.load_line(time, "");
+        let labels: Vec<(&str, &str)> = part.labels().iter().collect();
+        let mut parsed = PipelineRow::new(&labels);
+        parsed.load_line(part.times()[row], "");
         for (field, text) in block.template.fields.iter().zip(block.row_texts(row)) {
             match text {
                 Some(text) => {
@@ -230,10 +222,10 @@ impl SampleCollector<'_> {
             None => RowOutcome::Dropped,
             Some(value) => RowOutcome::Sample(self.series_of_row(&parsed, set)?, value),
         };
-        if cache.outcomes.len() >= MAX_CACHED_OUTCOMES {
-            cache.outcomes.clear();
+        // A row with an error keeps all labels of its stream, also those that the signature lacks.
+        if !parsed.has_error() {
+            cache.outcomes.insert(cache.outcome_key.clone(), outcome);
         }
-        cache.outcomes.insert(cache.outcome_key.clone(), outcome);
         Ok(outcome)
     }
 }
@@ -247,13 +239,15 @@ impl TemplateCache {
         }
     }
 
-    fn stream_number(&mut self, labels: &Labels) -> u32 {
-        if let Some(number) = self.streams.get(labels) {
-            return *number;
+    /// Returns a number for all that the outcomes of a block's rows depend on, besides their texts.
+    fn signature(&mut self, block: &TemplateBlock<'_>, stream: &Labels, sampler: &RangeSampler<'_>) -> u32 {
+        if self.outcomes.len() + self.signatures.len() >= MAX_CACHED_OUTCOMES {
+            self.outcomes.clear();
+            self.signatures.clear();
         }
-        let number = self.streams.len() as u32;
-        self.streams.insert(labels.clone(), number);
-        number
+        block.write_signature(stream, sampler, &mut self.outcome_key);
+        let next = self.signatures.len() as u32;
+        *self.signatures.entry_ref(self.outcome_key.as_slice()).or_insert(next)
     }
 
     /// Returns the fields of a template; `None` if the parser may find other fields in some rows of the part.
@@ -286,6 +280,48 @@ impl TemplateCache {
         }
         Ok(Some(fields))
     }
+}
+
+/// Counts rows by their combination of codes.
+struct RowTally {
+    counts: Vec<usize>,
+    /// Each combination that has rows, and the first of them.
+    first_rows: Vec<(usize, usize)>,
+}
+
+impl RowTally {
+    fn new(combinations: usize) -> RowTally {
+        RowTally { counts: vec![0; combinations], first_rows: Vec::new() }
+    }
+
+    #[inline]
+    fn add(&mut self, combination: usize, row: usize) {
+        if self.counts[combination] == 0 {
+            self.first_rows.push((combination, row));
+        }
+        self.counts[combination] += 1;
+    }
+
+    /// Removes all rows. Returns one row and the count of each combination.
+    fn drain(&mut self) -> impl Iterator<Item = (usize, usize)> {
+        self.first_rows.drain(..).map(|(combination, row)| (row, std::mem::take(&mut self.counts[combination])))
+    }
+}
+
+/// Returns each template number once, ascending.
+fn distinct_templates(templates: &[u32]) -> Vec<u32> {
+    let mut distinct = Vec::new();
+    for alike in templates.chunk_by(|a, b| a == b) {
+        if let Err(position) = distinct.binary_search(&alike[0]) {
+            distinct.insert(position, alike[0]);
+        }
+    }
+    distinct
+}
+
+fn push_text(key: &mut Vec<u8>, text: &str) {
+    key.extend_from_slice(&(text.len() as u32).to_le_bytes());
+    key.extend_from_slice(text.as_bytes());
 }
 
 /// Samples are parsed without paths: objects, arrays and null, which only paths return as text, are no numbers anyway.
@@ -350,14 +386,18 @@ impl<'b> TemplateBlock<'b> {
     }
 
     /// Counts the rows of a template by code combination.
-    fn tally_rows(&self, rows: Range<usize>, shape: u32, shapes: &[u32], tally: &mut [usize]) {
+    fn tally_rows(&self, rows: Range<usize>, shape: u32, shapes: &[u32], tally: &mut RowTally) {
         let Some(only) = &self.only_column else {
-            let places = rows.filter(|row| shapes[*row] == shape).filter_map(|row| self.combination_index(row));
-            return places.for_each(|place| tally[place] += 1);
+            for row in rows.filter(|row| shapes[*row] == shape) {
+                self.combination_index(row).into_iter().for_each(|place| tally.add(place, row));
+            }
+            return;
         };
         let none = only.len();
-        for (code, of) in only.codes[rows.clone()].iter().zip(&shapes[rows]) {
-            tally[(*code as usize).min(none)] += usize::from(*of == shape);
+        for (row, (code, of)) in rows.clone().zip(only.codes[rows.clone()].iter().zip(&shapes[rows])) {
+            if *of == shape {
+                tally.add((*code as usize).min(none), row);
+            }
         }
     }
 
@@ -384,17 +424,32 @@ impl<'b> TemplateBlock<'b> {
         })
     }
 
-    /// Writes the cache key of a row: everything that its outcome depends on.
-    fn write_key(&self, row: usize, stream: u32, key: &mut Vec<u8>) {
+    /// Writes the fields, and the stream labels that the query uses. Streams that differ only in other labels share
+    /// their outcomes.
+    fn write_signature(&self, stream: &Labels, sampler: &RangeSampler<'_>, key: &mut Vec<u8>) {
         key.clear();
-        key.extend_from_slice(&stream.to_le_bytes());
+        key.extend_from_slice(&self.template.fields.len().to_le_bytes());
         let sample = self.samples.as_ref().map(|(at, _)| *at);
-        for (at, (field, text)) in self.template.fields.iter().zip(self.row_texts(row)).enumerate() {
-            key.push(u8::from(field.quoted) | u8::from(text.is_some()) << 1 | u8::from(sample == Some(at)) << 2);
-            for text in [field.name.as_str(), text.unwrap_or(&field.constant)] {
-                key.extend_from_slice(&(text.len() as u32).to_le_bytes());
-                key.extend_from_slice(text.as_bytes());
-            }
+        for (at, field) in self.template.fields.iter().enumerate() {
+            key.push(
+                u8::from(field.quoted) | u8::from(field.column.is_some()) << 1 | u8::from(sample == Some(at)) << 2,
+            );
+            push_text(key, &field.name);
+            push_text(key, &field.constant);
+        }
+        for (name, value) in stream.iter().filter(|(name, _)| sampler.pipeline.wants_label(name)) {
+            push_text(key, name);
+            push_text(key, value);
+        }
+    }
+
+    /// Writes the cache key of a row: everything that its outcome depends on.
+    fn write_key(&self, row: usize, signature: u32, key: &mut Vec<u8>) {
+        key.clear();
+        key.extend_from_slice(&signature.to_le_bytes());
+        for text in self.row_texts(row) {
+            key.push(u8::from(text.is_some()));
+            push_text(key, text.unwrap_or_default());
         }
     }
 

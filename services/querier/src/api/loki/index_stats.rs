@@ -76,6 +76,7 @@ fn for_each_page(
         limit: sample,
         cutoff: None,
         time_grid: model::TimeGrid::ALL,
+        partials: None,
     };
     let from_source = |e: eval::source::SourceError| QueryError::new(e.reason, e.text);
     let mut left = sample.unwrap_or(usize::MAX);

@@ -7,7 +7,6 @@ use crate::api::{json, prometheus_json};
 use crate::error::QueryError;
 use crate::execution::request_scope::parse_in_scope;
 use crate::execution::{self, QueryContext, QueryOptions};
-use axum::http::header;
 use axum::response::Response;
 use eval::value::QueryAnnotations;
 use std::ops::Deref;
@@ -61,14 +60,6 @@ impl PrometheusRequest {
         let ((answer, mut warnings), missing) = execution::run_query(&self.querier, admitted, options, work).await?;
         missing.into_iter().for_each(|text| warnings.add_warning(text));
         Ok((answer, warnings))
-    }
-}
-
-impl PrometheusRequest {
-    /// Whether `Cache-Control: no-store` forbids cached results.
-    pub fn forbids_cached_results(&self) -> bool {
-        let values = self.headers.get_all(header::CACHE_CONTROL).iter().filter_map(|value| value.to_str().ok());
-        values.flat_map(|value| value.split(',')).any(|word| word.trim().eq_ignore_ascii_case("no-store"))
     }
 }
 

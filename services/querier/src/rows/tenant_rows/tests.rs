@@ -2,6 +2,7 @@
 //! order they arrive.
 
 mod aggregated;
+mod cached;
 mod deleted;
 mod head_parts;
 mod held;
@@ -382,6 +383,7 @@ fn rows_are_counted_per_tick_without_reading_times() {
             limit,
             cutoff: horizon,
             time_grid: ticks,
+            partials: None,
         };
         let mut all = (0, 0);
         for visit in everywhere.select_rows(&selection, false, 1).expect("rows") {
@@ -391,7 +393,7 @@ fn rows_are_counted_per_tick_without_reading_times() {
                         all.0 += counted.counts.iter().map(|(_, count)| *count as usize).sum::<usize>()
                     }
                     RowBatch::Lines(page) => all.1 += page.len(),
-                    RowBatch::Templated(_) => panic!("nobody asked for columns"),
+                    RowBatch::Templated(_) | RowBatch::Partial(_) => panic!("nobody asked for these"),
                 }
                 std::ops::ControlFlow::Continue(())
             };
@@ -522,7 +524,11 @@ proptest! {
         spread_lines(&world, shards, &all, &mut chance);
         let _within = RUNTIME.enter();
         world.add_queriers(&works);
-        let options = logql::LogqlOptions { spare_threads: Arc::new(|| Some(Box::new(()))), ..logql::LogqlOptions::default() };
+        let options = logql::LogqlOptions {
+            spare_threads: Arc::new(|| Some(Box::new(()))),
+            parallel_after: std::time::Duration::ZERO,
+            ..logql::LogqlOptions::default()
+        };
         let (everywhere, one_place) = (world.tenant_rows(), single_log_source(&all));
         let (start, end, step) = (start * SECOND, (start + 8 * step) * SECOND, step * SECOND);
         let mut excused = 0;

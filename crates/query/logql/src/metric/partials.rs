@@ -1,0 +1,299 @@
+//! Partial results of rows that never change, which a source can cache for later queries.
+//!
+//! A partial result has one *cell* for each series and interval of an absolute time grid. Each window of the query
+//! consists of whole intervals, so the cells do not depend on where the query starts and ends. The only window of an
+//! instant query moves with each refresh; the source passes the rows of the intervals that it cuts separately.
+
+use super::MetricEvaluation;
+use super::accumulator::IntervalState;
+use super::range_aggregation::{RangeSampler, window_ticks};
+use super::sample_collector::{SampleCollector, SeriesSet, StepWindows};
+use crate::ast::{FormatValue, PipelineStage, RangeAggregation};
+use crate::error::LogqlError;
+use eval::EvalError;
+use eval::column::StepGrid;
+use eval::source::{PartialEvent, PartialSpec, SourceError};
+use hashbrown::HashMap;
+use model::{PackedLabels, Reason, TimeGrid, TimeRange};
+use serde::{Deserialize, Serialize};
+
+const SECOND: i64 = 1_000_000_000;
+const MINUTE: i64 = 60 * SECOND;
+/// More intervals make the partial results of instant queries larger, fewer leave more rows at the ends of the window.
+const INTERVALS_PER_INSTANT_WINDOW: i64 = 30;
+/// With shorter intervals, nearly every row would have a cell of its own.
+const MAX_INTERVALS_PER_STEP: i64 = 64;
+/// Queries with times or durations beyond this are not cached, so that no arithmetic on their ticks overflows.
+const MAX_NANOS: i64 = i64::MAX / 2;
+/// Larger partial results are not offered to the source.
+const MAX_RECORDED_BYTES: usize = 16 << 20;
+
+/// How the rows of one range aggregation are divided into intervals.
+pub(super) struct PartialPlan {
+    pub spec: PartialSpec,
+    /// Has one step for each interval that the query touches.
+    pub windows: StepWindows,
+    /// The times of these intervals, from the start of the query.
+    pub times: TimeRange,
+    /// The number of the first interval. Interval `n` ends at the `n`th tick after the grid's phase.
+    first_interval: i64,
+    empty_state: IntervalState,
+}
+
+impl MetricEvaluation<'_> {
+    /// Returns `None` if partial results must not be cached, or if that would not pay. `query` is the
+    /// [`RangeSampler::canonical_text`], `times` are those of all windows, and `time_grid` is the one of the selection.
+    pub(super) fn plan_partials(
+        &self,
+        sampler: &RangeSampler<'_>,
+        query: &str,
+        times: TimeRange,
+        time_grid: TimeGrid,
+    ) -> Option<PartialPlan> {
+        let RangeAggregation { range, ref log, .. } = *sampler.aggregation;
+        let step = self.grid.step;
+        let is_moderate = [times.min, times.max, range, step].iter().all(|time| time.unsigned_abs() < MAX_NANOS as u64);
+        if !self.options.caches_partials || !is_moderate || log.stages.iter().any(may_read_clock) {
+            return None;
+        }
+        let is_instant = self.grid.steps == 1;
+        let intervals = match is_instant {
+            true => instant_intervals(range),
+            // Rows between the windows are not evaluated, so each interval is reduced to its window below.
+            false if range < step => TimeGrid { step, phase: times.max.rem_euclid(step) },
+            false => window_ticks(times, range, self.grid),
+        };
+        if !is_instant && step / intervals.step > MAX_INTERVALS_PER_STEP {
+            return None;
+        }
+        let length = if is_instant { intervals.step } else { intervals.step.min(range) };
+        let first = intervals.next_tick(times.min);
+        let last = intervals.next_tick(times.max);
+        let key = (query, sampler.outer_grouping, intervals.step, intervals.phase, length);
+        Some(PartialPlan {
+            spec: PartialSpec {
+                key: postcard::to_stdvec(&key).ok()?.into(),
+                intervals,
+                time_grid: if is_instant && sampler.needs_only_windows() { intervals } else { time_grid },
+            },
+            windows: StepWindows::with_range(StepGrid::range(first, last, intervals.step), length),
+            times: TimeRange::new(times.min, last),
+            first_interval: (first - intervals.phase) / intervals.step,
+            empty_state: IntervalState::new(sampler.aggregation)?,
+        })
+    }
+}
+
+/// Returns intervals of whole minutes or seconds, for which row groups have row counts.
+fn instant_intervals(range: i64) -> TimeGrid {
+    let length = range / INTERVALS_PER_INSTANT_WINDOW;
+    let unit = if length >= MINUTE { MINUTE } else { SECOND };
+    TimeGrid { step: (length / unit).max(1) * unit, phase: 0 }
+}
+
+/// Returns whether a template of the stage names `now`, or `date`, which falls back to the current time.
+fn may_read_clock(stage: &PipelineStage) -> bool {
+    let names_clock =
+        |text: &str| text.split(|c: char| !c.is_alphanumeric()).any(|word| matches!(word, "now" | "date"));
+    match stage {
+        PipelineStage::LineFormat(text) => names_clock(text),
+        PipelineStage::LabelFormat(formats) => {
+            formats.iter().any(|format| matches!(&format.value, FormatValue::Template(text) if names_clock(text)))
+        }
+        _ => false,
+    }
+}
+
+/// Collects the cells of the rows between [`PartialEvent::Begin`] and [`PartialEvent::End`].
+pub(super) struct PartialRecorder {
+    empty_state: IntervalState,
+    cells: Vec<RecordedCell>,
+    /// The position in `cells`, by series and interval.
+    positions: HashMap<(usize, usize), usize>,
+    /// For each series, the position of the cell that was used last. The next row is mostly in the same interval.
+    last_positions: Vec<usize>,
+    /// Bytes that states have allocated.
+    state_bytes: usize,
+    /// Bytes charged to the memory budget.
+    charged: usize,
+    /// False once cells were dropped to save memory.
+    is_complete: bool,
+}
+
+struct RecordedCell {
+    series: usize,
+    /// Counted from the first interval of the query.
+    interval: usize,
+    state: IntervalState,
+}
+
+/// A partial result is a sequence of these.
+#[derive(Serialize, Deserialize)]
+struct EncodedCell<'c, S> {
+    /// Series are numbered in the order of their first cells.
+    series: usize,
+    /// The packed labels, in the first cell of a series.
+    labels: Option<&'c [u8]>,
+    interval: i64,
+    state: S,
+}
+
+impl PartialRecorder {
+    fn new(plan: &PartialPlan) -> PartialRecorder {
+        PartialRecorder {
+            empty_state: plan.empty_state.clone(),
+            cells: Vec::new(),
+            positions: HashMap::new(),
+            last_positions: Vec::new(),
+            state_bytes: 0,
+            charged: 0,
+            is_complete: true,
+        }
+    }
+
+    pub(super) fn add_sample(&mut self, series: usize, interval: usize, time: i64, value: f64) {
+        self.state_bytes += self.state(series, interval).add(time, value);
+    }
+
+    pub(super) fn add_rows(&mut self, series: usize, interval: usize, rows: usize) {
+        self.state(series, interval).add_rows(rows);
+    }
+
+    fn state(&mut self, series: usize, interval: usize) -> &mut IntervalState {
+        if self.last_positions.len() <= series {
+            self.last_positions.resize(series + 1, usize::MAX);
+        }
+        let position = &mut self.last_positions[series];
+        if self.cells.get(*position).is_none_or(|cell| cell.interval != interval) {
+            *position = *self.positions.entry((series, interval)).or_insert_with(|| {
+                self.cells.push(RecordedCell { series, interval, state: self.empty_state.clone() });
+                self.cells.len() - 1
+            });
+        }
+        &mut self.cells[*position].state
+    }
+
+    fn memory_bytes(&self) -> usize {
+        let positions = self.positions.allocation_size() + size_of::<usize>() * self.last_positions.capacity();
+        size_of::<RecordedCell>() * self.cells.capacity() + positions + self.state_bytes
+    }
+
+    fn encode(&self, plan: &PartialPlan, set: &SeriesSet) -> Result<Vec<u8>, postcard::Error> {
+        let mut out = Vec::new();
+        let mut numbers = HashMap::new();
+        for RecordedCell { series, interval, state } in &self.cells {
+            let next = numbers.len();
+            let number = *numbers.entry(*series).or_insert(next);
+            let labels = (number == next).then(|| set.series[*series].0.packed());
+            let interval = plan.first_interval + *interval as i64;
+            out = postcard::to_extend(&EncodedCell { series: number, labels, interval, state }, out)?;
+        }
+        Ok(out)
+    }
+}
+
+impl SampleCollector<'_> {
+    pub(super) fn handle_partial(&self, event: PartialEvent<'_>, set: &mut SeriesSet) -> Result<(), LogqlError> {
+        let plan = self.partials.ok_or_else(|| invalid_partial("the query did not ask for it"))?;
+        match event {
+            PartialEvent::Reuse { partial, within } => return self.merge_partial(plan, partial, within, set),
+            PartialEvent::Begin => set.recorder = Some(PartialRecorder::new(plan)),
+            PartialEvent::End(partial) => {
+                let recorder = set.recorder.take().ok_or_else(|| invalid_partial("it has not begun"))?;
+                *partial = recorder.is_complete.then(|| recorder.encode(plan, set).ok()).flatten();
+                self.merge_recorded(plan, recorder, set)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Charges the memory of recorded cells. If they need too much, the query continues without a partial result.
+    pub(super) fn charge_recorded(&self, set: &mut SeriesSet) -> Result<(), LogqlError> {
+        let (Some(plan), Some(recorder)) = (self.partials, &mut set.recorder) else { return Ok(()) };
+        let bytes = recorder.memory_bytes().max(recorder.charged);
+        let max_bytes = MAX_RECORDED_BYTES.min(self.budget.limit() / 16);
+        if bytes <= max_bytes && self.budget.charge(bytes - recorder.charged).is_ok() {
+            recorder.charged = bytes;
+            return Ok(());
+        }
+        let full = std::mem::replace(recorder, PartialRecorder { is_complete: false, ..PartialRecorder::new(plan) });
+        self.merge_recorded(plan, full, set)
+    }
+
+    fn merge_recorded(
+        &self,
+        plan: &PartialPlan,
+        recorder: PartialRecorder,
+        set: &mut SeriesSet,
+    ) -> Result<(), LogqlError> {
+        self.budget.release(recorder.charged);
+        let mut windows = self.windows;
+        for RecordedCell { series, interval, state } in recorder.cells {
+            self.merge_cell(series, plan.end_of(plan.first_interval + interval as i64), &state, &mut windows, set)?;
+        }
+        Ok(())
+    }
+
+    /// Merges the cells whose intervals end `within` a range.
+    fn merge_partial(
+        &self,
+        plan: &PartialPlan,
+        mut partial: &[u8],
+        within: TimeRange,
+        set: &mut SeriesSet,
+    ) -> Result<(), LogqlError> {
+        let mut windows = self.windows;
+        // Series are added with their first merged cell, so that others do not count towards the limit.
+        let mut all_series: Vec<(&[u8], Option<usize>)> = Vec::new();
+        while !partial.is_empty() {
+            let cell: EncodedCell<'_, IntervalState>;
+            (cell, partial) = postcard::take_from_bytes(partial).map_err(invalid_partial)?;
+            all_series.extend(cell.labels.map(|labels| (labels, None)));
+            let end = plan.end_of(cell.interval);
+            if !within.contains(end) {
+                continue;
+            }
+            let series = match all_series.get_mut(cell.series) {
+                Some((_, Some(series))) => *series,
+                Some((labels, series)) => {
+                    let labels = PackedLabels::parse(labels).ok_or_else(|| invalid_partial("malformed labels"))?;
+                    *series.insert(self.find_or_add_series(&labels.iter().collect::<Vec<_>>(), set)?)
+                }
+                None => return Err(invalid_partial("unknown series")),
+            };
+            self.merge_cell(series, end, &cell.state, &mut windows, set)?;
+        }
+        Ok(())
+    }
+
+    /// Adds the samples of the interval that ends at `end` to the windows that contain them.
+    fn merge_cell(
+        &self,
+        series: usize,
+        end: i64,
+        state: &IntervalState,
+        windows: &mut StepWindows,
+        set: &mut SeriesSet,
+    ) -> Result<(), LogqlError> {
+        self.budget.check_cancelled()?;
+        // The last interval of an instant query may end after its window. It then has no later rows.
+        let time = end.min(self.times.max);
+        let Some(steps) = windows.steps_of(time) else { return Ok(()) };
+        match set.series[series].1.merge_interval(time, state, steps) {
+            0 => Ok(()),
+            bytes => self.charge(bytes, set),
+        }
+    }
+}
+
+impl PartialPlan {
+    fn end_of(&self, interval: i64) -> i64 {
+        interval.saturating_mul(self.spec.intervals.step).saturating_add(self.spec.intervals.phase)
+    }
+}
+
+/// Partial results never leave the process, so the client is not at fault.
+fn invalid_partial(why: impl std::fmt::Display) -> LogqlError {
+    let text = format!("cannot use a partial result of a range aggregation: {why}");
+    EvalError::Source(SourceError { reason: Reason::Internal, text }).into()
+}

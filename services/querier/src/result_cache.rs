@@ -1,0 +1,238 @@
+//! Caches results in memory, within `querier.results`. Entries do not expire.
+//!
+//! - Answers of PromQL range queries for past days, with the names of the objects that they were computed from. The
+//!   caller ([`crate::promql_range_query`]) uses an entry only if these are still the current objects.
+//! - Partial results of LogQL metric queries for row groups, which never change ([`crate::log_rows::partial_cache`]).
+
+use crate::settings::QuerierSettings;
+use eval::value::{QueryAnnotations, SeriesPoints};
+use model::{TenantId, TimeRange};
+use quick_cache::Weighter;
+use quick_cache::sync::Cache;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use telemetry::Exposition;
+
+/// For each tenant, the names of the objects that have all rows of a range, oldest first, followed by the delete
+/// requests that hide some.
+pub type SourceObjects = Vec<Vec<String>>;
+
+/// What the answer for a day depends on, besides the rows.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct DayKey {
+    pub query: Arc<QueryKey>,
+    /// Days since 1970-01-01 in UTC.
+    pub day: i64,
+}
+
+/// What all days of a query have in common. Times are milliseconds.
+#[derive(Debug, PartialEq, Eq, Hash)]
+pub struct QueryKey {
+    /// All tenants, as the request names them.
+    pub tenants: String,
+    /// The query as [`promql::Expr`] is displayed.
+    pub text: String,
+    pub step: i64,
+    /// The time of each step modulo `step`.
+    pub phase: i64,
+    pub lookback: i64,
+    pub experimental: bool,
+    pub delayed_name_removal: bool,
+}
+
+/// All or some steps of one day.
+#[derive(Debug)]
+pub struct CachedDay {
+    /// The times of the first and last step.
+    pub first: i64,
+    pub last: i64,
+    pub objects: SourceObjects,
+    pub series: Vec<SeriesPoints>,
+    pub warnings: QueryAnnotations,
+    /// The query as the client wrote it. Annotations refer to positions in it.
+    pub query_text: String,
+}
+
+impl CachedDay {
+    fn size(&self) -> usize {
+        let names: usize = self.objects.iter().flatten().map(|name| name.len() + 24).sum();
+        let texts = self.warnings.warnings.iter().chain(&self.warnings.infos);
+        let series: usize = self.series.iter().map(series_bytes).sum();
+        names
+            + texts.map(|text| text.len() + 24).sum::<usize>()
+            + series
+            + self.query_text.len()
+            + size_of::<CachedDay>()
+    }
+}
+
+/// Returns the bytes of a series and its labels.
+pub fn series_bytes(series: &SeriesPoints) -> usize {
+    series.size() + series.labels.as_ref().map_or(0, |labels| labels.packed().len())
+}
+
+/// What the partial results of a LogQL range aggregation depend on, besides the rows.
+#[derive(Debug, PartialEq, Eq, Hash)]
+pub struct PartialQueryKey {
+    pub tenant: TenantId,
+    /// See [`eval::source::PartialSpec::key`].
+    pub aggregation: Arc<[u8]>,
+    /// The fields from which levels are detected, if the query adds levels to lines.
+    pub level_fields: Option<Vec<String>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct PartialKey {
+    pub query: Arc<PartialQueryKey>,
+    pub object: Arc<str>,
+    pub groups: Range<usize>,
+}
+
+/// What a LogQL range aggregation computed from some row groups.
+pub struct CachedPartial {
+    /// It has all their selected rows within this range.
+    pub covered: TimeRange,
+    pub encoded: Box<[u8]>,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum ResultKey {
+    Day(DayKey),
+    Partial(PartialKey),
+}
+
+#[derive(Clone)]
+enum CachedResult {
+    Day(Arc<CachedDay>),
+    Partial(Arc<CachedPartial>),
+}
+
+/// Evicts the least used entries to stay below `querier.results`.
+pub struct ResultCache {
+    entries: Cache<ResultKey, CachedResult, ResultWeighter>,
+    /// Queries that had annotations when several days were evaluated together.
+    annotated_queries: Cache<Arc<QueryKey>, ()>,
+    lookups: AtomicU64,
+    hits: AtomicU64,
+    /// Row groups whose partial result was looked up, and found.
+    row_group_lookups: AtomicU64,
+    row_group_hits: AtomicU64,
+}
+
+#[derive(Clone)]
+struct ResultWeighter;
+
+impl Weighter<ResultKey, CachedResult> for ResultWeighter {
+    fn weight(&self, key: &ResultKey, result: &CachedResult) -> u64 {
+        let key_bytes = match key {
+            ResultKey::Day(DayKey { query, .. }) => query.text.len() + query.tenants.len() + size_of::<QueryKey>(),
+            ResultKey::Partial(key) => key.query.aggregation.len() + key.object.len() + PARTIAL_ENTRY_BYTES,
+        };
+        let result_bytes = match result {
+            CachedResult::Day(day) => day.size(),
+            CachedResult::Partial(partial) => partial.encoded.len(),
+        };
+        (key_bytes + result_bytes) as u64
+    }
+}
+
+/// An estimate for the fixed parts of a partial result, its key and its place in the cache.
+const PARTIAL_ENTRY_BYTES: usize = 512;
+/// The typical size of an entry, from which the cache derives its capacity.
+const TYPICAL_DAY_BYTES: u64 = 32 << 10;
+/// How many queries with annotations are remembered.
+const MAX_ANNOTATED_QUERIES: usize = 1000;
+
+impl ResultCache {
+    /// Returns `None` if `querier.results` is 0.
+    pub fn new(settings: &QuerierSettings) -> Option<Arc<ResultCache>> {
+        let bytes = settings.results.0;
+        let cache = ResultCache {
+            entries: Cache::with_weighter((bytes / TYPICAL_DAY_BYTES) as usize + 1, bytes, ResultWeighter),
+            annotated_queries: Cache::new(MAX_ANNOTATED_QUERIES),
+            lookups: AtomicU64::new(0),
+            hits: AtomicU64::new(0),
+            row_group_lookups: AtomicU64::new(0),
+            row_group_hits: AtomicU64::new(0),
+        };
+        (bytes > 0).then(|| Arc::new(cache))
+    }
+
+    /// Returns the entry for a day if `holds` accepts it.
+    pub fn get(&self, key: &DayKey, holds: impl FnOnce(&CachedDay) -> bool) -> Option<Arc<CachedDay>> {
+        self.lookups.fetch_add(1, Relaxed);
+        let CachedResult::Day(day) = self.entries.get(&ResultKey::Day(key.clone()))? else { return None };
+        let day = holds(&day).then_some(day)?;
+        self.hits.fetch_add(1, Relaxed);
+        Some(day)
+    }
+
+    pub fn insert(&self, key: DayKey, day: Arc<CachedDay>) {
+        self.entries.insert(ResultKey::Day(key), CachedResult::Day(day));
+    }
+
+    /// Returns a partial result that covers the `wanted` times.
+    pub fn get_partial(&self, key: &PartialKey, wanted: TimeRange) -> Option<Arc<CachedPartial>> {
+        let CachedResult::Partial(partial) = self.entries.get(&ResultKey::Partial(key.clone()))? else { return None };
+        (partial.covered.min <= wanted.min && wanted.max <= partial.covered.max).then_some(partial)
+    }
+
+    pub fn insert_partial(&self, key: PartialKey, partial: CachedPartial) {
+        self.entries.insert(ResultKey::Partial(key), CachedResult::Partial(Arc::new(partial)));
+    }
+
+    /// Counts row groups for which a query could use a partial result.
+    pub fn count_row_groups(&self, row_groups: usize, is_cached: bool) {
+        self.row_group_lookups.fetch_add(row_groups as u64, Relaxed);
+        self.row_group_hits.fetch_add(if is_cached { row_groups as u64 } else { 0 }, Relaxed);
+    }
+
+    /// Records that a query has annotations, which must be assigned to days.
+    pub fn mark_annotated(&self, query: &Arc<QueryKey>) {
+        self.annotated_queries.insert(query.clone(), ());
+    }
+
+    /// Whether days of a query must be evaluated separately, so that each gets its own annotations.
+    pub fn is_annotated(&self, query: &Arc<QueryKey>) -> bool {
+        self.annotated_queries.get(query).is_some()
+    }
+
+    /// Returns the number of lookups and hits.
+    #[cfg(test)]
+    pub fn lookup_counts(&self) -> (u64, u64) {
+        (self.lookups.load(Relaxed), self.hits.load(Relaxed))
+    }
+
+    pub fn write_metrics(&self, out: &mut Exposition) {
+        let (asked, found) = (self.lookups.load(Relaxed), self.hits.load(Relaxed));
+        out.counter(
+            "ouro_querier_result_days_total",
+            "Days of range queries looked up in the result cache.",
+            &[],
+            asked,
+        );
+        out.counter(
+            "ouro_querier_result_days_found_total",
+            "Days of range queries answered from the result cache.",
+            &[],
+            found,
+        );
+        out.counter(
+            "ouro_querier_result_row_groups_total",
+            "Row groups of LogQL metric queries looked up in the result cache.",
+            &[],
+            self.row_group_lookups.load(Relaxed),
+        );
+        out.counter(
+            "ouro_querier_result_row_groups_found_total",
+            "Row groups of LogQL metric queries answered from the result cache.",
+            &[],
+            self.row_group_hits.load(Relaxed),
+        );
+        let bytes = self.entries.weight() as f64;
+        out.gauge("ouro_querier_results_bytes", "Bytes of answers in the result cache.", &[], bytes);
+        let limit = self.entries.capacity() as f64;
+        out.gauge("ouro_querier_results_limit_bytes", "Size limit of the result cache (querier.results).", &[], limit);
+    }
+}

@@ -1,0 +1,197 @@
+//! LogQL metric queries give the same answers with cached partial results as without, and read less.
+
+use super::random_logs::{self, Row, SECOND};
+use super::{PointMap, RUNTIME, TestWorld, any_choices, append_lines, collect_points, find_difference};
+use super::{single_log_source, spread_lines};
+use crate::execution::retention_filter::RetentionFilter;
+use crate::rows::federation::FederatedRows;
+use crate::rows::tenant_rows::TenantRows;
+use eval::source::LogSource;
+use logql::{LogqlError, LogqlOptions};
+use model::{Signal, TimeRange};
+use proptest::prelude::*;
+use std::sync::Arc;
+use std::time::Duration;
+use tenancy::{RetentionSettings, TenantLimits};
+
+const LINES: i64 = 2_000;
+const BY_LEVEL: &str = r#"sum by (level) (count_over_time({app="api"} | json [10s]))"#;
+
+#[derive(Debug, Clone, Copy)]
+enum QueryTimes {
+    Instant(i64),
+    Range { start: i64, step: i64 },
+}
+
+fn steps_from(second: i64) -> QueryTimes {
+    QueryTimes::Range { start: second * SECOND, step: 10 * SECOND }
+}
+
+fn caching() -> LogqlOptions {
+    LogqlOptions { caches_partials: true, ..LogqlOptions::default() }
+}
+
+fn evaluate(
+    source: &dyn LogSource,
+    text: &str,
+    times: QueryTimes,
+    options: &LogqlOptions,
+) -> Result<PointMap, LogqlError> {
+    let expr = logql::parse(text).expect("a query");
+    let value = match times {
+        QueryTimes::Instant(time) => logql::evaluate_instant(source, &expr, time, options),
+        QueryTimes::Range { start, step } => {
+            logql::evaluate_range(source, &expr, start, start + 9 * step, step, options)
+        }
+    };
+    value.map(collect_points)
+}
+
+/// Ten lines a second, in four segments of ten row groups.
+fn flushed_world() -> TestWorld {
+    let world = TestWorld::new(Signal::Logs, 1);
+    let line = |at: i64| format!(r#"{{"level":"l{}","size":{at},"text":"{}"}}"#, at % 3, "x".repeat(60));
+    let row = |at: i64| Row { stream: at as usize % 2, time: at * SECOND / 10 + 1, line: line(at), trace: None };
+    let rows: Vec<Row> = (0..LINES).map(row).collect();
+    for segment in rows.chunks(500) {
+        segment.chunks(50).for_each(|batch| append_lines(&world, 0, &batch.iter().collect::<Vec<_>>()));
+        world.write_segment(0);
+        world.drop_flushed(0);
+    }
+    world
+}
+
+/// Compares the answer with that of a query without the cache. Returns the number of lines that it read.
+#[track_caller]
+fn lines_read(rows: TenantRows, text: &str, times: QueryTimes, options: &LogqlOptions) -> u64 {
+    let _within = RUNTIME.enter();
+    let want = evaluate(&rows, text, times, &LogqlOptions { caches_partials: false, ..options.clone() });
+    let source = FederatedRows::new(vec![rows.clone()], rows.budget);
+    assert_eq!(find_difference(evaluate(&source, text, times, options), want, 1e-9), None, "{text} at {times:?}");
+    source.counters.lines()
+}
+
+#[test]
+fn a_moved_range_reads_only_new_row_groups() {
+    let world = flushed_world();
+    for text in [
+        BY_LEVEL,
+        r#"count_over_time({app="api"}[10s])"#,
+        r#"bytes_rate({app="api"} |= "l1" [10s])"#,
+        r#"quantile_over_time(0.9, {app="api"} | json | unwrap size [10s]) by (level)"#,
+        r#"last_over_time({app="api"} | json | unwrap size [10s]) by (level)"#,
+    ] {
+        let read = |second| lines_read(world.tenant_rows(), text, steps_from(second), &caching());
+        assert!(read(110) >= 300, "{text}");
+        assert_eq!([read(110), read(120), read(150)], [0; 3], "{text}");
+        assert!((1..=400).contains(&read(90)), "{text}");
+    }
+}
+
+#[test]
+fn a_moved_instant_query_reads_only_the_ends_of_its_window() {
+    let world = flushed_world();
+    let text = r#"topk(2, sum by (level) (count_over_time({app="api"} | json [150s])))"#;
+    let read = |time| lines_read(world.tenant_rows(), text, QueryTimes::Instant(time), &caching());
+    assert_eq!(read(200 * SECOND), 1_500);
+    for time in [201 * SECOND + 7, 217 * SECOND + SECOND / 3, 301 * SECOND - 1] {
+        assert!(read(time) <= 50, "{time}");
+    }
+}
+
+#[test]
+fn partial_results_are_not_used_where_they_may_differ() {
+    let world = flushed_world();
+    let read = |rows, text, options: &LogqlOptions| lines_read(rows, text, steps_from(110), options);
+    assert_eq!(read(world.tenant_rows(), BY_LEVEL, &caching()), 1_000);
+    assert_eq!(read(world.tenant_rows(), BY_LEVEL, &LogqlOptions::default()), 1_000);
+
+    let clock = r#"sum by (at) (count_over_time({app="api"} | label_format at=`{{ now.Unix }}` [10s]))"#;
+    for now in [SECOND, 2 * SECOND] {
+        assert_eq!(read(world.tenant_rows(), clock, &LogqlOptions { now, ..caching() }), 1_000);
+    }
+
+    let levels = r#"sum by (detected_level) (count_over_time({app="api"}[10s]))"#;
+    for (field, want) in [("level", 1_000), ("level", 0), ("text", 1_000)] {
+        let mut limits = TenantLimits::default();
+        limits.discover.levels = true;
+        limits.discover.level_fields = vec![field.to_owned()];
+        let rows = TenantRows { limits: Arc::new(limits), add_levels: true, ..world.tenant_rows() };
+        assert_eq!(read(rows, levels, &caching()), want, "{field}");
+    }
+
+    // The retention ends within an interval, whose remaining rows are read.
+    let settings = RetentionSettings { logs: Some(Duration::from_secs(1)), ..RetentionSettings::default() };
+    let rows = TenantRows { retention: RetentionFilter::at_time(&settings, 134_000), ..world.tenant_rows() };
+    assert_eq!(read(rows, BY_LEVEL, &caching()), 70);
+
+    world.request_delete(r#"{app="api"} |= "l1""#, TimeRange::ALL);
+    assert!(read(world.tenant_rows(), BY_LEVEL, &caching()) > 600);
+}
+
+#[test]
+fn limits_apply_to_cached_series() {
+    let world = flushed_world();
+    let _within = RUNTIME.enter();
+    let text = r#"sum by (size) (count_over_time({app="api"} | json [10s]))"#;
+    let ask = |second, options| evaluate(&world.tenant_rows(), text, steps_from(second), &options).map(|all| all.len());
+    assert_eq!(ask(110, caching()), Ok(1_000));
+    assert_eq!(ask(110, LogqlOptions { max_series: 999, ..caching() }), Err(LogqlError::TooManySeries { limit: 999 }));
+    assert!(ask(110, LogqlOptions { max_memory: 100_000, ..caching() }).is_err());
+    // Series of intervals before the range do not count.
+    assert_eq!(ask(120, LogqlOptions { max_series: 900, ..caching() }), Ok(900));
+}
+
+#[test]
+fn a_query_with_little_memory_caches_nothing() {
+    let world = flushed_world();
+    let options = LogqlOptions { max_memory: 4_000, ..caching() };
+    let read = || lines_read(world.tenant_rows(), BY_LEVEL, steps_from(110), &options);
+    assert_eq!([read(), read()], [1_000; 2]);
+}
+
+#[test]
+fn peers_cache_their_row_groups_if_the_query_allows_it() {
+    let world = flushed_world();
+    let _within = RUNTIME.enter();
+    world.add_queriers(&[true, true]);
+    let read = |options| lines_read(world.tenant_rows(), BY_LEVEL, steps_from(110), &options);
+    assert_eq!([read(caching()), read(caching()), read(LogqlOptions::default())], [1_000, 0, 1_000]);
+    assert!(world.peer_task_counts().0 > 0);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 40, ..ProptestConfig::default() })]
+
+    #[test]
+    fn answers_agree_while_the_range_moves(
+        all in random_logs::rows(0..300),
+        texts in prop::collection::vec(random_logs::metric(), 5),
+        shards in 1..3u32,
+        mut chance in any_choices(),
+        works in prop::collection::vec(any::<bool>(), 0..2),
+        step in 1..12i64,
+        moves in prop::collection::vec((-4..9i64, 0..SECOND), 5),
+    ) {
+        let world = TestWorld::new(Signal::Logs, shards);
+        spread_lines(&world, shards, &all, &mut chance);
+        let _within = RUNTIME.enter();
+        world.add_queriers(&works);
+        let one_place = single_log_source(&all);
+        let step = step * SECOND;
+        for (steps, nanos) in moves {
+            let has_threads = chance.choose(2) == 0;
+            let options = LogqlOptions { spare_threads: Arc::new(move || has_threads.then(|| Box::new(()) as _)), ..caching() };
+            for times in [QueryTimes::Range { start: steps * step, step }, QueryTimes::Instant((steps + 4) * step + nanos)] {
+                for text in &texts {
+                    let got = evaluate(&world.tenant_rows(), text, times, &options);
+                    let want = evaluate(&one_place, text, times, &options);
+                    prop_assert_eq!(find_difference(got, want, 1e-9), None, "{} at {:?}", text, times);
+                }
+            }
+            if chance.choose(3) == 0 {
+                chance.flush_and_merge(&world, shards);
+            }
+        }
+    }
+}
