@@ -105,7 +105,7 @@ impl LogPartReader {
 
     /// Returns the selected rows in stored order: by row group, then one result per stored page and stream.
     pub fn pages(&self, selection: &LineSelection) -> LogPageIter {
-        self.select(selection, (0..self.0.index.groups.len()).collect(), None)
+        self.pages_in_groups(selection, 0..self.0.index.groups.len())
     }
 
     /// Like `pages`, for some row groups.
@@ -146,7 +146,7 @@ impl LogPartReader {
     /// Returns the selected rows of one row group by stream, then time. Uses less memory, for callers that read many
     /// row groups at the same time.
     pub(crate) fn group_pages(&self, group: usize, selection: &LineSelection) -> LogPageIter {
-        self.select(selection, vec![group], None).dropping_columns()
+        self.pages_in_groups(selection, group..group + 1).dropping_columns()
     }
 
     /// Returns at least the `limit` newest selected rows, possibly with others. Skips row groups that cannot contain
@@ -163,23 +163,23 @@ impl LogPartReader {
     /// Returns the selected rows that are within the cutoff when they are read. Starts with the row groups that have
     /// the newest rows, or the oldest, depending on the cutoff.
     pub fn pages_within(&self, selection: &LineSelection, cutoff: &TimeCutoff) -> LogPageIter {
-        let order = self.order_groups(&RowQuota::new(0, cutoff.wants_newest()));
-        self.select(selection, order, None).with_cutoff(cutoff.clone())
+        let wanted = self.match_streams(&selection.matchers);
+        let order = self.order_groups(&wanted, &RowQuota::new(0, cutoff.wants_newest()));
+        LogPageIter::new(self.clone(), wanted.into(), selection, order, None).with_cutoff(cutoff.clone())
     }
 
     fn ranked_pages(&self, selection: &LineSelection, quota: RowQuota) -> LogPageIter {
-        self.select(selection, self.order_groups(&quota), Some(quota))
+        let wanted = self.match_streams(&selection.matchers);
+        let order = self.order_groups(&wanted, &quota);
+        LogPageIter::new(self.clone(), wanted.into(), selection, order, Some(quota))
     }
 
-    fn order_groups(&self, quota: &RowQuota) -> Vec<usize> {
-        let groups = &self.0.index.groups;
-        let mut order: Vec<usize> = (0..groups.len()).collect();
-        order.sort_by_cached_key(|group| quota.rank(groups[*group].times()));
-        order
-    }
-
-    fn select(&self, selection: &LineSelection, order: Vec<usize>, quota: Option<RowQuota>) -> LogPageIter {
-        LogPageIter::new(self.clone(), self.match_streams(&selection.matchers).into(), selection, order, quota)
+    /// Returns the row groups that have rows of the `wanted` streams, the best of these rows first.
+    fn order_groups(&self, wanted: &[bool], quota: &RowQuota) -> Vec<usize> {
+        let times = (0..self.0.index.groups.len()).map(|group| (self.stream_times(wanted, group), group));
+        let mut ranked: Vec<_> = times.filter(|(times, _)| !times.is_empty()).collect();
+        ranked.sort_by_key(|(times, _)| quota.rank(*times));
+        ranked.into_iter().map(|(_, group)| group).collect()
     }
 
     /// Returns the times of the selected rows by stream, without reading lines. Ignores `selection.contains`.

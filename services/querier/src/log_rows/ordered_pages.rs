@@ -62,11 +62,16 @@ impl PageSelection {
     }
 
     fn pages(&self, reader: &LogPartReader) -> LogPageIter {
-        match (self.limit, self.order, &self.cutoff) {
-            (None, _, None) => reader.pages(&self.selection),
-            (None, _, Some(horizon)) => reader.pages_within(&self.selection, horizon),
+        let pages = match (self.limit, self.order, &self.cutoff) {
+            (None, _, None) => return reader.pages(&self.selection),
+            (None, _, Some(cutoff)) => return reader.pages_within(&self.selection, cutoff),
             (Some(limit), LogDirection::Forward, _) => reader.oldest_pages(&self.selection, limit),
             (Some(limit), LogDirection::Backward, _) => reader.newest_pages(&self.selection, limit),
+        };
+        // The limit counts the rows of this object only. The cutoff also knows those of other objects.
+        match &self.cutoff {
+            Some(cutoff) => pages.with_cutoff(cutoff.clone()),
+            None => pages,
         }
     }
 }

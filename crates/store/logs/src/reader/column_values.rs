@@ -10,6 +10,9 @@ use std::ops::Range;
 
 /// Size of the table of recent values.
 const RECENT_VALUES: usize = 64;
+/// Room for the distinct values of a page and their texts, so that buffers rarely grow.
+const USUAL_CODES: usize = 256;
+const USUAL_TEXT_BYTES: usize = 8 << 10;
 /// Numbers within a range of this size are mapped to codes by a table.
 const MAX_TABLE_RANGE: u64 = 4096;
 
@@ -152,7 +155,12 @@ struct ValueCoder {
 
 impl ValueCoder {
     fn new(rows: usize) -> ValueCoder {
-        ValueCoder { codes: Vec::with_capacity(rows), text: Vec::new(), ends: Vec::new(), code_by_key: HashMap::new() }
+        ValueCoder {
+            codes: Vec::with_capacity(rows),
+            text: Vec::with_capacity(USUAL_TEXT_BYTES),
+            ends: Vec::with_capacity(USUAL_CODES),
+            code_by_key: HashMap::new(),
+        }
     }
 
     /// Adds a value. Values with equal keys share a code.

@@ -148,7 +148,7 @@ impl LogPageIter {
     }
 
     /// Returns only rows that are within the cutoff when they are read.
-    pub(super) fn with_cutoff(self, cutoff: TimeCutoff) -> LogPageIter {
+    pub fn with_cutoff(self, cutoff: TimeCutoff) -> LogPageIter {
         LogPageIter { cutoff: Some(cutoff), ..self }
     }
 
@@ -258,6 +258,7 @@ impl LogPageIter {
         let inner = self.reader.0.clone();
         let meta = &inner.index.groups[group];
         let range = self.useful_range();
+        let is_backward = self.is_backward();
         let Some(current) = self.current.as_mut() else { return Ok(false) };
         let reader = match current.reader.as_mut() {
             Some(reader) => reader,
@@ -302,7 +303,10 @@ impl LogPageIter {
         let is_over = |(_, rows): &(u32, Range<u32>)| {
             let own = &times[local(rows)];
             let span = own.first().zip(own.last()).map(|(first, last)| TimeRange::new(*first, *last));
-            span.zip(quota).is_some_and(|(span, quota)| !quota.may_need(span))
+            span.is_some_and(|span| {
+                let is_beyond = if is_backward { span.max < range.min } else { range.max < span.min };
+                is_beyond || quota.is_some_and(|quota| !quota.may_need(span))
+            })
         };
         if parts.iter().any(is_over) {
             let position = |stream: &u32| parts.binary_search_by_key(stream, |(stream, _)| *stream);
@@ -424,12 +428,31 @@ impl LogPageIter {
     fn take_planned_group(&mut self) -> Result<Option<PlannedGroup>, LogStoreError> {
         loop {
             self.plan_groups()?;
-            let Some(next) = self.planned_groups.pop_front() else { return Ok(None) };
-            let times = self.reader.0.index.groups[next.group].times();
-            if self.quota.as_ref().is_none_or(|quota| quota.may_need(times)) && times.overlaps(self.useful_range()) {
+            let Some(mut next) = self.planned_groups.pop_front() else { return Ok(None) };
+            if !self.is_all_wanted() {
+                // Rows that were found since it was planned may have made some of its runs unnecessary.
+                next.parts = self.needed_runs(&self.reader.0.index.groups[next.group]);
+            }
+            if !next.parts.is_empty() {
                 return Ok(Some(next));
             }
         }
+    }
+
+    /// Returns the stream number and row range of each run whose rows may be needed.
+    fn needed_runs(&self, group: &RowGroupEntry) -> Vec<(u32, Range<u32>)> {
+        let range = self.useful_range();
+        let mut parts = Vec::new();
+        let mut start = 0u32;
+        for run in &group.runs {
+            let end = start + run.rows;
+            let is_selected = self.wanted[run.stream as usize] && run.times.overlaps(range);
+            if is_selected && self.quota.as_ref().is_none_or(|quota| quota.may_need(run.times)) {
+                parts.push((run.stream, start..end));
+            }
+            start = end;
+        }
+        parts
     }
 
     /// Splits off the pages of the next row group, so that another thread can read them. They share the cutoff, but
@@ -510,17 +533,7 @@ impl LogPageIter {
         {
             let group = &inner.index.groups[number];
             self.next += 1;
-            let reach = self.useful_range();
-            let mut parts = Vec::new();
-            let mut start = 0u32;
-            for run in &group.runs {
-                let end = start + run.rows;
-                let needed = self.quota.as_ref().is_none_or(|quota| quota.may_need(run.times));
-                if needed && self.wanted[run.stream as usize] && run.times.overlaps(reach) {
-                    parts.push((run.stream, start..end));
-                }
-                start = end;
-            }
+            let parts = self.needed_runs(group);
             if parts.is_empty() {
                 continue;
             }

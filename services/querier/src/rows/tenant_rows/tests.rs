@@ -338,6 +338,27 @@ fn objects_beyond_the_limit_are_not_read() {
 }
 
 #[test]
+fn overlapping_objects_share_the_limit() {
+    let world = TestWorld::new(Signal::Logs, 1);
+    for object in 0..10 {
+        // Each object has one late line, so none can be skipped.
+        let times = (0..50).map(|at| object * 100 + at).chain([10_000 + object]);
+        let rows: Vec<Row> = times.map(|time| Row { stream: 0, time, line: "a line".into(), trace: None }).collect();
+        append_lines(&world, 0, &rows.iter().collect::<Vec<_>>());
+        world.write_segment(0);
+        world.drop_flushed(0);
+    }
+    let _within = RUNTIME.enter();
+    let expr = logql::parse(r#"{app="api"}"#).expect("a query");
+    let source = PageCounter(world.tenant_rows(), AtomicUsize::default(), AtomicUsize::default());
+    let options = logql::LogqlOptions::default();
+    let found = logql::select_entries(&source, &expr, 0, i64::MAX, 20, LogDirection::Backward, &options);
+    let times: Vec<i64> = found.expect("lines")[0].entries.iter().map(|entry| entry.time_ns).collect();
+    assert_eq!(times, (940..950).chain(10_000..10_010).rev().collect::<Vec<_>>());
+    assert!(source.2.into_inner() <= 40);
+}
+
+#[test]
 fn rows_are_counted_per_tick_without_reading_times() {
     let world = TestWorld::new(Signal::Logs, 1);
     let line = |at: i64| format!(r#"{{"text":"row {at}","level":"l{}","size":{at}}}"#, at % 3);
