@@ -236,3 +236,31 @@ impl ResultCache {
         out.gauge("ouro_querier_results_limit_bytes", "Size limit of the result cache (querier.results).", &[], limit);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::ByteSize;
+
+    #[test]
+    fn partial_results_belong_to_one_tenant_and_stay_within_the_limit() {
+        let settings = QuerierSettings { results: ByteSize::mib(1), ..QuerierSettings::default() };
+        let cache = ResultCache::new(&settings).expect("not off");
+        let key = |tenant: &str, group: usize| {
+            let tenant = TenantId::new(tenant).expect("a name");
+            let query = PartialQueryKey { tenant, aggregation: [1].into(), level_fields: None };
+            PartialKey { query: Arc::new(query), object: "shared".into(), groups: group..group + 1 }
+        };
+        let partial = |bytes: usize| CachedPartial { covered: TimeRange::new(10, 20), encoded: vec![0; bytes].into() };
+        cache.insert_partial(key("a", 0), partial(100));
+        for (tenant, min, max, want) in
+            [("a", 10, 20, true), ("b", 10, 20, false), ("a", 9, 20, false), ("a", 10, 21, false)]
+        {
+            assert_eq!(cache.get_partial(&key(tenant, 0), TimeRange::new(min, max)).is_some(), want);
+        }
+        for (group, bytes) in [0, 10_000, 2 << 20].into_iter().cycle().take(3_000).enumerate() {
+            cache.insert_partial(key("a", group), partial(bytes));
+            assert!(cache.entries.weight() <= 1 << 20);
+        }
+    }
+}

@@ -135,7 +135,8 @@ impl SampleCollector<'_> {
         let (times, shapes) = (part.times(), part.templates());
         let mut table = vec![RowOutcome::Unknown; block.combination_count()];
         // If only the number of rows matters, the rows of a combination are added at once.
-        let mut tally = (self.sampler.only_counts() && !table.is_empty()).then(|| RowTally::new(table.len()));
+        let mut tally =
+            (self.sampler.only_counts() && !table.is_empty()).then(|| RowTally::new(table.len(), times.len()));
         let mut outcome_of = |row: usize, set: &mut SeriesSet| -> Result<RowOutcome, LogqlError> {
             match block.combination_index(row).and_then(|place| table.get_mut(place)) {
                 Some(known) if *known != RowOutcome::Unknown => Ok(*known),
@@ -290,8 +291,8 @@ struct RowTally {
 }
 
 impl RowTally {
-    fn new(combinations: usize) -> RowTally {
-        RowTally { counts: vec![0; combinations], first_rows: Vec::new() }
+    fn new(combinations: usize, rows: usize) -> RowTally {
+        RowTally { counts: vec![0; combinations], first_rows: Vec::with_capacity(combinations.min(rows)) }
     }
 
     #[inline]
@@ -447,9 +448,11 @@ impl<'b> TemplateBlock<'b> {
     fn write_key(&self, row: usize, signature: u32, key: &mut Vec<u8>) {
         key.clear();
         key.extend_from_slice(&signature.to_le_bytes());
-        for text in self.row_texts(row) {
-            key.push(u8::from(text.is_some()));
-            push_text(key, text.unwrap_or_default());
+        for column in self.columns.iter().flatten() {
+            match column.codes[row] {
+                TextColumn::NONE => key.extend_from_slice(&TextColumn::NONE.to_le_bytes()),
+                code => push_text(key, column.get(code)),
+            }
         }
     }
 

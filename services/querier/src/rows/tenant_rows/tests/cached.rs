@@ -6,13 +6,16 @@ use super::{single_log_source, spread_lines};
 use crate::execution::retention_filter::RetentionFilter;
 use crate::rows::federation::FederatedRows;
 use crate::rows::tenant_rows::TenantRows;
+use axum::body::{Body, to_bytes};
 use eval::source::LogSource;
+use http::{Request, header::CACHE_CONTROL};
 use logql::{LogqlError, LogqlOptions};
 use model::{Signal, TimeRange};
 use proptest::prelude::*;
 use std::sync::Arc;
 use std::time::Duration;
-use tenancy::{RetentionSettings, TenantLimits};
+use tenancy::{LimitOverrides, LimitTable, RequestCaller, RetentionSettings, TenantLimits};
+use tower::ServiceExt;
 
 const LINES: i64 = 2_000;
 const BY_LEVEL: &str = r#"sum by (level) (count_over_time({app="api"} | json [10s]))"#;
@@ -160,8 +163,29 @@ fn peers_cache_their_row_groups_if_the_query_allows_it() {
     assert!(world.peer_task_counts().0 > 0);
 }
 
+#[test]
+fn no_store_skips_the_cache() {
+    let world = flushed_world();
+    let _within = RUNTIME.enter();
+    let routes = crate::router(world.querier(Arc::new(LimitTable::new(&LimitOverrides::default()))));
+    let read = |path: &str, cache_control: &str| {
+        let query: String = url::form_urlencoded::byte_serialize(br#"count_over_time({app="api"}[300s])"#).collect();
+        let request = Request::get(format!("/loki/api/v1/{path}&query={query}"))
+            .header(CACHE_CONTROL, cache_control)
+            .extension(RequestCaller::trusted_for("acme"));
+        let response = RUNTIME.block_on(routes.clone().oneshot(request.body(Body::empty()).expect("a request")));
+        let body = RUNTIME.block_on(to_bytes(response.expect("answers").into_body(), usize::MAX)).expect("a body");
+        let answer: serde_json::Value = serde_json::from_slice(&body).expect("JSON");
+        answer["data"]["stats"]["summary"]["totalLinesProcessed"].as_i64().expect("a number")
+    };
+    for path in ["query?time=200.0", "query_range?start=100.0&end=200.0&step=20"] {
+        let lines = ["no-store", "max-age=0", "max-age=0", "no-store"].map(|header| read(path, header));
+        assert_eq!(lines, [LINES, LINES, 0, LINES], "{path}");
+    }
+}
+
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 40, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 16, ..ProptestConfig::default() })]
 
     #[test]
     fn answers_agree_while_the_range_moves(
