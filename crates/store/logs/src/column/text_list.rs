@@ -83,7 +83,8 @@ impl TextList {
         }
         let texts = cursor.read_count(count)?;
         ints::unpack_page(cursor.read_bytes()?, (count, count), numbers)?;
-        if numbers.iter().map(|number| *number as u64).max().is_some_and(|last| last >= texts as u64) {
+        // One of the terms is negative for a number out of range. Unlike comparisons, this is vectorized on any CPU.
+        if numbers.iter().fold(0, |all, number| all | number | (texts as i64 - 1).wrapping_sub(*number)) < 0 {
             return Err(LogStoreError::corrupt("a value refers to an unknown text"));
         }
         TextList::unpack(cursor.0, texts)
@@ -231,6 +232,18 @@ mod tests {
             for len in 0..out.len() {
                 let _ = TextList::unpack(&out[..len], values.len());
             }
+        }
+    }
+
+    #[test]
+    fn values_must_refer_to_known_texts() {
+        let mut compressor = FrameCompressor::new().expect("a context");
+        for (number, is_known) in [(0, true), (1, true), (2, false), (-1, false), (i64::MIN, false), (i64::MAX, false)]
+        {
+            let mut page = vec![LAYOUT_REPEATED, 2];
+            varint::put_bytes(&mut page, &ints::pack_page(&[0, number, 1]));
+            pack([&b"a"[..], b"b"].into_iter(), &mut compressor, &mut Vec::new(), &mut page).expect("packs");
+            assert_eq!(TextList::unpack_page(&page, 3, &mut Vec::new()).is_ok(), is_known, "{number}");
         }
     }
 
