@@ -30,6 +30,7 @@ fn all_lines() -> LogSelection {
         limit: None,
         cutoff: None,
         time_grid: TimeGrid::ALL,
+        partials: None,
     }
 }
 
