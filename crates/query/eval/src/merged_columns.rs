@@ -1,8 +1,8 @@
 //! Merges series with equal labels, for operators that need a whole vector.
 
 use crate::{budget::EvalBudget, column::SeriesColumn, error::EvalError};
+use hashbrown::hash_map::{Entry, HashMap};
 use model::Labels;
-use std::collections::HashMap;
 
 /// The longest value that `label_replace` and `label_join` create. Nested calls can multiply its length.
 pub const MAX_LABEL_VALUE_BYTES: usize = 1 << 20;
@@ -30,20 +30,23 @@ impl<'a> MergedColumns<'a> {
         if column.is_empty() {
             return Ok(());
         }
-        let key = (column.labels.clone(), column.drop_name);
-        if let Some(&at) = self.by_labels.get(&key) {
-            return self.columns[at]
-                .merge(&column)
-                .map_err(|_| EvalError::execution("vector cannot contain metrics with the same labelset"));
-        }
+        let entry = match self.by_labels.entry((column.labels.clone(), column.drop_name)) {
+            Entry::Vacant(entry) => entry,
+            Entry::Occupied(known) => {
+                return self.columns[*known.get()]
+                    .merge(&column)
+                    .map_err(|_| EvalError::execution("vector cannot contain metrics with the same labelset"));
+            }
+        };
         self.budget.charge(column.size() + KEY_BYTES)?;
-        self.by_labels.insert(key, self.columns.len());
+        entry.insert(self.columns.len());
         self.columns.push(column);
         Ok(())
     }
 
     /// Adds all series of `other`.
     pub fn append(&mut self, other: MergedColumns<'a>) -> Result<(), EvalError> {
+        self.by_labels.reserve(other.columns.len());
         for column in other.columns {
             self.budget.release(column.size() + KEY_BYTES);
             self.push(column)?;
