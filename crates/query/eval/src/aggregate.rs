@@ -17,10 +17,10 @@ use crate::{
     number::{format_float, quantile},
 };
 use group_fold::GroupFold;
+use hashbrown::HashMap;
 use model::{Labels, LabelsBuilder, labels::METRIC_NAME};
 use serde::{Deserialize, Serialize};
 use series_selection::SeriesSelection;
-use std::collections::HashMap;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum AggregateOperator {
@@ -107,7 +107,7 @@ impl AggregateOperator {
 }
 
 /// `by (…)` or `without (…)`. The default, `by ()`, puts all series into one group.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct SeriesGrouping {
     pub without: bool,
     pub labels: Vec<String>,
@@ -117,11 +117,9 @@ impl SeriesGrouping {
     /// Returns the labels of the group that a series belongs to.
     pub fn group_labels(&self, labels: &Labels) -> Labels {
         let named = |name: &str| self.labels.iter().any(|l| l == name);
-        match self.without {
-            true => labels.without(|name| is_reserved(name) || named(name)),
-            false if self.labels.is_empty() => Labels::empty(),
-            false => labels.keep(named),
-        }
+        let is_kept = |name: &str| if self.without { !is_reserved(name) && !named(name) } else { named(name) };
+        // A source that follows hints has dropped the other labels already.
+        if labels.iter().all(|(name, _)| is_kept(name)) { labels.clone() } else { labels.keep(is_kept) }
     }
 }
 

@@ -27,6 +27,7 @@ impl StepGrid {
         StepGrid { start, step, steps: usize::try_from(steps).unwrap_or(0) }
     }
 
+    #[inline]
     pub fn time(&self, step: usize) -> i64 {
         self.start.saturating_add(self.step.saturating_mul(step as i64))
     }
@@ -42,6 +43,7 @@ impl StepGrid {
 pub const ABSENT: f64 = f64::from_bits(STALE_NAN_BITS);
 
 /// Whether `value` is [`ABSENT`], or in stored samples a stale marker.
+#[inline]
 pub fn is_absent(value: f64) -> bool {
     value.to_bits() == STALE_NAN_BITS
 }
@@ -118,6 +120,7 @@ impl SeriesColumn {
         !self.histograms.is_empty()
     }
 
+    #[inline]
     pub fn set(&mut self, step: usize, value: f64) {
         self.values[step] = value;
         if let Some(slot) = self.histograms.get_mut(step) {

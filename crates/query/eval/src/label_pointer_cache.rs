@@ -3,8 +3,10 @@
 
 use model::Labels;
 
-/// The number of cached label sets.
-const CACHE_SLOTS: usize = 64;
+/// The number of cached label sets. The buckets of a histogram take turns, so a grouping by `le` needs many.
+const CACHE_SLOTS: usize = 512;
+/// Longer label sets are not cached, because the cache is not charged to the query.
+const MAX_LABELS_BYTES: usize = 1 << 10;
 
 /// Maps recently used label sets to values derived from them.
 pub struct LabelPointerCache<T>(Vec<Option<(Labels, T)>>);
@@ -23,6 +25,9 @@ impl<T: Clone> LabelPointerCache<T> {
     }
 
     pub fn insert(&mut self, labels: Labels, value: T) {
+        if labels.packed().len() > MAX_LABELS_BYTES {
+            return;
+        }
         self.0.resize_with(CACHE_SLOTS, || None);
         let place = slot_index(&labels);
         self.0[place] = Some((labels, value));
@@ -30,7 +35,9 @@ impl<T: Clone> LabelPointerCache<T> {
 }
 
 fn slot_index(labels: &Labels) -> usize {
-    (labels.packed().as_ptr().addr() >> 4) % CACHE_SLOTS
+    // Allocations of one size are evenly spaced, so their low bits alone would use few slots.
+    let mixed = (labels.packed().as_ptr().addr() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    (mixed >> (u64::BITS - CACHE_SLOTS.ilog2())) as usize
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ impl KahanSum {
         KahanSum { sum: first, compensation: 0.0 }
     }
 
+    #[inline]
     pub fn add(&mut self, value: f64) {
         let total = self.sum + value;
         let (large, small) = if self.sum.abs() >= value.abs() { (self.sum, value) } else { (value, self.sum) };

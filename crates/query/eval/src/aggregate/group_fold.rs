@@ -278,6 +278,7 @@ impl GroupFold {
     }
 }
 
+#[inline]
 fn add_to_sum(sum: &mut KahanSum, value: f64) {
     match is_absent(sum.sum) {
         true => *sum = KahanSum::new(value),
