@@ -191,7 +191,12 @@ impl PromqlEngine<'_> {
                     _ => RangeEdges::Plain,
                 };
                 let difference = (edges == RangeEdges::Plain).then_some(how);
-                let how_applied = WindowFunction { difference, expects_counter: how.is_counter, ..steady };
+                let how_applied = WindowFunction {
+                    difference,
+                    expects_counter: how.is_counter,
+                    uses_resets: how.is_counter,
+                    ..steady
+                };
                 self.map_windows(range, grid, sink, how_applied, |_, window, annotations| match edges {
                     RangeEdges::Plain => rate::extrapolated_difference(window, how, annotations),
                     _ => extended::extended_difference(window, how, edges, self.lookback_ms, annotations),
@@ -202,9 +207,11 @@ impl PromqlEngine<'_> {
             ("changes", [range]) => {
                 self.map_windows(range, grid, sink, steady, |_, w, _| rate::count_changes(&extended::trim_to_anchor(w)))
             }
-            ("resets", [range]) => self.map_windows(range, grid, sink, steady, |_, w, _| {
-                rate::count_resets(&extended::trim_to_anchor(w), has_start_times)
-            }),
+            ("resets", [range]) => {
+                self.map_windows(range, grid, sink, WindowFunction { uses_resets: true, ..steady }, |_, w, _| {
+                    rate::count_resets(&extended::trim_to_anchor(w), has_start_times)
+                })
+            }
             ("deriv", [range]) => self.map_windows(range, grid, sink, steady, |_, window, annotations| {
                 if window.times.len() < 2 {
                     return OwnedCell::Absent;
@@ -264,7 +271,10 @@ impl PromqlEngine<'_> {
                     if step == 0 {
                         extremes.clear();
                     }
-                    over_time::map_floats(window, annotations, |_, _| extremes.advance(window))
+                    over_time::map_floats(window, annotations, |_, values| match grid.steps {
+                        1 => extremes.of_single_window(values),
+                        _ => extremes.advance(window),
+                    })
                 })
             }
             (_, [range]) => {
@@ -295,6 +305,9 @@ impl PromqlEngine<'_> {
         let mut doubted = String::new();
         self.stream_windows(range, grid, &mut |series| {
             self.budget.charge(cells)?;
+            if how.uses_resets {
+                series.find_resets();
+            }
             let labels = series.labels.clone();
             let mut column = match how.difference.and_then(|how| series.differences(how)) {
                 Some(differences) => SeriesColumn::from_floats(labels, differences),
@@ -375,6 +388,8 @@ struct WindowFunction {
     difference: Option<DifferenceKind>,
     /// The function is meant for counters. Other metrics get an info.
     expects_counter: bool,
+    /// The function looks at all counter resets of a window.
+    uses_resets: bool,
 }
 
 /// Fills a series with the results of `f` for each window. Returns the annotations of `f`.

@@ -9,7 +9,43 @@ use crate::functions::rate::{CoveredSpan, DifferenceKind};
 use eval::column::ABSENT;
 use model::SharedTimes;
 use std::cell::OnceCell;
+use std::collections::HashMap;
 use std::ops::Range;
+use std::rc::Rc;
+
+/// The most memory that a [`LayoutCache`] uses besides its last layout. It is not charged to the query.
+const MAX_CACHE_BYTES: usize = 1 << 20;
+
+/// The layouts of recent series. Series are sorted by labels, so those of different targets take turns.
+#[derive(Default)]
+pub(super) struct LayoutCache {
+    last: Option<Rc<WindowLayout>>,
+    /// By the first time, the last time, and their number.
+    by_outline: HashMap<(i64, i64, usize), Rc<WindowLayout>>,
+    bytes: usize,
+}
+
+impl LayoutCache {
+    /// Returns the layout for these times, from `create` if it is not cached.
+    pub fn get_or_create(&mut self, times: &SharedTimes, create: impl FnOnce() -> WindowLayout) -> Rc<WindowLayout> {
+        let fits = |layout: &&Rc<WindowLayout>| layout.times == *times;
+        if let Some(last) = self.last.as_ref().filter(fits) {
+            return Rc::clone(last);
+        }
+        let outline = (times.first().copied().unwrap_or(0), times.last().copied().unwrap_or(0), times.len());
+        let layout = self.by_outline.get(&outline).filter(fits).cloned().unwrap_or_else(|| {
+            let layout = Rc::new(create());
+            if self.bytes + layout.memory_bytes() > MAX_CACHE_BYTES {
+                self.by_outline.clear();
+                self.bytes = 0;
+            }
+            self.bytes += layout.memory_bytes();
+            self.by_outline.insert(outline, Rc::clone(&layout));
+            layout
+        });
+        Rc::clone(self.last.insert(layout))
+    }
+}
 
 pub(super) struct WindowLayout {
     times: SharedTimes,
@@ -45,16 +81,18 @@ impl WindowLayout {
     /// far windows extend beyond their start and end, in milliseconds.
     pub fn new(times: &SharedTimes, range: i64, margins: (i64, i64), ends: impl Iterator<Item = i64>) -> WindowLayout {
         let mut floats = 0..0;
+        let slice: &[i64] = times;
         let windows = ends.map(|end| {
             let low = end.saturating_sub(range).saturating_sub(margins.0);
-            advance_window(&mut floats, times.len(), |at| times[at], low, end.saturating_add(margins.1));
+            advance_window(&mut floats, slice.len(), |at| slice[at], low, end.saturating_add(margins.1));
             StepWindow { from: floats.start as u32, to: floats.end as u32, end }
         });
         WindowLayout { windows: windows.collect(), times: times.clone(), range, extrapolations: OnceCell::new() }
     }
 
-    pub fn times(&self) -> &SharedTimes {
-        &self.times
+    fn memory_bytes(&self) -> usize {
+        let step_bytes = size_of::<StepWindow>() + size_of::<StepExtrapolation>();
+        size_of::<WindowLayout>() + size_of_val(&*self.times) + step_bytes * self.windows.len()
     }
 
     /// Returns the range of samples in a step's window.
@@ -95,7 +133,7 @@ impl WindowLayout {
                     drops.1[passed.clone()].iter().for_each(|before| grown += before);
                 }
                 let near = how.is_counter && grown > 0.0 && begin >= 0.0 && begin <= slope.zero_ratio * grown;
-                grown * if near { self.extrapolation_factor(window, how, Some((begin, grown))) } else { slope.factor }
+                grown * if near { self.factor_near_zero(window, how, begin, grown) } else { slope.factor }
             })
             .collect()
     }
@@ -107,7 +145,7 @@ impl WindowLayout {
             }
             let reach = self.covered_span(window);
             StepExtrapolation {
-                factor: self.extrapolation_factor(window, how, None),
+                factor: reach.extrapolation_factor(how.per_second.then_some(self.range)),
                 zero_ratio: reach.to_start / reach.sampled * ROUNDING_MARGIN,
             }
         };
@@ -115,14 +153,14 @@ impl WindowLayout {
     }
 
     fn covered_span(&self, window: &StepWindow) -> CoveredSpan {
-        let ends = (self.times[window.from as usize], self.times[window.to as usize - 1]);
+        let times: &[i64] = &self.times;
+        let ends = (times[window.from as usize], times[window.to as usize - 1]);
         CoveredSpan::new(ends, (window.to - window.from) as usize, (window.end - self.range, window.end))
     }
 
-    /// `counter`: the first value and the increase, if zero can limit the extrapolation.
-    fn extrapolation_factor(&self, window: &StepWindow, how: DifferenceKind, counter: Option<(f64, f64)>) -> f64 {
-        let reach = self.covered_span(window);
-        let reach = counter.map_or(reach, |(begin, grown)| reach.limited_by_zero(begin, grown));
+    /// Returns the factor for a counter with this first value and increase, for which zero can limit the extrapolation.
+    fn factor_near_zero(&self, window: &StepWindow, how: DifferenceKind, begin: f64, grown: f64) -> f64 {
+        let reach = self.covered_span(window).limited_by_zero(begin, grown);
         reach.extrapolation_factor(how.per_second.then_some(self.range))
     }
 }
@@ -136,6 +174,31 @@ mod tests {
     };
     use eval::binary::OwnedCell;
     use proptest::prelude::*;
+
+    #[test]
+    fn layouts_are_reused_for_equal_times_only() {
+        let mut cache = LayoutCache::default();
+        let long: Vec<i64> = (0..MAX_CACHE_BYTES as i64 / 8).collect();
+        let cases: [(&[i64], bool); 8] = [
+            (&[1, 2, 9], true),
+            (&[2, 3], true),
+            (&[1, 2, 9], false),
+            (&[1, 5, 9], true),
+            (&[], true),
+            (&[2, 3], false),
+            (&long, true),
+            (&[2, 3], true),
+        ];
+        for (at, (times, is_new)) in cases.into_iter().enumerate() {
+            let times = SharedTimes::from(times.to_vec());
+            let mut was_created = false;
+            let layout = cache.get_or_create(&times, || {
+                was_created = true;
+                WindowLayout::new(&times, 5, (0, 0), [5, 10].into_iter())
+            });
+            assert!(layout.times == times && was_created == is_new, "case {at}");
+        }
+    }
 
     proptest! {
         /// Counters with resets and gaps, that begin at or far from zero, and gauges.

@@ -2,7 +2,11 @@
 
 use crate::{
     ast::{ExprKind, PromqlExpr, RangeEdges, TimeShift},
-    engine::{PromqlEngine, selector::is_stale, window_layout::WindowLayout},
+    engine::{
+        PromqlEngine,
+        selector::is_stale,
+        window_layout::{LayoutCache, WindowLayout},
+    },
     functions::{
         rate::DifferenceKind,
         window::{HistogramPoint, SampleWindow},
@@ -16,7 +20,12 @@ use eval::{
     value::SeriesPoints,
 };
 use model::{Labels, SeriesSamples, SharedTimes, TimeRange, histogram::ResetHint};
-use std::{cell::RefCell, ops::Range, rc::Rc, sync::Arc};
+use std::{
+    cell::{OnceCell, RefCell},
+    ops::Range,
+    rc::Rc,
+    sync::Arc,
+};
 
 /// The samples of one series, without stale markers.
 pub(super) struct WindowedSamples {
@@ -24,7 +33,8 @@ pub(super) struct WindowedSamples {
     values: Vec<f64>,
     starts: Vec<i64>,
     /// The indexes of values that are less than their predecessors, and these predecessors: the counter resets.
-    drops: (Vec<usize>, Vec<f64>),
+    /// Gauges have many, so they are found only for functions of counters.
+    drops: OnceCell<(Vec<usize>, Vec<f64>)>,
     histograms: Vec<HistogramPoint>,
 }
 
@@ -47,20 +57,19 @@ impl WindowedSamples {
                 value: Arc::new(NativeHistogram::from_model(&h.value)),
             })
             .collect();
-        WindowedSamples { times, values, starts, drops: Default::default(), histograms }.with_drops()
+        WindowedSamples { times, values, starts, drops: OnceCell::new(), histograms }
     }
 
-    fn with_drops(mut self) -> WindowedSamples {
-        if !self.values.windows(2).fold(false, |found, pair| found | (pair[1] < pair[0])) {
-            return self;
-        }
-        for (before, pair) in self.values.windows(2).enumerate() {
-            if pair[1] < pair[0] {
-                self.drops.0.push(before + 1);
-                self.drops.1.push(pair[0]);
+    fn drops(&self) -> (&[usize], &[f64]) {
+        let (places, before) = self.drops.get_or_init(|| {
+            // Most counters have none. This loop has no branches, so it is vectorized.
+            if !self.values.windows(2).fold(false, |found, pair| found | (pair[1] < pair[0])) {
+                return Default::default();
             }
-        }
-        self
+            let pairs = (1..).zip(self.values.windows(2));
+            pairs.filter(|(_, pair)| pair[1] < pair[0]).map(|(place, pair)| (place, pair[0])).unzip()
+        });
+        (places, before)
     }
 
     /// Converts the values of a subquery to samples.
@@ -83,12 +92,12 @@ impl WindowedSamples {
                 }
             }
         }
-        samples.with_drops()
+        samples
     }
 
     /// Returns all samples as one window.
     pub(super) fn whole_window(&self) -> SampleWindow<'_> {
-        let drops = 0..self.drops.0.len();
+        let drops = 0..self.drops().0.len();
         self.window(0..self.times.len(), drops, 0..self.histograms.len(), (i64::MIN, i64::MAX))
     }
 
@@ -104,7 +113,7 @@ impl WindowedSamples {
             offset: floats.start,
             values: &self.values[floats.clone()],
             starts: if self.starts.is_empty() { &[] } else { &self.starts[floats] },
-            drops: Some(&self.drops.1[drops]),
+            drops: self.drops.get().map(|(_, before)| &before[drops]),
             histograms: &self.histograms[histograms],
             start: bounds.0,
             end: bounds.1,
@@ -157,8 +166,7 @@ pub(super) struct RangeSpec {
     /// All steps have the same window.
     pub is_fixed: bool,
     lookback: i64,
-    /// The layout of the previous series, which mostly fits the next one.
-    layout: RefCell<Option<Rc<WindowLayout>>>,
+    layouts: RefCell<LayoutCache>,
 }
 
 impl RangeSpec {
@@ -180,16 +188,10 @@ impl RangeSpec {
 
     /// Returns the layout for a series with these sample times.
     fn layout(&self, times: &SharedTimes, grid: StepGrid) -> Rc<WindowLayout> {
-        let mut known = self.layout.borrow_mut();
-        match &*known {
-            Some(layout) if layout.times() == times => Rc::clone(layout),
-            _ => {
-                let ends = (0..grid.steps).map(|step| self.end(grid, step));
-                let layout = Rc::new(WindowLayout::new(times, self.range_ms, self.margins(), ends));
-                *known = Some(Rc::clone(&layout));
-                layout
-            }
-        }
+        self.layouts.borrow_mut().get_or_create(times, || {
+            let ends = (0..grid.steps).map(|step| self.end(grid, step));
+            WindowLayout::new(times, self.range_ms, self.margins(), ends)
+        })
     }
 
     fn end(&self, grid: StepGrid, step: usize) -> i64 {
@@ -203,6 +205,11 @@ impl RangeSeries<'_> {
         self.spec.is_fixed
     }
 
+    /// Finds the counter resets once, so that functions need not search each window for them.
+    pub(super) fn find_resets(&self) {
+        self.samples.drops();
+    }
+
     /// Fast path of `rate`, `increase` and `delta` for series with floats only. Returns `None` for other series.
     pub(super) fn differences(&self, how: DifferenceKind) -> Option<Vec<f64>> {
         let samples = &self.samples;
@@ -211,7 +218,7 @@ impl RangeSeries<'_> {
             return None;
         }
         let layout = self.spec.layout(&samples.times, self.grid);
-        let drops = how.is_counter.then_some((&samples.drops.0[..], &samples.drops.1[..]));
+        let drops = how.is_counter.then(|| samples.drops());
         Some(layout.differences(&samples.values, drops.unwrap_or_default(), how, &|| self.budget.is_cancelled()))
     }
 
@@ -222,6 +229,7 @@ impl RangeSeries<'_> {
         let samples = &self.samples;
         let layout = self.spec.layout(&samples.times, self.grid);
         let (mut drops, mut histograms) = (0..0, 0..0);
+        let places = samples.drops.get().map_or(&[][..], |(places, _)| places);
         for step in 0..self.grid.steps {
             // The callback can take long.
             if self.budget.is_cancelled() {
@@ -233,7 +241,6 @@ impl RangeSeries<'_> {
             let floats = layout.window(step);
             advance_window(&mut histograms, samples.histograms.len(), |i| samples.histograms[i].time, low, high);
             // A drop counts if both of its samples are within the window.
-            let places = &samples.drops.0;
             while drops.end < places.len() && places[drops.end] < floats.end {
                 drops.end += 1;
             }
@@ -264,8 +271,8 @@ impl PromqlEngine<'_> {
         grid: StepGrid,
     ) -> Result<RangeSpec, EvalError> {
         let first_end = self.shifted_time(shift, grid.start)?;
-        let (lookback, layout) = (self.lookback_ms, RefCell::default());
-        Ok(RangeSpec { range_ms, edges, first_end, is_fixed: shift.at.is_some(), lookback, layout })
+        let is_fixed = shift.at.is_some();
+        Ok(RangeSpec { range_ms, edges, first_end, is_fixed, lookback: self.lookback_ms, layouts: RefCell::default() })
     }
 
     /// Calls `each` for every series of a range vector.

@@ -75,6 +75,12 @@ impl SlidingExtreme {
         self.seen = 0;
     }
 
+    /// Returns the extreme of a window that has no successor, like `advance` but without keeping candidates.
+    pub fn of_single_window(&self, values: &[f64]) -> f64 {
+        let is_better = |new: f64, best: f64| best.is_nan() || if self.is_max { new > best } else { new < best };
+        values.iter().fold(f64::NAN, |best, &new| if !new.is_nan() && is_better(new, best) { new } else { best })
+    }
+
     /// Returns the extreme of the next window, which must have floats. The result is NaN only if all values are.
     pub fn advance(&mut self, window: &SampleWindow<'_>) -> f64 {
         let (start, end) = (window.offset, window.offset + window.values.len());
