@@ -16,7 +16,7 @@ use crate::api::request_params::{
 use crate::api::response_data::ResponseData;
 use crate::api::{json, prometheus_json, query_result};
 use crate::error::QueryError;
-use crate::execution::{QueryContext, answer_size};
+use crate::execution::QueryContext;
 use crate::promql_range_query::{RangeAnswer, RangeQuery};
 use crate::querier::Querier;
 use axum::Router;
@@ -133,10 +133,6 @@ async fn answer_instant(request: request::PrometheusRequest) -> Result<(Response
                 SampleStats::new(instant_query.time, instant_query.time, 0),
             );
             let answer = instant_query.evaluate(context, stats.as_ref().map(PrometheusStats::tally))?;
-            // A matrix is written while it is sent.
-            if let eval::value::QueryValue::Vector(_) = answer.value {
-                context.reserve_answer(answer_size::value_bytes(&answer.value))?;
-            }
             let mut data = prometheus_json::answer_data(answer.value);
             stats.iter().for_each(|stats| stats.write_to(&mut data, &context.rows, 0));
             Ok((data, answer.annotations))

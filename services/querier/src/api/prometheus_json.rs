@@ -6,7 +6,7 @@ use crate::error::QueryError;
 use crate::rows::federation::FederatedRows;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use eval::value::{InstantSample, QueryAnnotations, QueryValue, SampleValue};
+use eval::value::{QueryAnnotations, QueryValue};
 use model::Reason;
 use promql::SampleStats;
 use std::sync::Arc;
@@ -64,6 +64,7 @@ pub fn answer_data(value: QueryValue) -> ResponseData {
     let mut out = String::from("{\"resultType\":");
     match value {
         QueryValue::Matrix(series) => return ResponseData::matrix(series),
+        QueryValue::Vector(samples) => return ResponseData::vector(samples),
         QueryValue::Scalar(points) => {
             out.push_str("\"scalar\",\"result\":");
             let (time, value) = points.first().copied().unwrap_or((0, f64::NAN));
@@ -76,32 +77,9 @@ pub fn answer_data(value: QueryValue) -> ResponseData {
             json::write_string(&mut out, &text);
             out.push(']');
         }
-        QueryValue::Vector(samples) => {
-            out.push_str("\"vector\",\"result\":");
-            json::write_list(&mut out, &samples, write_instant_sample);
-        }
     }
     out.push('}');
     out.into()
-}
-
-fn write_instant_sample(out: &mut String, sample: &InstantSample) {
-    out.push_str("{\"metric\":");
-    json::write_labels(out, &sample.labels);
-    match &sample.value {
-        SampleValue::Float(value) => {
-            out.push_str(",\"value\":");
-            json::write_point(out, sample.time_ms, *value);
-        }
-        SampleValue::Histogram(histogram) => {
-            out.push_str(",\"histogram\":[");
-            json::write_seconds(out, sample.time_ms);
-            out.push(',');
-            json::write_histogram(out, histogram);
-            out.push(']');
-        }
-    }
-    out.push('}');
 }
 
 /// Timings and sample counts of a query, for requests with `stats`.

@@ -1,10 +1,10 @@
-//! The `data` field of a JSON response. A matrix is written while it is sent, because its points take less memory than
-//! their text.
+//! The `data` field of a JSON response. A matrix or vector is written while it is sent, because its points take less
+//! memory than their text.
 
 use crate::api::json;
 use axum::body::Body;
 use bytes::Bytes;
-use eval::value::SeriesPoints;
+use eval::value::{InstantSample, SampleValue, SeriesPoints};
 use futures::{Stream, StreamExt, stream};
 use std::convert::Infallible;
 
@@ -15,23 +15,33 @@ const BODY_PIECE_BYTES: usize = 64 << 10;
 /// The typical number of bytes of one point.
 const TYPICAL_POINT_BYTES: usize = 36;
 
-/// Either a text, or the series of a matrix with the text before and after them.
+/// Either a text, or the series of a matrix or the samples of a vector with the text before and after them.
 pub struct ResponseData {
     head: String,
     series: Vec<SeriesPoints>,
+    samples: Vec<InstantSample>,
     tail: String,
 }
 
 impl From<String> for ResponseData {
     fn from(text: String) -> ResponseData {
-        ResponseData { head: text, series: Vec::new(), tail: String::new() }
+        ResponseData { head: text, series: Vec::new(), samples: Vec::new(), tail: String::new() }
     }
 }
 
 impl ResponseData {
     /// Returns an object whose `result` is a matrix.
     pub fn matrix(series: Vec<SeriesPoints>) -> ResponseData {
-        ResponseData { head: "{\"resultType\":\"matrix\",\"result\":[".into(), series, tail: "]}".into() }
+        ResponseData { series, ..ResponseData::empty_result("matrix") }
+    }
+
+    /// Returns an object whose `result` is a vector.
+    pub fn vector(samples: Vec<InstantSample>) -> ResponseData {
+        ResponseData { samples, ..ResponseData::empty_result("vector") }
+    }
+
+    fn empty_result(result_type: &str) -> ResponseData {
+        ResponseData { tail: "]}".into(), ..format!("{{\"resultType\":\"{result_type}\",\"result\":[").into() }
     }
 
     /// Returns the end of the text, so that the caller can append to it.
@@ -45,7 +55,8 @@ impl ResponseData {
 
     pub fn into_body(self) -> Body {
         let points: usize = self.series.iter().map(|series| series.points.len()).sum();
-        let usual = self.head.len() + self.tail.len() + 256 * self.series.len() + points * TYPICAL_POINT_BYTES;
+        let label_sets = self.series.len() + self.samples.len();
+        let usual = self.head.len() + self.tail.len() + 256 * label_sets + points * TYPICAL_POINT_BYTES;
         let mut pieces = BodyPieces::new(self, usual.min(BODY_PIECE_BYTES + BODY_PIECE_BYTES / 8));
         let first = pieces.next().unwrap_or_default();
         match pieces.is_done() {
@@ -71,16 +82,17 @@ struct BodyPieces {
     series: std::vec::IntoIter<SeriesPoints>,
     /// The series being written, and how many of its samples have been written.
     current: Option<(SeriesPoints, usize)>,
+    samples: std::vec::IntoIter<InstantSample>,
     tail: String,
     /// The capacity to reserve for a piece.
     capacity: usize,
 }
 
 impl BodyPieces {
-    fn new(ResponseData { head, series, tail }: ResponseData, capacity: usize) -> BodyPieces {
+    fn new(ResponseData { head, series, samples, tail }: ResponseData, capacity: usize) -> BodyPieces {
         let mut series = series.into_iter();
         let current = series.next().map(|series| (series, 0));
-        BodyPieces { text: head, series, current, tail, capacity }
+        BodyPieces { text: head, series, current, samples: samples.into_iter(), tail, capacity }
     }
 
     fn is_done(&self) -> bool {
@@ -106,9 +118,37 @@ impl Iterator for BodyPieces {
                 out.push(',');
             }
         }
+        while let Some(sample) = self.samples.next() {
+            write_instant_sample(&mut out, &sample);
+            if self.samples.len() > 0 {
+                out.push(',');
+                if out.len() >= BODY_PIECE_BYTES {
+                    return Some(out.into());
+                }
+            }
+        }
         out.push_str(&std::mem::take(&mut self.tail));
         Some(out.into())
     }
+}
+
+fn write_instant_sample(out: &mut String, sample: &InstantSample) {
+    out.push_str("{\"metric\":");
+    json::write_labels(out, &sample.labels);
+    match &sample.value {
+        SampleValue::Float(value) => {
+            out.push_str(",\"value\":");
+            json::write_point(out, sample.time_ms, *value);
+        }
+        SampleValue::Histogram(histogram) => {
+            out.push_str(",\"histogram\":[");
+            json::write_seconds(out, sample.time_ms);
+            out.push(',');
+            json::write_histogram(out, histogram);
+            out.push(']');
+        }
+    }
+    out.push('}');
 }
 
 /// Writes a series, starting with sample `at`. Returns false if the piece is full before the end of the series.
@@ -190,7 +230,7 @@ mod tests {
         let mut data = ResponseData::matrix(all);
         data.end_mut().truncate(1);
         data.end_mut().push_str(",\"more\":1}");
-        let cut = ResponseData { head: data.head.clone(), series: data.series.clone(), tail: data.tail.clone() };
+        let cut = ResponseData { series: data.series.clone(), tail: data.tail.clone(), ..data.head.clone().into() };
         let cut: Vec<Bytes> = BodyPieces::new(cut, 100).collect();
         assert_eq!(cut.len(), pieces);
         assert!(cut.iter().all(|piece| piece.len() < BODY_PIECE_BYTES + 1000));
@@ -210,6 +250,18 @@ mod tests {
         )
         .await;
         check_body(vec![test_series("a", 11_000, 0), test_series("b", 5_000, 5_000), test_series("c", 1, 0)], 7).await;
+    }
+
+    #[test]
+    fn a_vector_is_complete_in_one_or_several_pieces() {
+        for (count, pieces) in [(0, 1), (1, 1), (2000, 2)] {
+            let labels = Labels::from_pairs([("n", "a")]);
+            let sample = InstantSample { labels, time_ms: 1500, value: SampleValue::Float(2.0) };
+            let cut: Vec<Bytes> = BodyPieces::new(ResponseData::vector(vec![sample; count]), 100).collect();
+            let result = vec![serde_json::json!({"metric": {"n": "a"}, "value": [1.5, "2"]}); count];
+            let got: serde_json::Value = serde_json::from_slice(&cut.concat()).expect("JSON");
+            assert_eq!((got, cut.len()), (serde_json::json!({"resultType": "vector", "result": result}), pieces));
+        }
     }
 
     #[tokio::test]
