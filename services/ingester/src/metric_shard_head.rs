@@ -4,11 +4,15 @@ use crate::error::IngesterError;
 use crate::pushdown;
 use crate::shard_head::{
     AdmittedBatch, EmitReply, HeadReply, PayloadLocation, QueryResources, ShardHead, ShardHeadStats, ShardQuery,
-    ValueEmitter, emit_labels, emit_tenants,
+    emit_labels, emit_tenants,
 };
 use block::TenantPart;
 use bytes::Bytes;
-use metrics::{AdmissionLimits, AdmittedSamples, SampleRefusal};
+use eval::source::SelectHints;
+use metrics::{
+    AdmissionLimits, AdmittedSamples, HeadSeriesIter, LabelFilter, SampleRefusal, SeriesPageWriter, SeriesProjection,
+};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use transport::{rows, v1};
 use wire::batch::{BodyFormat, ShardBatch};
@@ -19,6 +23,8 @@ const IDLE_SERIES_TTL: Duration = Duration::from_secs(2 * 3600);
 
 /// The target size of a message with series.
 const MAX_PAGE_BYTES: usize = 256 << 10;
+/// The most label values in a message.
+const VALUES_PER_MESSAGE: usize = 4 << 10;
 
 /// The result of decoding a batch, reused when the batch is applied.
 pub enum DecodedBatch {
@@ -129,31 +135,19 @@ impl ShardHead for MetricShardHead {
             v1::What::Series => emit_labels(view.series(tenant, matchers, *range), emit),
             v1::What::Tenants => emit_tenants(&view.tenants(), emit),
             v1::What::Values => {
-                let mut values = ValueEmitter::new(question, emit);
-                view.series(tenant, matchers, *range).iter().for_each(|labels| values.add(labels.into()));
-                values.finish();
+                let name = String::from_utf8_lossy(&question.argument);
+                emit_values(view.label_values(tenant, &name, matchers, *range), emit);
             }
-            v1::What::Rows => {
-                let all = view.select(tenant, matchers, *range);
-                let all = if question.newest { all.newest_only() } else { all };
-                let mut pages = rows::SeriesPageBuilder::default();
-                for series in all {
-                    let goes_on = if !question.accepts_packed || !pages.try_add(&series) {
-                        let size = series.memory_bytes();
-                        emit(HeadReply::Series(rows::encode_series(series)), size)
-                    } else if pages.bytes() < MAX_PAGE_BYTES {
-                        true
-                    } else {
-                        let size = pages.bytes();
-                        emit(HeadReply::Page(pages.take()), size)
-                    };
-                    if !goes_on {
-                        return Ok(());
-                    }
+            v1::What::Rows => match SelectHints::decode(&question.argument) {
+                Some(hints) => {
+                    emit_projected(view.select_projected(tenant, matchers, *range, &series_projection(&hints)), emit);
                 }
-                let size = pages.bytes();
-                emit(HeadReply::Page(pages.take()), size);
-            }
+                None => {
+                    let projection = SeriesProjection { newest_only: question.newest, ..SeriesProjection::default() };
+                    let series = view.select_projected(tenant, matchers, *range, &projection);
+                    emit_whole_series(series, question.accepts_packed, emit);
+                }
+            },
             v1::What::Metadata => {
                 for metadata in view.metadata(tenant) {
                     let size = metadata.help.len() + metadata.family.len() + 32;
@@ -180,6 +174,61 @@ impl ShardHead for MetricShardHead {
     }
 }
 
+/// Translates what a query needs into what a head must decode.
+pub(crate) fn series_projection(hints: &SelectHints) -> SeriesProjection {
+    let labels = hints.label_filter().map(|keep| Arc::new(keep) as LabelFilter);
+    SeriesProjection { labels, newest_only: hints.newest_only, presence_only: hints.presence_only }
+}
+
+/// Emits at least one message, by which the querier knows that the request was understood.
+fn emit_values(all: Vec<String>, emit: EmitReply<'_>) {
+    let mut rest = all.into_iter();
+    loop {
+        let values: Vec<String> = rest.by_ref().take(VALUES_PER_MESSAGE).collect();
+        let size = values.iter().map(|value| value.len() + size_of::<String>()).sum();
+        if !emit(HeadReply::Values(v1::Values { values }), size) || rest.len() == 0 {
+            return;
+        }
+    }
+}
+
+/// Emits series for a querier that has sent hints.
+fn emit_projected(mut all: HeadSeriesIter<'_>, emit: EmitReply<'_>) {
+    let mut page = SeriesPageWriter::default();
+    loop {
+        while page.bytes() < MAX_PAGE_BYTES
+            && let Some(series) = all.next_identified()
+        {
+            page.push(series);
+        }
+        let size = page.bytes();
+        if size == 0 || !emit(HeadReply::Said(page.take().into()), size) {
+            return;
+        }
+    }
+}
+
+/// Emits series for a querier of a version that sends no hints.
+fn emit_whole_series(all: HeadSeriesIter<'_>, accepts_pages: bool, emit: EmitReply<'_>) {
+    let mut pages = rows::SeriesPageBuilder::default();
+    for series in all {
+        let goes_on = if !accepts_pages || !pages.try_add(&series) {
+            let size = series.memory_bytes();
+            emit(HeadReply::Series(rows::encode_series(series)), size)
+        } else if pages.bytes() < MAX_PAGE_BYTES {
+            true
+        } else {
+            let size = pages.bytes();
+            emit(HeadReply::Page(pages.take()), size)
+        };
+        if !goes_on {
+            return;
+        }
+    }
+    let size = pages.bytes();
+    emit(HeadReply::Page(pages.take()), size);
+}
+
 /// The numbers that trigger flushes. Samples count with their size in segments, without labels.
 fn shard_stats(head: metrics::MetricHeadStats) -> ShardHeadStats {
     ShardHeadStats {
@@ -197,6 +246,75 @@ fn shard_stats(head: metrics::MetricHeadStats) -> ShardHeadStats {
 mod tests {
     use super::*;
     use crate::settings::FlushSettings;
+    use model::{Labels, TenantId, TimeRange};
+
+    /// A head with more series than fit into a message.
+    fn large_head() -> metrics::MetricHead {
+        let mut body = Vec::new();
+        for pod in 0..=VALUES_PER_MESSAGE {
+            let mut series = Vec::new();
+            prometheus::write::put_labels(&mut series, &Labels::from_pairs([("pod", format!("{pod:0100}"))]));
+            (1..=2).for_each(|time| prometheus::write::put_sample(&mut series, time, 1.0));
+            wire::protobuf::put_bytes(&mut body, 1, &series);
+        }
+        let header = wire::batch::BatchHeader {
+            id: model::BatchId(0),
+            tenant: TenantId::anonymous(),
+            format: BodyFormat::PromV1,
+            rows: 0,
+            body_len: body.len() as u32,
+            times: TimeRange::EMPTY,
+            streams: Vec::new(),
+        };
+        let head = metrics::MetricHead::new(Default::default());
+        head.apply(1, &header, &body).expect("applies");
+        head
+    }
+
+    fn replies(send: impl FnOnce(EmitReply<'_>)) -> Vec<HeadReply> {
+        let mut all = Vec::new();
+        send(&mut |reply, _| {
+            all.push(reply);
+            true
+        });
+        all
+    }
+
+    #[test]
+    fn queriers_with_and_without_hints_get_the_same_series() {
+        let view = large_head().view();
+        let select = || view.select(&TenantId::anonymous(), &[], TimeRange::ALL);
+        let want: Vec<metrics::IdentifiedSeries> = select().map(Into::into).collect();
+        let answers = [
+            replies(|emit| emit_projected(select(), emit)),
+            replies(|emit| emit_whole_series(select(), true, emit)),
+            replies(|emit| emit_whole_series(select(), false, emit)),
+        ];
+        for answer in answers {
+            assert!(answer.len() > 1);
+            let mut got = Vec::new();
+            for reply in answer {
+                match reply {
+                    HeadReply::Said(page) => metrics::read_series_page(&page, &mut got).expect("a page"),
+                    HeadReply::Page(page) => {
+                        got.extend(rows::decode_series_page(page).expect("a page").into_iter().map(Into::into));
+                    }
+                    HeadReply::Series(series) => got.push(rows::decode_series(series).expect("a series").into()),
+                    other => panic!("{other:?}"),
+                }
+            }
+            assert!(got == want);
+        }
+    }
+
+    #[test]
+    fn label_values_come_in_at_least_one_message() {
+        for (count, want) in [(0, &[0][..]), (VALUES_PER_MESSAGE + 1, &[VALUES_PER_MESSAGE, 1])] {
+            let len = |reply| if let HeadReply::Values(message) = reply { message.values.len() } else { usize::MAX };
+            let answer = replies(|emit| emit_values(vec![String::new(); count], emit));
+            assert_eq!(answer.into_iter().map(len).collect::<Vec<_>>(), want);
+        }
+    }
 
     #[test]
     fn many_active_series_alone_do_not_trigger_a_flush() {
@@ -208,7 +326,7 @@ mod tests {
             active_rows: rows,
             memory_bytes: 4 * flush.memory.0 + samples_bytes,
             samples_bytes,
-            active_times: model::TimeRange::EMPTY,
+            active_times: TimeRange::EMPTY,
             frozen_generations: 0,
         };
         let (few, many) = (shard_stats(full(1 << 20, 2_000_000)), shard_stats(full(flush.memory.0, flush.rows)));

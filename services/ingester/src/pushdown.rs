@@ -1,9 +1,10 @@
 //! Pushdown: evaluates a part of a query on the rows of a head, so that only the partial result is sent.
 
 use crate::error::IngesterError;
+use crate::metric_shard_head::series_projection;
 use crate::shard_head::{EmitReply, HeadReply, QueryResources, ShardQuery};
 use eval::EvalError;
-use eval::source::{LogSelection, LogSource, PageIter, SeriesIter, SeriesSource, SourceError};
+use eval::source::{LogSelection, LogSource, PageIter, SelectHints, SeriesIter, SeriesSource, SourceError};
 use model::{LogPage, Matcher, TenantId, TimeRange};
 use promql::PromqlOptions;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -21,27 +22,33 @@ struct PushdownSeries<'v> {
 }
 
 impl PushdownSeries<'_> {
-    fn record(&self, series: model::SeriesSamples) -> model::SeriesSamples {
-        let id = series.labels().id().0 as u64;
-        self.ids.lock().unwrap_or_else(PoisonError::into_inner).push(id);
+    fn select_and_record(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+        hints: &SelectHints,
+    ) -> metrics::HeadSeriesIter<'_> {
+        let series =
+            self.view.select_projected(self.tenant, matchers, range.intersect(self.range), &series_projection(hints));
+        self.ids.lock().unwrap_or_else(PoisonError::into_inner).extend(series.short_ids());
         series
     }
 }
 
 impl SeriesSource for PushdownSeries<'_> {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
-        let series = self.view.select(self.tenant, matchers, range.intersect(self.range));
-        Ok(Box::new(series.map(|series| Ok(self.record(series)))))
+        Ok(Box::new(self.select_and_record(matchers, range, &SelectHints::default()).map(Ok)))
     }
 
-    fn select_runs(
+    fn select_runs_with_hints(
         &self,
         matchers: &[Matcher],
         range: TimeRange,
         ways: usize,
+        hints: &SelectHints,
     ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
-        let runs = self.view.select_parallel(self.tenant, matchers, range.intersect(self.range), ways).into_iter();
-        Ok(runs.map(|run| Box::new(run.map(|series| Ok(self.record(series)))) as SeriesIter<'_>).collect())
+        let runs = self.select_and_record(matchers, range, hints).split(ways);
+        Ok(runs.into_iter().map(|run| Box::new(run.map(Ok)) as SeriesIter<'_>).collect())
     }
 }
 

@@ -1,11 +1,12 @@
 //! The interfaces from which engines read series and log lines. The querier implements them over heads and stored
 //! objects, and tests implement them in memory.
 
-use crate::aggregate::SeriesGrouping;
+use crate::aggregate::{SeriesGrouping, is_reserved};
 use model::{
     FragmentFilter, FragmentMatches, Labels, LineTemplate, LogPage, Matcher, Reason, SeriesSamples, StreamRowCounts,
     TextColumn, TimeCutoff, TimeGrid, TimeRange,
 };
+use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -57,14 +58,15 @@ pub trait SeriesSource {
         Ok(None)
     }
 
-    /// Returns the time within `range` from which on other members may have all rows, so that `push_down` can pay.
-    fn pushdown_start(&self, _range: TimeRange) -> Option<i64> {
+    /// Returns the time within `range` from which on other members may have all rows, if it pays to evaluate the steps
+    /// after it separately with `push_down`.
+    fn pushdown_start(&self, _matchers: &[Matcher], _range: TimeRange) -> Option<i64> {
         None
     }
 }
 
 /// Which parts of the series a query uses. A source may omit the rest.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct SelectHints {
     /// Only labels that this grouping keeps and labels that describe the metric are used; `None` for all. Several
     /// series may then have equal labels.
@@ -73,6 +75,27 @@ pub struct SelectHints {
     pub newest_only: bool,
     /// Only the presence of floats is used. Any number except a stale marker may replace them.
     pub presence_only: bool,
+}
+
+/// The first byte of encoded hints. It must change with their fields, or with the form of series that they ask for.
+const HINTS_VERSION: u8 = 1;
+
+impl SelectHints {
+    /// Returns a test for the names of the labels that are used, or `None` if all are.
+    pub fn label_filter(&self) -> Option<impl Fn(&str) -> bool + Send + Sync + use<>> {
+        let SeriesGrouping { without, labels } = self.grouping.clone()?;
+        Some(move |name: &str| is_reserved(name) || labels.iter().any(|label| label == name) != without)
+    }
+
+    /// Encodes the hints for another member.
+    pub fn encode(&self) -> Vec<u8> {
+        postcard::to_extend(self, vec![HINTS_VERSION]).unwrap_or_default()
+    }
+
+    /// Returns `None` if the sender gave no hints, or runs a version with other ones.
+    pub fn decode(bytes: &[u8]) -> Option<SelectHints> {
+        postcard::from_bytes(bytes.strip_prefix(&[HINTS_VERSION])?).ok()
+    }
 }
 
 /// How a query is divided between members. Each series or line is in exactly one part. `R` reads a run of rows.
@@ -300,6 +323,18 @@ pub enum LogDirection {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn hints_round_trip_and_unknown_ones_are_ignored() {
+        let grouping = Some(SeriesGrouping { without: true, labels: vec!["pod".into()] });
+        for hints in [SelectHints::default(), SelectHints { grouping, newest_only: true, presence_only: false }] {
+            let mut bytes = hints.encode();
+            assert_eq!(SelectHints::decode(&bytes), Some(hints));
+            assert!((0..bytes.len()).all(|len| SelectHints::decode(&bytes[..len]).is_none()));
+            bytes[0] += 1;
+            assert_eq!(SelectHints::decode(&bytes), None);
+        }
+    }
 
     #[test]
     fn chained_producers_stop_at_the_first_break() {

@@ -10,11 +10,26 @@ pub fn put_varint(out: &mut Vec<u8>, mut n: u64) {
     out.push(n as u8);
 }
 
+/// Removes a varint from the front of `data`. Returns `None` if it is incomplete or has more than ten bytes.
+#[inline]
+pub fn take_varint(data: &mut &[u8]) -> Option<u64> {
+    let mut n = 0u64;
+    for (at, &byte) in data.iter().enumerate().take(10) {
+        n |= u64::from(byte & 0x7f) << (7 * at);
+        if byte < 0x80 {
+            *data = &data[at + 1..];
+            return Some(n);
+        }
+    }
+    None
+}
+
 /// Maps signed numbers to unsigned ones, so that small magnitudes stay small.
 pub fn zigzag(n: i64) -> u64 {
     ((n << 1) ^ (n >> 63)) as u64
 }
 
+#[inline]
 pub fn unzigzag(n: u64) -> i64 {
     (n >> 1) as i64 ^ -((n & 1) as i64)
 }
@@ -65,15 +80,10 @@ impl<'a> ByteCursor<'a> {
     }
 
     pub fn read_varint(&mut self) -> Result<u64, MetricStoreError> {
-        let mut n = 0u64;
-        for (at, &byte) in self.data.iter().enumerate().take(10) {
-            n |= u64::from(byte & 0x7f) << (7 * at);
-            if byte < 0x80 {
-                self.data = &self.data[at + 1..];
-                return Ok(n);
-            }
+        match take_varint(&mut self.data) {
+            Some(n) => Ok(n),
+            None => corrupt("a number has more than ten bytes"),
         }
-        corrupt("a number has more than ten bytes")
     }
 
     pub fn read_signed(&mut self) -> Result<i64, MetricStoreError> {

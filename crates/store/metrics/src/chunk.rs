@@ -4,6 +4,7 @@
 //! - `0..=63`: this many samples plus one, with the last value and the last time step.
 //! - `64..=109` and `112..=157`: one sample. In the second range, a varint before the value has the change of the time
 //!   step; for the first sample, it has the time.
+//! - `254`, eight times: the end of a chunk. Only copies have it, so that one buffer can hold several chunks.
 //! - `255`: the start timestamp of all samples that follow, as a signed varint difference.
 //!
 //! The value depends on the control byte's offset in its range:
@@ -12,7 +13,7 @@
 //! - 9..=44: the XOR with the last value's bits, without the zero bytes at both ends.
 //! - 45: a histogram, as a varint length and its bytes.
 
-use crate::bytes_io::{ByteCursor, as_int, put_signed, put_varint, unzigzag, zigzag};
+use crate::bytes_io::{as_int, put_signed, put_varint, take_varint, unzigzag, zigzag};
 
 const BLOCK_BYTES: usize = 64;
 const PAYLOAD_BYTES: usize = BLOCK_BYTES - 4;
@@ -25,7 +26,13 @@ const REGULAR_CONTROL: u8 = 64;
 const IRREGULAR_CONTROL: u8 = 112;
 const FIRST_XOR_CODE: u8 = 9;
 const HISTOGRAM_CODE: u8 = 45;
+const END_CONTROL: u8 = 254;
 const START_CONTROL: u8 = 255;
+/// Long enough for every value before it to be read as a whole word.
+const END_RECORD: [u8; 8] = [END_CONTROL; 8];
+
+/// A chunk can only be decoded from its beginning, so this bounds the cost of finding one sample.
+pub const MAX_CHUNK_SAMPLES: u16 = 256;
 
 /// Blocks for many chunks, freed together.
 #[derive(Default)]
@@ -46,6 +53,7 @@ impl BlockArena {
         NO_BLOCK
     }
 
+    #[inline]
     fn block(&self, at: u32) -> &[u8; BLOCK_BYTES] {
         &self.slabs[at as usize / BLOCKS_PER_SLAB][at as usize % BLOCKS_PER_SLAB]
     }
@@ -54,9 +62,28 @@ impl BlockArena {
         &mut self.slabs[at as usize / BLOCKS_PER_SLAB][at as usize % BLOCKS_PER_SLAB]
     }
 
+    /// Loads the blocks of chunks into the CPU's cache. Each block names the next, so reading one chunk waits for
+    /// memory once per block. Following all chains side by side overlaps these waits.
+    pub fn preload<'c>(&self, chunks: impl Iterator<Item = &'c SampleChunk>) {
+        let mut chains: Vec<(u32, u32)> = chunks.filter(|c| !c.is_empty()).map(|c| (c.first, c.tail)).collect();
+        while !chains.is_empty() {
+            chains.retain_mut(|(at, tail)| {
+                let next = std::hint::black_box(next_block(self.block(*at)));
+                std::mem::replace(at, next) != *tail
+            });
+        }
+    }
+
     pub fn memory_bytes(&self) -> usize {
         self.slabs.len() * (BLOCKS_PER_SLAB * BLOCK_BYTES + size_of::<Vec<[u8; BLOCK_BYTES]>>())
     }
+}
+
+/// Returns the number of the block that follows a full one.
+#[inline]
+fn next_block(block: &[u8; BLOCK_BYTES]) -> u32 {
+    let [.., a, b, c, d] = *block;
+    u32::from_le_bytes([a, b, c, d])
 }
 
 /// A value to write, or one that was read.
@@ -78,10 +105,12 @@ pub struct SampleChunk {
     start: i64,
     first: u32,
     tail: u32,
+    samples: u16,
     /// Number of bytes used in the last block.
     used: u8,
     /// Whether the last byte is a run that can be extended.
     is_run_open: bool,
+    ends_with_float: bool,
 }
 
 impl Default for SampleChunk {
@@ -93,18 +122,32 @@ impl Default for SampleChunk {
             start: 0,
             first: NO_BLOCK,
             tail: NO_BLOCK,
+            samples: 0,
             used: 0,
             is_run_open: false,
+            ends_with_float: false,
         }
     }
 }
 
 impl SampleChunk {
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.first == NO_BLOCK
     }
 
+    #[inline]
+    pub fn is_full(&self) -> bool {
+        self.samples >= MAX_CHUNK_SAMPLES
+    }
+
+    /// Returns the start timestamp and the bits of the last sample, if it is a float.
+    pub fn last_float(&self) -> Option<(i64, u64)> {
+        self.ends_with_float.then_some((self.start, self.bits))
+    }
+
     /// Time of the last sample, or `i64::MIN` if there is none.
+    #[inline]
     pub fn last_time(&self) -> i64 {
         self.time
     }
@@ -128,6 +171,8 @@ impl SampleChunk {
         let change = delta.wrapping_sub(self.delta);
         self.time = time;
         self.delta = if first { 0 } else { delta };
+        self.samples = self.samples.saturating_add(1);
+        self.ends_with_float = matches!(value, ChunkValue::Float(_));
         match value {
             ChunkValue::Float(bits) if bits == self.bits && change == 0 => self.push_repeated(arena),
             ChunkValue::Float(bits) => {
@@ -212,23 +257,18 @@ impl SampleChunk {
         }
     }
 
-    /// Replaces `out` with the bytes of all blocks.
+    /// Appends the bytes of all blocks to `out`, for [`for_each_sample`].
     pub fn copy_bytes(&self, arena: &BlockArena, out: &mut Vec<u8>) {
-        out.clear();
         let mut at = self.first;
         while at != NO_BLOCK {
             let block = arena.block(at);
             if at == self.tail {
                 out.extend_from_slice(&block[..self.used as usize]);
+                out.extend_from_slice(&END_RECORD);
                 return;
             }
             out.extend_from_slice(&block[..PAYLOAD_BYTES]);
-            at = u32::from_le_bytes([
-                block[PAYLOAD_BYTES],
-                block[PAYLOAD_BYTES + 1],
-                block[PAYLOAD_BYTES + 2],
-                block[PAYLOAD_BYTES + 3],
-            ]);
+            at = next_block(block);
         }
     }
 
@@ -237,23 +277,15 @@ impl SampleChunk {
         if self.is_empty() {
             return None;
         }
-        let mut found = None;
-        let block = arena.block(self.first);
-        let len = if self.first == self.tail { self.used as usize } else { PAYLOAD_BYTES };
-        let mut cursor = ByteCursor::new(&block[..len]);
         // A start timestamp and the first time take at most 22 bytes, so the first block contains both.
-        let _ = read_first_time(&mut cursor).map(|time| found = Some(time));
-        found
+        let mut records = RecordCursor(arena.block(self.first));
+        let mut control = records.read_control()?;
+        if control == START_CONTROL {
+            records.read_signed()?;
+            control = records.read_control()?;
+        }
+        if control >= IRREGULAR_CONTROL { records.read_signed() } else { Some(0) }
     }
-}
-
-fn read_first_time(cursor: &mut ByteCursor<'_>) -> Result<i64, crate::MetricStoreError> {
-    let mut control = cursor.read_u8()?;
-    if control == START_CONTROL {
-        cursor.read_signed()?;
-        control = cursor.read_u8()?;
-    }
-    if control >= IRREGULAR_CONTROL { cursor.read_signed() } else { Ok(0) }
 }
 
 /// Index of (bytes, zero bytes below) among all pairs with at least one byte and a sum of at most eight.
@@ -277,66 +309,109 @@ const XOR_CODES: [(u8, u8); 36] = {
     codes
 };
 
-/// Calls `each` with the time, start timestamp and value of every sample in the bytes of a chunk.
-pub fn for_each_sample<'a>(data: &'a [u8], mut each: impl FnMut(i64, i64, ChunkValue<'a>)) {
-    // This process wrote the bytes, so only a bug could make them end within a record.
-    let _ = try_for_each_sample(data, &mut each);
+/// Calls `each` with the time, start timestamp and value of every sample up to `until`. `data` has copies of chunks in
+/// ascending order of time.
+#[inline]
+pub fn for_each_sample<'a>(data: &'a [u8], until: i64, mut each: impl FnMut(i64, i64, ChunkValue<'a>)) {
+    let mut records = RecordCursor(data);
+    while decode_chunk(&mut records, until, &mut each).is_some() {}
 }
 
-fn try_for_each_sample<'a>(
-    data: &'a [u8],
+/// Returns `None` if no further chunk is to be decoded. This process wrote the bytes, so only a bug could make them end
+/// within a record.
+#[inline]
+fn decode_chunk<'a>(
+    records: &mut RecordCursor<'a>,
+    until: i64,
     each: &mut impl FnMut(i64, i64, ChunkValue<'a>),
-) -> Result<(), crate::MetricStoreError> {
-    let mut cursor = ByteCursor::new(data);
-    let (mut time, mut delta, mut bits, mut start, mut first) = (0i64, 0i64, 0u64, 0i64, true);
-    while !cursor.is_empty() {
-        let control = cursor.read_u8()?;
-        if control == START_CONTROL {
-            start = start.wrapping_add(cursor.read_signed()?);
-            continue;
-        }
-        if control <= MAX_RUN {
-            for _ in 0..=control {
-                time = time.wrapping_add(delta);
-                each(time, start, ChunkValue::Float(bits));
+) -> Option<()> {
+    let mut time = 0i64;
+    let mut delta = 0i64;
+    let mut start = 0i64;
+    let mut bits = 0u64;
+    // The last value, if it is an integer.
+    let mut whole = 0i64;
+    let mut is_first = true;
+    loop {
+        let control = records.read_control()?;
+        let (code, count) = match control {
+            ..=MAX_RUN => (0, control + 1),
+            REGULAR_CONTROL..IRREGULAR_CONTROL => (control - REGULAR_CONTROL, 1),
+            IRREGULAR_CONTROL..END_CONTROL => {
+                let change = records.read_signed()?;
+                if is_first {
+                    time = change;
+                } else {
+                    delta = delta.wrapping_add(change);
+                }
+                (control - IRREGULAR_CONTROL, 1)
             }
-            first = false;
-            continue;
-        }
-        let mut code = control - REGULAR_CONTROL;
-        if control >= IRREGULAR_CONTROL {
-            delta = delta.wrapping_add(cursor.read_signed()?);
-            code = control - IRREGULAR_CONTROL;
-        }
-        time = time.wrapping_add(delta);
-        if first {
-            (first, delta) = (false, 0);
-        }
-        match code {
-            0 => {}
+            END_CONTROL => return records.read_slice(END_RECORD.len() - 1).map(drop),
+            START_CONTROL => {
+                start = start.wrapping_add(records.read_signed()?);
+                continue;
+            }
+        };
+        is_first = false;
+        let value = match code {
+            0 => ChunkValue::Float(bits),
             1..FIRST_XOR_CODE => {
-                let difference = unzigzag(read_little_endian(cursor.read_slice(usize::from(code))?));
-                let whole = as_int(bits).unwrap_or(0).wrapping_add(difference);
+                whole = whole.wrapping_add(unzigzag(records.read_word(code)?));
                 bits = (whole as f64).to_bits();
+                ChunkValue::Float(bits)
             }
             FIRST_XOR_CODE..HISTOGRAM_CODE => {
                 let (bytes, low) = XOR_CODES[usize::from(code - FIRST_XOR_CODE)];
-                bits ^= read_little_endian(cursor.read_slice(usize::from(bytes))?) << (8 * low);
+                bits ^= records.read_word(bytes)? << (8 * low);
+                whole = f64::from_bits(bits) as i64;
+                ChunkValue::Float(bits)
             }
             _ => {
-                each(time, start, ChunkValue::Histogram(cursor.read_bytes()?));
-                continue;
+                let len = records.read_varint()?;
+                ChunkValue::Histogram(records.read_slice(len as usize)?)
             }
+        };
+        for _ in 0..count {
+            time = time.wrapping_add(delta);
+            if time > until {
+                return None;
+            }
+            each(time, start, value);
         }
-        each(time, start, ChunkValue::Float(bits));
     }
-    Ok(())
 }
 
-fn read_little_endian(bytes: &[u8]) -> u64 {
-    let mut word = [0; 8];
-    word[..bytes.len()].copy_from_slice(bytes);
-    u64::from_le_bytes(word)
+/// Reads the parts of records. Unlike `ByteCursor` it has no errors to build, which matters for each sample.
+struct RecordCursor<'a>(&'a [u8]);
+
+impl<'a> RecordCursor<'a> {
+    #[inline]
+    fn read_control(&mut self) -> Option<u8> {
+        self.0.split_off_first().copied()
+    }
+
+    #[inline]
+    fn read_slice(&mut self, len: usize) -> Option<&'a [u8]> {
+        self.0.split_off(..len)
+    }
+
+    /// Reads a little-endian number of 1 to 8 bytes with one load.
+    #[inline]
+    fn read_word(&mut self, bytes: u8) -> Option<u64> {
+        let word = u64::from_le_bytes(*self.0.first_chunk()?);
+        self.read_slice(usize::from(bytes))?;
+        Some(word & (u64::MAX >> (64 - 8 * bytes)))
+    }
+
+    #[inline]
+    fn read_varint(&mut self) -> Option<u64> {
+        take_varint(&mut self.0)
+    }
+
+    #[inline]
+    fn read_signed(&mut self) -> Option<i64> {
+        self.read_varint().map(unzigzag)
+    }
 }
 
 #[cfg(test)]
@@ -384,7 +459,7 @@ mod tests {
                 let mut bytes = Vec::new();
                 chain.copy_bytes(&arena, &mut bytes);
                 let mut got = Vec::new();
-                for_each_sample(&bytes, |time, start, value| got.push((time, start, value)));
+                for_each_sample(&bytes, i64::MAX, |time, start, value| got.push((time, start, value)));
                 prop_assert_eq!(&got, &want);
                 prop_assert_eq!(chain.first_time(&arena), want.first().map(|first| first.0));
             }
@@ -392,7 +467,7 @@ mod tests {
 
         #[test]
         fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
-            for_each_sample(&bytes, |_, _, _| {});
+            for_each_sample(&bytes, i64::MAX, |_, _, _| {});
         }
     }
 

@@ -3,15 +3,19 @@
 //! A generation only grows until its cut, and never changes after that. Views keep it alive for as long as they need
 //! it.
 
-use crate::bytes_io::ByteCursor;
-use crate::chunk::{BlockArena, ChunkValue, SampleChunk, for_each_sample};
-use crate::histogram;
+mod sample_reader;
+mod series_chunks;
+
+pub use sample_reader::SampleReader;
+pub use series_chunks::PushOutcome;
+
+use crate::chunk::ChunkValue;
 use hashbrown::HashMap;
-use model::rows::HistogramSample;
-use model::{Exemplar, MetricMetadata, SeriesSamples, TimeRange};
+use model::{Exemplar, MetricMetadata, TimeRange};
+use series_chunks::{ChunkMemory, SeriesChunks};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 const STRIPE_COUNT: usize = 16;
 /// This many series with consecutive numbers share a stripe, so that series that are sent together need one lock.
@@ -38,55 +42,8 @@ pub struct GenerationCounts {
 pub struct SampleStripe {
     /// By series number within this stripe: index in `data` plus one, or 0 if there is none.
     positions: Vec<u32>,
-    series_data: Vec<GenerationSeries>,
-    arena: BlockArena,
-    extra_bytes: usize,
-}
-
-/// Samples of one series.
-struct GenerationSeries {
-    chunk: SampleChunk,
-    extras: Option<Box<SeriesExtras>>,
-    series: u32,
-}
-
-/// Data that few series have.
-#[derive(Default)]
-struct SeriesExtras {
-    /// Samples that are older than the last one in `chunk`, but in order among themselves.
-    late: SampleChunk,
-    /// Samples that are too old for both chunks, sorted by time.
-    stray: Vec<StraySample>,
-    exemplars: Vec<Exemplar>,
-}
-
-struct StraySample {
-    time: i64,
-    start: i64,
-    value: OwnedValue,
-}
-
-enum OwnedValue {
-    Float(u64),
-    Histogram(Box<[u8]>),
-}
-
-impl OwnedValue {
-    fn as_value(&self) -> ChunkValue<'_> {
-        match self {
-            OwnedValue::Float(bits) => ChunkValue::Float(*bits),
-            OwnedValue::Histogram(bytes) => ChunkValue::Histogram(bytes),
-        }
-    }
-}
-
-/// Result of adding a sample.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PushOutcome {
-    InOrder,
-    Late,
-    /// There is a sample of the same time already, which stays.
-    Duplicate,
+    series_data: Vec<SeriesChunks>,
+    memory: ChunkMemory,
 }
 
 impl Default for MetricGeneration {
@@ -116,10 +73,17 @@ impl GenerationCounts {
 }
 
 /// Returns the stripe of a series, and its position there.
+#[inline]
 fn locate_series(series: u32) -> (usize, usize) {
     let group = series / SERIES_PER_BLOCK;
     let within = (group / STRIPE_COUNT as u32) * SERIES_PER_BLOCK + series % SERIES_PER_BLOCK;
     (group as usize % STRIPE_COUNT, within as usize)
+}
+
+/// The inverse of [`locate_series`].
+fn series_at(stripe: usize, within: u32) -> u32 {
+    let group = within / SERIES_PER_BLOCK * STRIPE_COUNT as u32 + stripe as u32;
+    group * SERIES_PER_BLOCK + within % SERIES_PER_BLOCK
 }
 
 impl MetricGeneration {
@@ -148,11 +112,43 @@ impl MetricGeneration {
         self.read(locate_series(series).0).samples_of(series).is_some()
     }
 
+    /// Sets the flag of each series that has samples or exemplars and, unless `range` is unlimited, may have samples
+    /// within it.
+    pub fn flag_present(&self, series: &[u32], range: TimeRange, flags: &mut [bool]) {
+        let mut flags = flags.iter_mut();
+        self.for_each_stripe(series, |stripe, neighbours| {
+            for (&series, flag) in neighbours.iter().zip(&mut flags) {
+                *flag |= stripe.may_have(series, range);
+            }
+        });
+    }
+
+    /// Loads the newest chunks of series into the CPU's cache, if `is_needed` accepts their times. See
+    /// [`BlockArena::preload`](crate::chunk::BlockArena::preload).
+    pub fn preload(&self, series: &[u32], is_needed: impl Fn(TimeRange) -> bool) {
+        self.for_each_stripe(series, |stripe, neighbours| {
+            let found = neighbours.iter().filter_map(|&series| stripe.samples_of(series));
+            let needed = found.filter(|chunks| chunks.times().is_some_and(&is_needed));
+            stripe.memory.arena.preload(needed.map(SeriesChunks::open_chunk));
+        });
+    }
+
+    /// Calls `each` with every run of series that share a stripe, which is locked meanwhile.
+    fn for_each_stripe(&self, series: &[u32], mut each: impl FnMut(&SampleStripe, &[u32])) {
+        for neighbours in series.chunk_by(|a, b| a / SERIES_PER_BLOCK == b / SERIES_PER_BLOCK) {
+            each(&self.read(MetricGeneration::stripe_of(neighbours[0])), neighbours);
+        }
+    }
+
     /// All series with samples or exemplars.
     pub fn series(&self) -> Vec<u32> {
-        (0..STRIPE_COUNT)
-            .flat_map(|at| self.read(at).series_data.iter().map(|data| data.series).collect::<Vec<_>>())
-            .collect()
+        let mut all = Vec::new();
+        for stripe in 0..STRIPE_COUNT {
+            let locked = self.read(stripe);
+            let used = (0u32..).zip(&locked.positions).filter(|(_, position)| **position > 0);
+            all.extend(used.map(|(within, _)| series_at(stripe, within)));
+        }
+        all
     }
 
     pub fn add_metadata(&self, tenant: u32, metadata: MetricMetadata) {
@@ -188,7 +184,8 @@ impl MetricGeneration {
 }
 
 impl SampleStripe {
-    fn samples_of(&self, series: u32) -> Option<&GenerationSeries> {
+    #[inline]
+    fn samples_of(&self, series: u32) -> Option<&SeriesChunks> {
         let at = *self.positions.get(locate_series(series).1)?;
         self.series_data.get((at as usize).checked_sub(1)?)
     }
@@ -198,213 +195,66 @@ impl SampleStripe {
         self.samples_of(series).is_some()
     }
 
-    fn samples_of_mut(&mut self, series: u32) -> (&mut GenerationSeries, &mut BlockArena, &mut usize) {
+    fn samples_of_mut(&mut self, series: u32) -> (&mut SeriesChunks, &mut ChunkMemory) {
         let within = locate_series(series).1;
         if self.positions.len() <= within {
             self.positions.resize(within + 1, 0);
         }
         let at = &mut self.positions[within];
         if *at == 0 {
-            self.series_data.push(GenerationSeries { chunk: SampleChunk::default(), extras: None, series });
+            self.series_data.push(SeriesChunks::default());
             *at = self.series_data.len() as u32;
         }
-        (&mut self.series_data[*at as usize - 1], &mut self.arena, &mut self.extra_bytes)
+        (&mut self.series_data[*at as usize - 1], &mut self.memory)
     }
 
     /// Adds a sample. If there is one of the same time already, that one stays.
     pub fn push(&mut self, series: u32, time: i64, start: i64, value: ChunkValue<'_>) -> PushOutcome {
-        let (data, arena, extra_bytes) = self.samples_of_mut(series);
-        if time > data.chunk.last_time() || data.chunk.is_empty() {
-            data.chunk.push(arena, time, start, value);
-            return PushOutcome::InOrder;
-        }
-        if time == data.chunk.last_time() {
-            return PushOutcome::Duplicate;
-        }
-        let extra = data.extras.get_or_insert_with(|| {
-            *extra_bytes += size_of::<SeriesExtras>();
-            Box::default()
-        });
-        if time > extra.late.last_time() || extra.late.is_empty() {
-            extra.late.push(arena, time, start, value);
-            return PushOutcome::Late;
-        }
-        match extra.stray.binary_search_by_key(&time, |stray| stray.time) {
-            Ok(_) => PushOutcome::Duplicate,
-            Err(_) if time == extra.late.last_time() => PushOutcome::Duplicate,
-            Err(at) => {
-                let (value, size) = match value {
-                    ChunkValue::Float(bits) => (OwnedValue::Float(bits), 0),
-                    ChunkValue::Histogram(bytes) => (OwnedValue::Histogram(bytes.into()), bytes.len()),
-                };
-                *extra_bytes += size_of::<StraySample>() + size;
-                extra.stray.insert(at, StraySample { time, start, value });
-                PushOutcome::Late
-            }
-        }
+        let (data, memory) = self.samples_of_mut(series);
+        data.push(memory, time, start, value)
     }
 
     /// Adds an exemplar unless it exists already. If there are `limit` already, drops the oldest one.
     pub fn push_exemplar(&mut self, series: u32, exemplar: Exemplar, limit: usize) {
-        let (data, _, extra_bytes) = self.samples_of_mut(series);
-        let extra = data.extras.get_or_insert_with(Box::default);
-        if limit == 0 || extra.exemplars.contains(&exemplar) {
-            return;
-        }
-        if extra.exemplars.len() >= limit {
-            extra.exemplars.remove(0);
-        } else {
-            *extra_bytes += 160;
-        }
-        extra.exemplars.push(exemplar);
+        let (data, memory) = self.samples_of_mut(series);
+        data.push_exemplar(memory, exemplar, limit);
     }
 
     pub fn exemplars(&self, series: u32) -> &[Exemplar] {
-        self.samples_of(series).and_then(|data| data.extras.as_deref()).map_or(&[], |extra| &extra.exemplars)
+        self.samples_of(series).map_or(&[], SeriesChunks::exemplars)
     }
 
-    /// Returns whether a range overlaps the time from a series' first to its last sample.
+    /// Returns whether a range overlaps the time from a series' first to its last sample. The unlimited range also
+    /// accepts a series with only exemplars.
+    #[inline]
     pub fn may_have(&self, series: u32, range: TimeRange) -> bool {
-        self.time_range(series).is_some_and(|times| range.overlaps(times))
+        let overlaps = |data: &SeriesChunks| data.times().is_some_and(|times| times.overlaps(range));
+        self.samples_of(series).is_some_and(|data| range == TimeRange::ALL || overlaps(data))
     }
 
-    /// Returns the time from a series' first to its last sample, or `None` without samples.
-    pub fn time_range(&self, series: u32) -> Option<TimeRange> {
-        let data = self.samples_of(series)?;
-        let mut min = data.chunk.first_time(&self.arena)?;
-        if let Some(extra) = &data.extras {
-            min = min.min(extra.late.first_time(&self.arena).unwrap_or(min));
-            min = min.min(extra.stray.first().map_or(min, |stray| stray.time));
-        }
-        Some(TimeRange::new(min, data.chunk.last_time()))
-    }
-
-    /// Copies the samples of a series into `samples`. Returns false if there are none. Decoding happens later, without
-    /// the stripe's lock.
-    pub fn copy_samples(&self, series: u32, samples: &mut CopiedSamples) -> bool {
-        samples.stray.clear();
-        samples.late.clear();
-        let Some(data) = self.samples_of(series).filter(|data| !data.chunk.is_empty()) else { return false };
-        data.chunk.copy_bytes(&self.arena, &mut samples.main);
-        if let Some(extra) = &data.extras {
-            extra.late.copy_bytes(&self.arena, &mut samples.late);
-            for stray in &extra.stray {
-                let value = match &stray.value {
-                    OwnedValue::Float(bits) => OwnedValue::Float(*bits),
-                    OwnedValue::Histogram(bytes) => OwnedValue::Histogram(bytes.clone()),
-                };
-                samples.stray.push(StraySample { time: stray.time, start: stray.start, value });
-            }
-        }
-        true
+    /// Returns the time of a series' first sample, if it has one.
+    pub fn first_time(&self, series: u32) -> Option<i64> {
+        self.samples_of(series)?.times().map(|times| times.min)
     }
 
     fn memory_bytes(&self) -> usize {
-        self.positions.capacity() * 4
-            + self.series_data.capacity() * size_of::<GenerationSeries>()
-            + self.arena.memory_bytes()
-            + self.extra_bytes
+        self.positions.capacity() * 4 + self.series_data.capacity() * size_of::<SeriesChunks>() + self.memory.bytes()
     }
 }
 
-/// A copy of the samples of one series.
-#[derive(Default)]
-pub struct CopiedSamples {
-    main: Vec<u8>,
-    late: Vec<u8>,
-    stray: Vec<StraySample>,
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-impl CopiedSamples {
-    /// Replaces the only sample of `series`, if it has one, with the newest sample within `range`, if that is newer.
-    pub fn add_newest_to(&self, series: &mut SeriesSamples, range: TimeRange) {
-        let mut newest: Option<(i64, i64, ChunkValue<'_>)> = None;
-        let mut look = |time: i64, start: i64, value| {
-            if range.contains(time) && newest.as_ref().is_none_or(|(known, ..)| time > *known) {
-                newest = Some((time, start, value));
-            }
-        };
-        for_each_sample(&self.main, &mut look);
-        for_each_sample(&self.late, &mut look);
-        self.stray.iter().for_each(|one| look(one.time, one.start, one.value.as_value()));
-        if let Some((time, start, value)) = newest.filter(|(time, ..)| series.is_empty() || *time > series.last_time())
-        {
-            *series = SeriesSamples::default();
-            push_sample(series, range, time, start, value);
+    #[test]
+    fn a_generation_lists_its_series() {
+        let generation = MetricGeneration::default();
+        let want = [0, 1023, 1024, 16_383, 16_384, 50_001];
+        for series in want {
+            generation.lock(MetricGeneration::stripe_of(series)).push(series, 1, 0, ChunkValue::Float(0));
         }
+        let mut got = generation.series();
+        got.sort_unstable();
+        assert_eq!(got, want);
     }
-
-    /// Adds the samples within `range` to `series`. If both have a sample of the same time, that of `series` stays.
-    pub fn add_to(&self, series: &mut SeriesSamples, range: TimeRange) {
-        let mut main = SeriesSamples::default();
-        for_each_sample(&self.main, |time, start, value| push_sample(&mut main, range, time, start, value));
-        append_samples(series, main);
-        if !self.late.is_empty() {
-            let mut late = SeriesSamples::default();
-            for_each_sample(&self.late, |time, start, value| push_sample(&mut late, range, time, start, value));
-            append_samples(series, late);
-        }
-        if !self.stray.is_empty() {
-            let mut stray = SeriesSamples::default();
-            self.stray.iter().for_each(|one| push_sample(&mut stray, range, one.time, one.start, one.value.as_value()));
-            append_samples(series, stray);
-        }
-    }
-}
-
-fn push_sample(series: &mut SeriesSamples, range: TimeRange, time: i64, start: i64, value: ChunkValue<'_>) {
-    if !range.contains(time) {
-        return;
-    }
-    match value {
-        ChunkValue::Float(bits) => {
-            if start != 0 && series.starts.is_empty() {
-                series.starts.resize(series.times.len(), 0);
-            }
-            if start != 0 || !series.starts.is_empty() {
-                series.starts.push(start);
-            }
-            series.times.push(time);
-            series.values.push(f64::from_bits(bits));
-        }
-        ChunkValue::Histogram(bytes) => {
-            if let Ok(value) = histogram::decode(&mut ByteCursor::new(bytes)) {
-                series.histograms.push(HistogramSample { time, start, value: Arc::new(value) });
-            }
-        }
-    }
-}
-
-/// Adds the samples of `more` to `series`, except those whose time `series` already has a sample for.
-pub fn append_samples(series: &mut SeriesSamples, mut more: SeriesSamples) {
-    let last = |s: &SeriesSamples| s.times.last().copied().max(s.histograms.last().map(|h| h.time));
-    let first = [more.times.first().copied(), more.histograms.first().map(|h| h.time)].into_iter().flatten().min();
-    let (Some(last), Some(first)) = (last(series), first) else {
-        if series.is_empty() {
-            more.labels = series.labels.take();
-            *series = more;
-        }
-        return;
-    };
-    if first <= last {
-        let has = |time: i64| {
-            series.times.binary_search(&time).is_ok()
-                || series.histograms.binary_search_by_key(&time, |h| h.time).is_ok()
-        };
-        let keep: Vec<bool> = more.times.iter().map(|&time| !has(time)).collect();
-        if more.starts.len() == keep.len() {
-            retain_flagged(&mut more.starts, &keep);
-        }
-        retain_flagged(more.times.to_mut(), &keep);
-        retain_flagged(&mut more.values, &keep);
-        more.histograms.retain(|h| !has(h.time));
-    }
-    if series.is_empty() || !more.is_empty() {
-        series.merge(more);
-    }
-}
-
-fn retain_flagged<T>(all: &mut Vec<T>, keep: &[bool]) {
-    let mut flags = keep.iter();
-    all.retain(|_| flags.next().copied().unwrap_or(true));
 }

@@ -12,7 +12,7 @@ use crate::frozen::FrozenMetrics;
 use crate::generation::MetricGeneration;
 use crate::registry::SeriesRegistry;
 use crate::settings::MetricStoreSettings;
-use crate::view::MetricHeadView;
+use crate::view::{LabelIndex, MetricHeadView};
 use model::{TenantId, TimeRange};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, Weak};
@@ -29,6 +29,7 @@ pub struct MetricHeadState {
     pub settings: MetricStoreSettings,
     registry: RwLock<SeriesRegistry>,
     generations: RwLock<HeadGenerations>,
+    pub label_index: LabelIndex,
 }
 
 #[derive(Default)]
@@ -88,7 +89,12 @@ impl HeadGenerations {
 
 impl MetricHead {
     pub fn new(settings: MetricStoreSettings) -> MetricHead {
-        let shared = MetricHeadState { settings, registry: RwLock::default(), generations: RwLock::default() };
+        let shared = MetricHeadState {
+            settings,
+            registry: RwLock::default(),
+            generations: RwLock::default(),
+            label_index: LabelIndex::default(),
+        };
         MetricHead { shared: Arc::new(shared), writer: Mutex::default() }
     }
 
@@ -143,7 +149,7 @@ impl MetricHead {
             symbols: registry.symbols().len() as u64,
             rows: sum(|g| g.counts.rows.load(Ordering::Relaxed)),
             active_rows: active.counts.rows.load(Ordering::Relaxed),
-            memory_bytes: registry.memory_bytes() as u64 + samples_bytes,
+            memory_bytes: (registry.memory_bytes() + self.shared.label_index.memory_bytes()) as u64 + samples_bytes,
             samples_bytes,
             active_times: active.counts.times(),
             frozen_generations: all.len() as u64 - 1,
@@ -156,6 +162,7 @@ impl MetricHead {
     /// A removed series also loses its newest time, so its next sample is never too old.
     pub fn remove_idle_series(&self, idle_before: i64) -> usize {
         let _writer = self.writer();
+        self.shared.label_index.clear();
         let holders: Vec<Arc<MetricGeneration>> = {
             let generations = self.shared.generations();
             let dropped = generations.dropped.iter().filter_map(Weak::upgrade);

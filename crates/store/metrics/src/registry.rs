@@ -2,7 +2,8 @@
 //!
 //! All tenants share these maps. A series costs its entry, its packed symbol numbers and a few bytes in four tables.
 
-use crate::bytes_io::{ByteCursor, put_varint};
+use crate::bytes_io::{put_varint, take_varint};
+use crate::part::label_columns::series_identity;
 use crate::symbols::SymbolTable;
 use hashbrown::{HashMap, HashTable};
 use model::labels::METRIC_NAME;
@@ -40,7 +41,7 @@ pub struct SeriesRegistry {
 }
 
 /// Changes whenever a series number may get a new meaning. Unique among all registries of the process.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct RegistryEpoch(u64);
 
 impl Default for RegistryEpoch {
@@ -54,6 +55,10 @@ struct SeriesEntry {
     key: [u64; 2],
     /// Symbol numbers of names and values in turn, as varints, sorted by name.
     labels: Box<[u8]>,
+    /// The result of [`series_identity`], and the lower half of [`Labels::id`]. Queries that need few labels take them
+    /// from here.
+    identity: [u64; 2],
+    short_id: u64,
     /// Time of the newest sample ever received.
     newest: AtomicI64,
     tenant: u32,
@@ -140,7 +145,14 @@ impl SeriesRegistry {
         }
         self.label_bytes += packed.len();
         self.series_counts[tenant as usize] += 1;
-        let entry = SeriesEntry { key: split_key(key), labels: packed, newest: AtomicI64::new(i64::MIN), tenant };
+        let entry = SeriesEntry {
+            key: split_key(key),
+            labels: packed,
+            identity: split_key(series_identity(labels)),
+            short_id: labels.id().0 as u64,
+            newest: AtomicI64::new(i64::MIN),
+            tenant,
+        };
         let at = match self.free.pop() {
             Some(at) => {
                 self.entries[at as usize] = entry;
@@ -170,7 +182,7 @@ impl SeriesRegistry {
     }
 
     fn release_symbols(&mut self, packed: &[u8]) {
-        SymbolNumbers(ByteCursor::new(packed)).for_each(|(name, value)| {
+        SymbolNumbers(packed).for_each(|(name, value)| {
             self.symbols.release(name);
             self.symbols.release(value);
         });
@@ -215,14 +227,42 @@ impl SeriesRegistry {
     }
 
     /// Returns the symbol numbers of a series' label names and values.
+    #[inline]
     pub fn symbol_numbers(&self, series: u32) -> SymbolNumbers<'_> {
-        SymbolNumbers(ByteCursor::new(&self.entries[series as usize].labels))
+        SymbolNumbers(&self.entries[series as usize].labels)
+    }
+
+    /// Loads the labels of series into the CPU's cache. In a loop this short, the waits for memory overlap.
+    pub fn preload(&self, series: &[u32]) {
+        for &series in series {
+            std::hint::black_box(self.entries[series as usize].labels.first().copied());
+        }
+    }
+
+    /// Returns the symbol of a series' value of a label.
+    pub fn value_symbol(&self, series: u32, name: u32) -> Option<u32> {
+        self.symbol_numbers(series).find(|(own, _)| *own == name).map(|(_, value)| value)
     }
 
     pub fn labels(&self, series: u32) -> Labels {
-        let texts =
-            self.symbol_numbers(series).map(|(name, value)| (self.symbols.text(name), self.symbols.text(value)));
+        self.labels_from(self.symbol_numbers(series))
+    }
+
+    /// Returns the labels with these symbols, which must be sorted by name.
+    pub fn labels_from(&self, symbols: impl Iterator<Item = (u32, u32)>) -> Labels {
+        let texts = symbols.map(|(name, value)| (self.symbols.text(name), self.symbols.text(value)));
         Labels::from_sorted(texts).unwrap_or_else(Labels::empty)
+    }
+
+    /// Returns the [`series_identity`] of a series.
+    pub fn identity(&self, series: u32) -> u128 {
+        let [low, high] = self.entries[series as usize].identity;
+        u128::from(high) << 64 | u128::from(low)
+    }
+
+    /// Returns the lower half of the [`Labels::id`] of a series.
+    pub fn short_id(&self, series: u32) -> u64 {
+        self.entries[series as usize].short_id
     }
 
     pub fn symbols(&self) -> &SymbolTable {
@@ -239,7 +279,7 @@ impl SeriesRegistry {
         names.into_iter().filter_map(sized).collect()
     }
 
-    /// Returns the series of a tenant with this metric name.
+    /// Returns the series of a tenant with this metric name. Within an epoch, the list only grows at its end.
     pub fn series_list(&self, tenant: u32, name: u32) -> &[u32] {
         self.by_metric.get(&(tenant, name)).map_or(&[], |list| list.as_slice())
     }
@@ -324,15 +364,14 @@ impl SeriesRegistry {
 
 /// Iterates over the symbol numbers of a series' labels.
 #[derive(Clone)]
-pub struct SymbolNumbers<'a>(ByteCursor<'a>);
+pub struct SymbolNumbers<'a>(&'a [u8]);
 
 impl Iterator for SymbolNumbers<'_> {
     type Item = (u32, u32);
+
+    #[inline]
     fn next(&mut self) -> Option<(u32, u32)> {
-        if self.0.is_empty() {
-            return None;
-        }
-        Some((self.0.read_varint().ok()? as u32, self.0.read_varint().ok()? as u32))
+        Some((take_varint(&mut self.0)? as u32, take_varint(&mut self.0)? as u32))
     }
 }
 

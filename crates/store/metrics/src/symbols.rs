@@ -62,6 +62,7 @@ impl SymbolTable {
         self.table.find(xxh3_64(text.as_bytes()), |&at| *self.entries[at as usize].text == *text).copied()
     }
 
+    #[inline]
     pub fn text(&self, at: u32) -> &str {
         &self.entries[at as usize].text
     }

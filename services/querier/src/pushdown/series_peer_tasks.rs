@@ -40,7 +40,7 @@ impl TenantRows {
             return Ok(None);
         };
         let mut rest = find_matched_objects(&self.backends, &self.tenant, &objects, matchers, &self.budget)?;
-        let bounds = series_partitions::partition_bounds(&rest, &[], 1 + peers.len())?;
+        let bounds = series_partitions::partition_bounds(&rest, 1 + peers.len())?;
         let Some(first) = bounds.first() else { return Ok(None) };
         let own = series_partitions::split_off_before(&mut rest, first)?;
         let mut tasks = PeerTasks::new();

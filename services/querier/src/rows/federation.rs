@@ -323,8 +323,8 @@ impl SeriesSource for FederatedRows {
         SeriesSource::push_down(only, matchers, range, task)
     }
 
-    fn pushdown_start(&self, range: TimeRange) -> Option<i64> {
-        self.single_tenant()?.pushdown_start(range)
+    fn pushdown_start(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64> {
+        self.single_tenant()?.pushdown_start(matchers, range)
     }
 
     fn select_runs(

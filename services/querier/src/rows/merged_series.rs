@@ -2,9 +2,11 @@
 //! their labels (identities), so labels are decoded only for series that are returned.
 
 use crate::error::QueryError;
+use crate::rows::head_series::HeadSeries;
+use crate::rows::identity_index::IdentityIndex;
 use crate::rows::series_partitions::ObjectSeries;
 use eval::source::SourceError;
-use metrics::{compare_labels, series_identity};
+use metrics::{IdentifiedSeries, compare_labels};
 use model::shared_times::TimesJoiner;
 use model::{Labels, SeriesSamples};
 
@@ -14,7 +16,7 @@ use model::{Labels, SeriesSamples};
 pub struct MergedSeries<F> {
     /// Opens the objects on first use, on the thread that reads them.
     open: Option<F>,
-    heads: Vec<SeriesSamples>,
+    heads: Vec<IdentifiedSeries>,
     objects: Vec<ObjectCursor>,
     /// The index of the object that had the last series. It most likely has the next one too.
     leader: usize,
@@ -41,24 +43,11 @@ struct ObjectCursor {
     next_labels: Option<Labels>,
 }
 
-/// The series of heads.
-#[derive(Default)]
-struct HeadSeries {
-    identities: Vec<u128>,
-    index: IdentityIndex,
-    series: Vec<SeriesSamples>,
-}
-
-/// Finds the position of an identity in a list. Identities are hashes, so their bits select the slot directly. At most
-/// half of the slots are used. A slot has the position plus one, or 0 if it is free.
-#[derive(Default)]
-struct IdentityIndex(Vec<u32>);
-
 /// Opened objects with the identities of their series.
 pub type OpenedObjects = Vec<(Vec<u128>, ObjectSeries)>;
 
 impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> MergedSeries<F> {
-    pub fn new(heads: Vec<SeriesSamples>, newest_only: bool, in_order: bool, open: F) -> MergedSeries<F> {
+    pub fn new(heads: Vec<IdentifiedSeries>, newest_only: bool, in_order: bool, open: F) -> MergedSeries<F> {
         let (objects, leader, head_series, times) = Default::default();
         let (open, next_from_objects, failed) = (Some(open), None, false);
         MergedSeries {
@@ -81,8 +70,7 @@ impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> MergedSeries<F> {
                 |(identities, series)| ObjectCursor { identities, next: 0, index: None, series, next_labels: None };
             self.objects.extend(open()?.into_iter().map(object));
             if self.in_order {
-                // Series are taken from the end, so sort them in reverse order.
-                self.heads.sort_by(|a, b| compare_labels(&b.labels(), &a.labels()));
+                self.heads.sort_by(|a, b| compare_labels(&a.series.labels(), &b.series.labels()));
             }
             self.head_series = HeadSeries::new(std::mem::take(&mut self.heads));
         }
@@ -95,10 +83,10 @@ impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> MergedSeries<F> {
         match next {
             Some(next) if self.in_order && self.head_series.peek().is_some_and(|recent| comes_first(recent, &next)) => {
                 self.next_from_objects = Some(next);
-                Ok(self.head_series.next())
+                Ok(self.head_series.take_next())
             }
             Some(next) => Ok(Some(next)),
-            None => Ok(self.head_series.next()),
+            None => Ok(self.head_series.take_next()),
         }
     }
 
@@ -126,7 +114,8 @@ impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> MergedSeries<F> {
                 others += 1;
             }
         };
-        let mut labels = None;
+        let in_heads = self.head_series.take(identity);
+        let mut labels = in_heads.as_ref().and_then(|series| series.labels.clone());
         for object in self.objects.iter_mut().filter(|object| object.identity() == Some(identity)) {
             let series = object.take_next()?;
             if labels.is_none() {
@@ -134,13 +123,14 @@ impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> MergedSeries<F> {
             }
             series.into_iter().for_each(&mut join);
         }
-        self.head_series.take(identity).into_iter().for_each(&mut join);
+        in_heads.into_iter().for_each(&mut join);
         Ok(whole.map(|series| SeriesSamples { labels, ..series }))
     }
 
     /// Like `merge_all_samples`, but skips objects whose samples are known to be older than one that was found.
     fn merge_newest_sample(&mut self, identity: u128) -> Result<Option<SeriesSamples>, QueryError> {
-        let (mut newest, mut labels) = (self.head_series.take(identity), None);
+        let mut newest = self.head_series.take(identity);
+        let mut labels = newest.as_ref().and_then(|series| series.labels.clone());
         for object in self.objects.iter_mut().rev().filter(|object| object.identity() == Some(identity)) {
             let older = match &newest {
                 Some(known) if object.skip_if_older(known.last_time())? => None,
@@ -224,65 +214,6 @@ impl ObjectCursor {
     }
 }
 
-impl HeadSeries {
-    fn new(heads: Vec<SeriesSamples>) -> HeadSeries {
-        let identities: Vec<u128> =
-            heads.iter().map(|series| series.labels.as_ref().map_or(0, series_identity)).collect();
-        let index = IdentityIndex::new(&identities);
-        let mut recent = HeadSeries { identities, index, series: heads };
-        for place in 0..recent.series.len() {
-            // Two heads may have the same series.
-            let first = recent.index.find(&recent.identities, recent.identities[place]);
-            if let Some(first) = first.filter(|first| *first < place) {
-                let again = std::mem::take(&mut recent.series[place]);
-                recent.series[first].merge(again);
-            }
-        }
-        recent
-    }
-
-    fn take(&mut self, identity: u128) -> Option<SeriesSamples> {
-        let place = self.index.find(&self.identities, identity)?;
-        Some(std::mem::take(self.series.get_mut(place)?)).filter(|series| !series.is_empty())
-    }
-
-    /// Returns the series that `next` returns.
-    fn peek(&mut self) -> Option<&SeriesSamples> {
-        while self.series.last().is_some_and(SeriesSamples::is_empty) {
-            self.series.pop();
-        }
-        self.series.last()
-    }
-
-    /// Returns one of the remaining series.
-    fn next(&mut self) -> Option<SeriesSamples> {
-        std::iter::from_fn(|| self.series.pop()).find(|series| !series.is_empty())
-    }
-}
-
-impl IdentityIndex {
-    fn new(all: &[u128]) -> IdentityIndex {
-        let mut index = IdentityIndex(vec![0; (2 * all.len()).next_power_of_two()]);
-        for (place, identity) in (1u32..).zip(all) {
-            let slot = index.probe_slots(*identity).find(|slot| index.0[*slot] == 0);
-            slot.into_iter().for_each(|slot| index.0[slot] = place);
-        }
-        index
-    }
-
-    /// Returns the first position of an identity in the list from which this was built.
-    fn find(&self, all: &[u128], identity: u128) -> Option<usize> {
-        let taken = self.probe_slots(identity).map(|slot| self.0[slot] as usize).take_while(|place| *place > 0);
-        taken.map(|place| place - 1).find(|place| all[*place] == identity)
-    }
-
-    /// Returns the slots where an identity can be, in probing order.
-    fn probe_slots(&self, identity: u128) -> impl Iterator<Item = usize> + use<> {
-        let count = self.0.len();
-        (0..count).map(move |step| (identity as usize).wrapping_add(step) & (count - 1))
-    }
-}
-
 impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> Iterator for MergedSeries<F> {
     type Item = Result<SeriesSamples, SourceError>;
 
@@ -293,20 +224,5 @@ impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> Iterator for MergedSeries
         let next = MergedSeries::next_series(self);
         self.failed = next.is_err();
         next.map_err(SourceError::from).transpose()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn identities_with_equal_lower_bits_have_separate_positions() {
-        let all = [7, 7 + (1 << 64), 7, 8, 7 + (2 << 64)];
-        let index = IdentityIndex::new(&all);
-        let places: Vec<_> = all.iter().map(|identity| index.find(&all, *identity)).collect();
-        assert_eq!(places, [Some(0), Some(1), Some(0), Some(3), Some(4)]);
-        assert_eq!((index.find(&all, 9), index.find(&all, 7 + (3 << 64))), (None, None));
-        assert_eq!((IdentityIndex::new(&[]).find(&[], 7), IdentityIndex::default().find(&[], 7)), (None, None));
     }
 }

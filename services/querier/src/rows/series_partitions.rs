@@ -1,17 +1,16 @@
 //! Divides the series of a query into partitions of about equal work, one for each thread.
 //!
 //! All objects have their series in the same order, so a partition consists of the series between two label sets, and
-//! its pages are adjacent.
+//! its pages are adjacent. A series of a head may lack labels, so it joins the partition that has its identity.
 
 use crate::error::QueryError;
 use crate::execution::read_budget::{MemoryCharge, ReadBudget};
 use crate::object_cache::object_readers::in_object;
+use crate::rows::identity_index::IdentityIndex;
 use crate::rows::merged_series::MergedSeries;
-use eval::aggregate::{SeriesGrouping, is_reserved};
 use eval::source::{SelectHints, SeriesIter, SourceError};
-use metrics::{FoundSeries, LabelFilter, MetricPartReader, PartSeriesIter, SeriesProjection};
+use metrics::{FoundSeries, IdentifiedSeries, LabelFilter, MetricPartReader, PartSeriesIter, SeriesProjection};
 use model::{Labels, Matcher, SeriesSamples, TimeRange};
-use std::collections::HashSet;
 use std::sync::Arc;
 
 /// The minimum number of samples for another partition. Tests have fewer samples and need several partitions too.
@@ -29,6 +28,8 @@ const MIN_COUNTED_SERIES: usize = 500;
 /// The matching series of an object, and the memory charged for them.
 pub struct MatchedObject {
     found: FoundSeries,
+    /// The identities of the series, if they were needed to divide the series of heads.
+    identities: Option<Vec<u128>>,
     /// The time range of the object's samples.
     times: TimeRange,
     name: String,
@@ -36,13 +37,14 @@ pub struct MatchedObject {
 }
 
 /// Translates what the query needs into what readers must decode.
-pub fn columns_to_read(interest: &SelectHints) -> SeriesProjection {
-    let SelectHints { grouping, newest_only, presence_only } = interest.clone();
-    let keeps = |SeriesGrouping { without, labels }: SeriesGrouping| {
-        let keep = move |name: &str| is_reserved(name) || labels.iter().any(|label| label == name) != without;
-        Arc::new(keep) as LabelFilter
-    };
-    SeriesProjection { labels: grouping.map(keeps), newest_only, presence_only }
+pub fn columns_to_read(hints: &SelectHints) -> SeriesProjection {
+    let labels = hints.label_filter().map(|keep| Arc::new(keep) as LabelFilter);
+    SeriesProjection { labels, newest_only: hints.newest_only, presence_only: hints.presence_only }
+}
+
+/// Returns the length of a range, and at least 1.
+pub fn milliseconds(range: TimeRange) -> f64 {
+    (range.max as f64 - range.min as f64).max(0.0) + 1.0
 }
 
 /// Ordered from oldest to newest.
@@ -61,7 +63,12 @@ impl MatchedObject {
         charge.resize(reader.find_memory_bytes())?;
         let found = reader.find_series(matchers).map_err(in_object(name))?;
         charge.resize(found.memory_bytes())?;
-        Ok(MatchedObject { found, times, name: name.to_owned(), charge })
+        Ok(MatchedObject { found, identities: None, times, name: name.to_owned(), charge })
+    }
+
+    /// Estimates the number of samples within a range, as if they were spread evenly over the object's times.
+    pub fn estimated_samples(&self, range: TimeRange) -> f64 {
+        self.found.estimated_samples() as f64 * milliseconds(self.times.intersect(range)) / milliseconds(self.times)
     }
 
     fn split_off_before(&mut self, bound: &Labels) -> Result<MatchedObject, QueryError> {
@@ -69,7 +76,12 @@ impl MatchedObject {
         let mut charge = self.charge.new_charge();
         charge.resize(found.memory_bytes())?;
         self.charge.resize(self.found.memory_bytes())?;
-        Ok(MatchedObject { found, times: self.times, name: self.name.clone(), charge })
+        Ok(MatchedObject { found, identities: None, times: self.times, name: self.name.clone(), charge })
+    }
+
+    /// Returns the identities of the series. They are computed unless `self.identities` has them.
+    fn take_identities(&mut self) -> Result<Vec<u128>, QueryError> {
+        self.identities.take().map_or_else(|| self.found.identities().map_err(in_object(&self.name)), Ok)
     }
 
     fn into_series(self, range: TimeRange, look: &SeriesProjection) -> ObjectSeries {
@@ -146,22 +158,64 @@ impl Iterator for ObjectSeries {
 /// `look` names is decoded.
 pub fn partition_series<'a>(
     mut found: MatchedObjects,
-    mut heads: Vec<SeriesSamples>,
+    heads: Vec<IdentifiedSeries>,
     range: TimeRange,
     ways: usize,
     projection: &SeriesProjection,
 ) -> Result<Vec<SeriesIter<'a>>, QueryError> {
-    let mut runs = Vec::new();
-    for bound in partition_bounds(&found, &heads, ways)? {
-        let parts = split_off_before(&mut found, &bound)?;
-        let is_before =
-            |series: &SeriesSamples| series.labels.as_ref().is_none_or(|l| metrics::compare_labels(l, &bound).is_lt());
-        let (before, after) = heads.into_iter().partition(is_before);
-        heads = after;
-        runs.push(partition_iter(parts, before, range, projection));
+    let count = partition_count(&found, &heads, ways);
+    let follows_heads = is_in_order(projection) && heads.len() >= largest_object(&found).map_or(1, |o| o.found.len());
+    let bounds = if follows_heads { head_bounds(&heads, count) } else { object_bounds(&found, count)? };
+    let mut objects = bounds.iter().map(|bound| split_off_before(&mut found, bound)).collect::<Result<Vec<_>, _>>()?;
+    objects.push(found);
+    objects.resize_with(count, Vec::new);
+    let heads = if count == 1 || heads.is_empty() {
+        vec![heads]
+    } else if is_in_order(projection) {
+        let partition_of = |head: &IdentifiedSeries| {
+            let labels = head.series.labels();
+            bounds.partition_point(|bound| metrics::compare_labels(bound, &labels).is_le())
+        };
+        distribute(&heads.iter().map(partition_of).collect::<Vec<_>>(), heads, count)
+    } else {
+        distribute(&partitions_by_identity(&heads, &mut objects)?, heads, count)
+    };
+    let mut heads = heads.into_iter();
+    let partition = |objects| partition_iter(objects, heads.next().unwrap_or_default(), range, projection);
+    Ok(objects.into_iter().map(partition).collect())
+}
+
+/// Whether series come in label order. A consumer that needs all data may pass them on in that order.
+fn is_in_order(projection: &SeriesProjection) -> bool {
+    projection.labels.is_none() && !projection.newest_only && !projection.presence_only
+}
+
+/// Returns the partition of each series of heads: the one whose objects have it. Other series are divided evenly.
+fn partitions_by_identity(
+    heads: &[IdentifiedSeries],
+    partitions: &mut [MatchedObjects],
+) -> Result<Vec<usize>, QueryError> {
+    let identities: Vec<u128> = heads.iter().map(|head| head.identity).collect();
+    let index = IdentityIndex::new(&identities);
+    let mut numbers: Vec<usize> = (0..heads.len()).map(|at| at * partitions.len() / heads.len()).collect();
+    for (number, objects) in partitions.iter_mut().enumerate() {
+        for object in objects {
+            let own = object.take_identities()?;
+            object.charge.add(size_of_val(&own[..]))?;
+            own.iter().filter_map(|identity| index.find(&identities, *identity)).for_each(|at| numbers[at] = number);
+            object.identities = Some(own);
+        }
     }
-    runs.push(partition_iter(found, heads, range, projection));
-    Ok(runs)
+    // Two heads may have the same series. The index finds the first.
+    Ok(identities.iter().map(|identity| index.find(&identities, *identity).map_or(0, |first| numbers[first])).collect())
+}
+
+/// Moves each series to the one of `count` lists that `numbers` names.
+fn distribute(numbers: &[usize], heads: Vec<IdentifiedSeries>, count: usize) -> Vec<Vec<IdentifiedSeries>> {
+    let size = |list: usize| numbers.iter().filter(|number| **number == list).count();
+    let mut lists: Vec<_> = (0..count).map(|list| Vec::with_capacity(size(list))).collect();
+    numbers.iter().zip(heads).for_each(|(number, head)| lists[*number].push(head));
+    lists
 }
 
 /// Splits off the series that come before `bound`.
@@ -169,32 +223,39 @@ pub fn split_off_before(found: &mut MatchedObjects, bound: &Labels) -> Result<Ma
     found.iter_mut().map(|object| object.split_off_before(bound)).collect()
 }
 
-/// Returns the labels with which each partition but the first begins, for up to `ways` partitions. They divide the
-/// largest source into equal parts.
-pub fn partition_bounds(
-    found: &[MatchedObject],
-    heads: &[SeriesSamples],
-    ways: usize,
-) -> Result<Vec<Labels>, QueryError> {
+/// Returns the labels with which each partition but the first begins, for up to `ways` partitions.
+pub fn partition_bounds(found: &[MatchedObject], ways: usize) -> Result<Vec<Labels>, QueryError> {
+    object_bounds(found, partition_count(found, &[], ways))
+}
+
+fn partition_count(found: &[MatchedObject], heads: &[IdentifiedSeries], ways: usize) -> usize {
     let samples: u64 = found.iter().map(|object| object.found.estimated_samples()).sum();
-    let in_heads: usize = heads.iter().map(|series| series.times.len() + series.histograms.len()).sum();
-    let largest = found.iter().max_by_key(|object| object.found.len());
-    let largest = largest.filter(|object| object.found.len() > heads.len());
-    let series = largest.map_or(heads.len(), |object| object.found.len());
+    let in_heads: usize = heads.iter().map(|head| head.series.values.len() + head.series.histograms.len()).sum();
+    let series = largest_object(found).map_or(0, |object| object.found.len()).max(heads.len());
     let worth = ((samples + in_heads as u64) / MIN_PARTITION_SAMPLES).max((series / MIN_PARTITION_SERIES) as u64);
-    let runs = ways.min(series).min(worth.try_into().unwrap_or(ways)).max(1);
-    let places = (1..runs).map(|number| series * number / runs);
-    if let Some(MatchedObject { found, name, .. }) = largest {
-        return places.map(|at| found.labels_at(at).map_err(in_object(name))).collect();
+    ways.min(series).min(worth.try_into().unwrap_or(ways)).max(1)
+}
+
+/// Returns the object with the most series, unless none has any.
+fn largest_object(found: &[MatchedObject]) -> Option<&MatchedObject> {
+    found.iter().filter(|object| !object.found.is_empty()).max_by_key(|object| object.found.len())
+}
+
+/// Returns the bounds that divide the largest object into `count` equal parts.
+fn object_bounds(found: &[MatchedObject], count: usize) -> Result<Vec<Labels>, QueryError> {
+    let Some(MatchedObject { found, name, .. }) = largest_object(found) else { return Ok(Vec::new()) };
+    (1..count).map(|number| found.labels_at(found.len() * number / count).map_err(in_object(name))).collect()
+}
+
+/// Estimates the bounds that divide the series of heads into `count` equal parts from a sample of them.
+fn head_bounds(heads: &[IdentifiedSeries], count: usize) -> Vec<Labels> {
+    if count == 1 {
+        return Vec::new();
     }
-    if runs == 1 {
-        return Ok(Vec::new());
-    }
-    // Estimate the bounds from a sample of the series.
-    let every = series.div_ceil(MAX_COMPARED_LABELS);
-    let mut some: Vec<&Labels> = heads.iter().step_by(every).filter_map(|series| series.labels.as_ref()).collect();
-    some.sort_by(|a, b| metrics::compare_labels(a, b));
-    Ok(places.filter_map(|at| some.get(at / every).copied().cloned()).collect())
+    let every = heads.len().div_ceil(MAX_COMPARED_LABELS);
+    let mut some: Vec<Labels> = heads.iter().step_by(every).map(|head| head.series.labels()).collect();
+    some.sort_by(metrics::compare_labels);
+    (1..count).map(|number| some[some.len() * number / count].clone()).collect()
 }
 
 /// An iterator that knows a minimum number of items, so that a consumer can charge memory for them before it reads
@@ -225,13 +286,15 @@ impl<I: Iterator> Iterator for MinSizeIter<I> {
 
 /// Returns a minimum number of series with samples in the range: the series of one object that lies within it, or those
 /// of heads.
-fn min_series_count(found: &[MatchedObject], heads: &[SeriesSamples], range: TimeRange) -> usize {
+fn min_series_count(found: &[MatchedObject], heads: &[IdentifiedSeries], range: TimeRange) -> usize {
     let is_within = |times: TimeRange| range.min <= times.min && times.max <= range.max;
     let in_object = found.iter().filter(|object| is_within(object.times)).map(|object| object.found.len()).max();
     let in_heads = match heads.len() {
         // Two heads may have the same series.
         MIN_COUNTED_SERIES.. => {
-            heads.iter().filter_map(|series| Some(series.labels.as_ref()?.id())).collect::<HashSet<_>>().len()
+            let identities: Vec<u128> = heads.iter().map(|head| head.identity).collect();
+            let index = IdentityIndex::new(&identities);
+            (0..heads.len()).filter(|&at| index.find(&identities, identities[at]) == Some(at)).count()
         }
         _ => 0,
     };
@@ -240,16 +303,18 @@ fn min_series_count(found: &[MatchedObject], heads: &[SeriesSamples], range: Tim
 
 fn partition_iter<'a>(
     found: MatchedObjects,
-    heads: Vec<SeriesSamples>,
+    heads: Vec<IdentifiedSeries>,
     range: TimeRange,
     look: &SeriesProjection,
 ) -> SeriesIter<'a> {
-    Box::new(MinSizeIter::new(min_series_count(&found, &heads, range), merge_sources(found, heads, range, look)))
+    // Only an answer with all labels is checked against the number.
+    let min_size = if look.labels.is_none() { min_series_count(&found, &heads, range) } else { 0 };
+    Box::new(MinSizeIter::new(min_size, merge_sources(found, heads, range, look)))
 }
 
 fn merge_sources<'a>(
     found: MatchedObjects,
-    heads: Vec<SeriesSamples>,
+    heads: Vec<IdentifiedSeries>,
     range: TimeRange,
     look: &SeriesProjection,
 ) -> SeriesIter<'a> {
@@ -261,11 +326,9 @@ fn merge_sources<'a>(
         };
     }
     let look = look.clone();
-    // A consumer that needs all data may pass the series on in label order.
-    let in_order = look.labels.is_none() && !look.newest_only && !look.presence_only;
-    Box::new(MergedSeries::new(heads, look.newest_only, in_order, move || {
-        let part = |object: MatchedObject| {
-            let identities = object.found.identities().map_err(in_object(&object.name))?;
+    Box::new(MergedSeries::new(heads, look.newest_only, is_in_order(&look), move || {
+        let part = |mut object: MatchedObject| {
+            let identities = object.take_identities()?;
             let mut part = object.into_series(range, &look);
             part.list_bytes += IDENTITY_BYTES * identities.len();
             // If only the newest samples count, the newest object may be enough, so the others are not prefetched.

@@ -10,13 +10,14 @@
 
 use crate::error::QueryError;
 use crate::execution::partial_response::PartialResponse;
-use crate::execution::read_budget::{MemoryCharge, ReadBudget};
+use crate::execution::read_budget::ReadBudget;
 use crate::execution::retention_filter::RetentionFilter;
 use crate::object_cache::head_parts::ListedPart;
 use crate::object_cache::object_readers::in_object;
 use crate::promql_range_query::closed_range::ClosedRange;
 use crate::pushdown::series_peer_tasks;
 use crate::querier::QueryBackends;
+use crate::rows::head_series;
 use crate::rows::hidden_rows;
 use crate::rows::series_partitions;
 use crate::rows::shard_heads::{HeadQuery, HeadStream};
@@ -24,11 +25,7 @@ use crate::tail::TailStart;
 use catalog::{Catalog, StaleHead};
 use delete_filter::HiddenRows;
 use eval::source::{PushdownPlan, SelectHints, SeriesIter, SeriesSource, SourceError};
-use metrics::SeriesProjection;
-use model::{
-    Exemplar, Labels, Matcher, MetricMetadata, PackedLabels, Reason, SeriesSamples, ShardId, Signal, TenantId,
-    TimeRange,
-};
+use model::{Exemplar, Labels, Matcher, MetricMetadata, PackedLabels, Reason, ShardId, Signal, TenantId, TimeRange};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -368,12 +365,12 @@ impl TenantRows {
                     let Some(reader) = self.backends.object_readers.metrics(object, &self.tenant, &self.budget)? else {
                         continue;
                     };
-                    if matchers.is_empty() && !name.is_empty() {
-                        reader.label_values(name)?.iter().try_for_each(|value| values.add_value(value))?;
+                    let found = if matchers.is_empty() && !name.is_empty() {
+                        reader.label_values(name)
                     } else {
-                        let series = reader.series(matchers, range).map_err(in_object(object))?;
-                        series.iter().try_for_each(|labels| values.add_from_labels(labels.into()))?;
-                    }
+                        reader.matching_label_values(name, matchers, range)
+                    };
+                    found.map_err(in_object(object))?.iter().try_for_each(|value| values.add_value(value))?;
                 }
             }
         }
@@ -433,21 +430,6 @@ impl TenantRows {
         all.values_mut().for_each(|exemplars| exemplars.sort_by_key(|e| e.time));
         Ok(all)
     }
-
-    /// Returns the series of heads and the memory charged for them.
-    fn read_head_series(heads: HeadReplies) -> Result<(Vec<SeriesSamples>, MemoryCharge), QueryError> {
-        let (mut all, mut charge) = (Vec::new(), heads.budget.charge());
-        for reply in heads {
-            let series = match reply? {
-                Reply::Page(page) => rows::decode_series_page(page)?,
-                Reply::Series(message) => vec![rows::decode_series(message)?],
-                _ => continue,
-            };
-            charge.add(series.iter().map(SeriesSamples::memory_bytes).sum())?;
-            all.extend(series);
-        }
-        Ok((all, charge))
-    }
 }
 
 impl SeriesSource for TenantRows {
@@ -473,12 +455,7 @@ impl SeriesSource for TenantRows {
         interest: &SelectHints,
     ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
         let range = self.retention.clip(Signal::Metrics, range);
-        let query = self.head_query(What::Rows, matchers, range);
-        let mut snapshot = self.snapshot(&HeadQuery { newest: interest.newest_only, ..query })?;
-        if interest.newest_only && !snapshot.hidden.is_empty() {
-            // The newest sample may be hidden, so all are needed.
-            snapshot = self.snapshot(&query)?;
-        }
+        let (snapshot, hints) = self.series_snapshot(matchers, range, interest)?;
         let found = series_peer_tasks::find_matched_objects(
             &self.backends,
             &self.tenant,
@@ -486,15 +463,10 @@ impl SeriesSource for TenantRows {
             matchers,
             &self.budget,
         )?;
-        let (heads, charge) = TenantRows::read_head_series(snapshot.heads)?;
+        let (heads, charge) = head_series::read_head_series(snapshot.heads, &self.budget)?;
         let charge = Arc::new(charge);
         let charged = |run| Box::new(charge.clone().hold_during(run)) as SeriesIter<'_>;
-        // Hiding rows needs all labels, and the newest visible sample is known only after it.
-        let look = if snapshot.hidden.is_empty() {
-            series_partitions::columns_to_read(interest)
-        } else {
-            SeriesProjection::default()
-        };
+        let look = series_partitions::columns_to_read(&hints);
         let runs = series_partitions::partition_series(found, heads, range, ways, &look)?.into_iter().map(charged);
         Ok(runs.map(|run| hidden_rows::filter_series(snapshot.hidden.clone(), run)).collect())
     }
@@ -513,11 +485,15 @@ impl SeriesSource for TenantRows {
         Ok(self.runtime.block_on(in_heads)?.map(PushdownPlan::finished))
     }
 
-    fn pushdown_start(&self, range: TimeRange) -> Option<i64> {
-        let range = self.retention.clip(Signal::Metrics, range);
-        let newest = || self.backends.catalog.last_fetched().newest_time(Signal::Metrics, &self.tenant, range);
+    fn pushdown_start(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64> {
         // If the range is closed, peers can evaluate all of it.
-        if self.closed.is_some() { None } else { Some(newest().map_or(range.min, |newest| newest.saturating_add(1))) }
+        if self.closed.is_some() {
+            return None;
+        }
+        let range = self.retention.clip(Signal::Metrics, range);
+        let newest = self.backends.catalog.last_fetched().newest_time(Signal::Metrics, &self.tenant, range);
+        let Some(newest) = newest else { return Some(range.min) };
+        (newest < range.max && !self.has_few_samples_after(newest, matchers, range)).then(|| newest + 1)
     }
 }
 

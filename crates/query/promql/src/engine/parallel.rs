@@ -104,7 +104,9 @@ impl PromqlEngine<'_> {
         let is_instant = |(selector, range): (&SeriesSelector, Option<&DurationExpr>)| {
             range.is_none() && selector.range_edges == RangeEdges::Plain
         };
-        let newest_only = grid.steps == 1 && only_selector(expr).is_some_and(is_instant);
+        // A reset hint comes from the sample before.
+        let newest_only =
+            grid.steps == 1 && !self.needs_reset_hints.get() && only_selector(expr).is_some_and(is_instant);
         let hints = SelectHints { newest_only, ..hints };
         let split = |ways| {
             let runs = self.source.select_runs_with_hints(matchers, range, ways, &hints)?;

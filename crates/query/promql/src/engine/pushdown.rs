@@ -67,8 +67,11 @@ impl PromqlEngine<'_> {
     /// Returns the first step from which on all steps read only times that other members may hold. Returns `None` if
     /// there are fewer than [`MIN_PUSHDOWN_STEPS`], or if that is true for all steps.
     pub(super) fn first_pushdown_step(&self, expr: &PromqlExpr, grid: StepGrid) -> Result<Option<usize>, EvalError> {
-        let Some((_, range)) = self.pushdown_selection(expr, grid)? else { return Ok(None) };
-        let Some(from) = self.source.pushdown_start(range).filter(|from| *from > range.min) else { return Ok(None) };
+        let selection = self.pushdown_selection(expr, grid)?.filter(|_| grid.steps > MIN_PUSHDOWN_STEPS);
+        let Some((matchers, range)) = selection else { return Ok(None) };
+        let Some(from) = self.source.pushdown_start(matchers, range).filter(|from| *from > range.min) else {
+            return Ok(None);
+        };
         let looks_before = |step: usize| {
             let rest = StepGrid { start: grid.time(step), steps: grid.steps - step, ..grid };
             Ok::<_, EvalError>(self.pushdown_selection(expr, rest)?.is_none_or(|(_, range)| range.min < from))

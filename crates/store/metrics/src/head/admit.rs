@@ -4,10 +4,10 @@ use super::MetricHead;
 use super::admission_limits::{AdmissionLimits, RefusalReason, SampleRefusal};
 use super::apply::read_labels;
 use crate::error::MetricStoreError;
-use crate::generation::{CopiedSamples, MetricGeneration, append_samples};
+use crate::generation::SampleReader;
 use crate::registry::{RegistryEpoch, SeriesRegistry};
-use model::{Labels, SeriesSamples, TenantId, TimeRange};
-use std::collections::{HashMap, HashSet};
+use hashbrown::{HashMap, HashSet};
+use model::{Histogram, Labels, SeriesSamples, TenantId, TimeRange};
 use std::sync::Arc;
 use std::time::Duration;
 use wire::batch::BodyFormat;
@@ -189,87 +189,137 @@ impl MetricHead {
         series: &TimeSeries<'_>,
         window: Option<Duration>,
     ) -> Result<(), MetricStoreError> {
-        let mut stored = known.map_or_else(SeriesSamples::default, |(number, _)| self.stored_samples(number));
-        let mut check =
-            SampleCheck { admission, ordinal, series, window, newest: known.map_or(i64::MIN, |(_, newest)| newest) };
+        let mut check = SampleCheck {
+            admission,
+            ordinal,
+            series,
+            window,
+            newest: known.map_or(i64::MIN, |(_, newest)| newest),
+            stored: known.map_or_else(SeriesSamples::default, |(number, _)| self.stored_near(number, series)),
+            accepted: HashMap::new(),
+        };
         for (at, sample) in (0u32..).zip(series.samples()) {
             let sample = sample?;
-            let one = SeriesSamples {
-                times: vec![sample.time].into(),
-                values: vec![sample.value],
-                ..SeriesSamples::default()
-            };
-            check.check_sample(&mut stored, RemovalKind::Float, at, sample.time, one);
+            check.check_sample(at, sample.time, CheckedValue::Float(sample.value));
         }
         for (at, sample) in (0u32..).zip(series.histograms()) {
             let Ok(sample) = sample else { continue };
-            let value = Arc::new(sample.value);
-            let one = model::rows::HistogramSample { time: sample.time, start: sample.start, value };
-            check.check_sample(
-                &mut stored,
-                RemovalKind::Histogram,
-                at,
-                sample.time,
-                SeriesSamples { histograms: vec![one], ..SeriesSamples::default() },
-            );
+            check.check_sample(at, sample.time, CheckedValue::Histogram(Arc::new(sample.value)));
         }
         Ok(())
     }
 
-    fn stored_samples(&self, number: u32) -> SeriesSamples {
-        let mut series = SeriesSamples::default();
-        let mut copied = CopiedSamples::default();
-        for generation in self.shared.generations().all() {
-            let found = generation.read(MetricGeneration::stripe_of(number)).copy_samples(number, &mut copied);
-            if found {
-                copied.add_to(&mut series, TimeRange::ALL);
-            }
-        }
-        series
+    /// Returns at least the stored samples that have the time of a sent one. The cost depends on the number of sent
+    /// samples, not on the length of the series.
+    fn stored_near(&self, number: u32, sent: &TimeSeries<'_>) -> SeriesSamples {
+        let floats = sent.samples().map_while(Result::ok).map(|sample| sample.time);
+        let times = floats.chain(sent.histograms().flatten().map(|sample| sample.time));
+        let mut times: Vec<_> = times.map(|time| TimeRange::new(time, time)).collect();
+        times.sort_unstable_by_key(|time| time.min);
+        times.dedup();
+        let generations = self.shared.generations().all();
+        SampleReader::default().read(&generations, number, &times)
     }
 }
 
 const SERIES_PER_LOCK: usize = 256;
 
+#[derive(Clone)]
+enum CheckedValue {
+    Float(f64),
+    Histogram(Arc<Histogram>),
+}
+
+/// Checks the samples of one series of a body.
 struct SampleCheck<'a> {
     admission: &'a mut BatchAdmission,
     ordinal: u32,
     series: &'a TimeSeries<'a>,
     window: Option<Duration>,
     newest: i64,
+    stored: SeriesSamples,
+    /// The samples that passed so far, by time.
+    accepted: HashMap<i64, CheckedValue>,
 }
 
 impl SampleCheck<'_> {
-    /// `one` is a series with only this sample.
-    fn check_sample(&mut self, stored: &mut SeriesSamples, kind: RemovalKind, at: u32, time: i64, one: SeriesSamples) {
-        if let Some(window) = self.window {
-            let millis = i64::try_from(window.as_millis()).unwrap_or(i64::MAX);
-            if time < self.newest.saturating_sub(millis) {
-                let newest = self.newest;
-                let text = format!(
-                    "is older than its newest sample, at {newest}, by more than {window:?} \
-                     (limits.out_of_order_window)"
-                );
-                return self.refuse(RefusalReason::TooOld, kind, at, time, &text);
-            }
+    fn check_sample(&mut self, at: u32, time: i64, value: CheckedValue) {
+        let newest = self.newest;
+        if let Some(window) = self.window
+            && time < newest.saturating_sub(i64::try_from(window.as_millis()).unwrap_or(i64::MAX))
+        {
+            return self.refuse(RefusalReason::TooOld, at, time, &value, || {
+                format!(
+                    "is older than its newest sample, at {newest}, by more than {window:?} (limits.out_of_order_window)"
+                )
+            });
         }
-        match find_conflict(stored, &one, time) {
+        match self.value_at(time) {
             None => {
-                self.newest = self.newest.max(time);
-                append_samples(stored, one);
+                self.newest = newest.max(time);
+                self.accepted.insert(time, value);
             }
-            Some(None) => self.admission.duplicates += 1,
-            Some(Some(text)) => self.refuse(RefusalReason::ConflictingValue, kind, at, time, &text),
+            Some(before) if value.repeats(&before) => self.admission.duplicates += 1,
+            Some(before) => {
+                self.refuse(RefusalReason::ConflictingValue, at, time, &value, || value.describe_conflict(&before));
+            }
         }
     }
 
-    fn refuse(&mut self, reason: RefusalReason, kind: RemovalKind, sample: u32, time: i64, text: &str) {
+    fn value_at(&self, time: i64) -> Option<CheckedValue> {
+        let SeriesSamples { times, values, histograms, .. } = &self.stored;
+        if let Ok(at) = times.binary_search(&time) {
+            return Some(CheckedValue::Float(values[at]));
+        }
+        if let Ok(at) = histograms.binary_search_by_key(&time, |sample| sample.time) {
+            return Some(CheckedValue::Histogram(histograms[at].value.clone()));
+        }
+        self.accepted.get(&time).cloned()
+    }
+
+    fn refuse(
+        &mut self,
+        reason: RefusalReason,
+        sample: u32,
+        time: i64,
+        value: &CheckedValue,
+        describe: impl FnOnce() -> String,
+    ) {
         let series = self.series;
+        let kind = match value {
+            CheckedValue::Float(_) => RemovalKind::Float,
+            CheckedValue::Histogram(_) => RemovalKind::Histogram,
+        };
         self.admission.refuse(reason, SampleRemoval { series: self.ordinal, kind, sample }, 1, || {
             // Clients search for these words to detect that another sample came first.
             let what = if reason == RefusalReason::ConflictingValue { "duplicate sample for timestamp: " } else { "" };
-            format!("{what}sample of {} at {time} {text}", format_series(series))
+            format!("{what}sample of {} at {time} {}", format_series(series), describe())
         });
+    }
+}
+
+impl CheckedValue {
+    fn repeats(&self, before: &CheckedValue) -> bool {
+        match (before, self) {
+            (CheckedValue::Float(before), CheckedValue::Float(now)) => before.to_bits() == now.to_bits(),
+            (CheckedValue::Histogram(before), CheckedValue::Histogram(now)) => before == now,
+            _ => false,
+        }
+    }
+
+    fn describe_conflict(&self, before: &CheckedValue) -> String {
+        use CheckedValue::{Float, Histogram};
+        match (before, self) {
+            (Float(before), Float(now)) => format!("has value {now}, stored before: {before}"),
+            (Histogram(before), Histogram(now)) => format!(
+                "is a histogram with count {} and sum {}, stored before: another one with count {} and sum {}",
+                now.count, now.sum, before.count, before.sum
+            ),
+            (Float(before), Histogram(_)) => format!("is a histogram, stored before: the value {before}"),
+            (Histogram(before), Float(now)) => {
+                format!("has value {now}, stored before: a histogram with count {}", before.count)
+            }
+        }
     }
 }
 
@@ -347,28 +397,4 @@ fn refuse_series(
 
 fn format_series(series: &TimeSeries<'_>) -> String {
     read_labels(series).ok().flatten().as_ref().map(Labels::to_string).unwrap_or_default()
-}
-
-/// Returns `None` if no sample has this time, `Some(None)` if an equal one has, and otherwise a text with the
-/// difference.
-fn find_conflict(stored: &SeriesSamples, one: &SeriesSamples, time: i64) -> Option<Option<String>> {
-    let float = |series: &SeriesSamples| series.times.binary_search(&time).ok().map(|at| series.values[at]);
-    let histogram = |series: &SeriesSamples| {
-        series.histograms.binary_search_by_key(&time, |h| h.time).ok().map(|at| series.histograms[at].value.clone())
-    };
-    match (float(stored), histogram(stored), float(one), histogram(one)) {
-        (None, None, ..) => None,
-        (Some(before), _, Some(now), _) if before.to_bits() == now.to_bits() => Some(None),
-        (Some(before), _, Some(now), _) => Some(Some(format!("has value {now}, stored before: {before}"))),
-        (_, Some(before), _, Some(now)) if before == now => Some(None),
-        (_, Some(before), _, Some(now)) => Some(Some(format!(
-            "is a histogram with count {} and sum {}, stored before: another one with count {} and sum {}",
-            now.count, now.sum, before.count, before.sum
-        ))),
-        (Some(before), ..) => Some(Some(format!("is a histogram, stored before: the value {before}"))),
-        (_, Some(before), Some(now), _) => {
-            Some(Some(format!("has value {now}, stored before: a histogram with count {}", before.count)))
-        }
-        _ => Some(None),
-    }
 }

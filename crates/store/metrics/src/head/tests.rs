@@ -1,7 +1,9 @@
 //! Tests of the head, by example and against a model.
 
 mod bodies;
+mod long_series;
 mod model_test;
+mod projections;
 
 use super::*;
 use bodies::{SentSeries, SentValue, encode_body};

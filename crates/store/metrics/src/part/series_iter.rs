@@ -19,7 +19,7 @@ const MAX_PREFETCHED_READS: usize = 16;
 /// Maximum number of pages of time vectors that are kept during a selection.
 const MAX_TIMES_PAGES: usize = 32;
 /// Maximum number of label sets that are kept for reuse.
-const MAX_CACHED_LABEL_SETS: usize = 4096;
+pub const MAX_CACHED_LABEL_SETS: usize = 4096;
 
 /// Selects labels by their names.
 pub type LabelFilter = Arc<dyn Fn(&str) -> bool + Send + Sync>;

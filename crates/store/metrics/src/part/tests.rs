@@ -30,6 +30,13 @@ pub fn open_reader(part: &TenantPart) -> Result<MetricPartReader, MetricStoreErr
     MetricPartReader::open(Arc::new(MemorySections(part.sections.clone())))
 }
 
+/// Returns the sorted values of a label in some series, or the names of their labels if `name` is empty.
+pub fn values_of(series: &[Labels], name: &str) -> Vec<String> {
+    let pairs = series.iter().flatten().filter(|(own, _)| name.is_empty() || name == *own);
+    let values = pairs.map(|(own, value)| if name.is_empty() { own } else { value }.to_owned());
+    values.collect::<std::collections::BTreeSet<_>>().into_iter().collect()
+}
+
 pub fn bits(values: &[f64]) -> Vec<u64> {
     values.iter().map(|v| v.to_bits()).collect()
 }
@@ -116,6 +123,20 @@ proptest! {
             let want: Vec<SeriesSamples> = want.collect();
             prop_assert_eq!(got.len(), want.len());
             prop_assert!(got.iter().zip(&want).all(|(got, want)| are_identical(got, want)));
+        }
+    }
+
+    #[test]
+    fn label_values_are_those_of_the_matching_series(all in prop::collection::vec(any_series(), 0..40), min in -200_000i64..200_000) {
+        let part = encode(&with_labels(all), &MetricStoreSettings { page_samples: 50, ..MetricStoreSettings::default() });
+        let reader = open_reader(&part).expect("opens");
+        let range = TimeRange::new(min, i64::MAX);
+        for matchers in [&[][..], &[Matcher::equal("le", "3")], &[Matcher::equal("le", "none")]] {
+            let series = reader.series(matchers, range).expect("reads");
+            for name in ["", "__name__", "pod", "absent"] {
+                let got = reader.matching_label_values(name, matchers, range).expect("reads");
+                prop_assert_eq!(got, values_of(&series, name));
+            }
         }
     }
 

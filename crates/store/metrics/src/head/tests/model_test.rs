@@ -2,7 +2,9 @@
 
 use super::bodies::{SentSeries, SentValue, encode_body};
 use super::{header, up_labels};
-use crate::{AdmissionLimits, FrozenMetrics, MetricHead, MetricHeadView, MetricPartReader, MetricStoreSettings};
+use crate::{
+    AdmissionLimits, FrozenMetrics, MetricHead, MetricHeadView, MetricPartReader, MetricStoreSettings, SeriesProjection,
+};
 use model::{Histogram, Labels, SeriesSamples, TenantId, TimeRange};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
@@ -166,7 +168,17 @@ fn run(steps: &[HeadStep]) {
             HeadStep::Read(min, max) => {
                 let range = TimeRange::new(*min, *max);
                 let got = rows(head.view().select(&tenant, &[], range));
-                assert_eq!(got, within(&model.all(), range));
+                let want = within(&model.all(), range);
+                assert_eq!(got, want);
+                let projection = SeriesProjection { newest_only: true, ..SeriesProjection::default() };
+                let newest: BTreeMap<_, _> = want.iter().map(|row| (&row.0.0, row)).collect();
+                let newest: ModelRows = newest.into_values().map(|(key, row)| (key.clone(), row.clone())).collect();
+                assert_eq!(rows(head.view().select_projected(&tenant, &[], range, &projection)), newest);
+                let mut jobs = head.view().label_values(&tenant, "job", &[], range);
+                jobs.sort();
+                let mut series = head.view().series(&tenant, &[], range);
+                series.sort();
+                assert_eq!(jobs, series.iter().map(|labels| labels.value("job")).collect::<Vec<_>>());
             }
         }
         for (view, want) in &model.views {

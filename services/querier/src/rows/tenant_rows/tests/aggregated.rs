@@ -4,7 +4,7 @@
 use super::{PointMap, RUNTIME, TestWorld, append_samples, collect_points};
 use crate::rows::tenant_rows::TenantRows;
 use eval::source::{PushdownPlan, SeriesIter, SeriesSource, SourceError};
-use model::{Labels, Matcher, Signal, TimeRange};
+use model::{ByteSize, Labels, Matcher, Signal, TimeRange};
 use std::cell::Cell;
 use std::sync::Arc;
 
@@ -73,7 +73,7 @@ fn leaders_aggregate_samples_that_are_only_in_heads() {
 }
 
 #[test]
-fn leaders_aggregate_the_steps_after_flushed_samples() {
+fn leaders_aggregate_the_steps_after_flushed_samples_if_these_are_many() {
     let world = TestWorld::new(Signal::Metrics, 2);
     let labels = |i: u32| Labels::from_pairs([("__name__", "m"), ("i", &i.to_string())]);
     let all: Vec<Labels> = (0..6).map(labels).collect();
@@ -90,12 +90,15 @@ fn leaders_aggregate_the_steps_after_flushed_samples() {
     let _within = RUNTIME.enter();
     let check = |text: &str, of: &dyn Fn(i64) -> f64, folds: u64| {
         let options = promql::PromqlOptions { query_text: Some(text.into()), ..promql::PromqlOptions::default() };
-        let before = world.head_pushdown_count();
         let expr = promql::parse(text).expect("a query");
-        let answer = promql::range(&world.tenant_rows(), &expr, 20_000, 100_000, 1_000, &options).expect("answers");
         let want: PointMap = (20..=100).map(|step| ((Labels::empty(), step * 1_000), of(step))).collect();
-        assert_eq!(collect_points(answer.value), want, "{text}");
-        assert_eq!(world.head_pushdown_count() - before, folds, "{text}");
+        // The heads have about 5 kB of samples. Whether that is much depends on the limit.
+        for (limit, folds) in [(ByteSize(32 << 10), folds), (ByteSize(1 << 20), 0)] {
+            let before = world.head_pushdown_count();
+            let answer = promql::range(&world.tenant_rows_with_limit(limit), &expr, 20_000, 100_000, 1_000, &options);
+            assert_eq!(collect_points(answer.expect("answers").value), want, "{text}");
+            assert_eq!(world.head_pushdown_count() - before, folds, "{text} within {limit}");
+        }
     };
     check("sum(m)", &|step| 6.0 * step as f64, 0);
     check("sum(sum_over_time(m[10s]))", &|step| (step - 9..=step).map(|time| 6.0 * time as f64).sum(), 1);

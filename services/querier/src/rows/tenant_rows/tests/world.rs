@@ -45,8 +45,8 @@ pub enum TestHead {
     Metrics(metrics::MetricHead),
 }
 
-/// The shard whose leader runs an older version: it does not know the newest kind of query, and sends each reply in its
-/// own message.
+/// The shard whose leader runs an older version: it does not know the newest kind of query, ignores hints, and sends
+/// each reply in its own message.
 const OUTDATED_SHARD: u32 = 2;
 
 pub struct TestShard {
@@ -484,13 +484,23 @@ impl TestShard {
                 }
                 replies.push(Rows::Folded(v1::Folded { series: ids, ..v1::Folded::default() }));
             }
+            TestHead::Metrics(head) if self.id.index != OUTDATED_SHARD && !request.work.is_empty() => {
+                let hints = eval::source::SelectHints::decode(&request.work).expect("hints");
+                let projection = crate::rows::series_partitions::columns_to_read(&hints);
+                let view = head.view();
+                let mut series = view.select_projected(&tenant, &matchers, range, &projection);
+                let mut page = metrics::SeriesPageWriter::default();
+                std::iter::from_fn(|| series.next_identified()).for_each(|one| page.push(one));
+                replies.push(Rows::Said(page.take().into()));
+            }
             TestHead::Metrics(head) => {
                 let view = head.view();
-                let series = view.select(&tenant, &matchers, range);
-                let series = if request.newest { series.newest_only() } else { series };
+                let projection = metrics::SeriesProjection { newest_only: request.newest, ..Default::default() };
+                let series = view.select_projected(&tenant, &matchers, range, &projection);
                 let mut pages = rows::SeriesPageBuilder::default();
                 for one in series {
-                    if !request.together || self.id.index == OUTDATED_SHARD || !pages.try_add(&one) {
+                    // Versions before pages sent each series alone.
+                    if one.values.len() == 1 || !pages.try_add(&one) {
                         replies.push(Rows::Series(rows::encode_series(one)));
                     }
                 }

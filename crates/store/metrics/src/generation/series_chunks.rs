@@ -1,0 +1,202 @@
+//! The samples and exemplars of one series in a generation.
+
+use super::sample_reader::CopiedSamples;
+use crate::chunk::{BlockArena, ChunkValue, SampleChunk};
+use model::{Exemplar, TimeRange};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+/// Estimated memory use of an exemplar.
+const EXEMPLAR_BYTES: usize = 160;
+/// Estimated memory use of an entry in a B-tree, whose nodes are at least half full.
+const STRAY_SAMPLE_BYTES: usize = 2 * size_of::<(i64, OwnedSample)>();
+
+/// The memory that the series of a stripe share.
+#[derive(Default)]
+pub struct ChunkMemory {
+    pub arena: BlockArena,
+    extra_bytes: usize,
+}
+
+impl ChunkMemory {
+    pub fn bytes(&self) -> usize {
+        self.arena.memory_bytes() + self.extra_bytes
+    }
+}
+
+/// A sample goes to the first of three places that it fits: the main chunks, the late chunks, or the stray samples. If
+/// several have the same time, the first place has the sample that came first.
+pub struct SeriesChunks {
+    /// The last of the main chunks.
+    open: SampleChunk,
+    extras: Option<Box<SeriesExtras>>,
+    /// Time of the oldest sample, or `i64::MAX` if there is none.
+    first_time: i64,
+}
+
+/// Data that few series have.
+#[derive(Default)]
+struct SeriesExtras {
+    /// The main chunks before the last one.
+    full: Vec<SampleChunk>,
+    /// Samples that were older than the last one of the main chunks, but in order among themselves.
+    late: Vec<SampleChunk>,
+    /// Samples that were too old for both, by time.
+    stray: BTreeMap<i64, OwnedSample>,
+    exemplars: Vec<Exemplar>,
+}
+
+/// A sample without its time.
+#[derive(Clone)]
+pub struct OwnedSample {
+    pub start: i64,
+    value: OwnedValue,
+}
+
+#[derive(Clone)]
+enum OwnedValue {
+    Float(u64),
+    Histogram(Box<[u8]>),
+}
+
+impl OwnedSample {
+    pub fn value(&self) -> ChunkValue<'_> {
+        match &self.value {
+            OwnedValue::Float(bits) => ChunkValue::Float(*bits),
+            OwnedValue::Histogram(bytes) => ChunkValue::Histogram(bytes),
+        }
+    }
+}
+
+/// Result of adding a sample.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PushOutcome {
+    InOrder,
+    Late,
+    /// There is a sample of the same time already, which stays.
+    Duplicate,
+}
+
+impl Default for SeriesChunks {
+    fn default() -> SeriesChunks {
+        SeriesChunks { open: SampleChunk::default(), extras: None, first_time: i64::MAX }
+    }
+}
+
+impl SeriesChunks {
+    pub fn push(&mut self, memory: &mut ChunkMemory, time: i64, start: i64, value: ChunkValue<'_>) -> PushOutcome {
+        self.first_time = self.first_time.min(time);
+        if time > self.open.last_time() || self.open.is_empty() {
+            if self.open.is_full() {
+                let full = std::mem::take(&mut self.open);
+                self.extras_mut(memory).full.push(full);
+                memory.extra_bytes += size_of::<SampleChunk>();
+            }
+            self.open.push(&mut memory.arena, time, start, value);
+            return PushOutcome::InOrder;
+        }
+        if time == self.open.last_time() {
+            return PushOutcome::Duplicate;
+        }
+        self.extras_mut(memory).push_late(memory, time, start, value)
+    }
+
+    fn extras_mut(&mut self, memory: &mut ChunkMemory) -> &mut SeriesExtras {
+        self.extras.get_or_insert_with(|| {
+            memory.extra_bytes += size_of::<SeriesExtras>();
+            Box::default()
+        })
+    }
+
+    pub fn push_exemplar(&mut self, memory: &mut ChunkMemory, exemplar: Exemplar, limit: usize) {
+        let exemplars = &mut self.extras_mut(memory).exemplars;
+        if limit == 0 || exemplars.contains(&exemplar) {
+            return;
+        }
+        if exemplars.len() >= limit {
+            exemplars.remove(0);
+        } else {
+            memory.extra_bytes += EXEMPLAR_BYTES;
+        }
+        exemplars.push(exemplar);
+    }
+
+    pub fn exemplars(&self) -> &[Exemplar] {
+        self.extras.as_deref().map_or(&[], |extras| &extras.exemplars)
+    }
+
+    /// Returns the time from the first to the last sample, or `None` without samples.
+    #[inline]
+    pub fn times(&self) -> Option<TimeRange> {
+        (!self.open.is_empty()).then(|| TimeRange::new(self.first_time, self.open.last_time()))
+    }
+
+    /// The chunk with the newest samples.
+    #[inline]
+    pub fn open_chunk(&self) -> &SampleChunk {
+        &self.open
+    }
+
+    /// Copies at least the samples within `ranges`, which must be ascending and must not overlap.
+    pub fn copy_samples(&self, memory: &ChunkMemory, ranges: &[TimeRange], out: &mut CopiedSamples) {
+        if let Some(extras) = &self.extras {
+            copy_chunks(&extras.full, &memory.arena, ranges, &mut out.main);
+            copy_chunks(&extras.late, &memory.arena, ranges, &mut out.late);
+            for range in ranges.iter().filter(|range| !range.is_empty()) {
+                let within = extras.stray.range(range.min..=range.max);
+                out.single.extend(within.map(|(time, sample)| (*time, sample.clone())));
+            }
+        }
+        copy_chunks(std::slice::from_ref(&self.open), &memory.arena, ranges, &mut out.main);
+    }
+
+    /// Copies at least the newest sample within `range`. That is mostly the last one, which needs no decoding.
+    pub fn copy_newest(&self, memory: &ChunkMemory, range: TimeRange, out: &mut CopiedSamples) {
+        let time = self.open.last_time();
+        match self.open.last_float().filter(|_| range.contains(time)) {
+            Some((start, bits)) => out.single.push((time, OwnedSample { start, value: OwnedValue::Float(bits) })),
+            None => self.copy_samples(memory, &[range], out),
+        }
+    }
+}
+
+impl SeriesExtras {
+    fn push_late(&mut self, memory: &mut ChunkMemory, time: i64, start: i64, value: ChunkValue<'_>) -> PushOutcome {
+        match self.late.last_mut() {
+            Some(last) if time == last.last_time() => return PushOutcome::Duplicate,
+            Some(last) if time < last.last_time() => return self.push_stray(memory, time, start, value),
+            Some(last) if !last.is_full() => last.push(&mut memory.arena, time, start, value),
+            _ => {
+                let mut chunk = SampleChunk::default();
+                chunk.push(&mut memory.arena, time, start, value);
+                self.late.push(chunk);
+                memory.extra_bytes += size_of::<SampleChunk>();
+            }
+        }
+        PushOutcome::Late
+    }
+
+    fn push_stray(&mut self, memory: &mut ChunkMemory, time: i64, start: i64, value: ChunkValue<'_>) -> PushOutcome {
+        let Entry::Vacant(entry) = self.stray.entry(time) else { return PushOutcome::Duplicate };
+        let (value, bytes) = match value {
+            ChunkValue::Float(bits) => (OwnedValue::Float(bits), 0),
+            ChunkValue::Histogram(bytes) => (OwnedValue::Histogram(bytes.into()), bytes.len()),
+        };
+        memory.extra_bytes += STRAY_SAMPLE_BYTES + bytes;
+        entry.insert(OwnedSample { start, value });
+        PushOutcome::Late
+    }
+}
+
+/// Copies each chunk that overlaps one of the ranges. Both are ascending.
+fn copy_chunks(mut chunks: &[SampleChunk], arena: &BlockArena, ranges: &[TimeRange], out: &mut Vec<u8>) {
+    for range in ranges {
+        chunks = &chunks[chunks.partition_point(|chunk| chunk.last_time() < range.min)..];
+        while let Some((chunk, later)) = chunks.split_first()
+            && (chunk.last_time() <= range.max || chunk.first_time(arena).is_some_and(|first| first <= range.max))
+        {
+            chunk.copy_bytes(arena, out);
+            chunks = later;
+        }
+    }
+}
