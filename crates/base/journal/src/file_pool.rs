@@ -39,6 +39,8 @@ struct FilePoolState {
     spares: Vec<SpareFile>,
     /// Whether the reserve exists.
     reserved: bool,
+    /// Set while little is written: unneeded files are removed instead of recycled.
+    is_quiet: bool,
     serial: u64,
 }
 
@@ -101,6 +103,13 @@ impl FilePool {
         }
     }
 
+    /// Returns a new file of `size` bytes. Never uses the reserve.
+    pub(crate) fn take_sized(&self, size: u64) -> io::Result<SpareFile> {
+        let mut state = self.state();
+        self.need_reserve(&mut state)?;
+        self.allocate(&mut state, size)
+    }
+
     /// Returns a file for urgent rounds with space for at least `bytes`. It is small, and taken from the reserve if
     /// necessary.
     pub(crate) fn take_urgent(&self, bytes: u64) -> io::Result<SpareFile> {
@@ -130,9 +139,12 @@ impl FilePool {
         }
     }
 
-    /// Removes the empty files, which exist only to save work while the log is busy.
-    pub(crate) fn release_spares(&self) {
-        let spares = std::mem::take(&mut self.state().spares);
+    /// Empty files only save work while the log is busy, so a quiet pool removes them and keeps no new ones.
+    pub(crate) fn set_quiet(&self, is_quiet: bool) {
+        let mut state = self.state();
+        state.is_quiet = is_quiet;
+        let spares = if is_quiet { std::mem::take(&mut state.spares) } else { Vec::new() };
+        drop(state);
         spares.iter().for_each(|spare| self.remove(&spare.path, spare.size));
     }
 
@@ -154,7 +166,7 @@ impl FilePool {
         let state = self.state();
         let spares = state.spares.len() as u64;
         let room = self.live.load(Relaxed) + (spares + 1) * self.segment <= self.max;
-        segment.capacity == self.segment && state.reserved && spares < self.keep && room
+        segment.capacity == self.segment && state.reserved && !state.is_quiet && spares < self.keep && room
     }
 
     /// The new name must be durable before the file is written. Otherwise a crash could restore the old name with the

@@ -85,6 +85,11 @@ impl GroupIndex {
         self.places.get(usize::try_from(at).ok()?).copied()
     }
 
+    /// The locations of all entries, in log order.
+    pub(crate) fn places(&self) -> impl Iterator<Item = RecordLocation> {
+        self.places.iter().copied()
+    }
+
     pub(crate) fn term(&self, index: u64) -> Option<u64> {
         self.place(index)?;
         let after = self.terms.partition_point(|(start, _)| *start <= index);

@@ -1,8 +1,9 @@
 //! The in-memory index of all groups: their logs, and the files that hold their entries.
 
+use crate::entry_handle::StoredRecord;
 use crate::error::JournalError;
 use crate::group_log::{EntryCounts, GroupIndex, RecordLocation};
-use crate::journal_file::{EntryHandle, JournalFile};
+use crate::journal_file::JournalFile;
 use crate::record::RecordTag;
 use crate::round::RecordOp;
 use model::GroupId;
@@ -84,10 +85,10 @@ impl JournalIndex {
         self.logs.get(&group)?.term(index)
     }
 
-    pub(crate) fn entry_handle(&self, group: GroupId, index: u64) -> Option<EntryHandle> {
+    pub(crate) fn find_entry(&self, group: GroupId, index: u64) -> Option<StoredRecord> {
         let place = self.logs.get(&group)?.place(index)?;
         let segment = self.segments.get(&place.segment)?;
-        Some(EntryHandle::new(Arc::clone(segment), place))
+        Some(StoredRecord { file: Arc::clone(segment), place })
     }
 
     /// The group that has entries in the oldest file.

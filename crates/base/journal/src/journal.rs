@@ -2,6 +2,7 @@
 
 mod append;
 mod new_file;
+mod reclaim;
 
 use crate::error::JournalError;
 use crate::file_index::{self, ENTRY_COST, GROUP_COST, TRAILER_BYTES};
@@ -71,6 +72,8 @@ pub struct Journal {
     poison: Option<String>,
     scratch: Vec<u8>,
     counters: JournalCounters,
+    /// `counters.written` after the last `reclaim_space`.
+    written_at_reclaim: u64,
     /// The lock file, held until the journal is dropped.
     _lock: File,
 }
@@ -125,6 +128,7 @@ impl Journal {
             poison: None,
             scratch: Vec::new(),
             counters: JournalCounters::default(),
+            written_at_reclaim: 0,
             _lock: lock,
         };
         journal.find_unused_files();
@@ -215,11 +219,6 @@ impl Journal {
         Some((group, ByteSize(self.pool.live.load(Relaxed))))
     }
 
-    /// Deletes the empty files that are kept for reuse, to free disk space while the log is idle.
-    pub fn release_spares(&self) {
-        self.pool.release_spares();
-    }
-
     pub fn stats(&self) -> JournalCounters {
         let index = self.reader.index();
         let (spares, spare_bytes, reserve) = self.pool.held();
@@ -304,17 +303,19 @@ impl Journal {
         }
     }
 
-    /// Writes the pending records first.
     fn commit(&mut self, ops: Vec<RecordOp>, urgent: bool) -> Result<(), JournalError> {
-        let kept = self.pending.clone();
-        let mut all = std::mem::take(&mut self.pending);
+        self.write_after_pending(ops, urgent)?;
+        self.release_unused_files();
+        Ok(())
+    }
+
+    /// Writes the pending records and `ops` as one round.
+    fn write_after_pending(&mut self, ops: Vec<RecordOp>, urgent: bool) -> Result<(), JournalError> {
+        let mut all = self.pending.clone();
         all.extend(ops);
-        let done = self.write(&all, urgent);
-        match done {
-            Ok(()) => self.release_unused_files(),
-            Err(_) => self.pending = kept,
-        }
-        done
+        self.write(&all, urgent)?;
+        self.pending.clear();
+        Ok(())
     }
 
     /// Checks all files: some may have become unneeded without the removal of an entry.

@@ -1,5 +1,6 @@
 //! A journal file: its header, and reading single records.
 
+use crate::entry_handle::FileHandles;
 use crate::error::JournalError;
 use crate::group_log::RecordLocation;
 use crate::journal_dir::JournalDir;
@@ -7,12 +8,10 @@ use crate::record::{FileSalt, HEADER_BYTES, JournalRecordHeader, u32_at, u64_at}
 use bytes::Bytes;
 use rustix::fs::SeekFrom;
 use rustix::io::Errno;
-use std::fmt;
 use std::fs::File;
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 /// The length of a journal file's header; records follow.
 ///
@@ -29,6 +28,7 @@ pub(crate) struct JournalFile {
     pub small: bool,
     pub file: File,
     pub path: PathBuf,
+    pub handles: FileHandles,
 }
 
 impl JournalFile {
@@ -71,7 +71,7 @@ impl JournalFile {
         if capacity > u64::from(u32::MAX) {
             return Err(JournalError::corrupt(number, 24, format!("its header has a capacity of {capacity} bytes")));
         }
-        Ok(JournalFile { salt, capacity, small, file, path: path.to_owned() })
+        Ok(JournalFile { salt, capacity, small, file, path: path.to_owned(), handles: FileHandles::default() })
     }
 
     pub(crate) fn write(&self, disk: &JournalDir, bytes: &[u8], offset: u64) -> io::Result<()> {
@@ -141,53 +141,6 @@ fn read_at(file: &File, offset: u64, len: usize) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// The location of an entry. It remains readable after the entry is compacted and after the journal is closed, because
-/// the file is not reused while a handle exists.
-#[derive(Clone)]
-pub struct EntryHandle {
-    segment: Arc<JournalFile>,
-    offset: u32,
-    len: u32,
-}
-
-impl EntryHandle {
-    pub(crate) fn new(segment: Arc<JournalFile>, place: RecordLocation) -> EntryHandle {
-        EntryHandle { segment, offset: place.offset, len: place.len }
-    }
-
-    /// Reads the entry's payload. Blocks on the disk unless the page cache has it.
-    pub fn read(&self) -> Result<Bytes, JournalError> {
-        Ok(self.record()?.1)
-    }
-
-    pub(crate) fn record(&self) -> Result<(JournalRecordHeader, Bytes), JournalError> {
-        self.segment.record(RecordLocation { segment: self.segment.number(), offset: self.offset, len: self.len })
-    }
-
-    pub(crate) fn segment(&self) -> u32 {
-        self.segment.number()
-    }
-
-    pub(crate) fn offset(&self) -> u64 {
-        u64::from(self.offset)
-    }
-
-    /// The payload's length in bytes.
-    pub fn len(&self) -> usize {
-        self.len as usize
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.len == 0
-    }
-}
-
-impl fmt::Debug for EntryHandle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Slice({}@{}+{})", self.segment.number(), self.offset, self.len)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -197,7 +150,9 @@ mod tests {
         let path = JournalFile::path_of(dir.path(), 7);
         let file = File::create_new(&path).unwrap();
         let salt = FileSalt { number: 7, mark: 99 };
-        let mut bytes = JournalFile { salt, capacity: 4096, small: true, file, path: path.clone() }.header().to_vec();
+        let handles = FileHandles::default();
+        let segment = JournalFile { salt, capacity: 4096, small: true, file, path: path.clone(), handles };
+        let mut bytes = segment.header().to_vec();
         change(&mut bytes);
         std::fs::write(&path, bytes).unwrap();
         match (JournalFile::open(&path, number), expected) {

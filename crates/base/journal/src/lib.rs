@@ -3,13 +3,14 @@
 //! A [`Journal`] has one owner. It appends a [`JournalRound`], which holds records of any groups, and syncs once per
 //! round. Records are stored in preallocated, recycled files; memory holds only the position and term of each entry. A
 //! [`JournalReader`] reads entries from other threads. An [`EntryHandle`] keeps one entry readable for as long as it
-//! exists.
+//! exists. [`Journal::reclaim_space`] frees files that only a few entries keep.
 //!
 //! After a crash, the last round is either complete or absent, and every acknowledged round is present. Bytes that are
 //! invalid anywhere else cause [`JournalError::Corrupt`], never a silently shorter log. ARCHITECTURE.md describes the
 //! format and its reasons.
 
 mod disk_space;
+mod entry_handle;
 mod error;
 #[doc(hidden)]
 pub mod faults;
@@ -29,9 +30,9 @@ mod round;
 mod settings;
 
 pub use disk_space::DiskSpace;
+pub use entry_handle::EntryHandle;
 pub use error::JournalError;
 pub use journal::{Journal, JournalCounters};
-pub use journal_file::EntryHandle;
 pub use open::{GroupLog, OpenedJournal};
 pub use reader::{JournalEntry, JournalReader};
 pub use round::JournalRound;

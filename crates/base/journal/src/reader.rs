@@ -1,8 +1,8 @@
 //! Reads entries from any thread while the journal is in use.
 
+use crate::entry_handle::{EntryHandle, StoredRecord};
 use crate::error::JournalError;
 use crate::index::JournalIndex;
-use crate::journal_file::EntryHandle;
 use crate::record::RecordTag;
 use bytes::Bytes;
 use model::GroupId;
@@ -32,21 +32,24 @@ impl JournalReader {
     /// Reads and verifies an entry. Returns `NotFound` if the log does not have it, and `Corrupt` if its bytes differ
     /// from what was written.
     pub fn read(&self, group: GroupId, index: u64) -> Result<JournalEntry, JournalError> {
-        let slice = self.locate(group, index).ok_or_else(|| {
+        let found = self.index().find_entry(group, index);
+        let StoredRecord { file, place } = found.ok_or_else(|| {
             let (first, last) = self.index().bounds(group);
             JournalError::NotFound { group, index, first, last }
         })?;
-        let (header, payload) = slice.record()?;
+        let (header, payload) = file.record(place)?;
         if (header.tag, header.group, header.index) != (RecordTag::Entry, group, index) {
-            let what = format!("{slice:?} is another record than entry {index} of group {}", group.0);
-            return Err(JournalError::corrupt(slice.segment(), slice.offset(), what));
+            let what = format!("the record is not entry {index} of group {}", group.0);
+            return Err(JournalError::corrupt(place.segment, u64::from(place.offset), what));
         }
         Ok(JournalEntry { index, term: header.term, kind: header.kind, payload })
     }
 
     /// The location of an entry; `None` if the log does not have it.
     pub fn locate(&self, group: GroupId, index: u64) -> Option<EntryHandle> {
-        self.index().entry_handle(group, index)
+        // Registered under the lock, so that a copy of the entry cannot miss the handle.
+        let journal = self.index();
+        journal.find_entry(group, index).map(EntryHandle::new)
     }
 
     pub fn term(&self, group: GroupId, index: u64) -> Option<u64> {

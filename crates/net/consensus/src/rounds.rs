@@ -23,8 +23,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// After this many ticks without an entry the journal releases its spare files.
-const IDLE_TICKS: u64 = 20;
+/// Ticks between attempts to give back space of the journal.
+const RECLAIM_INTERVAL_TICKS: u64 = 20;
 /// The journal is under pressure when it is over this many quarters of its limit.
 const PRESSURE_QUARTERS: u64 = 3;
 
@@ -43,8 +43,7 @@ pub(crate) struct RoundRunner {
     pace: RoundPacer,
     next_tick: Instant,
     ticks: u64,
-    /// The tick of the last entry. Zero once the spare files are released.
-    last_entry_tick: u64,
+    next_reclaim_tick: u64,
     stats: ConsensusStats,
     /// Commands that wait until the journal has room for what they write, or until a machine has applied what they
     /// truncate.
@@ -79,7 +78,7 @@ impl RoundRunner {
             pace,
             next_tick,
             ticks: 0,
-            last_entry_tick: 0,
+            next_reclaim_tick: RECLAIM_INTERVAL_TICKS,
             stats: ConsensusStats::default(),
             waiting_commands: Vec::new(),
             is_full: false,
@@ -92,6 +91,7 @@ impl RoundRunner {
         let end = catch_unwind(AssertUnwindSafe(|| {
             while self.run_round()? {}
             self.write_commit_indexes();
+            log_reclaim_error(self.journal.shrink());
             Ok::<_, ConsensusError>(())
         }));
         match end {
@@ -142,17 +142,15 @@ impl RoundRunner {
         self.limit_memory();
         let (proposals, bytes) = (self.stats.proposals - before.0, self.stats.entry_bytes - before.1);
         self.pace.record_round(begun, proposals, bytes);
-        self.release_idle_spares(bytes);
+        self.reclaim_space_if_due();
         self.publish();
         Ok(!stop)
     }
 
-    fn release_idle_spares(&mut self, bytes: u64) {
-        if bytes > 0 {
-            self.last_entry_tick = self.ticks;
-        } else if self.last_entry_tick > 0 && self.ticks >= self.last_entry_tick + IDLE_TICKS {
-            self.last_entry_tick = 0;
-            self.journal.release_spares();
+    fn reclaim_space_if_due(&mut self) {
+        if self.ticks >= self.next_reclaim_tick {
+            self.next_reclaim_tick = self.ticks + RECLAIM_INTERVAL_TICKS;
+            log_reclaim_error(self.journal.reclaim_space());
         }
     }
 
@@ -315,6 +313,13 @@ impl RoundRunner {
         if let Err(error) = self.journal.append(round) {
             tracing::warn!(%error, "commit indexes not written; replicas learn them from their leaders");
         }
+    }
+}
+
+/// All logs are intact. If the journal has stopped, the next round fails the host.
+fn log_reclaim_error(result: Result<(), journal::JournalError>) {
+    if let Err(error) = result {
+        tracing::warn!(%error, "cannot give back space of the journal");
     }
 }
 

@@ -1,6 +1,7 @@
 //! Starts new files: takes a spare one, seals the active one, and writes the head of the next.
 
 use super::{ActiveFile, Journal, START_COST, usable_bytes};
+use crate::entry_handle::FileHandles;
 use crate::error::{JournalError, is_full};
 use crate::file_index::{self, TRAILER_BYTES};
 use crate::file_pool::SpareFile;
@@ -32,6 +33,17 @@ impl Journal {
     /// Seals the active file and starts a new one.
     pub(super) fn start_new_file(&mut self, needed: u64, urgent: bool) -> Result<(), JournalError> {
         let spare = self.take_spare(needed, urgent)?;
+        let small = spare.size < self.settings.file_bytes();
+        self.replace_active_file(spare, small)
+    }
+
+    /// Seals the active file and starts one of `size` bytes, which accepts all rounds that fit.
+    pub(super) fn start_short_file(&mut self, size: u64) -> Result<(), JournalError> {
+        let spare = self.pool.take_sized(size).map_err(|error| self.no_space(error))?;
+        self.replace_active_file(spare, false)
+    }
+
+    fn replace_active_file(&mut self, spare: SpareFile, small: bool) -> Result<(), JournalError> {
         if let Some(active) = self.active.take()
             && let Err(error) = self.seal_file(&active)
         {
@@ -39,7 +51,7 @@ impl Journal {
             self.active = Some(active);
             return Err(error);
         }
-        self.begin_file(spare)
+        self.begin_file(spare, small)
     }
 
     fn take_spare(&mut self, needed: u64, urgent: bool) -> Result<SpareFile, JournalError> {
@@ -82,16 +94,16 @@ impl Journal {
     }
 
     /// Renames the file only when its head is durable, so a file with a `.log` name always has a valid head.
-    fn begin_file(&mut self, spare: SpareFile) -> Result<(), JournalError> {
+    fn begin_file(&mut self, spare: SpareFile, small: bool) -> Result<(), JournalError> {
         let Some(number) = self.newest.checked_add(1) else {
             return Err(self.poison("number a segment", &io::Error::other("out of numbers")));
         };
         // Random, so that no tenant can send bytes that look like a record.
         let mark = RandomState::new().build_hasher().finish() | 1;
         let path = JournalFile::path_of(&self.disk.dir, number);
-        let small = spare.size < self.settings.file_bytes();
         let salt = FileSalt { number, mark };
-        let segment = JournalFile { salt, capacity: spare.size, small, file: spare.file, path };
+        let segment =
+            JournalFile { salt, capacity: spare.size, small, file: spare.file, path, handles: FileHandles::default() };
         let state = Bytes::from(file_index::encode(&self.reader.index(), None));
         let head = RecordOp { payload: state, ..RecordOp::without_payload(RecordTag::Head, GroupId(0), 0) };
         let mut bytes = segment.header().to_vec();

@@ -5,6 +5,7 @@
 mod crash;
 mod operation;
 mod random;
+mod reclaim;
 mod space;
 
 use bytes::Bytes;

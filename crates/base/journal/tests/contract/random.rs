@@ -16,6 +16,7 @@ enum JournalStep {
     Reset(u64, u64),
     Compact(u64, u64),
     Remove(u64),
+    Shrink,
     Reopen,
 }
 
@@ -42,6 +43,7 @@ fn step() -> impl Strategy<Value = JournalStep> {
         1 => (group.clone(), 1u64..60).prop_map(|(group, next)| JournalStep::Reset(group, next)),
         4 => (group.clone(), 0u64..30).prop_map(|(group, count)| JournalStep::Compact(group, count)),
         1 => group.prop_map(JournalStep::Remove),
+        2 => Just(JournalStep::Shrink),
         2 => Just(JournalStep::Reopen),
     ]
 }
@@ -99,6 +101,7 @@ fn run(journal: &mut Journal, model: &mut BTreeMap<GroupId, ModelLog>, step: &Jo
             journal.remove_group(GroupId(*group));
             model.remove(&GroupId(*group));
         }
+        JournalStep::Shrink => journal.shrink().unwrap(),
         JournalStep::Reopen => {}
     }
 }
@@ -122,9 +125,9 @@ fn compare(journal: &Journal, model: &BTreeMap<GroupId, ModelLog>) {
     assert_eq!(stats.entries, model.values().map(|log| log.entries.len() as u64).sum::<u64>());
 }
 
-fn check(steps: &[JournalStep]) {
+fn check(file_bytes: u64, steps: &[JournalStep]) {
     let dir = tempfile::tempdir().unwrap();
-    let settings = JournalSettings { reserve: ByteSize(16 << 10), ..small() };
+    let settings = JournalSettings { segment_size: ByteSize(file_bytes), reserve: ByteSize(16 << 10), ..small() };
     let mut journal = opened(dir.path(), settings.clone()).journal;
     let mut model = BTreeMap::new();
     for (at, step) in steps.iter().enumerate() {
@@ -154,21 +157,27 @@ fn check(steps: &[JournalStep]) {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
     #[test]
-    fn the_journal_is_a_map_that_survives(mut steps in prop::collection::vec(step(), 1..80)) {
+    fn the_journal_is_a_map_that_survives(
+        file_bytes in prop_oneof![Just(16u64 << 10), Just(32 << 10)],
+        mut steps in prop::collection::vec(step(), 1..80),
+    ) {
         steps.push(JournalStep::Reopen);
-        check(&steps);
+        check(file_bytes, &steps);
     }
 }
 
 /// The file with the entries 8 to 13 of a group was removed, because a record in the last file replaced 8.
 #[test]
 fn a_replaced_middle_may_be_gone() {
-    check(&[
-        JournalStep::Append(vec![(1, 2, 0, 0), (1, 3, 0, 2553), (1, 2, 0, 881)]),
-        JournalStep::Append(vec![(1, 3, 0, 2473), (2, 5, 0, 1073), (1, 3, 0, 25)]),
-        JournalStep::Compact(2, 5),
-        JournalStep::Append(vec![(3, 1, 0, 89), (1, 1, 0, 81), (3, 4, 0, 41), (2, 2, 0, 1)]),
-        JournalStep::Append(vec![(1, 1, 7, 0)]),
-        JournalStep::Reopen,
-    ]);
+    check(
+        16 << 10,
+        &[
+            JournalStep::Append(vec![(1, 2, 0, 0), (1, 3, 0, 2553), (1, 2, 0, 881)]),
+            JournalStep::Append(vec![(1, 3, 0, 2473), (2, 5, 0, 1073), (1, 3, 0, 25)]),
+            JournalStep::Compact(2, 5),
+            JournalStep::Append(vec![(3, 1, 0, 89), (1, 1, 0, 81), (3, 4, 0, 41), (2, 2, 0, 1)]),
+            JournalStep::Append(vec![(1, 1, 7, 0)]),
+            JournalStep::Reopen,
+        ],
+    );
 }

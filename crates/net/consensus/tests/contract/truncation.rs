@@ -271,3 +271,21 @@ async fn under_pressure_all_entries_without_data_are_truncated() {
     wait_until("there is no pressure", || host.journal_pressure().is_none()).await;
     propose(&busy, "goes on").await;
 }
+
+#[tokio::test]
+async fn an_idle_group_keeps_no_journal_file() {
+    let node = SingleNode::new(settings());
+    let host = node.open_host();
+    let (idle, _) = open_recorded(&host, GroupId(8), &[ME]).expect("opens");
+    let (busy, _) = open_recorded(&host, GROUP, &[ME]).expect("opens");
+    wait_for_leadership(&idle).await;
+    wait_for_leadership(&busy).await;
+    let kept = propose(&idle, "stays").await;
+    for _ in 0..10 {
+        propose(&busy, vec![7; 512 << 10]).await;
+    }
+    truncate_at_applied(&busy, "all of it").await.expect("truncates");
+    let disk_bytes = || host.stats().journal_bytes + host.stats().journal_spare_bytes;
+    wait_until("one short file is left", || disk_bytes() <= 128 << 10).await;
+    assert_eq!(idle.read_entry(kept).expect("its log has it"), "stays");
+}
