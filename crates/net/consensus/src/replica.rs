@@ -19,7 +19,7 @@ use crate::pending_reads::PendingReads;
 use crate::replica_log::ReplicaLog;
 use crate::replica_state::{LogBase, ReplicaState};
 use crate::settings::ConsensusSettings;
-use crate::state_machine::NodeId;
+use crate::state_machine::{FollowerMode, NodeId};
 use in_flight::InFlightEntries;
 use members::PendingChange;
 use raft::eraftpb::{Message, MessageType};
@@ -85,6 +85,9 @@ impl RaftReplica {
             pre_vote: true,
             read_only_option: ReadOnlyOption::Safe,
             batch_append: true,
+            // Followers that apply nothing can learn the commit index with the next entry or heartbeat. This halves the
+            // messages for an entry.
+            skip_bcast_commit: slot.follow == FollowerMode::KeepLog,
             // `RaftGroup` limits this by itself: Raft would need the data of committed entries again.
             max_uncommitted_size: raft::NO_LIMIT,
             ..Config::default()

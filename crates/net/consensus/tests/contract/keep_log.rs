@@ -45,6 +45,21 @@ async fn followers_keep_the_log_and_apply_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_commit_causes_no_message_of_its_own() {
+    const ENTRIES: u64 = 100;
+    // Nothing happens at ticks, so the test starts the election and no heartbeat is counted.
+    let settings = ouro_consensus::ConsensusSettings { tick: Duration::from_secs(3600), ..settings() };
+    let cluster = RaftTestCluster::with_mode(settings, FollowerMode::KeepLog);
+    cluster.group(ME).campaign();
+    wait_for_leadership(cluster.group(ME)).await;
+    for text in numbered_entries(0..ENTRIES as usize) {
+        propose(cluster.group(ME), text).await;
+    }
+    let sent = cluster.host(ME).stats().messages_sent;
+    assert!(sent < 2 * ENTRIES + 20, "{sent} messages to two followers");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_leader_replays_exactly_the_entries_after_the_snapshot() {
     let mut cluster = RaftTestCluster::with_mode(settings(), FollowerMode::KeepLog);
     let old = cluster.wait_for_leader().await;
