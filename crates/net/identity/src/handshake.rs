@@ -9,12 +9,19 @@ use rustls::pki_types::ServerName;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
+use tokio::io::BufReader;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 
 /// Timeout of a handshake. Between members a handshake takes milliseconds.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// rustls asks for 4 KiB at a time, which would be as many system calls.
+const READ_BUFFER_BYTES: usize = 32 << 10;
+
+/// The socket below a TLS connection between members.
+pub type PeerSocket = BufReader<TcpStream>;
 
 /// Accepts connections from other members of the cluster. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -38,11 +45,11 @@ impl PeerAcceptor {
     pub async fn accept(
         &self,
         stream: TcpStream,
-    ) -> Result<(server::TlsStream<TcpStream>, PeerIdentity), PeerRejection> {
+    ) -> Result<(server::TlsStream<PeerSocket>, PeerIdentity), PeerRejection> {
         let from = remote_ip(&stream);
         let accepted = async {
             let acceptor = TlsAcceptor::from(self.identity.inner().current.load().server.clone());
-            let stream = with_timeout(acceptor.accept(stream)).await?;
+            let stream = with_timeout(acceptor.accept(buffer_reads(stream))).await?;
             let peer = verified_peer(&self.identity, stream.get_ref().1, &ExpectedPeer::default())?;
             Ok((stream, peer))
         };
@@ -64,13 +71,13 @@ impl PeerConnector {
         &self,
         stream: TcpStream,
         expect: ExpectedPeer,
-    ) -> Result<(client::TlsStream<TcpStream>, PeerIdentity), PeerRejection> {
+    ) -> Result<(client::TlsStream<PeerSocket>, PeerIdentity), PeerRejection> {
         let to = remote_ip(&stream);
         let connected = async {
             let connector = TlsConnector::from(self.identity.inner().current.load().client(expect.clone()));
             // rustls requires a server name. It is neither sent nor checked, because the certificate alone identifies a
             // member.
-            let stream = with_timeout(connector.connect(ServerName::from(to), stream)).await?;
+            let stream = with_timeout(connector.connect(ServerName::from(to), buffer_reads(stream))).await?;
             let peer = verified_peer(&self.identity, stream.get_ref().1, &expect)?;
             Ok((stream, peer))
         };
@@ -78,6 +85,10 @@ impl PeerConnector {
             record_rejection(&self.identity, refused, to, "rejected a member after connecting to it")
         })
     }
+}
+
+fn buffer_reads(stream: TcpStream) -> PeerSocket {
+    BufReader::with_capacity(READ_BUFFER_BYTES, stream)
 }
 
 async fn with_timeout<S>(handshake: impl Future<Output = io::Result<S>>) -> Result<S, PeerRejection> {

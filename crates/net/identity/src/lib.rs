@@ -26,7 +26,7 @@ mod verifier;
 pub use authority::{CertificateAuthority, IssuedCertificate};
 pub use error::IdentityError;
 pub use file_watcher::ReloadResult;
-pub use handshake::{HANDSHAKE_TIMEOUT, PeerAcceptor, PeerConnector};
+pub use handshake::{HANDSHAKE_TIMEOUT, PeerAcceptor, PeerConnector, PeerSocket};
 pub use own_identity::{OwnIdentity, TlsCounters};
 pub use peer::{ExpectedPeer, PeerError, PeerIdentity};
 pub use peer_rejection::{PeerRejection, RejectionCause};

@@ -30,6 +30,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// HTTP/2 flow control windows of a stream and a connection, in bytes.
 const STREAM_WINDOW: u32 = 4 << 20;
 const CONNECTION_WINDOW: u32 = 16 << 20;
+/// The largest HTTP/2 frame that members may send. Each frame is a write of its own, and the default is 16 KiB.
+const MAX_FRAME_BYTES: u32 = 256 << 10;
 
 /// Serves until `closed` is set, then completes the pending requests.
 pub(crate) async fn serve(
@@ -95,6 +97,7 @@ async fn serve_connection(
         .keep_alive_timeout(PING_INTERVAL)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
+        .max_frame_size(MAX_FRAME_BYTES)
         .max_concurrent_streams(4096);
     let mut serving = std::pin::pin!(builder.serve_connection(TokioIo::new(stream), TowerToHyperService::new(service)));
     tokio::select! {

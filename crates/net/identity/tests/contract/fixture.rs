@@ -2,7 +2,8 @@
 
 use model::Role;
 use ouro_identity::{
-    ExpectedPeer, OwnIdentity, PeerAcceptor, PeerConnector, PeerIdentity, PeerRejection, RejectionCause, TlsSettings,
+    ExpectedPeer, OwnIdentity, PeerAcceptor, PeerConnector, PeerIdentity, PeerRejection, PeerSocket, RejectionCause,
+    TlsSettings,
 };
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
@@ -141,8 +142,8 @@ pub async fn connect_tcp() -> (TcpStream, TcpStream) {
     (near.unwrap(), far.unwrap().0)
 }
 
-pub type ClientEnd = (client::TlsStream<TcpStream>, PeerIdentity);
-pub type ServerEnd = (server::TlsStream<TcpStream>, PeerIdentity);
+pub type ClientEnd = (client::TlsStream<PeerSocket>, PeerIdentity);
+pub type ServerEnd = (server::TlsStream<PeerSocket>, PeerIdentity);
 
 /// Connects two members, and returns the result of each end.
 pub async fn connect(
