@@ -4,15 +4,18 @@
 //! An entry is `version byte (1), kind byte`, followed for kind 1 by any number of batches, each `u32 header length,
 //! header, u32 payload length, payload`, and for kind 2 by `u64 through, u64 version`. Numbers are little-endian; see
 //! `BatchHeader::encode` for the header. Entries have no checksum, because the log's records have one.
+//!
+//! Kind 3 is kind 1 with at least one payload in Zstandard. Versions that cannot read such payloads refuse the entry.
 
 use crate::error::DecodeError;
-use crate::snappy;
+use crate::payload;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::{BatchId, Signal, TenantId, TimeRange};
 
 const ENTRY_VERSION: u8 = 1;
 const KIND_BATCHES: u8 = 1;
 const KIND_FLUSHED: u8 = 2;
+const KIND_ZSTD_BATCHES: u8 = 3;
 
 /// One entry of a shard's log.
 #[derive(Debug, Clone, PartialEq)]
@@ -30,7 +33,7 @@ pub enum ShardLogEntry {
 #[derive(Debug, Clone, PartialEq)]
 pub struct ShardBatch {
     pub header: BatchHeader,
-    /// The body in `header.format`, compressed by snappy.
+    /// The body in `header.format`, compressed by [`payload`].
     pub payload: Bytes,
 }
 
@@ -108,7 +111,8 @@ impl ShardLogEntry {
     pub fn encode_batches(batches: &[ShardBatch]) -> Bytes {
         let size: usize = batches.iter().map(|b| b.payload.len() + 160 + 44 * b.header.streams.len()).sum();
         let mut out = BytesMut::with_capacity(size + 2);
-        out.put_slice(&[ENTRY_VERSION, KIND_BATCHES]);
+        let has_zstd = batches.iter().any(|batch| payload::is_zstd(&batch.payload));
+        out.put_slice(&[ENTRY_VERSION, if has_zstd { KIND_ZSTD_BATCHES } else { KIND_BATCHES }]);
         for batch in batches {
             let header = batch.header.encode();
             out.put_u32_le(header.len() as u32);
@@ -119,6 +123,11 @@ impl ShardLogEntry {
         out.freeze()
     }
 
+    /// Whether an encoded entry has a payload in Zstandard.
+    pub fn has_zstd(entry: &[u8]) -> bool {
+        entry.starts_with(&[ENTRY_VERSION, KIND_ZSTD_BATCHES])
+    }
+
     /// Decodes an entry. The payloads are slices of `data`, not copies.
     pub fn decode(mut data: Bytes) -> Result<ShardLogEntry, DecodeError> {
         if data.len() < 2 {
@@ -126,7 +135,7 @@ impl ShardLogEntry {
         }
         let (version, kind) = (data.get_u8(), data.get_u8());
         match (version, kind) {
-            (ENTRY_VERSION, KIND_BATCHES) => {
+            (ENTRY_VERSION, KIND_BATCHES | KIND_ZSTD_BATCHES) => {
                 let mut batches = Vec::new();
                 while data.has_remaining() {
                     let header = BatchHeader::decode(&take_prefixed(&mut data)?)?;
@@ -156,11 +165,7 @@ fn take_prefixed(data: &mut Bytes) -> Result<Bytes, DecodeError> {
 impl ShardBatch {
     /// Decompresses the body.
     pub fn body(&self) -> Result<Vec<u8>, DecodeError> {
-        let body = snappy::decompress(&self.payload, self.header.body_len as usize)?;
-        if body.len() != self.header.body_len as usize {
-            return Err(DecodeError::BodyLength { stated: self.header.body_len as usize, found: body.len() });
-        }
-        Ok(body)
+        payload::decompress(&self.payload, self.header.body_len as usize)
     }
 }
 
@@ -216,6 +221,7 @@ impl BatchHeader {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::payload::PayloadCompression;
 
     fn batch(streams: usize) -> ShardBatch {
         let body = b"a body that is compressed".repeat(10);
@@ -230,7 +236,7 @@ mod tests {
                 times: TimeRange::new(-5, 9),
                 streams: vec![stream; streams],
             },
-            payload: snappy::compress(&body).into(),
+            payload: payload::compress(&body, PayloadCompression::Snappy),
         }
     }
 
@@ -242,6 +248,18 @@ mod tests {
             ShardLogEntry::Flushed { through: 12, version: 99 },
         ] {
             assert_eq!(ShardLogEntry::decode(entry.encode()).expect("decodes"), entry);
+        }
+    }
+
+    #[test]
+    fn entries_with_zstd_have_a_kind_of_their_own() {
+        let body = batch(1).body().expect("decompresses");
+        let zstd = ShardBatch { payload: payload::compress(&body, PayloadCompression::Zstd), ..batch(1) };
+        assert_eq!(zstd.body(), Ok(body));
+        for (batches, kind) in [(vec![batch(1)], 1), (vec![batch(1), zstd], 3)] {
+            let entry = ShardLogEntry::encode_batches(&batches);
+            assert_eq!((entry[1], ShardLogEntry::has_zstd(&entry)), (kind, kind == 3));
+            assert_eq!(ShardLogEntry::decode(entry), Ok(ShardLogEntry::Batches(batches)));
         }
     }
 

@@ -3,7 +3,7 @@
 //! - [`loki`] and [`prometheus`] read push bodies without copying them, and build new ones.
 //! - [`otlp`] and [`lines`] convert OTLP and plain lines to such bodies. [`discover`] detects services and levels of
 //!   log lines.
-//! - [`batch`] has the entries of a shard's log.
+//! - [`batch`] has the entries of a shard's log, and [`payload`] compresses the bodies in them.
 //! - [`snappy`], [`gzip`], [`zstd`] and [`lz4`] decompress within a limit. [`json`] and [`protobuf`] are low-level
 //!   readers.
 
@@ -16,6 +16,7 @@ pub mod lines;
 pub mod loki;
 pub mod lz4;
 pub mod otlp;
+pub mod payload;
 pub mod prometheus;
 pub mod protobuf;
 pub mod snappy;

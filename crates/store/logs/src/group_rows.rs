@@ -228,26 +228,13 @@ pub fn read_batch_body(batch: &IndexedBatch) -> Result<Vec<u8>, LogStoreError> {
 }
 
 pub fn inflate_body(index: u64, payload: &[u8], body_len: u32) -> Result<Vec<u8>, LogStoreError> {
-    let error = |source| LogStoreError::InvalidBody { index, source };
-    let body = wire::snappy::decompress(payload, body_len as usize).map_err(error)?;
-    if body.len() != body_len as usize {
-        let stated = body_len as usize;
-        return Err(error(wire::error::DecodeError::BodyLength { stated, found: body.len() }));
-    }
-    Ok(body)
+    wire::payload::decompress(payload, body_len as usize).map_err(|source| LogStoreError::InvalidBody { index, source })
 }
 
 fn inflate_into(batch: &IndexedBatch, body: &mut [u8]) -> Result<(), LogStoreError> {
     let index = batch.index;
     let payload = batch.payload.read().map_err(|source| LogStoreError::UnreadablePayload { index, source })?;
-    let error = |why: String| LogStoreError::InvalidBody { index, source: wire::error::DecodeError::Snappy { why } };
-    let stated = snap::raw::decompress_len(&payload).map_err(|e| error(e.to_string()))?;
-    if stated != body.len() {
-        let source = wire::error::DecodeError::BodyLength { stated: body.len(), found: stated };
-        return Err(LogStoreError::InvalidBody { index, source });
-    }
-    snap::raw::Decoder::new().decompress(&payload, body).map_err(|e| error(e.to_string()))?;
-    Ok(())
+    wire::payload::decompress_into(&payload, body).map_err(|source| LogStoreError::InvalidBody { index, source })
 }
 
 /// Returns the structured metadata of a row. If a name occurs twice, the later pair wins. Empty values count as absent.

@@ -27,6 +27,11 @@ impl LokiPushBuilder {
         LokiPushBuilder::default()
     }
 
+    /// Allocates a body of `bytes` at once.
+    pub fn with_capacity(bytes: usize) -> LokiPushBuilder {
+        LokiPushBuilder { body: Vec::with_capacity(bytes), ..LokiPushBuilder::default() }
+    }
+
     /// Starts a stream. The following entries belong to it.
     pub fn begin_stream(&mut self, labels: &str) -> &mut LokiPushBuilder {
         self.close_stream();
