@@ -3,9 +3,10 @@
 use crate::error::IngesterError;
 use crate::shard::LocalShard;
 use crate::shard_head::{AdmittedBatch, ShardHead};
+use crate::zstd_readers::ZstdReaders;
 use bytes::Bytes;
 use metrics::AdmissionLimits;
-use model::{BatchId, ByteSize, TenantId};
+use model::{BatchId, ByteSize, Signal, TenantId};
 use node::{ComputePools, WorkKind};
 use prost::Message;
 use std::sync::Arc;
@@ -60,12 +61,21 @@ pub async fn append_entry<H: ShardHead>(
     entry: Bytes,
     bounds: impl Fn(&TenantId) -> AdmissionLimits + Send + 'static,
     compute: &ComputePools,
+    zstd_readers: &ZstdReaders,
 ) -> Result<v1::AppendReply, IngesterError> {
     let batches = decode_batches(shard, entry.clone())?;
     // Wait for the replay: a head without all rows could accept samples that contradict them.
     shard.wait_until_serving(REPLAY_TIMEOUT).await?;
+    if ShardLogEntry::has_zstd(&entry) && !zstd_readers.contains_members(shard.group()?) {
+        return Err(IngesterError::ZstdNotReadable { shard: shard.id });
+    }
     let head = shard.head();
-    let admitted = compute.run(WorkKind::Writes, move || admit_batches(&*head, batches, bounds)).await?;
+    let admit = move || admit_batches(&*head, batches, bounds);
+    let admitted = match shard.id.signal {
+        // Lines are admitted unread, which takes less time than waking a thread.
+        Signal::Logs => admit()?,
+        Signal::Metrics => compute.run(WorkKind::Writes, admit).await?,
+    };
     let untouched = admitted.iter().all(|a| a.refused.is_empty() && a.batch.is_some());
     let mut outcomes: Vec<v1::Outcome> = Vec::with_capacity(admitted.len());
     let (mut kept, mut places, mut seen) = (Vec::new(), Vec::new(), Vec::new());

@@ -41,6 +41,8 @@ pub enum IngesterError {
     TooManyReads { shard: ShardId },
     #[error("the entry cannot be read: {0}")]
     MalformedEntry(#[from] wire::error::DecodeError),
+    #[error("a replica of shard {shard} is not known to read zstd (distributor.compression)")]
+    ZstdNotReadable { shard: ShardId },
     #[error("an entry of {found} was sent to shard {shard}")]
     WrongSignal { shard: ShardId, found: model::Signal },
     #[error(transparent)]
@@ -108,7 +110,7 @@ impl IngesterError {
                 Reason::Unavailable
             }
             IngesterError::MalformedEntry(error) => error.reason(),
-            IngesterError::WrongSignal { .. } => Reason::BadInput,
+            IngesterError::WrongSignal { .. } | IngesterError::ZstdNotReadable { .. } => Reason::BadInput,
             IngesterError::Logs(error) => error.reason(),
             IngesterError::Metrics(error) => error.reason(),
             IngesterError::Eval(error) => error.reason(),

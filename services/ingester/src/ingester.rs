@@ -18,6 +18,7 @@ use crate::settings::{HeadMemorySettings, IngesterSettings};
 use crate::shard::LocalShard;
 use crate::shard_head::{ShardHead, ShardHeadStats, ShardQuery};
 use crate::shard_supervisor::ShardSupervisor;
+use crate::zstd_readers::ZstdReaders;
 use audit::ownership::HeartbeatWatch;
 use block::HeadPartPool;
 use bytes::Bytes;
@@ -72,6 +73,7 @@ struct IngesterShared {
     health: ProcessHealth,
     /// Set while an operator drains this node.
     evicts_replicas: AtomicBool,
+    zstd_readers: Arc<ZstdReaders>,
 }
 
 /// An open log with the control group.
@@ -177,6 +179,7 @@ impl Ingester {
             store,
             health: node.health().clone(),
             evicts_replicas: AtomicBool::new(false),
+            zstd_readers: Arc::new(ZstdReaders::new(me)),
             host,
             me,
             peers,
@@ -184,7 +187,8 @@ impl Ingester {
         (supervisor, Ingester { inner: Arc::new(inner) })
     }
 
-    /// Flushes the shard that keeps the oldest journal file, so that the file can be deleted.
+    /// Flushes the shard that keeps the oldest journal file, so that the file can be deleted, and shards whose log
+    /// a replica cannot read.
     pub(crate) async fn watch_pressure(self, node: ProcessNode) {
         let mut stopping = node.stop_signal();
         loop {
@@ -196,7 +200,32 @@ impl Ingester {
             if let Some(oldest) = self.inner.host.journal_pressure() {
                 self.flush_oldest(oldest).await;
             }
+            self.flush_unreadable_logs();
         }
+    }
+
+    /// A replica on an older version may have joined since entries in Zstandard were logged. A flush removes them.
+    fn flush_unreadable_logs(&self) {
+        let groups = self.groups().into_iter().filter(|(group, _)| !self.inner.zstd_readers.contains_members(group));
+        let shards = groups.filter_map(|(group, _)| ShardId::from_group(group.id()));
+        shards.filter(|shard| self.has_unflushed_zstd(*shard)).for_each(|shard| self.notify_flush(shard));
+    }
+
+    /// Whether `node` could replay the log of a group that this node leads.
+    pub(crate) fn can_replay(&self, group: GroupId, node: consensus::NodeId) -> bool {
+        self.inner.zstd_readers.contains(node)
+            || !ShardId::from_group(group).is_some_and(|id| self.has_unflushed_zstd(id))
+    }
+
+    fn has_unflushed_zstd(&self, shard: ShardId) -> bool {
+        match shard.signal {
+            Signal::Logs => self.inner.logs.find(shard).is_ok_and(|shard| shard.has_unflushed_zstd()),
+            Signal::Metrics => self.inner.metrics.find(shard).is_ok_and(|shard| shard.has_unflushed_zstd()),
+        }
+    }
+
+    pub(crate) fn zstd_readers(&self) -> Arc<ZstdReaders> {
+        Arc::clone(&self.inner.zstd_readers)
     }
 
     /// The control group's log is truncated instead of flushed. The host truncates logs without data by itself.
@@ -298,10 +327,13 @@ impl Ingester {
         let limits = inner.limits.clone();
         let total = inner.control.table().borrow().writable().count(shard.signal);
         let bounds = move |tenant: &TenantId| sample_bounds(&limits.tenant_limits(tenant), total);
+        let IngesterShared { compute, zstd_readers, .. } = &**inner;
         match shard.signal {
-            Signal::Logs => append::append_entry(&inner.logs.find(shard)?, request.entry, bounds, &inner.compute).await,
+            Signal::Logs => {
+                append::append_entry(&inner.logs.find(shard)?, request.entry, bounds, compute, zstd_readers).await
+            }
             Signal::Metrics => {
-                append::append_entry(&inner.metrics.find(shard)?, request.entry, bounds, &inner.compute).await
+                append::append_entry(&inner.metrics.find(shard)?, request.entry, bounds, compute, zstd_readers).await
             }
         }
     }

@@ -132,7 +132,7 @@ impl Ingester {
                 break;
             }
             tracing::info!(groups = led.len(), "transferring leadership");
-            let handed = futures::future::join_all(led.into_iter().map(|group| transfer_leadership(group, mesh)));
+            let handed = futures::future::join_all(led.into_iter().map(|group| transfer_leadership(self, group, mesh)));
             // Failed transfers are tried again.
             let _ = timeout_at(deadline, handed).await;
             sleep(DRAIN_CHECK_INTERVAL).await;
@@ -154,10 +154,11 @@ fn has_remaining_peers(mesh: &Mesh) -> bool {
 }
 
 /// Transfers leadership to the follower with the longest log that is not leaving. Does nothing if there is none.
-async fn transfer_leadership(group: RaftGroup, mesh: &Mesh) {
+async fn transfer_leadership(ingester: &Ingester, group: RaftGroup, mesh: &Mesh) {
     let members = mesh.members().borrow().clone();
     let stays = |node: consensus::NodeId| members.by_id(node.0).is_some_and(|member| !member.draining);
     let followers = group.progress().into_iter().filter(|p| p.is_voter && p.is_active && stays(p.node));
+    let followers = followers.filter(|progress| ingester.can_replay(group.id(), progress.node));
     let Some(heir) = followers.max_by_key(|progress| progress.matched) else { return };
     if let Err(error) = group.transfer_leadership(heir.node).await {
         tracing::debug!(group = %group.id(), %error, "leadership transfer failed");
@@ -166,7 +167,11 @@ async fn transfer_leadership(group: RaftGroup, mesh: &Mesh) {
 
 fn member_services(ingester: &Ingester, mesh: &Mesh, settings: &IngesterSettings) -> Routes {
     let groups = GroupsService { ingester: ingester.clone(), mesh: mesh.clone(), settings: settings.placement.clone() };
-    let raft = mesh_transport::RaftReceiver { host: ingester.host(), mesh: mesh.clone() };
+    let raft = mesh_transport::RaftReceiver {
+        host: ingester.host(),
+        mesh: mesh.clone(),
+        zstd_readers: ingester.zstd_readers(),
+    };
     ingester
         .services()
         .add_service(GroupsServer::new(groups))

@@ -8,6 +8,7 @@
 //! In a cluster, `join` enters and leaves it; `mesh_transport` carries Raft messages; `shard_supervisor` opens and closes
 //! shards as the placement assigns them; on the leader of the control group, `placement_loop` changes the placement,
 //! based on the state that every node's `groups` service reports. `catch_up` decides when the node is ready.
+//! `zstd_readers` keeps log entries from versions that cannot read them.
 //!
 //! `bucket_owner` keeps all members from writing to the bucket of another installation.
 //!
@@ -49,6 +50,7 @@ mod shard_state_machine;
 mod shard_supervisor;
 #[doc(hidden)]
 pub mod simulated;
+mod zstd_readers;
 
 pub use api::flush_router;
 pub use bucket_owner::{BucketClaims, BucketGuard};

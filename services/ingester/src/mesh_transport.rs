@@ -1,6 +1,7 @@
 //! The transport of Raft messages between ingesters: one outgoing stream per peer, and the gRPC service that receives
 //! them.
 
+use crate::zstd_readers::ZstdReaders;
 use bytes::Bytes;
 use consensus::{NodeId, RaftHost, RaftTransport};
 use mesh::{Mesh, PeerIdentity};
@@ -86,7 +87,9 @@ impl PeerStream {
         let Some(link) = self.mesh.link_to(self.to.0) else { return };
         let (sender, leaving) = mpsc::channel(MAX_BATCHES_ON_STREAM);
         let mut client = RaftClient::new(link).max_encoding_message_size(MAX_MESSAGE_BYTES);
-        let mut call = std::pin::pin!(client.send(ReceiverStream::new(leaving)));
+        let mut request = Request::new(ReceiverStream::new(leaving));
+        ZstdReaders::announce(request.metadata_mut());
+        let mut call = std::pin::pin!(client.send(request));
         let mut next = Some(first);
         loop {
             let piece = match next.take() {
@@ -131,6 +134,7 @@ pub async fn report_unreached(host: RaftHost, mut unreached: mpsc::Receiver<Node
 pub struct RaftReceiver {
     pub host: RaftHost,
     pub mesh: Mesh,
+    pub zstd_readers: Arc<ZstdReaders>,
 }
 
 impl RaftReceiver {
@@ -149,7 +153,7 @@ impl RaftReceiver {
 impl Raft for RaftReceiver {
     async fn send(&self, request: Request<Streaming<SendRequest>>) -> Result<Response<SendReply>, Status> {
         let peer = request.extensions().get::<Arc<PeerIdentity>>().cloned();
-        let mut stream = request.into_inner();
+        let (metadata, _, mut stream) = request.into_parts();
         let mut known = None;
         while let Some(SendRequest { from, messages }) = stream.message().await? {
             if known != Some(from) {
@@ -157,6 +161,7 @@ impl Raft for RaftReceiver {
                     continue;
                 }
                 known = Some(from);
+                self.zstd_readers.record_stream(NodeId(from), &metadata);
             }
             self.host.receive(NodeId(from), messages);
         }

@@ -51,6 +51,8 @@ struct ShardState<H: ShardHead> {
     oldest_arrival: Option<Instant>,
     /// The last entry with rows.
     rows_through: u64,
+    /// The last entry with a payload in Zstandard.
+    zstd_through: u64,
     /// Frozen rows that wait to be flushed, oldest first.
     frozen: VecDeque<Arc<FrozenRows<H>>>,
     /// This node leads the shard, and its head has all rows since the last flush.
@@ -76,6 +78,7 @@ impl<H: ShardHead> ShardState<H> {
             repeated_batches: BTreeSet::new(),
             oldest_arrival: None,
             rows_through: 0,
+            zstd_through: 0,
             frozen: VecDeque::new(),
             is_serving: false,
             failure: None,
@@ -184,6 +187,12 @@ impl<H: ShardHead> LocalShard<H> {
         self.lock().rows_through
     }
 
+    /// Whether this node leads, and a new leader would have to read payloads in Zstandard.
+    pub fn has_unflushed_zstd(&self) -> bool {
+        let state = self.lock();
+        state.zstd_through > state.flushed.through
+    }
+
     /// Waits until the shard is flushed up to `through`. Returns an error if this node loses leadership.
     pub async fn wait_for_flush(&self, through: u64) -> Result<(), IngesterError> {
         let (mut progress, mut led) = (self.flushed_through.subscribe(), self.leading_term.subscribe());
@@ -238,6 +247,9 @@ impl<H: ShardHead> LocalShard<H> {
                 v1::AppendReply::default()
             }
         };
+        if ShardLogEntry::has_zstd(&data) {
+            state.zstd_through = index;
+        }
         state.applied = state.applied.max(index);
         self.freeze_if_full(&mut state, index);
         reply

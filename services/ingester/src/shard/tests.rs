@@ -116,3 +116,26 @@ async fn a_head_is_frozen_when_it_has_enough_rows_for_a_segment() {
     assert_eq!(counts(&shard), (0, 0));
     host.shutdown().await;
 }
+
+#[tokio::test]
+async fn batches_in_zstd_are_replayed_and_flushed() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let (host, shard) = open_shard(dir.path(), &FlushSettings::default()).await;
+    let body = one_line_batch(1).body().expect("decompresses");
+    let payload = wire::payload::compress(&body, wire::payload::PayloadCompression::Zstd);
+    let entry = ShardLogEntry::encode_batches(&[ShardBatch { payload, ..one_line_batch(1) }, one_line_batch(2)]);
+    shard.group().expect("attached").propose(entry).await.expect("logged");
+    host.shutdown().await;
+
+    let (host, shard) = open_shard(dir.path(), &FlushSettings::default()).await;
+    assert!(shard.has_unflushed_zstd());
+    let frozen = shard.next_to_flush().expect("sound").expect("there are rows");
+    let parts = LogShardHead::encode(&frozen.rows).expect("encodes");
+    assert_eq!(parts.iter().map(|part| part.rows).sum::<u64>(), 2);
+    let flushed = FlushPosition { through: frozen.through, version: 1 };
+    let entry = ShardLogEntry::Flushed { through: flushed.through, version: 1 }.encode();
+    let group = shard.group().expect("attached");
+    group.propose_truncation(entry, flushed.through, shard.snapshot(flushed)).await.expect("logged");
+    assert!(!shard.has_unflushed_zstd());
+    host.shutdown().await;
+}
