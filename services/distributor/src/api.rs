@@ -64,7 +64,9 @@ pub async fn handle_push(
         Err(error) => (None, Err(error)),
         Ok((content, encoding)) => {
             let status = limit_status(admitted.limits().rate_limit_status, &content);
-            let push = PushRequest { content: content.clone(), encoding, headers: parts.headers, body };
+            // The members that push are rulers, which write the results of a group one by one.
+            let may_linger = parts.extensions.get::<Arc<identity::PeerIdentity>>().is_none();
+            let push = PushRequest { content: content.clone(), encoding, headers: parts.headers, body, may_linger };
             let pushed = distributor.push(admitted.clone(), push).await.map_err(|error| match error.reason() {
                 Reason::OverLimit => PushError::Limited { error: Box::new(error), status },
                 _ => error,

@@ -11,12 +11,13 @@ use crate::known_series::KnownSeries;
 use crate::lines::RecentLines;
 use crate::refusals::record_refused_rows;
 use crate::settings::DistributorSettings;
+use crate::shard_batches::BatchBuilder;
 use crate::shard_queues::{AppendError, AppendOutcome, ShardAppender, ShardQueues};
 use crate::shorter_retentions::ShorterRetentions;
 use crate::tenant_states::{TenantState, TenantStates};
 use crate::time_rules::TimeRules;
 use crate::translate::{PushKind, TranslatedPush, translate};
-use crate::{loki_check, remote_write_check, shard_batches};
+use crate::{loki_check, remote_write_check};
 use axum::body::{Body, Bytes};
 use futures::future::join_all;
 use http::HeaderMap;
@@ -67,6 +68,8 @@ pub struct PushRequest {
     pub encoding: BodyEncoding,
     pub headers: HeaderMap,
     pub body: Body,
+    /// False if the sender is known to wait for the answer before it sends more.
+    pub may_linger: bool,
 }
 
 /// The result of preparing a push without any remote call.
@@ -177,7 +180,7 @@ impl Distributor {
     ) -> Result<PushResult, PushError> {
         let tenant = self.tenant_states.get_or_create(admitted.tenant(), admitted.limits().ingestion_burst.0);
         let mut claim = InflightClaim::new(Arc::clone(&self.budget), admitted.tenant().clone(), Arc::clone(&tenant));
-        let PushRequest { content, encoding, headers, body } = push;
+        let PushRequest { content, encoding, headers, body, may_linger } = push;
         let body = read_body(&headers, body, &admitted, &mut claim, self.settings.read_timeout)
             .instrument(child_span!("receive body", tenant = admitted.tenant().as_str()))
             .await?;
@@ -198,7 +201,7 @@ impl Distributor {
             .instrument(child_span!("check rows", bytes = len.unwrap_or(received)))
             .await?
         {
-            PreparationResult::Ready(claim, prepared) => self.append_batches(claim, prepared).await,
+            PreparationResult::Ready(claim, prepared) => self.append_batches(claim, prepared, may_linger).await,
             PreparationResult::Deduplicated(pushed) => Ok(pushed),
             PreparationResult::NeedsElection(claim, translated) => {
                 if let ReplicaDecision::Deduplicate { elected } = self.elect_replica(&admitted, &translated).await? {
@@ -207,7 +210,7 @@ impl Distributor {
                 let this = Arc::clone(self);
                 let work = move || this.check_and_batch(&admitted, remove_replica_label(translated, &admitted)?, claim);
                 let (claim, prepared) = self.run_check(offload.as_ref(), work).await?;
-                self.append_batches(claim, prepared).await
+                self.append_batches(claim, prepared, may_linger).await
             }
         }
     }
@@ -321,7 +324,8 @@ impl Distributor {
                     return Err(PushError::NoShards { signal });
                 }
                 let shards = ring::tenant_shards(admitted.tenant(), signal, total, admitted.limits().shards);
-                shard_batches::build_batches(admitted, &shards, checked)?
+                let compression = self.settings.compression;
+                BatchBuilder { admitted, compression, queues: &self.shard_queues }.build_batches(&shards, checked)?
             }
         };
         claim.shrink_to(batches.iter().map(|(_, batch)| batch.payload.len() as u64).sum());
@@ -367,10 +371,16 @@ impl Distributor {
 
     /// Appends all batches concurrently. If one shard stores its part and another fails, the push fails. When the
     /// client retries it, the first shard recognizes its batch by the content hash.
-    async fn append_batches(&self, claim: InflightClaim, prepared: PreparedPush) -> Result<PushResult, PushError> {
+    async fn append_batches(
+        &self,
+        claim: InflightClaim,
+        prepared: PreparedPush,
+        may_linger: bool,
+    ) -> Result<PushResult, PushError> {
         let PreparedPush { tenant, batches, signal, mut rows, bytes, mut written, mut refused } = prepared;
         let claim = Arc::new(claim);
-        let append = |(shard, batch)| self.shard_queues.append(shard, batch, Arc::clone(&claim));
+        let send_at = if may_linger { self.shard_queues.schedule_push() } else { None };
+        let append = |(shard, batch)| self.shard_queues.append(shard, batch, Arc::clone(&claim), send_at);
         let answers: Vec<Result<AppendOutcome, AppendError>> = match <[_; 1]>::try_from(batches) {
             Ok([one]) => vec![append(one).await],
             Err(several) => join_all(several.into_iter().map(append)).await,

@@ -1,36 +1,67 @@
-//! Appends batches to the shards' leaders over gRPC.
+//! Appends batches to the shards' leaders over gRPC, in a compression that they accept.
 
 use crate::shard_queues::{AppendError, AppendOutcome, RefusedRows, ShardAppender};
 use futures::future::BoxFuture;
 use mesh::ShardDirectory;
 use model::{Reason, ShardCounts, ShardId};
+use std::collections::HashMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 use transport::v1::{AppendReply, AppendRequest, ingest_client::IngestClient};
 use transport::{ServiceLink, link::MAX_MESSAGE_BYTES, rows, status};
 use wire::batch::{ShardBatch, ShardLogEntry};
+use wire::payload::{self, PayloadCompression};
 
 /// How long clients wait before a retry if a leader is full or unavailable.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
+/// How long a shard gets snappy after it has refused Zstandard.
+const ZSTD_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 pub struct LeaderAppender {
     directory: ShardDirectory,
+    /// When each shard last refused Zstandard.
+    zstd_refusals: Mutex<HashMap<ShardId, Instant>>,
 }
 
 impl LeaderAppender {
     pub fn new(directory: ShardDirectory) -> LeaderAppender {
-        LeaderAppender { directory }
+        LeaderAppender { directory, zstd_refusals: Mutex::default() }
+    }
+
+    /// A leader refuses Zstandard as bad input if it or one of its followers cannot read it. It has stored nothing
+    /// then, and gets the same batches in snappy.
+    async fn send_with_fallback(
+        &self,
+        shard: ShardId,
+        batches: Vec<ShardBatch>,
+        deadline: Instant,
+    ) -> Result<Vec<AppendOutcome>, AppendError> {
+        let has_zstd = batches.iter().any(|batch| payload::is_zstd(&batch.payload));
+        match self.send_batches(shard, &batches, deadline).await {
+            Err(error) if has_zstd && error.reason == Reason::BadInput => {
+                if self.zstd_refusals().insert(shard, Instant::now()).is_none() {
+                    tracing::info!(%shard, %error, "sending snappy until all replicas of the shard read zstd");
+                }
+                self.send_batches(shard, &convert_to_snappy(batches).await?, deadline).await
+            }
+            result => result,
+        }
+    }
+
+    fn zstd_refusals(&self) -> MutexGuard<'_, HashMap<ShardId, Instant>> {
+        self.zstd_refusals.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Sends the batches to the shard's leader. Retries are safe: the leader recognizes batches by their content hash.
     async fn send_batches(
         &self,
         shard: ShardId,
-        batches: Vec<ShardBatch>,
+        batches: &[ShardBatch],
         deadline: Instant,
     ) -> Result<Vec<AppendOutcome>, AppendError> {
         let request =
-            AppendRequest { shard: Some(rows::encode_shard(shard)), entry: ShardLogEntry::encode_batches(&batches) };
+            AppendRequest { shard: Some(rows::encode_shard(shard)), entry: ShardLogEntry::encode_batches(batches) };
         let call = |link: ServiceLink| {
             let mut client = IngestClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
             let request = request.clone();
@@ -41,6 +72,19 @@ impl LeaderAppender {
             Err(error) => Err(append_error(&error)),
         }
     }
+}
+
+async fn convert_to_snappy(batches: Vec<ShardBatch>) -> Result<Vec<ShardBatch>, AppendError> {
+    let convert = |batch: ShardBatch| {
+        let payload = payload::compress(&batch.body().ok()?, PayloadCompression::Snappy);
+        Some(ShardBatch { payload, ..batch })
+    };
+    let converted = tokio::task::spawn_blocking(move || batches.into_iter().map(convert).collect()).await;
+    converted.ok().flatten().ok_or_else(|| AppendError {
+        reason: Reason::Internal,
+        text: "converting a batch to snappy failed".to_owned(),
+        retry_after: None,
+    })
 }
 
 /// Reads the outcome of each of `count` batches.
@@ -68,12 +112,20 @@ impl ShardAppender for LeaderAppender {
         self.directory.table().writable()
     }
 
+    fn is_remote(&self) -> bool {
+        self.directory.is_cluster()
+    }
+
+    fn accepts_zstd(&self, shard: ShardId) -> bool {
+        self.zstd_refusals().get(&shard).is_none_or(|refused| refused.elapsed() >= ZSTD_RETRY_DELAY)
+    }
+
     fn append(
         &self,
         shard: ShardId,
         batches: Vec<ShardBatch>,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Vec<AppendOutcome>, AppendError>> {
-        Box::pin(self.send_batches(shard, batches, deadline))
+        Box::pin(self.send_with_fallback(shard, batches, deadline))
     }
 }

@@ -10,8 +10,9 @@
 //! - `loki` and `remote_write` check the rows, with `label_limits`, `known_series` (a cache of checked label sets),
 //!   `time_rules` and `shorter_retentions`. `discard` has the reasons for refused rows, and `refusals` notes them for
 //!   the tenant.
-//! - `route` divides the accepted rows into batches for shards.
-//! - `append` combines batches of concurrent pushes and sends them to the shards' leaders.
+//! - `shard_batches` divides the accepted rows into batches for shards.
+//! - `shard_queues` combines batches of concurrent pushes, which `linger` lets wait for each other, and
+//!   `leader_appender` sends them to the shards' leaders.
 //!
 //! `distributor` calls these steps.
 
@@ -28,6 +29,7 @@ mod known_series;
 mod label_limits;
 mod leader_appender;
 mod lines;
+mod linger;
 mod loki_check;
 mod otlp;
 mod rate;

@@ -3,6 +3,9 @@
 use model::ByteSize;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
+use wire::payload::PayloadCompression;
+
+const MAX_LINGER: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -20,6 +23,14 @@ pub struct DistributorSettings {
     /// The most compressed bytes that are combined into one entry of a shard's log while other entries are in flight.
     /// Larger entries mean fewer writes and more memory.
     pub gather: ByteSize,
+    /// In a cluster, how long pushes may wait for others, so that they share calls and disk syncs. They wait only while
+    /// many arrive from senders that this does not slow down. At most 1s; zero turns it off.
+    #[serde(with = "settings::duration")]
+    pub linger: Duration,
+    /// How rows are compressed on their way to ingesters and in the journal: `snappy`, or `zstd`, which halves the
+    /// traffic between zones. Shards with a replica on an older version get `snappy`. Before a downgrade to such a
+    /// version, return to `snappy` and flush.
+    pub compression: PayloadCompression,
     /// The most entries in flight to one shard at a time.
     pub appends: u32,
     /// The number of series whose checked labels are cached, at 8 bytes each. It is rounded up to a power of two. Raise
@@ -36,6 +47,9 @@ pub struct DistributorSettings {
 impl DistributorSettings {
     /// Returns an error that names the invalid key.
     pub fn check(&self) -> Result<(), String> {
+        if self.linger > MAX_LINGER {
+            return Err(format!("distributor.linger is {:?}, it must be at most {MAX_LINGER:?}", self.linger));
+        }
         let is_hash = |text: &String| text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
         match self.fastly_challenge.iter().find(|text| *text != "*" && !is_hash(text)) {
             Some(text) => Err(format!("distributor.fastly_challenge has {text:?}: write * or 64 hex digits")),
@@ -51,6 +65,8 @@ impl Default for DistributorSettings {
             read_timeout: Duration::from_secs(30),
             append_timeout: Duration::from_secs(15),
             gather: ByteSize(256 << 10),
+            linger: Duration::from_millis(50),
+            compression: PayloadCompression::Snappy,
             appends: 4,
             known_series: 1 << 18,
             offload: ByteSize(256 << 10),

@@ -2,80 +2,104 @@
 
 use crate::checked_push::CheckedPush;
 use crate::error::PushError;
+use crate::shard_queues::ShardQueues;
 use bytes::Bytes;
 use model::labels::batch_id;
 use model::{ShardId, TimeRange};
 use tenancy::{TenantAccess, WriteAccess};
 use wire::batch::{BatchHeader, BodyFormat, ShardBatch, StreamHeader};
 use wire::loki::{LokiPushBuilder, streams};
+use wire::payload::{self, PayloadCompression};
 use wire::prometheus::{RemoteWriteVersion, split_request};
-use wire::snappy;
 
-/// Makes one batch for each of `shards` that has rows of the push. If all rows belong to one shard and none was
-/// refused, the batch contains the body exactly as received.
-pub fn build_batches(
-    admitted: &TenantAccess<WriteAccess>,
-    shards: &[u32],
-    mut checked: CheckedPush,
-) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
-    let keys: Vec<u128> = match checked.format {
-        BodyFormat::LokiPush => checked.streams.iter().map(|stream| stream.key).collect(),
-        BodyFormat::PromV1 | BodyFormat::PromV2 => checked.series.iter().map(|series| series.key).collect(),
-    };
-    let first = *shards.first().ok_or(PushError::Internal("there are no shards (shards.logs, shards.metrics)"))?;
-    let shard_of = |key: &u128| ring::series_shard(*key, shards).unwrap_or(first);
-    let whole = shards.len() == 1 || keys.windows(2).all(|two| shard_of(&two[0]) == shard_of(&two[1]));
-    if whole {
-        let shard = keys.first().map_or(first, shard_of);
-        let payload = checked.payload.take().unwrap_or_else(|| snappy::compress(&checked.body).into());
-        let parts = (checked.rows, checked.times, std::mem::take(&mut checked.streams));
-        let batch = build_batch(admitted, checked.format, checked.body.len(), payload, parts)?;
-        return Ok(vec![(ShardId::new(checked.format.signal(), shard), batch)]);
-    }
-    let part_of: Vec<usize> =
-        keys.iter().map(|key| shards.iter().position(|shard| *shard == shard_of(key)).unwrap_or(0)).collect();
-    let bodies = match checked.format {
-        BodyFormat::LokiPush => split_streams(&checked.body, shards.len(), &part_of)?,
-        BodyFormat::PromV1 => split_request(&checked.body, RemoteWriteVersion::V1, shards.len(), |at| {
-            part_of.get(at).copied().unwrap_or(0)
-        }),
-        BodyFormat::PromV2 => split_request(&checked.body, RemoteWriteVersion::V2, shards.len(), |at| {
-            part_of.get(at).copied().unwrap_or(0)
-        }),
-    };
-    let mut batches = Vec::new();
-    for (part, body) in bodies.into_iter().enumerate() {
-        let (used, rows, times, streams) = part_header(&checked, &part_of, part);
-        // The metadata of remote write 1.0 is in the first part.
-        if used || (part == 0 && checked.format == BodyFormat::PromV1 && !body.is_empty()) {
-            let payload = snappy::compress(&body).into();
-            let batch = build_batch(admitted, checked.format, body.len(), payload, (rows, times, streams))?;
-            batches.push((ShardId::new(checked.format.signal(), shards[part]), batch));
-        }
-    }
-    Ok(batches)
+/// The field number and the length before a stream in a push.
+const MAX_STREAM_PREFIX_BYTES: usize = 6;
+
+/// Builds the batches of one push.
+pub struct BatchBuilder<'a> {
+    pub admitted: &'a TenantAccess<WriteAccess>,
+    /// The setting. A shard may accept only snappy.
+    pub compression: PayloadCompression,
+    pub queues: &'a ShardQueues,
 }
 
-fn build_batch(
-    admitted: &TenantAccess<WriteAccess>,
-    format: BodyFormat,
-    body_len: usize,
-    payload: Bytes,
-    (rows, times, streams): (u32, TimeRange, Vec<StreamHeader>),
-) -> Result<ShardBatch, PushError> {
-    let tenant = admitted.tenant().clone();
-    let id = batch_id(tenant.as_str(), &payload);
-    let body_len = u32::try_from(body_len).map_err(|_| PushError::Internal("a body of over 4 GiB cannot be stored"))?;
-    Ok(ShardBatch { header: BatchHeader { id, tenant, format, rows, body_len, times, streams }, payload })
+impl BatchBuilder<'_> {
+    /// Makes one batch for each of `shards` that has rows of the push. If all rows belong to one shard and none was
+    /// refused, a batch in snappy contains the body exactly as received.
+    pub fn build_batches(
+        &self,
+        shards: &[u32],
+        mut checked: CheckedPush,
+    ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
+        let format = checked.format;
+        let keys: Vec<u128> = match format {
+            BodyFormat::LokiPush => checked.streams.iter().map(|stream| stream.key).collect(),
+            BodyFormat::PromV1 | BodyFormat::PromV2 => checked.series.iter().map(|series| series.key).collect(),
+        };
+        let first = *shards.first().ok_or(PushError::Internal("there are no shards (shards.logs, shards.metrics)"))?;
+        let shard_of = |key: &u128| ring::series_shard(*key, shards).unwrap_or(first);
+        let whole = shards.len() == 1 || keys.windows(2).all(|two| shard_of(&two[0]) == shard_of(&two[1]));
+        if whole {
+            let shard = ShardId::new(format.signal(), keys.first().map_or(first, shard_of));
+            let contents = (checked.rows, checked.times, std::mem::take(&mut checked.streams));
+            return Ok(vec![(shard, self.build_batch(shard, format, &checked.body, checked.payload, contents)?)]);
+        }
+        let part_of: Vec<usize> =
+            keys.iter().map(shard_of).map(|own| shards.iter().position(|shard| *shard == own).unwrap_or(0)).collect();
+        let mut batches = Vec::new();
+        for (part, body) in split_body(&checked, shards.len(), &part_of)?.into_iter().enumerate() {
+            let (used, rows, times, streams) = part_header(&checked, &part_of, part);
+            // The metadata of remote write 1.0 is in the first part.
+            if used || (part == 0 && format == BodyFormat::PromV1 && !body.is_empty()) {
+                let shard = ShardId::new(format.signal(), shards[part]);
+                batches.push((shard, self.build_batch(shard, format, &body, None, (rows, times, streams))?));
+            }
+        }
+        Ok(batches)
+    }
+
+    /// `received` is the body as the agent compressed it, if it is unchanged.
+    fn build_batch(
+        &self,
+        shard: ShardId,
+        format: BodyFormat,
+        body: &[u8],
+        received: Option<Bytes>,
+        (rows, times, streams): (u32, TimeRange, Vec<StreamHeader>),
+    ) -> Result<ShardBatch, PushError> {
+        let tenant = self.admitted.tenant().clone();
+        let body_len =
+            u32::try_from(body.len()).map_err(|_| PushError::Internal("a body of over 4 GiB cannot be stored"))?;
+        let wants_zstd = self.compression == PayloadCompression::Zstd;
+        let payload = match wants_zstd && self.queues.accepts_zstd(shard) {
+            true => payload::compress(body, PayloadCompression::Zstd),
+            false => received.clone().unwrap_or_else(|| payload::compress(body, PayloadCompression::Snappy)),
+        };
+        // A retry must have the same id, also if the shard has begun or ceased to accept Zstandard.
+        let id = batch_id(tenant.as_str(), received.as_deref().unwrap_or(if wants_zstd { body } else { &payload }));
+        Ok(ShardBatch { header: BatchHeader { id, tenant, format, rows, body_len, times, streams }, payload })
+    }
+}
+
+/// `part_of` has the part of each stream or series.
+fn split_body(checked: &CheckedPush, parts: usize, part_of: &[usize]) -> Result<Vec<Vec<u8>>, PushError> {
+    let version = match checked.format {
+        BodyFormat::LokiPush => return split_streams(&checked.body, parts, part_of),
+        BodyFormat::PromV1 => RemoteWriteVersion::V1,
+        BodyFormat::PromV2 => RemoteWriteVersion::V2,
+    };
+    Ok(split_request(&checked.body, version, parts, |at| part_of.get(at).copied().unwrap_or(0)))
 }
 
 fn split_streams(body: &[u8], parts: usize, part_of: &[usize]) -> Result<Vec<Vec<u8>>, PushError> {
-    let mut builders: Vec<LokiPushBuilder> = (0..parts).map(|_| LokiPushBuilder::new()).collect();
-    for (stream, part) in streams(body).zip(part_of) {
-        let stream = stream.map_err(PushError::Body)?;
-        if let Some(builder) = builders.get_mut(*part) {
-            builder.copy_stream(&stream);
-        }
+    let streams = streams(body).collect::<Result<Vec<_>, _>>().map_err(PushError::Body)?;
+    let mut sizes = vec![0; parts];
+    for (stream, part) in streams.iter().zip(part_of) {
+        sizes[*part] += MAX_STREAM_PREFIX_BYTES + stream.message().len();
+    }
+    let mut builders: Vec<LokiPushBuilder> = sizes.into_iter().map(LokiPushBuilder::with_capacity).collect();
+    for (stream, part) in streams.iter().zip(part_of) {
+        builders[*part].copy_stream(stream);
     }
     Ok(builders.into_iter().map(LokiPushBuilder::finish).collect())
 }

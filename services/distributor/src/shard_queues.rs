@@ -2,6 +2,7 @@
 
 use crate::budget::InflightClaim;
 use crate::counters::{DistributorCounters, add_to_counter};
+use crate::linger::LingerSchedule;
 use crate::settings::DistributorSettings;
 use futures::future::BoxFuture;
 use model::{Reason, ShardCounts, ShardId};
@@ -9,7 +10,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 use tokio::sync::oneshot;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout_at};
 use tracing::{Instrument, Span};
 use wire::batch::ShardBatch;
 
@@ -17,6 +18,16 @@ use wire::batch::ShardBatch;
 pub trait ShardAppender: Send + Sync + 'static {
     /// The number of shards of each signal that accept writes.
     fn shards(&self) -> ShardCounts;
+
+    /// Whether entries travel to other processes, which makes it worth waiting for larger ones.
+    fn is_remote(&self) -> bool {
+        false
+    }
+
+    /// Whether to compress batches for the shard by Zstandard, as far as is known. `append` takes them in any case.
+    fn accepts_zstd(&self, _shard: ShardId) -> bool {
+        true
+    }
 
     /// Stores the batches as one entry of the shard's log. Returns once they can be queried, with one outcome per
     /// batch, in order.
@@ -72,6 +83,8 @@ pub struct ShardQueues {
     /// Limits the entries that are in flight to one shard.
     max_in_flight: u32,
     timeout: Duration,
+    /// `None` if pushes never wait for each other.
+    linger: Option<LingerSchedule>,
 }
 
 /// The batches that wait for one shard.
@@ -80,6 +93,10 @@ struct ShardQueue(Mutex<ShardQueueState>);
 
 #[derive(Default)]
 struct ShardQueueState {
+    /// Batches that wait for the end of their window, and their bytes.
+    lingering: Vec<QueuedBatch>,
+    lingering_bytes: usize,
+    /// Batches that wait for an entry in flight to be answered.
     pending: VecDeque<QueuedBatch>,
     /// Entries in flight.
     in_flight: u32,
@@ -101,6 +118,7 @@ impl ShardQueues {
         counters: Arc<DistributorCounters>,
     ) -> ShardQueues {
         ShardQueues {
+            linger: LingerSchedule::aligned_with_wall_clock(settings.linger).filter(|_| appender.is_remote()),
             appender,
             queues: RwLock::default(),
             counters,
@@ -115,9 +133,18 @@ impl ShardQueues {
         self.appender.shards()
     }
 
+    pub fn accepts_zstd(&self, shard: ShardId) -> bool {
+        self.appender.accepts_zstd(shard)
+    }
+
+    /// Records a push that may wait for others. Returns until when it should.
+    pub fn schedule_push(&self) -> Option<Instant> {
+        self.linger.as_ref()?.schedule_push(Instant::now())
+    }
+
     pub fn count_waiting(&self) -> usize {
         let queues = self.queues.read().unwrap_or_else(PoisonError::into_inner);
-        queues.values().map(|queue| queue.lock().pending.len()).sum()
+        queues.values().map(|queue| queue.lock()).map(|queue| queue.lingering.len() + queue.pending.len()).sum()
     }
 
     fn queue(&self, shard: ShardId) -> Arc<ShardQueue> {
@@ -128,30 +155,20 @@ impl ShardQueues {
         Arc::clone(lanes.entry(shard).or_default())
     }
 
-    /// Waits until the shard has stored the batch. The batch is sent immediately unless `max_in_flight` entries are in
-    /// flight; then it waits and becomes part of the next entry. If this future is dropped before that, the batch is
-    /// not sent.
+    /// Waits until the shard has stored the batch. The batch is sent at `send_at`, or earlier with a full entry or
+    /// with a batch that does not linger. While `max_in_flight` entries are in flight, it waits and becomes part of the
+    /// next one. If this future is dropped before that, the batch is not sent.
     pub async fn append(
         self: &Arc<Self>,
         shard: ShardId,
         batch: ShardBatch,
         claim: Arc<InflightClaim>,
+        send_at: Option<Instant>,
     ) -> Result<AppendOutcome, AppendError> {
-        let shard_queue = self.queue(shard);
         let deadline = Instant::now() + self.timeout;
         let (reply, answer) = oneshot::channel();
         let span = telemetry::child_span!("append", %shard);
-        let begins = {
-            let mut queue = shard_queue.lock();
-            queue.pending.push_back(QueuedBatch { batch, deadline, reply, _claim: claim, span });
-            let begins = queue.in_flight < self.max_in_flight;
-            queue.in_flight += u32::from(begins);
-            begins
-        };
-        if begins {
-            // A task of its own: the entry may contain batches of other pushes, and this push's client may disconnect.
-            tokio::spawn(Arc::clone(self).send_entries(shard, SendSlot { queue: shard_queue, is_held: true }));
-        }
+        self.enqueue(shard, QueuedBatch { batch, deadline, reply, _claim: claim, span }, send_at);
         let late = |_| {
             AppendError::new(
                 Reason::Timeout,
@@ -164,6 +181,47 @@ impl ShardQueues {
         match timeout_at(deadline, answer).await.map_err(late)? {
             Ok(result) => result,
             Err(_) => Err(AppendError::new(Reason::Internal, format!("appending to shard {shard} failed"))),
+        }
+    }
+
+    fn enqueue(self: &Arc<Self>, shard: ShardId, queued: QueuedBatch, send_at: Option<Instant>) {
+        let queue = self.queue(shard);
+        let bytes = queued.batch.payload.len();
+        if queue.lock().lingering_bytes + bytes > self.max_entry_bytes {
+            self.send_lingering(shard, &queue);
+        }
+        let is_first = {
+            let mut state = queue.lock();
+            state.lingering.push(queued);
+            state.lingering_bytes += bytes;
+            state.lingering.len() == 1
+        };
+        // A batch of half an entry gains little from others.
+        match send_at.filter(|_| bytes < self.max_entry_bytes / 2) {
+            None => self.send_lingering(shard, &queue),
+            Some(send_at) if is_first => {
+                let queues = Arc::clone(self);
+                tokio::spawn(async move {
+                    sleep_until(send_at).await;
+                    queues.send_lingering(shard, &queue);
+                });
+            }
+            Some(_) => {}
+        }
+    }
+
+    /// Ends the wait of the lingering batches, and starts an entry if the limit allows it.
+    fn send_lingering(self: &Arc<Self>, shard: ShardId, queue: &Arc<ShardQueue>) {
+        let mut state = queue.lock();
+        let ShardQueueState { lingering, lingering_bytes, pending, in_flight } = &mut *state;
+        let begins = !lingering.is_empty() && *in_flight < self.max_in_flight;
+        pending.extend(lingering.drain(..));
+        *lingering_bytes = 0;
+        *in_flight += u32::from(begins);
+        drop(state);
+        if begins {
+            // A task of its own: the entry may contain batches of other pushes, and a push's client may disconnect.
+            tokio::spawn(Arc::clone(self).send_entries(shard, SendSlot { queue: Arc::clone(queue), is_held: true }));
         }
     }
 

@@ -3,6 +3,8 @@
 
 #[path = "push/agent.rs"]
 mod agent;
+#[path = "push/compression.rs"]
+mod compression;
 #[path = "push/equal_lines.rs"]
 mod equal_lines;
 #[path = "push/gather.rs"]

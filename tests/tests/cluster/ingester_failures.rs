@@ -35,6 +35,24 @@ async fn a_cluster_starts_and_stops() {
     ledger.check_rows(&cluster.querier_client(), "started again").await;
 }
 
+/// A follower that becomes leader replays entries that it has only stored so far.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rows_in_zstd_survive_their_leader() {
+    let role_settings = &[(Role::Distributor, "distributor.compression = \"zstd\"\n")];
+    let cluster = new_cluster(ClusterSpec { role_settings, flush_age: "1h", ..ClusterSpec::default() });
+    let mut running = cluster.start_all().await;
+    cluster.wait_settled(3).await;
+    let (generator, mut ledger) = (PushGenerator::new("zstd"), RowLedger::default());
+    ledger.send_many(&cluster.distributor_client(), &generator, 40).await;
+    ledger.check_rows(&cluster.querier_client(), "in heads").await;
+    running.remove("ingester-0").expect("it runs").kill();
+    ledger.send_many(&cluster.distributor_client(), &generator, 10).await;
+    cluster.client("ingester-1").flush().await;
+    ledger.check_rows(&cluster.querier_client(), "replayed and flushed").await;
+    let log = running.remove("distributor-0").expect("it runs").terminate().stderr;
+    assert!(!log.contains("sending snappy"), "{log}");
+}
+
 /// A flush request to any ingester flushes all shards, also after another ingester crashed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn any_ingester_can_flush_all_shards() {

@@ -59,6 +59,10 @@ impl ShardDirectory {
         ShardDirectory { inner: Arc::new(ShardDirectoryState { way, table, leaders: Mutex::default(), questions }) }
     }
 
+    pub fn is_cluster(&self) -> bool {
+        matches!(self.inner.way, DirectorySource::Cluster(_))
+    }
+
     /// The last known placement.
     pub fn table(&self) -> Arc<PlacementTable> {
         self.inner.table.borrow().clone()

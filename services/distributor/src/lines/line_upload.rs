@@ -127,7 +127,9 @@ async fn push_part(
     let end = Instant::now() + distributor.settings().read_timeout;
     loop {
         let (headers, body) = (HeaderMap::new(), Body::from(body.clone()));
-        let push = PushRequest { content: PushContent::Lines, encoding: BodyEncoding::None, headers, body };
+        // The parts of an upload are stored one by one.
+        let push =
+            PushRequest { content: PushContent::Lines, encoding: BodyEncoding::None, headers, body, may_linger: false };
         let error = match distributor.push(admitted.clone(), push).await {
             Ok(pushed) => return Ok(pushed),
             Err(error) => error,

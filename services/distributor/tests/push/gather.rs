@@ -9,6 +9,7 @@ use futures::stream;
 use model::{ByteSize, Reason};
 use ouro_distributor::{AppendError, DistributorSettings};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -51,6 +52,34 @@ async fn waiting_pushes_are_combined_into_one_entry() {
     }
     agent.push_logs(&encode_body(99)).await.assert_status(204, &[]);
     assert_eq!(agent.distributor.inflight(), ByteSize(0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn frequent_pushes_to_a_cluster_wait_for_each_other() {
+    // A push of about 35 bytes arrives every 5 ms. The first 40 to 50 show that waiting is worthwhile.
+    for (is_remote, linger_millis, gather, expected_entries) in [
+        (true, 50, 10_000, 70..=95),
+        (true, 50, 130, 120..=250),
+        (true, 0, 10_000, 400..=400),
+        (false, 50, 10_000, 400..=400),
+    ] {
+        let linger = Duration::from_millis(linger_millis);
+        let settings = DistributorSettings { linger, gather: ByteSize(gather), ..DistributorSettings::default() };
+        let shards = RecordingShards::new();
+        shards.is_remote.store(is_remote, Relaxed);
+        let agent = Arc::new(TestAgent::with(settings, "{}", shards));
+        let mut pushes = Vec::new();
+        for n in 0..400 {
+            pushes.push(spawn_push(&agent, n));
+            sleep(Duration::from_millis(5)).await;
+        }
+        sleep(linger).await;
+        assert_eq!(agent.shards.batches().len(), 400, "no push waits longer than one window");
+        join_all(pushes).await.into_iter().for_each(|answer| answer.expect("no panic").assert_status(204, &[]));
+        let entries = agent.shards.entries().len();
+        assert!(expected_entries.contains(&entries), "{entries} entries, expected {expected_entries:?}");
+        assert_eq!(agent.distributor.inflight(), ByteSize(0));
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,6 +4,7 @@ use futures::future::BoxFuture;
 use model::{ShardCounts, ShardId};
 use ouro_distributor::{AppendError, AppendOutcome, ShardAppender};
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -16,6 +17,8 @@ pub struct RecordingShards {
     results: Mutex<VecDeque<AppendResult>>,
     /// Each append takes a permit before it returns.
     pub append_permits: Semaphore,
+    pub is_remote: AtomicBool,
+    pub accepts_zstd: AtomicBool,
 }
 
 impl RecordingShards {
@@ -28,6 +31,8 @@ impl RecordingShards {
             entries: Mutex::default(),
             results: Mutex::default(),
             append_permits: Semaphore::new(open),
+            is_remote: AtomicBool::new(false),
+            accepts_zstd: AtomicBool::new(true),
         })
     }
 
@@ -56,6 +61,14 @@ impl RecordingShards {
 impl ShardAppender for RecordingShards {
     fn shards(&self) -> ShardCounts {
         ShardCounts::default()
+    }
+
+    fn is_remote(&self) -> bool {
+        self.is_remote.load(Relaxed)
+    }
+
+    fn accepts_zstd(&self, _: ShardId) -> bool {
+        self.accepts_zstd.load(Relaxed)
     }
 
     fn append(&self, shard: ShardId, batches: Vec<ShardBatch>, deadline: Instant) -> BoxFuture<'_, AppendResult> {

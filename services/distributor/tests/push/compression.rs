@@ -1,0 +1,85 @@
+//! Tests `distributor.compression`, also with leaders that cannot read Zstandard.
+
+use crate::agent::{TestAgent, decode_lines, encode_logs};
+use crate::shards::RecordingShards;
+use model::{Reason, ShardId};
+use ouro_distributor::{DistributorSettings, LeaderAppender, ShardAppender};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+use tonic::{Request, Response, Status};
+use transport::v1::ingest_server::{Ingest, IngestServer};
+use transport::v1::{AppendReply, AppendRequest, FlushReply, FlushRequest, Outcome};
+use wire::batch::{ShardBatch, ShardLogEntry};
+use wire::payload::{PayloadCompression, is_zstd};
+
+const LINES: &[(i64, &str)] = &[(1, "first"), (2, "second")];
+
+/// Pushes 20 streams for a tenant with this many shards, and returns the batches.
+async fn push_streams(shards: u32, compression: PayloadCompression, accepts_zstd: bool) -> Vec<(ShardId, ShardBatch)> {
+    let settings = DistributorSettings { compression, ..DistributorSettings::default() };
+    let agent =
+        TestAgent::with(settings, &format!(r#"{{"defaults": {{"shards": {shards}}}}}"#), RecordingShards::new());
+    agent.shards.accepts_zstd.store(accepts_zstd, Relaxed);
+    let labels: Vec<String> = (0..20).map(|n| format!(r#"{{app="web-{n}"}}"#)).collect();
+    let streams: Vec<_> = labels.iter().map(|labels| (labels.as_str(), LINES)).collect();
+    agent.push_logs(&encode_logs(&streams)).await.assert_status(204, &[]);
+    let mut batches = agent.shards.batches();
+    batches.sort_by_key(|(shard, _)| *shard);
+    batches
+}
+
+#[tokio::test]
+async fn batches_have_the_same_rows_and_ids_in_both_compressions() {
+    for shards in [1, 3] {
+        let zstd = push_streams(shards, PayloadCompression::Zstd, true).await;
+        let refused = push_streams(shards, PayloadCompression::Zstd, false).await;
+        let snappy = push_streams(shards, PayloadCompression::Snappy, true).await;
+        assert_eq!(zstd.len(), shards as usize);
+        for (((_, zstd), (_, refused)), (_, snappy)) in zstd.iter().zip(&refused).zip(&snappy) {
+            assert!(is_zstd(&zstd.payload) && !is_zstd(&snappy.payload));
+            assert_eq!((&refused.header, &refused.payload), (&zstd.header, &snappy.payload));
+            assert_eq!(decode_lines(&zstd.body().expect("reads")), decode_lines(&snappy.body().expect("reads")));
+            assert!(shards > 1 || zstd.header.id == snappy.header.id, "an undivided push is identified as received");
+        }
+    }
+}
+
+/// A leader of a version without Zstandard. It keeps the batches that it accepts.
+#[derive(Default)]
+struct OlderLeader(Mutex<Vec<ShardBatch>>);
+
+#[tonic::async_trait]
+impl Ingest for OlderLeader {
+    async fn append(&self, request: Request<AppendRequest>) -> Result<Response<AppendReply>, Status> {
+        let entry = request.into_inner().entry;
+        let (false, Ok(ShardLogEntry::Batches(batches))) =
+            (ShardLogEntry::has_zstd(&entry), ShardLogEntry::decode(entry))
+        else {
+            return Err(transport::status::grpc_status(Reason::BadInput, "unknown log entry"));
+        };
+        let outcomes = vec![Outcome::default(); batches.len()];
+        self.0.lock().expect("not poisoned").extend(batches);
+        Ok(Response::new(AppendReply { outcomes }))
+    }
+
+    async fn flush(&self, _: Request<FlushRequest>) -> Result<Response<FlushReply>, Status> {
+        Ok(Response::new(FlushReply {}))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_refuses_zstd_gets_snappy_for_a_while() {
+    let leader = Arc::new(OlderLeader::default());
+    let link = transport::link::in_memory(IngestServer::from_arc(Arc::clone(&leader)));
+    let appender = LeaderAppender::new(mesh::ShardDirectory::for_ingester(link, Arc::default()));
+    let (shard, zstd) = push_streams(1, PayloadCompression::Zstd, true).await.remove(0);
+    let (_, snappy) = push_streams(1, PayloadCompression::Snappy, true).await.remove(0);
+    assert!(appender.accepts_zstd(shard));
+    appender.append(shard, vec![zstd], Instant::now() + Duration::from_secs(1)).await.expect("stored");
+    assert_eq!(*leader.0.lock().expect("not poisoned"), [snappy]);
+    assert!(!appender.accepts_zstd(shard));
+    sleep(Duration::from_secs(10)).await;
+    assert!(appender.accepts_zstd(shard), "the leader may have been upgraded");
+}
