@@ -95,6 +95,9 @@ distributor:
   replicas: 2
   # A HorizontalPodAutoscaler in place of `replicas`. cpuPercent is relative to the requested CPU.
   autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 10, cpuPercent: 70}
+  # zstd halves the traffic between zones and the journals. Before a downgrade to a version without it, return to snappy
+  # and flush.
+  compression: snappy
   resources:
     requests: {cpu: 500m, memory: 1Gi}
     limits: {memory: 2Gi}

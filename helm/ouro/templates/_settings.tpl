@@ -64,6 +64,10 @@
 {{- if or (include "ouro.keeps" .role) (eq .role "compactor") -}}
 {{- $_ := set $settings "data" "/data" -}}
 {{- end -}}
+{{- /* Left out by default, so that older images accept the file. */ -}}
+{{- if and (eq .role "distributor") (eq (toString $values.distributor.compression) "zstd") -}}
+{{- $_ := set $settings "distributor" (dict "compression" "zstd") -}}
+{{- end -}}
 {{- if eq .role "ingester" -}}
 {{- $control := include "ouro.control" $root | fromJsonArray -}}
 {{- $placement := dict "control" $control "replicas" $values.ingester.replication -}}

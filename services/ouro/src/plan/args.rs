@@ -31,11 +31,20 @@ pub struct PlanArgs {
     /// The outage of the object store that ingesters' disks must bridge at the peak.
     #[arg(long, default_value = "1h", value_parser = parse_period)]
     pub store_outage: Duration,
+    /// The setting distributor.compression.
+    #[arg(long, default_value = "snappy")]
+    pub compression: PlannedCompression,
     /// Print JSON.
     #[arg(long)]
     pub json: bool,
     #[command(flatten)]
     pub prices: UnitPrices,
+}
+
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+pub enum PlannedCompression {
+    Snappy,
+    Zstd,
 }
 
 #[derive(Debug, clap::Args)]

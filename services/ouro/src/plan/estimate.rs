@@ -1,24 +1,37 @@
 //! The model: measured costs of a row, multiplied by the load, with headroom. It assumes three zones.
 
-use super::args::PlanArgs;
+use super::args::{PlanArgs, PlannedCompression};
 use model::Role;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
 /// A cost for a GB of lines, and for a million samples.
+#[derive(Clone, Copy)]
 struct RowCost {
     logs: f64,
     metrics: f64,
 }
 
+/// The costs that depend on the compression of batches.
+struct WriteCosts {
+    distributor_cpu_seconds: RowCost,
+    /// Also the traffic to one replica.
+    journal_bytes: RowCost,
+}
+
 // Measured; docs/capacity.md names the command for each.
-const DISTRIBUTOR_CPU_SECONDS: RowCost = RowCost { logs: 7.5, metrics: 2.6 };
+const SNAPPY_WRITES: WriteCosts = WriteCosts {
+    distributor_cpu_seconds: RowCost { logs: 7.5, metrics: 2.6 },
+    journal_bytes: RowCost { logs: 286e6, metrics: 40e6 },
+};
+const ZSTD_WRITES: WriteCosts = WriteCosts {
+    distributor_cpu_seconds: RowCost { logs: 9.4, metrics: 2.6 },
+    journal_bytes: RowCost { logs: 147e6, metrics: 12e6 },
+};
 /// All three replicas together, with the flush.
 const INGESTER_CPU_SECONDS: RowCost = RowCost { logs: 21.5, metrics: 5.3 };
 const MERGE_CPU_SECONDS: RowCost = RowCost { logs: 7.5, metrics: 0.057 };
 const PARSE_CPU_SECONDS_PER_GB: f64 = 0.28;
-/// Pushes as agents compress them, which is how they are replicated and logged.
-const JOURNAL_BYTES: RowCost = RowCost { logs: 286e6, metrics: 40e6 };
 const BUCKET_BYTES: RowCost = RowCost { logs: 54e6, metrics: 0.9e6 };
 const MEMORY_BYTES_PER_SERIES: f64 = 500.0;
 
@@ -77,15 +90,19 @@ impl CapacityPlan {
         let mean = IngestRate { log_gb: lines_per_second * args.line_bytes / 1e9, million_samples };
         let peak = IngestRate { log_gb: mean.log_gb * args.peak, million_samples };
         let query_cores = peak.log_gb * args.reads_per_line * PARSE_CPU_SECONDS_PER_GB;
+        let writes = match args.compression {
+            PlannedCompression::Snappy => SNAPPY_WRITES,
+            PlannedCompression::Zstd => ZSTD_WRITES,
+        };
         let services = vec![
-            ServiceSize::new(Role::Distributor, peak.per_second(DISTRIBUTOR_CPU_SECONDS), 2.0),
-            size_ingesters(args, &peak),
+            ServiceSize::new(Role::Distributor, peak.per_second(writes.distributor_cpu_seconds), 2.0),
+            size_ingesters(args, &peak, &writes),
             ServiceSize::new(Role::Querier, query_cores, 2.0),
             ServiceSize::new(Role::Compactor, mean.per_second(MERGE_CPU_SECONDS) * MERGES_PER_ROW, 1.0),
             ServiceSize::new(Role::Ruler, 0.0, 1.0),
         ];
         let bucket_bytes = mean.per_second(BUCKET_BYTES) * args.retention.as_secs_f64();
-        let traffic_bytes = mean.per_second(JOURNAL_BYTES) * ZONE_CROSSINGS * 30.0 * DAY_SECONDS;
+        let traffic_bytes = mean.per_second(writes.journal_bytes) * ZONE_CROSSINGS * 30.0 * DAY_SECONDS;
         let sum = |each: fn(&ServiceSize) -> f64| services.iter().map(|size| size.replicas * each(size)).sum::<f64>();
         let monthly_costs = BTreeMap::from([
             ("cores", sum(|size| size.cores) * args.prices.core_price),
@@ -122,13 +139,13 @@ impl ServiceSize {
     }
 }
 
-fn size_ingesters(args: &PlanArgs, peak: &IngestRate) -> ServiceSize {
+fn size_ingesters(args: &PlanArgs, peak: &IngestRate, writes: &WriteCosts) -> ServiceSize {
     let min_replicas = ZONES * args.series / MAX_SERIES_PER_INGESTER;
     let size = ServiceSize::new(Role::Ingester, peak.per_second(INGESTER_CPU_SECONDS), min_replicas);
     // Each zone has every row once.
     let share = ZONES / size.replicas;
     let series_gib = share * args.series * MEMORY_BYTES_PER_SERIES / GIB / TARGET_UTILIZATION;
-    let journal_gib = share * peak.per_second(JOURNAL_BYTES) * args.store_outage.as_secs_f64() / GIB;
+    let journal_gib = share * peak.per_second(writes.journal_bytes) * args.store_outage.as_secs_f64() / GIB;
     // As in the chart, the journal may fill 80 % of its volume.
     ServiceSize {
         memory_gib: size.memory_gib + series_gib.round(),
@@ -154,7 +171,8 @@ mod tests {
 
     #[test]
     fn plans_grow_with_the_load_and_fill_all_zones() {
-        let plans = ["0", "5e9", "5e9 --series 2e7", "5e11"].map(|flags| plan(flags).expect("valid"));
+        let plans =
+            ["0", "5e9 --compression zstd", "5e9", "5e9 --series 2e7", "5e11"].map(|flags| plan(flags).expect("valid"));
         assert!(plans.is_sorted_by(|a, b| a.monthly_total < b.monthly_total));
         for plan in plans {
             assert!(plan.services.iter().all(|size| size.replicas >= 1.0 && size.cores <= MAX_CORES_PER_POD));
