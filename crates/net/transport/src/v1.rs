@@ -3757,6 +3757,7 @@ pub struct SelectRequest {
     #[prost(uint64, tag = "11")]
     pub after: u64,
     /// What to do with the rows: a task as the promql or logql crate writes it.
+    /// For rows of metrics: the select hints of the eval crate. A leader that knows them answers with `said`.
     #[prost(bytes = "bytes", tag = "12")]
     pub work: ::prost::bytes::Bytes,
     /// Who asks can read Many and SeriesPage.
@@ -3838,7 +3839,7 @@ pub mod select_reply {
         /// The answer ends here, with all rows up to this log index.
         #[prost(uint64, tag = "8")]
         Through(u64),
-        /// A message as the promql or logql crate writes it.
+        /// A message as the promql or logql crate writes it, or a page of series as the metrics crate does.
         #[prost(bytes, tag = "9")]
         Said(::prost::bytes::Bytes),
         #[prost(message, tag = "10")]
