@@ -180,6 +180,11 @@ impl<'q> RangeSampler<'q> {
         self.aggregation.unwrap.is_none() && !self.counts_bytes()
     }
 
+    /// Returns whether the result depends on the order of samples with equal times.
+    pub(super) fn depends_on_order(&self) -> bool {
+        matches!(self.aggregation.op, RangeOp::First | RangeOp::Last | RangeOp::RateCounter)
+    }
+
     pub(super) fn counts_bytes(&self) -> bool {
         matches!(self.aggregation.op, RangeOp::Bytes | RangeOp::BytesRate)
     }

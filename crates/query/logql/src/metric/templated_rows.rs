@@ -76,7 +76,9 @@ impl SampleCollector<'_> {
         if let Some(filter) = sampler.pipeline.only_line_filter().filter(|_| sampler.only_counts()) {
             return self.count_filtered_rows(part, filter, set);
         }
-        let Some(parser) = sampler.pipeline.leading_parser() else {
+        // Rows are counted template by template, which loses the order of those with equal times.
+        let needs_order = sampler.depends_on_order() && part.times().windows(2).any(|times| times[0] == times[1]);
+        let Some(parser) = sampler.pipeline.leading_parser().filter(|_| !needs_order) else {
             let all: Vec<usize> = (0..part.times().len()).collect();
             return self.count_page(&part.read_lines(&all)?, set);
         };

@@ -48,6 +48,28 @@ fn query_counts(world: &TestWorld, text: &str) -> BTreeMap<Labels, f64> {
     collect_points(value).into_iter().map(|((labels, _), count)| (labels, count)).collect()
 }
 
+#[test]
+fn first_and_last_samples_with_equal_times_follow_that_order_across_templates() {
+    let world = TestWorld::new(Signal::Logs, 1);
+    let line = |at: i64| match at % 3 {
+        0 => format!(r#"{{"message":"the request was served from the cache","size":{at}}}"#),
+        1 => format!(r#"{{"size":{at},"note":"the request was forwarded to the origin"}}"#),
+        _ => format!(r#"{{"reason":"the request was refused by the firewall","size":{at}}}"#),
+    };
+    let rows: Vec<Row> = (1..=700).map(|at| Row { stream: 0, time: SECOND, line: line(at), trace: None }).collect();
+    append_lines(&world, 0, &rows.iter().collect::<Vec<_>>());
+    let _within = RUNTIME.enter();
+    for source in ["the head", "a segment"] {
+        for (function, size) in [("first_over_time", 1.0), ("last_over_time", 700.0)] {
+            let found =
+                query_counts(&world, &format!(r#"{function}({{app=~".+"}} | json | unwrap size [1h]) by (app)"#));
+            assert_eq!(found.into_values().collect::<Vec<_>>(), [size], "{function} from {source}");
+        }
+        world.write_segment(0);
+        world.drop_flushed(0);
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 60, ..ProptestConfig::default() })]
 
