@@ -6,6 +6,7 @@ use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::ledger::{LOKI_PUSH_PATH, REMOTE_WRITE_PATH, now_ms};
 use ouro_tests::process_cluster::ClusterSpec;
 use ouro_tests::remote_write::{WriteSeries, encode_v1};
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
 const DAY_MS: i64 = 86_400_000;
 /// Enough series that two queriers share the work.
@@ -43,7 +44,10 @@ async fn push_lines(client: &TestClient, app: &str, count: i64, time: i64) {
 
 /// Counts the lines of each status. Also returns how many lines the query processed.
 async fn count_by_status(client: &TestClient, app: &str) -> (Vec<String>, Option<u64>) {
-    let query = format!("sum by (status) (count_over_time({{app={app:?}}} | json [1h]))");
+    // The range differs each time, so the result cache has no answer.
+    static RANGE_SECONDS: AtomicU32 = AtomicU32::new(3600);
+    let seconds = RANGE_SECONDS.fetch_add(1, Relaxed);
+    let query = format!("sum by (status) (count_over_time({{app={app:?}}} | json [{seconds}s]))");
     let found = client.get_complete("sums", "/loki/api/v1/query", &[("query", &query)]).await;
     let mut series = found["data"]["result"].as_array().expect("series").clone();
     series.sort_by_key(|series| series["metric"].to_string());
