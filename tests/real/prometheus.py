@@ -41,7 +41,8 @@ QUERIES = [
     'go_goroutines offset 10s - go_goroutines',
     'prometheus_tsdb_head_series @ {middle} + 0',
     'sum_over_time(up[20s]) / count_over_time(up[20s])',
-    'max_over_time(rate(prometheus_tsdb_head_samples_appended_total[5s])[20s:2s])',
+    # The extra millisecond keeps inner steps off the start of the window, which only Prometheus 2 includes.
+    'max_over_time(rate(prometheus_tsdb_head_samples_appended_total[5s])[20s1ms:2s])',
     'quantile_over_time(0.9, go_goroutines[20s])',
     'last_over_time(node_time_seconds[5s]) > 1000 < bool 1e10',
     'label_replace(up, "port", "$1", "instance", ".*:(.*)")',
