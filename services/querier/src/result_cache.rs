@@ -205,7 +205,8 @@ impl ResultCache {
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {
-        let (asked, found) = (self.lookups.load(Relaxed), self.hits.load(Relaxed));
+        let asked = self.lookups.load(Relaxed);
+        let found = self.hits.load(Relaxed);
         out.counter(
             "ouro_querier_result_days_total",
             "Days of range queries looked up in the result cache.",

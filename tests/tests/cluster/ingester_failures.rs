@@ -42,7 +42,8 @@ async fn rows_in_zstd_survive_their_leader() {
     let cluster = new_cluster(ClusterSpec { role_settings, flush_age: "1h", ..ClusterSpec::default() });
     let mut running = cluster.start_all().await;
     cluster.wait_settled(3).await;
-    let (generator, mut ledger) = (PushGenerator::new("zstd"), RowLedger::default());
+    let generator = PushGenerator::new("zstd");
+    let mut ledger = RowLedger::default();
     ledger.send_many(&cluster.distributor_client(), &generator, 40).await;
     ledger.check_rows(&cluster.querier_client(), "in heads").await;
     running.remove("ingester-0").expect("it runs").kill();

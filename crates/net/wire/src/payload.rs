@@ -141,7 +141,8 @@ mod tests {
             let mut buffer = vec![0; body.len()];
             prop_assert_eq!(decompress_into(&payload, &mut buffer), Ok(()));
             prop_assert_eq!(&buffer, &body);
-            let (stated, found) = (body.len() + 1, body.len());
+            let found = body.len();
+            let stated = found + 1;
             prop_assert_eq!(decompress(&payload, stated), Err(DecodeError::BodyLength { stated, found }));
             prop_assert_eq!(decompress(&payload, body.len()), Ok(body));
         }

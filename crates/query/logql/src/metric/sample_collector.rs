@@ -175,7 +175,9 @@ impl SampleCollector<'_> {
         StreamRowCounts { labels, counts }: &StreamRowCounts,
         set: &mut SeriesSet,
     ) -> Result<(), LogqlError> {
-        let (mut series, mut windows, mut rest) = (None, self.windows, &counts[..]);
+        let mut series = None;
+        let mut windows = self.windows;
+        let mut rest = &counts[..];
         while !rest.is_empty() {
             let (seconds, steps) = windows.count_alike(rest.iter().map(|(time, _)| *time), self.times);
             let rows = rest[..seconds].iter().map(|(_, count)| *count as usize).sum();

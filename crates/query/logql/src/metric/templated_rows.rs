@@ -149,7 +149,8 @@ impl SampleCollector<'_> {
                 }
             }
         };
-        let (mut windows, mut from) = (self.windows, 0);
+        let mut windows = self.windows;
+        let mut from = 0;
         while from < times.len() {
             self.budget.check_cancelled()?;
             let (count, steps) = windows.count_alike_sorted(&times[from..], self.times);

@@ -78,7 +78,8 @@ fn the_version_changes_with_the_encoding_and_the_patterns() {
 #[test]
 fn columns_of_other_streams_or_cut_short_are_refused() {
     let summary = summarize(&spaced_times(30, 7 * SECOND_NS), 60);
-    let (columns, labels) = (summary.encode(), labels_of(&summary));
+    let columns = summary.encode();
+    let labels = labels_of(&summary);
     assert_eq!(LogSummary::decode(&columns[1..], labels.clone()), None);
     assert_eq!(LogSummary::decode(&columns, labels[1..].to_vec()), None);
     assert_eq!(LogSummary::decode(&columns, [&labels[..], &labels].concat()), None);
