@@ -173,10 +173,16 @@ impl FilePool {
     /// new content.
     fn recycle(&self, segment: JournalFile) {
         let path = self.next_path(&mut self.state());
-        match self.disk.rename(&segment.path, &path) {
-            Ok(()) => self.state().spares.push(SpareFile { file: segment.file, path, size: segment.capacity }),
-            Err(error) => tracing::warn!(%error, path = %segment.path.display(), "cannot recycle a journal file"),
+        if let Err(error) = self.disk.rename(&segment.path, &path) {
+            return tracing::warn!(%error, path = %segment.path.display(), "cannot recycle a journal file");
         }
+        let mut state = self.state();
+        // The pool may have become quiet during the rename.
+        if state.is_quiet {
+            drop(state);
+            return self.remove(&path, segment.capacity);
+        }
+        state.spares.push(SpareFile { file: segment.file, path, size: segment.capacity });
     }
 
     fn remove(&self, path: &Path, size: u64) {
