@@ -123,6 +123,9 @@ impl RaftGroup {
     /// at once.
     pub async fn read_index(&self, deadline: Instant) -> Result<u64, ConsensusError> {
         self.check_open()?;
+        if let Some(applied) = self.slot.applied_if_sole_voter().filter(|_| !self.shared.inbox.is_closed()) {
+            return Ok(applied);
+        }
         let begun = Instant::now();
         let (answer, answered) = oneshot::channel();
         if !self.shared.inbox.try_push_read(ReadRequest { group: self.slot.group, answer }) {

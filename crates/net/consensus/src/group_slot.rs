@@ -11,7 +11,8 @@ use bytes::Bytes;
 use model::GroupId;
 use raft::eraftpb::ConfState;
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::watch;
 
@@ -154,6 +155,17 @@ impl GroupSlot {
         let mut status = self.status.borrow().clone();
         self.fill(&mut status);
         status
+    }
+
+    /// Returns the applied index if this node leads as the only voter, and has applied all that is committed. No other
+    /// node can have committed more: it would first need a vote, and that change is published before it takes effect.
+    pub(crate) fn applied_if_sole_voter(&self) -> Option<u64> {
+        let status = self.status.borrow();
+        let leads = status.term > 0 && self.leading_term.load(Acquire) == status.term;
+        let is_sole_voter = status.leader.is_some_and(|leader| *status.voters == [leader]);
+        let committed = self.committed.load(Acquire);
+        let applied = self.applied.load(Acquire);
+        (leads && is_sole_voter && applied >= committed).then_some(applied)
     }
 
     pub(crate) fn queue(&self) -> MutexGuard<'_, GroupQueue> {

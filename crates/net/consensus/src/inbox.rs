@@ -168,6 +168,10 @@ impl Inbox {
         drop(dropped);
     }
 
+    pub(crate) fn is_closed(&self) -> bool {
+        self.lock().closed
+    }
+
     /// Waits until something is queued, at most until `until`, and takes everything.
     pub(crate) fn take(&self, until: Instant) -> InboxContents {
         let state = self.wait_while(self.lock(), until, 0, |state| state.contents.is_empty());
