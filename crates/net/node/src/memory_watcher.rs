@@ -4,6 +4,8 @@ use crate::node::StopSignal;
 use model::{ByteSize, MemoryPool};
 use serde::{Deserialize, Serialize};
 use settings::{MemorySettings, SettingsSources};
+use std::fs::File;
+use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,8 +29,9 @@ pub fn create_pool(sources: &SettingsSources) -> Arc<MemoryPool> {
 /// Updates the limit of the budget until the process stops.
 pub async fn adjust_limit(pool: Arc<MemoryPool>, mut stopping: StopSignal) {
     tracing::info!(limit = %pool.total(), queries = %pool.limit(), "memory limits (memory.limit)");
+    let pages = PageCounts::open();
     loop {
-        if let Some(resident) = resident_bytes() {
+        if let Some(resident) = pages.as_ref().and_then(PageCounts::anonymous_bytes) {
             let others = ByteSize(resident.saturating_sub(pool.held().0));
             pool.set_limit(query_limit(pool.total(), others));
         }
@@ -48,11 +51,23 @@ fn query_limit(total: ByteSize, others: ByteSize) -> ByteSize {
     ByteSize(free.clamp(total.0 / 8, total.0 / 2))
 }
 
-/// The anonymous memory of this process in bytes, from a line such as `RssAnon:   123456 kB`.
-fn resident_bytes() -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find(|line| line.starts_with("RssAnon:"))?;
-    line.split_whitespace().nth(1)?.parse::<u64>().ok()?.checked_mul(1024)
+/// The kernel's counts of the pages of this process. The file stays open, because opening it costs more than reading it.
+struct PageCounts(File);
+
+impl PageCounts {
+    fn open() -> Option<PageCounts> {
+        File::open("/proc/self/statm").ok().map(PageCounts)
+    }
+
+    /// Returns the resident memory that belongs to no file.
+    fn anonymous_bytes(&self) -> Option<u64> {
+        let mut buffer = [0; 256];
+        let len = self.0.read_at(&mut buffer, 0).ok()?;
+        let mut pages = std::str::from_utf8(&buffer[..len]).ok()?.split(' ').map(str::parse::<u64>);
+        let resident = pages.nth(1)?.ok()?;
+        let shared = pages.next()?.ok()?;
+        resident.saturating_sub(shared).checked_mul(rustix::param::page_size() as u64)
+    }
 }
 
 #[cfg(test)]
@@ -67,7 +82,12 @@ mod tests {
     }
 
     #[test]
-    fn the_process_takes_some_memory() {
-        assert!(resident_bytes().is_none_or(|bytes| bytes > 100_000));
+    #[cfg(target_os = "linux")]
+    fn the_memory_of_the_process_is_read_again_each_time() {
+        let pages = PageCounts::open().expect("opens");
+        assert!(pages.anonymous_bytes().expect("a size") < 64 << 20);
+        let filled = std::hint::black_box(vec![1u8; 80 << 20]);
+        assert!(pages.anonymous_bytes().expect("a size") > 64 << 20);
+        drop(filled);
     }
 }
