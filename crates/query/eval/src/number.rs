@@ -163,7 +163,12 @@ impl RunningVariance {
 /// Returns the φ-quantile of unsorted values, interpolated between neighbours. Reorders the values. NaN counts as the
 /// smallest value.
 pub fn quantile(q: f64, values: &mut [f64]) -> f64 {
-    if values.is_empty() || q.is_nan() {
+    quantile_by_rank(q, values.len(), |rank| select_neighbors(values, rank))
+}
+
+/// Like [`quantile`], for `count` values that are not in one slice. `neighbors` returns what [`select_neighbors`] would.
+pub fn quantile_by_rank(q: f64, count: usize, neighbors: impl FnOnce(usize) -> (f64, f64)) -> f64 {
+    if count == 0 || q.is_nan() {
         return f64::NAN;
     }
     if q < 0.0 {
@@ -172,13 +177,20 @@ pub fn quantile(q: f64, values: &mut [f64]) -> f64 {
     if q > 1.0 {
         return f64::INFINITY;
     }
-    let order = |a: &f64, b: &f64| b.is_nan().cmp(&a.is_nan()).then_with(|| a.total_cmp(b));
-    let rank = q * (values.len() as f64 - 1.0);
-    let place = (rank.floor().max(0.0) as usize).min(values.len() - 1);
-    let (_, lower, above) = values.select_nth_unstable_by(place, order);
-    let upper = above.iter().copied().min_by(order).unwrap_or(*lower);
+    let rank = q * (count as f64 - 1.0);
+    let (lower, upper) = neighbors((rank.floor() as usize).min(count - 1));
     let weight = rank - rank.floor();
-    *lower * (1.0 - weight) + upper * weight
+    lower * (1.0 - weight) + upper * weight
+}
+
+/// Returns the value at `rank` in ascending order and the next one, or the last value twice. NaN is the lowest value.
+///
+/// # Panics
+/// If there are not more than `rank` values.
+pub fn select_neighbors(values: &mut [f64], rank: usize) -> (f64, f64) {
+    let order = |a: &f64, b: &f64| b.is_nan().cmp(&a.is_nan()).then_with(|| a.total_cmp(b));
+    let (_, lower, above) = values.select_nth_unstable_by(rank, order);
+    (*lower, above.iter().copied().min_by(order).unwrap_or(*lower))
 }
 
 /// Formats a float as Prometheus does in labels and results: Go's `%f` with the shortest digits that read back.

@@ -6,7 +6,9 @@ mod partials;
 mod pushdown;
 mod range_aggregation;
 mod sample_collector;
+mod sample_list;
 mod templated_rows;
+mod value_blocks;
 mod vector_aggregation;
 
 pub use pushdown::evaluate_task;

@@ -1,13 +1,17 @@
 //! Accumulates the samples of a series for each step of a range aggregation.
 
-use super::sample_collector::StepWindows;
+use super::sample_list::{SampleList, TimedBlock};
+use super::value_blocks::ValueBlock;
 use crate::ast::{RangeAggregation, RangeOp};
 use eval::EvalError;
 use eval::budget::EvalBudget;
 use eval::column::{SeriesColumn, StepGrid};
-use eval::number::{KahanSum, RunningMean, RunningVariance, quantile};
+use eval::number::{KahanSum, RunningMean, RunningVariance};
 use serde::{Deserialize, Serialize};
 use std::mem::discriminant;
+
+/// Fewer values of an interval take less memory as samples than in a block.
+const MIN_PACKED_VALUES: usize = 8;
 
 /// The state of one series at all steps. A sample is added to each step whose window contains it.
 #[derive(Serialize, Deserialize)]
@@ -30,8 +34,9 @@ pub(super) enum SampleAccumulator {
         edge: Vec<Option<(i64, f64)>>,
     },
     Deviations(Vec<RunningVariance>),
-    /// All samples, for aggregations that need them sorted by time.
-    Samples(Vec<(i64, f64)>),
+    Samples(SampleList),
+    /// Only in messages: see [`SampleAccumulator::split_off_blocks`].
+    Blocks(Vec<TimedBlock>),
 }
 
 impl SampleAccumulator {
@@ -53,7 +58,7 @@ impl SampleAccumulator {
                 SampleAccumulator::Edges { latest: aggregation.op == RangeOp::Last, edge: vec![None; steps] }
             }
             RangeOp::Stddev | RangeOp::Stdvar => SampleAccumulator::Deviations(vec![RunningVariance::default(); steps]),
-            RangeOp::Quantile | RangeOp::RateCounter => SampleAccumulator::Samples(Vec::new()),
+            RangeOp::Quantile | RangeOp::RateCounter => SampleAccumulator::Samples(SampleList::default()),
         }
     }
 
@@ -66,7 +71,7 @@ impl SampleAccumulator {
             SampleAccumulator::Extremes { best, .. } => 16 * best.len(),
             SampleAccumulator::Edges { edge, .. } => 24 * edge.len(),
             SampleAccumulator::Deviations(v) => size_of::<RunningVariance>() * v.len(),
-            SampleAccumulator::Samples(_) => 0,
+            SampleAccumulator::Samples(_) | SampleAccumulator::Blocks(_) => 0,
         }
     }
 
@@ -97,11 +102,10 @@ impl SampleAccumulator {
                 edge[first..=last].iter_mut().for_each(|edge| *edge = pick_edge(*latest, *edge, Some((time, value))));
             }
             SampleAccumulator::Deviations(deviations) => deviations[first..=last].iter_mut().for_each(|d| d.add(value)),
-            SampleAccumulator::Samples(samples) => {
-                let before = samples.capacity();
-                samples.push((time, value));
-                return (samples.capacity() != before).then(|| 16 * (samples.capacity() - before));
+            SampleAccumulator::Samples(list) => {
+                return Some(list.add_samples([(time, value)])).filter(|bytes| *bytes > 0);
             }
+            SampleAccumulator::Blocks(_) => debug_assert!(false, "samples are added to a message"),
         }
         None
     }
@@ -117,7 +121,7 @@ impl SampleAccumulator {
 
     /// Adds the samples of an interval to the steps `first..=last`, as if they came after all others. `time` is any
     /// time in the same windows. Returns the number of bytes allocated.
-    pub(super) fn merge_interval(&mut self, time: i64, state: &IntervalState, (first, last): (usize, usize)) -> usize {
+    pub(super) fn merge_interval(&mut self, time: i64, state: IntervalState, (first, last): (usize, usize)) -> usize {
         match (self, state) {
             (SampleAccumulator::Whole { counts, sums }, IntervalState::Whole { rows, sum }) => {
                 counts[first] += rows;
@@ -128,32 +132,43 @@ impl SampleAccumulator {
                 }
             }
             (SampleAccumulator::Sums(sums), IntervalState::Sum(other)) => {
-                sums[first..=last].iter_mut().for_each(|sum| merge_sums(sum, *other));
+                sums[first..=last].iter_mut().for_each(|sum| merge_sums(sum, other));
             }
             (SampleAccumulator::Means(means), IntervalState::Mean(other)) => {
-                means[first..=last].iter_mut().for_each(|mean| mean.merge(*other));
+                means[first..=last].iter_mut().for_each(|mean| mean.merge(other));
             }
             (SampleAccumulator::Extremes { max, best }, IntervalState::Extreme { best: other, .. }) => {
-                best[first..=last].iter_mut().for_each(|best| *best = pick_extreme(*max, *best, *other));
+                best[first..=last].iter_mut().for_each(|best| *best = pick_extreme(*max, *best, other));
             }
             (SampleAccumulator::Edges { latest, edge }, IntervalState::Edge { edge: other, .. }) => {
-                edge[first..=last].iter_mut().for_each(|edge| *edge = pick_edge(*latest, *edge, *other));
+                edge[first..=last].iter_mut().for_each(|edge| *edge = pick_edge(*latest, *edge, other));
             }
             (SampleAccumulator::Deviations(all), IntervalState::Deviation(other)) => {
-                all[first..=last].iter_mut().for_each(|deviation| deviation.merge(*other));
+                all[first..=last].iter_mut().for_each(|deviation| deviation.merge(other));
             }
-            (SampleAccumulator::Samples(samples), IntervalState::Values(values)) => {
-                let before = samples.capacity();
-                samples.extend(values.iter().map(|value| (time, *value)));
-                return 16 * (samples.capacity() - before);
+            (SampleAccumulator::Samples(list), IntervalState::Values(values)) => {
+                return list.add_samples(values.into_iter().map(|value| (time, value)));
+            }
+            (SampleAccumulator::Samples(list), IntervalState::Blocks(blocks)) => {
+                return list.add_blocks(blocks.into_iter().map(|block| (time, block)));
             }
             _ => debug_assert!(false, "the state is of another aggregation"),
         }
         0
     }
 
+    /// Removes the packed values, which are sent to another member separately. They come from partial results, and only
+    /// members that can read them ask for these.
+    pub(super) fn split_off_blocks(&mut self) -> Option<SampleAccumulator> {
+        let SampleAccumulator::Samples(list) = self else { return None };
+        Some(list.take_blocks()).filter(|blocks| !blocks.is_empty()).map(SampleAccumulator::Blocks)
+    }
+
     /// Returns whether an accumulator from another process belongs to this aggregation and number of steps.
     pub(super) fn is_compatible(&self, aggregation: &RangeAggregation, steps: usize) -> bool {
+        if let SampleAccumulator::Blocks(_) = self {
+            return aggregation.op == RangeOp::Quantile;
+        }
         let like = SampleAccumulator::new(aggregation, steps);
         let samples = matches!(self, SampleAccumulator::Samples(_));
         let extremes = |of: &SampleAccumulator| matches!(of, SampleAccumulator::Extremes { max: true, .. });
@@ -193,11 +208,8 @@ impl SampleAccumulator {
             (SampleAccumulator::Deviations(all), SampleAccumulator::Deviations(others)) => {
                 each(all, others, RunningVariance::merge)
             }
-            (SampleAccumulator::Samples(samples), SampleAccumulator::Samples(mut others)) => {
-                let before = samples.capacity();
-                samples.append(&mut others);
-                return 16 * (samples.capacity() - before);
-            }
+            (SampleAccumulator::Samples(list), SampleAccumulator::Samples(other)) => return list.merge(other),
+            (SampleAccumulator::Samples(list), SampleAccumulator::Blocks(blocks)) => return list.add_blocks(blocks),
             _ => debug_assert!(false, "accumulators of two kinds"),
         }
         0
@@ -243,43 +255,8 @@ impl SampleAccumulator {
                 let number = |d: &RunningVariance| if root { d.variance().sqrt() } else { d.variance() };
                 set_steps(column, deviations.iter().map(|d| (d.count() > 0.0).then(|| number(d))));
             }
-            SampleAccumulator::Samples(samples)
-                if aggregation.op == RangeOp::Quantile && (grid.steps == 1 || aggregation.range <= grid.step) =>
-            {
-                // Each sample is in one window, so the samples need not be sorted.
-                let (mut windows, mut each) = (StepWindows::new(aggregation, grid), vec![Vec::new(); grid.steps]);
-                for (time, value) in samples {
-                    if let Some((step, _)) = windows.steps_of(time) {
-                        each[step].push(value);
-                    }
-                }
-                let number = |mut values: Vec<f64>| {
-                    (!values.is_empty()).then(|| quantile(aggregation.param.unwrap_or(0.0), &mut values))
-                };
-                set_steps(column, each.into_iter().map(number));
-            }
-            SampleAccumulator::Samples(mut samples) => {
-                budget.sort_by(&mut samples, |a, b| a.0.cmp(&b.0))?;
-                for step in 0..grid.steps {
-                    budget.check_cancelled()?;
-                    let end = grid.time(step).saturating_sub(aggregation.offset);
-                    let start = end.saturating_sub(aggregation.range);
-                    let from = samples.partition_point(|(time, _)| *time <= start);
-                    let to = samples.partition_point(|(time, _)| *time <= end);
-                    let window = &samples[from..to];
-                    let number = match aggregation.op {
-                        RangeOp::Quantile if !window.is_empty() => {
-                            let mut values: Vec<f64> = window.iter().map(|(_, value)| *value).collect();
-                            Some(quantile(aggregation.param.unwrap_or(0.0), &mut values))
-                        }
-                        RangeOp::RateCounter => counter_rate(window, start, end),
-                        _ => None,
-                    };
-                    if let Some(number) = number {
-                        column.set(step, number);
-                    }
-                }
-            }
+            SampleAccumulator::Samples(list) => list.finish(aggregation, grid, column, budget)?,
+            SampleAccumulator::Blocks(_) => debug_assert!(false, "a message is finished"),
         }
         budget.check_cancelled()
     }
@@ -288,13 +265,24 @@ impl SampleAccumulator {
 /// The samples of one series within one interval of a partial result.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) enum IntervalState {
-    Whole { rows: i64, sum: i64 },
+    Whole {
+        rows: i64,
+        sum: i64,
+    },
     Sum(Option<KahanSum>),
     Mean(RunningMean),
-    Extreme { max: bool, best: Option<f64> },
-    Edge { latest: bool, edge: Option<(i64, f64)> },
+    Extreme {
+        max: bool,
+        best: Option<f64>,
+    },
+    Edge {
+        latest: bool,
+        edge: Option<(i64, f64)>,
+    },
     Deviation(RunningVariance),
     Values(Vec<f64>),
+    /// Values after [`IntervalState::pack`].
+    Blocks(Vec<ValueBlock>),
 }
 
 impl IntervalState {
@@ -308,7 +296,7 @@ impl IntervalState {
             SampleAccumulator::Edges { latest, .. } => IntervalState::Edge { latest, edge: None },
             SampleAccumulator::Deviations(_) => IntervalState::Deviation(RunningVariance::default()),
             SampleAccumulator::Samples(_) if aggregation.op == RangeOp::Quantile => IntervalState::Values(Vec::new()),
-            SampleAccumulator::Samples(_) => return None,
+            SampleAccumulator::Samples(_) | SampleAccumulator::Blocks(_) => return None,
         })
     }
 
@@ -331,8 +319,18 @@ impl IntervalState {
                 values.push(value);
                 return 8 * (values.capacity() - before);
             }
+            IntervalState::Blocks(_) => debug_assert!(false, "a sample is added to packed values"),
         }
         0
+    }
+
+    /// Makes the state smaller and quicker to merge. No sample may be added afterwards.
+    pub(super) fn pack(&mut self) {
+        if let IntervalState::Values(values) = self
+            && values.len() >= MIN_PACKED_VALUES
+        {
+            *self = IntervalState::Blocks(ValueBlock::pack_all(values));
+        }
     }
 
     /// Adds rows. Only for aggregations that count rows.
@@ -377,33 +375,4 @@ fn set_steps(column: &mut SeriesColumn, numbers: impl IntoIterator<Item = Option
             column.set(step, number);
         }
     }
-}
-
-/// Returns the increase per second of a counter that may reset to 0, extrapolated to the ends of the window as
-/// Prometheus' `rate` does. Returns 0 for a single sample.
-fn counter_rate(window: &[(i64, f64)], start: i64, end: i64) -> Option<f64> {
-    let (first, last) = (window.first()?, window.last()?);
-    if first.0 == last.0 {
-        return Some(0.0);
-    }
-    let mut increase = last.1 - first.1;
-    for pair in window.windows(2) {
-        if pair[1].1 < pair[0].1 {
-            increase += pair[0].1;
-        }
-    }
-    let seconds = |from: i64, to: i64| to.saturating_sub(from) as f64 / 1e9;
-    let (mut before, mut after) = (seconds(start, first.0), seconds(last.0, end));
-    let sampled = seconds(first.0, last.0);
-    let average = sampled / (window.len() - 1) as f64;
-    if before >= average * 1.1 {
-        before = average / 2.0;
-    }
-    if increase > 0.0 && first.1 >= 0.0 {
-        before = before.min(sampled * (first.1 / increase));
-    }
-    if after >= average * 1.1 {
-        after = average / 2.0;
-    }
-    Some(increase * ((sampled + before + after) / sampled) / seconds(start, end))
 }

@@ -199,7 +199,8 @@ impl SampleCollector<'_> {
             PartialEvent::Reuse { partial, within } => return self.merge_partial(plan, partial, within, set),
             PartialEvent::Begin => set.recorder = Some(PartialRecorder::new(plan)),
             PartialEvent::End(partial) => {
-                let recorder = set.recorder.take().ok_or_else(|| invalid_partial("it has not begun"))?;
+                let mut recorder = set.recorder.take().ok_or_else(|| invalid_partial("it has not begun"))?;
+                recorder.cells.iter_mut().for_each(|cell| cell.state.pack());
                 *partial = recorder.is_complete.then(|| recorder.encode(plan, set).ok()).flatten();
                 self.merge_recorded(plan, recorder, set)?;
             }
@@ -229,7 +230,7 @@ impl SampleCollector<'_> {
         self.budget.release(recorder.charged);
         let mut windows = self.windows;
         for RecordedCell { series, interval, state } in recorder.cells {
-            self.merge_cell(series, plan.end_of(plan.first_interval + interval as i64), &state, &mut windows, set)?;
+            self.merge_cell(series, plan.end_of(plan.first_interval + interval as i64), state, &mut windows, set)?;
         }
         Ok(())
     }
@@ -261,7 +262,7 @@ impl SampleCollector<'_> {
                 }
                 None => return Err(invalid_partial("unknown series")),
             };
-            self.merge_cell(series, end, &cell.state, &mut windows, set)?;
+            self.merge_cell(series, end, cell.state, &mut windows, set)?;
         }
         Ok(())
     }
@@ -271,7 +272,7 @@ impl SampleCollector<'_> {
         &self,
         series: usize,
         end: i64,
-        state: &IntervalState,
+        state: IntervalState,
         windows: &mut StepWindows,
         set: &mut SeriesSet,
     ) -> Result<(), LogqlError> {

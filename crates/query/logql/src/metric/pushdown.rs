@@ -93,8 +93,10 @@ pub fn evaluate_task(
     let evaluation = MetricEvaluation { source, grid, options: &options, budget: &budget };
     let set = evaluation.collect_series(&RangeSampler::new(&aggregation, pushed.as_ref(), now)?)?;
     let mut part = Vec::new();
-    for series in set.series {
-        part = postcard::to_extend(&series, part).map_err(invalid_message)?;
+    for (labels, mut accumulator) in set.series {
+        for piece in [accumulator.split_off_blocks(), Some(accumulator)].into_iter().flatten() {
+            part = postcard::to_extend(&(&labels, piece), part).map_err(invalid_message)?;
+        }
         if part.len() >= MESSAGE_BYTES {
             emit(std::mem::take(&mut part))?;
         }
