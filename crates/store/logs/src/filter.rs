@@ -11,6 +11,8 @@
 
 use crate::column::form::parse_uuid;
 use hashbrown::HashSet;
+use std::convert::Infallible;
+use std::ops::Range;
 use xorf::{BinaryFuse8, DmaSerializable};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -137,23 +139,30 @@ impl FilterProbes {
         self.words.is_empty() && self.ids.is_empty()
     }
 
-    /// Looks up all words and ids. A damaged or missing filter contains everything.
+    /// Looks up all words and ids. A malformed or missing filter contains everything.
     pub fn look_up(&self, filter: &[u8]) -> FilterVerdict {
-        let Some(filter) = FuseFilter::new(filter) else { return FilterVerdict::Possible };
-        if !self.words.iter().all(|word| filter.may_contain(*word)) {
-            return FilterVerdict::Absent;
+        let Some(layout) = FilterLayout::new(filter) else { return FilterVerdict::Possible };
+        let Ok(verdict) = self.look_up_with(|key| Ok::<_, Infallible>(layout.probe(key).matches(filter, 0)));
+        verdict
+    }
+
+    /// Like `look_up`, with a function that tells whether the filter may contain a key.
+    pub fn look_up_with<E>(&self, mut may_contain: impl FnMut(u64) -> Result<bool, E>) -> Result<FilterVerdict, E> {
+        let mut may_contain_all = |keys: &[u64]| keys.iter().try_fold(true, |all, key| Ok(all && may_contain(*key)?));
+        if !may_contain_all(&self.words)? {
+            return Ok(FilterVerdict::Absent);
         }
         let mut verdict = FilterVerdict::Possible;
         for id in &self.ids {
-            if text_id_keys(*id).iter().all(|key| filter.may_contain(*key)) {
+            if may_contain_all(&text_id_keys(*id))? {
                 continue;
             }
-            if !filter.may_contain(hash_id(*id)) {
-                return FilterVerdict::Absent;
+            if !may_contain_all(&[hash_id(*id)])? {
+                return Ok(FilterVerdict::Absent);
             }
             verdict = FilterVerdict::OnlyInPool(*id);
         }
-        verdict
+        Ok(verdict)
     }
 }
 
@@ -183,41 +192,57 @@ pub fn build_filter(keys: &mut FilterKeys) -> Option<Vec<u8>> {
     Some(out)
 }
 
-struct FuseFilter<'a> {
+/// What the descriptor at the start of a filter says.
+#[derive(Debug)]
+pub struct FilterLayout {
     seed: u64,
     segment_length: u32,
     mask: u32,
     segment_count_length: u32,
-    fingerprints: &'a [u8],
 }
 
-impl<'a> FuseFilter<'a> {
-    fn new(data: &'a [u8]) -> Option<FuseFilter<'a>> {
-        let (head, fingerprints) = data.split_at_checked(DESCRIPTOR_BYTES)?;
+/// The bytes of a filter that decide about a key. They are in adjacent segments.
+pub struct KeyProbe {
+    offsets: [usize; 3],
+    fingerprint: u8,
+}
+
+impl FilterLayout {
+    pub fn new(filter: &[u8]) -> Option<FilterLayout> {
+        let head = filter.get(..DESCRIPTOR_BYTES)?;
         let word = |at: usize| head.get(at..at + 4)?.first_chunk().map(|b| u32::from_le_bytes(*b));
-        Some(FuseFilter {
+        Some(FilterLayout {
             seed: u64::from_le_bytes(*head.first_chunk()?),
             segment_length: word(8)?,
             mask: word(12)?,
             segment_count_length: word(16)?,
-            fingerprints,
         })
     }
 
     /// As in "Binary Fuse Filters" by Graf and Lemire, with the mixing function of the `xorf` crate.
-    fn may_contain(&self, key: u64) -> bool {
+    pub fn probe(&self, key: u64) -> KeyProbe {
         let hash = mix_hash(key.wrapping_add(self.seed));
         let first = ((u128::from(hash) * u128::from(self.segment_count_length)) >> 64) as u32;
         let second = first.wrapping_add(self.segment_length) ^ ((hash >> 18) as u32 & self.mask);
         let third = first.wrapping_add(self.segment_length.wrapping_mul(2)) ^ (hash as u32 & self.mask);
-        let mut fingerprint = (hash ^ hash >> 32) as u8;
-        for position in [first, second, third] {
-            match self.fingerprints.get(position as usize) {
-                Some(byte) => fingerprint ^= byte,
-                None => return true,
-            }
+        KeyProbe {
+            offsets: [first, second, third].map(|position| DESCRIPTOR_BYTES + position as usize),
+            fingerprint: (hash ^ hash >> 32) as u8,
         }
-        fingerprint == 0
+    }
+}
+
+impl KeyProbe {
+    /// The range of the filter that has these bytes.
+    pub fn range(&self) -> Range<usize> {
+        let [first, second, third] = self.offsets;
+        first.min(second).min(third)..first.max(second).max(third) + 1
+    }
+
+    /// Whether the filter may contain the key. `bytes` are a piece of it from `start` on; true if they are too few.
+    pub fn matches(&self, bytes: &[u8], start: usize) -> bool {
+        let add = |sum: u8, offset: &usize| Some(sum ^ bytes.get(offset.checked_sub(start)?)?);
+        self.offsets.iter().try_fold(self.fingerprint, add).is_none_or(|sum| sum == 0)
     }
 }
 

@@ -32,7 +32,7 @@ pub use error::LogStoreError;
 pub use frozen::{FrozenLogs, LogPartIter};
 pub use head::{LogHead, LogHeadCounts, LogHeadStats, PartTask, StoredPayload, stream_key};
 pub use merge::{LogMerge, LogPageFilter};
-pub use reader::{GroupTimes, LayoutCache, LogPageIter, LogPartReader, RowPart, StreamRun, VisitedRows};
+pub use reader::{GroupTimes, LayoutCache, LogPageIter, LogPartReader, RowPart, StreamRun, StreamSpan, VisitedRows};
 pub use selection::LineSelection;
 pub use settings::LogStoreSettings;
 pub use summary_section::SummarySectionBuilder;

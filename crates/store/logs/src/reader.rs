@@ -2,6 +2,7 @@
 
 mod column;
 mod column_values;
+mod filter_lookup;
 mod layout_cache;
 mod lines;
 mod pages;
@@ -22,6 +23,7 @@ use crate::row_counts::{self, CountInterval};
 use crate::selection::{LineSelection, RowQuota};
 use block::PartSections;
 use bytes::Bytes;
+use filter_lookup::KnownFilters;
 pub use layout_cache::LayoutCache;
 use layout_cache::PartLayouts;
 use model::{LabelSets, Labels, Matcher, PackedLabels, TimeCutoff, TimeRange};
@@ -29,7 +31,7 @@ use pages::RoundedTimes;
 pub use pages::{LogPageIter, VisitedRows};
 use row_group::{RowGroupLayout, RowGroupReader};
 pub use row_part::RowPart;
-pub use runs::{GroupTimes, StreamRun};
+pub use runs::{GroupTimes, StreamRun, StreamSpan};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -37,6 +39,7 @@ use std::sync::Arc;
 #[derive(Clone)]
 pub struct LogPartReader(Arc<LogPartState>);
 
+#[derive(Clone)]
 struct LogPartState {
     sections: Arc<dyn PartSections>,
     index: Arc<LogPartIndex>,
@@ -44,6 +47,7 @@ struct LogPartState {
     base: PerSection<u64>,
     /// Cache of the layouts of opened row groups.
     layouts: Option<PartLayouts>,
+    filters: Arc<KnownFilters>,
 }
 
 impl LogPartReader {
@@ -54,31 +58,20 @@ impl LogPartReader {
     pub fn open(sections: Arc<dyn PartSections>) -> Result<LogPartReader, LogStoreError> {
         let len = sections.len(INDEX_SECTION).ok_or(LogStoreError::Corrupt { why: "the part has no index" })?;
         let index = LogPartIndex::decode(&sections.read(INDEX_SECTION, 0..len)?)?;
-        Ok(LogPartReader(Arc::new(LogPartState {
-            sections,
-            index: Arc::new(index),
-            base: PerSection::default(),
-            layouts: None,
-        })))
+        Ok(LogPartReader::from_index(index, sections, PerSection::default()))
     }
 
     /// Uses a shared cache for the layouts of row groups.
     pub fn with_layout_cache(self, cache: &Arc<LayoutCache>) -> LogPartReader {
-        let LogPartState { sections, index, base, .. } = &*self.0;
-        let cache = Some(PartLayouts::new(cache));
-        LogPartReader(Arc::new(LogPartState {
-            sections: sections.clone(),
-            index: index.clone(),
-            base: *base,
-            layouts: cache,
-        }))
+        LogPartReader(Arc::new(LogPartState { layouts: Some(PartLayouts::new(cache)), ..LogPartState::clone(&self.0) }))
     }
 
     /// Returns a reader of the same part that reads through other sections.
     pub fn with_sections(&self, wrap: impl FnOnce(Arc<dyn PartSections>) -> Arc<dyn PartSections>) -> LogPartReader {
-        let LogPartState { sections, index, base, layouts } = &*self.0;
-        let (index, layouts) = (index.clone(), layouts.clone());
-        LogPartReader(Arc::new(LogPartState { sections: wrap(sections.clone()), index, base: *base, layouts }))
+        LogPartReader(Arc::new(LogPartState {
+            sections: wrap(self.0.sections.clone()),
+            ..LogPartState::clone(&self.0)
+        }))
     }
 
     pub(crate) fn from_index(
@@ -86,12 +79,13 @@ impl LogPartReader {
         sections: Arc<dyn PartSections>,
         base: PerSection<u64>,
     ) -> LogPartReader {
-        LogPartReader(Arc::new(LogPartState { sections, index: Arc::new(index), base, layouts: None }))
+        let filters = Arc::new(KnownFilters::new(index.groups.len()));
+        LogPartReader(Arc::new(LogPartState { sections, index: Arc::new(index), base, layouts: None, filters }))
     }
 
     /// Approximate memory use in bytes.
     pub fn memory_bytes(&self) -> usize {
-        self.0.index.memory_bytes()
+        self.0.index.memory_bytes() + KnownFilters::max_memory_bytes(&self.0.index.groups)
     }
 
     /// All label sets, sorted.
@@ -126,8 +120,8 @@ impl LogPartReader {
 
     /// Returns the times of all rows of the `wanted` streams in a row group. Empty if the row group does not exist.
     pub fn stream_times(&self, wanted: &[bool], group: usize) -> TimeRange {
-        let runs = self.0.index.groups.get(group).into_iter().flat_map(|group| &group.runs);
-        runs.filter(|run| wanted[run.stream as usize]).fold(TimeRange::EMPTY, |all, run| all.union(run.times))
+        let runs = self.0.index.groups.get(group).map_or(&[][..], |group| &group.runs);
+        runs.iter().filter(|run| wanted[run.stream as usize]).fold(TimeRange::EMPTY, |all, run| all.union(run.times))
     }
 
     /// Estimates from the index how many rows of the `wanted` streams each row group has within a range.

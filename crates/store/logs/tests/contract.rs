@@ -1,5 +1,7 @@
 //! Rows that are added to a head come back unchanged, from the head and from the encoded part.
 
+#[path = "contract/filters.rs"]
+mod filters;
 #[path = "contract/head_parts.rs"]
 mod head_parts;
 

@@ -431,7 +431,7 @@ impl LogPageIter {
             let Some(mut next) = self.planned_groups.pop_front() else { return Ok(None) };
             if !self.is_all_wanted() {
                 // Rows that were found since it was planned may have made some of its runs unnecessary.
-                next.parts = self.needed_runs(&self.reader.0.index.groups[next.group]);
+                next.parts = self.needed_runs(&self.reader.0.index.groups[next.group]).collect();
             }
             if !next.parts.is_empty() {
                 return Ok(Some(next));
@@ -440,19 +440,16 @@ impl LogPageIter {
     }
 
     /// Returns the stream number and row range of each run whose rows may be needed.
-    fn needed_runs(&self, group: &RowGroupEntry) -> Vec<(u32, Range<u32>)> {
+    fn needed_runs(&self, group: &RowGroupEntry) -> impl Iterator<Item = (u32, Range<u32>)> {
         let range = self.useful_range();
-        let mut parts = Vec::new();
         let mut start = 0u32;
-        for run in &group.runs {
-            let end = start + run.rows;
+        group.runs.iter().filter_map(move |run| {
+            let rows = start..start + run.rows;
+            start = rows.end;
             let is_selected = self.wanted[run.stream as usize] && run.times.overlaps(range);
-            if is_selected && self.quota.as_ref().is_none_or(|quota| quota.may_need(run.times)) {
-                parts.push((run.stream, start..end));
-            }
-            start = end;
-        }
-        parts
+            let is_needed = is_selected && self.quota.as_ref().is_none_or(|quota| quota.may_need(run.times));
+            is_needed.then_some((run.stream, rows))
+        })
     }
 
     /// Splits off the pages of the next row group, so that another thread can read them. They share the cutoff, but
@@ -533,19 +530,23 @@ impl LogPageIter {
         {
             let group = &inner.index.groups[number];
             self.next += 1;
-            let parts = self.needed_runs(group);
-            if parts.is_empty() {
+            if self.needed_runs(group).next().is_none() {
                 continue;
             }
             let mut pool_id = None;
             if !self.probes.is_empty() {
-                match self.probes.look_up(&inner.read_filter(group.filter.clone())?) {
+                match inner.look_up_in_filter(number, &self.probes)? {
                     FilterVerdict::Absent => continue,
                     FilterVerdict::OnlyInPool(found) => pool_id = Some(found),
                     FilterVerdict::Possible => {}
                 }
             }
-            let (first, last) = (parts[0].1.start, parts[parts.len() - 1].1.end);
+            // Another thread may have moved the cutoff meanwhile.
+            let parts: Vec<_> = self.needed_runs(group).collect();
+            let Some((first, last)) = parts.first().zip(parts.last()).map(|(first, last)| (first.1.start, last.1.end))
+            else {
+                continue;
+            };
             let max_rows = PREFETCHED_PAGES * inner.index.page_rows;
             let rows = match self.is_backward() {
                 _ if is_all_wanted => first..last,

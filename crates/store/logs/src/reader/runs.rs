@@ -24,6 +24,14 @@ pub struct StreamRun {
     rows: Range<u32>,
 }
 
+/// The runs of one stream in several row groups.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StreamSpan {
+    pub times: TimeRange,
+    /// Whether each run begins after the earlier ones have ended.
+    pub is_ordered: bool,
+}
+
 /// Reads some of the times of a row group.
 pub struct GroupTimes {
     inner: Arc<LogPartState>,
@@ -56,9 +64,44 @@ impl LogPartReader {
         })
     }
 
-    /// Returns the [`stream_key`] of a run's labels.
-    pub fn stream_key(&self, run: &StreamRun) -> u64 {
-        self.0.index.streams.get(run.stream as usize).map_or(0, stream_key)
+    /// Summarizes what `runs` returns for each stream that has some, by its number.
+    pub fn stream_spans(&self, wanted: &[bool], range: TimeRange, groups: Range<usize>) -> Vec<(u32, StreamSpan)> {
+        let mut spans: Vec<(u32, StreamSpan)> = Vec::new();
+        let mut positions = vec![u32::MAX; wanted.len()];
+        for group in self.0.index.groups.iter().skip(groups.start).take(groups.len()) {
+            for run in group.runs.iter().filter(|run| wanted[run.stream as usize] && run.times.overlaps(range)) {
+                let position = &mut positions[run.stream as usize];
+                if let Some((_, span)) = spans.get_mut(*position as usize) {
+                    span.is_ordered &= span.times.max < run.times.min;
+                    span.times = span.times.union(run.times);
+                } else {
+                    *position = spans.len() as u32;
+                    spans.push((run.stream, StreamSpan { times: run.times, is_ordered: true }));
+                }
+            }
+        }
+        spans
+    }
+
+    /// Like `runs`, for one stream.
+    pub fn runs_of_stream(
+        &self,
+        stream: u32,
+        range: TimeRange,
+        groups: Range<usize>,
+    ) -> impl Iterator<Item = StreamRun> {
+        let numbered = self.0.index.groups.iter().enumerate().skip(groups.start).take(groups.len());
+        numbered.filter_map(move |(group, meta)| {
+            let position = meta.runs.binary_search_by_key(&stream, |run| run.stream).ok()?;
+            let run = Some(&meta.runs[position]).filter(|run| run.times.overlaps(range))?;
+            let start: u32 = meta.runs[..position].iter().map(|run| run.rows).sum();
+            Some(StreamRun { group, times: run.times, stream, rows: start..start + run.rows })
+        })
+    }
+
+    /// Returns the [`stream_key`] of a stream's labels.
+    pub fn stream_key(&self, stream: u32) -> u64 {
+        self.0.index.streams.get(stream as usize).map_or(0, stream_key)
     }
 
     /// Returns the lines of a run within a time range.
