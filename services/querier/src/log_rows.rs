@@ -6,4 +6,5 @@ pub mod log_source;
 pub mod ordered_pages;
 pub mod partial_cache;
 pub mod row_group_ranges;
+mod stream_index;
 pub mod summaries;

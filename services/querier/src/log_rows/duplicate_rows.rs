@@ -3,16 +3,19 @@
 //!
 //! A row group has no duplicates, and neither has a head. So only streams that have rows in two row groups, or in a row
 //! group and a head, with overlapping times are compared: first their times, then the lines with equal times. Row
-//! groups never change, so pairs without common rows are remembered.
+//! groups never change, so pairs without common rows are remembered. Most streams arrive in order, which their spans in
+//! whole objects show; only the others are indexed by row group.
 
 use crate::error::QueryError;
 use crate::execution::read_budget::{MemoryCharge, ReadBudget};
 use crate::log_rows::row_group_ranges::RowGroupRange;
+use crate::log_rows::stream_index::StreamIndex;
 use crate::object_cache::object_readers::{ObjectReaders, in_object};
 use eval::source::{PageIter, SourceError};
+use hashbrown::HashMap;
 use logs::{GroupTimes, StreamRun};
 use model::{LogPage, TenantId, TimeRange};
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
@@ -28,30 +31,32 @@ pub struct RangeWithDuplicates {
     pub duplicates: Arc<HashSet<RowFingerprint>>,
 }
 
-/// An index of the row groups in which streams have rows.
+/// An index of the objects in which streams have rows.
 pub struct StoredStreams<'s> {
     tenant: TenantId,
     object_readers: &'s ObjectReaders,
     budget: Arc<ReadBudget>,
     row_groups: Vec<RowGroupRange>,
-    runs: Vec<StoredRun>,
-    /// The position of each stream in `last_runs`, by its key.
-    streams: HashMap<u64, usize>,
-    /// The last run of each stream.
-    last_runs: Vec<Option<usize>>,
+    range: TimeRange,
+    spans: StreamIndex<StoredStream>,
+    /// The streams of each range whose runs may overlap others, with their keys.
+    unordered: BTreeMap<usize, HashMap<u32, u64>>,
     /// The newest time of all runs.
     newest: i64,
     group_times: GroupTimesCache,
-    charge: MemoryCharge,
+    _charge: MemoryCharge,
+}
+
+/// A stream by its number in one of the ranges.
+#[derive(Clone, Copy)]
+struct StoredStream {
+    range_index: usize,
+    stream: u32,
 }
 
 struct StoredRun {
     range_index: usize,
     run: StreamRun,
-    /// The previous run of the same stream.
-    previous: Option<usize>,
-    /// The newest time of this and all previous runs of the stream.
-    newest: i64,
 }
 
 /// The times of the row group that was read last, for each side of a comparison.
@@ -71,61 +76,71 @@ impl<'s> StoredStreams<'s> {
         row_groups: Vec<RowGroupRange>,
         range: TimeRange,
     ) -> Result<StoredStreams<'s>, QueryError> {
-        let mut all = StoredStreams {
+        let mut spans = StreamIndex::new();
+        let mut unordered: BTreeMap<usize, HashMap<u32, u64>> = BTreeMap::new();
+        let mut newest = i64::MIN;
+        let mut charge = reading.charge();
+        for (range_index, piece) in row_groups.iter().enumerate() {
+            for (stream, span) in piece.reader.stream_spans(&piece.selected_streams, range, piece.groups()) {
+                let key = piece.reader.stream_key(stream);
+                let own = StoredStream { range_index, stream };
+                let others: Vec<StoredStream> = spans.overlapping(key, span.times).copied().collect();
+                if !span.is_ordered || !others.is_empty() {
+                    for StoredStream { range_index, stream } in others.into_iter().chain([own]) {
+                        unordered.entry(range_index).or_default().insert(stream, key);
+                    }
+                }
+                spans.add(key, span.times, own);
+                newest = newest.max(span.times.max);
+            }
+            charge.resize(spans.memory_bytes())?;
+            reading.check()?;
+        }
+        Ok(StoredStreams {
             tenant: tenant.clone(),
             object_readers,
             budget: reading.clone(),
             row_groups,
-            runs: Vec::new(),
-            streams: HashMap::new(),
-            last_runs: Vec::new(),
-            newest: i64::MIN,
+            range,
+            spans,
+            unordered,
+            newest,
             group_times: GroupTimesCache::default(),
-            charge: reading.charge(),
-        };
-        for (number, piece) in all.row_groups.iter().enumerate() {
-            all.charge.resize(all.runs.len() * size_of::<StoredRun>())?;
-            // Labels are hashed once for each object, not for each of its row groups.
-            let mut positions = vec![None; piece.selected_streams.len()];
-            for run in piece.reader.runs(&piece.selected_streams, range, piece.groups()) {
-                let stream = *positions[run.stream as usize].get_or_insert_with(|| {
-                    *all.streams.entry(piece.reader.stream_key(&run)).or_insert_with(|| {
-                        all.last_runs.push(None);
-                        all.last_runs.len() - 1
-                    })
-                });
-                let previous = all.last_runs[stream].replace(all.runs.len());
-                let newest = previous.map_or(i64::MIN, |before: usize| all.runs[before].newest).max(run.times.max);
-                all.newest = all.newest.max(newest);
-                all.runs.push(StoredRun { range_index: number, run, previous, newest });
-            }
-        }
-        Ok(all)
+            _charge: charge,
+        })
     }
 
-    /// Returns the runs of a stream that overlap some times, from the run `last` backwards.
-    fn overlapping_runs(&self, last: Option<usize>, times: TimeRange) -> impl Iterator<Item = usize> {
-        let earlier = std::iter::successors(last, move |at| self.runs[*at].previous);
-        let earlier = earlier.take_while(move |at| self.runs[*at].newest >= times.min);
-        earlier.filter(move |at| self.runs[*at].run.times.overlaps(times))
-    }
-
-    /// Separates row groups that have duplicates of rows in other row groups from those that have none.
-    pub fn split_duplicates(&mut self) -> Result<(Vec<RowGroupRange>, Vec<RangeWithDuplicates>), QueryError> {
+    /// Returns the rows that an earlier row group has too, by range and row group.
+    fn find_duplicates(&mut self) -> Result<BTreeMap<(usize, usize), HashSet<RowFingerprint>>, QueryError> {
         let mut repeats: BTreeMap<(usize, usize), HashSet<RowFingerprint>> = BTreeMap::new();
-        for at in 0..self.runs.len() {
-            let times = self.runs[at].run.times;
-            let earlier: Vec<usize> = self.overlapping_runs(self.runs[at].previous, times).collect();
-            for other in earlier {
-                self.budget.check()?;
-                let found = self.common_rows(at, other)?;
-                if !found.is_empty() {
-                    let StoredRun { range_index, run, .. } = &self.runs[at];
-                    repeats.entry((*range_index, run.group)).or_default().extend(found);
+        let mut runs = StreamIndex::new();
+        let mut charge = self.budget.charge();
+        for (range_index, keys) in std::mem::take(&mut self.unordered) {
+            let piece = self.row_groups[range_index].clone();
+            let mut wanted = vec![false; piece.selected_streams.len()];
+            keys.keys().for_each(|stream| wanted[*stream as usize] = true);
+            for run in piece.reader.runs(&wanted, self.range, piece.groups()) {
+                let key = keys[&run.stream];
+                let own = StoredRun { range_index, run };
+                for other in runs.overlapping(key, own.run.times) {
+                    self.budget.check()?;
+                    let found = self.common_rows(&own, other)?;
+                    if !found.is_empty() {
+                        repeats.entry((range_index, own.run.group)).or_default().extend(found);
+                    }
                 }
+                runs.add(key, own.run.times, own);
             }
+            charge.resize(runs.memory_bytes())?;
         }
-        let (mut clean, mut others) = (Vec::with_capacity(self.row_groups.len()), Vec::new());
+        Ok(repeats)
+    }
+
+    /// Separates row groups that have duplicates of rows in other row groups from those that have none. Call it once.
+    pub fn split_duplicates(&mut self) -> Result<(Vec<RowGroupRange>, Vec<RangeWithDuplicates>), QueryError> {
+        let repeats = self.find_duplicates()?;
+        let mut clean = Vec::with_capacity(self.row_groups.len());
+        let mut others = Vec::new();
         for (number, piece) in self.row_groups.iter().enumerate() {
             let mut from = piece.groups().start;
             for ((_, group), rows) in repeats.range((number, 0)..(number + 1, 0)) {
@@ -142,22 +157,22 @@ impl<'s> StoredStreams<'s> {
     }
 
     /// Returns the rows that two runs of a stream have in common.
-    fn common_rows(&mut self, at: usize, other: usize) -> Result<HashSet<RowFingerprint>, QueryError> {
+    fn common_rows(&mut self, one: &StoredRun, other: &StoredRun) -> Result<HashSet<RowFingerprint>, QueryError> {
         let mut key = DefaultHasher::new();
         self.tenant.hash(&mut key);
-        for StoredRun { range_index, run, .. } in [&self.runs[at], &self.runs[other]] {
+        for StoredRun { range_index, run } in [one, other] {
             (&self.row_groups[*range_index].name, run.group, run.stream).hash(&mut key);
         }
         let key = key.finish();
         if self.object_readers.disjoint_runs.get(&key).is_some() {
             return Ok(HashSet::new());
         }
-        let shared = self.runs[at].run.times.intersect(self.runs[other].run.times);
-        let (own, others) = (self.times(0, at, shared)?, self.times(1, other, shared)?);
-        let (times, mut found) = (common_times(&own, &others), HashSet::new());
+        let shared = one.run.times.intersect(other.run.times);
+        let times = common_times(&self.times(0, one, shared)?, &self.times(1, other, shared)?);
+        let mut found = HashSet::new();
         if !times.is_empty() {
             found = self.run_rows(other, &times)?;
-            let own = self.run_rows(at, &times)?;
+            let own = self.run_rows(one, &times)?;
             found.retain(|row| own.contains(row));
         }
         if found.is_empty() {
@@ -167,8 +182,8 @@ impl<'s> StoredStreams<'s> {
     }
 
     /// Returns the times of a run within a range.
-    fn times(&mut self, side: usize, at: usize, range: TimeRange) -> Result<Vec<i64>, QueryError> {
-        let StoredRun { range_index, run, .. } = &self.runs[at];
+    fn times(&mut self, side: usize, stored: &StoredRun, range: TimeRange) -> Result<Vec<i64>, QueryError> {
+        let StoredRun { range_index, run } = stored;
         let RowGroupRange { name, reader, .. } = &self.row_groups[*range_index];
         let opened = &mut self.group_times.0[side];
         let times = match opened {
@@ -181,8 +196,8 @@ impl<'s> StoredStreams<'s> {
     }
 
     /// Returns the rows of a run at some times.
-    fn run_rows(&self, at: usize, times: &[i64]) -> Result<HashSet<RowFingerprint>, QueryError> {
-        let StoredRun { range_index, run, .. } = &self.runs[at];
+    fn run_rows(&self, stored: &StoredRun, times: &[i64]) -> Result<HashSet<RowFingerprint>, QueryError> {
+        let StoredRun { range_index, run } = stored;
         let RowGroupRange { name, reader, .. } = &self.row_groups[*range_index];
         let mut rows = HashSet::new();
         for page in cover_times(times).flat_map(|range| reader.run_pages(run, range)) {
@@ -194,6 +209,18 @@ impl<'s> StoredStreams<'s> {
         Ok(rows)
     }
 
+    /// Returns the runs of a stream that overlap some times.
+    fn overlapping_runs(&self, key: u64, times: TimeRange) -> Vec<StoredRun> {
+        let mut all = Vec::new();
+        for &StoredStream { range_index, stream } in self.spans.overlapping(key, times) {
+            let piece = &self.row_groups[range_index];
+            all.extend(
+                piece.reader.runs_of_stream(stream, times, piece.groups()).map(|run| StoredRun { range_index, run }),
+            );
+        }
+        all
+    }
+
     /// Removes rows from a head's page that objects have too.
     pub fn remove_stored(&mut self, page: LogPage) -> Result<LogPage, QueryError> {
         let oldest = page.times.iter().min().copied().unwrap_or(i64::MAX);
@@ -201,16 +228,14 @@ impl<'s> StoredStreams<'s> {
             return Ok(page);
         }
         let times = TimeRange::new(oldest, page.times.iter().max().copied().unwrap_or(i64::MIN));
-        let last =
-            self.streams.get(&logs::stream_key(page.labels.as_packed())).and_then(|stream| self.last_runs[*stream]);
-        let overlapping: Vec<usize> = self.overlapping_runs(last, times).collect();
-        let (mut own, mut stored) = (page.times.clone(), HashSet::new());
+        let overlapping = self.overlapping_runs(logs::stream_key(page.labels.as_packed()), times);
+        let mut own = page.times.clone();
         own.sort_unstable();
-        for at in overlapping {
-            let shared = times.intersect(self.runs[at].run.times);
-            let times = common_times(&own, &self.times(0, at, shared)?);
+        let mut stored = HashSet::new();
+        for other in &overlapping {
+            let times = common_times(&own, &self.times(0, other, times.intersect(other.run.times))?);
             if !times.is_empty() {
-                stored.extend(self.run_rows(at, &times)?);
+                stored.extend(self.run_rows(other, &times)?);
             }
         }
         Ok(remove_rows(page, &stored))

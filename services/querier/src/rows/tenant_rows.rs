@@ -91,7 +91,7 @@ impl RowSnapshot {
 /// The values of a label without duplicates.
 struct LabelValues<'r> {
     label: &'r str,
-    values: HashSet<Box<str>>,
+    values: hashbrown::HashSet<Box<str>>,
     budget: &'r ReadBudget,
 }
 
@@ -333,7 +333,7 @@ impl TenantRows {
         let range = self.retention.clip(signal, range);
         let query = self.head_query(What::Values, matchers, range);
         let mut snapshot = self.snapshot(&HeadQuery { signal, argument: name.as_bytes(), ..query })?;
-        let mut values = LabelValues { label: name, values: HashSet::new(), budget: &self.budget };
+        let mut values = LabelValues { label: name, values: hashbrown::HashSet::new(), budget: &self.budget };
         let mut answers: HashSet<ShardId> = HashSet::new();
         let asked: HashSet<ShardId> = snapshot.heads.heads.iter().map(|head| head.shard).collect();
         while let Some((shard, reply)) = snapshot.heads.next_with_shard() {
