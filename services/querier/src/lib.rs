@@ -12,9 +12,11 @@
 //!   `log_rows` reads lines, newest or oldest first or all of them.
 //! - `pushdown` evaluates parts of a query on shard leaders and on other queriers.
 //! - `object_cache` holds a copy of the catalog, opened objects, and subranges, which queriers share.
+//!   `cache_sweeper` removes replaced objects from all caches.
 //! - `tail` follows new lines.
 
 mod api;
+mod cache_sweeper;
 mod error;
 mod execution;
 mod log_rows;

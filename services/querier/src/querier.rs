@@ -1,5 +1,6 @@
 //! The querier and the components that it consists of.
 
+use crate::cache_sweeper::sweep_caches;
 use crate::error::QueryError;
 use crate::execution::query_log::QueryLog;
 use crate::log_rows::summaries::{SummaryCache, new_summary_cache};
@@ -115,6 +116,7 @@ impl Querier {
             );
             node.spawn("ends of objects", ends);
         }
+        node.spawn("sweeps of caches", sweep_caches(backends.clone(), node.stop_signal()));
         let inner = QuerierState {
             backends,
             limits,

@@ -182,6 +182,14 @@ impl ResultCache {
         self.entries.insert(ResultKey::Partial(key), CachedResult::Partial(Arc::new(partial)));
     }
 
+    /// Drops the partial results of other objects than those for which `keeps` is true.
+    pub fn retain_partials(&self, keeps: impl Fn(&str) -> bool) {
+        self.entries.retain(|key, _| match key {
+            ResultKey::Day(_) => true,
+            ResultKey::Partial(key) => keeps(&key.object),
+        });
+    }
+
     /// Counts row groups for which a query could use a partial result.
     pub fn count_row_groups(&self, row_groups: usize, is_cached: bool) {
         self.row_group_lookups.fetch_add(row_groups as u64, Relaxed);
@@ -196,6 +204,10 @@ impl ResultCache {
     /// Whether days of a query must be evaluated separately, so that each gets its own annotations.
     pub fn is_annotated(&self, query: &Arc<QueryKey>) -> bool {
         self.annotated_queries.get(query).is_some()
+    }
+
+    pub fn bytes(&self) -> u64 {
+        self.entries.weight()
     }
 
     /// Returns the number of lookups and hits.
@@ -231,7 +243,7 @@ impl ResultCache {
             &[],
             self.row_group_hits.load(Relaxed),
         );
-        let bytes = self.entries.weight() as f64;
+        let bytes = self.bytes() as f64;
         out.gauge("ouro_querier_results_bytes", "Bytes of answers in the result cache.", &[], bytes);
         let limit = self.entries.capacity() as f64;
         out.gauge("ouro_querier_results_limit_bytes", "Size limit of the result cache (querier.results).", &[], limit);

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use mesh::ShardDirectory;
 use model::{Reason, ShardId, Signal, TenantId, TimeRange};
 use objects::{ObjectStorageError, ReadCosts};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -114,6 +114,12 @@ impl HeadPartClient {
             listings.insert(key, parts.iter().map(|part| part.name.clone()).collect());
         }
         before
+    }
+
+    /// Returns the names of all parts that leaders listed last.
+    pub fn listed_names(&self) -> HashSet<String> {
+        let listings = self.listings.lock().unwrap_or_else(PoisonError::into_inner);
+        listings.values().flatten().map(HeadPartName::to_string).collect()
     }
 
     /// Reads a range. Every failure is reported as a missing part, so that the query asks the leaders again.

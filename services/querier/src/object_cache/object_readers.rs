@@ -113,6 +113,19 @@ impl ObjectReaders {
         }
     }
 
+    /// Drops the readers and subranges of other objects than those for which `keeps` is true.
+    pub fn retain_objects(&self, keeps: impl Fn(&str) -> bool) {
+        self.directories.retain(|name, _| keeps(name));
+        self.logs.retain(|(name, _), _| keeps(name));
+        self.metrics.retain(|(name, _), _| keeps(name));
+        self.subranges.retain_objects(keeps);
+    }
+
+    /// Whether no reader is cached.
+    pub fn is_empty(&self) -> bool {
+        self.directories.is_empty() && self.logs.is_empty() && self.metrics.is_empty()
+    }
+
     /// Whether objects are files on this machine.
     pub fn is_local(&self) -> bool {
         self.subranges.is_local()

@@ -138,6 +138,11 @@ impl SubrangeCache {
         self.state.store.is_local()
     }
 
+    /// Drops from memory the subranges of other objects than those for which `keeps` is true.
+    pub fn retain_objects(&self, keeps: impl Fn(&str) -> bool) {
+        self.state.cache.retain(|key, _| keeps(&key.object));
+    }
+
     /// Returns the subranges of a range of at most [`MAX_CACHED_READ_BYTES`].
     async fn read_subranges(
         &self,

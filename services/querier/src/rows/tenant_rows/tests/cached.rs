@@ -164,6 +164,35 @@ fn peers_cache_their_row_groups_if_the_query_allows_it() {
 }
 
 #[test]
+fn peers_send_the_packed_values_of_quantiles() {
+    let world = flushed_world();
+    let _within = RUNTIME.enter();
+    world.add_queriers(&[true, true]);
+    let text = r#"quantile_over_time(0.9, {app="api"} | json | unwrap size [30s]) by (app)"#;
+    let read = || lines_read(world.tenant_rows(), text, steps_from(110), &caching());
+    assert_eq!([read(), read()], [1_200, 0]);
+    assert!(world.peer_task_counts().0 > 0);
+}
+
+#[test]
+fn caches_forget_only_replaced_objects() {
+    let world = flushed_world();
+    let _within = RUNTIME.enter();
+    let rows = world.tenant_rows();
+    let sweep = || {
+        let catalog = RUNTIME.block_on(rows.backends.catalog.newest()).expect("a catalog");
+        rows.backends.forget_replaced_objects(&catalog);
+        (rows.backends.object_readers.is_empty(), rows.backends.results.as_ref().expect("not off").bytes())
+    };
+    let read = || lines_read(world.tenant_rows(), BY_LEVEL, steps_from(110), &caching());
+    assert_eq!(read(), 1_000);
+    assert!(matches!(sweep(), (false, 1..)));
+    assert_eq!(read(), 0);
+    world.merge_objects(0, 4, u64::MAX);
+    assert_eq!(sweep(), (true, 0));
+}
+
+#[test]
 fn no_store_skips_the_cache() {
     let world = flushed_world();
     let _within = RUNTIME.enter();
