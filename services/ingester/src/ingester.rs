@@ -362,6 +362,7 @@ impl Ingester {
             accepts_packed: request.together,
             stored_until: request.folds_after,
             parts,
+            times_only: request.times_only,
         };
         let (inner, reads) = (&self.inner, &self.inner.read_permits);
         let messages = match shard.signal {

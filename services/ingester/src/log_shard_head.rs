@@ -10,6 +10,7 @@ use crate::shard_head::{
 use block::{HeadPart, HeadPartPool, TenantPart};
 use bytes::Bytes;
 use metrics::AdmissionLimits;
+use model::TenantId;
 use std::sync::Arc;
 use stored_logs::summaries::add_summaries;
 use tenancy::LimitTable;
@@ -125,12 +126,17 @@ impl ShardHead for LogShardHead {
     // Lines are scanned, not held.
     const ROWS_LIMIT: &str = "limits.query_bytes";
 
+    fn may_have_tenant(view: &logs::LogHeadView, tenant: &TenantId) -> bool {
+        view.has_tenant(tenant)
+    }
+
     fn split_parts(view: logs::LogHeadView, query: &ShardQuery) -> (Vec<Arc<HeadPart>>, logs::LogHeadView) {
         if query.parts == v1::PartUse::Unspecified {
             return (Vec::new(), view);
         }
+        let selection = logs::LineSelection { needs_lines: !query.times_only, ..line_selection(query) };
         if query.parts == v1::PartUse::Encode
-            && let Err(error) = view.encode_selected(&query.tenant, &line_selection(query))
+            && let Err(error) = view.encode_selected(&query.tenant, &selection)
         {
             tracing::warn!(tenant = %query.tenant, %error, "cannot encode recent lines; queries are slower");
         }

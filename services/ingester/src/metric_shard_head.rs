@@ -12,6 +12,7 @@ use eval::source::SelectHints;
 use metrics::{
     AdmissionLimits, AdmittedSamples, HeadSeriesIter, LabelFilter, SampleRefusal, SeriesPageWriter, SeriesProjection,
 };
+use model::TenantId;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use transport::{rows, v1};
@@ -123,6 +124,10 @@ impl ShardHead for MetricShardHead {
 
     // Samples are held in memory by the querier.
     const ROWS_LIMIT: &str = "limits.query_memory";
+
+    fn may_have_tenant(view: &metrics::MetricHeadView, tenant: &TenantId) -> bool {
+        view.may_have_tenant(tenant)
+    }
 
     fn select(
         view: &metrics::MetricHeadView,

@@ -42,25 +42,24 @@ pub async fn select_from_head<H: ShardHead>(
     let confirmed = shard.group()?.read_index(Instant::now() + CONFIRM_TIMEOUT).await;
     confirmed.map_err(|source| IngesterError::Consensus { shard: shard.id, source })?;
     let (flushed, applied, view) = shard.view()?;
-    let (sender, receiver) = mpsc::channel(MAX_QUEUED_MESSAGES);
     // The reader must know all delete requests up to now.
     let version = flushed.version.max(control.catalog().deletes().changed_version());
     let start = v1::View { flushed: flushed.through, version, applied, parts: Vec::new() };
-    if compute.is_inline() {
+    // A tenant has rows in few shards, and waking a thread costs more than the answers of the others.
+    let is_empty = query.what != v1::What::Tenants && !H::may_have_tenant(&view, &query.tenant);
+    if is_empty && query.what == v1::What::Folded {
+        let replies = [HeadReply::View(start), HeadReply::Folded(v1::Folded::default())];
+        return Ok(queue_all(replies.map(|reply| Ok(v1::SelectReply { reply: Some(reply) })).into()));
+    }
+    if is_empty || compute.is_inline() {
         let mut all = Vec::new();
         send_answer::<H>(start, view, query, &query_resources(|| false, compute), |message| {
             all.push(message);
             true
         });
-        tokio::spawn(async move {
-            for message in all {
-                if sender.send(message).await.is_err() {
-                    return;
-                }
-            }
-        });
-        return Ok(receiver);
+        return Ok(queue_all(all));
     }
+    let (sender, receiver) = mpsc::channel(MAX_QUEUED_MESSAGES);
     let compute = compute.clone();
     tokio::task::spawn_blocking(move || {
         let _permit = permit;
@@ -70,6 +69,15 @@ pub async fn select_from_head<H: ShardHead>(
         send_answer::<H>(start, view, query, &means, |message| sender.blocking_send(message).is_ok());
     });
     Ok(receiver)
+}
+
+fn queue_all(messages: Vec<Result<v1::SelectReply, Status>>) -> SelectMessages {
+    let (sender, receiver) = mpsc::channel(messages.len().max(1));
+    for message in messages {
+        // The channel has room, and its receiver is here.
+        let _ = sender.try_send(message);
+    }
+    receiver
 }
 
 fn query_resources(gone: impl Fn() -> bool + Send + Sync + 'static, compute: &ComputePools) -> QueryResources {

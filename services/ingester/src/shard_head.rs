@@ -53,6 +53,9 @@ pub trait ShardHead: Send + Sync + Sized + 'static {
     /// The name of the setting that limits the bytes of rows in a query's answer.
     const ROWS_LIMIT: &str;
 
+    /// False only if the view has nothing of the tenant. Returns at once.
+    fn may_have_tenant(view: &Self::View, tenant: &TenantId) -> bool;
+
     /// Returns the encoded parts that the querier reads by itself, and a view of the other rows. May block.
     fn split_parts(view: Self::View, _: &ShardQuery) -> (Vec<Arc<HeadPart>>, Self::View) {
         (Vec::new(), view)
@@ -119,6 +122,8 @@ pub struct ShardQuery {
     /// Send lines up to this time as they are instead of evaluating them, because objects may contain them too.
     pub stored_until: Option<i64>,
     pub parts: v1::PartUse,
+    /// The query does not use the text of lines.
+    pub times_only: bool,
 }
 
 /// The resources of a running query.

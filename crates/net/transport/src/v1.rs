@@ -3768,6 +3768,9 @@ pub struct SelectRequest {
     pub folds_after: ::core::option::Option<i64>,
     #[prost(enumeration = "PartUse", tag = "15")]
     pub parts: i32,
+    /// Logs: the query uses only times and labels. This decides whether encoding pays; the answer still has the lines.
+    #[prost(bool, tag = "16")]
+    pub times_only: bool,
 }
 /// A block of one tenant in the memory of a leader. It never changes.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4018,7 +4021,7 @@ pub enum PartUse {
     /// No: the answer has all rows. Leaders of older versions always answer like this.
     Unspecified = 0,
     Existing = 1,
-    /// The query evaluates all selected rows, so the leader first encodes those that are in no part.
+    /// The query evaluates all selected rows, so the leader first encodes those that are in no part, if that pays.
     Encode = 2,
 }
 impl PartUse {

@@ -220,18 +220,12 @@ impl GroupRows {
     }
 }
 
-/// Reads and decompresses the body of a batch.
-pub fn read_batch_body(batch: &IndexedBatch) -> Result<Vec<u8>, LogStoreError> {
-    let payload =
-        batch.payload.read().map_err(|source| LogStoreError::UnreadablePayload { index: batch.index, source })?;
-    inflate_body(batch.index, &payload, batch.body_len)
-}
-
 pub fn inflate_body(index: u64, payload: &[u8], body_len: u32) -> Result<Vec<u8>, LogStoreError> {
     wire::payload::decompress(payload, body_len as usize).map_err(|source| LogStoreError::InvalidBody { index, source })
 }
 
-fn inflate_into(batch: &IndexedBatch, body: &mut [u8]) -> Result<(), LogStoreError> {
+/// Reads the body of a batch into a buffer of its length.
+pub fn inflate_into(batch: &IndexedBatch, body: &mut [u8]) -> Result<(), LogStoreError> {
     let index = batch.index;
     let payload = batch.payload.read().map_err(|source| LogStoreError::UnreadablePayload { index, source })?;
     wire::payload::decompress_into(&payload, body).map_err(|source| LogStoreError::InvalidBody { index, source })

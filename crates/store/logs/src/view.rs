@@ -55,6 +55,10 @@ impl LogHeadView {
         self.generations.iter().flat_map(|generation| generation.tenants()).collect()
     }
 
+    pub fn has_tenant(&self, tenant: &TenantId) -> bool {
+        self.generations.iter().any(|generation| generation.batches(tenant).is_some())
+    }
+
     /// Returns the selected rows of a tenant without duplicates, oldest batches first. Reads only batches that overlap
     /// the time range and have a matching stream.
     pub fn pages(&self, tenant: &TenantId, selection: &LineSelection) -> HeadPages {
@@ -121,6 +125,7 @@ impl LogHeadView {
             ready: VecDeque::new(),
             log_index: after,
             time_bound: 0,
+            buffer: Vec::new(),
         }
     }
 
@@ -197,6 +202,8 @@ pub struct HeadPages {
     ready: VecDeque<LogPage>,
     log_index: u64,
     time_bound: i64,
+    /// For the body of one batch after the other.
+    buffer: Vec<u8>,
 }
 
 /// A batch that is still to be read.
@@ -274,13 +281,16 @@ impl HeadPages {
         wanted: &[bool],
         batch: &IndexedBatch,
     ) -> Result<(), LogStoreError> {
-        let body = group_rows::read_batch_body(batch)?;
-        if !self.finders.iter().all(|finder| finder.find(&body).is_some()) {
+        let len = batch.body_len as usize;
+        self.buffer.resize(self.buffer.len().max(len), 0);
+        group_rows::inflate_into(batch, &mut self.buffer[..len])?;
+        let body = &self.buffer[..len];
+        if !self.finders.iter().all(|finder| finder.find(body).is_some()) {
             return Ok(());
         }
         let error = |source| LogStoreError::InvalidBody { index: batch.index, source };
         let mut positions: HashMap<u32, usize> = HashMap::new();
-        for stream in wire::loki::streams(&body) {
+        for stream in wire::loki::streams(body) {
             let stream = stream.map_err(error)?;
             let Some(id) = streams.find_id(wire::loki::stream_key(stream.labels)) else { continue };
             if !wanted.get(id as usize).copied().unwrap_or(false) {

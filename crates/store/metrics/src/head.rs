@@ -67,6 +67,11 @@ impl MetricHeadState {
         self.registry.read().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Returns `None` instead of waiting.
+    pub fn try_registry(&self) -> Option<RwLockReadGuard<'_, SeriesRegistry>> {
+        self.registry.try_read().ok()
+    }
+
     fn registry_mut(&self) -> RwLockWriteGuard<'_, SeriesRegistry> {
         self.registry.write().unwrap_or_else(PoisonError::into_inner)
     }

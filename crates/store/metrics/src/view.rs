@@ -38,6 +38,11 @@ impl MetricHeadView {
         self.shared.registry().active_tenants().cloned().collect()
     }
 
+    /// Returns false if the head does not know the tenant. Does not wait while series are added or removed.
+    pub fn may_have_tenant(&self, tenant: &TenantId) -> bool {
+        self.shared.try_registry().is_none_or(|registry| registry.tenant(tenant).is_some())
+    }
+
     /// The last log index whose samples are in the object store and not in this view.
     pub fn last_dropped_index(&self) -> u64 {
         self.last_dropped_index

@@ -52,18 +52,28 @@ impl QueryBackends {
 }
 
 impl TenantRows {
+    /// Returns a query to the heads for all lines of a selection.
+    pub(crate) fn line_query<'a>(&'a self, what: What, selection: &'a LogSelection) -> HeadQuery<'a> {
+        let range = self.retention.clip(Signal::Logs, selection.range);
+        HeadQuery {
+            signal: Signal::Logs,
+            contains: &selection.contains,
+            parts: PartUse::Encode,
+            times_only: !selection.needs_lines,
+            ..self.head_query(what, &selection.matchers, range)
+        }
+    }
+
     /// Returns the rows of heads, the objects that may have selected rows, and the selection and limit for these
     /// objects.
     fn log_snapshot(
         &self,
         selection: &LogSelection,
     ) -> Result<(RowSnapshot, logs::LineSelection, Option<usize>), QueryError> {
-        let LogSelection { matchers, contains, direction, limit, cutoff: horizon, .. } = selection;
+        let LogSelection { matchers, direction, limit, cutoff: horizon, .. } = selection;
         let newest = *direction == LogDirection::Backward;
-        let range = self.retention.clip(Signal::Logs, selection.range);
         // Without a limit, heads must still return rows in the query's order.
         let in_order = |limit: Option<usize>| limit.or(horizon.as_ref().map(|_| usize::MAX));
-        let query = self.head_query(What::Rows, matchers, range);
         // These rows are streamed, not held, so they count as read bytes.
         let max_bytes = self.budget.remaining_read();
         let parts = match (&self.tail_start, in_order(*limit)) {
@@ -73,7 +83,7 @@ impl TenantRows {
             (None, None) => PartUse::Encode,
         };
         let query =
-            HeadQuery { signal: Signal::Logs, contains, limit: in_order(*limit), newest, max_bytes, parts, ..query };
+            HeadQuery { limit: in_order(*limit), newest, max_bytes, parts, ..self.line_query(What::Rows, selection) };
         let mut snapshot = self.snapshot(&query)?;
         let mut limit = *limit;
         if limit.is_some() && snapshot.hidden.may_hide_selection(matchers) {
@@ -266,7 +276,7 @@ impl LogSource for TenantRows {
             return Ok(None);
         }
         let range = self.retention.clip(Signal::Logs, selection.range);
-        let in_heads = self.budget.run_until_cancelled(self.fold_lines_in_heads(&selection.matchers, range, task));
+        let in_heads = self.budget.run_until_cancelled(self.fold_lines_in_heads(selection, task));
         let Some(LogHeadPartials { partials, lines, snapshot }) = self.runtime.block_on(in_heads)? else {
             return Ok(None);
         };

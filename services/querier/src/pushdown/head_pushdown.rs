@@ -12,11 +12,11 @@ use crate::error::QueryError;
 use crate::log_rows::log_source::decode_head_page;
 use crate::rows::shard_heads::{HeadQuery, HeadStream};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
-use eval::source::PartialResult;
+use eval::source::{LogSelection, PartialResult};
 use model::{LogPage, Matcher, Reason, ShardId, Signal, TimeRange};
 use std::collections::HashSet;
 use std::sync::atomic::Ordering::Relaxed;
-use transport::v1::{Folded, PartUse, What, select_reply::Reply};
+use transport::v1::{Folded, What, select_reply::Reply};
 
 /// The maximum bytes of lines that leaders may return unevaluated. With more, all lines are read.
 const MAX_UNFOLDED_BYTES: usize = 16 << 20;
@@ -66,19 +66,13 @@ impl TenantRows {
     /// Returns the partial results of all leaders for the lines in their heads, or `None` if all lines must be read.
     pub(crate) async fn fold_lines_in_heads(
         &self,
-        matchers: &[Matcher],
-        range: TimeRange,
+        selection: &LogSelection,
         work: &[u8],
     ) -> Result<Option<LogHeadPartials>, QueryError> {
-        let mut folds_after = self.backends.catalog.last_fetched().newest_time(Signal::Logs, &self.tenant, range);
+        let query = HeadQuery { argument: work, ..self.line_query(What::Folded, selection) };
+        let mut folds_after = self.backends.catalog.last_fetched().newest_time(Signal::Logs, &self.tenant, query.range);
         let mut snapshot = loop {
-            let query = HeadQuery {
-                signal: Signal::Logs,
-                argument: work,
-                stored_until: folds_after,
-                parts: PartUse::Encode,
-                ..self.head_query(What::Folded, matchers, range)
-            };
+            let query = HeadQuery { stored_until: folds_after, ..query };
             let Ok(snapshot) = self.try_snapshot(&query).await? else { return Ok(None) };
             let newest = snapshot.newest_stored_time(&self.tenant);
             if newest <= folds_after {
@@ -87,7 +81,7 @@ impl TenantRows {
             // The catalog has a newer object than the last copy had.
             folds_after = newest;
         };
-        if snapshot.hidden.may_hide_selection(matchers) {
+        if snapshot.hidden.may_hide_selection(&selection.matchers) {
             return Ok(None);
         }
         let heads = std::mem::take(&mut snapshot.heads.heads);

@@ -47,6 +47,8 @@ pub struct HeadQuery<'a> {
     pub stored_until: Option<i64>,
     /// Whether encoded rows are listed as parts instead of returned.
     pub parts: PartUse,
+    /// Whether the query does not use the text of lines.
+    pub times_only: bool,
 }
 
 impl<'a> HeadQuery<'a> {
@@ -66,6 +68,7 @@ impl<'a> HeadQuery<'a> {
             argument: &[],
             stored_until: None,
             parts: PartUse::Unspecified,
+            times_only: false,
         }
     }
 }
@@ -191,6 +194,7 @@ impl ShardHeads {
             together: true,
             folds_after: query.stored_until,
             parts: query.parts.into(),
+            times_only: query.times_only,
         };
         let call = |link: ServiceLink| {
             let mut client = ReadClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);

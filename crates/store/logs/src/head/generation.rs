@@ -92,7 +92,7 @@ impl LogGeneration {
                     tenant.streams.insert(stream.key, labels)
                 }
             };
-            streams.push(BatchStream { stream: id, times: stream.times });
+            streams.push(BatchStream { stream: id, rows: stream.rows, times: stream.times });
         }
         counts.add(LogHeadCounts {
             tenants: 0,

@@ -1,6 +1,6 @@
 //! Encodes batches of a head as parts: in the background, and for queries.
 
-use super::parts::{EncodedBatches, MIN_PART_COST, merge_with_earlier, read_cost};
+use super::parts::{BUSY_GROUP_TICKS, EncodedBatches, MIN_PART_COST, merge_with_earlier, read_cost};
 use super::tenant_batches::TenantBatches;
 use crate::encoder::{LogEncoder, LogPartBuilder};
 use crate::error::LogStoreError;
@@ -16,7 +16,7 @@ const MAX_QUERY_PART_COST: u64 = 8 << 20;
 /// One query encodes no more than this of one generation, and reads the rest as lines.
 const MAX_QUERY_COST: u64 = 48 << 20;
 /// Pending batches that queries read are encoded after this many ticks. A busy tenant fills its row group sooner.
-const MAX_PENDING_READ_TICKS: u64 = 4;
+const MAX_PENDING_READ_TICKS: u64 = BUSY_GROUP_TICKS;
 
 /// The encoders of queries. Their number bounds the memory of this work.
 static QUERY_ENCODERS: [Mutex<Option<LogEncoder>>; 2] = [Mutex::new(None), Mutex::new(None)];

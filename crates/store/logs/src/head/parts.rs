@@ -121,8 +121,16 @@ pub struct ArrivalTicks {
 const MIN_PAUSE_TICKS: u64 = 3;
 /// if that is this many times the tenant's usual pause. Otherwise all lines of a slow agent would be encoded twice.
 const MIN_PAUSE_FACTOR: u64 = 10;
+/// A busy tenant fills a row group within this many ticks.
+pub const BUSY_GROUP_TICKS: u64 = 4;
 
 impl ArrivalTicks {
+    /// Whether the tenant still sends, and at a rate that makes it busy. It has sent `bytes` so far.
+    pub fn is_busy(&self, now: u64, bytes: u64, group_bytes: u64) -> bool {
+        let bytes_per_tick = bytes / (now.saturating_sub(self.first) + 1);
+        now < self.last + MIN_PAUSE_TICKS && bytes_per_tick >= group_bytes / BUSY_GROUP_TICKS
+    }
+
     /// Whether the tenant has stopped sending, as after a file or a job.
     pub fn has_paused(&self, now: u64, batches: usize) -> bool {
         let pause = now.saturating_sub(self.last);

@@ -21,10 +21,11 @@ pub struct IndexedBatch {
     pub payload: Arc<dyn StoredPayload>,
 }
 
-/// Time range of one stream in a batch.
+/// The rows of one stream in a batch.
 #[derive(Clone, Copy)]
 pub struct BatchStream {
     pub stream: u32,
+    pub rows: u32,
     pub times: TimeRange,
 }
 
@@ -123,6 +124,12 @@ impl TenantBatches {
     /// What it costs to read some batches as lines.
     pub fn read_cost(&self, positions: Range<usize>) -> u64 {
         self.slice(positions).map(read_cost).sum()
+    }
+
+    /// Whether batches arrive so fast that the pending ones will soon be encoded in a full row group.
+    pub fn is_busy(&self, now: u64, settings: &LogStoreSettings) -> bool {
+        let bytes = settings.row_group.0.saturating_mul(self.group_ends.len() as u64).saturating_add(self.open_bytes);
+        self.arrivals.is_busy(now, bytes, settings.row_group.0)
     }
 
     /// The batches of each row group to which no more will be added.

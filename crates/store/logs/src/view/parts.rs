@@ -2,23 +2,26 @@
 
 use super::{LogHeadView, VisibleBatches, selected_times};
 use crate::error::LogStoreError;
-use crate::head::{MIN_PART_COST, TenantBatches, read_cost};
+use crate::head::{IndexedBatch, MIN_PART_COST, TenantBatches, read_cost};
 use crate::selection::LineSelection;
 use block::HeadPart;
-use model::TenantId;
+use model::{TenantId, TimeRange};
 use std::sync::Arc;
 
 /// A query encodes batches without a part only if it would read at least one in this many of their bytes.
 const MIN_SELECTED_FRACTION: u64 = 4;
+/// Those of a busy tenant are encoded soon anyway, so a query encodes them only if it would parse one in this many of
+/// their rows.
+const MIN_PARSED_FRACTION: u64 = 2;
 
 impl LogHeadView {
-    /// Prepares a query that evaluates all selected lines: encodes those without a part, unless they are few. Blocks.
+    /// Prepares a query that evaluates all selected lines: encodes those without a part, if that pays. Blocks.
     ///
     /// # Errors
     /// A batch cannot be read or encoded. The view still has all rows.
     pub fn encode_selected(&self, tenant: &TenantId, selection: &LineSelection) -> Result<(), LogStoreError> {
         let all = self.generations.iter().rev().filter_map(|generation| generation.batches(tenant));
-        all.filter(|batches| reads_much(batches, selection))
+        all.filter(|batches| self.is_worth_encoding(batches, selection))
             .try_for_each(|batches| self.encoder.encode_for_query(&batches))
     }
 
@@ -41,18 +44,25 @@ impl LogHeadView {
         self.encoder.pool.lease(&parts);
         (parts, LogHeadView { remaining: Some(remaining), ..self.clone() })
     }
-}
 
-/// Whether a selection needs so many of the batches without a part that encoding all of them pays.
-fn reads_much(batches: &TenantBatches, selection: &LineSelection) -> bool {
-    let positions = batches.progress().parts.gaps(0..batches.len());
-    let total: u64 = positions.iter().map(|gap| batches.read_cost(gap.clone())).sum();
-    if total < MIN_PART_COST {
-        return false;
+    /// Whether a selection needs so much of the batches without a part that encoding all of them pays.
+    fn is_worth_encoding(&self, batches: &TenantBatches, selection: &LineSelection) -> bool {
+        let positions = batches.progress().parts.gaps(0..batches.len());
+        let total_cost: u64 = positions.iter().map(|gap| batches.read_cost(gap.clone())).sum();
+        if total_cost < MIN_PART_COST {
+            return false;
+        }
+        let wanted: Vec<bool> = batches.streams.all_labels().iter().map(|labels| selection.matches(labels)).collect();
+        let pending = VisibleBatches { batches: batches.clone(), positions };
+        if batches.is_busy(self.tick, &self.encoder.settings) {
+            let parses_lines = selection.needs_lines && selection.contains.is_empty();
+            let streams = pending.overlapping(selection.range).flat_map(|batch| &batch.streams);
+            let selected: u64 = streams.filter(|own| wanted[own.stream as usize]).map(|own| u64::from(own.rows)).sum();
+            let total: u64 = pending.overlapping(TimeRange::ALL).map(|batch| u64::from(batch.rows)).sum();
+            return parses_lines && selected * MIN_PARSED_FRACTION >= total;
+        }
+        let is_read = |batch: &&IndexedBatch| !selected_times(batch, &wanted, selection.range).is_empty();
+        pending.overlapping(selection.range).filter(is_read).map(read_cost).sum::<u64>() * MIN_SELECTED_FRACTION
+            >= total_cost
     }
-    let wanted: Vec<bool> = batches.streams.all_labels().iter().map(|labels| selection.matches(labels)).collect();
-    let lines = VisibleBatches { batches: batches.clone(), positions };
-    let selected =
-        lines.overlapping(selection.range).filter(|batch| !selected_times(batch, &wanted, selection.range).is_empty());
-    selected.map(read_cost).sum::<u64>() * MIN_SELECTED_FRACTION >= total
 }

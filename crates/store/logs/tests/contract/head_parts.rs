@@ -106,6 +106,33 @@ fn a_query_encodes_pending_batches_once_and_the_full_row_group_replaces_that() {
 }
 
 #[test]
+fn only_a_query_that_parses_most_lines_encodes_those_of_a_busy_tenant() {
+    let all = LineSelection::all();
+    let counts = LineSelection { needs_lines: false, ..all.clone() };
+    let search = LineSelection { contains: vec!["served".to_owned()], ..all.clone() };
+    let third = LineSelection { range: TimeRange::new(0, 199), ..all.clone() };
+    // The ticks after each batch, and after the last one.
+    for (selection, between, after, parts) in [
+        (&all, 0, 0, 1),
+        (&counts, 0, 0, 0),
+        (&search, 0, 0, 0),
+        (&third, 0, 0, 0),
+        (&counts, 1, 0, 1),
+        (&search, 1, 0, 1),
+        (&counts, 0, 3, 1),
+    ] {
+        let mut store = TestStore::new(small_settings());
+        for _ in 0..6 {
+            store.add_batches(1);
+            (0..between).for_each(|_| store.head.tick());
+        }
+        (0..after).for_each(|_| store.head.tick());
+        store.query(selection);
+        assert_eq!(store.shape().0, parts, "{selection:?} {between} {after}");
+    }
+}
+
+#[test]
 fn pending_batches_are_encoded_only_if_they_are_read_or_their_tenant_pauses() {
     let steady = || {
         let mut store = TestStore::new(small_settings());
