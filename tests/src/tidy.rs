@@ -29,8 +29,8 @@ impl fmt::Display for RuleViolation {
 const MAX_FILE_LINES: usize = 800;
 const VAGUE_WORDS: [&str; 8] = ["util", "utils", "common", "helper", "helpers", "misc", "manager", "managers"];
 /// Crates without I/O, which may not depend on tokio.
-pub const PURE_CRATES: [&str; 10] =
-    ["model", "block", "logs", "metrics", "catalog", "rule_leases", "credentials", "eval", "promql", "logql"];
+pub const PURE_CRATES: [&str; 11] =
+    ["model", "control_state", "block", "logs", "metrics", "catalog", "rule_leases", "credentials", "eval", "promql", "logql"];
 /// Stands for the packages that a profile does not name.
 const OTHER_PACKAGES: &str = "all other packages";
 // Split in two, so that this file does not break the rule.

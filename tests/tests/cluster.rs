@@ -91,6 +91,8 @@ mod tail;
 mod tenant_federation;
 #[path = "cluster/tenant_isolation.rs"]
 mod tenant_isolation;
+#[path = "cluster/tenant_removal.rs"]
+mod tenant_removal;
 #[path = "cluster/web_documents.rs"]
 mod web_documents;
 #[path = "cluster/web_insights.rs"]

@@ -10,14 +10,14 @@ use crate::merger::BlockMerger;
 use crate::orphans::{self, UnnamedObjects};
 use crate::retention;
 use crate::shard_heads;
-use crate::tenant_deletion::delete_documents;
+use crate::tenant_removal::TenantRemovals;
 use audit::usage_reports;
-use catalog::object_name::{DASHBOARD_FOLDER, OBJECT_FOLDERS};
+use catalog::object_name::OBJECT_FOLDERS;
 use catalog::{Catalog, CatalogCommand, CatalogReply};
 use mesh::ShardDirectory;
 use node::StopSignal;
 use objects::ListedObject;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::time::Instant;
@@ -33,6 +33,7 @@ pub struct BucketJanitor {
     reported: Option<(u64, i64)>,
     /// Catalog versions of merges with damaged blocks that cannot be rebuilt, because their inputs are damaged too.
     damaged_merges: HashSet<u64>,
+    removals: TenantRemovals,
 }
 
 impl BucketJanitor {
@@ -45,6 +46,7 @@ impl BucketJanitor {
             saved_version: None,
             reported: None,
             damaged_merges: HashSet::new(),
+            removals: TenantRemovals::default(),
         }
     }
 
@@ -123,8 +125,9 @@ impl BucketJanitor {
 
     /// Finishes the delete requests that have no rows left. Heads are checked first, because the catalog lists the rows
     /// that they have flushed by then.
-    async fn finish_deletes(&self, lease: &HeldLease) -> Result<(), CompactorError> {
-        let BlockMerger { control, settings, .. } = &*self.merger;
+    async fn finish_deletes(&mut self, lease: &HeldLease) -> Result<(), CompactorError> {
+        let merger = self.merger.clone();
+        let BlockMerger { control, settings, .. } = &*merger;
         let catalog = self.current_catalog(lease).await?;
         let due = DueDeletes::new(catalog.deletes(), unix_millis(), settings.delete_delay);
         let mut clear = Vec::new();
@@ -138,11 +141,17 @@ impl BucketJanitor {
         }
         let catalog = self.current_catalog(lease).await?;
         clear.retain(|(tenant, request)| !due_deletes::has_rows_left(&catalog, tenant, request));
+        let mut deleted_tenants = HashMap::new();
+        for (tenant, _) in due.requests().filter(|(_, request)| request.is_whole_tenant()) {
+            let own = catalog.deletes().tenant_requests(tenant).iter();
+            let mut open = own.filter(|request| request.is_open() && request.is_whole_tenant());
+            let has_no_rows = open.all(|request| clear.iter().any(|(_, other)| other.version == request.version));
+            deleted_tenants.insert(tenant.clone(), has_no_rows);
+        }
+        let removed = self.removals.advance(&merger, &deleted_tenants).await;
+        clear.retain(|(tenant, request)| !request.is_whole_tenant() || removed.contains(tenant));
         if clear.is_empty() {
             return Ok(());
-        }
-        for (tenant, request) in clear.iter().filter(|(_, request)| request.is_whole_tenant()) {
-            delete_documents(&self.merger.store, DASHBOARD_FOLDER, tenant, request.created).await?;
         }
         let (count, epoch) = (clear.len(), Some(lease.epoch));
         let done = clear.into_iter().map(|(tenant, request)| (tenant, request.version)).collect();

@@ -2,8 +2,9 @@
 
 use crate::error::CompactorError;
 use catalog::{Catalog, CatalogCommand, CatalogReply};
+use model::TenantId;
 use std::time::Duration;
-use transport::v1::{CatalogRequest, ProposeRequest, control_client::ControlClient};
+use transport::v1::{CatalogRequest, ProposeRequest, RemoveTenantRequest, control_client::ControlClient};
 use transport::{ServiceLink, link::MAX_MESSAGE_BYTES};
 
 /// How long to wait for an answer.
@@ -32,6 +33,12 @@ impl ControlGroup {
             with_timeout(control.propose(ProposeRequest { command: command.encode().into(), forwarded: false }))
                 .await?;
         Ok(CatalogReply::decode(&reply.into_inner().reply))
+    }
+
+    /// Removes a tenant from all parts of the control group. Fails until all ingesters support that.
+    pub async fn remove_tenant(&self, tenant: &TenantId) -> Result<(), CompactorError> {
+        let mut control = self.0.clone();
+        with_timeout(control.remove_tenant(RemoveTenantRequest { tenant: tenant.to_string() })).await.map(drop)
     }
 }
 

@@ -29,6 +29,7 @@ mod retention;
 mod settings;
 mod shard_heads;
 mod tenant_deletion;
+mod tenant_removal;
 #[cfg(test)]
 mod test_catalogs;
 

@@ -1,22 +1,22 @@
 //! Deletes all data of a tenant on request of an operator, and reports the progress.
 //!
 //! It creates a delete request without a selector for each signal. The rows are therefore hidden at once, the request
-//! can be cancelled for a while, and rows that the tenant writes later are kept. Public links end at once.
+//! can be cancelled for a while, and rows that the tenant writes later are kept. Public links end at once. Everything
+//! else goes after `compactor.delete_delay` ([`crate::tenant_removal`]).
 
 use crate::api::json_response;
 use crate::compactor::{Compactor, unix_millis};
 use crate::error::CompactorError;
+use crate::tenant_removal::delete_documents;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use catalog::Catalog;
-use catalog::object_name::{LINK_FOLDER, document_folder};
+use catalog::object_name::LINK_FOLDER;
 use deletes::{DeleteCommand, DeleteProgress, DeleteReply};
 use model::{Signal, TenantId};
-use objects::ObjectStorage;
 use serde::Serialize;
-use std::time::UNIX_EPOCH;
 use tenancy::RequestCaller;
 
 /// `POST /compactor/delete_tenant`
@@ -50,22 +50,7 @@ async fn request_deletion(compactor: &Compactor, tenant: &TenantId) -> Result<()
             other => return Err(CompactorError::Refused(format!("{other:?}"))),
         }
     }
-    delete_documents(&compactor.merger.store, LINK_FOLDER, tenant, i64::MAX).await
-}
-
-/// Deletes the dashboards or public links that a tenant saved until `until_ms`.
-pub async fn delete_documents(
-    store: &ObjectStorage,
-    folder: &str,
-    tenant: &TenantId,
-    until_ms: i64,
-) -> Result<(), CompactorError> {
-    for object in store.list(&document_folder(folder, tenant)).await? {
-        if object.modified.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64 <= until_ms {
-            store.delete(&object.name).await?;
-        }
-    }
-    Ok(())
+    delete_documents(&compactor.merger.store, LINK_FOLDER, tenant).await
 }
 
 /// `GET /compactor/delete_tenant_status`

@@ -15,23 +15,16 @@ use crate::leadership;
 use crate::peers::IngesterPeers;
 use bytes::Bytes;
 use catalog::Catalog;
-use consensus::{AppliedProposal, CommittedEntry, RaftGroup, RaftHost, StateMachine};
+use consensus::{CommittedEntry, RaftGroup, RaftHost, StateMachine};
+use control_state::{ClusterCommand, ClusterReply, ControlPart, ControlState, FeatureVersion, encode_entry};
+use ha_tracker::ReplicaElections;
 use model::{GroupId, ShardId};
 use placement::PlacementTable;
-use state::ControlState;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-/// A snapshot is stored after one log entry for each this many segments in the catalog. The cost of snapshots thus
-/// stays proportional to that of entries, and a small catalog has a short log, which does not keep journal files from
-/// being reused.
-const SEGMENTS_PER_ENTRY: u64 = 16;
-/// One more entry for this many bytes of rulers' notes, elections or credentials: they make snapshots larger too.
-const NOTE_BYTES_PER_ENTRY: u64 = 4096;
-const ELECTIONS_PER_ENTRY: u64 = 32;
-const CREDENTIALS_PER_ENTRY: u64 = 16;
 /// How long the leader may take to confirm that this node's copy is current.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 /// The same for the catalog, whose readers have no other source.
@@ -55,7 +48,6 @@ struct ControlReplicaState {
     peers: IngesterPeers,
 }
 
-#[derive(Default)]
 struct AppliedState {
     state: ControlState,
     applied: u64,
@@ -64,25 +56,27 @@ struct AppliedState {
 
 struct ControlStateMachine(Arc<ControlReplicaState>);
 
+/// Ends the process. A replica that went on without an entry or snapshot would differ from the others unnoticed.
+fn halt(index: u64, error: &control_state::ControlStateError) -> ! {
+    panic!("the control group cannot continue at log index {index}: {error}")
+}
+
 impl StateMachine for ControlStateMachine {
     fn apply(&mut self, entry: CommittedEntry) -> Bytes {
         let mut kept = self.0.lock();
-        let reply = kept.state.apply(&entry.data);
+        let reply = kept.state.apply(&entry.data).unwrap_or_else(|error| halt(entry.index, &error));
         kept.applied = entry.index;
         self.0.publish(&kept.state);
-        reply
+        reply.into()
     }
 
     fn restore(&mut self, index: u64, snapshot: Bytes) {
         let mut kept = self.0.lock();
         if !snapshot.is_empty() {
-            match ControlState::decode(&snapshot) {
-                Ok(state) => kept.state = state,
-                // The snapshot has a checksum, so a newer version wrote it. This process cannot continue.
-                Err(error) => panic!("the snapshot of the control group at {index}: {error}"),
-            }
+            kept.state = kept.state.decode(&snapshot).unwrap_or_else(|error| halt(index, &error));
         }
-        (kept.applied, kept.snapshot_index) = (index, index);
+        kept.applied = index;
+        kept.snapshot_index = index;
         self.0.publish(&kept.state);
     }
 
@@ -97,15 +91,16 @@ impl ControlReplicaState {
     }
 
     fn publish(&self, state: &ControlState) {
-        self.catalog_version.send_replace(state.catalog.version());
+        self.catalog_version.send_replace(state.part::<Catalog>().version());
+        let current = state.part::<PlacementTable>();
         self.table.send_if_modified(|table| {
-            let newer = table.version() != state.table.version();
+            let newer = table.version() != current.version();
             if newer {
-                *table = state.table.clone();
+                *table = current.clone();
             }
             newer
         });
-        let elected = state.elections.version();
+        let elected = state.part::<ReplicaElections>().version();
         self.elections_version.send_if_modified(|known| std::mem::replace(known, elected) != elected);
     }
 }
@@ -118,7 +113,7 @@ impl ControlReplica {
         peers: IngesterPeers,
     ) -> Result<ControlReplica, IngesterError> {
         let shared = Arc::new(ControlReplicaState {
-            applied_state: Mutex::default(),
+            applied_state: Mutex::new(AppliedState { state: state::new_state(), applied: 0, snapshot_index: 0 }),
             catalog_version: watch::Sender::new(0),
             table: watch::Sender::default(),
             elections_version: watch::Sender::new(0),
@@ -147,9 +142,18 @@ impl ControlReplica {
         self.shared.group.get().ok_or(IngesterError::Control(consensus::ConsensusError::Stopping))
     }
 
+    /// This node's copy of a part.
+    fn part<P: ControlPart>(&self) -> Arc<P> {
+        self.shared.lock().state.part::<P>().clone()
+    }
+
+    pub fn feature_version(&self) -> FeatureVersion {
+        self.shared.lock().state.feature_version()
+    }
+
     /// This node's copy of the catalog.
     pub fn catalog(&self) -> Arc<Catalog> {
-        self.shared.lock().state.catalog.clone()
+        self.part()
     }
 
     /// The catalog with all changes that were committed before the call.
@@ -161,7 +165,7 @@ impl ControlReplica {
     /// Whether this node's copy has neither a catalog nor a placement yet.
     pub fn is_new(&self) -> bool {
         let state = &self.shared.lock().state;
-        state.catalog.version() == 0 && state.table.version() == 0
+        state.part::<Catalog>().version() == 0 && state.part::<PlacementTable>().version() == 0
     }
 
     /// Waits until the catalog has at least this version.
@@ -194,18 +198,25 @@ impl ControlReplica {
         &self,
         command: &catalog::CatalogCommand,
     ) -> Result<catalog::CatalogReply, IngesterError> {
-        Ok(catalog::CatalogReply::decode(&self.commit_encoded_catalog(command.encode().into(), true).await?))
+        Ok(catalog::CatalogReply::decode(&self.commit_command(Catalog::TAG, command.encode().into(), true).await?))
     }
 
-    /// Commits an encoded catalog command. With `forward`, a follower passes it to the leader.
-    pub async fn commit_encoded_catalog(&self, command: Bytes, forward: bool) -> Result<Bytes, IngesterError> {
-        match self.commit(state::catalog_entry(&command)).await {
-            Err(IngesterError::Control(consensus::ConsensusError::NotLeader { leader: Some(leader), .. }))
-                if forward =>
-            {
-                self.shared.peers.commit_catalog(leader.0, command).await
+    /// Commits a command that concerns all parts.
+    pub async fn commit_to_cluster(&self, command: &ClusterCommand) -> Result<(), IngesterError> {
+        match ClusterReply::decode(&self.commit_command(ClusterCommand::TAG, command.encode().into(), true).await?) {
+            ClusterReply::Done => Ok(()),
+            ClusterReply::Refused { why } => Err(IngesterError::CommandRefused { why }),
+        }
+    }
+
+    /// Commits an encoded command for the part with this tag, and returns the encoded reply. With `forward`, a follower
+    /// passes it to the leader.
+    pub async fn commit_command(&self, tag: u8, command: Bytes, forward: bool) -> Result<Bytes, IngesterError> {
+        match self.commit_entry(encode_entry(tag, &command).into()).await {
+            Err(IngesterError::Control(consensus::ConsensusError::NotLeader { leader: Some(leader), .. })) if forward => {
+                self.shared.peers.forward_command(leader.0, tag, command).await
             }
-            done => Ok(done?.reply),
+            result => result,
         }
     }
 
@@ -226,23 +237,17 @@ impl ControlReplica {
         &self,
         command: &placement::PlacementCommand,
     ) -> Result<placement::PlacementReply, IngesterError> {
-        Ok(placement::PlacementReply::decode(&self.commit(state::placement_entry(command)).await?.reply))
+        let reply = self.commit_command(PlacementTable::TAG, command.encode().into(), false).await?;
+        Ok(placement::PlacementReply::decode(&reply))
     }
 
-    /// The entry is urgent: a full disk can only free space by committing it.
-    async fn commit(&self, entry: Bytes) -> Result<AppliedProposal, IngesterError> {
+    /// This node must lead. The entry is urgent: a full disk can only free space by committing it.
+    pub async fn commit_entry(&self, entry: Bytes) -> Result<Bytes, IngesterError> {
+        self.shared.lock().state.check_entry(&entry)?;
         let group = self.group()?;
         let proposed = group.propose_urgent(entry).await.map_err(IngesterError::Control)?;
-        self.truncate_after(group, self.snapshot_entries()).await;
-        Ok(proposed)
-    }
-
-    fn snapshot_entries(&self) -> u64 {
-        let state = &self.shared.lock().state;
-        1 + state.catalog.segments().count() as u64 / SEGMENTS_PER_ENTRY
-            + (state.leases.note_bytes() + state.alerting.text_bytes()) / NOTE_BYTES_PER_ENTRY
-            + state.elections.cluster_count() as u64 / ELECTIONS_PER_ENTRY
-            + (state.credentials.records.len() + state.credentials.groups.len()) as u64 / CREDENTIALS_PER_ENTRY
+        self.truncate_long_log().await;
+        Ok(proposed.reply)
     }
 
     /// Truncates this node's log now, because it may keep a journal file that a full disk needs.
@@ -255,7 +260,8 @@ impl ControlReplica {
     /// Truncates this node's log if it is long. Followers must do that by themselves.
     pub async fn truncate_long_log(&self) {
         if let Ok(group) = self.group() {
-            self.truncate_after(group, self.snapshot_entries()).await;
+            let entries = self.shared.lock().state.snapshot_cost();
+            self.truncate_after(group, entries).await;
         }
     }
 
@@ -273,7 +279,8 @@ impl ControlReplica {
             kept.snapshot_index = through;
             (through, kept.state.clone())
         };
-        if let Err(error) = group.truncate_log(through, state.encode()).await {
+        let truncate = async || group.truncate_log(through, state.encode()?.into()).await.map_err(IngesterError::Control);
+        if let Err(error) = truncate().await {
             tracing::warn!(%error, "truncating the control group's log failed; will retry");
         }
     }

@@ -30,7 +30,9 @@ pub enum IngesterError {
     #[error("the cluster is starting")]
     Starting,
     #[error("the control group refused: {why}")]
-    Placement { why: String },
+    CommandRefused { why: String },
+    #[error("the control group: {0}")]
+    ControlState(#[from] control_state::ControlStateError),
     #[error(transparent)]
     Mesh(#[from] mesh::MeshError),
     #[error("heads take {used} of memory, the limit is {limit} (ingester.memory.heads): flushes free memory")]
@@ -99,6 +101,7 @@ impl IngesterError {
             | IngesterError::FlushLate { .. }
             | IngesterError::NoIngester
             | IngesterError::Starting
+            | IngesterError::ControlState(_)
             | IngesterError::OwnerChanged
             | IngesterError::Audit(_)
             | IngesterError::OwnerUnknown { .. }
@@ -117,7 +120,7 @@ impl IngesterError {
             IngesterError::LogQl(error) => error.reason(),
             IngesterError::Store(error) => error.reason(),
             IngesterError::Catalog(_)
-            | IngesterError::Placement { .. }
+            | IngesterError::CommandRefused { .. }
             | IngesterError::SegmentRefused { .. }
             | IngesterError::Snapshot(_)
             | IngesterError::LogEntry { .. } => Reason::Internal,

@@ -23,6 +23,7 @@ use audit::ownership::HeartbeatWatch;
 use block::HeadPartPool;
 use bytes::Bytes;
 use consensus::{NoPeers, RaftGroup, RaftHost};
+use control_state::{ClusterCommand, ControlPart, FeatureVersion};
 use model::{ByteSize, GroupId, ShardCounts, ShardId, Signal, TenantId, TimeRange};
 use node::{ComputePools, ProcessFault, ProcessHealth, ProcessNode};
 use objects::ObjectStorage;
@@ -120,6 +121,9 @@ impl Ingester {
             tokio::time::sleep(STORE_RETRY_DELAY).await;
         }
         node.health().set_unready_reason(None);
+        if control.feature_version() < FeatureVersion::SUPPORTED {
+            control.commit_to_cluster(&ClusterCommand::RaiseVersion { version: FeatureVersion::SUPPORTED }).await?;
+        }
         let opened = OpenedLog { host, me: SINGLE_NODE_ID, control, peers: IngesterPeers::none() };
         let (keeper, ingester) = Ingester::assemble(opened, settings, limits, claims, node);
         let table = keeper.place_all(shards).await?;
@@ -402,6 +406,8 @@ impl Ingester {
         crate::own_metrics::write_limits(out, &inner.memory, inner.journal_limit);
         crate::own_metrics::write_disk(out, &inner.host, inner.journal_limit);
         out.gauge("ouro_head_part_bytes", "Memory of encoded lines in heads.", &[], inner.head_parts.used().0 as f64);
+        let version = inner.control.feature_version().0;
+        out.gauge("ouro_feature_version", "The feature version that all ingesters support.", &[], version.into());
         out.gauge("ouro_ingester_draining", "1 after `ouro drain`.", &[], self.evicts_replicas().into());
         self.write_head_metrics(out, Signal::Logs, &inner.logs.all().iter().map(|s| s.stats()).collect::<Vec<_>>());
         self.write_head_metrics(
@@ -484,13 +490,23 @@ impl v1::control_server::Control for Ingester {
 
     async fn propose(&self, request: Request<v1::ProposeRequest>) -> Result<Response<v1::ProposeReply>, Status> {
         let v1::ProposeRequest { command, forwarded } = request.into_inner();
-        let reply = self.inner.control.commit_encoded_catalog(command, !forwarded).await;
+        let reply = self.inner.control.commit_command(catalog::Catalog::TAG, command, !forwarded).await;
         let reply = reply.map_err(|e| e.status())?;
         Ok(Response::new(v1::ProposeReply { reply }))
     }
 
     async fn delete(&self, request: Request<v1::DeleteRequest>) -> Result<Response<v1::DeleteReply>, Status> {
-        deletes::commit_delete(&self.inner.control, &request.into_inner().command).await.map(Response::new)
+        deletes::commit_delete(&self.inner.control, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn forward(&self, request: Request<v1::ForwardRequest>) -> Result<Response<v1::ProposeReply>, Status> {
+        let reply = self.inner.control.commit_entry(request.into_inner().entry).await.map_err(|e| e.status())?;
+        Ok(Response::new(v1::ProposeReply { reply }))
+    }
+
+    async fn remove_tenant(&self, request: Request<v1::RemoveTenantRequest>) -> Result<Response<v1::RemoveTenantReply>, Status> {
+        deletes::remove_tenant(&self.inner.control, &request.into_inner().tenant).await?;
+        Ok(Response::new(v1::RemoveTenantReply {}))
     }
 
     async fn placement(&self, request: Request<v1::PlacementRequest>) -> Result<Response<v1::PlacementReply>, Status> {

@@ -1,7 +1,12 @@
 //! Calls to the other ingesters.
 
 use crate::error::IngesterError;
+use alerting_store::AlertingStore;
 use bytes::Bytes;
+use control_state::{ControlPart, encode_entry};
+use credentials::CredentialState;
+use ha_tracker::ReplicaElections;
+use rule_leases::RuleLeases;
 use catalog::{Catalog, InstallationId};
 use futures::future::join_all;
 use mesh::Mesh;
@@ -12,7 +17,7 @@ use tokio::time::timeout;
 use transport::link::MAX_MESSAGE_BYTES;
 use transport::v1::alerting_client::AlertingClient;
 use transport::v1::credentials_client::CredentialsClient;
-use transport::v1::{CatalogRequest, CommitRequest, ElectRequest, FlushRequest, ProposeRequest};
+use transport::v1::{CatalogRequest, CommitRequest, ElectRequest, FlushRequest, ForwardRequest, ProposeRequest};
 use transport::v1::{control_client::ControlClient, elections_client::ElectionsClient};
 use transport::v1::{ingest_client::IngestClient, rules_client::RulesClient};
 use transport::{ServiceLink, rows};
@@ -40,34 +45,22 @@ impl IngesterPeers {
         self.mesh.as_ref().and_then(|mesh| mesh.link_to(node)).ok_or(IngesterError::UnknownPeer { node })
     }
 
-    /// Forwards a catalog command to the leader of the control group.
-    pub async fn commit_catalog(&self, node: u64, command: Bytes) -> Result<Bytes, IngesterError> {
-        let request = ProposeRequest { command, forwarded: true };
-        Ok(await_reply(node, ControlClient::new(self.link(node)?).propose(request)).await?.reply)
-    }
-
-    /// Forwards a lease command to the leader of the control group.
-    pub async fn commit_leases(&self, node: u64, command: Bytes) -> Result<Bytes, IngesterError> {
-        let request = CommitRequest { command, forwarded: true };
-        Ok(await_reply(node, RulesClient::new(self.link(node)?).commit(request)).await?.reply)
-    }
-
-    /// Forwards an elections command to the leader of the control group.
-    pub async fn commit_elections(&self, node: u64, command: Bytes) -> Result<Bytes, IngesterError> {
-        let request = ElectRequest { command, forwarded: true };
-        Ok(await_reply(node, ElectionsClient::new(self.link(node)?).elect(request)).await?.reply)
-    }
-
-    /// Forwards a credential command to the leader of the control group.
-    pub async fn commit_credentials(&self, node: u64, command: Bytes) -> Result<Bytes, IngesterError> {
-        let request = CommitRequest { command, forwarded: true };
-        Ok(await_reply(node, CredentialsClient::new(self.link(node)?).commit(request)).await?.reply)
-    }
-
-    /// Forwards an alerting command to the leader of the control group.
-    pub async fn commit_alerting(&self, node: u64, command: Bytes) -> Result<Bytes, IngesterError> {
-        let request = CommitRequest { command, forwarded: true };
-        Ok(await_reply(node, AlertingClient::new(self.link(node)?).commit(request)).await?.reply)
+    /// Forwards a command for the part with this tag to the leader of the control group.
+    pub async fn forward_command(&self, node: u64, tag: u8, command: Bytes) -> Result<Bytes, IngesterError> {
+        let link = self.link(node)?;
+        let forwarded = true;
+        // Older leaders have a call for each of their parts, and none for all.
+        Ok(match tag {
+            Catalog::TAG => await_reply(node, ControlClient::new(link).propose(ProposeRequest { command, forwarded })).await?.reply,
+            RuleLeases::TAG => await_reply(node, RulesClient::new(link).commit(CommitRequest { command, forwarded })).await?.reply,
+            ReplicaElections::TAG => await_reply(node, ElectionsClient::new(link).elect(ElectRequest { command, forwarded })).await?.reply,
+            CredentialState::TAG => await_reply(node, CredentialsClient::new(link).commit(CommitRequest { command, forwarded })).await?.reply,
+            AlertingStore::TAG => await_reply(node, AlertingClient::new(link).commit(CommitRequest { command, forwarded })).await?.reply,
+            _ => {
+                let request = ForwardRequest { entry: encode_entry(tag, &command).into() };
+                await_reply(node, ControlClient::new(link).forward(request)).await?.reply
+            }
+        })
     }
 
     /// Reads the catalog from a random ingester.

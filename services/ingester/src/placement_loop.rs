@@ -7,6 +7,7 @@ use crate::error::IngesterError;
 use crate::settings::PlacementSettings;
 use audit::ownership::HeartbeatWatch;
 use cluster::ClusterMember;
+use control_state::{ClusterCommand, FeatureVersion};
 use mesh::{GroupReports, Mesh};
 use model::{GroupId, Role, ShardCounts};
 use placement::{
@@ -18,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 use transport::v1::groups_client::GroupsClient;
-use transport::v1::{Change, ChangeRequest, GroupStatus};
+use transport::v1::{Change, ChangeRequest, GroupStatus, GroupsReply};
 
 /// How long an ingester may take to change a group.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(12);
@@ -96,6 +97,7 @@ impl PlacementLoop {
         self.record_ingesters(&live).await?;
         let reports = GroupReports::fetch(&self.mesh, None).await;
         self.evicts_replicas.extend(reports.replies.iter().map(|(member, reply)| (member.id, reply.evicts_replicas())));
+        self.raise_feature_version(&reports).await?;
         let ingesters = self.current_ingesters(&live, now);
         self.begin_shards(&ingesters, now - since).await?;
         // Groups whose leader did not answer are left unchanged.
@@ -130,6 +132,24 @@ impl PlacementLoop {
                 let (node, name, zone) = (member.id, member.name.clone(), member.zone.clone());
                 self.commit(PlacementCommand::Meet { node, name, zone }).await?;
             }
+        }
+        Ok(())
+    }
+
+    /// Commits the highest version that all recorded ingesters support, also those that are away. That is repeated for
+    /// a replica that has lost it, as an older release does when it writes a snapshot.
+    async fn raise_feature_version(&self, reports: &GroupReports) -> Result<(), IngesterError> {
+        let reply_of = |node| reports.replies.iter().find(|(member, _)| member.id == node).map(|(_, reply)| reply);
+        let supported = |(node, _)| reply_of(node).map(|reply| FeatureVersion(reply.supported_feature_version));
+        let version = FeatureVersion::supported_by_all(self.table().nodes().map(supported));
+        let control_group = self.control.group()?.status();
+        let is_behind = |(member, reply): &(Arc<ClusterMember>, GroupsReply)| {
+            let applied = reports.status_on(member.id, GroupId::CONTROL).map(|status| status.applied);
+            reply.feature_version < version.0 && applied >= Some(control_group.committed)
+        };
+        if self.control.feature_version() < version || reports.replies.iter().any(is_behind) {
+            self.control.commit_to_cluster(&ClusterCommand::RaiseVersion { version }).await?;
+            tracing::info!(%version, "feature version raised");
         }
         Ok(())
     }
@@ -265,7 +285,7 @@ impl PlacementLoop {
 fn check_reply(reply: PlacementReply) -> Result<(), IngesterError> {
     match reply {
         PlacementReply::Done { .. } => Ok(()),
-        PlacementReply::Refused { why } => Err(IngesterError::Placement { why }),
+        PlacementReply::Refused { why } => Err(IngesterError::CommandRefused { why }),
     }
 }
 

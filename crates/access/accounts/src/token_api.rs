@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
-use tenancy::RequestCaller;
+use tenancy::{RequestCaller, TenantRight};
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -78,7 +78,14 @@ async fn create_token(
     if latest.is_some_and(|latest| token.record.expires.is_none_or(|expires| expires > latest)) {
         return Err(AccessError::Forbidden(format!("{} cannot create a token that outlasts it", caller.name())));
     }
-    let (expires, secret) = (token.record.expires, token.issue(&gate).await?);
+    let record = token.record.clone();
+    let expires = record.expires;
+    let secret = token.issue(&gate).await?;
+    // The caller was admitted by an older copy of the credentials. A revoked one must not live on in new tokens.
+    if let Err(error) = record.scope.tenants.iter().try_for_each(|tenant| caller.recheck(tenant, TenantRight::Manage)) {
+        revoke_credential(&gate, &record, caller.name()).await?;
+        return Err(AccessError::Forbidden(error.to_string()));
+    }
     Ok((StatusCode::CREATED, Json(json!({"id": secret.id(), "token": secret.expose(), "expires": expires}))))
 }
 

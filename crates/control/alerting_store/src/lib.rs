@@ -4,10 +4,13 @@
 //! Documents are texts that rulers have validated. A change names the version on which it was planned, so rulers can
 //! check limits without a lock, and it applies whole or not at all.
 
+use control_state::{ControlPart, FeatureVersion};
 use model::{Signal, TenantId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+const BYTES_PER_LOG_ENTRY: u64 = 4096;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -138,6 +141,25 @@ impl AlertingStore {
 
     pub fn text_bytes(&self) -> u64 {
         self.tenants.values().flat_map(|documents| &documents.texts).map(|(_, text)| text.len() as u64).sum()
+    }
+}
+
+impl ControlPart for AlertingStore {
+    const TAG: u8 = 6;
+    const NAME: &str = "alerting";
+
+    fn apply_command(&mut self, command: &[u8], _: FeatureVersion) -> Vec<u8> {
+        self.apply(command).to_string().into_bytes()
+    }
+
+    fn remove_tenant(&mut self, tenant: &TenantId) {
+        if self.tenants.remove(tenant).is_some() {
+            self.version += 1;
+        }
+    }
+
+    fn snapshot_cost(&self) -> u64 {
+        self.text_bytes() / BYTES_PER_LOG_ENTRY
     }
 }
 

@@ -1,5 +1,7 @@
 //! The catalog's state machine.
 
+use control_state::{ControlPart, FeatureVersion};
+use model::TenantId;
 use crate::command::{CatalogCommand, CatalogReply};
 use crate::compaction_lease::{CompactionLease, MergeLeases};
 use crate::entry::{BlockEntry, SegmentEntry, ShardEntry};
@@ -11,6 +13,9 @@ use deletes::DeleteRequests;
 use model::ShardId;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, sync::Arc};
+
+/// A small catalog thus has a short log, which does not keep journal files from being reused.
+const SEGMENTS_PER_LOG_ENTRY: u64 = 16;
 
 /// All segments and blocks, the flush position of each shard, the leases, and the delete requests. Clones share the
 /// entries.
@@ -117,8 +122,12 @@ impl Catalog {
         self.shards.iter().copied()
     }
 
-    /// Applies a committed command, encoded by [`CatalogCommand::encode`].
+    /// Applies a command, encoded by [`CatalogCommand::encode`], to a catalog that is not replicated.
     pub fn apply(&mut self, command: &[u8]) -> CatalogReply {
+        self.apply_at(command, FeatureVersion::SUPPORTED)
+    }
+
+    fn apply_at(&mut self, command: &[u8], features: FeatureVersion) -> CatalogReply {
         match serde_json::from_slice(command) {
             Ok(CatalogCommand::Add { segment }) => self.add(segment),
             Ok(CatalogCommand::Restore { .. }) if self.version > 0 => {
@@ -168,7 +177,10 @@ impl Catalog {
                     done.iter().for_each(|(tenant, _)| self.origins.forget_tenant(tenant));
                 }
                 let before = self.deletes.changed_version();
-                let reply = self.deletes.apply(command, self.version + 1);
+                let reply = match features >= FeatureVersion::TENANT_REMOVAL && command.is_for_whole_tenant() {
+                    true => self.deletes.apply_without_limits(command, self.version + 1),
+                    false => self.deletes.apply(command, self.version + 1),
+                };
                 self.version = if self.deletes.changed_version() == before { self.version } else { self.version + 1 };
                 CatalogReply::Delete { reply, version: self.version }
             }
@@ -256,6 +268,25 @@ impl Catalog {
 
     pub fn decode(bytes: &[u8]) -> Result<Catalog, CatalogError> {
         Ok(serde_json::from_slice(bytes)?)
+    }
+}
+
+impl ControlPart for Catalog {
+    const TAG: u8 = 1;
+    const NAME: &str = "catalog";
+
+    fn apply_command(&mut self, command: &[u8], version: FeatureVersion) -> Vec<u8> {
+        self.apply_at(command, version).encode()
+    }
+
+    /// Its rows are gone by then, through delete requests. Its usage stays, because it may not be billed yet.
+    fn remove_tenant(&mut self, tenant: &TenantId) {
+        self.version += 1;
+        self.deletes.drop_processed_selectors(tenant, self.version);
+    }
+
+    fn snapshot_cost(&self) -> u64 {
+        self.segments.len() as u64 / SEGMENTS_PER_LOG_ENTRY
     }
 }
 

@@ -1,11 +1,14 @@
 //! The state machine. Commands carry their time in Unix seconds, and can be repeated if their reply was lost.
 
+use control_state::{ControlPart, FeatureVersion};
 use crate::record::{CredentialKind, CredentialRecord, GroupMapping};
+use crate::scope::AccessScope;
 use crate::secret::SecretHash;
 use model::TenantId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+const RECORDS_PER_LOG_ENTRY: u64 = 16;
 /// Every member keeps a copy of the state, so each kind of record is limited.
 const MAX_RECORDS: usize = 20_000;
 const MAX_TOKENS_PER_TENANT: usize = 100;
@@ -153,6 +156,27 @@ impl CredentialState {
             self.records.remove(&oldest);
         }
         Ok(())
+    }
+}
+
+impl ControlPart for CredentialState {
+    const TAG: u8 = 5;
+    const NAME: &str = "credentials";
+
+    fn apply_command(&mut self, command: &[u8], _: FeatureVersion) -> Vec<u8> {
+        self.apply_encoded(command)
+    }
+
+    /// Tokens and groups of several tenants keep the others.
+    fn remove_tenant(&mut self, tenant: &TenantId) {
+        self.version += 1;
+        let keeps_any = |scope: &mut AccessScope| !(scope.tenants.remove(tenant) && scope.tenants.is_empty());
+        self.records.retain(|_, record| keeps_any(&mut record.scope));
+        self.groups.retain(|_, mapping| keeps_any(&mut mapping.scope));
+    }
+
+    fn snapshot_cost(&self) -> u64 {
+        (self.records.len() + self.groups.len()) as u64 / RECORDS_PER_LOG_ENTRY
     }
 }
 

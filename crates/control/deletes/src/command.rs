@@ -44,6 +44,11 @@ pub enum DeleteReply {
 }
 
 impl DeleteCommand {
+    /// Whether it requests the deletion of all rows of a tenant, which only operators can do.
+    pub fn is_for_whole_tenant(&self) -> bool {
+        matches!(self, DeleteCommand::Ask { query, start: i64::MIN, .. } if query.is_empty())
+    }
+
     /// Whether tenants may issue the command through a querier.
     pub fn is_allowed_for_tenants(&self) -> bool {
         matches!(self, DeleteCommand::Ask { .. } | DeleteCommand::Cancel { .. })

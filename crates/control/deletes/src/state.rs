@@ -16,6 +16,12 @@ const MAX_PROCESSED_REQUESTS: usize = 100;
 /// The most requests of all tenants. They take a few megabytes, which every reader of the catalog fetches.
 const MAX_REQUESTS: usize = 2000;
 
+#[derive(Clone, Copy)]
+struct RequestLimits {
+    per_tenant: usize,
+    total: usize,
+}
+
 /// Clones share the requests.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -63,10 +69,28 @@ impl DeleteRequests {
 
     /// Applies a command. `version` is the catalog version if this is a change.
     pub fn apply(&mut self, command: DeleteCommand, version: u64) -> DeleteReply {
+        self.apply_within(command, version, RequestLimits { per_tenant: MAX_OPEN_REQUESTS, total: MAX_REQUESTS })
+    }
+
+    /// Like `apply`, for the requests of operators, which those of tenants must not prevent.
+    pub fn apply_without_limits(&mut self, command: DeleteCommand, version: u64) -> DeleteReply {
+        self.apply_within(command, version, RequestLimits { per_tenant: usize::MAX, total: usize::MAX })
+    }
+
+    /// Drops a tenant's processed requests that have a selector.
+    pub fn drop_processed_selectors(&mut self, tenant: &TenantId, version: u64) {
+        if let Some(own) = self.tenants.get_mut(tenant) {
+            own.retain(|request| request.is_open() || request.is_whole_tenant());
+            self.changed = version;
+        }
+        self.tenants.retain(|_, own| !own.is_empty());
+    }
+
+    fn apply_within(&mut self, command: DeleteCommand, version: u64, limits: RequestLimits) -> DeleteReply {
         let reply = match command {
             DeleteCommand::Ask { tenant, signal, query, start, end, created } => {
                 let progress = DeleteProgress::Received;
-                self.add_request(tenant, DeleteRequest { version, signal, query, start, end, created, progress })
+                self.add_request(tenant, DeleteRequest { version, signal, query, start, end, created, progress }, limits)
             }
             DeleteCommand::Cancel { tenant, signal, request, force } => self.cancel(&tenant, signal, request, force),
             DeleteCommand::Finish { done } => {
@@ -87,7 +111,7 @@ impl DeleteRequests {
         reply
     }
 
-    fn add_request(&mut self, tenant: TenantId, asked: DeleteRequest) -> DeleteReply {
+    fn add_request(&mut self, tenant: TenantId, asked: DeleteRequest, limits: RequestLimits) -> DeleteReply {
         if asked.query.len() > MAX_SELECTOR_BYTES {
             return DeleteReply::Refused {
                 why: format!("a delete request's selector has at most {MAX_SELECTOR_BYTES} bytes"),
@@ -105,10 +129,10 @@ impl DeleteRequests {
             return DeleteReply::Taken { request: same.clone() };
         }
         let open = own.iter().filter(|request| request.is_open()).count();
-        if open >= MAX_OPEN_REQUESTS {
+        if open >= limits.per_tenant {
             return DeleteReply::Full { open: open as u64, limit: MAX_OPEN_REQUESTS as u64 };
         }
-        if self.tenants.values().map(Vec::len).sum::<usize>() >= MAX_REQUESTS && !self.drop_oldest_processed() {
+        if self.tenants.values().map(Vec::len).sum::<usize>() >= limits.total && !self.drop_oldest_processed() {
             return DeleteReply::Refused {
                 why: format!("{MAX_REQUESTS} delete requests are open, which is the limit"),
             };

@@ -1,10 +1,12 @@
 //! The state machine: the elected replicas, and the changes since a version.
 
+use control_state::{ControlPart, FeatureVersion};
 use crate::command::{ElectionCommand, ElectionReply};
 use model::TenantId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+const CLUSTERS_PER_LOG_ENTRY: u64 = 32;
 /// The most bytes of a cluster's or replica's name.
 pub const MAX_NAME_BYTES: usize = 512;
 /// The most clusters of all tenants. They take some ten megabytes.
@@ -124,6 +126,26 @@ impl ReplicaElections {
             }
         }
         ElectionReply::Done
+    }
+}
+
+impl ControlPart for ReplicaElections {
+    const TAG: u8 = 4;
+    const NAME: &str = "elections";
+
+    fn apply_command(&mut self, command: &[u8], _: FeatureVersion) -> Vec<u8> {
+        self.apply(command).encode()
+    }
+
+    fn remove_tenant(&mut self, tenant: &TenantId) {
+        if self.tenants.remove(tenant).is_some() {
+            self.version += 1;
+            self.forgotten = self.version;
+        }
+    }
+
+    fn snapshot_cost(&self) -> u64 {
+        self.cluster_count() as u64 / CLUSTERS_PER_LOG_ENTRY
     }
 }
 

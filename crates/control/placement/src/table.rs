@@ -1,5 +1,7 @@
 //! The placement table, a replicated state machine. Its commands and snapshots are JSON, like those of the catalog.
 
+use control_state::{ControlPart, FeatureVersion};
+use model::TenantId;
 use model::{GroupId, ShardCounts, ShardId, Signal};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -219,6 +221,21 @@ fn raise_counts(counts: &mut ShardCounts, least: ShardCounts) -> bool {
     let before = *counts;
     *counts = before.max_each(least);
     *counts != before
+}
+
+impl ControlPart for PlacementTable {
+    const TAG: u8 = 2;
+    const NAME: &str = "table";
+
+    fn apply_command(&mut self, command: &[u8], _: FeatureVersion) -> Vec<u8> {
+        self.apply(command).encode()
+    }
+
+    fn remove_tenant(&mut self, _: &TenantId) {}
+
+    fn snapshot_cost(&self) -> u64 {
+        0
+    }
 }
 
 #[cfg(test)]

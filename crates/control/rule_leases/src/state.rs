@@ -1,11 +1,13 @@
 //! The state machine: rule slots, their holders, and the holders' notes.
 
+use control_state::{ControlPart, FeatureVersion};
 use crate::command::{LeaseCommand, LeaseReply};
 use model::TenantId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+const BYTES_PER_LOG_ENTRY: u64 = 4096;
 /// The number of slots. It must never change. Larger than the number of rulers, and small enough for one reply.
 pub const SLOT_COUNT: u32 = 64;
 /// The most bytes of a tenant's notes with their names: some thousand pending or firing alerts.
@@ -163,6 +165,23 @@ impl RuleLeases {
             }
         }
         LeaseReply::Done
+    }
+}
+
+impl ControlPart for RuleLeases {
+    const TAG: u8 = 3;
+    const NAME: &str = "leases";
+
+    fn apply_command(&mut self, command: &[u8], _: FeatureVersion) -> Vec<u8> {
+        self.apply(command).encode()
+    }
+
+    fn remove_tenant(&mut self, tenant: &TenantId) {
+        self.notes.remove(tenant);
+    }
+
+    fn snapshot_cost(&self) -> u64 {
+        self.note_bytes() / BYTES_PER_LOG_ENTRY
     }
 }
 

@@ -22,6 +22,10 @@ pub struct ClusterOverview {
     pub groups: Vec<GroupOverview>,
     /// Ingesters that did not report their status.
     pub silent: Vec<String>,
+    /// The feature version of the control group.
+    pub feature_version: u32,
+    /// Ingesters that support a lower feature version than another one.
+    pub outdated: Vec<String>,
 }
 
 /// The Raft group of a shard, or the control group.
@@ -60,8 +64,22 @@ pub async fn collect_overview(mesh: &Mesh, table: &PlacementTable) -> ClusterOve
     let name = |node: u64| member_name(&members, table, node);
     let describe = |id| describe_group(id, leaders.get(&id).copied(), &reports, table, name);
     let groups = known.into_iter().map(describe).collect();
-    let (shards, version) = (table.writable(), table.version());
-    ClusterOverview { cluster: mesh.cluster().to_owned(), members, shards, version, groups, silent: reports.silent }
+    ClusterOverview {
+        cluster: mesh.cluster().to_owned(),
+        members,
+        shards: table.writable(),
+        version: table.version(),
+        groups,
+        feature_version: reports.replies.iter().map(|(_, reply)| reply.feature_version).max().unwrap_or(0),
+        outdated: outdated_ingesters(&reports),
+        silent: reports.silent,
+    }
+}
+
+fn outdated_ingesters(reports: &GroupReports) -> Vec<String> {
+    let newest = reports.replies.iter().map(|(_, reply)| reply.supported_feature_version).max();
+    let outdated = reports.replies.iter().filter(|(_, reply)| Some(reply.supported_feature_version) < newest);
+    outdated.map(|(member, _)| member.name.clone()).collect()
 }
 
 fn describe_group(

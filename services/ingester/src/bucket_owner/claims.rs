@@ -3,6 +3,7 @@
 //!
 //! The id is committed before the marker is written, so a claim that a crash interrupts is repeated with the same id.
 
+use control_state::ControlPart;
 use super::guard::BucketGuard;
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
@@ -143,7 +144,7 @@ impl BucketClaims {
     /// but has logged it for the replicas that know it.
     async fn commit_id(&self, installation: &InstallationId, forward: bool) -> Result<(), IngesterError> {
         let command = CatalogCommand::Identify { installation: installation.clone() };
-        self.control.commit_encoded_catalog(command.encode().into(), forward).await.map(drop)
+        self.control.commit_command(catalog::Catalog::TAG, command.encode().into(), forward).await.map(drop)
     }
 
     /// If two installations still write their markers at the same moment, the last one wins, and the other's guard

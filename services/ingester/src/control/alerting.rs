@@ -1,11 +1,11 @@
 //! Rule groups, notification configurations and silences. The leader keeps a copy in the object store, so they survive
 //! the loss of all disks and are part of every backup.
 
-use super::{ControlReplica, state};
+use super::ControlReplica;
 use crate::error::IngesterError;
 use crate::ingester::Ingester;
 use alerting_store::AlertingStore;
-use bytes::Bytes;
+use control_state::ControlPart;
 use objects::ObjectStorage;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
@@ -22,19 +22,7 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl ControlReplica {
     fn alerting(&self) -> Arc<AlertingStore> {
-        self.shared.lock().state.alerting.clone()
-    }
-
-    /// Commits an alerting command. With `forward`, a follower passes it to the leader.
-    async fn commit_alerting(&self, command: Bytes, forward: bool) -> Result<Bytes, IngesterError> {
-        match self.commit(state::alerting_entry(&command)).await {
-            Err(IngesterError::Control(consensus::ConsensusError::NotLeader { leader: Some(leader), .. }))
-                if forward =>
-            {
-                self.shared.peers.commit_alerting(leader.0, command).await
-            }
-            done => Ok(done?.reply),
-        }
+        self.part()
     }
 
     async fn confirmed_alerting(&self) -> Result<Arc<AlertingStore>, IngesterError> {
@@ -71,7 +59,7 @@ impl ControlReplica {
         let copy = serde_json::from_slice(&store.get(COPY_OBJECT).await?).map_err(damaged)?;
         let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
         while let Some(command) = self.alerting().next_restore_command(&copy, RESTORE_BYTES_PER_ENTRY, now) {
-            self.commit_alerting(command.encode().into(), false).await?;
+            self.commit_command(AlertingStore::TAG, command.encode().into(), false).await?;
         }
         Ok(())
     }
@@ -90,7 +78,7 @@ impl Alerting for Ingester {
     async fn commit(&self, request: Request<CommitRequest>) -> Result<Response<CommitReply>, Status> {
         self.control().check_restored()?;
         let CommitRequest { command, forwarded } = request.into_inner();
-        let reply = self.control().commit_alerting(command, !forwarded).await.map_err(|e| e.status())?;
+        let reply = self.control().commit_command(AlertingStore::TAG, command, !forwarded).await.map_err(|e| e.status())?;
         Ok(Response::new(CommitReply { reply }))
     }
 

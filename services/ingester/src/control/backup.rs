@@ -1,12 +1,13 @@
 //! The control group's part in backups: a snapshot for `ouro backup`, and the credentials that `ouro restore` left.
 
-use super::{ControlReplica, state};
+use super::ControlReplica;
 use crate::error::IngesterError;
 use audit::backup::{ControlSnapshot, RESTORED_CREDENTIALS};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::get;
 use axum::{BoxError, Router};
+use control_state::ControlPart;
 use credentials::{CredentialCommand, CredentialKind, CredentialReply, CredentialState};
 use objects::{ObjectStorage, ObjectStorageError};
 use std::time::Duration;
@@ -25,8 +26,8 @@ impl ControlReplica {
         self.group()?.read_index(Instant::now() + CONFIRM_TIMEOUT).await?;
         let state = self.shared.lock().state.clone();
         let encode = move || -> Result<Vec<u8>, BoxError> {
-            let credentials = serde_json::to_vec(&lasting_credentials(&state.credentials))?;
-            Ok(serde_json::to_vec(&ControlSnapshot::new(&state.catalog, &credentials)?)?)
+            let credentials = serde_json::to_vec(&lasting_credentials(state.part::<CredentialState>()))?;
+            Ok(serde_json::to_vec(&ControlSnapshot::new(state.part::<catalog::Catalog>(), &credentials)?)?)
         };
         tokio::task::spawn_blocking(encode).await?
     }
@@ -42,8 +43,8 @@ impl ControlReplica {
             json => serde_json::from_slice(&json?)?,
         };
         for command in &commands {
-            let applied = self.commit(state::credentials_entry(&command.encode())).await?;
-            serde_json::from_slice::<CredentialReply>(&applied.reply)??;
+            let reply = self.commit_command(CredentialState::TAG, command.encode().into(), false).await?;
+            serde_json::from_slice::<CredentialReply>(&reply)??;
         }
         // A later rebuild of the catalog must not bring back tokens that were revoked in between.
         store.delete(RESTORED_CREDENTIALS).await?;

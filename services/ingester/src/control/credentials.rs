@@ -1,10 +1,11 @@
 //! Tokens, sessions and groups, for the members that check requests.
 
-use super::{ControlReplica, state};
+use super::ControlReplica;
 use crate::error::IngesterError;
 use crate::ingester::Ingester;
 use bytes::Bytes;
-use credentials::CredentialCommand;
+use control_state::ControlPart;
+use credentials::{CredentialCommand, CredentialState};
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
@@ -15,21 +16,9 @@ use transport::v1::{CommitReply, CommitRequest, FetchCredentialsReply, FetchCred
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl ControlReplica {
-    /// Commits a credential command. With `forward`, a follower passes it to the leader.
-    async fn commit_credentials(&self, command: Bytes, forward: bool) -> Result<Bytes, IngesterError> {
-        match self.commit(state::credentials_entry(&command)).await {
-            Err(IngesterError::Control(consensus::ConsensusError::NotLeader { leader: Some(leader), .. }))
-                if forward =>
-            {
-                self.shared.peers.commit_credentials(leader.0, command).await
-            }
-            done => Ok(done?.reply),
-        }
-    }
-
     async fn fetch_credentials(&self, known: u64) -> Result<FetchCredentialsReply, IngesterError> {
         let is_current = self.group()?.read_index(Instant::now() + CONFIRM_TIMEOUT).await.is_ok();
-        let own = self.shared.lock().state.credentials.clone();
+        let own = self.part::<CredentialState>();
         // A node that lags must not bring revoked tokens back. A lower version that is confirmed is that of a new
         // control group, after `ouro catalog rebuild --lost`.
         let replaces = own.version > known || (is_current && own.version < known);
@@ -41,7 +30,7 @@ impl ControlReplica {
 impl Credentials for Ingester {
     async fn commit(&self, request: Request<CommitRequest>) -> Result<Response<CommitReply>, Status> {
         let CommitRequest { command, forwarded } = request.into_inner();
-        let reply = self.control().commit_credentials(command, !forwarded).await.map_err(|e| e.status())?;
+        let reply = self.control().commit_command(CredentialState::TAG, command, !forwarded).await.map_err(|e| e.status())?;
         Ok(Response::new(CommitReply { reply }))
     }
 

@@ -1,17 +1,26 @@
-//! Delete requests, which are part of the catalog, for queriers.
+//! Delete requests, which are part of the catalog, and the removal of a deleted tenant from all parts.
 
 use super::ControlReplica;
 use catalog::{CatalogCommand, CatalogReply};
-use model::Reason;
+use control_state::ClusterCommand;
+use deletes::DeleteCommand;
+use model::{Reason, TenantId};
 use tonic::Status;
 use transport::{status, v1};
 
 /// Commits a delete command that tenants may issue.
-pub async fn commit_delete(control: &ControlReplica, command: &[u8]) -> Result<v1::DeleteReply, Status> {
+pub async fn commit_delete(control: &ControlReplica, request: v1::DeleteRequest) -> Result<v1::DeleteReply, Status> {
     let bad = |why: String| status::grpc_status(Reason::BadInput, why);
-    let command: deletes::DeleteCommand = serde_json::from_slice(command).map_err(|e| bad(e.to_string()))?;
+    let command: DeleteCommand = serde_json::from_slice(&request.command).map_err(|e| bad(e.to_string()))?;
     if !command.is_allowed_for_tenants() {
         return Err(bad("only the compactor may finish delete requests".into()));
+    }
+    if request.by_tenant
+        && let DeleteCommand::Cancel { tenant, request, .. } = &command
+        && open_tenant_deletions(control, tenant).await?.contains(request)
+    {
+        let why = format!("only the administrator can cancel the deletion of tenant {tenant}");
+        return Err(status::grpc_status(Reason::Forbidden, why));
     }
     match control.commit_catalog(&CatalogCommand::Delete { command, epoch: None }).await.map_err(|e| e.status())? {
         CatalogReply::Delete { reply, version } => {
@@ -20,4 +29,20 @@ pub async fn commit_delete(control: &ControlReplica, command: &[u8]) -> Result<v
         }
         other => Err(bad(format!("the catalog refused a delete request: {other:?}"))),
     }
+}
+
+/// Removes a tenant whose deletion is open. A late call must not hit the next tenant of that name.
+pub async fn remove_tenant(control: &ControlReplica, tenant: &str) -> Result<(), Status> {
+    let tenant = TenantId::new(tenant).map_err(|error| status::grpc_status(Reason::BadInput, error.to_string()))?;
+    if open_tenant_deletions(control, &tenant).await?.is_empty() {
+        return Err(status::grpc_status(Reason::BadInput, format!("tenant {tenant} is not being deleted")));
+    }
+    control.commit_to_cluster(&ClusterCommand::RemoveTenant { tenant }).await.map_err(|error| error.status())
+}
+
+/// Returns the versions of the open requests to delete all rows of a tenant.
+async fn open_tenant_deletions(control: &ControlReplica, tenant: &TenantId) -> Result<Vec<u64>, Status> {
+    let catalog = control.confirmed_catalog().await.map_err(|error| error.status())?;
+    let requests = catalog.deletes().tenant_requests(tenant).iter();
+    Ok(requests.filter(|request| request.is_open() && request.is_whole_tenant()).map(|request| request.version).collect())
 }

@@ -1,10 +1,9 @@
 //! The elections of HA replicas, for distributors.
 
-use super::{ControlReplica, state};
-use crate::error::IngesterError;
+use super::ControlReplica;
 use crate::ingester::Ingester;
-use bytes::Bytes;
-use ha_tracker::ElectionChanges;
+use control_state::ControlPart;
+use ha_tracker::{ElectionChanges, ReplicaElections};
 use std::time::Duration;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status};
@@ -15,24 +14,12 @@ use transport::v1::{ElectReply, ElectRequest, ElectedReply, ElectedRequest};
 const MAX_CHANGES_WAIT: Duration = Duration::from_secs(10);
 
 impl ControlReplica {
-    /// Commits an elections command. With `forward`, a follower passes it to the leader.
-    async fn commit_elections(&self, command: Bytes, forward: bool) -> Result<Bytes, IngesterError> {
-        match self.commit(state::elections_entry(&command)).await {
-            Err(IngesterError::Control(consensus::ConsensusError::NotLeader { leader: Some(leader), .. }))
-                if forward =>
-            {
-                self.shared.peers.commit_elections(leader.0, command).await
-            }
-            done => Ok(done?.reply),
-        }
-    }
-
     /// Waits for changes after version `known`, and returns none after `WAIT`. Also waits if the distributor knows a
     /// newer version than this node.
     async fn wait_for_elections(&self, known: u64) -> ElectionChanges {
         let mut versions = self.shared.elections_version.subscribe();
         let _ = timeout(MAX_CHANGES_WAIT, versions.wait_for(|now| *now > known)).await;
-        let elections = self.shared.lock().state.elections.clone();
+        let elections = self.part::<ReplicaElections>();
         match elections.version() >= known {
             true => elections.changes_since(known),
             false => ElectionChanges { version: known, ..ElectionChanges::default() },
@@ -44,7 +31,7 @@ impl ControlReplica {
 impl Elections for Ingester {
     async fn elect(&self, request: Request<ElectRequest>) -> Result<Response<ElectReply>, Status> {
         let ElectRequest { command, forwarded } = request.into_inner();
-        let reply = self.control().commit_elections(command, !forwarded).await.map_err(|e| e.status())?;
+        let reply = self.control().commit_command(ReplicaElections::TAG, command, !forwarded).await.map_err(|e| e.status())?;
         Ok(Response::new(ElectReply { reply }))
     }
 

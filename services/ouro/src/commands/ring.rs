@@ -17,6 +17,11 @@ pub async fn show_ring(args: ShowArgs) -> anyhow::Result<()> {
         array_items(&ring["members"]["live"]).map(|member| member_row(member, true)).collect();
     rows.extend(array_items(&ring["members"]["down"]).map(|lost| member_row(&lost["member"], false)));
     print!("{}", format_table(&["member", "role", "zone", "address", "version", "state"], &rows));
+    if let Some(version) = ring["feature_version"].as_u64() {
+        let outdated: Vec<String> = array_items(&ring["outdated"]).map(format_value).collect();
+        let advice = if outdated.is_empty() { String::new() } else { format!("; upgrade {}", outdated.join(", ")) };
+        println!("feature version {version}{advice}");
+    }
     Ok(())
 }
 

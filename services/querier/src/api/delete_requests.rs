@@ -67,7 +67,7 @@ async fn create_requests(ApiRequest { querier, caller, params, .. }: ApiRequest,
                 format_args!("{signal} of {tenant} from {start} to {end}: {query}"),
             );
             let command = DeleteCommand::Ask { tenant: tenant.clone(), signal, query, start, end, created: now };
-            check_reply(querier.state.backends.commit_delete(&command).await?)?;
+            check_reply(querier.state.backends.commit_delete(&command, &caller).await?)?;
         }
         Ok(())
     };
@@ -124,9 +124,8 @@ async fn cancel_request(ApiRequest { querier, caller, params, .. }: ApiRequest, 
             caller.name(),
             format_args!("{signal} of {tenant}: {id}"),
         );
-        check_reply(
-            querier.state.backends.commit_delete(&DeleteCommand::Cancel { tenant, signal, request, force }).await?,
-        )
+        let command = DeleteCommand::Cancel { tenant, signal, request, force };
+        check_reply(querier.state.backends.commit_delete(&command, &caller).await?)
     };
     empty_response(signal, result.await)
 }

@@ -16,6 +16,7 @@ use std::collections::HashSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
+use tenancy::RequestCaller;
 use tokio::time::timeout;
 use transport::v1::{DeleteRequest, control_client::ControlClient};
 
@@ -24,11 +25,12 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl QueryBackends {
     /// Commits a command in the control group. When this returns, queries of this querier respect it.
-    pub async fn commit_delete(&self, command: &DeleteCommand) -> Result<DeleteReply, QueryError> {
+    pub async fn commit_delete(&self, command: &DeleteCommand, caller: &RequestCaller) -> Result<DeleteReply, QueryError> {
         let internal = |e: serde_json::Error| QueryError::new(Reason::Internal, e.to_string());
         let command = serde_json::to_vec(command).map_err(internal)?.into();
+        let by_tenant = caller.credential().is_some_and(|credential| !credential.grants.admin);
         let mut control = ControlClient::new(self.control.clone());
-        let reply = timeout(COMMIT_TIMEOUT, control.delete(DeleteRequest { command })).await.map_err(|_| {
+        let reply = timeout(COMMIT_TIMEOUT, control.delete(DeleteRequest { command, by_tenant })).await.map_err(|_| {
             let text = format!(
                 "the control group did not commit the delete request within {COMMIT_TIMEOUT:?}; it may still be committed later"
             );

@@ -1,42 +1,106 @@
 //! Valid, damaged and random log entries.
 
 use super::*;
-use catalog::CompactionLease;
+use alerting_store::{AlertingCommand, AlertingStore, DocumentKey};
+use catalog::{Catalog, CatalogCommand, CatalogReply, CompactionLease};
+use control_state::{ClusterCommand, ControlPart, FeatureVersion, encode_entry};
+use credentials::{CredentialCommand, CredentialState};
+use deletes::{DeleteCommand, DeleteReply};
+use ha_tracker::{ElectionCommand, ReplicaElections};
 use model::{GroupId, ShardCounts, ShardId, Signal, TenantId};
-use placement::{PlacementCommand, PlacementReply};
+use placement::{PlacementCommand, PlacementTable};
 use proptest::prelude::*;
+use rule_leases::{LeaseCommand, RuleLeases};
+use serde_json::{Value, json};
+
+fn tenant(name: &str) -> TenantId {
+    TenantId::new(name).expect("a name")
+}
+
+fn apply(state: &mut ControlState, tag: u8, command: Vec<u8>) -> Vec<u8> {
+    state.apply(&encode_entry(tag, &command)).expect("is supported")
+}
+
+fn raise_version(state: &mut ControlState) {
+    apply(state, ClusterCommand::TAG, ClusterCommand::RaiseVersion { version: FeatureVersion::SUPPORTED }.encode());
+}
+
+fn apply_delete(state: &mut ControlState, command: DeleteCommand) -> DeleteReply {
+    match CatalogReply::decode(&apply(state, Catalog::TAG, CatalogCommand::Delete { command, epoch: None }.encode())) {
+        CatalogReply::Delete { reply, .. } => reply,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn delete_command(name: &str, query: &str) -> DeleteCommand {
+    DeleteCommand::Ask { tenant: tenant(name), signal: Signal::Logs, query: query.into(), start: i64::MIN, end: 9, created: 0 }
+}
+
+fn snapshot_text(state: &ControlState) -> String {
+    String::from_utf8(state.encode().expect("encodes")).expect("JSON")
+}
+
+/// Released members read and write these.
+#[test]
+fn tags_and_names_never_change() {
+    let tags = [Catalog::TAG, PlacementTable::TAG, RuleLeases::TAG, ReplicaElections::TAG, CredentialState::TAG, AlertingStore::TAG];
+    assert_eq!(tags, [1, 2, 3, 4, 5, 6]);
+    let mut state = new_state();
+    let shards = ShardCounts { logs: 3, metrics: 1 };
+    apply(&mut state, PlacementTable::TAG, PlacementCommand::Read { shards }.encode());
+    let snapshot: Value = serde_json::from_str(&snapshot_text(&state)).expect("JSON");
+    let names: Vec<&String> = snapshot.as_object().expect("an object").keys().collect();
+    assert_eq!(names, ["alerting", "catalog", "credentials", "elections", "feature_version", "leases", "table"]);
+
+    let oldest = json!({"catalog": snapshot["catalog"], "table": snapshot["table"]}).to_string();
+    let restored = new_state().decode(oldest.as_bytes()).expect("reads");
+    assert_eq!(restored.part::<PlacementTable>().readable(), shards);
+    assert_eq!(snapshot_text(&restored), snapshot_text(&state));
+}
 
 #[test]
-fn commands_reach_the_part_they_are_for() {
-    let mut state = ControlState::default();
-    let shards = ShardCounts { logs: 3, metrics: 1 };
-    let reply = PlacementReply::decode(&state.apply(&placement_entry(&PlacementCommand::Read { shards })));
-    assert_eq!(reply, PlacementReply::Done { version: 1 });
-    let remove = catalog::CatalogCommand::Remove { names: vec!["none".into()], epoch: None };
-    let reply = catalog::CatalogReply::decode(&state.apply(&catalog_entry(&remove.encode())));
-    assert_eq!(reply, catalog::CatalogReply::Done { version: 1 });
-    assert_eq!(state.table.readable(), shards);
-    let back = ControlState::decode(&state.encode()).expect("reads");
-    assert_eq!((back.catalog, back.table), (state.catalog.clone(), state.table.clone()));
-    for nonsense in [&b""[..], b"\x09", b"\x01{", b"\x02"] {
-        assert!(matches!(catalog::CatalogReply::decode(&state.apply(nonsense)), catalog::CatalogReply::Refused { .. }));
+fn a_removed_tenant_is_in_no_part() {
+    let mut state = new_state();
+    raise_version(&mut state);
+    let renew = LeaseCommand::Beat { holder: "r".into(), patience: 1, want: vec![0], free: Vec::new(), dead: Vec::new() };
+    apply(&mut state, RuleLeases::TAG, renew.encode());
+    for name in ["leaves", "stays"] {
+        let notes = vec![(tenant(name), "alerts".into(), Some("firing".into()))];
+        apply(&mut state, RuleLeases::TAG, LeaseCommand::Save { slot: 0, epoch: 1, notes }.encode());
+        let elect = ElectionCommand::Elect { tenant: tenant(name), cluster: "c".into(), replica: "r".into(), seen: 0, most: 1 };
+        apply(&mut state, ReplicaElections::TAG, elect.encode());
+        let changes = vec![(DocumentKey::NotificationConfig, Some("secret".into()))];
+        apply(&mut state, AlertingStore::TAG, AlertingCommand::Change { tenant: tenant(name), planned_on: 0, changes, now: 1 }.encode());
+        let DeleteReply::Taken { request } = apply_delete(&mut state, delete_command(name, "{a=`b`}")) else { panic!("refused") };
+        apply_delete(&mut state, DeleteCommand::Finish { done: vec![(tenant(name), request.version)] });
     }
-    let place = PlacementCommand::Place { groups: vec![(GroupId(5), vec![1])], after: Vec::new() };
-    assert_eq!(PlacementReply::decode(&state.apply(&placement_entry(&place))), PlacementReply::Done { version: 2 });
-    let leave = rule_leases::LeaseCommand::Leave { holder: "a".into() }.encode();
-    assert_eq!(rule_leases::LeaseReply::decode(&state.apply(&leases_entry(&leave))), rule_leases::LeaseReply::Done);
-    let forget = ha_tracker::ElectionCommand::Forget { silent: Vec::new() }.encode();
-    assert_eq!(
-        ha_tracker::ElectionReply::decode(&state.apply(&elections_entry(&forget))),
-        ha_tracker::ElectionReply::Done
-    );
-    let before = serde_json::json!({"catalog": &*state.catalog, "table": &*state.table}).to_string();
-    let back = ControlState::decode(before.as_bytes()).expect("reads");
-    assert_eq!(
-        (back.leases, back.elections),
-        Default::default(),
-        "a state written before leases and elections existed"
-    );
+    for (name, tenants) in [("one", json!(["leaves"])), ("both", json!(["leaves", "stays"]))] {
+        let mapping = serde_json::from_value(json!({"tenants": tenants, "rights": ["read"]})).expect("a mapping");
+        apply(&mut state, CredentialState::TAG, CredentialCommand::SetGroup { name: name.into(), mapping }.encode());
+    }
+    let mentions = |state: &ControlState| ["leaves", "stays"].map(|name| snapshot_text(state).matches(name).count());
+    assert_eq!(mentions(&state), [6, 5]);
+    let before = state.clone();
+
+    apply(&mut state, ClusterCommand::TAG, ClusterCommand::RemoveTenant { tenant: tenant("leaves") }.encode());
+    assert_eq!(mentions(&state), [0, 5]);
+    assert_eq!(Vec::from_iter(state.part::<CredentialState>().groups.keys()), ["both"]);
+    // Members that keep copies must notice.
+    assert!(state.part::<CredentialState>().version > before.part::<CredentialState>().version);
+    assert!(state.part::<AlertingStore>().update_since(before.part::<AlertingStore>().version).is_some());
+    assert!(state.part::<ReplicaElections>().changes_since(before.part::<ReplicaElections>().version()).whole);
+}
+
+#[test]
+fn open_requests_prevent_the_deletion_of_a_tenant_only_while_old_replicas_would_refuse_it() {
+    let mut state = new_state();
+    for number in 0..deletes::MAX_OPEN_REQUESTS {
+        apply_delete(&mut state, delete_command("a", &number.to_string()));
+    }
+    assert!(matches!(apply_delete(&mut state, delete_command("a", "")), DeleteReply::Full { .. }));
+    raise_version(&mut state);
+    assert!(matches!(apply_delete(&mut state, delete_command("a", "")), DeleteReply::Taken { .. }));
+    assert!(matches!(apply_delete(&mut state, delete_command("a", "more")), DeleteReply::Full { .. }));
 }
 
 fn any_name() -> impl Strategy<Value = String> {
@@ -44,7 +108,7 @@ fn any_name() -> impl Strategy<Value = String> {
 }
 
 fn any_catalog_command() -> impl Strategy<Value = Vec<u8>> {
-    use catalog::{BlockEntry, CatalogCommand, RowPlace, SegmentEntry, TenantEntry};
+    use catalog::{BlockEntry, RowPlace, SegmentEntry, TenantEntry};
     let shard = || {
         (any::<bool>(), 0..3u32)
             .prop_map(|(logs, index)| ShardId::new(if logs { Signal::Logs } else { Signal::Metrics }, index))
@@ -77,13 +141,13 @@ fn any_catalog_command() -> impl Strategy<Value = Vec<u8>> {
     let delete = prop_oneof![
         (any_name(), any::<i64>(), any::<i64>()).prop_map(move |(query, start, end)| {
             let (tenant, signal) = (TenantId::anonymous(), Signal::Logs);
-            deletes::DeleteCommand::Ask { tenant, signal, query, start, end, created: 0 }
+            DeleteCommand::Ask { tenant, signal, query, start, end, created: 0 }
         }),
         (0..9u64, any::<bool>()).prop_map(|(request, force)| {
             let (tenant, signal) = (TenantId::anonymous(), Signal::Logs);
-            deletes::DeleteCommand::Cancel { tenant, signal, request, force }
+            DeleteCommand::Cancel { tenant, signal, request, force }
         }),
-        (0..9u64).prop_map(move |request| deletes::DeleteCommand::Finish { done: vec![(tenant.clone(), request)] }),
+        (0..9u64).prop_map(move |request| DeleteCommand::Finish { done: vec![(tenant.clone(), request)] }),
     ];
     let command = prop_oneof![
         2 => (delete, prop::option::of(0..3u64)).prop_map(|(command, epoch)| CatalogCommand::Delete { command, epoch }),
@@ -114,7 +178,6 @@ fn any_placement_command() -> impl Strategy<Value = Vec<u8>> {
 }
 
 fn any_leases_command() -> impl Strategy<Value = Vec<u8>> {
-    use rule_leases::LeaseCommand;
     let slots = || prop::collection::vec(prop_oneof![0..4u32, any::<u32>()], 0..4);
     let dead = prop::collection::vec((any_name(), 0..4u64), 0..3);
     let note = (any_name(), prop::option::of(any_name()));
@@ -131,7 +194,6 @@ fn any_leases_command() -> impl Strategy<Value = Vec<u8>> {
 }
 
 fn any_elections_command() -> impl Strategy<Value = Vec<u8>> {
-    use ha_tracker::ElectionCommand;
     let who = || (any_name(), any_name()).prop_map(|(cluster, replica)| (TenantId::anonymous(), cluster, replica));
     let command = prop_oneof![
         3 => (who(), 0..6u64, 0..3u32).prop_map(|((tenant, cluster, replica), seen, most)| {
@@ -148,10 +210,10 @@ fn any_elections_command() -> impl Strategy<Value = Vec<u8>> {
 /// Valid entries of all parts, damaged ones, and random bytes.
 fn any_entry() -> impl Strategy<Value = Vec<u8>> {
     let good = prop_oneof![
-        any_catalog_command().prop_map(|command| tagged_entry(CATALOG, &command).to_vec()),
-        any_placement_command().prop_map(|command| tagged_entry(PLACEMENT, &command).to_vec()),
-        any_leases_command().prop_map(|command| tagged_entry(LEASES, &command).to_vec()),
-        any_elections_command().prop_map(|command| tagged_entry(ELECTIONS, &command).to_vec()),
+        any_catalog_command().prop_map(|command| encode_entry(Catalog::TAG, &command)),
+        any_placement_command().prop_map(|command| encode_entry(PlacementTable::TAG, &command)),
+        any_leases_command().prop_map(|command| encode_entry(RuleLeases::TAG, &command)),
+        any_elections_command().prop_map(|command| encode_entry(ReplicaElections::TAG, &command)),
     ];
     let damaged = (good.clone(), any::<prop::sample::Index>(), any::<u8>());
     let damaged = damaged.prop_map(|(mut entry, at, byte)| {
@@ -166,21 +228,23 @@ proptest! {
     /// A node that starts from a snapshot must behave like one that applied all entries.
     #[test]
     fn snapshots_preserve_the_state_after_any_entries(entries in prop::collection::vec(any_entry(), 0..30), at: prop::sample::Index) {
-        let (mut state, mut carried, snapshot) = (ControlState::default(), ControlState::default(), at.index(entries.len() + 1));
+        let mut state = new_state();
+        let mut carried = new_state();
+        let snapshot = at.index(entries.len() + 1);
         for (number, entry) in entries.iter().enumerate() {
             if number == snapshot {
-                carried = ControlState::decode(&state.encode()).expect("reads");
+                carried = carried.decode(&state.encode()?)?;
             }
-            let (reply, again) = (state.apply(entry), carried.apply(entry));
-            prop_assert!(number < snapshot || reply == again, "entry {number} has another reply after a snapshot");
+            let is_same_reply = state.apply(entry)? == carried.apply(entry)?;
+            prop_assert!(number < snapshot || is_same_reply, "entry {number} has another reply after a snapshot");
         }
-        let encoded = state.encode();
-        prop_assert!(snapshot >= entries.len() || carried.encode() == encoded);
-        prop_assert_eq!(ControlState::decode(&encoded).expect("reads").encode(), encoded);
+        let encoded = state.encode()?;
+        prop_assert!(snapshot >= entries.len() || carried.encode()? == encoded);
+        prop_assert_eq!(state.decode(&encoded)?.encode()?, encoded);
     }
 
     #[test]
     fn decoding_any_bytes_does_not_panic(bytes: Vec<u8>) {
-        let _ = ControlState::decode(&bytes);
+        let _ = new_state().decode(&bytes);
     }
 }

@@ -611,6 +611,14 @@ impl Control for FakeIngesters {
         Ok(Response::new(self.delete(command)))
     }
 
+    async fn forward(&self, _: Request<v1::ForwardRequest>) -> Result<Response<v1::ProposeReply>, Status> {
+        Err(Status::unimplemented("nobody asks"))
+    }
+
+    async fn remove_tenant(&self, _: Request<v1::RemoveTenantRequest>) -> Result<Response<v1::RemoveTenantReply>, Status> {
+        Err(Status::unimplemented("nobody asks"))
+    }
+
     async fn placement(&self, _: Request<v1::PlacementRequest>) -> Result<Response<v1::PlacementReply>, Status> {
         Err(Status::unimplemented("the placement stays as it is"))
     }

@@ -1,0 +1,49 @@
+//! The commands that concern all parts. Encoded as JSON, like those of the parts.
+
+use crate::feature_version::FeatureVersion;
+use model::TenantId;
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "do", rename_all = "snake_case")]
+pub enum ClusterCommand {
+    /// Must be proposed only if every ingester supports the version.
+    RaiseVersion { version: FeatureVersion },
+    /// See [`crate::ControlPart::remove_tenant`].
+    RemoveTenant { tenant: TenantId },
+}
+
+/// Also the reply to an entry that no part takes.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "is", rename_all = "snake_case")]
+pub enum ClusterReply {
+    Done,
+    Refused { why: String },
+}
+
+impl ClusterCommand {
+    /// The first byte of its log entry, which no part has.
+    pub const TAG: u8 = 7;
+
+    pub fn encode(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_default()
+    }
+
+    pub(crate) fn min_version(&self) -> FeatureVersion {
+        match self {
+            ClusterCommand::RaiseVersion { .. } => FeatureVersion::INITIAL,
+            ClusterCommand::RemoveTenant { .. } => FeatureVersion::TENANT_REMOVAL,
+        }
+    }
+}
+
+impl ClusterReply {
+    pub fn encode(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_default()
+    }
+
+    pub fn decode(bytes: &[u8]) -> ClusterReply {
+        serde_json::from_slice(bytes)
+            .unwrap_or_else(|error| ClusterReply::Refused { why: format!("the reply cannot be read: {error}") })
+    }
+}
