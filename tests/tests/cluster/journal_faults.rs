@@ -231,18 +231,14 @@ fn list_objects(folder: &Path) -> Vec<PathBuf> {
 struct SmallDisk(PathBuf);
 
 impl SmallDisk {
-    /// Mounts a tmpfs. Returns `None` if this user may not mount file systems.
-    fn mount(at: PathBuf, size: &str) -> Option<SmallDisk> {
+    /// Mounts a tmpfs.
+    fn mount(at: PathBuf, size: &str) -> SmallDisk {
         std::fs::create_dir_all(&at).expect("a folder");
         let mut mount = std::process::Command::new("mount");
         mount.args(["-t", "tmpfs", "-o", &format!("size={size}"), "ouro-tests"]).arg(&at);
-        match mount.output() {
-            Ok(done) if done.status.success() => Some(SmallDisk(at)),
-            other => {
-                println!("skipped: no file system can be mounted here: {other:?}");
-                None
-            }
-        }
+        let output = mount.output();
+        assert!(output.as_ref().is_ok_and(|output| output.status.success()), "cannot mount a tmpfs: {output:?}");
+        SmallDisk(at)
     }
 }
 
@@ -272,9 +268,10 @@ async fn push_until_full(client: &TestClient, generator: &PushGenerator, ledger:
 }
 
 #[tokio::test]
-async fn flushes_to_another_disk_free_a_full_disk() {
+#[ignore = "needs the right to mount: .ci/run full_disks"]
+async fn on_a_full_tmpfs_flushes_to_another_disk_free_space() {
     let home = new_home("");
-    let Some(disk) = SmallDisk::mount(home.sibling_path("disk"), "16m") else { return };
+    let disk = SmallDisk::mount(home.sibling_path("disk"), "16m");
     let settings = format!("[objects]\nurl = \"file://{}\"\n", home.sibling_path("objects").display());
     let home = ProgramHome::with_settings(env!("CARGO_BIN_EXE_ouro-under-test"), &settings)
         .with_data_folder(&disk.0.join("data"));
@@ -299,9 +296,10 @@ async fn flushes_to_another_disk_free_a_full_disk() {
 }
 
 #[tokio::test]
-async fn writes_resume_when_others_free_the_disk() {
+#[ignore = "needs the right to mount: .ci/run full_disks"]
+async fn on_a_full_tmpfs_writes_resume_when_others_free_space() {
     let home = new_home("");
-    let Some(disk) = SmallDisk::mount(home.sibling_path("disk"), "48m") else { return };
+    let disk = SmallDisk::mount(home.sibling_path("disk"), "48m");
     let home = home.with_data_folder(&disk.0.join("data"));
     let ballast = disk.0.join("ballast");
     std::fs::write(&ballast, vec![1; 34 << 20]).expect("written");

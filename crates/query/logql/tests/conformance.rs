@@ -1,4 +1,4 @@
-//! Runs recorded LogQL cases. `OURO_CONFORMANCE` names the folder with the case files; without it the test is skipped.
+//! Runs recorded LogQL cases. `OURO_CONFORMANCE` names the folder with the case files.
 
 #[path = "source/memory.rs"]
 mod memory;
@@ -48,11 +48,9 @@ impl ConformanceReport {
 const BASE_TIME_NS: i64 = 1_767_225_600_000_000_000;
 
 #[test]
+#[ignore = "needs cases of other projects: .ci/run engine_cases"]
 fn recorded_cases() {
-    let Ok(folder) = std::env::var("OURO_CONFORMANCE") else {
-        println!("skipped: OURO_CONFORMANCE does not name a folder");
-        return;
-    };
+    let folder = std::env::var("OURO_CONFORMANCE").expect("OURO_CONFORMANCE names a folder");
     let load = |name: &str| -> Option<Value> {
         let text = std::fs::read_to_string(Path::new(&folder).join(format!("{name}.json"))).ok()?;
         Some(serde_json::from_str(&text).expect("a case file is JSON"))
@@ -65,6 +63,7 @@ fn recorded_cases() {
     load("line_filters").iter().for_each(|cases| line_filter_cases(cases, &mut report));
     load("stage_cases").iter().for_each(|cases| stage_cases(cases, &mut report));
     load("pattern_captures").iter().for_each(|cases| pattern_cases(cases, &mut report));
+    assert!(!report.0.is_empty(), "{folder} has no cases");
     let mut failed = 0;
     for (name, row) in &report.0 {
         println!("{name:28} {:5} passed {:4} failed {:4} skipped", row.passed, row.failures.len(), row.skipped);

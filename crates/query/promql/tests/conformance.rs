@@ -1,7 +1,7 @@
-//! Runs test cases of the Prometheus project in process, if the environment names them.
+//! Runs test cases of the Prometheus project in process.
 //!
-//! `OURO_CONFORMANCE=<folder with *.json>` enables the test. `OURO_CONFORMANCE_MIN` is the number of evaluations that
-//! must pass, and `OURO_CONFORMANCE_ONLY=functions,operators` selects files.
+//! `OURO_CONFORMANCE=<folder with *.json>` names them. `OURO_CONFORMANCE_MIN` is the number of evaluations that
+//! must pass, by default all, and `OURO_CONFORMANCE_ONLY=functions,operators` selects files.
 
 #[path = "conformance/compare.rs"]
 mod compare;
@@ -14,11 +14,9 @@ use serde_json::Value as Json;
 use std::{fs, path::PathBuf};
 
 #[test]
+#[ignore = "needs cases of other projects: .ci/run engine_cases"]
 fn cases_of_prometheus() {
-    let Ok(folder) = std::env::var("OURO_CONFORMANCE") else {
-        println!("skipped: OURO_CONFORMANCE does not name a folder of cases");
-        return;
-    };
+    let folder = std::env::var("OURO_CONFORMANCE").expect("OURO_CONFORMANCE names a folder");
     let only = std::env::var("OURO_CONFORMANCE_ONLY").unwrap_or_default();
     let mut files: Vec<PathBuf> =
         fs::read_dir(folder).expect("the folder of cases").map(|e| e.expect("an entry").path()).collect();
@@ -39,7 +37,7 @@ fn cases_of_prometheus() {
         println!("FAIL {failure}");
     }
     println!("TOTAL {passed}/{total}");
-    let least: usize = std::env::var("OURO_CONFORMANCE_MIN").ok().and_then(|n| n.parse().ok()).unwrap_or(0);
+    let least: usize = std::env::var("OURO_CONFORMANCE_MIN").ok().and_then(|n| n.parse().ok()).unwrap_or(total.max(1));
     assert!(passed >= least, "{passed} evaluations passed, {least} must");
 }
 

@@ -107,13 +107,11 @@ fn a_full_disk_can_still_shrink() {
 }
 
 #[test]
-fn a_full_tmpfs_can_still_shrink() {
+#[ignore = "needs the right to mount: .ci/run full_disks"]
+fn on_a_full_tmpfs_the_journal_can_still_shrink() {
     let dir = tempfile::tempdir().unwrap();
     let mount = Command::new("mount").args(["-t", "tmpfs", "-o", "size=600k", "tmpfs"]).arg(dir.path()).output();
-    if !mount.as_ref().is_ok_and(|output| output.status.success()) {
-        println!("skipped: cannot mount a tmpfs here ({mount:?})");
-        return;
-    }
+    assert!(mount.as_ref().is_ok_and(|output| output.status.success()), "cannot mount a tmpfs: {mount:?}");
     let inner = dir.path().to_owned();
     let done = std::panic::catch_unwind(|| fill_and_recover(&inner, Arc::default(), true));
     Command::new("umount").arg(dir.path()).status().unwrap();

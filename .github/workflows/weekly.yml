@@ -1,0 +1,20 @@
+# The checks that take too long for every change.
+name: weekly
+on:
+  schedule:
+    - cron: "17 3 * * 1"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  check:
+    strategy:
+      fail-fast: false
+      matrix:
+        step: [long_tests, fuzz]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup component add clippy
+      - run: .ci/run ${{ matrix.step }}
