@@ -3,7 +3,8 @@
 //! [`process`] starts and kills one program, [`process_cluster`] a cluster of them, and [`client`] sends it requests.
 //! [`ledger`] generates rows, records which were acked, and checks that each can be read exactly once. [`cluster_load`]
 //! pushes and queries continuously while a test injects faults, and measures how long requests failed. [`s3`] is an S3
-//! server with faults. [`tidy`] has the checks of the source tree itself, and [`settings_page`] generates a page of the docs.
+//! server with faults. [`tidy`] has the checks of the source tree itself. [`settings_page`] and
+//! [`metrics_page`] generate pages of the docs.
 
 pub mod access;
 pub mod client;
@@ -11,6 +12,7 @@ pub mod cluster_load;
 pub mod journal_records;
 pub mod ledger;
 pub mod load_balancer;
+pub mod metrics_page;
 pub mod process;
 pub mod process_cluster;
 pub mod recovery;

@@ -17,6 +17,8 @@ struct SettingsField {
     /// The identifiers of its type, outermost first.
     types: Vec<String>,
     doc: String,
+    /// Its own fields stand in its place.
+    is_flattened: bool,
 }
 
 /// The types of settings, by name.
@@ -58,6 +60,13 @@ impl SettingsTypes {
     fn collect_rows(&self, field: &SettingsField, prefix: &str, default: Option<&Value>, rows: &mut Vec<[String; 3]>) {
         let key = format!("{prefix}{}", field.name);
         let section = field.types.iter().rev().find_map(|name| self.0.get(name)).filter(|fields| !fields.is_empty());
+        if let Some(fields) = section.filter(|_| field.is_flattened) {
+            return fields.iter().for_each(|field| self.collect_rows(field, prefix, None, rows));
+        }
+        if let Some(fields) = section.filter(|_| field.types[0] == "BTreeMap") {
+            rows.push([format!("`{key}`"), default_text(None), sentence(&field.doc, &key)]);
+            return fields.iter().for_each(|field| self.collect_rows(field, &format!("{key}.NAME."), None, rows));
+        }
         let (key, default) = match (section, default) {
             (Some(_), Some(Value::Array(items))) => (format!("{key}[]"), items.first()),
             _ => (key, default),
@@ -75,16 +84,20 @@ impl SettingsTypes {
 
 /// Reads the fields of a struct up to its closing brace.
 fn parse_fields<'t>(lines: &mut impl Iterator<Item = &'t str>) -> Vec<SettingsField> {
-    let (mut fields, mut doc) = (Vec::new(), String::new());
+    let mut fields = Vec::new();
+    let mut doc = String::new();
+    let mut is_flattened = false;
     for line in lines.take_while(|line| *line != "}") {
         let line = line.trim();
         if let Some(text) = line.strip_prefix("///") {
             doc += text;
+        } else if line == "#[serde(flatten)]" {
+            is_flattened = true;
         } else if let Some((name, kind)) =
             line.strip_prefix("pub ").and_then(|field| field.strip_suffix(',')).and_then(|field| field.split_once(": "))
         {
             let types = kind.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').map(str::to_owned).collect();
-            fields.push(SettingsField { name: name.to_owned(), types, doc: std::mem::take(&mut doc) });
+            fields.push(SettingsField { name: name.to_owned(), types, doc: std::mem::take(&mut doc), is_flattened: std::mem::take(&mut is_flattened) });
         }
     }
     fields
@@ -115,6 +128,16 @@ fn table(rows: &[[String; 3]]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn entries_of_a_map_have_a_name_and_their_flattened_fields() {
+        let text = "pub struct Root {\n    /// By name.\n    pub teams: BTreeMap<String, Team>,\n}\n\
+            pub struct Team {\n    #[serde(flatten)]\n    pub scope: Scope,\n}\n\
+            pub struct Scope {\n    /// Its rights.\n    pub rights: Vec<String>,\n}\n";
+        let types = SettingsTypes::from_sources(&[SourceFile { path: "a.rs".into(), text: text.into() }]);
+        let page = types.page("Root", &Value::Table("[teams]".parse().expect("TOML")));
+        assert!(page.ends_with("| `teams` | – | By name. |\n| `teams.NAME.rights` | – | Its rights. |\n"), "{page}");
+    }
 
     #[test]
     fn types_become_tables() {

@@ -1,6 +1,7 @@
 //! Checks the source tree of the workspace with the rules of `ouro_tests::tidy`.
 
 use ouro::OuroSettings;
+use ouro_tests::metrics_page;
 use ouro_tests::settings_page::SettingsTypes;
 use ouro_tests::tidy::{self, RuleViolation, SourceFile, TypeNameCounts, WorkspaceMember};
 use std::path::{Path, PathBuf};
@@ -116,17 +117,32 @@ fn type_names_explain_themselves() {
     assert!(counts.shared * 100 <= counts.types * 3, "more than 3 % of all types share their names: {counts:?}");
 }
 
-/// `UPDATE=1 cargo test -p ouro-tests --test tidy settings_page` writes the page anew.
+/// `UPDATE=1 cargo test -p ouro-tests --test tidy settings_page` writes the page.
 #[test]
 fn the_settings_page_is_current() {
     let mut settings = OuroSettings::default();
     settings.ruler.alertmanagers.push(Default::default());
+    // Only debug builds verify by default.
+    settings.ingester.logs.verify = false;
+    settings.compactor.logs.verify = false;
     let defaults = toml::Value::try_from(&settings).expect("settings are written as TOML");
     let page = SettingsTypes::from_sources(&read_sources()).page("OuroSettings", &defaults);
-    let path = workspace_root().join("docs/settings-reference.md");
+    check_generated_page("docs/settings-reference.md", &page);
+}
+
+/// `UPDATE=1 cargo test -p ouro-tests --test tidy metrics_page` writes the page.
+#[test]
+fn the_metrics_page_is_current() {
+    let page = metrics_page::render(&read_sources());
+    assert!(page.lines().count() > 100, "few metrics were found:\n{page}");
+    check_generated_page("docs/metrics-reference.md", &page);
+}
+
+fn check_generated_page(name: &str, page: &str) {
+    let path = workspace_root().join(name);
     if std::env::var_os("UPDATE").is_some() {
-        std::fs::write(&path, &page).expect("can be written");
+        std::fs::write(&path, page).expect("can be written");
     }
     let current = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(page == current, "docs/settings-reference.md is outdated: run this test with UPDATE=1");
+    assert!(page == current, "{name} is outdated: run this test with UPDATE=1");
 }

@@ -50,7 +50,9 @@ pub enum AccessMode {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ConfiguredToken {
+    /// A file with the token.
     pub file: Option<PathBuf>,
+    /// Instead of a file, the SHA-256 of the token in hexadecimal.
     pub sha256: Option<SecretHash>,
     /// A time in RFC 3339.
     pub expires: Option<String>,

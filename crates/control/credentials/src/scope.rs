@@ -13,9 +13,13 @@ const MAX_NAME_BYTES: usize = 256;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AccessScope {
+    /// The tenants for which the rights hold. Set exactly one of `tenants`, `all_tenants` and `admin`.
     pub tenants: BTreeSet<TenantId>,
+    /// If true, the rights hold for every tenant.
     pub all_tenants: bool,
+    /// Some of `read`, `write` and `manage`.
     pub rights: BTreeSet<TenantRight>,
+    /// If true, all rights of the administrator, without `rights`.
     pub admin: bool,
 }
 
