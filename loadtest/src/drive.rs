@@ -135,7 +135,9 @@ async fn show_progress(meter: Arc<LoadCounters>, period: Duration, stopped: watc
     let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr());
     bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_spinner()));
     let every = if bar.is_hidden() { Duration::from_secs(10) } else { Duration::from_millis(250) };
-    let (start, mut last, mut before) = (Instant::now(), Instant::now(), (0u64, 0u64));
+    let start = Instant::now();
+    let mut last = Instant::now();
+    let mut before = (0u64, 0u64);
     loop {
         tokio::time::sleep(every).await;
         let now = (meter.rows.load(Relaxed), meter.raw_bytes.load(Relaxed));

@@ -35,7 +35,9 @@ pub async fn push_history(command: &HistoryCommand) -> anyhow::Result<ExitCode> 
     let templates = Arc::new(templates);
     crypto::install();
     let client = Client::builder().build()?;
-    let (started, mut said, mut rows) = (Instant::now(), Instant::now(), 0u64);
+    let started = Instant::now();
+    let mut said = Instant::now();
+    let mut rows = 0u64;
     for part in 0..parts {
         let base = begin + step * i64::from(scrapes) * i64::from(part);
         let mut pushes = JoinSet::new();
@@ -45,8 +47,11 @@ pub async fn push_history(command: &HistoryCommand) -> anyhow::Result<ExitCode> 
             {
                 rows += done??;
             }
-            let (metrics, templates, client) = (metrics.clone(), templates.clone(), client.clone());
-            let (url, tenant) = (format!("{}{}", command.target, command.path), command.tenant.clone());
+            let metrics = metrics.clone();
+            let templates = templates.clone();
+            let client = client.clone();
+            let url = format!("{}{}", command.target, command.path);
+            let tenant = command.tenant.clone();
             pushes.spawn(async move {
                 let template = &templates[lane as usize];
                 let body = metrics.history_body(template, lane, scrapes, part * scrapes, base, step);

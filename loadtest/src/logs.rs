@@ -100,7 +100,8 @@ impl LogGenerator {
     pub fn next_base_time(&self, now: i64, last: Option<i64>) -> i64 {
         let now = now - MIN_FIVE_BYTE_NANOS;
         let usable = SECOND_NANOS - MIN_FIVE_BYTE_NANOS - self.span();
-        let (second, fraction) = (now.div_euclid(SECOND_NANOS), now.rem_euclid(SECOND_NANOS));
+        let second = now.div_euclid(SECOND_NANOS);
+        let fraction = now.rem_euclid(SECOND_NANOS);
         let squeezed = second * SECOND_NANOS
             + MIN_FIVE_BYTE_NANOS
             + (i128::from(fraction) * i128::from(usable) / i128::from(SECOND_NANOS)) as i64;

@@ -104,7 +104,8 @@ impl MetricGenerator {
     ) -> PushBody {
         let target = &self.targets[lane as usize];
         let payload = template.fill(|hole, slot| {
-            let (series, at) = (hole.row / scrapes, hole.row % scrapes);
+            let series = hole.row / scrapes;
+            let at = hole.row % scrapes;
             let place = BodyId { tenant: 0, lane, number: first + at };
             let value = self.value(place, &target.series[series as usize]);
             fill_sample(slot, value, base + step * i64::from(at));

@@ -53,7 +53,8 @@ impl LatencyQuantiles {
 impl RunReport {
     /// `in_time` has the rows and bytes that were acknowledged before the end of the time.
     pub fn new(path: &str, target: &str, elapsed: Duration, in_time: (u64, u64), meter: &LoadCounters) -> RunReport {
-        let (rows, raw_bytes) = (meter.rows.load(Relaxed), meter.raw_bytes.load(Relaxed));
+        let rows = meter.rows.load(Relaxed);
+        let raw_bytes = meter.raw_bytes.load(Relaxed);
         let seconds = elapsed.as_secs_f64();
         RunReport {
             path: path.into(),

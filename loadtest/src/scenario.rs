@@ -26,7 +26,8 @@ use traffic::run_source;
 const EXIT_OBJECTIVE_MISSED: u8 = 3;
 
 pub async fn run_scenario(mut command: ScenarioCommand) -> anyhow::Result<ExitCode> {
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
     // Dropping the run stops its cluster.
     let report = tokio::select! {
         report = measure(&mut command) => report?,
@@ -53,7 +54,8 @@ async fn measure(command: &mut ScenarioCommand) -> anyhow::Result<ScenarioReport
         let started = cluster.insert(LocalCluster::start(program, command.base_port, limits).await?);
         (command.target.push, command.target.query) = (started.urls("distributor"), started.urls("querier"));
     }
-    let (command, mut report) = (&*command, ScenarioReport::default());
+    let command = &*command;
+    let mut report = ScenarioReport::default();
     let chaos = async {
         match cluster.as_mut().zip(command.chaos) {
             Some((cluster, interval)) => cluster.kill_members(interval, command.period, command.seed).await,

@@ -102,7 +102,8 @@ impl LineIds {
 
     /// Returns `None` if the id was not generated with this seed.
     pub fn decode(&self, id: u128) -> Option<LineOrigin> {
-        let (mut left, mut right) = ((id >> 64) as u64, id as u64);
+        let mut left = (id >> 64) as u64;
+        let mut right = id as u64;
         for key in self.keys.iter().rev() {
             (left, right) = (right ^ mix_bits(left ^ key), left);
         }
@@ -144,7 +145,8 @@ mod tests {
 
     #[test]
     fn ids_are_decoded_only_with_their_seed() {
-        let (ours, theirs) = (LineIds::new(7), LineIds::new(8));
+        let ours = LineIds::new(7);
+        let theirs = LineIds::new(8);
         let mut known = std::collections::HashSet::new();
         for number in [0, 1, 2, u32::MAX] {
             for row in [0, 1, u16::MAX] {

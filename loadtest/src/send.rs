@@ -66,7 +66,9 @@ impl PushSender {
 
     /// Sends a body, and retries with the same bytes while the target is unavailable or refuses it temporarily.
     pub async fn send(&self, tenant: &HeaderValue, body: &PushBody) -> BodyOutcome {
-        let (mut first_failure, mut pause, mut all_certain) = (None, INITIAL_BACKOFF, true);
+        let mut first_failure = None;
+        let mut pause = INITIAL_BACKOFF;
+        let mut all_certain = true;
         let outcome = loop {
             let (asked, certain) = match self.attempt(tenant, body).await {
                 AttemptResult::Done(outcome) => break outcome,

@@ -114,7 +114,8 @@ impl TemplateCompressor<'_> {
         }
         let inside = self.remaining.partition_point(|hole| (hole.offset as usize) < end);
         let (now, later) = self.remaining.split_at(inside);
-        let (start, done) = (self.out.len(), self.written_len);
+        let start = self.out.len();
+        let done = self.written_len;
         self.placeholders.extend(
             now.iter().map(|hole| BodyPlaceholder { offset: (hole.offset as usize - done + start) as u32, ..*hole }),
         );
@@ -180,7 +181,8 @@ mod tests {
             draft.add_text("\"}\n");
         }
         check(&draft);
-        let (raw, packed) = (draft.bytes.len(), CompressedTemplate::new(&draft).compressed_len());
+        let raw = draft.bytes.len();
+        let packed = CompressedTemplate::new(&draft).compressed_len();
         assert!(packed < raw * 6 / 10, "{raw} bytes became {packed}");
         let long = BodyDraft { bytes: vec![b'a'; 200_000], placeholders: vec![] };
         check(&long);

@@ -40,7 +40,8 @@ pub async fn verify_run(
     let bar = ProgressBar::new(lanes.clone().count() as u64);
     bar.set_style(ProgressStyle::with_template("reading back {wide_bar} {pos}/{len} lanes, {elapsed_precise}")?);
     let read = lanes.map(|lane| {
-        let (reader, bar) = (&reader, &bar);
+        let reader = &reader;
+        let bar = &bar;
         async move {
             let tenant = state.workload.tenant(lane.tenant);
             let mut tally = RowTally::new(lane, corpus.rows(lane.lane), &tenant);
@@ -80,7 +81,8 @@ impl TargetReader {
 
     /// Sends a GET request for a tenant.
     pub async fn get(&self, tenant: &str, path: &str, query: &[(&str, String)]) -> anyhow::Result<Bytes> {
-        let (start, mut pause) = (Instant::now(), Duration::from_millis(100));
+        let start = Instant::now();
+        let mut pause = Duration::from_millis(100);
         loop {
             let url = format!("{}{path}", self.urls.next());
             let sent =
@@ -91,7 +93,8 @@ impl TargetReader {
                     Err(error) => (self.count_failure(&error), None),
                 },
                 Ok(response) => {
-                    let (status, asked) = (response.status(), retry_after(response.headers()));
+                    let status = response.status();
+                    let asked = retry_after(response.headers());
                     let text = response.text().await.unwrap_or_default();
                     self.counters.count_error(status.as_str(), &text);
                     if status.is_client_error() && status.as_u16() != 429 {
@@ -119,6 +122,7 @@ impl TargetReader {
 
 /// Divides a lane's bodies into ranges with at most `rows` rows each, but at least one body.
 fn body_ranges(lane: &LaneRecord, rows_of_body: u32, rows: u32) -> impl Iterator<Item = std::ops::Range<usize>> {
-    let (len, step) = (lane.bases.len(), (rows / rows_of_body.max(1)).max(1) as usize);
+    let len = lane.bases.len();
+    let step = (rows / rows_of_body.max(1)).max(1) as usize;
     (0..len).step_by(step).map(move |from| from..(from + step).min(len))
 }

@@ -87,7 +87,8 @@ async fn every_line_is_pushed_once() {
     let out = dir.path().display();
     let options = "--mb 2 --batch-kb 100 --files 2 --tenant-by-namespace";
     assert!(run_loadtest(&format!("loadtest corpus logs --out {out} {options}")).await);
-    let (files, json) = (format!("{out}/logs-0.blk {out}/logs-1.blk"), dir.path().join("result.json"));
+    let files = format!("{out}/logs-0.blk {out}/logs-1.blk");
+    let json = dir.path().join("result.json");
     let push =
         format!("loadtest corpus push --url http://{address}/push --kind loki --json {} {files}", json.display());
     assert!(run_loadtest(&push).await);
@@ -95,7 +96,8 @@ async fn every_line_is_pushed_once() {
     let read_json = |name: &str| -> serde_json::Value {
         serde_json::from_slice(&std::fs::read(dir.path().join(name)).expect("a file")).expect("is JSON")
     };
-    let (manifest, result) = (read_json("logs-manifest.json"), read_json("result.json"));
+    let manifest = read_json("logs-manifest.json");
+    let result = read_json("result.json");
     let pushes = pushes.lock().unwrap_or_else(PoisonError::into_inner);
     assert_eq!(pushes.lines.values().sum::<usize>() as u64, manifest["lines"].as_u64().expect("a number"));
     assert_eq!(pushes.lines.len() as u64, manifest["namespaces"].as_u64().expect("a number"));

@@ -71,7 +71,8 @@ impl TestClient {
         }
         let gone = |error: reqwest::Error| ConnectionLost(format!("{path}: {error:?}"));
         let response = request.send().await.map_err(gone)?;
-        let (status, headers) = (response.status().as_u16(), response.headers().clone());
+        let status = response.status().as_u16();
+        let headers = response.headers().clone();
         Ok(ClientResponse { status, headers, text: response.text().await.map_err(gone)? })
     }
 
@@ -88,7 +89,8 @@ impl TestClient {
         }
         let gone = |error: reqwest::Error| ConnectionLost(format!("{path}: {error:?}"));
         let response = request.send().await.map_err(gone)?;
-        let (status, headers) = (response.status().as_u16(), response.headers().clone());
+        let status = response.status().as_u16();
+        let headers = response.headers().clone();
         Ok(ClientResponse { status, headers, text: response.text().await.map_err(gone)? })
     }
 

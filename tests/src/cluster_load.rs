@@ -50,7 +50,8 @@ impl ClusterLoad {
     /// Starts pushing and querying through all distributors and queriers of a running cluster, and returns once both
     /// succeed. `finish` saves a report in `folder`, which replaces an earlier one of this name.
     pub async fn start(folder: &str, name: &str, cluster: &ProcessCluster) -> ClusterLoad {
-        let (distributors, queriers) = (cluster.load_balancer(Role::Distributor), cluster.load_balancer(Role::Querier));
+        let distributors = cluster.load_balancer(Role::Distributor);
+        let queriers = cluster.load_balancer(Role::Querier);
         ClusterLoad::start_through(folder, name, REQUEST_PAUSE, distributors, queriers).await
     }
 
@@ -66,7 +67,8 @@ impl ClusterLoad {
         RecoveryReport::remove(&folder, name);
         distributors.wait_all_ready().await;
         queriers.wait_all_ready().await;
-        let (progress, stop) = (Arc::new(LoadProgress::new(SENDER_COUNT)), Arc::new(AtomicBool::new(false)));
+        let progress = Arc::new(LoadProgress::new(SENDER_COUNT));
+        let stop = Arc::new(AtomicBool::new(false));
         let tenants: Vec<_> = (0..SENDER_COUNT).map(|n| Arc::new(LoadTenant::new(&format!("{name}-{n}")))).collect();
         let senders = tenants.iter().enumerate().map(|(n, tenant)| {
             let sender =
@@ -74,7 +76,8 @@ impl ClusterLoad {
             tokio::spawn(sender.run(progress.clone(), stop.clone()))
         });
         let senders = senders.collect();
-        let (name, faults) = (name.to_owned(), Vec::new());
+        let name = name.to_owned();
+        let faults = Vec::new();
         let mut story = ClusterLoad {
             folder,
             name,
@@ -96,7 +99,9 @@ impl ClusterLoad {
 
     fn spawn_readers(&mut self, queriers: LoadBalancer, is_measured: bool) {
         for signal in model::Signal::ALL {
-            let (tenants, queriers, pause) = (self.tenants.clone(), queriers.clone(), self.pause);
+            let tenants = self.tenants.clone();
+            let queriers = queriers.clone();
+            let pause = self.pause;
             let reader = load_tasks::QueryTask { tenants, signal, queriers, pause, is_measured };
             self.readers.push(tokio::spawn(reader.run(self.progress.clone(), self.stop.clone())));
         }

@@ -343,9 +343,12 @@ fn compare_rows(rows: &BTreeMap<LedgerRow, RowStatus>, found: Vec<LedgerRow>, wh
 
 /// Queries all lines between two times in nanoseconds. Splits the range until each answer is below the limit of lines.
 pub async fn read_lines(client: &TestClient, tenant: &str, (first, last): (i64, i64)) -> Vec<LedgerRow> {
-    let (mut rows, mut open) = (Vec::new(), vec![(first, last + 1)]);
+    let mut rows = Vec::new();
+    let mut open = vec![(first, last + 1)];
     while let Some((from, to)) = open.pop() {
-        let (start, end, limit) = (from.to_string(), to.to_string(), MAX_LINES_PER_QUERY.to_string());
+        let start = from.to_string();
+        let end = to.to_string();
+        let limit = MAX_LINES_PER_QUERY.to_string();
         let selector = format!("{{job={JOB_LABEL:?}}}");
         let parameters =
             [("query", &*selector), ("start", &start), ("end", &end), ("limit", &limit), ("direction", "forward")];
@@ -376,8 +379,8 @@ pub async fn read_lines(client: &TestClient, tenant: &str, (first, last): (i64, 
 
 /// Queries all samples between two times in milliseconds, with a range selector, which returns them as stored.
 pub async fn read_samples(client: &TestClient, tenant: &str, (first, last): (i64, i64)) -> Vec<LedgerRow> {
-    let (query, time) =
-        (format!("{{job={JOB_LABEL:?}}}[{}ms]", last - first + 1), format!("{:.3}", last as f64 / 1000.0));
+    let query = format!("{{job={JOB_LABEL:?}}}[{}ms]", last - first + 1);
+    let time = format!("{:.3}", last as f64 / 1000.0);
     let parameters = [("query", &*query), ("time", &*time)];
     let answer = client.get_complete(tenant, "/prometheus/api/v1/query", &parameters).await;
     let mut rows = Vec::new();

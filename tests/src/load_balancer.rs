@@ -49,7 +49,8 @@ impl LoadBalancer {
 
     /// Returns the name and client of the next ready member, or `None` if none is ready.
     pub fn pick(&self) -> Option<(&str, &TestClient)> {
-        let (first, count) = (self.next.fetch_add(1, Relaxed), self.targets.len());
+        let first = self.next.fetch_add(1, Relaxed);
+        let count = self.targets.len();
         let mut targets = (0..count).map(|n| &self.targets[(first + n) % count]);
         let target = targets.find(|target| target.ready.load(Relaxed) && target.in_service.load(Relaxed))?;
         Some((target.name.as_str(), &target.client))

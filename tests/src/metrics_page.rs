@@ -41,7 +41,9 @@ fn parse_metric(code: &str, start: usize) -> Option<(&str, &str)> {
     let help = match argument.split([',', ')']).next()? {
         _ if argument.starts_with('"') => argument.split('"').nth(1)?,
         "help" => code[..start].rsplit('"').find(|text| is_sentence(text))?,
-        constant if constant.ends_with("_HELP") => code.split_once(&format!("const {constant}"))?.1.split('"').nth(1)?,
+        constant if constant.ends_with("_HELP") => {
+            code.split_once(&format!("const {constant}"))?.1.split('"').nth(1)?
+        }
         _ => return None,
     };
     Some((name, help)).filter(|_| is_sentence(help))

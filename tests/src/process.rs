@@ -182,7 +182,8 @@ impl TestProcess {
         let reader = std::thread::spawn(move || {
             BufReader::new(out).lines().map_while(Result::ok).for_each(|line| drop(sender.send(line)));
         });
-        let (mut err, kept) = (child.stderr.take().expect("standard error is piped"), Arc::clone(&stderr));
+        let mut err = child.stderr.take().expect("standard error is piped");
+        let kept = Arc::clone(&stderr);
         let copier = std::thread::spawn(move || {
             let mut bytes = [0; 4096];
             while let Ok(read @ 1..) = err.read(&mut bytes) {

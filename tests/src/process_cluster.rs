@@ -113,8 +113,9 @@ impl ProcessCluster {
             Some(zones) => (zones.address(&zone), zones.enter_command(&zone)),
             None => ("127.0.0.1".to_owned(), Vec::new()),
         };
-        let (http_port, member_port, home) =
-            (free_port(), free_port(), ProgramHome::without_settings(program).with_launcher(enter));
+        let http_port = free_port();
+        let member_port = free_port();
+        let home = ProgramHome::without_settings(program).with_launcher(enter);
         self.members.push(ProcessMember {
             role,
             name: format!("{role}-{n}"),

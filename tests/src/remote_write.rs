@@ -142,7 +142,9 @@ impl WriteHistogram {
 
     fn encode(&self) -> Vec<u8> {
         let zigzag = |value: i64| ((value << 1) ^ (value >> 63)) as u64;
-        let (mut out, mut span, mut differences) = (Vec::new(), Vec::new(), Vec::new());
+        let mut out = Vec::new();
+        let mut span = Vec::new();
+        let mut differences = Vec::new();
         put_uint(&mut out, 1, self.count() as u64);
         put_double(&mut out, 3, self.sum);
         put_double(&mut out, 5, 1e-9);

@@ -52,7 +52,8 @@ impl S3Server {
             .enable_all()
             .build()
             .expect("a runtime can be built");
-        let (store, faults) = (Arc::new(S3Store::new(BUCKET)), Arc::new(FaultInjector::default()));
+        let store = Arc::new(S3Store::new(BUCKET));
+        let faults = Arc::new(FaultInjector::default());
         runtime.spawn(server::serve(listener, Arc::clone(&store), Arc::clone(&faults)));
         S3Server { url: format!("http://{address}"), address, store, faults, runtime: Some(runtime) }
     }

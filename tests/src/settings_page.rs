@@ -41,7 +41,8 @@ impl SettingsTypes {
 
     /// Describes all settings of `root`, whose default values are `defaults`.
     pub fn page(&self, root: &str, defaults: &Value) -> String {
-        let (mut page, mut general) = (String::new(), Vec::new());
+        let mut page = String::new();
+        let mut general = Vec::new();
         for field in self.0.get(root).into_iter().flatten() {
             let mut rows = Vec::new();
             self.collect_rows(field, "", defaults.get(&field.name), &mut rows);
@@ -97,7 +98,12 @@ fn parse_fields<'t>(lines: &mut impl Iterator<Item = &'t str>) -> Vec<SettingsFi
             line.strip_prefix("pub ").and_then(|field| field.strip_suffix(',')).and_then(|field| field.split_once(": "))
         {
             let types = kind.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').map(str::to_owned).collect();
-            fields.push(SettingsField { name: name.to_owned(), types, doc: std::mem::take(&mut doc), is_flattened: std::mem::take(&mut is_flattened) });
+            fields.push(SettingsField {
+                name: name.to_owned(),
+                types,
+                doc: std::mem::take(&mut doc),
+                is_flattened: std::mem::take(&mut is_flattened),
+            });
         }
     }
     fields

@@ -29,8 +29,19 @@ impl fmt::Display for RuleViolation {
 const MAX_FILE_LINES: usize = 800;
 const VAGUE_WORDS: [&str; 8] = ["util", "utils", "common", "helper", "helpers", "misc", "manager", "managers"];
 /// Crates without I/O, which may not depend on tokio.
-pub const PURE_CRATES: [&str; 11] =
-    ["model", "control_state", "block", "logs", "metrics", "catalog", "rule_leases", "credentials", "eval", "promql", "logql"];
+pub const PURE_CRATES: [&str; 11] = [
+    "model",
+    "control_state",
+    "block",
+    "logs",
+    "metrics",
+    "catalog",
+    "rule_leases",
+    "credentials",
+    "eval",
+    "promql",
+    "logql",
+];
 /// Stands for the packages that a profile does not name.
 const OTHER_PACKAGES: &str = "all other packages";
 // Split in two, so that this file does not break the rule.
@@ -50,7 +61,7 @@ impl SourceFile {
     }
 }
 
-/// Checks what holds for every Rust file: its length, its `//!` line, its name, and no unfinished code.
+/// Checks what holds for every Rust file: its length, its `//!` line, its name, no unfinished code, and one binding a line.
 pub fn check_source(file: &SourceFile) -> Vec<RuleViolation> {
     let mut found = Vec::new();
     let lines = file.text.lines().count();
@@ -78,14 +89,32 @@ pub fn check_source(file: &SourceFile) -> Vec<RuleViolation> {
                 found.push(file.violation(number, format!("remove `{word}…)`")));
             }
         }
+        if binds_several_values(code) {
+            found.push(file.violation(number, "bind one value a line"));
+        }
     }
     found
+}
+
+/// Whether a line builds a tuple only to take it apart.
+fn binds_several_values(code: &str) -> bool {
+    let Some((_, value)) = code.trim().strip_prefix("let (").and_then(|rest| rest.split_once(") = (")) else {
+        return false;
+    };
+    let mut depth = 1;
+    let closes_tuple = |c: char| {
+        depth += i32::from(c == '(') - i32::from(c == ')');
+        depth == 0
+    };
+    value.is_empty() || value.split_once(closes_tuple).is_some_and(|(_, rest)| rest == ";")
 }
 
 /// Checks that every field of a settings struct has a doc comment, from which the settings page is generated.
 pub fn check_settings_docs(file: &SourceFile) -> Vec<RuleViolation> {
     let mut found = Vec::new();
-    let (mut inside, mut documented, mut depth): (Option<&str>, bool, usize) = (None, false, 0);
+    let mut inside: Option<&str> = None;
+    let mut documented: bool = false;
+    let mut depth: usize = 0;
     for (number, line) in file.lines() {
         let text = line.trim();
         let Some(name) = inside else {
@@ -284,7 +313,8 @@ pub fn check_code_references(
     let mut found = Vec::new();
     for (number, line) in page.lines() {
         for path in line.split('`').skip(1).step_by(2).filter(|code| code.contains("::")) {
-            let (name, item) = (path.split("::").next().unwrap_or(path), path.rsplit("::").next().unwrap_or(path));
+            let name = path.split("::").next().unwrap_or(path);
+            let item = path.rsplit("::").next().unwrap_or(path);
             let Some(member) = members.iter().find(|member| short_name(&member.package) == name) else { continue };
             let folder = format!("{}/src/", member.path);
             let defines = |file: &SourceFile| {

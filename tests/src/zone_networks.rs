@@ -40,7 +40,8 @@ pub async fn run_in_namespaces(name: &str, test: impl Future<Output = ()>) {
     let mut command = Command::new("unshare");
     command.args(UNSHARE_OPTIONS).arg(program).args(words).env(INSIDE_VARIABLE, "1");
     let output = tokio::task::spawn_blocking(move || command.output()).await.expect("it runs").expect("unshare starts");
-    let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let out = String::from_utf8_lossy(&output.stdout);
+    let err = String::from_utf8_lossy(&output.stderr);
     println!("{out}");
     assert!(output.status.success() && out.contains("1 passed"), "{name} failed inside its namespaces: {out}\n{err}");
 }
@@ -132,7 +133,8 @@ impl ZoneNetwork {
             assert!(Instant::now() < deadline, "no namespace for zone {}", zone.name);
             std::thread::sleep(Duration::from_millis(5));
         }
-        let (name, pid) = (&zone.name, zone.holder.id());
+        let name = &zone.name;
+        let pid = zone.holder.id();
         run_ip(None, &format!("link add zone-{name} type veth peer name eth0 netns {pid}"));
         run_ip(None, &format!("link set zone-{name} master hub up"));
         run_ip(Some(&zone), "link set lo up");

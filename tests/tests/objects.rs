@@ -39,7 +39,8 @@ fn read_metric(store: &ObjectStorage, name: &str, labels: &str) -> f64 {
 /// bucket has the complete object or nothing.
 async fn check_upload(rule: FaultRule, timeout: Duration, want: bool) {
     let s3 = S3Server::start();
-    let (store, data) = (open_store(&s3, timeout), large_object());
+    let store = open_store(&s3, timeout);
+    let data = large_object();
     s3.inject(rule.clone());
     let put = store.put("a/b", data.clone()).await;
     assert_eq!(put.is_ok(), want, "{rule:?}: {put:?}");
@@ -52,7 +53,8 @@ async fn check_upload(rule: FaultRule, timeout: Duration, want: bool) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn failed_parts_of_an_upload_are_retried() {
-    let (long, short) = (Duration::from_secs(30), Duration::from_secs(2));
+    let long = Duration::from_secs(30);
+    let short = Duration::from_secs(2);
     let part = |fault| FaultRule::for_method("PUT", fault).containing("partNumber=2").times(1);
     check_upload(FaultRule::for_method("PUT", S3Fault::Internal).times(0), long, true).await;
     for fault in [S3Fault::SlowDown, S3Fault::DoneThenCut, S3Fault::DoneThenInternal] {

@@ -103,7 +103,8 @@ fn the_architecture_page_mentions_every_crate() {
 
 #[test]
 fn pages_mention_code_that_exists() {
-    let (members, sources) = (read_manifests(), read_sources());
+    let members = read_manifests();
+    let sources = read_sources();
     let page = read_file(ARCHITECTURE_PAGE);
     assert!(page.text.contains("`querier::"), "{ARCHITECTURE_PAGE} mentions no code any more");
     assert_no_violations(tidy::check_code_references(&page, &members, &sources));

@@ -32,7 +32,9 @@ pub fn access_line(rng: &mut CorpusRng, service: &CorpusService, request: &Acces
     let received = if method == "POST" { rng.below(90_000) } else { 0 };
     let protocol = if rng.below(3) == 0 { "HTTP/1.1" } else { "HTTP/2.0" };
     let agent = rng.pick_skewed(USER_AGENTS);
-    let (duration, begin, end) = (origin_nanos + overhead, rfc3339(time - origin_nanos as i64), rfc3339(time));
+    let duration = origin_nanos + overhead;
+    let begin = rfc3339(time - origin_nanos as i64);
+    let end = rfc3339(time);
     format!(
         "{{\"ClientAddr\":\"{client}:{port}\",\"ClientHost\":\"{client}\",\"ClientPort\":\"{port}\",\
          \"ClientUsername\":\"-\",\"DownstreamContentSize\":{size},\"DownstreamStatus\":{status},\
@@ -67,7 +69,8 @@ pub fn random_path(rng: &mut CorpusRng, service: &CorpusService) -> (String, &'s
             4..=5 => (format!("/project/{package}/"), "GET"),
             6 => (format!("/project/{package}/{version}/"), "GET"),
             7 => {
-                let (other, page) = (rng.pick_item(PACKAGES), 1 + rng.skewed_index(20));
+                let other = rng.pick_item(PACKAGES);
+                let page = 1 + rng.skewed_index(20);
                 (format!("/search/?q={package}+{other}&page={page}"), "GET")
             }
             8 => ("/account/login/".into(), if rng.below(2) == 0 { "POST" } else { "GET" }),
@@ -75,7 +78,9 @@ pub fn random_path(rng: &mut CorpusRng, service: &CorpusService) -> (String, &'s
         },
         "warehouse-uploads" => ("/legacy/".into(), "POST"),
         "conveyor" => {
-            let (first, second, digest) = (rng.hex_digits(2), rng.hex_digits(2), rng.hex_digits(60));
+            let first = rng.hex_digits(2);
+            let second = rng.hex_digits(2);
+            let digest = rng.hex_digits(60);
             (format!("/packages/{first}/{second}/{digest}/{package}-{version}-py3-none-any.whl"), "GET")
         }
         "docs-web" => (format!("/3.{}/library/{package}.html", 8 + rng.skewed_index(7)), "GET"),

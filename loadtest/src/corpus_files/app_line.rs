@@ -47,7 +47,9 @@ fn django_line(
             format!("[{time}] WARNING django.request: Not Found: {path} request_id={id}")
         }
         121..=300 => {
-            let (seconds, user, argument) = (millis / 1e3, rng.skewed_index(900_000), rng.skewed_index(900_000));
+            let seconds = millis / 1e3;
+            let user = rng.skewed_index(900_000);
+            let argument = rng.skewed_index(900_000);
             format!(
                 "[{time}] DEBUG django.db.backends: ({seconds:.3}) SELECT \"auth_user\".\"id\", \"auth_user\".\"username\", \
                  \"auth_user\".\"email\" FROM \"auth_user\" WHERE \"auth_user\".\"id\" = {user} LIMIT 21; \
@@ -56,7 +58,8 @@ fn django_line(
         }
         _ => {
             let (path, method) = random_path(rng, service);
-            let (client, size) = (random_client(rng), rng.below(60_000));
+            let client = random_client(rng);
+            let size = rng.below(60_000);
             format!(
                 "[{time}] INFO gunicorn.access: {client} - - \"{method} {path} HTTP/1.1\" 200 {size} \"-\" \
                  request_id={id} {millis:.1}ms"
@@ -74,29 +77,37 @@ fn uvicorn_line(rng: &mut CorpusRng, service: &CorpusService, id: &str, per_mill
         }
         _ => {
             let (path, method) = random_path(rng, service);
-            let (node, host, port) = (rng.skewed_index(24), 2 + rng.skewed_index(250), 1024 + rng.below(64_000));
+            let node = rng.skewed_index(24);
+            let host = 2 + rng.skewed_index(250);
+            let port = 1024 + rng.below(64_000);
             format!("INFO:     10.244.{node}.{host}:{port} - \"{method} {path} HTTP/1.1\" 200 OK")
         }
     }
 }
 
 fn celery_line(rng: &mut CorpusRng, time: i64, per_mille: u64, millis: f64) -> String {
-    let (time, task, id) = (python_time(time), rng.pick_item(TASKS), rng.uuid());
+    let time = python_time(time);
+    let task = rng.pick_item(TASKS);
+    let id = rng.uuid();
     match per_mille {
         0..=8 => {
-            let (worker, traceback) = (1 + rng.below(16), random_traceback(rng));
+            let worker = 1 + rng.below(16);
+            let traceback = random_traceback(rng);
             format!("[{time}: ERROR/ForkPoolWorker-{worker}] Task {task}[{id}] raised unexpected: {traceback}")
         }
         9..=500 => format!("[{time}: INFO/MainProcess] Task {task}[{id}] received"),
         _ => {
-            let (worker, seconds) = (1 + rng.below(16), millis / 10.0);
+            let worker = 1 + rng.below(16);
+            let seconds = millis / 10.0;
             format!("[{time}: INFO/ForkPoolWorker-{worker}] Task {task}[{id}] succeeded in {seconds:.6}s: None")
         }
     }
 }
 
 fn structlog_line(rng: &mut CorpusRng, time: i64, id: &str, per_mille: u64, millis: f64) -> String {
-    let (time, logger, package) = (rfc3339(time), rng.pick_item(LOGGERS), rng.pick_skewed(PACKAGES));
+    let time = rfc3339(time);
+    let logger = rng.pick_item(LOGGERS);
+    let package = rng.pick_skewed(PACKAGES);
     match per_mille {
         0..=6 => {
             let traceback = random_traceback(rng).replace('"', "\\\"").replace('\n', "\\n");
@@ -124,7 +135,8 @@ fn structlog_line(rng: &mut CorpusRng, time: i64, id: &str, per_mille: u64, mill
 fn random_traceback(rng: &mut CorpusRng) -> String {
     let mut text = String::from("Traceback (most recent call last):\n");
     for _ in 0..5 + rng.below(8) {
-        let (file, function) = (rng.pick_item(SOURCE_FILES), rng.pick_item(FUNCTIONS));
+        let file = rng.pick_item(SOURCE_FILES);
+        let function = rng.pick_item(FUNCTIONS);
         let line = 20 + rng.skewed_index(900);
         text.push_str(&format!(
             "  File \"/opt/app/lib/python3.12/site-packages/{file}\", line {line}, in {function}\n    \

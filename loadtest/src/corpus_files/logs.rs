@@ -84,7 +84,8 @@ impl LineGenerator {
 
     fn next_line(&mut self, index: usize, time: i64) -> String {
         let CorpusStream { service, status_class, .. } = self.streams.streams[index];
-        let (rng, last_id) = (&mut self.rng, &mut self.request_ids[service]);
+        let rng = &mut self.rng;
+        let last_id = &mut self.request_ids[service];
         let Some(status_class) = status_class else {
             let is_other_request = last_id.is_empty() || rng.below(3) == 0;
             let id = if is_other_request { rng.uuid() } else { last_id.clone() };

@@ -14,7 +14,8 @@ const MIN_AGE_SECONDS: i64 = 60;
 
 /// Writes `metrics-N.blk` and `metrics-manifest.json`. Returns the manifest.
 pub fn write_metric_corpus(args: &MetricCorpusArgs) -> anyhow::Result<String> {
-    let (output, interval) = (&args.output, args.interval.as_secs() as i64);
+    let output = &args.output;
+    let interval = args.interval.as_secs() as i64;
     ensure!(interval > 0, "--interval is less than a second");
     std::fs::create_dir_all(&output.out).with_context(|| format!("cannot create {}", output.out.display()))?;
     let scrapes = i64::from(args.scrapes);

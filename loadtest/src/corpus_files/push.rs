@@ -60,7 +60,8 @@ pub async fn push_corpus_files(args: &CorpusPushArgs) -> anyhow::Result<ExitCode
 
 /// Returns the number of bodies that were not acknowledged.
 async fn push_file(sender: Arc<PushSender>, path: PathBuf) -> anyhow::Result<u64> {
-    let (mut file, mut failed_bodies) = (BodyFileReader::open(&path)?, 0);
+    let mut file = BodyFileReader::open(&path)?;
+    let mut failed_bodies = 0;
     while let Some((tenant, body)) = file.next_body()? {
         let outcome = sender.send(&HeaderValue::from_str(&tenant)?, &body).await;
         failed_bodies += u64::from(outcome != BodyOutcome::Acked);

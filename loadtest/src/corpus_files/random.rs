@@ -74,7 +74,8 @@ impl CorpusRng {
 
     /// Returns a random UUID, version 4.
     pub fn uuid(&mut self) -> String {
-        let (high, low) = (self.next_u64(), self.next_u64());
+        let high = self.next_u64();
+        let low = self.next_u64();
         format!(
             "{:08x}-{:04x}-4{:03x}-{:04x}-{:012x}",
             high >> 32,
@@ -99,7 +100,8 @@ impl CorpusRng {
     pub fn pod_name(&mut self, deployment: &str) -> String {
         let mut suffix =
             |len| -> String { (0..len).map(|_| char::from(*self.pick_item(b"bcdfghjklmnpqrstvwxz2456789"))).collect() };
-        let (replica_set, pod) = (suffix(10), suffix(5));
+        let replica_set = suffix(10);
+        let pod = suffix(5);
         format!("{deployment}-{replica_set}-{pod}")
     }
 }

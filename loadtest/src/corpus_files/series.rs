@@ -231,7 +231,8 @@ impl CorpusSeriesSet {
     }
 
     fn add_node_series(&mut self, number: usize) {
-        let (node, metric) = (number % NODES, number / NODES);
+        let node = number % NODES;
+        let metric = number / NODES;
         let (name, change, value) = match metric % 4 {
             0 => (
                 "node_cpu_seconds_total".to_owned(),
@@ -250,7 +251,8 @@ impl CorpusSeriesSet {
             ),
             _ => (format!("node_filesystem_metric_{}", metric / 16), ValueChange::None, self.rng.below(1 << 38) as f64),
         };
-        let (cpu, instance) = (metric.to_string(), format!("node-{node:02}:9100"));
+        let cpu = metric.to_string();
+        let instance = format!("node-{node:02}:9100");
         let labels = [
             ("__name__", name.as_str()),
             ("cluster", cluster_name(node < 24)),

@@ -31,7 +31,8 @@ pub struct CorpusStreams {
 impl CorpusStreams {
     pub fn new(rng: &mut CorpusRng) -> CorpusStreams {
         let mut traefik_pods = || [rng.pod_name("traefik"), rng.pod_name("traefik")];
-        let (pypi_pods, psf_pods) = (traefik_pods(), traefik_pods());
+        let pypi_pods = traefik_pods();
+        let psf_pods = traefik_pods();
         let mut streams = CorpusStreams::default();
         for (index, service) in SERVICES.iter().enumerate() {
             if !service.host.is_empty() {

@@ -41,12 +41,14 @@ impl LineWriter<'_> {
     fn write_access_line(&mut self, class: u64) {
         let (path, method) = self.random_path();
         let status = self.random_status(class);
-        let (client, port) = (self.random_client(), 1024 + self.rng.below(64_000));
+        let client = self.random_client();
+        let port = 1024 + self.rng.below(64_000);
         let size =
             if class == 3 { 0 } else { 200 + (self.rng.skewed_index(1000) * self.rng.skewed_index(1000)) as u64 };
         let overhead = 20_000 + self.rng.below(400_000);
         let received = if method == "POST" { self.rng.below(90_000) } else { 0 };
-        let (count, protocol) = (self.rng.below(90_000_000), self.rng.pick_item(&["HTTP/1.1", "HTTP/2.0", "HTTP/2.0"]));
+        let count = self.rng.below(90_000_000);
+        let protocol = self.rng.pick_item(&["HTTP/1.1", "HTTP/2.0", "HTTP/2.0"]);
         let agent = AGENTS[self.rng.skewed_index(AGENTS.len())];
         let ServiceProfile { namespace, name, host, .. } = *self.service;
         let backend = format!("10.244.{}.{}:8000", self.rng.skewed_index(24), 2 + self.rng.skewed_index(250));
@@ -76,7 +78,8 @@ impl LineWriter<'_> {
 
     fn write_django_line(&mut self) {
         let (path, method) = self.random_path();
-        let (kind, spent) = (self.rng.below(100), self.rng.below(900));
+        let kind = self.rng.below(100);
+        let spent = self.rng.below(900);
         self.write_text(format_args!("["));
         self.add_placeholder(field::PYTHON_TIME, PYTHON_TIME_LEN);
         match kind {
@@ -99,7 +102,8 @@ impl LineWriter<'_> {
                 self.add_id();
             }
             _ => {
-                let (client, size) = (self.random_client(), self.rng.below(60_000));
+                let client = self.random_client();
+                let size = self.rng.below(60_000);
                 self.write_text(format_args!(
                     "] INFO gunicorn.access: {client} - - \"{method} {path} HTTP/1.1\" 200 {size} \"-\" {spent}ms request_id="
                 ));
@@ -111,7 +115,8 @@ impl LineWriter<'_> {
     fn write_structlog_line(&mut self) {
         let (path, method) = self.random_path();
         let logger = self.rng.pick_item(LOGGERS);
-        let (kind, spent) = (self.rng.below(100), self.rng.below(900));
+        let kind = self.rng.below(100);
+        let spent = self.rng.below(900);
         self.write_text(format_args!("{{\"request_id\": \""));
         self.add_id();
         self.write_text(format_args!("\", \"logger\": \"{logger}\", \"timestamp\": \""));
@@ -134,7 +139,8 @@ impl LineWriter<'_> {
     }
 
     fn write_celery_line(&mut self) {
-        let (package, spent) = (PACKAGES[self.rng.skewed_index(PACKAGES.len())], self.rng.below(9000));
+        let package = PACKAGES[self.rng.skewed_index(PACKAGES.len())];
+        let spent = self.rng.below(9000);
         let task = self.rng.pick_item(&["index_project", "send_email", "compute_2fa", "sync_bigquery", "purge_cache"]);
         let kind = self.rng.below(100);
         self.write_text(format_args!("["));
@@ -157,7 +163,8 @@ impl LineWriter<'_> {
     fn write_traceback(&mut self) {
         self.write_text(format_args!("\nTraceback (most recent call last):"));
         for _ in 0..5 + self.rng.below(8) {
-            let (file, function) = (self.rng.pick_item(FILES), self.rng.pick_item(FUNCTIONS));
+            let file = self.rng.pick_item(FILES);
+            let function = self.rng.pick_item(FUNCTIONS);
             let line = 20 + self.rng.skewed_index(900);
             self.write_text(format_args!(
                 "\n  File \"/opt/app/lib/python3.13/site-packages/{file}\", line {line}, in {function}\n    \
@@ -240,8 +247,10 @@ pub fn write_digits(mut value: u64, slot: &mut [u8]) {
 /// Writes the first twenty bytes of a time. The date is computed by Howard Hinnant's `civil_from_days`.
 fn write_date(time: i64, slot: &mut [u8], between: u8, after: u8) {
     let seconds = time.div_euclid(1_000_000_000);
-    let (days, of_day) = (seconds.div_euclid(86_400) + 719_468, seconds.rem_euclid(86_400) as u64);
-    let (era, of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
+    let days = seconds.div_euclid(86_400) + 719_468;
+    let of_day = seconds.rem_euclid(86_400) as u64;
+    let era = days.div_euclid(146_097);
+    let of_era = days.rem_euclid(146_097);
     let year_of_era = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
     let day_of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
     let shifted = (5 * day_of_year + 2) / 153; // months from March

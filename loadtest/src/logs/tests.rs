@@ -61,7 +61,9 @@ fn bodies_depend_only_on_the_seed() {
 #[test]
 fn base_times_are_close_to_now_and_take_five_bytes() {
     let logs = LogGenerator::new(7, 40, 2, 500, 1);
-    let (mut rng, mut last, mut now) = (SeededRng::new(&[1]), None, 1_764_000_000_000_000_000i64);
+    let mut rng = SeededRng::new(&[1]);
+    let mut last = None;
+    let mut now = 1_764_000_000_000_000_000i64;
     for _ in 0..20_000 {
         now += rng.below(3_000_000) as i64;
         let base = logs.next_base_time(now, last);

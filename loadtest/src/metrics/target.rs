@@ -164,8 +164,8 @@ impl ScrapeTarget {
         let method = ["GET", "POST", "PUT", "HEAD"][group as usize / 5 % 4];
         let namespace = NAMESPACES[group as usize / 20 % 8];
         let service = format!("{namespace}-web{}-8000@kubernetes", group / 160);
-        let (rate, mean) =
-            (if code == "200" { 400.0 } else { 9.0 } * rng.next_fraction(), 0.02 + 0.1 * rng.next_fraction());
+        let rate = if code == "200" { 400.0 } else { 9.0 } * rng.next_fraction();
+        let mean = 0.02 + 0.1 * rng.next_fraction();
         let key = rng.next_u64();
         let mut add = |name, kind, bound: Option<&str>| {
             let mut extra_labels = vec![

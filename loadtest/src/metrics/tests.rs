@@ -27,11 +27,12 @@ fn decode_samples(body: &PushBody, version: RemoteWriteVersion) -> Vec<(String, 
 fn check(churn: f64, rw2: bool) {
     let metrics = MetricGenerator::new(7, 2500, churn, rw2);
     assert_eq!((0..metrics.lanes()).map(|lane| metrics.series(lane)).sum::<u32>(), 2500);
-    let (mut last, mut generations) = (None, 0);
+    let mut last = None;
+    let mut generations = 0;
     for number in [0, 1, 2, 50] {
         for (tenant, lane) in [(0, 0), (3, 2), (1, 1)] {
-            let (place, base) =
-                (body_id(tenant, lane, number), metrics.next_base_time(1_764_000_000_123_000_000, last));
+            let place = body_id(tenant, lane, number);
+            let base = metrics.next_base_time(1_764_000_000_123_000_000, last);
             last = Some(base);
             let body = metrics.body(place, base);
             let rows = decode_samples(&body, if rw2 { RemoteWriteVersion::V2 } else { RemoteWriteVersion::V1 });

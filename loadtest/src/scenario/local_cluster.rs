@@ -68,7 +68,9 @@ impl LocalCluster {
 
     /// Kills one member at a time, every other time an ingester, until `period` is over. Returns their names.
     pub async fn kill_members(&mut self, pause: Duration, period: Duration, seed: u64) -> anyhow::Result<Vec<String>> {
-        let (start, mut rng, mut killed) = (Instant::now(), SeededRng::new(&[seed]), Vec::new());
+        let start = Instant::now();
+        let mut rng = SeededRng::new(&[seed]);
+        let mut killed = Vec::new();
         while start.elapsed() + pause < period {
             sleep(pause).await;
             // A member that answers still has its process id.

@@ -44,7 +44,8 @@ struct SourceRunner<'a> {
 impl SourceRunner<'_> {
     /// The lanes of all tenants take turns.
     async fn push(&self, corpus: &Arc<BodyGenerator>) -> anyhow::Result<Vec<LaneRecord>> {
-        let (workload, counters) = (&self.source.workload, self.meter.attempts.clone());
+        let workload = &self.source.workload;
+        let counters = self.meter.attempts.clone();
         let sender =
             Arc::new(PushSender::new(corpus, &self.target, self.command.timeout, MAX_PENDING_REQUESTS, counters)?);
         let tenants = (0..workload.tenants).map(|tenant| HeaderValue::try_from(workload.tenant(tenant)));
@@ -57,7 +58,9 @@ impl SourceRunner<'_> {
             let id = BodyId { tenant: lane.tenant, lane: lane.lane, number: lane.bases.len() as u32 };
             let base = corpus.next_base_time(unix_nanos(), lane.bases.last().copied());
             lane.push(base, BodyOutcome::Acked);
-            let (corpus, sender, tenant) = (corpus.clone(), sender.clone(), tenants[id.tenant as usize].clone());
+            let corpus = corpus.clone();
+            let sender = sender.clone();
+            let tenant = tenants[id.tenant as usize].clone();
             async move {
                 match sender.send(&tenant, &corpus.body(id, base)).await {
                     BodyOutcome::Acked => Ok(()),
@@ -74,9 +77,12 @@ impl SourceRunner<'_> {
 
     async fn query(&self) -> anyhow::Result<()> {
         let reader = Arc::new(TargetReader::new(&self.target, self.command.timeout, self.meter.attempts.clone())?);
-        let (workload, (path, panels)) = (&self.source.workload, self.source.dashboard(&self.target.query_prefix));
+        let workload = &self.source.workload;
+        let (path, panels) = self.source.dashboard(&self.target.query_prefix);
         let request = |number: usize| {
-            let (reader, path, now) = (reader.clone(), path.clone(), unix_nanos() / 1_000_000_000);
+            let reader = reader.clone();
+            let path = path.clone();
+            let now = unix_nanos() / 1_000_000_000;
             let tenant = workload.tenant((number / panels.len()) as u32 % workload.tenants);
             let parameters = [
                 ("query", panels[number % panels.len()].to_owned()),
@@ -97,7 +103,10 @@ impl SourceRunner<'_> {
     ) -> anyhow::Result<Vec<E>> {
         let ScenarioCommand { period, scale, seed, .. } = *self.command;
         let seeds: Vec<u64> = self.source.name.bytes().map(u64::from).chain([seed]).collect();
-        let (start, mut pending, mut failures, mut sent) = (Instant::now(), JoinSet::<Option<E>>::new(), Vec::new(), 0);
+        let start = Instant::now();
+        let mut pending = JoinSet::<Option<E>>::new();
+        let mut failures = Vec::new();
+        let mut sent = 0;
         for progress in arrivals(per_second * scale * period.as_secs_f64(), self.source.shape, SeededRng::new(&seeds)) {
             let due = start + period.mul_f64(progress);
             sleep_until(due).await;
@@ -109,7 +118,8 @@ impl SourceRunner<'_> {
                 self.meter.record(progress, None);
                 continue;
             }
-            let (response, meter) = (request(sent), self.meter.clone());
+            let response = request(sent);
+            let meter = self.meter.clone();
             sent += 1;
             pending.spawn(async move {
                 let result = response.await;
@@ -125,7 +135,8 @@ impl SourceRunner<'_> {
 /// A Poisson process, as fractions of the run. A flat shape has `count` arrivals on average. They are drawn at the peak
 /// rate and thinned to the shape.
 fn arrivals(count: f64, shape: RateShape, mut rng: SeededRng) -> impl Iterator<Item = f64> {
-    let (peak, mut progress) = (shape.factor(0.5), 0.0);
+    let peak = shape.factor(0.5);
+    let mut progress = 0.0;
     let candidates = std::iter::from_fn(move || {
         progress -= (1.0 - rng.next_fraction()).ln() / (count * peak);
         (progress < 1.0).then(|| (progress, rng.next_fraction() * peak))

@@ -96,7 +96,8 @@ fn check_line(
         return tally
             .record_unexpected(&format!("a line at {time} belongs to tenant {}, lane {}", origin.tenant, origin.lane));
     }
-    let (number, row) = (origin.number, u32::from(origin.row));
+    let number = origin.number;
+    let row = u32::from(origin.row);
     let place = BodyId { tenant: lane.tenant, lane: lane.lane, number };
     let sent = lane.bases.get(number as usize).and_then(|base| logs.row(place, row, *base));
     let Some(sent) = sent else {

@@ -93,7 +93,8 @@ impl<'a> RowTally<'a> {
             return self.record_unexpected(&format!("row {row} of body {number} was never sent"));
         };
         let bit = number as usize * self.rows as usize + row as usize;
-        let (word, mask) = (bit / 64, 1u64 << (bit % 64));
+        let word = bit / 64;
+        let mask = 1u64 << (bit % 64);
         if *outcome == BodyOutcome::Refused {
             self.record_unexpected(&format!("row {row} of body {number} is there though the body was refused"));
         } else if self.seen[word] & mask != 0 {
@@ -121,7 +122,8 @@ impl<'a> RowTally<'a> {
             let start = number * self.rows as usize;
             let found =
                 (start..start + self.rows as usize).filter(|bit| self.seen[bit / 64] & 1 << (bit % 64) != 0).count();
-            let (rows, found) = (u64::from(self.rows), found as u64);
+            let rows = u64::from(self.rows);
+            let found = found as u64;
             match outcome {
                 BodyOutcome::Acked => {
                     self.findings.acked += rows;
@@ -131,7 +133,8 @@ impl<'a> RowTally<'a> {
                             let bit = start + *row as usize;
                             self.seen[bit / 64] & 1 << (bit % 64) == 0
                         });
-                        let (gone, base) = (rows - found, self.lane.bases[number]);
+                        let gone = rows - found;
+                        let base = self.lane.bases[number];
                         let text = format!(
                             "missing: {gone} rows of body {number} at {base}, first row {}",
                             first.unwrap_or(0)

@@ -141,7 +141,8 @@ async fn saved_runs_are_verified_after_a_restart() {
 /// The first answers take longer than the run. A closed loop would send fewer requests, and report the retries' latency.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stalled_target_gets_all_arrivals_and_misses_its_objective() {
-    let (dir, mut requests) = (tempfile::tempdir().expect("a folder"), Vec::new());
+    let dir = tempfile::tempdir().expect("a folder");
+    let mut requests = Vec::new();
     for (fault, limit, misses) in [(StoreFault::None, "5m", 0), (StoreFault::LateAnswer { tries: 3 }, "500ms", 1)] {
         let command = format!("run community --only logs --for 300ms --timeout 500ms --verify --slo max<{limit}");
         let (success, result) = run_loadtest(&FaultyStore::start(fault).await, dir.path(), &command).await;

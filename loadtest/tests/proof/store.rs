@@ -187,7 +187,8 @@ impl FaultyStoreState {
         status: StatusCode,
         v2: bool,
     ) -> Response {
-        let (attempt, sent) = (self.tries.fetch_add(1, SeqCst), rows.len());
+        let attempt = self.tries.fetch_add(1, SeqCst);
+        let sent = rows.len();
         match self.fault {
             StoreFault::Busy { tries } if attempt < tries => {
                 let status = if attempt.is_multiple_of(2) {

@@ -84,8 +84,8 @@ async fn write_rows(
 ) -> anyhow::Result<ExportSummary> {
     match rows {
         ExportSelection::Lines(query) => {
-            let (mut table, mut progress) =
-                (ParquetTable::new(target, notes), ExportProgress::new(&range, logs::ExportedLine::NAME));
+            let mut table = ParquetTable::new(target, notes);
+            let mut progress = ExportProgress::new(&range, logs::ExportedLine::NAME);
             logs::export_lines(client, &query, &range, &mut table, &mut progress).await?;
             finish_table(table).await
         }
@@ -93,8 +93,8 @@ async fn write_rows(
             // Rounds up to whole milliseconds.
             let millis = |nanos: i64| nanos.div_euclid(1_000_000) + i64::from(nanos.rem_euclid(1_000_000) > 0);
             let range = millis(range.start)..millis(range.end);
-            let (mut table, mut progress) =
-                (ParquetTable::new(target, notes), ExportProgress::new(&range, metrics::ExportedSample::NAME));
+            let mut table = ParquetTable::new(target, notes);
+            let mut progress = ExportProgress::new(&range, metrics::ExportedSample::NAME);
             metrics::export_samples(client, &matchers, &range, &mut table, &mut progress).await?;
             finish_table(table).await
         }

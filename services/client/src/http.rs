@@ -60,7 +60,8 @@ pub fn http_client_builder(url: &str) -> reqwest::ClientBuilder {
 
 /// Returns a client builder that sends the tenant, the token and the client certificate with every request.
 pub fn api_client_builder(server: &ConnectionArgs, url: &str) -> anyhow::Result<reqwest::ClientBuilder> {
-    let (mut builder, mut headers) = (http_client_builder(url), HeaderMap::new());
+    let mut builder = http_client_builder(url);
+    let mut headers = HeaderMap::new();
     if let Some(tenant) = server.tenant_name() {
         headers.insert(tenancy::TENANT_HEADER, tenant.parse().context("invalid --tenant")?);
     }

@@ -43,7 +43,8 @@ pub fn with_double_quotes(query: &str) -> Option<String> {
         return None;
     }
     let mut changed = String::with_capacity(query.len());
-    let (mut quote, mut is_escaped) = (None, false);
+    let mut quote = None;
+    let mut is_escaped = false;
     for c in query.chars() {
         match quote {
             None => {

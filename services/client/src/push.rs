@@ -85,7 +85,8 @@ fn stop_by_signal(
     stop: Arc<AtomicBool>,
     wait: Duration,
 ) -> anyhow::Result<impl Future<Output = ()>> {
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
     Ok(async move {
         for is_first in [true, false] {
             tokio::select! {
@@ -117,7 +118,8 @@ async fn push_file(
         BatchDelivery::new(PushServer::new(&args.server)?, report.clone(), ending.subscribe(), &meanwhile);
     let decoder = LineDecoder::new(args.line_options()?, unix_nanos());
     let batches = BatchReader::new(decoder, &args.label_text()?, input_id(name));
-    let (log, report) = (LogFile::new(file)?, report.clone());
+    let log = LogFile::new(file)?;
+    let report = report.clone();
     let mut file = WholeFile { log, batches, report, has_ended: false, damage: None };
     let mut fault = None;
     while let Some(batch) = file.next_batch() {
@@ -151,7 +153,8 @@ async fn push_pipe(
     let meanwhile = format!("buffering up to {} of lines until it responds (--buffer)", args.buffer);
     let mut delivery = BatchDelivery::new(server, report.clone(), ending.subscribe(), &meanwhile);
     let buffer = Arc::new(LineBuffer::new(args.buffer, MAX_BLOCK_TIME));
-    let (filled, wait) = (Arc::clone(&buffer), args.wait);
+    let filled = Arc::clone(&buffer);
+    let wait = args.wait;
     let reading = std::thread::spawn(move || {
         let read = reader.run(&filled, &stop);
         ending.send_if_modified(|ending| {
@@ -193,7 +196,9 @@ fn pipe_reader(args: &PushArgs, input: File, report: &PushReporter, address: &st
 
 /// Sends a growing log.
 async fn push_growing(args: &PushArgs, path: &Path, ending: &watch::Sender<PushDeadline>) -> anyhow::Result<()> {
-    let (path, labels, report) = (follow::absolute(path)?, args.label_text()?, PushReporter::new(None));
+    let path = follow::absolute(path)?;
+    let labels = args.label_text()?;
+    let report = PushReporter::new(None);
     let server = PushServer::new(&args.server)?;
     let target =
         format!("{}\n{}\n{labels}", server.address, args.server.tenant.as_deref().unwrap_or(model::tenant::ANONYMOUS));

@@ -153,7 +153,8 @@ impl BucketJanitor {
         if clear.is_empty() {
             return Ok(());
         }
-        let (count, epoch) = (clear.len(), Some(lease.epoch));
+        let count = clear.len();
+        let epoch = Some(lease.epoch);
         let done = clear.into_iter().map(|(tenant, request)| (tenant, request.version)).collect();
         match control
             .propose(&CatalogCommand::Delete { command: ::deletes::DeleteCommand::Finish { done }, epoch })
@@ -180,7 +181,8 @@ impl BucketJanitor {
     }
 
     async fn save_usage(&mut self, lease: &HeldLease) -> Result<(), CompactorError> {
-        let (catalog, today) = (self.current_catalog(lease).await?, usage_reports::today());
+        let catalog = self.current_catalog(lease).await?;
+        let today = usage_reports::today();
         if catalog.version() > 0 && self.reported != Some((catalog.version(), today)) {
             usage_reports::save_reports(&self.merger.store, &catalog, today).await?;
             self.reported = Some((catalog.version(), today));

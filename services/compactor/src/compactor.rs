@@ -36,7 +36,8 @@ impl Compactor {
         limits: Arc<LimitTable>,
         compute: ComputePools,
     ) -> Compactor {
-        let (settings, control) = (Arc::new(settings), ControlGroup::new(directory.control_link()));
+        let settings = Arc::new(settings);
+        let control = ControlGroup::new(directory.control_link());
         let merger = BlockMerger { settings, control, store, scratch, limits, compute, progress: Default::default() };
         Compactor { merger: Arc::new(merger), directory, counts: Arc::default() }
     }

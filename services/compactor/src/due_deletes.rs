@@ -147,7 +147,8 @@ mod tests {
     use tenancy::ShorterRetention;
 
     fn request_delete(catalog: &mut Catalog, tenant: &str, signal: Signal, start: i64, end: i64, created: i64) -> u64 {
-        let (tenant, query) = (TenantId::new(tenant).expect("a name"), "{a=\"b\"}".into());
+        let tenant = TenantId::new(tenant).expect("a name");
+        let query = "{a=\"b\"}".into();
         let command = ::deletes::DeleteCommand::Ask { tenant, signal, query, start, end, created };
         match catalog.apply(&CatalogCommand::Delete { command, epoch: None }.encode()) {
             CatalogReply::Delete { reply: ::deletes::DeleteReply::Taken { request }, .. } => request.version,
@@ -166,7 +167,8 @@ mod tests {
     fn a_block_past_a_shorter_retention_is_rewritten_once() {
         let check = |owner: &str, selector: (Option<&str>, Option<&str>), now, marked, want: usize| {
             let kept = |tenant: &TenantId| {
-                let (logs, metrics) = (selector.0.map(str::to_owned), selector.1.map(str::to_owned));
+                let logs = selector.0.map(str::to_owned);
+                let metrics = selector.1.map(str::to_owned);
                 let keep = Duration::from_millis(100);
                 let shorter =
                     if tenant.as_str() == owner { vec![ShorterRetention { logs, metrics, keep }] } else { Vec::new() };

@@ -62,7 +62,8 @@ pub async fn acquire_merge_lease(
     ttl: Duration,
     inputs: Vec<String>,
 ) -> Result<LeaseResult, CompactorError> {
-    let (holder, requested_at) = (new_holder_name(), Instant::now());
+    let holder = new_holder_name();
+    let requested_at = Instant::now();
     match propose_lease(control, CompactionLease { holder: holder.clone(), inputs, ..CompactionLease::default() }).await
     {
         Ok((lease, _)) if lease.holder == holder => {

@@ -45,7 +45,8 @@ impl MergeLoop {
                 tracing::warn!(%error, "merging failed, retrying after compactor.interval");
             }
             // Check the merges of others often enough to notice that one of them has failed.
-            let (interval, ttl) = (self.merger.settings.interval, self.merger.settings.lease);
+            let interval = self.merger.settings.interval;
+            let ttl = self.merger.settings.lease;
             let pause = if self.peer_merges.is_empty() { interval } else { interval.min(ttl) };
             tokio::select! {
                 () = stopping.wait() => return,
@@ -82,7 +83,8 @@ impl MergeLoop {
     /// Selects the most important job that no other compactor works on, and acquires its lease.
     async fn take_job(&mut self) -> Result<Option<(MergeJob, HeldLease)>, CompactorError> {
         let merger = self.merger.clone();
-        let (control, ttl) = (&merger.control, merger.settings.lease);
+        let control = &merger.control;
+        let ttl = merger.settings.lease;
         loop {
             let catalog = control.catalog(self.catalog_version).await?;
             for gone in self.peer_merges.update(catalog.merge_leases(), Instant::now(), ttl) {
@@ -105,19 +107,25 @@ impl MergeLoop {
         let BlockMerger { settings, limits, .. } = &*self.merger;
         let due = self.merger.due_deletes(catalog);
         let kept = |tenant: &TenantId, signal| limits.tenant_limits(tenant).retention.period(signal);
-        let (unmergeable, leased) = (&self.unmergeable, &self.peer_merges.inputs());
+        let unmergeable = &self.unmergeable;
+        let leased = &self.peer_merges.inputs();
         MergePlanner { catalog, settings, now: unix_millis(), unmergeable, leased, due: &due, retention: &kept }
             .next_job()
     }
 
     /// Runs a job. If its inputs cannot be read, it is not tried again.
     async fn run_job(&mut self, job: &MergeJob, lease: &HeldLease) -> Result<(), CompactorError> {
-        let (begun, signal, level) = (Instant::now(), job.signal, job.inputs.level());
+        let begun = Instant::now();
+        let signal = job.signal;
+        let level = job.inputs.level();
         match self.merger.run_job(job, unix_millis(), lease).await {
             Ok(done) => {
                 self.counters.add_merge(&done);
                 self.catalog_version = done.catalog_version;
-                let (inputs, blocks, rows, bytes) = (done.inputs, done.blocks, done.rows, done.bytes);
+                let inputs = done.inputs;
+                let blocks = done.blocks;
+                let rows = done.rows;
+                let bytes = done.bytes;
                 let took = begun.elapsed();
                 tracing::info!(%signal, level, inputs, blocks, rows, raw = done.raw_bytes, bytes, ?took, "merged");
                 Ok(())

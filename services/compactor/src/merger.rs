@@ -62,7 +62,8 @@ impl BlockMerger {
     pub async fn run_job(&self, job: &MergeJob, now: i64, lease: &HeldLease) -> Result<MergeSummary, CompactorError> {
         let begun = self.progress.begin(job, lease.epoch);
         let inputs = Arc::new(self.open_inputs(job).await?);
-        let (mut added, mut without) = (Vec::new(), Vec::new());
+        let mut added = Vec::new();
+        let mut without = Vec::new();
         for tenant in job.inputs.tenants() {
             let oldest = self.limits.tenant_limits(tenant).retention.oldest_time(job.signal, now);
             begun.set_tenant(tenant);
@@ -82,7 +83,9 @@ impl BlockMerger {
         };
         fail::fail_point!("compact::before_replace");
         lease.check_valid()?;
-        let (epoch, removed, anew) = (lease.epoch, job.names(), job.sources.is_some());
+        let epoch = lease.epoch;
+        let removed = job.names();
+        let anew = job.sources.is_some();
         let replace = CatalogCommand::Replace { epoch, removed, added: added.clone(), without, anew };
         let reply = self.control.propose(&replace).await;
         fail::fail_point!("compact::after_replace");
@@ -121,14 +124,17 @@ impl BlockMerger {
         let without = job.due.requests_for(&job.inputs, job.signal, tenant);
         let passed = job.due.expired_for(&job.inputs, job.signal, tenant);
         let begin = {
-            let (inputs, settings, tenant, signal) =
-                (inputs.clone(), self.settings.clone(), tenant.clone(), job.signal);
+            let inputs = inputs.clone();
+            let settings = self.settings.clone();
+            let tenant = tenant.clone();
+            let signal = job.signal;
             let scratch = self.scratch.clone();
             let without: Vec<Arc<DeleteRequest>> = without.iter().chain(&passed).cloned().collect();
             move || TenantMerge::new(&inputs, signal, &tenant, oldest, &without, (&settings, &scratch))
         };
         let mut parts = Some(self.compute.run(WorkKind::Compactions, begin).await?);
-        let (mut found, first) = (0, added.len());
+        let mut found = 0;
+        let first = added.len();
         while let Some(mut rest) = parts.take() {
             let next = move || (rest.next_part(), rest);
             let (part, rest) = self.compute.run(WorkKind::Compactions, next).await;
@@ -159,8 +165,11 @@ impl BlockMerger {
         (without, passed): (&[Arc<DeleteRequest>], &[Arc<DeleteRequest>]),
         (epoch, serial): (u64, u32),
     ) -> (BlockEntry, Bytes) {
-        let (inputs, signal) = (&job.inputs, job.signal);
-        let (level, created, flushed) = (inputs.level(), inputs.created(), inputs.flushed());
+        let inputs = &job.inputs;
+        let signal = job.signal;
+        let level = inputs.level();
+        let created = inputs.created();
+        let flushed = inputs.flushed();
         let place = inputs.place().unwrap_or(RowPlace { order: 0, after: 0, shard: model::ShardId::new(signal, 0) });
         let meta = BlockMeta {
             signal,
@@ -172,10 +181,15 @@ impl BlockMerger {
             shard: place.shard.index,
             flushed: flushed.iter().map(|(shard, through)| (shard.index, *through)).collect(),
         };
-        let (tenant, rows, raw_bytes, times) = (part.tenant.clone(), part.rows, part.raw_bytes, part.times);
+        let tenant = part.tenant.clone();
+        let rows = part.rows;
+        let raw_bytes = part.raw_bytes;
+        let times = part.times;
         let name = ObjectName::block(&tenant, signal, epoch, serial).to_string();
         let (data, _) = block::write_block(meta, part);
-        let (min, max, bytes) = (times.min, times.max, data.len() as u64);
+        let min = times.min;
+        let max = times.max;
+        let bytes = data.len() as u64;
         let without = without.iter().map(|request| request.version).collect();
         let shortened = passed.iter().filter(|passed| max <= passed.end).map(|passed| passed.version).collect();
         let entry = BlockEntry {

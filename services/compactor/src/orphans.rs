@@ -54,7 +54,8 @@ mod tests {
 
     #[test]
     fn an_object_is_deleted_after_being_unlisted_for_the_grace_period() {
-        let (start, grace) = (Instant::now(), Duration::from_secs(60));
+        let start = Instant::now();
+        let grace = Duration::from_secs(60);
         let one = segment_entry(Signal::Logs, 0, 0, 0);
         let object = |name: &str| ListedObject { name: name.into(), bytes: 1, modified: SystemTime::UNIX_EPOCH };
         let all = [object(&one.name), object("segments/b")];

@@ -49,7 +49,8 @@ mod tests {
 
     #[test]
     fn leases_that_are_not_renewed_are_reported() {
-        let (start, ttl) = (Instant::now(), Duration::from_secs(30));
+        let start = Instant::now();
+        let ttl = Duration::from_secs(30);
         let lease = |epoch: u64, renewal| CompactionLease {
             epoch,
             renewal,

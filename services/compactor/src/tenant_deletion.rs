@@ -43,7 +43,8 @@ pub async fn delete_tenant(
 async fn request_deletion(compactor: &Compactor, tenant: &TenantId) -> Result<(), CompactorError> {
     let created = unix_millis();
     for signal in Signal::ALL {
-        let (tenant, end) = (tenant.clone(), created.saturating_mul(signal.units_per_milli()));
+        let tenant = tenant.clone();
+        let end = created.saturating_mul(signal.units_per_milli());
         let command = DeleteCommand::Ask { tenant, signal, query: String::new(), start: i64::MIN, end, created };
         match compactor.commit_delete(command).await? {
             DeleteReply::Taken { .. } => {}
@@ -121,7 +122,8 @@ mod tests {
         assert_eq!((now.blocks_deleted, now.segments, now.blocks, now.rows, now.asked), (false, 2, 0, 2, None));
         let mut versions = Vec::new();
         for signal in Signal::ALL {
-            let (tenant, query) = (tenant.clone(), String::new());
+            let tenant = tenant.clone();
+            let query = String::new();
             let command = DeleteCommand::Ask { tenant, signal, query, start: i64::MIN, end: 9, created: 7 };
             match catalog.apply(&catalog::CatalogCommand::Delete { command, epoch: None }.encode()) {
                 catalog::CatalogReply::Delete { reply: DeleteReply::Taken { request }, .. } => {

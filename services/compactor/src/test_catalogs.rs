@@ -18,7 +18,9 @@ pub fn tenant_entry(name: &str) -> TenantEntry {
 
 /// Returns a segment with one log entry of tenant `a` and 10 raw bytes.
 pub fn segment_entry(signal: Signal, shard: u32, after: u64, created: i64) -> SegmentEntry {
-    let (shard, through, term) = (ShardId::new(signal, shard), after + 1, 1);
+    let shard = ShardId::new(signal, shard);
+    let through = after + 1;
+    let term = 1;
     SegmentEntry {
         name: ObjectName::Segment { shard, after, through, term }.to_string(),
         shard,
@@ -50,7 +52,8 @@ pub fn replace_by_block(mut catalog: Catalog, owner: &str, removed: &[&str]) -> 
     let removed: Vec<String> = removed.iter().map(|name| (*name).to_owned()).collect();
     let inputs = MergeInputs::from_names(&catalog, &removed).expect("they are there");
     let serial = catalog.version() as u32;
-    let (tenant, signal) = (tenant_entry(owner).tenant, inputs.place().expect("a place").shard.signal);
+    let tenant = tenant_entry(owner).tenant;
+    let signal = inputs.place().expect("a place").shard.signal;
     let added = BlockEntry {
         name: ObjectName::block(&tenant, signal, 1, serial).to_string(),
         signal,

@@ -53,10 +53,14 @@ async fn main() {
     for path in std::env::args().skip(1) {
         let data = Bytes::from(std::fs::read(&path).expect("the file can be read"));
         let metrics = Path::new(&path).file_name().is_some_and(|name| name.to_string_lossy().starts_with("metrics"));
-        let (mut at, mut entries, mut raw, start) = (0, 0, 0, cpu_seconds());
+        let mut at = 0;
+        let mut entries = 0;
+        let mut raw = 0;
+        let start = cpu_seconds();
         let number = |at: usize, len: usize| data[at..at + len].iter().rev().fold(0usize, |n, b| n << 8 | *b as usize);
         while at < data.len() {
-            let (len, tenant) = (number(at, 4), number(at + 12, 2));
+            let len = number(at, 4);
+            let tenant = number(at + 12, 2);
             entries += number(at + 4, 4);
             raw += number(at + 8, 4);
             let body = data.slice(at + 14 + tenant..at + 14 + tenant + len);

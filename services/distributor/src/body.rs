@@ -155,7 +155,8 @@ pub async fn read_body(
         return Err(over(len, true));
     }
     let deadline = Instant::now() + limit;
-    let (mut first, mut rest) = (Bytes::new(), BytesMut::new());
+    let mut first = Bytes::new();
+    let mut rest = BytesMut::new();
     loop {
         let frame = timeout_at(deadline, body.frame()).await.map_err(|_| PushError::ReadTimeout { limit })?;
         let Some(frame) = frame else { break };
@@ -191,7 +192,8 @@ pub async fn read_body(
 /// the client still sends, the client would see a broken pipe instead of the response, and would send the same body
 /// again.
 pub async fn drain_body(mut body: Body) {
-    let (end, mut left) = (Instant::now() + DRAIN_TIME, DRAIN_BYTES);
+    let end = Instant::now() + DRAIN_TIME;
+    let mut left = DRAIN_BYTES;
     while let Ok(Some(Ok(frame))) = timeout_at(end, body.frame()).await {
         left = left.saturating_sub(frame.data_ref().map_or(0, Bytes::len));
         if left == 0 {

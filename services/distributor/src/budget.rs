@@ -115,7 +115,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn stalled_pushes_claim_only_received_bytes() {
-        let (budget, tenants) = (Arc::new(InflightBudget::new(ByteSize::mib(64))), TenantStates::default());
+        let budget = Arc::new(InflightBudget::new(ByteSize::mib(64)));
+        let tenants = TenantStates::default();
         let name = TenantId::new("a").expect("a name");
         let claim = || InflightClaim::new(Arc::clone(&budget), name.clone(), tenants.get_or_create(&name, 0));
         let mut claims: Vec<InflightClaim> = (0..40).map(|_| claim()).collect();
@@ -133,13 +134,17 @@ mod tests {
 
     #[test]
     fn claims_respect_limits_and_are_released() {
-        let (budget, tenants) = (Arc::new(InflightBudget::new(ByteSize(100))), TenantStates::default());
+        let budget = Arc::new(InflightBudget::new(ByteSize(100)));
+        let tenants = TenantStates::default();
         let claim = |name: &str| {
             let name = TenantId::new(name).expect("a name");
             let tenant = tenants.get_or_create(&name, 0);
             InflightClaim::new(Arc::clone(&budget), name, tenant)
         };
-        let (mut a, mut a2, mut b, mut c) = (claim("a"), claim("a"), claim("b"), claim("c"));
+        let mut a = claim("a");
+        let mut a2 = claim("a");
+        let mut b = claim("b");
+        let mut c = claim("c");
         assert!(a.grow(40).is_ok());
         let error = a2.grow(11).expect_err("over half").to_string();
         assert!(

@@ -194,7 +194,8 @@ impl Distributor {
         // A small body that does not declare its length can still decompress to the limit.
         let is_small = len.is_some_and(|len| received + len * content.growth_factor() < self.settings.offload.0);
         let offload = (!is_small).then(|| admitted.tenant().clone());
-        let (this, admits) = (Arc::clone(self), admitted.clone());
+        let this = Arc::clone(self);
+        let admits = admitted.clone();
         let work = move || this.prepare(&admits, &tenant, content, encoding, body, claim);
         match self
             .run_check(offload.as_ref(), work)
@@ -314,7 +315,9 @@ impl Distributor {
         // Relabeling can make labels longer.
         let bytes = checked.body.len() as u64;
         claim.grow_to(bytes)?;
-        let (signal, rows, written) = (checked.format.signal(), u64::from(checked.rows), checked.written);
+        let signal = checked.format.signal();
+        let rows = u64::from(checked.rows);
+        let written = checked.written;
         let refused = checked.refused.clone();
         let batches = match checked.is_empty {
             true => Vec::new(),

@@ -86,7 +86,8 @@ mod tests {
         let limits = TenantLimits::default();
         let scope =
             |tenant: &str, limits: &TenantLimits| CheckScope::new(&TenantId::new(tenant).expect("a name"), limits);
-        let (a, b) = (scope("a", &limits), scope("b", &limits));
+        let a = scope("a", &limits);
+        let b = scope("b", &limits);
         let stricter = scope("a", &TenantLimits { max_label_names: 3, ..limits.clone() });
         let relabel = serde_json::from_str(r#"[{"action": "drop", "source_labels": ["a"]}]"#).expect("rules");
         let ruled = scope("a", &TenantLimits { relabel, ..limits });

@@ -23,7 +23,8 @@ fn check_pairs<'a>(
         return Some((DiscardReason::TooManyLabels, text));
     }
     for (name, value) in pairs {
-        let (longest, len) = (limits.max_label_name_length, name.len());
+        let longest = limits.max_label_name_length;
+        let len = name.len();
         if len > longest as usize {
             let name = shorten_text(name);
             let text = format!(
@@ -32,7 +33,8 @@ fn check_pairs<'a>(
             );
             return Some((DiscardReason::LabelNameTooLong, text));
         }
-        let (longest, len) = (limits.max_label_value_length, value.len());
+        let longest = limits.max_label_value_length;
+        let len = value.len();
         if len > longest as usize {
             let text = format!(
                 "label {name:?} of {} has a value of {len} bytes, the limit is {longest} \

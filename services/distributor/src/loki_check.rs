@@ -174,7 +174,8 @@ fn discard_reason(entry: &PushEntry<'_>, rules: &LineRules<'_>) -> DiscardReason
 
 #[cold]
 fn explain_refusal(entry: &PushEntry<'_>, labels: &str, rules: &LineRules<'_>) -> String {
-    let (labels, len) = (shorten_text(labels), entry.line.len());
+    let labels = shorten_text(labels);
+    let len = entry.line.len();
     match discard_reason(entry, rules) {
         DiscardReason::LineTooLong => format!(
             "max entry size exceeded: a line of stream {labels} has {len} bytes, the limit is {} (limits.max_line_size)",

@@ -151,7 +151,9 @@ async fn push_over_grpc(distributor: &Arc<Distributor>, signal: otlp::OtlpSignal
             Body::new(Full::<Bytes>::from(framed).with_trailers(async { Some(Ok::<_, Infallible>(trailers)) }))
         }
         PushStatus::Failed { error, .. } => {
-            let (code, text, retry_after) = (grpc_code(&error) as i32, error.to_string(), error.retry_after());
+            let code = grpc_code(&error) as i32;
+            let text = error.to_string();
+            let retry_after = error.retry_after();
             let value = |text: &str| HeaderValue::from_str(text).unwrap_or(HeaderValue::from_static(""));
             headers.insert(GRPC_STATUS, HeaderValue::from(code));
             headers.insert("grpc-message", value(&percent_encode(&text)));

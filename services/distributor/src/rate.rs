@@ -36,7 +36,9 @@ impl TokenBucket {
 
     /// Takes `bytes`, or returns how long to wait before they are available. Rate and burst may change between calls.
     pub fn take_tokens(&self, bytes: u64, rate: u64, burst: u64) -> Result<(), Duration> {
-        let (bytes, rate, burst) = (bytes as f64, (rate as f64).max(1e-3), burst as f64);
+        let bytes = bytes as f64;
+        let rate = (rate as f64).max(1e-3);
+        let burst = burst as f64;
         let mut state = self.refill(rate, burst);
         let needed = bytes.min(burst);
         if state.tokens >= needed {
@@ -55,7 +57,9 @@ impl TokenBucket {
     /// Removes the tokens that another one of `distributors` took. The debt is limited to what all of them can take at
     /// once: it would grow without end while two others cannot reach each other.
     pub fn charge_reported(&self, bytes: u64, rate: u64, burst: u64, distributors: usize) {
-        let (bytes, rate, burst) = (bytes as f64, rate as f64, burst as f64);
+        let bytes = bytes as f64;
+        let rate = rate as f64;
+        let burst = burst as f64;
         let mut state = self.refill(rate, burst);
         let covered = state.overflow.min(bytes);
         let floor = state.tokens.min(-(burst.max(bytes) + rate) * distributors as f64);

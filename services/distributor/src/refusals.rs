@@ -8,7 +8,8 @@ use model::{Reason, TenantId};
 use std::time::SystemTime;
 
 pub fn record_refused_rows(distributor: &Distributor, tenant: &TenantId, refused: &RefusalSummary) {
-    let (log, by_tenant) = (distributor.refusals(), &distributor.counters().by_tenant);
+    let log = distributor.refusals();
+    let by_tenant = &distributor.counters().by_tenant;
     for (reason, example) in &refused.examples {
         let rows = refused.rows.count(*reason);
         by_tenant.update(tenant.as_str(), |counters| *counters.refused_rows.entry(reason.name()).or_default() += rows);

@@ -81,7 +81,8 @@ pub fn check(
     };
     drop(new_labels);
     let is_changed = relabeled.is_some();
-    let (mut body, mut payload) = (relabeled.unwrap_or(body), payload.filter(|_| !is_changed));
+    let mut body = relabeled.unwrap_or(body);
+    let mut payload = payload.filter(|_| !is_changed);
     if !removals.is_empty() {
         (body, payload) = (remove_samples(&body, version, &removals), None);
     }
@@ -112,7 +113,8 @@ impl<'r, 'a> SeriesChecker<'r, 'a> {
         &mut self,
         mut all: impl Iterator<Item = Result<TimeSeries<'a>, DecodeError>>,
     ) -> Result<(), DecodeError> {
-        let (mut at, mut ahead) = (0, Vec::with_capacity(LOOKUPS_PER_BATCH));
+        let mut at = 0;
+        let mut ahead = Vec::with_capacity(LOOKUPS_PER_BATCH);
         let limit = self.context.admitted.limits().max_push_inflated.as_usize();
         let mut label_bytes = 0;
         loop {
@@ -225,7 +227,8 @@ impl<'r, 'a> SeriesChecker<'r, 'a> {
             return Ok(SeriesVerdict::Refused(discard, text));
         }
         if has_rules && self.pairs.len() > MAX_RELABELED_LABELS {
-            let (name, count) = (format_series(&self.pairs), self.pairs.len());
+            let name = format_series(&self.pairs);
+            let count = self.pairs.len();
             let text = format!(
                 "series {name} has {count} labels, the limit for relabeling is {MAX_RELABELED_LABELS} (limits.relabel)"
             );

@@ -107,7 +107,8 @@ fn split_streams(body: &[u8], parts: usize, part_of: &[usize]) -> Result<Vec<Vec
 /// Returns whether a part has any streams or series, with its rows, times and streams.
 fn part_header(checked: &CheckedPush, part_of: &[usize], part: usize) -> (bool, u32, TimeRange, Vec<StreamHeader>) {
     let mine = |at: &usize| part_of[*at] == part;
-    let (mut rows, mut times) = (0u32, TimeRange::EMPTY);
+    let mut rows = 0u32;
+    let mut times = TimeRange::EMPTY;
     let mut add = |more: u32, range: TimeRange| {
         rows = rows.saturating_add(more);
         times = times.union(range);

@@ -277,8 +277,11 @@ impl SendSlot {
     /// Returns the latest deadline of the batches. If no batch waits, releases the slot under the same lock, so that
     /// the next push starts a new task.
     fn take_batches(&mut self, bytes: usize) -> (Vec<ShardBatch>, Vec<ReplySlot>, Instant) {
-        let (mut batches, mut replies, mut deadline) = (Vec::new(), Vec::new(), Instant::now());
-        let (mut queue, mut size) = (self.queue.lock(), 0);
+        let mut batches = Vec::new();
+        let mut replies = Vec::new();
+        let mut deadline = Instant::now();
+        let mut queue = self.queue.lock();
+        let mut size = 0;
         while let Some(next) = queue.pending.front() {
             if !batches.is_empty() && size + next.batch.payload.len() > bytes {
                 break;

@@ -69,7 +69,8 @@ pub async fn share_rates(distributor: Arc<Distributor>, mesh: Mesh) {
         let report = RateReport { accepted, distributors: members.with_role(Role::Distributor).count() };
         let json = Bytes::from(serde_json::to_vec(&report).unwrap_or_default());
         for peer in members.with_role(Role::Distributor).filter(|peer| !skipped.contains(&peer.id)) {
-            let (id, sent) = (peer.id, send_report(mesh.link(peer), json.clone()));
+            let id = peer.id;
+            let sent = send_report(mesh.link(peer), json.clone());
             sending.spawn(async move { (id, sent.await) });
         }
     }

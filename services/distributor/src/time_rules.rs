@@ -220,8 +220,8 @@ mod tests {
     #[test]
     fn old_rows_are_stored_if_the_tenant_allows_any_age() {
         let any = TenantLimits { reject_old: None, creation_grace: None, ..TenantLimits::default() };
-        let (logs, write) =
-            (rules(&any, Signal::Logs, TimeUnit::Nanoseconds), rules(&any, Signal::Metrics, TimeUnit::Milliseconds));
+        let logs = rules(&any, Signal::Logs, TimeUnit::Nanoseconds);
+        let write = rules(&any, Signal::Metrics, TimeUnit::Milliseconds);
         let minutes = (-60..=100_000).map(|minute| minute * 60);
         let is_odd = |second: &i64| (second - NOW / 1_000).abs() < 100;
         for second in minutes.filter(|second| !is_odd(second)) {

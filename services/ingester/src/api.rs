@@ -43,7 +43,8 @@ async fn flush(State(directory): State<ShardDirectory>, Query(params): Query<Flu
 async fn flush_all(directory: &ShardDirectory, wait: bool) -> Result<(), String> {
     let table = directory.table();
     let shards: Vec<ShardId> = table.groups().filter_map(|(group, _)| ShardId::from_group(group)).collect();
-    let (all, deadline) = (shards.len(), Instant::now() + FLUSH_TIMEOUT);
+    let all = shards.len();
+    let deadline = Instant::now() + FLUSH_TIMEOUT;
     if all == 0 {
         return Err("no shard is known yet\n".to_owned());
     }

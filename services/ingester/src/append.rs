@@ -78,7 +78,9 @@ pub async fn append_entry<H: ShardHead>(
     };
     let untouched = admitted.iter().all(|a| a.refused.is_empty() && a.batch.is_some());
     let mut outcomes: Vec<v1::Outcome> = Vec::with_capacity(admitted.len());
-    let (mut kept, mut places, mut seen) = (Vec::new(), Vec::new(), Vec::new());
+    let mut kept = Vec::new();
+    let mut places = Vec::new();
+    let mut seen = Vec::new();
     for (at, admission) in admitted.into_iter().enumerate() {
         outcomes.push(v1::Outcome { refused: admission.refused, repeated_batch: false });
         let Some(batch) = admission.batch else { continue };

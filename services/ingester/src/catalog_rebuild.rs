@@ -25,7 +25,8 @@ pub async fn rebuild_if_empty(
         .await
         .map_err(|error| IngesterError::CatalogRebuild { why: error.to_string() })?;
     found.faults.iter().for_each(|fault| tracing::error!(fault, "found a fault in the object store"));
-    let (segments, blocks) = (found.catalog.segments().count(), found.catalog.blocks().count());
+    let segments = found.catalog.segments().count();
+    let blocks = found.catalog.blocks().count();
     if found.catalog == Catalog::default() {
         return Ok(());
     }

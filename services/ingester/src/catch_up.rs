@@ -47,7 +47,8 @@ impl CatchUpTargets {
         // After the loss of a disk, groups still list the previous node of this name.
         let own_ids: Vec<u64> = table.nodes().filter(|(_, known)| known.name == name).map(|(id, _)| id).collect();
         let shards = table.groups().filter(|(_, placed)| placed.nodes.iter().any(|node| own_ids.contains(node)));
-        let (leaders, mut behind) = (reports.leader_statuses(), Vec::new());
+        let leaders = reports.leader_statuses();
+        let mut behind = Vec::new();
         for group in std::iter::once(GroupId::CONTROL).chain(shards.map(|(group, _)| group)) {
             match (leaders.get(&group).filter(|leader| leader.serves), reports.status_on(self.me, group)) {
                 (None, _) => behind.push(format!("{group} (no leader)")),

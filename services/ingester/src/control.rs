@@ -213,7 +213,9 @@ impl ControlReplica {
     /// passes it to the leader.
     pub async fn commit_command(&self, tag: u8, command: Bytes, forward: bool) -> Result<Bytes, IngesterError> {
         match self.commit_entry(encode_entry(tag, &command).into()).await {
-            Err(IngesterError::Control(consensus::ConsensusError::NotLeader { leader: Some(leader), .. })) if forward => {
+            Err(IngesterError::Control(consensus::ConsensusError::NotLeader { leader: Some(leader), .. }))
+                if forward =>
+            {
                 self.shared.peers.forward_command(leader.0, tag, command).await
             }
             result => result,
@@ -279,7 +281,8 @@ impl ControlReplica {
             kept.snapshot_index = through;
             (through, kept.state.clone())
         };
-        let truncate = async || group.truncate_log(through, state.encode()?.into()).await.map_err(IngesterError::Control);
+        let truncate =
+            async || group.truncate_log(through, state.encode()?.into()).await.map_err(IngesterError::Control);
         if let Err(error) = truncate().await {
             tracing::warn!(%error, "truncating the control group's log failed; will retry");
         }

@@ -11,7 +11,8 @@ use std::collections::BTreeSet;
 
 /// Fails with the reason if the other ingesters cannot take over. Returns a warning if they have too few zones.
 pub async fn check_other_ingesters(mesh: &Mesh, settings: &PlacementSettings) -> Result<Option<String>, String> {
-    let (me, mut zones) = (mesh.me(), Vec::new());
+    let me = mesh.me();
+    let mut zones = Vec::new();
     for (member, reply) in GroupReports::fetch(mesh, Some(GroupId::CONTROL)).await.replies {
         match reply.evicts_replicas {
             // As the leader of the control group, it would move the replicas back.
@@ -45,7 +46,8 @@ pub async fn set_draining(ingester: &Ingester, mesh: &Mesh, is_draining: bool) {
 
 /// The shards that are placed on this node, and the control group until it confirms that this node has no vote.
 pub async fn remaining_groups(ingester: &Ingester) -> Result<Vec<u64>, IngesterError> {
-    let (me, control) = (ingester.me(), ingester.control().group()?);
+    let me = ingester.me();
+    let control = ingester.control().group()?;
     let is_current = ingester.control().confirmed_table().await.is_some();
     let may_vote = !is_current || control.status().voters.contains(&me);
     let table = ingester.control().table().borrow().clone();

@@ -84,7 +84,8 @@ impl HeadFlusher {
 
     /// Whether the rows that are not frozen must be flushed.
     fn is_due<H: ShardHead>(&self, shard: &LocalShard<H>) -> bool {
-        let (stats, limits) = (shard.stats(), &self.settings);
+        let stats = shard.stats();
+        let limits = &self.settings;
         let is_old = || shard.oldest_arrival().is_some_and(|since| Instant::now() - since >= limits.age);
         stats.active_rows > 0 && (limits.frees_enough_memory(&stats) || is_old())
     }
@@ -127,7 +128,8 @@ impl HeadFlusher {
         term: u64,
     ) -> Result<(SegmentEntry, Bytes), IngesterError> {
         let created = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_millis() as i64);
-        let (after, through) = (cut.after, cut.through);
+        let after = cut.after;
+        let through = cut.through;
         let meta = SegmentMeta { shard: shard.id, level: 0, after, through, term, created };
         self.compute
             .run(WorkKind::Flushes, move || {
@@ -160,7 +162,8 @@ impl HeadFlusher {
         entry: SegmentEntry,
     ) -> Result<(), IngesterError> {
         let counted = (entry.rows, entry.raw_bytes, entry.bytes);
-        let (name, own) = (entry.name.clone(), entry.through);
+        let name = entry.name.clone();
+        let own = entry.through;
         let reply = self.control.commit_catalog(&CatalogCommand::Add { segment: entry }).await?;
         fail::fail_point!("flush::after_catalog");
         let (through, version) = match reply {

@@ -368,7 +368,8 @@ impl Ingester {
             parts,
             times_only: request.times_only,
         };
-        let (inner, reads) = (&self.inner, &self.inner.read_permits);
+        let inner = &self.inner;
+        let reads = &self.inner.read_permits;
         let messages = match shard.signal {
             Signal::Logs => match inner.logs.find(shard) {
                 Ok(shard) => select::select_from_head(&shard, question, reads, &inner.compute, &inner.control).await,
@@ -504,7 +505,10 @@ impl v1::control_server::Control for Ingester {
         Ok(Response::new(v1::ProposeReply { reply }))
     }
 
-    async fn remove_tenant(&self, request: Request<v1::RemoveTenantRequest>) -> Result<Response<v1::RemoveTenantReply>, Status> {
+    async fn remove_tenant(
+        &self,
+        request: Request<v1::RemoveTenantRequest>,
+    ) -> Result<Response<v1::RemoveTenantReply>, Status> {
         deletes::remove_tenant(&self.inner.control, &request.into_inner().tenant).await?;
         Ok(Response::new(v1::RemoveTenantReply {}))
     }

@@ -12,14 +12,16 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const FULL_HOLD_TIME: Duration = Duration::from_secs(60);
 
 pub async fn watch_journal(host: RaftHost, limit: ByteSize, health: ProcessHealth) {
-    let (mut full_count, mut last_full) = (0, Instant::now());
+    let mut full_count = 0;
+    let mut last_full = Instant::now();
     loop {
         sleep(CHECK_INTERVAL).await;
         health.report(ProcessFault::JournalFailed, host.failure());
         let stats = host.stats();
         if stats.journal_full_count > full_count {
             (full_count, last_full) = (stats.journal_full_count, Instant::now());
-            let (used, free) = (stats.journal_bytes, host.disk_space().map_or(0, |disk| disk.free_bytes));
+            let used = stats.journal_bytes;
+            let free = host.disk_space().map_or(0, |disk| disk.free_bytes);
             let cause = format!(
                 "its disk has {} free, and it takes {} of at most {limit} (ingester.consensus.journal.max_size)",
                 ByteSize(free),

@@ -176,7 +176,8 @@ impl ShardHead for LogShardHead {
             }
             v1::What::Arrived => {
                 let mut pages = view.pages_after(tenant, &line_selection(question), *after_index);
-                let (mut sent, mut through) = (0, *after_index);
+                let mut sent = 0;
+                let mut through = *after_index;
                 while let Some(page) = pages.next() {
                     let page = page?;
                     if sent >= MAX_TAIL_BYTES && pages.log_index() != through {

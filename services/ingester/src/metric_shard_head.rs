@@ -334,7 +334,8 @@ mod tests {
             active_times: TimeRange::EMPTY,
             frozen_generations: 0,
         };
-        let (few, many) = (shard_stats(full(1 << 20, 2_000_000)), shard_stats(full(flush.memory.0, flush.rows)));
+        let few = shard_stats(full(1 << 20, 2_000_000));
+        let many = shard_stats(full(flush.memory.0, flush.rows));
         assert!(!flush.frees_enough_memory(&few) && !flush.fills_segment(&few), "{few:?}");
         assert!(flush.frees_enough_memory(&many) && flush.fills_segment(&many), "{many:?}");
     }

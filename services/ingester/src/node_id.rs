@@ -167,9 +167,11 @@ mod tests {
 
     #[tokio::test]
     async fn an_initial_ingester_without_its_disk_gets_another_id() {
-        let (disk, bucket) = (tempfile::tempdir().expect("a folder"), tempfile::tempdir().expect("a folder"));
+        let disk = tempfile::tempdir().expect("a folder");
+        let bucket = tempfile::tempdir().expect("a folder");
         let store = ObjectStorage::open(&objects::ObjectStorageSettings::default(), bucket.path()).expect("opens");
-        let (raft, control) = (disk.path().join("raft"), ["i-1", "i-0", "i-2"]);
+        let raft = disk.path().join("raft");
+        let control = ["i-1", "i-0", "i-2"];
         let first = numeric_id(&raft, "i-0", &control, &store).await.expect("an id");
         assert_eq!(first, initial_id("c", "i-0").0);
         // After a crash before the log was opened it has not voted, so it keeps its initial id.

@@ -3,15 +3,15 @@
 use crate::error::IngesterError;
 use alerting_store::AlertingStore;
 use bytes::Bytes;
+use catalog::{Catalog, InstallationId};
 use control_state::{ControlPart, encode_entry};
 use credentials::CredentialState;
-use ha_tracker::ReplicaElections;
-use rule_leases::RuleLeases;
-use catalog::{Catalog, InstallationId};
 use futures::future::join_all;
+use ha_tracker::ReplicaElections;
 use mesh::Mesh;
 use model::{Role, ShardId};
 use rand::seq::IndexedRandom;
+use rule_leases::RuleLeases;
 use std::time::Duration;
 use tokio::time::timeout;
 use transport::link::MAX_MESSAGE_BYTES;
@@ -51,11 +51,23 @@ impl IngesterPeers {
         let forwarded = true;
         // Older leaders have a call for each of their parts, and none for all.
         Ok(match tag {
-            Catalog::TAG => await_reply(node, ControlClient::new(link).propose(ProposeRequest { command, forwarded })).await?.reply,
-            RuleLeases::TAG => await_reply(node, RulesClient::new(link).commit(CommitRequest { command, forwarded })).await?.reply,
-            ReplicaElections::TAG => await_reply(node, ElectionsClient::new(link).elect(ElectRequest { command, forwarded })).await?.reply,
-            CredentialState::TAG => await_reply(node, CredentialsClient::new(link).commit(CommitRequest { command, forwarded })).await?.reply,
-            AlertingStore::TAG => await_reply(node, AlertingClient::new(link).commit(CommitRequest { command, forwarded })).await?.reply,
+            Catalog::TAG => {
+                await_reply(node, ControlClient::new(link).propose(ProposeRequest { command, forwarded })).await?.reply
+            }
+            RuleLeases::TAG => {
+                await_reply(node, RulesClient::new(link).commit(CommitRequest { command, forwarded })).await?.reply
+            }
+            ReplicaElections::TAG => {
+                await_reply(node, ElectionsClient::new(link).elect(ElectRequest { command, forwarded })).await?.reply
+            }
+            CredentialState::TAG => {
+                await_reply(node, CredentialsClient::new(link).commit(CommitRequest { command, forwarded }))
+                    .await?
+                    .reply
+            }
+            AlertingStore::TAG => {
+                await_reply(node, AlertingClient::new(link).commit(CommitRequest { command, forwarded })).await?.reply
+            }
             _ => {
                 let request = ForwardRequest { entry: encode_entry(tag, &command).into() };
                 await_reply(node, ControlClient::new(link).forward(request)).await?.reply

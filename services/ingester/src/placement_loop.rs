@@ -129,7 +129,9 @@ impl PlacementLoop {
         for member in live {
             let known = self.table().node(member.id).is_some_and(|n| n.name == member.name && n.zone == member.zone);
             if !known {
-                let (node, name, zone) = (member.id, member.name.clone(), member.zone.clone());
+                let node = member.id;
+                let name = member.name.clone();
+                let zone = member.zone.clone();
                 self.commit(PlacementCommand::Meet { node, name, zone }).await?;
             }
         }
@@ -166,7 +168,8 @@ impl PlacementLoop {
             let evicts_replicas = self.evicts_replicas.get(&id) == Some(&true);
             if away.is_none_or(|away| away < self.settings.replace_after && !evicts_replicas) {
                 let draining = member.is_some_and(|member| member.draining);
-                let (name, zone) = (node.name.clone(), node.zone.clone());
+                let name = node.name.clone();
+                let zone = node.zone.clone();
                 found.push(PlacementIngester { id, name, zone, alive: member.is_some(), draining, evicts_replicas });
             }
         }

@@ -61,8 +61,9 @@ pub fn evaluate_metrics(
 ) -> Result<(), IngesterError> {
     let source = PushdownSeries { view, tenant: &question.tenant, range: question.range, ids: Mutex::default() };
     let max_memory = usize::try_from(question.max_bytes).unwrap_or(usize::MAX);
-    let (is_cancelled, spare_threads, shared_memory) =
-        (means.is_cancelled.clone(), means.idle_threads.clone(), Some(means.memory.clone()));
+    let is_cancelled = means.is_cancelled.clone();
+    let spare_threads = means.idle_threads.clone();
+    let shared_memory = Some(means.memory.clone());
     let options = PromqlOptions { max_memory, shared_memory, is_cancelled, spare_threads, ..PromqlOptions::default() };
     promql::evaluate_task(&source, &question.argument, &options, &mut |message| {
         let size = message.len();
@@ -112,9 +113,11 @@ pub fn evaluate_logs(
     resources: &QueryResources,
     emit: EmitReply<'_>,
 ) -> Result<(), IngesterError> {
-    let (ShardQuery { tenant, matchers, stored_until, .. }, mut range) = (question, question.range);
+    let ShardQuery { tenant, matchers, stored_until, .. } = question;
+    let mut range = question.range;
     if let Some(after) = *stored_until {
-        let (matchers, contains) = (matchers.clone(), Vec::new());
+        let matchers = matchers.clone();
+        let contains = Vec::new();
         let stored = TimeRange::new(range.min, range.max.min(after));
         for page in view.pages(tenant, &logs::LineSelection { matchers, range: stored, contains, needs_lines: true }) {
             let page = page?;
@@ -127,7 +130,8 @@ pub fn evaluate_logs(
     }
     let source = PushdownLines { view, tenant, range, counts: Default::default() };
     let max_memory = usize::try_from(question.max_bytes).unwrap_or(usize::MAX);
-    let (is_cancelled, shared_memory) = (resources.is_cancelled.clone(), Some(resources.memory.clone()));
+    let is_cancelled = resources.is_cancelled.clone();
+    let shared_memory = Some(resources.memory.clone());
     let options = logql::LogqlOptions { max_memory, shared_memory, is_cancelled, ..logql::LogqlOptions::default() };
     logql::evaluate_task(&source, &question.argument, &options, &mut |message| {
         let size = message.len();

@@ -116,7 +116,8 @@ fn send_rows<H: ShardHead>(
     means: &QueryResources,
     send: impl FnMut(Result<v1::SelectReply, Status>) -> bool,
 ) {
-    let (mut sent, mut over) = (0u64, false);
+    let mut sent = 0u64;
+    let mut over = false;
     let mut messages = ReplyPacker { send, together: question.accepts_packed, replies: Vec::new(), bytes: 0 };
     let mut emit = |reply: HeadReply, bytes: usize| {
         sent += bytes as u64;

@@ -195,7 +195,8 @@ impl<H: ShardHead> LocalShard<H> {
 
     /// Waits until the shard is flushed up to `through`. Returns an error if this node loses leadership.
     pub async fn wait_for_flush(&self, through: u64) -> Result<(), IngesterError> {
-        let (mut progress, mut led) = (self.flushed_through.subscribe(), self.leading_term.subscribe());
+        let mut progress = self.flushed_through.subscribe();
+        let mut led = self.leading_term.subscribe();
         let term = *led.borrow();
         tokio::select! {
             biased;

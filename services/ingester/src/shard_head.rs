@@ -195,7 +195,8 @@ impl<'e> ValueEmitter<'e> {
     }
 
     fn send(&mut self) {
-        let (values, bytes) = (std::mem::take(&mut self.pending), std::mem::take(&mut self.bytes));
+        let values = std::mem::take(&mut self.pending);
+        let bytes = std::mem::take(&mut self.bytes);
         self.is_wanted = self.is_wanted && (self.emit)(HeadReply::Values(v1::Values { values }), bytes);
     }
 }

@@ -68,7 +68,8 @@ impl ApiPort {
         node: &ProcessNode,
         start: impl Future<Output = anyhow::Result<T>>,
     ) -> anyhow::Result<Option<T>> {
-        let (server, page) = (self.server.try_clone(&settings.http)?, readiness_page(settings, node));
+        let server = self.server.try_clone(&settings.http)?;
+        let page = readiness_page(settings, node);
         let routes = Router::new().fallback(move |uri: Uri| async move {
             let reason = page.health.unready_reason().unwrap_or_else(|| "starting".to_owned());
             ([(header::RETRY_AFTER, "1")], page.render(&uri, Some(reason)))

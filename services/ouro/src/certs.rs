@@ -89,7 +89,8 @@ mod tests {
     }
 
     fn issue(dir: &Path, role: Role, days: u32) -> anyhow::Result<()> {
-        let (name, dir) = ("m".to_owned(), dir.to_owned());
+        let name = "m".to_owned();
+        let dir = dir.to_owned();
         run_certs_command(&CertsSubcommand::Issue(IssueArgs { role, name, dir, days, hosts: Vec::new() }))
     }
 

@@ -35,7 +35,8 @@ pub async fn run_cluster(args: DevArgs) -> anyhow::Result<()> {
         members.push(MemberProcess::start(&program, &data, planned)?);
     }
     // From here on, all members are stopped in any case.
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
     let result = tokio::select! {
         result = watch_members(&args, &plan, &data, &program, &mut members) => result,
         _ = interrupt.recv() => Ok(()),
@@ -100,7 +101,8 @@ fn describe_cluster(plan: &ClusterPlan, data: &Path, program: &Path, members: &[
 }
 
 fn print_banner(plan: &ClusterPlan, data: &Path, program: &Path, took: Duration, members: &[MemberProcess]) {
-    let (push, query) = (plan.url(Role::Distributor), plan.url(Role::Querier));
+    let push = plan.url(Role::Distributor);
+    let query = plan.url(Role::Querier);
     println!(
         "a cluster of {} members is ready after {:.1} s, data in {}",
         members.len(),
@@ -114,7 +116,9 @@ fn print_banner(plan: &ClusterPlan, data: &Path, program: &Path, took: Duration,
     println!("  ring           {query}/ring, or ouro shards --address {query}");
     println!("  own metrics    tenant ouro has the members' metrics, logs, traces, alerts and a dashboard");
     for (planned, member) in plan.members.iter().zip(members) {
-        let (name, zone, url) = (&planned.name, &planned.zone, planned.url());
+        let name = &planned.name;
+        let zone = &planned.zone;
+        let url = planned.url();
         println!("  {name:<14} zone {zone}, pid {:>7}, {url}", member.pid());
     }
     if let Some(first) = plan.members.first() {

@@ -129,7 +129,8 @@ impl MemberServer {
             .merge(ingester.bucket_claims().router())
             .merge(ingester::drain_router(mesh.clone(), directory.clone()))
             .merge(accounts::router(gate.clone()));
-        let (table, measured) = (ingester.control().table(), ingester.clone());
+        let table = ingester.control().table();
+        let measured = ingester.clone();
         let write_metrics = with_store_metrics(store, move |out| measured.write_metrics(out));
         Ok(StartedMember { mesh, table, gate, routes, write_metrics, handover: ShutdownHandover::Leadership(ingester) })
     }
@@ -170,7 +171,8 @@ impl MemberServer {
         let limits = settings.watch_limits(node)?;
         let gate = start_gate(settings, &directory, limits.clone(), Arc::default(), node)?;
         let mesh = joining.serve(Routes::default(), Router::new(), node);
-        let (compute, scratch) = (node.compute().clone(), (store.clone(), settings.data.join("scratch")));
+        let compute = node.compute().clone();
+        let scratch = (store.clone(), settings.data.join("scratch"));
         let compactor = Compactor::new(settings.compactor.clone(), directory.clone(), scratch, limits, compute);
         node.spawn("compactor", compactor.clone().run(node.stop_signal()));
         let routes = compactor::router(compactor.clone());
@@ -192,7 +194,8 @@ impl MemberServer {
         let limits = settings.watch_limits(node)?;
         let gate = start_gate(settings, &directory, limits.clone(), Arc::default(), node)?;
         let ruler = Ruler::open(&settings.ruler, backend, directory.control_link(), limits, node)?;
-        let (routes, measured) = (ruler::router(ruler.clone()), ruler.clone());
+        let routes = ruler::router(ruler.clone());
+        let measured = ruler.clone();
         let for_members = gate.protect_internal(ruler::peer_router(ruler.clone()));
         let mesh = joining.serve(Routes::default(), for_members, node);
         let write_metrics = Box::new(move |out: &mut _| measured.write_metrics(out));
@@ -208,7 +211,8 @@ impl MemberServer {
     }
 
     fn follow_placement(&self, mesh: &Mesh) -> ShardDirectory {
-        let (directory, mut stopping) = (ShardDirectory::for_cluster(mesh.clone()), self.node.stop_signal());
+        let directory = ShardDirectory::for_cluster(mesh.clone());
+        let mut stopping = self.node.stop_signal();
         self.node.spawn("placement", directory.clone().follow_placement(async move { stopping.wait().await }));
         directory
     }
@@ -220,18 +224,21 @@ impl MemberServer {
         if *role == Role::Ingester {
             port.accept_local_logins(&gate, &settings.data, node);
         }
-        let (write_port_metrics, measured) = (port.metrics_writer(gate.clone()), node.clone());
+        let write_port_metrics = port.metrics_writer(gate.clone());
+        let measured = node.clone();
         let write_metrics = Arc::new(move |out: &mut Exposition| {
             observe::write_process_metrics(&measured, out);
             write_port_metrics(out);
             write_service_metrics(out);
         });
-        let (config, readiness) = (settings.render().into(), readiness_page(settings, node));
+        let config = settings.render().into();
+        let readiness = readiness_page(settings, node);
         let pages = StatusPages { mesh: mesh.clone(), table, config, readiness, write_metrics };
         let routes = routes.merge(mesh::router(pages.clone()));
         let exposition = Box::new(move || pages.exposition());
         observe::start(settings, node, ObservedProcess { role: Some(*role), captured, exposition, distributor: None })?;
-        let (me, purpose) = (mesh.me(), api_purpose(*role));
+        let me = mesh.me();
+        let purpose = api_purpose(*role);
         println!("{role} {} is ready: {purpose} {}, members reach it at {}", me.name, port.url, me.address);
         port.serve(routes, &gate, node).await;
         handover.leave_cluster(&mesh).await;

@@ -45,14 +45,16 @@ fn start_own_rows(settings: &OuroSettings, node: &ProcessNode, process: Observed
     };
     let mut headers = own_rows::push_headers();
     headers.extend(settings.observe.header_map().map_err(anyhow::Error::msg)?);
-    let (destination, interval) = (PushDestination::new(transport, headers, setting), settings.observe.interval);
+    let destination = PushDestination::new(transport, headers, setting);
+    let interval = settings.observe.interval;
     let observer = own_rows::SelfObserver { exposition, captured, destination, instance, interval };
     node.spawn_until_stop("observer", observer.run());
     Ok(())
 }
 
 fn start_span_export(settings: &OuroSettings, node: &ProcessNode, role: Option<Role>) -> anyhow::Result<()> {
-    let (own, cluster) = (&settings.traces, &settings.cluster);
+    let own = &settings.traces;
+    let cluster = &settings.cluster;
     let headers = own.header_map().map_err(anyhow::Error::msg)?;
     let collector = match own.url.trim_end_matches("/v1/traces") {
         "" => None,

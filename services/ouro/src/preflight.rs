@@ -112,8 +112,8 @@ impl PreflightFindings {
             Err(error) => self.problems.push(error.to_string()),
             // Other members identify this one by the name in its certificate.
             Ok(identity) if tls.names.is_empty() => {
-                let (certified, member) =
-                    (identity.own_peer().name, settings.cluster.member_name().unwrap_or_default());
+                let certified = identity.own_peer().name;
+                let member = settings.cluster.member_name().unwrap_or_default();
                 if certified != member {
                     self.add_problem(
                         "cluster.member",
@@ -146,7 +146,8 @@ mod tests {
     #[test]
     fn problems_of_a_start_are_found() {
         let dir = tempfile::tempdir().expect("a folder");
-        let (file, missing) = (dir.path().join("file"), dir.path().join("missing"));
+        let file = dir.path().join("file");
+        let missing = dir.path().join("missing");
         std::fs::write(&file, "").expect("written");
         let good = OuroSettings { data: missing.join("data"), ..OuroSettings::default() };
         assert_eq!(check_resources(&good, None), PreflightFindings::default());

@@ -39,7 +39,8 @@ pub struct RolloutArgs {
 }
 
 pub async fn roll_out(args: RolloutArgs) -> anyhow::Result<()> {
-    let (mut previous, mut since) = (None, Instant::now());
+    let mut previous = None;
+    let mut since = Instant::now();
     // A storage class without expansion must not keep the pods on their old version.
     let mut volumes = Ok(());
     loop {

@@ -68,7 +68,8 @@ impl ServiceRoles {
             .with_context(|| format!("cannot create the data folder {}", settings.data.display()))?;
         let limits = settings.watch_limits(node)?;
         let store = status::open_watched_store(settings, node)?;
-        let (shards, compute) = (settings.shards, node.compute().clone());
+        let shards = settings.shards;
+        let compute = node.compute().clone();
         let ingester = Ingester::open(&settings.data, &settings.ingester, shards, limits.clone(), store, node).await?;
         let store = ingester.bucket_claims().store();
         let directory =
@@ -76,7 +77,8 @@ impl ServiceRoles {
         let leaders = Arc::new(LeaderAppender::new(directory.clone()));
         let control = directory.control_link();
         let distributor = Distributor::new(settings.distributor.clone(), limits.clone(), leaders, control);
-        let (distributor, mut stopping) = (Arc::new(distributor), node.stop_signal());
+        let distributor = Arc::new(distributor);
+        let mut stopping = node.stop_signal();
         node.spawn("elections", distributor.clone().follow_elections(async move { stopping.wait().await }));
         let gate = start_gate(settings, &directory, limits.clone(), distributor.refusals().clone(), node)?;
         let own = settings.querier.clone().with_data_folder(&settings.data);

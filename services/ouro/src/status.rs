@@ -44,7 +44,8 @@ pub fn readiness_page(settings: &OuroSettings, node: &ProcessNode) -> ReadinessP
 /// Opens the object store and keeps probing it, so that an outage is reported before a flush or a query needs the store.
 pub fn open_watched_store(settings: &OuroSettings, node: &ProcessNode) -> anyhow::Result<ObjectStorage> {
     let store = settings.open_store()?;
-    let (probed, health) = (store.clone(), node.health().clone());
+    let probed = store.clone();
+    let health = node.health().clone();
     node.spawn_until_stop("object store probes", async move {
         loop {
             let failure = probed.probe().await.err();

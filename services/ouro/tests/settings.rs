@@ -110,7 +110,8 @@ fn check_finds_what_would_fail_at_the_start() {
 #[test]
 fn secrets_are_neither_printed_nor_quoted_in_errors() {
     let dir = tempfile::tempdir().expect("a folder");
-    let (key, managers) = ("OURO_OBJECTS__OPTIONS__SECRET_ACCESS_KEY", "OURO_RULER__ALERTMANAGERS");
+    let key = "OURO_OBJECTS__OPTIONS__SECRET_ACCESS_KEY";
+    let managers = "OURO_RULER__ALERTMANAGERS";
     for (file, variable, want) in [
         ("", (key, "0987654"), "secret_access_key = \"<hidden>\""),
         ("", ("OURO_TRACES__HEADERS__TEAM", "987654"), "team = \"<hidden>\""),
@@ -141,7 +142,8 @@ impl OuroServer {
     fn start(folder: &Path) -> OuroServer {
         let args = ["--listen", "127.0.0.1:0", "--log", "error"];
         let mut child = ouro(folder, &args, &[]).stdout(Stdio::piped()).spawn().expect("the program runs");
-        let (mut output, mut first) = (BufReader::new(child.stdout.take().expect("its output")), String::new());
+        let mut output = BufReader::new(child.stdout.take().expect("its output"));
+        let mut first = String::new();
         output.read_line(&mut first).expect("it is ready");
         OuroServer { child, _output: output, first }
     }

@@ -28,7 +28,8 @@ impl StoredPayload for MemoryPayload {
 
 /// Returns a JSON access log line. `n` is the number of the line among all lines.
 fn access_log_line(n: usize) -> String {
-    let (status, took) = ([200, 200, 200, 304, 404, 500][n * 7 % 6], n * 7919 % 90_000);
+    let status = [200, 200, 200, 304, 404, 500][n * 7 % 6];
+    let took = n * 7919 % 90_000;
     format!(
         r#"{{"level":"info","status":{status},"took_ms":{}.{:02},"request":{{"method":"GET","path":"/simple/pkg-{}/","id":"{:016x}"}},"agent":"pip/24.{} (CPython 3.12; linux x86_64)"}}"#,
         took / 100,
@@ -41,14 +42,17 @@ fn access_log_line(n: usize) -> String {
 
 /// Builds one segment of 20 streams, in batches of 1,000 lines of one stream. Also returns the bytes of its raw lines.
 fn build_segment(number: usize) -> (LogPartReader, usize) {
-    let (head, mut raw) = (LogHead::new(LogStoreSettings::default()), 0);
+    let head = LogHead::new(LogStoreSettings::default());
+    let mut raw = 0;
     for batch in 0..BATCHES_PER_SEGMENT {
         let labels = format!("{{app=\"web\", pod=\"web-{}\"}}", batch % 20);
         let mut builder = wire::loki::LokiPushBuilder::new();
         builder.begin_stream(&labels);
-        let (mut times, first) = (TimeRange::EMPTY, (number * BATCHES_PER_SEGMENT + batch) * ROWS_PER_BATCH);
+        let mut times = TimeRange::EMPTY;
+        let first = (number * BATCHES_PER_SEGMENT + batch) * ROWS_PER_BATCH;
         for n in first..first + ROWS_PER_BATCH {
-            let (time, text) = (n as i64 * SECOND_NS / 1_000, access_log_line(n));
+            let time = n as i64 * SECOND_NS / 1_000;
+            let text = access_log_line(n);
             builder.entry(time, &text, std::iter::empty());
             times.include(time);
             raw += text.len();
@@ -135,13 +139,16 @@ const QUERIES: [(&str, &str); 9] = [
 fn main() {
     let before = cpu_seconds();
     let (readers, raw): (Vec<_>, Vec<_>) = (0..SEGMENT_COUNT).map(build_segment).unzip();
-    let (raw, lines) = (raw.iter().sum::<usize>(), SEGMENT_COUNT * BATCHES_PER_SEGMENT * ROWS_PER_BATCH);
+    let raw = raw.iter().sum::<usize>();
+    let lines = SEGMENT_COUNT * BATCHES_PER_SEGMENT * ROWS_PER_BATCH;
     println!("{lines} lines, {} MB; made, pushed and flushed in {:.1} CPU-s", raw / 1_000_000, cpu_seconds() - before);
-    let (source, options) = (SegmentSource(readers), LogqlOptions::default());
+    let source = SegmentSource(readers);
+    let options = LogqlOptions::default();
     let end = lines as i64 * SECOND_NS / 1_000;
     for (what, query) in QUERIES {
         let expr = parse(query).expect("a good query");
-        let (begun, mut runs) = (cpu_seconds(), 0);
+        let begun = cpu_seconds();
+        let mut runs = 0;
         while runs == 0 || cpu_seconds() - begun < MIN_CPU_SECONDS {
             if expr.is_metric() {
                 evaluate_range(&source, &expr, 60 * SECOND_NS, end, 60 * SECOND_NS, &options)

@@ -102,7 +102,8 @@ pub async fn run_query<T: Send + 'static>(
     let answer = Arc::new(Mutex::new(None));
     let slot = answer.clone();
     let repeatable = move || -> QueryWork {
-        let (work, slot) = (work.clone(), slot.clone());
+        let work = work.clone();
+        let slot = slot.clone();
         Box::new(move |context| {
             let answer = work(context)?;
             *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(answer);
@@ -161,7 +162,8 @@ async fn run_query_work(
         spare_threads: inner.compute.spare_core_fn(),
         memory: memory.clone(),
     });
-    let (holder, mut query) = (permit_holder(&admitted), inner.query_log.start(&context.rows, &reading));
+    let holder = permit_holder(&admitted);
+    let mut query = inner.query_log.start(&context.rows, &reading);
     let mut attempt = async || {
         let left = timeout.saturating_sub(begun.elapsed());
         let Ok(place) = tokio::time::timeout(left, inner.compute.read_permits().acquire(&holder)).await else {
@@ -257,8 +259,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_query_is_cancelled_by_its_timeout_or_when_its_deadline_is_dropped() {
-        let (short, long) =
-            (QueryDeadline::new(Duration::from_millis(1)), QueryDeadline::new(Duration::from_secs(3600)));
+        let short = QueryDeadline::new(Duration::from_millis(1));
+        let long = QueryDeadline::new(Duration::from_secs(3600));
         let over = async {
             while !short.ended.load(Ordering::Relaxed) {
                 tokio::time::sleep(Duration::from_millis(1)).await;

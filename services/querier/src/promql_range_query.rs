@@ -134,14 +134,17 @@ impl RangeQuery<'_> {
             };
             let is_there = |series: &SeriesPoints| !series.points.is_empty() || !series.histograms.is_empty();
             let series = all.iter().map(cut).filter(is_there).collect();
-            let (warnings, query_text) = (answer.annotations.clone(), self.query_text.to_owned());
+            let warnings = answer.annotations.clone();
+            let query_text = self.query_text.to_owned();
             results.insert(key, Arc::new(CachedDay { first, last, objects, series, warnings, query_text }));
         }
     }
 
     /// Returns the first and last step of each day.
     fn split_days(&self) -> impl Iterator<Item = (i64, i64)> {
-        let (start, end, step) = (self.start, self.end, self.step);
+        let start = self.start;
+        let end = self.end;
+        let step = self.step;
         let mut next = Some(start).filter(|start| *start <= end);
         std::iter::from_fn(move || {
             let first = next?;

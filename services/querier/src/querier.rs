@@ -155,7 +155,8 @@ impl Querier {
     /// Writes this querier's metrics.
     pub fn write_metrics(&self, out: &mut Exposition) {
         self.state.query_log.write_metrics(out);
-        let (places, memory) = (self.state.compute.read_permits().counts(), self.state.compute.memory());
+        let places = self.state.compute.read_permits().counts();
+        let memory = self.state.compute.memory();
         for (name, help, value) in [
             ("ouro_queries_running", "Queries, and parts of queries, that are running.", places.running as u64),
             ("ouro_queries_waiting", "Queries that wait for a read permit.", places.waiting as u64),

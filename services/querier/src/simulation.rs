@@ -30,7 +30,8 @@ pub struct SimulatedRead {
 
 impl SimulatedQuerier {
     pub fn new(directory: ShardDirectory, store: ObjectStorage, settings: &QuerierSettings) -> SimulatedQuerier {
-        let (peers, ranges) = (Arc::default(), SubrangeCache::new(store, settings, Arc::default()));
+        let peers = Arc::default();
+        let ranges = SubrangeCache::new(store, settings, Arc::default());
         SimulatedQuerier { backends: Arc::new(QueryBackends::new(directory, ranges, peers, settings)) }
     }
 

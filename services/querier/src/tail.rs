@@ -107,12 +107,15 @@ impl LogTail {
     ) -> Result<(LogTail, TailBatch), QueryError> {
         let TailRequest { expr, start, limit, levels } = wanted;
         let LogqlExpr::Log(log) = &expr else { return Err(QueryError::bad_input("only log selector is supported")) };
-        let (matchers, contains) = (log.matchers.clone(), logql::entries::required_texts(&expr)?);
+        let matchers = log.matchers.clone();
+        let contains = logql::entries::required_texts(&expr)?;
         let place = querier.state.tails.acquire(admitted.tenant(), admitted.limits().max_tails)?;
         let add_levels =
             (levels || crate::log_rows::detected_levels::query_uses_levels(&expr)) && admitted.limits().discover.levels;
-        let (expr, begun) = (Arc::new(expr), Arc::new(TailStart::default()));
-        let (query, noted) = (expr.clone(), begun.clone());
+        let expr = Arc::new(expr);
+        let begun = Arc::new(TailStart::default());
+        let query = expr.clone();
+        let noted = begun.clone();
         let work = move |context: &execution::QueryContext| {
             let mut found = Vec::new();
             for rows in context.rows.tenants() {
@@ -139,7 +142,8 @@ impl LogTail {
         let options = QueryOptions { require_complete: true, ..QueryOptions::default() };
         let (found, _) = execution::run_query(querier, vec![admitted.clone()], options, work).await?;
         let (log_positions, seen_rows) = begun.finish(start, RetentionFilter::new(&admitted.limits().retention));
-        let (querier, is_closed) = (querier.clone(), Arc::default());
+        let querier = querier.clone();
+        let is_closed = Arc::default();
         let tail = LogTail {
             querier,
             admitted,
@@ -165,8 +169,10 @@ impl LogTail {
             let PollRound { mut pages, dropped, has_more } = self.poll_shards().await?;
             gathered.add_dropped(dropped);
             if !pages.is_empty() {
-                let (expr, gone) = (self.expr.clone(), self.is_closed.clone());
-                let (limits, levels) = (self.admitted.limits().clone(), self.levels);
+                let expr = self.expr.clone();
+                let gone = self.is_closed.clone();
+                let limits = self.admitted.limits().clone();
+                let levels = self.levels;
                 let memory = limits.query_memory.as_usize();
                 let shared = self.querier.state.compute.memory().new_query();
                 let work = move || {
@@ -223,7 +229,9 @@ impl LogTail {
         mut head: HeadStream,
         turn: &mut PollRound,
     ) -> Result<(), QueryError> {
-        let (mut through, mut is_more, mut pages) = (head.applied, false, Vec::new());
+        let mut through = head.applied;
+        let mut is_more = false;
+        let mut pages = Vec::new();
         while let Some(reply) = head.next_reply().await? {
             match reply {
                 // An agent may send rows again in other batches.
@@ -249,7 +257,8 @@ impl LogTail {
         turn.pages.append(&mut pages);
         // Hide deleted rows like a query. The head's version includes the last delete request that it knows.
         let catalog = rows.backends.catalog.at_least(head.catalog_version).await?;
-        let (signal, all) = (Signal::Logs, TimeRange::ALL);
+        let signal = Signal::Logs;
+        let all = TimeRange::ALL;
         let requests = catalog.deletes().hiding_requests(&rows.tenant, signal, all, head.catalog_version);
         let requests = requests.chain(rows.retention.delete_requests(signal, all));
         let hidden = HiddenRows::from_requests(requests.map(|request| &**request))?;
@@ -262,7 +271,8 @@ impl LogTail {
     }
 
     fn tenant_rows(&self) -> TenantRows {
-        let (limits, gone) = (self.admitted.limits(), self.is_closed.clone());
+        let limits = self.admitted.limits();
+        let gone = self.is_closed.clone();
         TenantRows {
             backends: self.querier.state.backends.clone(),
             tenant: self.admitted.tenant().clone(),
@@ -316,7 +326,8 @@ impl BatchBuilder {
             self.lines.extend(entries.into_iter().map(|entry| (labels.clone(), entry)));
         }
         self.lines.sort_by_key(|(_, entry)| entry.time_ns); // stable: rows with the same time keep their order
-        let (mut kept, mut bytes) = (self.lines.len(), self.bytes);
+        let mut kept = self.lines.len();
+        let mut bytes = self.bytes;
         for (labels, entry) in &self.lines {
             if kept <= MAX_BATCH_LINES && bytes <= MAX_BATCH_BYTES {
                 break;

@@ -39,7 +39,8 @@ pub fn peer_router(ruler: Ruler) -> Router {
 }
 
 fn user_routes() -> Router<ApiTarget> {
-    let (list, delete) = (endpoint(GET, rule_config::list), endpoint(DELETE, rule_config::delete));
+    let list = endpoint(GET, rule_config::list);
+    let delete = endpoint(DELETE, rule_config::delete);
     let all = list.clone().merge(endpoint(PUT, rule_config::replace_namespaces));
     let namespace = list.merge(delete.clone()).merge(endpoint(POST, rule_config::set_group));
     let group = delete.merge(endpoint(GET, rule_config::get_group));

@@ -140,8 +140,10 @@ impl GroupEvaluation<'_> {
     /// [`RulerError::LeaseLost`]: another ruler evaluates the group. Other errors are logged and shown with their rule.
     pub async fn evaluate(&mut self, time: i64) -> Result<EvaluationOutcome, RulerError> {
         let at = time - millis(self.group.query_offset);
-        let (mut samples, mut ended) = (Vec::new(), std::mem::take(&mut self.memory.ended_series));
-        let (group, mut has_gap) = (self.group, false);
+        let mut samples = Vec::new();
+        let mut ended = std::mem::take(&mut self.memory.ended_series);
+        let group = self.group;
+        let mut has_gap = false;
         for (n, rule) in group.rules.iter().enumerate() {
             let begun = Instant::now();
             let given = match &rule.alerting {
@@ -187,7 +189,8 @@ impl GroupEvaluation<'_> {
     /// Evaluates the recording rules for a time that was missed. Returns false if it is worth another attempt. Other
     /// errors are not reported: another ruler may have written some of the samples already.
     pub async fn backfill(&mut self, time: i64) -> bool {
-        let (group, at) = (self.group, time - millis(self.group.query_offset));
+        let group = self.group;
+        let at = time - millis(self.group.query_offset);
         let mut ended = HashSet::new();
         for (n, rule) in group.rules.iter().enumerate().filter(|(_, rule)| rule.alerting.is_none()) {
             match self.evaluate_recording(n, rule, at).await {
@@ -222,7 +225,8 @@ impl GroupEvaluation<'_> {
 
     fn report_failure(&self, rule: &str, error: &RulerError) -> String {
         increment(&self.evaluator.counters.failures);
-        let (tenant, group) = (&self.group.tenant, &self.group.name);
+        let tenant = &self.group.tenant;
+        let group = &self.group.name;
         let error = format!("{:.MAX_ERROR_CHARS$}", error.to_string());
         tracing::warn!(%tenant, group, rule, %error, "rule evaluation failed");
         error
@@ -324,7 +328,8 @@ impl GroupEvaluation<'_> {
             Err(RulerError::LeaseLost) => return Err(RulerError::LeaseLost),
             Err(error) => {
                 increment(&self.evaluator.counters.unsaved_notes);
-                let (tenant, group) = (&self.group.tenant, &self.group.name);
+                let tenant = &self.group.tenant;
+                let group = &self.group.name;
                 tracing::warn!(%tenant, group, %error, "failed to save alerts; another ruler would not know their state");
             }
         }
@@ -342,7 +347,8 @@ impl GroupEvaluation<'_> {
     /// Returns the alerts that are due. Alerts of a failed rule are not sent again, so Alertmanagers resolve them at
     /// their last `endsAt` unless the rule recovers earlier.
     fn take_due_alerts(&mut self, time: i64) -> Vec<PostedAlert> {
-        let (settings, group) = (&self.evaluator.settings, self.group);
+        let settings = &self.evaluator.settings;
+        let group = self.group;
         let until = time + 4 * millis(settings.resend_delay.max(group.interval));
         let mut due = Vec::new();
         let evaluated =

@@ -143,7 +143,8 @@ pub fn lint_file(path: &Path, api: Signal) -> Result<LintedFile, RulerError> {
 
 /// Like [`lint_file`], with the text of the file.
 pub fn lint_text(path: &Path, text: &str, api: Signal) -> Result<LintedFile, RulerError> {
-    let (tenant, file) = (&TenantId::anonymous(), &*path.file_stem().unwrap_or_default().to_string_lossy());
+    let tenant = &TenantId::anonymous();
+    let file = &*path.file_stem().unwrap_or_default().to_string_lossy();
     let origin = GroupOrigin {
         tenant,
         source: GroupSource::Api(api),

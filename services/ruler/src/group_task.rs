@@ -132,7 +132,8 @@ impl GroupTask {
             self.backfill.add_missed(&self.group, last, time);
             last = time;
             if let Err(error) = self.evaluate(time).await {
-                let (tenant, group) = (&self.group.tenant, &self.group.name);
+                let tenant = &self.group.tenant;
+                let group = &self.group.name;
                 tracing::info!(%tenant, group, %error, "stopped evaluating a group");
                 return;
             }
@@ -145,7 +146,8 @@ impl GroupTask {
     }
 
     async fn evaluate(&mut self, time: i64) -> Result<(), RulerError> {
-        let (services, queue) = (self.services.clone(), self.queue.clone());
+        let services = self.services.clone();
+        let queue = self.queue.clone();
         if let Err(why) = self.check_budget() {
             increment(&services.evaluator.counters.missed_groups);
             self.memory.rules.iter_mut().for_each(|rule| rule.view.error = Some(why.clone()));

@@ -189,7 +189,8 @@ mod tests {
     }
 
     fn group(rules: Vec<RuleSpec>) -> RuleGroup {
-        let (interval, query_offset) = (Duration::from_secs(15), Duration::ZERO);
+        let interval = Duration::from_secs(15);
+        let query_offset = Duration::ZERO;
         RuleGroup {
             tenant: TenantId::anonymous(),
             file: "f".into(),
@@ -261,10 +262,8 @@ mod tests {
             let alert = RuleAlert { annotations: BTreeMap::from([("summary".to_owned(), text)]), ..firing() };
             memory.rules[0].alerts.insert(Labels::from_pairs([("n", n.to_string())]), alert);
         }
-        let (texts, courses) = (
-            memory.encode_note(NoteDetail::WithTexts).expect("a note"),
-            memory.encode_note(NoteDetail::ProgressOnly).expect("a note"),
-        );
+        let texts = memory.encode_note(NoteDetail::WithTexts).expect("a note");
+        let courses = memory.encode_note(NoteDetail::ProgressOnly).expect("a note");
         let more = texts.len() - courses.len();
         assert!(more > MAX_NOTED_TEXT_BYTES / 2 && more < 2 * MAX_NOTED_TEXT_BYTES, "{more}");
     }

@@ -128,7 +128,8 @@ pub fn label_map(labels: &Labels) -> BTreeMap<String, String> {
 
 /// Encodes an uncompressed body of remote write 1.0. `time` is in Unix milliseconds.
 pub fn encode_push(series: &[(Labels, RecordedValue)], time: i64) -> Vec<u8> {
-    let (mut request, mut message) = (Vec::new(), Vec::new());
+    let mut request = Vec::new();
+    let mut message = Vec::new();
     for (labels, value) in series {
         message.clear();
         put_labels(&mut message, labels);

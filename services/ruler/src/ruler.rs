@@ -89,7 +89,9 @@ impl Ruler {
             RulerBackend::InProcess(_) => (true, "ouro".to_owned()),
             RulerBackend::Cluster(mesh) => (false, mesh.me().name.clone()),
         };
-        let (views, held_slots, has_left) = (Mutex::default(), AtomicUsize::new(0), watch::Sender::new(false));
+        let views = Mutex::default();
+        let held_slots = AtomicUsize::new(0);
+        let has_left = watch::Sender::new(false);
         let ruler = Ruler {
             inner: Arc::new(RulerState {
                 backend,
@@ -153,7 +155,8 @@ impl Ruler {
         inner.services.notifier.write_metrics(out);
         inner.services.dispatchers.services.write_metrics(out);
         let rules = inner.sources.current();
-        let (groups, faults) = (rules.groups.len() as f64, rules.faults() as f64);
+        let groups = rules.groups.len() as f64;
+        let faults = rules.faults() as f64;
         let slots = inner.held_slots.load(Ordering::Relaxed) as f64;
         out.gauge("ouro_rule_groups", "Rule groups of all rulers.", &[], groups);
         out.gauge("ouro_rule_groups_held", "Groups that this ruler evaluates.", &[], lock(&inner.views).len() as f64);

@@ -148,7 +148,8 @@ impl SlotLeases {
             return BTreeMap::new();
         }
         let lease = |(slot, epoch): (&u32, &u64)| {
-            let (held, control) = (self.held.clone(), self.control.clone());
+            let held = self.held.clone();
+            let control = self.control.clone();
             (*slot, SlotLease { slot: *slot, epoch: *epoch, held, control })
         };
         held.epochs.iter().map(lease).collect()

@@ -87,8 +87,10 @@ impl RuleSources {
     }
 
     async fn follow(self: Arc<Self>, limits: Arc<LimitTable>, settings: RulerSettings) {
-        let (mut files, mut documents) = (self.files.clone(), self.documents.watch());
-        let (mut reloads, mut chosen) = (tokio::time::interval(settings.reload), BTreeMap::new());
+        let mut files = self.files.clone();
+        let mut documents = self.documents.watch();
+        let mut reloads = tokio::time::interval(settings.reload);
+        let mut chosen = BTreeMap::new();
         documents.mark_changed();
         loop {
             tokio::select! {

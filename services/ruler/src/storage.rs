@@ -53,7 +53,8 @@ impl<'a> From<&'a RuleGroup> for QueryTenants<'a> {
 impl QueryTenants<'_> {
     /// Returns the value of `X-Scope-OrgID`, if the owner may read all sources.
     pub fn authorize(self, limits: &LimitTable) -> Result<String, RulerError> {
-        let (QueryTenants { owner, sources }, limits) = (self, limits.tenant_limits(self.owner));
+        let QueryTenants { owner, sources } = self;
+        let limits = limits.tenant_limits(self.owner);
         match sources.iter().find(|source| *source != owner && !limits.rules.source_tenants.contains(source)) {
             Some(source) => Err(RulerError::Invalid(format!(
                 "source_tenants: rules of {owner} may not read {source} (limits.rules.source_tenants)"

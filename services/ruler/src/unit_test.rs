@@ -26,7 +26,8 @@ pub async fn run_test_file(path: &Path, api: Signal) -> Result<Vec<String>, Rule
     let invalid = |why| RulerError::File { place: path.display().to_string(), why };
     let text = files::read_text(path).map_err(invalid)?;
     let file: RuleTestFile = yaml::parse_yaml(&text, YamlBounds::FILE).map_err(|error| invalid(error.to_string()))?;
-    let (groups, mut failures) = (load_groups(path, &file, api)?, Vec::new());
+    let groups = load_groups(path, &file, api)?;
+    let mut failures = Vec::new();
     for (n, case) in file.tests.iter().enumerate() {
         let name = case.name.clone().unwrap_or_else(|| format!("test {}", n + 1));
         let found = run_case(&file, case, &groups).await.unwrap_or_else(|why| vec![why]);
@@ -36,8 +37,9 @@ pub async fn run_test_file(path: &Path, api: Signal) -> Result<Vec<String>, Rule
 }
 
 fn load_groups(path: &Path, file: &RuleTestFile, api: Signal) -> Result<Vec<Arc<RuleGroup>>, RulerError> {
-    let (tenant, interval, mut groups) =
-        (&TenantId::anonymous(), Duration::from_millis(file.step_ms() as u64), Vec::new());
+    let tenant = &TenantId::anonymous();
+    let interval = Duration::from_millis(file.step_ms() as u64);
+    let mut groups = Vec::new();
     for pattern in file.rule_files.iter().map(|pattern| path.with_file_name(pattern)) {
         let matching = settings::matching_files(&pattern);
         for path in if matching.is_empty() { vec![pattern] } else { matching } {
@@ -58,7 +60,8 @@ fn load_groups(path: &Path, file: &RuleTestFile, api: Signal) -> Result<Vec<Arc<
 
 /// As in promtool, time begins at zero, and all groups are evaluated at `evaluation_interval`.
 async fn run_case(file: &RuleTestFile, case: &RuleTestCase, groups: &[Arc<RuleGroup>]) -> Result<Vec<String>, String> {
-    let (step, end) = (file.step_ms(), case.end_ms());
+    let step = file.step_ms();
+    let end = case.end_ms();
     if end / step > MAX_EVALUATIONS {
         return Err(format!("it needs more than {MAX_EVALUATIONS} evaluations; raise evaluation_interval"));
     }

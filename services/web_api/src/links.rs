@@ -116,10 +116,8 @@ pub async fn create_link(request: WebRequest, json: Bytes) -> Result<Json<Value>
         }
     }
     let secret = format!("{}.{}", links.tenant, hex::encode(rand::random::<[u8; 16]>()));
-    let (id, link) = (
-        link_id(&secret),
-        StoredLink { shown, created_by: caller.credential().map(|credential| credential.name.clone()) },
-    );
+    let id = link_id(&secret);
+    let link = StoredLink { shown, created_by: caller.credential().map(|credential| credential.name.clone()) };
     links.write(&id, serde_json::to_vec(&link)?.into(), &backends.write_locks).await?;
     telemetry::audit("public link created", caller.name(), format_args!("{id} of {}", links.tenant));
     let mut created = link.describe(&id);

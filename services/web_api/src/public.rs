@@ -123,7 +123,8 @@ impl PublicPages {
     }
 
     async fn cached_result(&self, link: &OpenedLink, index: usize) -> Option<Bytes> {
-        let (key, query) = ((link.id.clone(), index), link.stored.shown.queries.get(index)?);
+        let key = (link.id.clone(), index);
+        let query = link.stored.shown.queries.get(index)?;
         self.results.remove_if(&key, |result| result.evaluated.elapsed() > MAX_RESULT_AGE);
         let evaluate = async {
             Ok::<_, Infallible>(PublicResult { json: self.run_query(link, query).await, evaluated: Instant::now() })
@@ -136,7 +137,8 @@ impl PublicPages {
             PublicLanguage::Promql => "prometheus",
             PublicLanguage::Logql => "loki",
         };
-        let (end, range) = ((unix_seconds() + 1) as f64, link.stored.shown.range_seconds as f64);
+        let end = (unix_seconds() + 1) as f64;
+        let range = link.stored.shown.range_seconds as f64;
         // The last step is now, because panels show it as the current value.
         let range_query =
             |step: f64| format!("query_range?start={}&end={end}&step={step}", end - range + range % step.min(range));

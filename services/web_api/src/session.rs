@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 use tenancy::TenantRight;
 
 pub async fn describe_session(WebRequest { backends, caller, .. }: WebRequest) -> Json<Value> {
-    let (credential, settings) = (caller.credential(), &backends.settings);
+    let credential = caller.credential();
+    let settings = &backends.settings;
     let grants = credential.map(|credential| &credential.grants);
     let mut tenants: BTreeSet<TenantId> = match grants {
         Some(grants) => grants.tenants.keys().cloned().collect(),

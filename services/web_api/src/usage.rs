@@ -47,7 +47,8 @@ struct UsageRow {
 }
 
 pub async fn report_usage(request: WebRequest, Query(params): Query<UsageParams>) -> Result<Response, WebError> {
-    let (rows, prices) = (read_rows(&request, params.days()?).await?, &request.backends.settings.prices);
+    let rows = read_rows(&request, params.days()?).await?;
+    let prices = &request.backends.settings.prices;
     if params.format.as_deref() != Some("csv") {
         return Ok(Json(UsageResponse { prices, rows }).into_response());
     }
@@ -74,7 +75,8 @@ async fn read_rows(
     WebRequest { backends, caller, .. }: &WebRequest,
     days: RangeInclusive<i64>,
 ) -> Result<Vec<UsageRow>, WebError> {
-    let (catalog, mut rows) = (backends.querier.newest_catalog().await?, Vec::new());
+    let catalog = backends.querier.newest_catalog().await?;
+    let mut rows = Vec::new();
     let mut reports = stream::iter(days)
         .map(|day| async move { (day, load_report(&backends.store, day).await) })
         .buffered(MAX_CONCURRENT_READS);

@@ -39,7 +39,8 @@ pub struct SimulatedBucket {
 
 impl SimulatedBucket {
     pub fn new(folder: PathBuf, random: SeededRandom, trace: RunTrace) -> Arc<SimulatedBucket> {
-        let (is_flaky, is_away) = (AtomicBool::new(false), AtomicBool::new(false));
+        let is_flaky = AtomicBool::new(false);
+        let is_away = AtomicBool::new(false);
         Arc::new(SimulatedBucket { random, trace, objects: InMemory::new(), folder, is_flaky, is_away })
     }
 

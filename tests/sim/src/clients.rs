@@ -27,8 +27,10 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Joins the cluster. The name must not start with `i`, like those of ingesters.
 pub fn join_cluster(sim: &Simulation, name: &str, role: Role) -> Result<ShardDirectory> {
-    let (cluster, address) = (simulation::cluster_settings(name), simulation::member_address(name));
-    let (net, from) = (sim.network.clone(), address.clone());
+    let cluster = simulation::cluster_settings(name);
+    let address = simulation::member_address(name);
+    let net = sim.network.clone();
+    let from = address.clone();
     let me = describe_member(name, sim.random.next_u64() >> 1, role);
     let id = me.id;
     let (mesh, membership, driver, outgoing) =
@@ -82,7 +84,9 @@ fn build_batch(rows: &[String], time: i64) -> ShardBatch {
         body.entry(time, row, []);
     }
     let body = body.finish();
-    let (payload, times, count) = (snappy::compress(&body), TimeRange::new(time, time), rows.len() as u32);
+    let payload = snappy::compress(&body);
+    let times = TimeRange::new(time, time);
+    let count = rows.len() as u32;
     let header = BatchHeader {
         id: batch_id(tenant().as_str(), &payload),
         tenant: tenant(),

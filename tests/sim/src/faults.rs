@@ -112,7 +112,8 @@ fn partition_network(sim: &Simulation) {
     };
     for one in &half {
         for other in all.iter().filter(|other| !half.contains(other)) {
-            let (one, other) = (simulation::member_address(one), simulation::member_address(other));
+            let one = simulation::member_address(one);
+            let other = simulation::member_address(other);
             if kind != 2 {
                 sim.network.block(&one, &other);
             }
@@ -166,7 +167,8 @@ fn change_network_quality(sim: &Simulation) {
 }
 
 fn disturb_store(sim: &Simulation) {
-    let (away, shaky) = (sim.random.happens(400), sim.random.happens(600));
+    let away = sim.random.happens(400);
+    let shaky = sim.random.happens(600);
     sim.trace.record_event(format!("the object store: away {away}, shaky {shaky}"));
     sim.bucket.is_away.store(away, Relaxed);
     sim.bucket.is_flaky.store(shaky, Relaxed);
@@ -213,7 +215,8 @@ async fn add_ingester(sim: &Simulation, budget: &mut FaultBudget) {
 fn shut_down(sim: &Simulation, process: SimulatedIngester) {
     sim.trace.record_event(format!("{} shuts down", process.name));
     sim.trace.add_count("leaves", 1);
-    let (sim, gate) = (sim.clone(), process.gate.clone());
+    let sim = sim.clone();
+    let gate = process.gate.clone();
     tokio::spawn(gate.wrap_future(async move {
         process.ingester.leave(&process.mesh).await;
         if sim.process(&process.name).is_some_and(|now| now.id == process.id) {

@@ -53,13 +53,16 @@ fn raft_folder(sim: &Simulation, name: &str) -> PathBuf {
 }
 
 async fn open_ingester(sim: &Simulation, name: &str, operations: Option<i64>) -> Result<Id> {
-    let (settings, cluster) = (simulation::ingester_settings(), simulation::cluster_settings(name));
-    let (folder, address) = (raft_folder(sim, name), simulation::member_address(name));
+    let settings = simulation::ingester_settings();
+    let cluster = simulation::cluster_settings(name);
+    let folder = raft_folder(sim, name);
+    let address = simulation::member_address(name);
     let drawn = sim.random.next_u64();
     let id =
         simulated::node_id(&folder, simulation::CLUSTER_NAME, name, &settings, &sim.bucket.open_store(), drawn).await?;
     let me = describe_member(name, id.0, Role::Ingester);
-    let (net, from) = (sim.network.clone(), address.clone());
+    let net = sim.network.clone();
+    let from = address.clone();
     let (mesh, membership, driver, outgoing) =
         Mesh::simulated(&cluster, me, (sim.wall_time(), sim.random.next_u64()), move |to| net.link(&from, to))?;
     let faults = Arc::new(DiskFaults::simulated());
@@ -161,7 +164,8 @@ async fn run_steps(sim: Simulation, process: SimulatedIngester, host: RaftHost) 
             Ok(()) => sim.check_leaders(&process),
             Err(error) => {
                 sim.trace.record_event(format!("{name} crashed in a round: {}", sim.format_error(&error)));
-                let (sim, name) = (sim.clone(), name.clone());
+                let sim = sim.clone();
+                let name = name.clone();
                 tokio::spawn(async move { crash_ingester(&sim, &name).await });
                 return;
             }
@@ -178,7 +182,8 @@ pub async fn crash_ingester(sim: &Simulation, name: &str) {
     process.gone.send_replace(true);
     drop(process.stepper.lock().unwrap_or_else(PoisonError::into_inner).take());
     process.node.drain(Duration::ZERO).await;
-    let (lost, chance) = ([0, 300, 1000][sim.random.in_range(0..3) as usize], sim.random.clone());
+    let lost = [0, 300, 1000][sim.random.in_range(0..3) as usize];
+    let chance = sim.random.clone();
     match process.faults.crash(|| chance.happens(lost)) {
         Ok(sectors) => {
             sim.trace.add_count("sectors lost", sectors);

@@ -32,7 +32,8 @@ impl Simulation {
                     self.trace.add_count("elections", 1);
                 }
                 Some(other) if other != process.id.0 => {
-                    let (group, term) = (group.id().0, status.term);
+                    let group = group.id().0;
+                    let term = status.term;
                     self.trace.record_violation(format!(
                         "group {group:x} has two leaders in term {term}: {} and {other}",
                         process.id

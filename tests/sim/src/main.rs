@@ -62,8 +62,10 @@ fn run_one(seed: u64, shown: bool) -> anyhow::Result<bool> {
 }
 
 fn run_many(arguments: &SimulationArgs) -> bool {
-    let (next, end) = (AtomicU64::new(arguments.from), arguments.from + arguments.seeds);
-    let (begun, done) = (Instant::now(), AtomicU64::new(0));
+    let next = AtomicU64::new(arguments.from);
+    let end = arguments.from + arguments.seeds;
+    let begun = Instant::now();
+    let done = AtomicU64::new(0);
     let sums: Mutex<(BTreeMap<String, u64>, Vec<u64>)> = Mutex::default();
     std::thread::scope(|scope| {
         for _ in 0..arguments.jobs.max(1) {

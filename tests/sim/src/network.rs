@@ -126,7 +126,9 @@ impl SimulatedNetwork {
         for _ in 0..if twice { 2 } else { 1 } {
             self.trace.count_event("packets", size as u64);
             let Some(delay) = self.draw_delay(from, to) else { continue };
-            let (net, to, arrive) = (self.clone(), to.to_owned(), arrive.clone());
+            let net = self.clone();
+            let to = to.to_owned();
+            let arrive = arrive.clone();
             tokio::spawn(async move {
                 sleep(delay).await;
                 let Some(end) = net.member(&to) else { return };
@@ -144,9 +146,13 @@ impl SimulatedNetwork {
 
     /// Returns a link for requests from one member to another.
     pub fn link(&self, from: &str, to: &str) -> ServiceLink {
-        let (net, from, to) = (self.clone(), from.to_owned(), to.to_owned());
+        let net = self.clone();
+        let from = from.to_owned();
+        let to = to.to_owned();
         link::in_memory(tower::service_fn(move |request| {
-            let (net, from, to) = (net.clone(), from.clone(), to.clone());
+            let net = net.clone();
+            let from = from.clone();
+            let to = to.clone();
             async move { net.send_request(&from, &to, request).await }
         }))
     }
@@ -200,7 +206,8 @@ pub struct SimulatedTransport {
 impl RaftTransport for SimulatedTransport {
     fn send(&self, to: consensus::NodeId, messages: Bytes) {
         let Some(address) = self.network.address_of(to.0) else { return };
-        let (from, size) = (self.id, messages.len());
+        let from = self.id;
+        let size = messages.len();
         self.network.send_packet(&self.address, &address, size, move |end| {
             if let Some((host, _)) = end.services.as_ref().filter(|_| end.id == to.0) {
                 host.receive(from, messages.clone());

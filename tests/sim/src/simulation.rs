@@ -53,7 +53,8 @@ pub struct SimulationState {
 
 impl Simulation {
     pub fn new(root: PathBuf, seed: u64, shown: bool) -> Simulation {
-        let (random, trace) = (SeededRandom::new(seed), RunTrace::new(shown));
+        let random = SeededRandom::new(seed);
+        let trace = RunTrace::new(shown);
         let bucket = SimulatedBucket::new(root.join("bucket"), random.clone(), trace.clone());
         let state = SimulationState {
             processes: BTreeMap::new(),

@@ -75,7 +75,8 @@ mod tests {
 
     #[test]
     fn checks_reads() {
-        let (ledger, shard) = (WrittenRows::default(), ShardId::new(Signal::Logs, 1));
+        let ledger = WrittenRows::default();
+        let shard = ShardId::new(Signal::Logs, 1);
         let rows = ["a", "b", "c"].map(str::to_owned);
         ledger.record_sent(shard, &rows);
         ledger.record_acked(&rows[..2]);

@@ -19,7 +19,8 @@ fn read_number(name: &str, default: u64) -> u64 {
 
 #[test]
 fn no_seed_violates_an_invariant() {
-    let (from, seeds) = (read_number("OURO_FROM", 0), read_number("OURO_SEEDS", DEFAULT_SEED_COUNT));
+    let from = read_number("OURO_FROM", 0);
+    let seeds = read_number("OURO_SEEDS", DEFAULT_SEED_COUNT);
     let output = run_simulation(&["--from", &from.to_string(), "--seeds", &seeds.to_string()]);
     let text = String::from_utf8_lossy(&output.stdout);
     println!("{text}");
@@ -44,7 +45,8 @@ fn fixed_bugs_stay_fixed() {
 fn runs_of_a_seed_are_equal() {
     for seed in 1000..1004 {
         let run = || run_simulation(&["--brief", "--seed", &u64::to_string(&seed)]).stdout;
-        let (first, second) = (run(), run());
+        let first = run();
+        let second = run();
         assert!(first.starts_with(b"hash "), "seed {seed} has no hash");
         assert_eq!(String::from_utf8_lossy(&first), String::from_utf8_lossy(&second), "seed {seed}");
     }

@@ -178,7 +178,8 @@ impl QueryTask {
         let parameters = [("query", query), ("partial_response", if may_be_partial { "true" } else { "false" })];
         let answer = client.get(&tenant.name, path, &parameters).await.map_err(|gone| format!("{gone:?}"))?;
         let sent = tenant.sent[signal_index(self.signal)].load(SeqCst);
-        let (name, text) = (&tenant.name, &answer.text);
+        let name = &tenant.name;
+        let text = &answer.text;
         match answer.status {
             200 => {}
             429 | 500.. => return Err(format!("{}: {text}", answer.status)),

@@ -26,7 +26,8 @@ pub async fn serve(listener: std::net::TcpListener, store: Arc<S3Store>, faults:
     let service = builder.build();
     loop {
         let Ok((stream, _)) = listener.accept().await else { continue };
-        let (service, faults) = (service.clone(), Arc::clone(&faults));
+        let service = service.clone();
+        let faults = Arc::clone(&faults);
         tokio::spawn(async move {
             let mut away = faults.away();
             let handle = service_fn(|request| handle_request(request, &service, &faults));

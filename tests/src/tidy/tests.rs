@@ -29,6 +29,9 @@ fn checks_source_files() {
         check(&format!("a/src/{name}/x.rs"), "//! Good.\n", "vague", &[1]);
     }
     check("a/src/utility_bill.rs", "//! Good.\n", "", &[]);
+    for (value, want) in [("(1, f(2));", &[2][..]), ("(", &[2]), ("(0..9).unzip();", &[]), ("pair();", &[])] {
+        check("a/src/lib.rs", &format!("//! Good.\n    let (a, b) = {value}\n"), "one value a line", want);
+    }
     for word in UNFINISHED_MACROS {
         check("a/src/lib.rs", &format!("//! Good.\nfn f() {{ {word}) }}\n"), word, &[2]);
         check("a/src/lib.rs", &format!("//! Good.\n// {word}) was here\n"), "", &[]);

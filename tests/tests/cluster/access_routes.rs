@@ -91,7 +91,8 @@ fn every_route_has_an_entry() {
 
 async fn create_credentials(server: &TestClient, data: &Path) -> Vec<(&'static str, String)> {
     let token = admin_token(data).await;
-    let (admin, all) = (server.with_token(&token), &["read", "write", "manage"]);
+    let admin = server.with_token(&token);
+    let all = &["read", "write", "manage"];
     let expired = create_token(&admin, "team", all, Some("1s")).await;
     wait_until("the token has expired", async || {
         server

@@ -38,10 +38,11 @@ async fn probe(client: &TestClient, token: &str) -> u16 {
 async fn tokens_and_revocations_survive_a_crash_and_secrets_are_stored_nowhere() {
     let home = new_home(&format!("{TOKEN_SETTINGS}log.level = \"debug\""));
     let process = home.start();
-    let (server, root) = (process.client(), admin_token(home.data()).await);
+    let server = process.client();
+    let root = admin_token(home.data()).await;
     let admin = server.with_token(&root);
-    let (kept, revoked) =
-        (create_token(&admin, "a", ALL_RIGHTS, None).await, create_token(&admin, "b", ALL_RIGHTS, None).await);
+    let kept = create_token(&admin, "a", ALL_RIGHTS, None).await;
+    let revoked = create_token(&admin, "b", ALL_RIGHTS, None).await;
     assert_eq!(push_line(&server.with_token(&kept), "of a").await, 204);
     assert_eq!(push_line(&server.with_token(&revoked), "of b").await, 204);
     wait_until("the use is recorded", async || admin.get_json("", TOKENS_PATH, &[]).await[0]["last_used"].is_u64())
@@ -162,8 +163,9 @@ async fn a_new_team_gets_its_template_and_sees_its_own_refusals() {
         assert_eq!(send(&admin, "PUT", "/api/v1/ouro/groups/%2Fteams%2Fa", group).await, status);
     }
     let client = async |tenant, rights| admin.with_token(&create_token(&admin, tenant, rights, None).await);
-    let (team, reader, other) =
-        (client("a", ALL_RIGHTS).await, client("a", &["read"]).await, client("b", ALL_RIGHTS).await);
+    let team = client("a", ALL_RIGHTS).await;
+    let reader = client("a", &["read"]).await;
+    let other = client("b", ALL_RIGHTS).await;
     for (client, status) in [(&team, 400), (&reader, 403), (&other, 204)] {
         assert_eq!(push_line(client, &"x".repeat(2000)).await, status);
     }
@@ -184,7 +186,8 @@ async fn a_new_team_gets_its_template_and_sees_its_own_refusals() {
 async fn wrong_tokens_are_limited_without_locking_valid_ones_out() {
     let home = new_home("access = {mode = \"tokens\", max_failures_per_minute = 2}");
     let process = home.start();
-    let (server, token) = (process.client(), admin_token(home.data()).await);
+    let server = process.client();
+    let token = admin_token(home.data()).await;
     assert_eq!(probe(&server, &forge_token(&token)).await, 401);
     wait_until("the limit is reached", async || probe(&server, &forge_token(&token)).await == 429).await;
     assert_eq!(server.with_token(&token).read_metric("ouro_access_refused_total{reason=\"limited\"}").await, 1.0);
@@ -204,10 +207,11 @@ async fn an_open_server_ignores_tokens_and_creates_none() {
 async fn revocations_reach_all_members_and_known_tokens_outlast_the_control_group() {
     let cluster = cluster_with_tokens(PROGRAM, &[(Role::Ingester, 3), (Role::Distributor, 2), (Role::Querier, 1)]);
     let mut running = cluster.start_all().await;
-    let (push, query) = (cluster.distributor_client(), cluster.querier_client());
+    let push = cluster.distributor_client();
+    let query = cluster.querier_client();
     let admin = query.with_token(&admin_token(&cluster.data_folder("ingester-1")).await);
-    let (kept, revoked) =
-        (create_token(&admin, "a", ALL_RIGHTS, None).await, create_token(&admin, "a", ALL_RIGHTS, None).await);
+    let kept = create_token(&admin, "a", ALL_RIGHTS, None).await;
+    let revoked = create_token(&admin, "a", ALL_RIGHTS, None).await;
     for distributor in ["distributor-0", "distributor-1"].map(|name| cluster.client(name).with_token(&revoked)) {
         assert_eq!(send(&distributor, "POST", "/api/v1/push", "not snappy").await, 400, "a new token works at once");
     }

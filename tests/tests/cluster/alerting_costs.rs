@@ -38,7 +38,8 @@ async fn costly_requests_are_refused_by_name() {
                   [limits.notifications]\nmax_regex_size = '250KiB'";
     let home = new_home(limits);
     let process = home.start();
-    let (client, namespace) = (process.client(), &*format!("{MIMIR}/n"));
+    let client = process.client();
+    let namespace = &*format!("{MIMIR}/n");
     let routes = |count| config((0..count).map(|n| json!({ "match_re": { "a": pattern(n) } })));
     let long_alert = json!([{ "labels": { "a": "short" } }, { "labels": { "a": "x".repeat(40_000) } }]);
     let aliases = format!("n: [{{name: &a {}, rules: [{}]}}]", "x".repeat(9000), "{expr: *a},".repeat(200));
@@ -85,7 +86,8 @@ async fn answers_that_multiply_alerts_are_bounded() {
 #[tokio::test]
 async fn quotas_hold_across_rulers() {
     let limits = "limits = { rules = { max_regex_size = '350KiB' }, notifications = { max_regex_size = '350KiB' } }\n";
-    let (roles, role_settings) = (&[(Role::Ingester, 1), (Role::Ruler, 2)], &[(Role::Ruler, limits)]);
+    let roles = &[(Role::Ingester, 1), (Role::Ruler, 2)];
+    let role_settings = &[(Role::Ruler, limits)];
     let cluster =
         new_cluster(ClusterSpec { roles, role_settings, placement: "replicas = 1", ..ClusterSpec::default() });
     let _running = cluster.start_all().await;

@@ -69,12 +69,15 @@ async fn errors_have_the_formats_of_loki_and_prometheus() {
 
 #[tokio::test]
 async fn answers_have_the_formats_of_loki_and_prometheus() {
-    let (home, generator, mut ledger) = (new_home(""), PushGenerator::new("shape"), RowLedger::default());
+    let home = new_home("");
+    let generator = PushGenerator::new("shape");
+    let mut ledger = RowLedger::default();
     let process = home.start();
     let client = process.client();
     ledger.send_many(&client, &generator, 4).await;
     let time = format!("{:.3}", generator.base_ms as f64 / 1000.0 + 30.0);
-    let (start, end) = (format!("{}", generator.base_ms / 1000 - 60), format!("{}", generator.base_ms / 1000 + 60));
+    let start = format!("{}", generator.base_ms / 1000 - 60);
+    let end = format!("{}", generator.base_ms / 1000 + 60);
     for when in ["in heads", "in segments"] {
         let vector = client
             .get_json("shape", &format!("{PROMETHEUS_API}/query"), &[("query", "story_value"), ("time", &time)])

@@ -37,7 +37,8 @@ async fn start_until_stuck(s3: &S3Server, method: &str, args: &[&str]) -> Child 
     s3.heal();
     s3.take_requests();
     s3.inject(FaultRule::for_method(method, S3Fault::Hang).containing("/backups/backup-objects/").after(1));
-    let (child, mut transfers) = (start_client(args), 0);
+    let child = start_client(args);
+    let mut transfers = 0;
     wait_until("the command hangs", async || {
         transfers += s3.take_requests().iter().filter(|request| request.path.contains("backup-objects/")).count();
         transfers > 1
@@ -52,12 +53,14 @@ fn kill(mut child: Child) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_comes_back_with_rows_tokens_and_dashboards() {
-    let (s3, folder) = (S3Server::start(), tempfile::tempdir().expect("a folder"));
+    let s3 = S3Server::start();
+    let folder = tempfile::tempdir().expect("a folder");
     let [options, token_file] = ["repository.toml", "token"].map(|name| folder.path().join(name));
     fs::write(&options, s3_settings(&s3).replace("\"2s\"", "\"2m\"")).expect("written");
     let repository = ["s3://ouro/backups", "--repository-config", text(&options)];
 
-    let (mut old, new) = (cluster_with_tokens(PROGRAM, ROLES), cluster_with_tokens(PROGRAM, ROLES));
+    let mut old = cluster_with_tokens(PROGRAM, ROLES);
+    let new = cluster_with_tokens(PROGRAM, ROLES);
     let mut running = old.start_all().await;
     let admin = admin_token(&old.data_folder("ingester-0")).await;
     fs::write(&token_file, &admin).expect("written");
@@ -67,13 +70,15 @@ async fn a_cluster_comes_back_with_rows_tokens_and_dashboards() {
     revoke_token(&operator, &revoked).await;
     put(&operator, &format!("{GROUPS_PATH}/on-call"), r#"{"admin": true}"#).await;
     put(&old.querier_client().with_token(&token), DASHBOARD_PATH, r#"{"title": "Shop", "panels": []}"#).await;
-    let (generator, mut ledger) = (PushGenerator::new("team"), RowLedger::default());
+    let generator = PushGenerator::new("team");
+    let mut ledger = RowLedger::default();
     for _ in 0..6 {
         operator.flush().await;
         ledger.send_many(&old.distributor_client().with_token(&token), &generator, 2).await;
     }
 
-    let (source, target) = (old.settings_path("ingester-0"), new.settings_path("ingester-0"));
+    let source = old.settings_path("ingester-0");
+    let target = new.settings_path("ingester-0");
     let address = old.member("ingester-1").url();
     let server = ["--config", text(&source), "--address", &address, "--token-file", text(&token_file)];
     let backup = [&["backup"][..], &repository, &server].concat();
@@ -116,8 +121,11 @@ async fn a_cluster_comes_back_with_rows_tokens_and_dashboards() {
 
 #[tokio::test]
 async fn a_single_process_is_backed_up_to_a_folder() {
-    let (old, new, mut ledger) = (new_home(""), new_home(""), RowLedger::default());
-    let (process, backups) = (old.start(), old.sibling_path("backups"));
+    let old = new_home("");
+    let new = new_home("");
+    let mut ledger = RowLedger::default();
+    let process = old.start();
+    let backups = old.sibling_path("backups");
     ledger.send_many(&process.client(), &PushGenerator::new("team"), 4).await;
     let backup = |data| ["backup", text(&backups), "--address", &process.url, "--data", text(data)];
     fs::create_dir_all(new.data().join("objects")).expect("created");

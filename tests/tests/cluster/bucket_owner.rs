@@ -24,7 +24,8 @@ pub struct WaitingProcess {
 
 impl WaitingProcess {
     pub fn start(home: &ProgramHome) -> WaitingProcess {
-        let (listen, config) = (format!("127.0.0.1:{}", free_port()), home.settings_path());
+        let listen = format!("127.0.0.1:{}", free_port());
+        let config = home.settings_path();
         let child = start_client(&["--data", text(home.data()), "--config", text(&config), "--listen", &listen]);
         WaitingProcess { child, client: TestClient::new(&format!("http://{listen}")) }
     }
@@ -178,7 +179,8 @@ async fn a_new_installation_replaces_only_an_owner_that_is_silent() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_operator_accepts_the_loss_of_objects() {
-    let (bucket, mut installation) = (new_bucket(), TestInstallation::new("lost"));
+    let bucket = new_bucket();
+    let mut installation = TestInstallation::new("lost");
     installation.fill(&bucket, 2).await.kill();
     fs::remove_dir_all(bucket.path().join("segments")).expect("lost");
     let process = installation.start(&bucket);
@@ -191,10 +193,12 @@ async fn an_operator_accepts_the_loss_of_objects() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_claim_survives_a_crash_and_the_loss_of_the_marker() {
-    let (bucket, mut installation) = (new_bucket(), TestInstallation::new("claim"));
+    let bucket = new_bucket();
+    let mut installation = TestInstallation::new("claim");
     assert!(installation.use_bucket(&bucket, "").try_start("claim::before_marker=panic").is_err());
     let process = installation.fill(&bucket, 1).await;
-    let (owner, marker) = (read_owner(bucket.path()), bucket.path().join("control/owner.json"));
+    let owner = read_owner(bucket.path());
+    let marker = bucket.path().join("control/owner.json");
     fs::remove_file(&marker).expect("removed");
     wait_until("the marker is back", async || marker.exists()).await;
     assert_eq!(read_owner(bucket.path()), owner);
@@ -208,7 +212,8 @@ async fn all_members_of_a_cluster_that_was_declared_lost_stop_writing() {
     let cluster = new_cluster(ClusterSpec { roles, placement, ..ClusterSpec::default() });
     let running = cluster.start_all().await;
     let save_dashboard = async || {
-        let (path, body) = ("/api/v1/ouro/dashboards/shop", r#"{"title": "Shop", "panels": []}"#);
+        let path = "/api/v1/ouro/dashboards/shop";
+        let body = r#"{"title": "Shop", "panels": []}"#;
         cluster.querier_client().send("PUT", path, &[("x-scope-orgid", "team")], body).await.expect("an answer")
     };
     assert!(save_dashboard().await.status < 300);

@@ -12,7 +12,8 @@ use std::fs;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_process_rebuilds_its_catalog_from_the_bucket() {
     let home = crate::new_home(&COMPACTOR_SETTINGS.replace("grace = \"6s\"", "grace = \"1s\""));
-    let (generators, mut ledger) = (["a", "b"].map(PushGenerator::new), RowLedger::default());
+    let generators = ["a", "b"].map(PushGenerator::new);
+    let mut ledger = RowLedger::default();
     let copies = home.data().join("objects/catalog");
     // The rounds rebuild it without a copy of the catalog, with a copy older than some segments, and with one that has
     // blocks.
@@ -51,7 +52,8 @@ async fn a_cluster_rebuilds_its_catalog_from_the_bucket() {
     cluster.write_settings(cluster.member_index("compactor-0"), "", COMPACTOR_SETTINGS);
     let mut running = cluster.start_all().await;
     cluster.wait_settled(3).await;
-    let (generator, mut ledger) = (PushGenerator::new("lost"), RowLedger::default());
+    let generator = PushGenerator::new("lost");
+    let mut ledger = RowLedger::default();
     for _ in 0..3 {
         ledger.send_many(&cluster.distributor_client(), &generator, 3).await;
         cluster.client("ingester-0").flush().await;

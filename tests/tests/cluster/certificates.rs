@@ -26,7 +26,8 @@ async fn refused_connections(cluster: &ProcessCluster, by: &str, reason: &str) -
 
 /// Issues a certificate of the cluster's authority that expires after `lasts`.
 fn issue_short_certificate(cluster: &ProcessCluster, name: &str, lasts: Duration) {
-    let (folder, member) = (cluster.certs_folder(), cluster.member(name));
+    let folder = cluster.certs_folder();
+    let member = cluster.member(name);
     let read = |name: &str| std::fs::read_to_string(folder.join(name)).expect("read");
     let key = KeyPair::from_pem(&read("ca.key")).expect("a key");
     let issuer = Issuer::from_ca_cert_pem(&read("ca.crt"), key).expect("an authority");
@@ -34,8 +35,8 @@ fn issue_short_certificate(cluster: &ProcessCluster, name: &str, lasts: Duration
     let uri = format!("spiffe://{}/{}/{name}", cluster.name(), member.role);
     params.subject_alt_names = vec![SanType::URI(Ia5String::try_from(uri).expect("ASCII"))];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    let (epoch, now) =
-        (rcgen::date_time_ymd(1970, 1, 1), SystemTime::now().duration_since(UNIX_EPOCH).expect("a time"));
+    let epoch = rcgen::date_time_ymd(1970, 1, 1);
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("a time");
     (params.not_before, params.not_after) = (epoch + now - Duration::from_secs(3600), epoch + now + lasts);
     let key = KeyPair::generate().expect("a key");
     let certificate = params.signed_by(&key, &issuer).expect("a certificate");
@@ -55,7 +56,8 @@ async fn an_expired_certificate_is_refused_until_it_is_renewed() {
     issue_short_certificate(&cluster, "querier-0", LASTS);
     let begun = tokio::time::Instant::now();
     let mut running = cluster.start_all().await;
-    let (generator, mut ledger) = (PushGenerator::new("expired"), RowLedger::default());
+    let generator = PushGenerator::new("expired");
+    let mut ledger = RowLedger::default();
     ledger.send_many(&cluster.distributor_client(), &generator, 4).await;
     ledger.check_rows(&cluster.querier_client(), "with a certificate that is still good").await;
     tokio::time::sleep_until(begun + LASTS + Duration::from_secs(1)).await;
@@ -66,7 +68,8 @@ async fn an_expired_certificate_is_refused_until_it_is_renewed() {
         refused_connections(&cluster, "ingester-0", "expired").await > 0.0
     })
     .await;
-    let (querier, whole) = (cluster.querier_client(), [("query", "story_value"), ("partial_response", "false")]);
+    let querier = cluster.querier_client();
+    let whole = [("query", "story_value"), ("partial_response", "false")];
     let asked = querier.get("expired", "/prometheus/api/v1/query", &whole);
     asked.await.expect("an answer").assert_status(
         "a query to the querier with the expired certificate",
@@ -96,7 +99,8 @@ async fn a_foreign_certificate_is_refused() {
     let mut running = RunningMembers::new();
     ["ingester-0", "distributor-0"].into_iter().for_each(|name| cluster.start(&mut running, name));
     cluster.wait_ready("distributor-0").await;
-    let (generator, mut ledger) = (PushGenerator::new("foreign"), RowLedger::default());
+    let generator = PushGenerator::new("foreign");
+    let mut ledger = RowLedger::default();
     ledger.send_many(&cluster.distributor_client(), &generator, 4).await;
     let at = foreign.member_index("querier-0");
     foreign.write_settings_with_seeds(at, "", "", &[cluster.member("ingester-0").address()]);
@@ -108,7 +112,8 @@ async fn a_foreign_certificate_is_refused() {
     let ready = foreign.querier_client().get("", "/ready", &[]).await.expect("an answer");
     ready.assert_status("a querier without a cluster", 503, &["no shard is known"]);
     // The members refuse it even if it trusts their authority.
-    let (ours, theirs) = (cluster.certs_folder().join("ca.crt"), foreign.certs_folder().join("ca.crt"));
+    let ours = cluster.certs_folder().join("ca.crt");
+    let theirs = foreign.certs_folder().join("ca.crt");
     let [ours, own] = [&ours, &theirs].map(|path| std::fs::read_to_string(path).expect("read"));
     std::fs::write(&theirs, format!("{own}{ours}")).expect("written");
     wait_until("the members refuse the foreign querier", async || {
@@ -156,7 +161,8 @@ async fn certificates_and_authority_are_rotated_under_load() {
     load.begin_fault("the authority is replaced");
     let new_folder = tempfile::tempdir().expect("a folder");
     let next = CertificateAuthority::init(new_folder.path(), "story").expect("an authority");
-    let (ca, new) = (cluster.certs_folder().join("ca.crt"), new_folder.path().join("ca.crt"));
+    let ca = cluster.certs_folder().join("ca.crt");
+    let new = new_folder.path().join("ca.crt");
     let [old, new] = [&ca, &new].map(|path| std::fs::read_to_string(path).expect("read"));
     std::fs::write(&ca, format!("{old}{new}")).expect("written");
     reloaded(2.0).await;
@@ -186,7 +192,8 @@ async fn two_clusters_swap_addresses() {
     let authorities = [&one, &other].map(|cluster| cluster.certs_folder().join("ca.crt"));
     let both = authorities.each_ref().map(|path| std::fs::read_to_string(path).expect("read")).concat();
     authorities.iter().for_each(|path| std::fs::write(path, &both).expect("written"));
-    let (mut ones, mut others) = (one.start_all().await, other.start_all().await);
+    let mut ones = one.start_all().await;
+    let mut others = other.start_all().await;
     let mut loads = [
         ClusterLoad::start(REPORT_FOLDER, "swapped-one", &one).await,
         ClusterLoad::start(REPORT_FOLDER, "swapped-other", &other).await,
@@ -223,9 +230,11 @@ async fn two_clusters_swap_addresses() {
 /// A member whose seeds belong to another cluster is refused there.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_clusters_never_merge() {
-    let (one, mut other) = (small_cluster("one"), small_cluster("other"));
+    let one = small_cluster("one");
+    let mut other = small_cluster("other");
     let _first = one.start_all().await;
-    let (generator, mut ledger) = (PushGenerator::new("one"), RowLedger::default());
+    let generator = PushGenerator::new("one");
+    let mut ledger = RowLedger::default();
     ledger.send_many(&one.distributor_client(), &generator, 4).await;
     let at = other.member_index("querier-0");
     other.write_settings_with_seeds(at, "", "", &[one.member("ingester-0").address()]);

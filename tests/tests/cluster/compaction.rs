@@ -59,7 +59,9 @@ fn generators(name: &str) -> [PushGenerator; 3] {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn queries_during_merges_see_each_row_once() {
     let settings = format!("{COMPACTOR_SETTINGS}{QUERIER_SETTINGS}").replace("\"200ms\"", "\"10ms\"");
-    let (home, generators, mut ledger) = (crate::new_home(&settings), generators("merge"), RowLedger::default());
+    let home = crate::new_home(&settings);
+    let generators = generators("merge");
+    let mut ledger = RowLedger::default();
     let process = home.start();
     let client = process.client();
     // Constant flushes and merges move rows while queries read heads first and objects later.
@@ -107,7 +109,8 @@ async fn queries_during_merges_see_each_row_once() {
 async fn a_merge_during_a_flush_duplicates_no_row() {
     let settings = format!("{COMPACTOR_SETTINGS}{QUERIER_SETTINGS}").replace("\"200ms\"", "\"10ms\"");
     let home = crate::new_home(&settings.replace("\"4s\"", "\"20ms\""));
-    let (generator, mut ledger) = (PushGenerator::new("overtake"), RowLedger::default());
+    let generator = PushGenerator::new("overtake");
+    let mut ledger = RowLedger::default();
     let process = home.start_with_failpoints("flush::after_catalog=1*sleep(1200)");
     let client = process.client();
     ledger.send_many(&client, &generator, 4).await;
@@ -122,7 +125,9 @@ async fn a_merge_during_a_flush_duplicates_no_row() {
 }
 
 async fn crash_in_merge(point: &str) {
-    let (home, generators, mut ledger) = (new_home(), generators("die"), RowLedger::default());
+    let home = new_home();
+    let generators = generators("die");
+    let mut ledger = RowLedger::default();
     for skip in [0, 2] {
         let mut process = home.start_with_failpoints(&format!("{point}={skip}*off->panic"));
         // The process may crash during a push. Rows without an ack may be stored or not.
@@ -166,8 +171,10 @@ crash_tests! {
 /// A changed retention applies to queries at once, and later to the object store.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_changed_retention_applies_without_a_restart() {
-    let (mut home, mut kept) = (new_home(), RowLedger::default());
-    let (short, long) = (PushGenerator::new("short"), PushGenerator::new("long"));
+    let mut home = new_home();
+    let mut kept = RowLedger::default();
+    let short = PushGenerator::new("short");
+    let long = PushGenerator::new("long");
     let process = home.start();
     let client = process.client();
     for _ in 0..4 {
@@ -229,8 +236,10 @@ fn cluster_with_compactors() -> ProcessCluster {
 async fn a_merge_moves_to_another_compactor_when_its_lease_expires() {
     let cluster = cluster_with_compactors();
     let mut running = cluster.start_all().await;
-    let (push, read) = (cluster.distributor_client(), cluster.querier_client());
-    let (generator, mut ledger) = (PushGenerator::new("side"), RowLedger::default());
+    let push = cluster.distributor_client();
+    let read = cluster.querier_client();
+    let generator = PushGenerator::new("side");
+    let mut ledger = RowLedger::default();
     let flush = cluster.client("ingester-0");
     let mut both = async |running: &RunningMembers, what: &str, said: [&str; 2]| {
         wait_until(what, async || {
@@ -256,10 +265,13 @@ async fn a_merge_moves_to_another_compactor_when_its_lease_expires() {
 /// paused one notices that.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn bucket_maintenance_moves_to_another_compactor() {
-    let (cluster, names) = (cluster_with_compactors(), COMPACTORS);
+    let cluster = cluster_with_compactors();
+    let names = COMPACTORS;
     let mut running = cluster.start_all().await;
-    let (push, read) = (cluster.distributor_client(), cluster.querier_client());
-    let (generator, mut ledger) = (PushGenerator::new("two"), RowLedger::default());
+    let push = cluster.distributor_client();
+    let read = cluster.querier_client();
+    let generator = PushGenerator::new("two");
+    let mut ledger = RowLedger::default();
     let blocks = cluster.objects_folder().join("blocks");
     let mut merged = 0;
     for round in 0..3 {
@@ -274,7 +286,8 @@ async fn bucket_maintenance_moves_to_another_compactor() {
         })
         .await;
         let leader = usize::from(keeps_bucket(&running[names[1]]));
-        let (leader, other) = (names[leader], names[1 - leader]);
+        let other = names[1 - leader];
+        let leader = names[leader];
         if round == 1 {
             running[leader].pause();
             wait_until("the other one takes over", async || keeps_bucket(&running[other])).await;
@@ -348,7 +361,8 @@ async fn damaged_blocks_are_rebuilt() {
     // These settings cause one merge of three flushes of two shards, and no other.
     let settings = COMPACTOR_SETTINGS.replace("\"4s\"", "\"1h\"").replace("\"6s\"", "\"8s\"").replace("= 3", "= 6");
     let home = crate::new_home(&format!("{settings}{QUERIER_SETTINGS}"));
-    let (generators, mut ledger) = (generators("mend"), RowLedger::default());
+    let generators = generators("mend");
+    let mut ledger = RowLedger::default();
     let process = home.start();
     let client = process.client();
     for _ in 0..3 {

@@ -16,7 +16,9 @@ async fn crash_in_flush(process: TestProcess, point: &str) {
 }
 
 async fn check_crash_in_flush(point: &str) {
-    let (home, generator, mut ledger) = (new_home(""), PushGenerator::new("crash"), RowLedger::default());
+    let home = new_home("");
+    let generator = PushGenerator::new("crash");
+    let mut ledger = RowLedger::default();
     // The very first start creates the shards and cuts the log of the control group, so do it without the fail point.
     home.start().kill();
     let process = home.start_with_failpoints(&format!("{point}=panic"));
@@ -56,7 +58,9 @@ crash_tests! {
 /// Several crashes in a row, some at the same fail point, with new rows in between.
 #[tokio::test]
 async fn repeated_crashes() {
-    let (home, generator, mut ledger) = (new_home(""), PushGenerator::new("again"), RowLedger::default());
+    let home = new_home("");
+    let generator = PushGenerator::new("again");
+    let mut ledger = RowLedger::default();
     let points = [
         "flush::after_upload",
         "flush::after_upload",
@@ -107,8 +111,10 @@ async fn push_until_crash(
 
 /// Crashes at a fail point of a round, after each of the given numbers of rounds.
 async fn check_crash_in_round(point: &str, rounds: &[u32]) {
-    let (home, generator, mut ledger, mut again) =
-        (new_home(""), PushGenerator::new("round"), RowLedger::default(), Vec::new());
+    let home = new_home("");
+    let generator = PushGenerator::new("round");
+    let mut ledger = RowLedger::default();
+    let mut again = Vec::new();
     for skip in rounds {
         // The start itself writes some rounds, so the process may crash before it is ready.
         match home.try_start(&format!("{point}={skip}*off->panic")) {

@@ -75,7 +75,8 @@ async fn deleted_rows_are_hidden_at_once_and_removed_later() {
     let cluster = new_cluster();
     let mut running = cluster.start_all().await;
     cluster.wait_settled(3).await;
-    let (push, queriers) = (cluster.distributor_client(), ["querier-0", "querier-1"].map(|name| cluster.client(name)));
+    let push = cluster.distributor_client();
+    let queriers = ["querier-0", "querier-1"].map(|name| cluster.client(name));
     let time = now_ms() - 60_000;
     push_lines(&push, time).await;
     push_samples(&push, time).await;
@@ -187,7 +188,8 @@ async fn a_tenant_is_deleted() {
     let home = crate::new_home(&format!("{COMPACTOR_SETTINGS}delete_delay = \"1s\"\n{DELETION_SETTINGS}"));
     let process = home.start();
     let client = process.client();
-    let (other, mut kept) = (PushGenerator::new("stays"), RowLedger::default());
+    let other = PushGenerator::new("stays");
+    let mut kept = RowLedger::default();
     let time = now_ms() - 60_000;
     for n in 0..4 {
         push_lines(&client, time + n).await;

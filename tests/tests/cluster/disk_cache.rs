@@ -11,7 +11,8 @@ const DISK_CACHE_SETTINGS: &str = "[querier.disk_cache]\nsize = \"64MiB\"\nafter
 /// Runs a query in each language, and returns its statistics of the object store: requests, bytes read, bytes from
 /// caches.
 async fn read_object_stats(client: &TestClient, generator: &PushGenerator) -> [[u64; 3]; 2] {
-    let (start, end) = (format!("{}", generator.base_ms / 1000 - 60), format!("{}", generator.base_ms / 1000 + 600));
+    let start = format!("{}", generator.base_ms / 1000 - 60);
+    let end = format!("{}", generator.base_ms / 1000 + 600);
     let prometheus = [("query", "story_value"), ("start", &start), ("end", &end), ("step", "15"), ("stats", "all")];
     let loki = [("query", "sum(count_over_time({job=\"story\"}[10m]))"), ("time", &*end)];
     let queries = [("/prometheus/api/v1/query_range", &prometheus[..]), ("/loki/api/v1/query", &loki[..])];
@@ -27,7 +28,8 @@ async fn read_object_stats(client: &TestClient, generator: &PushGenerator) -> [[
 async fn the_disk_cache_survives_a_crash() {
     let s3 = S3Server::start();
     let home = new_home(&format!("{}{DISK_CACHE_SETTINGS}", s3_settings(&s3)));
-    let (generator, mut ledger) = (PushGenerator::new("cached"), RowLedger::default());
+    let generator = PushGenerator::new("cached");
+    let mut ledger = RowLedger::default();
     let process = home.start();
     let client = process.client();
     wait_until("the disk cache is ready", async || client.read_metric("ouro_querier_disk_cache_on").await == 1.0).await;
@@ -62,7 +64,8 @@ async fn queries_succeed_without_a_usable_cache_folder() {
     let home = new_home(&format!("{}{DISK_CACHE_SETTINGS}", s3_settings(&s3)));
     std::fs::create_dir_all(home.data()).expect("made");
     std::fs::write(home.data().join("cache"), "no folder").expect("written");
-    let (generator, mut ledger) = (PushGenerator::new("cached"), RowLedger::default());
+    let generator = PushGenerator::new("cached");
+    let mut ledger = RowLedger::default();
     let process = home.start();
     ledger.send_many(&process.client(), &generator, 6).await;
     process.client().flush().await;

@@ -13,8 +13,8 @@ async fn only_requests_to_crashed_members_fail() {
     let mut running = cluster.start_all().await;
     cluster.wait_settled(3).await;
     // This load uses only the members that do not crash.
-    let (others, victims) =
-        ([Role::Distributor, Role::Querier].map(|role| cluster.load_balancer(role)), ["distributor-1", "querier-1"]);
+    let others = [Role::Distributor, Role::Querier].map(|role| cluster.load_balancer(role));
+    let victims = ["distributor-1", "querier-1"];
     for (balancer, victim) in others.iter().zip(victims) {
         balancer.withdraw(victim).await;
     }

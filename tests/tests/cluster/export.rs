@@ -28,7 +28,9 @@ async fn push_lines(client: &TestClient, lines: &[Value]) {
 async fn all_rows_of_a_range_are_exported() {
     let home = new_home("[limits]\nmax_log_rows = 50\ndiscover = { service_name = [] }\n");
     let process = home.start();
-    let (client, url, now) = (process.client(), process.url.clone(), now_ms() - 60_000);
+    let client = process.client();
+    let url = process.url.clone();
+    let now = now_ms() - 60_000;
     let folder = tempfile::tempdir().expect("a folder");
     let path = |name: &str| folder.path().join(name).to_str().expect("a name").to_owned();
     let export = |query: &str, file: &str, more: &[&str]| {

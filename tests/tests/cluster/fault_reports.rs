@@ -71,7 +71,8 @@ async fn a_cluster_reports_its_lost_store() {
 
 #[tokio::test]
 async fn missing_and_unreachable_seeds_are_named() {
-    let (mut cluster, mut running) = (small_cluster(None), RunningMembers::new());
+    let mut cluster = small_cluster(None);
+    let mut running = RunningMembers::new();
     cluster.write_settings_with_seeds(cluster.member_index("distributor-0"), "", "", &[]);
     for name in ["distributor-0", "querier-0"] {
         edit_settings(&cluster, name, "[cluster.gossip]", "[cluster.gossip]\nannounce = \"200ms\"");

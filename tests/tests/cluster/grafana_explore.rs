@@ -31,7 +31,8 @@ async fn logs_drilldown_works() {
     // All lines have ten bytes, so an estimate from mean lengths is exact.
     push_lines(&client, "web", time, &["took=100ms", "took=200ms", "took=300ms"]).await;
     push_lines(&client, "api", time, &[r#"{"code":1}"#]).await;
-    let (start, end) = (format!("{}000000", time - 60_000), format!("{}000000", time + 60_000));
+    let start = format!("{}000000", time - 60_000);
+    let end = format!("{}000000", time + 60_000);
     for when in ["in heads", "in segments"] {
         let ask = async |path: &str, more: &[(&str, &str)]| {
             let parameters = [&[("start", &*start), ("end", &*end)][..], more].concat();
@@ -130,7 +131,9 @@ async fn logs_drilldown_works() {
 /// Encodes a `prometheus.ReadRequest` with one matcher for the metric name.
 fn encode_read_request(start: i64, end: i64, name: &str) -> Vec<u8> {
     use wire::protobuf::{put_bytes, put_uint};
-    let (mut matcher, mut query, mut out) = (Vec::new(), Vec::new(), Vec::new());
+    let mut matcher = Vec::new();
+    let mut query = Vec::new();
+    let mut out = Vec::new();
     put_bytes(&mut matcher, 2, b"__name__");
     put_bytes(&mut matcher, 3, name.as_bytes());
     put_uint(&mut query, 1, start as u64);
@@ -214,7 +217,8 @@ async fn queries_detect_levels() {
     let client = process.client();
     let time = now_ms() - 60_000;
     push_lines(&client, "web", time, &["level=error lost", "all is well", "info: found"]).await;
-    let (start, end) = (format!("{}000000", time - 60_000), format!("{}000000", time + 60_000));
+    let start = format!("{}000000", time - 60_000);
+    let end = format!("{}000000", time + 60_000);
     for when in ["in heads", "in segments"] {
         let ask = async |path: &str, more: &[(&str, &str)]| {
             let parameters = [&[("start", &*start), ("end", &*end)][..], more].concat();

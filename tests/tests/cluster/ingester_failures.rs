@@ -14,7 +14,8 @@ use std::time::Duration;
 async fn a_cluster_starts_and_stops() {
     let cluster = new_cluster(ClusterSpec::default());
     let mut running = cluster.start_all().await;
-    let (generator, mut ledger) = (PushGenerator::new("begin"), RowLedger::default());
+    let generator = PushGenerator::new("begin");
+    let mut ledger = RowLedger::default();
     for round in 0..3 {
         ledger.send_many(&cluster.distributor_client(), &generator, 10).await;
         ledger.check_rows(&cluster.querier_client(), &format!("round {round}")).await;
@@ -60,7 +61,8 @@ async fn any_ingester_can_flush_all_shards() {
     let cluster = new_cluster(ClusterSpec::default());
     let mut running = cluster.start_all().await;
     cluster.wait_settled(3).await;
-    let (generator, mut ledger) = (PushGenerator::new("flush"), RowLedger::default());
+    let generator = PushGenerator::new("flush");
+    let mut ledger = RowLedger::default();
     for (crashed, asked) in [(None, "ingester-1"), (Some("ingester-0"), "ingester-2")] {
         if let Some(name) = crashed {
             running.remove(name).expect("it runs").kill();

@@ -9,7 +9,9 @@ use std::path::{Path, PathBuf};
 
 /// Kills the process, damages the end of its newest journal file, and checks that no acked row is lost.
 async fn check_damaged_end(what: &str, change: impl Fn(&mut Vec<u8>)) {
-    let (home, generator, mut ledger) = (new_home(""), PushGenerator::new("torn"), RowLedger::default());
+    let home = new_home("");
+    let generator = PushGenerator::new("torn");
+    let mut ledger = RowLedger::default();
     // The second round damages an end that was repaired before.
     for _ in 0..2 {
         let process = home.start();
@@ -73,7 +75,9 @@ async fn a_truncated_file() {
 #[tokio::test]
 async fn a_partly_written_round() {
     for keep in [1, 2, 3] {
-        let (home, generator, mut ledger) = (new_home(""), PushGenerator::new("part"), RowLedger::default());
+        let home = new_home("");
+        let generator = PushGenerator::new("part");
+        let mut ledger = RowLedger::default();
         let process = home.start_with_failpoints("consensus::after_append=60*off->panic");
         let client = process.client();
         let mut again = Vec::new();
@@ -101,8 +105,9 @@ async fn a_partly_written_round() {
 
 /// Writes several journal files, and flushes nothing.
 async fn write_long_journal() -> (ProgramHome, RowLedger) {
-    let (home, generator, mut ledger) =
-        (new_home(""), PushGenerator::with_padding("damage", 3000), RowLedger::default());
+    let home = new_home("");
+    let generator = PushGenerator::with_padding("damage", 3000);
+    let mut ledger = RowLedger::default();
     let process = home.start();
     let client = process.client();
     for _ in 0..80 {
@@ -144,7 +149,8 @@ async fn check_refused_start(home: &ProgramHome, ledger: &RowLedger, path: &Path
 async fn a_damaged_journal_is_refused() {
     let (home, ledger) = write_long_journal().await;
     let all = list_journal_files(home.data());
-    let (oldest, newest) = (&all[0], all.last().expect("a segment"));
+    let oldest = &all[0];
+    let newest = all.last().expect("a segment");
     let bytes = std::fs::read(newest).expect("read");
     let found = list_records(&bytes);
     let middle = found[found.len() / 2];
@@ -164,7 +170,9 @@ async fn a_damaged_journal_is_refused() {
 /// rows.
 #[tokio::test]
 async fn queries_report_damaged_objects() {
-    let (home, generator, mut ledger) = (new_home(""), PushGenerator::new("object"), RowLedger::default());
+    let home = new_home("");
+    let generator = PushGenerator::new("object");
+    let mut ledger = RowLedger::default();
     let process = home.start();
     ledger.send_many(&process.client(), &generator, 20).await;
     process.client().flush().await;
@@ -174,7 +182,8 @@ async fn queries_report_damaged_objects() {
     for path in objects {
         let good = std::fs::read(&path).expect("read");
         let name = path.file_name().and_then(|name| name.to_str()).expect("a name");
-        let (tenant, logs) = ("object", path.to_string_lossy().contains("logs-"));
+        let tenant = "object";
+        let logs = path.to_string_lossy().contains("logs-");
         let whole = ("partial_response", "false");
         let mut refused = 0;
         let places: Vec<usize> = (0..good.len()).step_by((good.len() / 12).max(1)).collect();
@@ -183,10 +192,12 @@ async fn queries_report_damaged_objects() {
             bad[*at] ^= 0x10;
             std::fs::write(&path, bad).expect("written");
             let process = home.start();
-            let (first, last) = (generator.base_ms.to_string(), (generator.base_ms + 3_600_000).to_string());
+            let first = generator.base_ms.to_string();
+            let last = (generator.base_ms + 3_600_000).to_string();
             let answer = match logs {
                 true => {
-                    let (start, end) = (format!("{first}000000"), format!("{last}000000"));
+                    let start = format!("{first}000000");
+                    let end = format!("{last}000000");
                     let parameters =
                         [("query", "{job=\"story\"}"), ("start", &start), ("end", &end), ("limit", "5000"), whole];
                     process.client().get(tenant, "/loki/api/v1/query_range", &parameters).await
@@ -275,7 +286,8 @@ async fn on_a_full_tmpfs_flushes_to_another_disk_free_space() {
     let settings = format!("[objects]\nurl = \"file://{}\"\n", home.sibling_path("objects").display());
     let home = ProgramHome::with_settings(env!("CARGO_BIN_EXE_ouro-under-test"), &settings)
         .with_data_folder(&disk.0.join("data"));
-    let (generator, mut ledger) = (PushGenerator::with_padding("full", 4000), RowLedger::default());
+    let generator = PushGenerator::with_padding("full", 4000);
+    let mut ledger = RowLedger::default();
     let process = home.start();
     let refused = push_until_full(&process.client(), &generator, &mut ledger).await;
     ledger.check_rows(&process.client(), "while the disk is full").await;
@@ -303,7 +315,8 @@ async fn on_a_full_tmpfs_writes_resume_when_others_free_space() {
     let home = home.with_data_folder(&disk.0.join("data"));
     let ballast = disk.0.join("ballast");
     std::fs::write(&ballast, vec![1; 34 << 20]).expect("written");
-    let (generator, mut ledger) = (PushGenerator::with_padding("ballast", 4000), RowLedger::default());
+    let generator = PushGenerator::with_padding("ballast", 4000);
+    let mut ledger = RowLedger::default();
     let process = home.start();
     let refused = push_until_full(&process.client(), &generator, &mut ledger).await;
     ledger.check_rows(&process.client(), "while the disk is full").await;
@@ -335,7 +348,8 @@ async fn flushes_free_a_journal_at_its_limit() {
     let settings = "[observe]\nenabled = false\n[ingester.consensus.journal]\nsegment_size = \"1MiB\"\n\
                     max_size = \"4MiB\"\nreserve = \"1MiB\"\n";
     let home = ProgramHome::without_settings(env!("CARGO_BIN_EXE_ouro-under-test")).replace_settings(settings);
-    let (generator, mut ledger) = (PushGenerator::with_padding("limit", 4000), RowLedger::default());
+    let generator = PushGenerator::with_padding("limit", 4000);
+    let mut ledger = RowLedger::default();
     let process = home.start();
     let client = process.client();
     for _ in 0..3 {

@@ -21,7 +21,8 @@ async fn push_series(client: &TestClient, tenant: &str, series: usize, time: i64
 
 /// Queries all series at each second of the three hours after `now`, without the result cache.
 async fn query_all_series(client: &TestClient, tenant: &str, now: i64) -> ClientResponse {
-    let (start, end) = (now / 1000, now / 1000 + 10_799);
+    let start = now / 1000;
+    let end = now / 1000 + 10_799;
     let body = format!("query=last_over_time(m%5B3h%5D)&start={start}&end={end}&step=1");
     let kind = ("content-type", "application/x-www-form-urlencoded");
     let headers = [kind, ("cache-control", "no-store"), ("x-scope-orgid", tenant)];
@@ -32,7 +33,8 @@ async fn query_all_series(client: &TestClient, tenant: &str, now: i64) -> Client
 async fn only_queries_over_the_memory_limit_are_refused() {
     let home = new_home("[memory]\nlimit = \"256MiB\"\n");
     let process = home.start();
-    let (client, now) = (process.client(), now_ms());
+    let client = process.client();
+    let now = now_ms();
     push_series(&client, "large", SERIES_COUNT, now).await;
     push_series(&client, "small", 1, now).await;
     let large = || query_all_series(&client, "large", now);
@@ -51,7 +53,8 @@ async fn only_queries_over_the_memory_limit_are_refused() {
 async fn long_queries_delay_no_other_tenant_and_end_with_their_client() {
     let home = new_home("");
     let process = home.start();
-    let (client, now) = (process.client(), now_ms());
+    let client = process.client();
+    let now = now_ms();
     push_series(&client, "small", 1, now).await;
     // More queries than one tenant can get permits for.
     let cores = std::thread::available_parallelism().map_or(2, usize::from);

@@ -70,9 +70,11 @@ async fn the_tools_show_objects_and_find_damage() {
         push_rows(&client, tenant).await;
     }
     client.flush().await;
-    let (data, address) = (path_text(home.data()), process.url.clone());
+    let data = path_text(home.data());
+    let address = process.url.clone();
     let all = list_objects(&home);
-    let (count, logs) = (all.len(), all.iter().filter(|name| name.contains("/logs-")).count());
+    let count = all.len();
+    let logs = all.iter().filter(|name| name.contains("/logs-")).count();
     assert!(logs > 0 && count > logs, "{all:?}");
 
     let mut rows = 0;
@@ -128,7 +130,8 @@ async fn the_tools_show_objects_and_find_damage() {
         std::fs::write(object, &good).expect("written");
     }
     // If the name is that of a segment, it must match the contents.
-    let (copy, renamed) = (path_text(&home.sibling_path("copy.seg")), all[0].replace("-2.seg", "-3.seg"));
+    let copy = path_text(&home.sibling_path("copy.seg"));
+    let renamed = all[0].replace("-2.seg", "-3.seg");
     for other in [&copy, &renamed] {
         std::fs::copy(&all[0], other).expect("copied");
     }

@@ -68,7 +68,8 @@ async fn heads_of_metrics_are_bounded() {
 /// names the limit. The refused ones succeed later.
 async fn check_inflight_limit(settings: &str, words: &[&str]) {
     let home = new_home(settings);
-    let (generator, mut ledger) = (PushGenerator::with_padding("once", 20_000), RowLedger::default());
+    let generator = PushGenerator::with_padding("once", 20_000);
+    let mut ledger = RowLedger::default();
     let process = home.start();
     let client = process.client();
     let pushes: Vec<GeneratedPush> = (0..40).map(|_| generator.next_logs()).collect();
@@ -76,7 +77,8 @@ async fn check_inflight_limit(settings: &str, words: &[&str]) {
         let client = client.clone();
         tokio::spawn(async move { (push.send(&client).await.expect("the process lives"), push) })
     });
-    let (mut refused, mut stored) = (Vec::new(), 0);
+    let mut refused = Vec::new();
+    let mut stored = 0;
     for done in sent.collect::<Vec<_>>() {
         let (answer, push) = done.await.expect("no panic");
         if answer.status == 204 {
@@ -109,7 +111,8 @@ async fn batches_in_flight_are_bounded() {
 #[tokio::test]
 async fn rate_limits_are_separate_for_each_tenant() {
     let home = new_home("[tenants.slow]\ningestion_rate = \"2KiB\"\ningestion_burst = \"20KiB\"\n");
-    let (slow, fast) = (PushGenerator::with_padding("slow", 500), PushGenerator::with_padding("fast", 500));
+    let slow = PushGenerator::with_padding("slow", 500);
+    let fast = PushGenerator::with_padding("fast", 500);
     let mut ledger = RowLedger::default();
     let process = home.start();
     let client = process.client();

@@ -68,7 +68,8 @@ async fn push_line(client: &TestClient, tenant: &str, bytes: usize) -> u16 {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn requests_leave_metrics_spans_and_log_lines() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let (collector, address) = (SpanCollector::default(), listener.local_addr().expect("an address"));
+    let collector = SpanCollector::default();
+    let address = listener.local_addr().expect("an address");
     tokio::spawn(collector.clone().serve(listener));
     let roles = &[(Role::Ingester, 1), (Role::Distributor, 1), (Role::Querier, 1), (Role::Compactor, 1)];
     let mut cluster = new_cluster(ClusterSpec { roles, ..ClusterSpec::default() });
@@ -79,7 +80,8 @@ async fn requests_leave_metrics_spans_and_log_lines() {
     );
     (0..roles.len()).for_each(|at| cluster.write_settings(at, "replicas = 1", &tables));
     let _running = cluster.start_all().await;
-    let (distributor, querier) = (cluster.distributor_client(), cluster.querier_client());
+    let distributor = cluster.distributor_client();
+    let querier = cluster.querier_client();
     wait_until("a line is stored", async || push_line(&distributor, "team", 1).await == 204).await;
     let headers = [("x-scope-orgid", "team"), TRACEPARENT];
     let answer =
@@ -106,7 +108,8 @@ async fn requests_leave_metrics_spans_and_log_lines() {
         ("prometheus", r#"ouro_tenant_stored_bytes{tenant="team", signal="logs"} > 0"#),
         ("prometheus", r#"ouro_pool_busy_seconds_total{instance="ingester-0", pool="writes"} > 0"#),
     ] {
-        let (path, query_parameter) = (format!("/{api}/api/v1/query"), [("query", query)]);
+        let path = format!("/{api}/api/v1/query");
+        let query_parameter = [("query", query)];
         wait_until(query, async || {
             querier.get_complete("ouro", &path, &query_parameter).await["data"]["result"][0].is_object()
         })

@@ -29,7 +29,8 @@ async fn partial_answers_have_a_warning() {
     let cluster = new_cluster(ClusterSpec { roles, ..ClusterSpec::default() });
     let mut running = cluster.start_all().await;
     cluster.wait_settled(3).await;
-    let (push, time) = (cluster.distributor_client(), now_ms() - 1000);
+    let push = cluster.distributor_client();
+    let time = now_ms() - 1000;
     let body = json!({ "streams": [{ "stream": {"app": "a"}, "values": [[format!("{time}000000"), "f=1"]] }] });
     let headers = [("content-type", "application/json"), ("x-scope-orgid", "t")];
     push.send("POST", LOKI_PUSH_PATH, &headers, body.to_string()).await.expect("an answer").assert_status(
@@ -62,12 +63,13 @@ async fn partial_answers_have_a_warning() {
     });
     futures::future::join_all(queries).await;
     // This format has no field for warnings, so a partial answer is an error.
-    let (path, headers) = ("/prometheus/api/v1/query?query=m", [("accept", QUERY_RESULT_TYPE), ("x-scope-orgid", "t")]);
+    let path = "/prometheus/api/v1/query?query=m";
+    let headers = [("accept", QUERY_RESULT_TYPE), ("x-scope-orgid", "t")];
     read.send("GET", path, &headers, "").await.expect("an answer").assert_status(path, 503, &["shard"]);
     // An export waits until all shards are available.
     let folder = tempfile::tempdir().expect("a folder");
-    let (file, url) =
-        (folder.path().join("lines.parquet"), cluster.members_of(Role::Querier).next().expect("one").url());
+    let file = folder.path().join("lines.parquet");
+    let url = cluster.members_of(Role::Querier).next().expect("one").url();
     let words = ["export", "{app=\"a\"}", "--since", "1h", "--tenant", "t", "--address", &url, "--parquet"];
     let export = start_client(&[&words[..], &[file.to_str().expect("a name")]].concat());
     tokio::time::sleep(Duration::from_secs(1)).await;

@@ -43,7 +43,8 @@ async fn send_file(process: &TestProcess, folder: &Path, file: usize, lines: &[(
     let text: String = lines.iter().map(|(_, line)| format!("{line}\n")).collect();
     let path = folder.join(format!("{file}-{}.log", lines.len()));
     std::fs::write(&path, &text).expect("written");
-    let (path, label) = (path.to_str().expect("text"), format!("file=push{file}"));
+    let path = path.to_str().expect("text");
+    let label = format!("file=push{file}");
     let output = run_client(&["push", path, "-l", &label, "--address", &process.url, "--tenant", TENANT]);
     assert!(output.as_ref().is_ok_and(|text| text.starts_with(&format!("{} line", lines.len()))), "{output:?}");
     let route = format!("/ingest/lines?label=file=ingest{file}");
@@ -85,9 +86,11 @@ async fn check_files(client: &TestClient, files: &[TimedLines], when: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_lines_found_are_the_lines_of_the_file() {
-    let (mut runner, strategy) = (TestRunner::deterministic(), any_file(now_ms() - 600_000));
+    let mut runner = TestRunner::deterministic();
+    let strategy = any_file(now_ms() - 600_000);
     let files: Vec<_> = (0..FILES).map(|_| strategy.new_tree(&mut runner).expect("a file").current()).collect();
-    let (mut home, folder) = (new_home(""), tempfile::tempdir().expect("a folder"));
+    let mut home = new_home("");
+    let folder = tempfile::tempdir().expect("a folder");
     let send_all = async |process: &TestProcess| {
         for (file, lines) in files.iter().enumerate() {
             send_file(process, folder.path(), file, lines).await;

@@ -10,7 +10,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 #[tokio::test]
 async fn a_shutdown_loses_no_row() {
-    let (home, generator, mut ledger) = (new_home(""), PushGenerator::new("term"), RowLedger::default());
+    let home = new_home("");
+    let generator = PushGenerator::new("term");
+    let mut ledger = RowLedger::default();
     for round in 0..3 {
         let process = home.start();
         println!(
@@ -38,7 +40,8 @@ async fn a_shutdown_under_load_loses_no_acked_row() {
     let client = process.client();
     let writers: Vec<_> = (0..4)
         .map(|n| {
-            let (client, generator) = (client.clone(), PushGenerator::new(&format!("end-{n}")));
+            let client = client.clone();
+            let generator = PushGenerator::new(&format!("end-{n}"));
             tokio::spawn(async move {
                 let mut ledger = RowLedger::default();
                 while ledger.try_send(&client, &generator.next_push()).await {}
@@ -65,14 +68,16 @@ async fn acked_rows_can_be_read_at_once() {
     let client = process.client();
     let done = Arc::new(AtomicBool::new(false));
     let flushes = {
-        let (client, done) = (client.clone(), Arc::clone(&done));
+        let client = client.clone();
+        let done = Arc::clone(&done);
         tokio::spawn(async move {
             while !done.load(Ordering::Relaxed) {
                 client.flush().await;
             }
         })
     };
-    let (generator, tenant) = (PushGenerator::new("now"), "now");
+    let generator = PushGenerator::new("now");
+    let tenant = "now";
     for n in 0..200 {
         let push = generator.next_push();
         let answer = push.send(&client).await.expect("the process lives");
@@ -83,7 +88,8 @@ async fn acked_rows_can_be_read_at_once() {
             true => ouro_tests::ledger::read_lines(&client, tenant, span).await,
             false => ouro_tests::ledger::read_samples(&client, tenant, span).await,
         };
-        let (mut found, mut want) = (found, push.rows.clone());
+        let mut found = found;
+        let mut want = push.rows.clone();
         found.sort();
         want.sort();
         assert_eq!(found, want, "push {n}");
@@ -104,7 +110,8 @@ async fn its_own_telemetry_is_stored() {
     }
     let client = process.client();
     let lines = async || {
-        let (start, end) = (format!("{}000000", now_ms() - 3_600_000), format!("{}000000", now_ms() + 60_000));
+        let start = format!("{}000000", now_ms() - 3_600_000);
+        let end = format!("{}000000", now_ms() + 60_000);
         let parameters = [("query", "{service=\"ouro\"}"), ("start", &*start), ("end", &end)];
         let answer = client.get_json("ouro", "/loki/api/v1/query_range", &parameters).await;
         answer["data"]["result"].as_array().is_some_and(|streams| !streams.is_empty())
@@ -142,7 +149,9 @@ async fn invalid_settings_are_reported() {
 /// A second process on the same data folder refuses to start, and the first one is not affected.
 #[tokio::test]
 async fn a_data_folder_has_one_process() {
-    let (home, generator, mut ledger) = (new_home(""), PushGenerator::new("two"), RowLedger::default());
+    let home = new_home("");
+    let generator = PushGenerator::new("two");
+    let mut ledger = RowLedger::default();
     let process = home.start();
     ledger.send_many(&process.client(), &generator, 4).await;
     let Err(end) = home.try_start("") else { panic!("a second process started on the same data folder") };

@@ -59,11 +59,13 @@ fn limited_home() -> ProgramHome {
 #[tokio::test]
 async fn pushes_of_logs_get_the_statuses_of_loki() {
     let process = limited_home().start();
-    let (client, now) = (process.client(), now_ms());
+    let client = process.client();
+    let now = now_ms();
     let good = "{\"job\":\"push\"}";
     let line = protobuf_body("{job=\"push\"}", now, "x");
     let long = "x".repeat(2000);
-    let (accepted, no_words): (u16, &[&str]) = (204, &[]);
+    let accepted: u16 = 204;
+    let no_words: &[&str] = &[];
     for (what, headers, body, want) in [
         ("JSON", vec![JSON_TYPE], json_body(good, now, "x"), (accepted, no_words)),
         (
@@ -149,8 +151,10 @@ async fn pushes_of_logs_get_the_statuses_of_loki() {
 #[tokio::test]
 async fn pushes_of_samples_get_the_statuses_that_prometheus_expects() {
     let process = limited_home().start();
-    let (client, now) = (process.client(), now_ms());
-    let (accepted, no_words): (u16, &[&str]) = (204, &[]);
+    let client = process.client();
+    let now = now_ms();
+    let accepted: u16 = 204;
+    let no_words: &[&str] = &[];
     let future = one_sample("up", now + 3_600_000);
     let nameless = vec![WriteSeries::new(&[("job", "push")], &[(now, 1.0)])];
     let old = vec![WriteSeries::new(&[("__name__", "up"), ("job", "push")], &[(now - 7_200_000, 1.0)])];
@@ -221,7 +225,9 @@ async fn pushes_of_samples_get_the_statuses_that_prometheus_expects() {
 /// A repeated body is stored once: right after the first, after a flush, and after a restart.
 #[tokio::test]
 async fn a_repeated_body_is_stored_once() {
-    let (home, generator, mut ledger) = (new_home(""), PushGenerator::new("twice"), RowLedger::default());
+    let home = new_home("");
+    let generator = PushGenerator::new("twice");
+    let mut ledger = RowLedger::default();
     let pushes: Vec<_> = (0..8).map(|_| generator.next_push()).collect();
     let mut process = home.start();
     for when in ["at once", "again", "after a flush", "after a crash", "after a flush and a crash", "after a shutdown"]
@@ -264,13 +270,16 @@ async fn a_repeated_body_is_stored_once() {
 /// Sends the same body at the same time over many connections.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_copies_of_a_body_are_stored_once() {
-    let (home, generator, mut ledger) = (new_home(""), PushGenerator::new("many"), RowLedger::default());
+    let home = new_home("");
+    let generator = PushGenerator::new("many");
+    let mut ledger = RowLedger::default();
     let process = home.start();
     for _ in 0..10 {
         let push = generator.next_logs();
         let sends: Vec<_> = (0..8)
             .map(|_| {
-                let (push, client) = (push.clone(), process.client());
+                let push = push.clone();
+                let client = process.client();
                 tokio::spawn(async move { push.send(&client).await.map(|answer| answer.status) })
             })
             .collect();
@@ -298,7 +307,8 @@ async fn a_body_over_the_limit_gets_status_413() {
 #[tokio::test]
 async fn series_limits_are_enforced() {
     let process = new_home("[limits]\nmax_series = 3\nmax_series_per_metric = 2\n").start();
-    let (client, now) = (process.client(), now_ms());
+    let client = process.client();
+    let now = now_ms();
     let all = |names: &[(&str, &str)], time: i64| -> Vec<WriteSeries> {
         names.iter().map(|(name, n)| WriteSeries::new(&[("__name__", name), ("n", n)], &[(time, 1.0)])).collect()
     };

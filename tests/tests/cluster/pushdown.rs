@@ -85,12 +85,15 @@ async fn leaders_and_queriers_share_aggregations() {
     }
     let mut running = cluster.start_all().await;
     cluster.wait_settled(3).await;
-    let (first, second) = (cluster.client("querier-0"), cluster.client("querier-1"));
-    let (now, today) = (now_ms(), now_ms() / DAY_MS * DAY_MS);
+    let first = cluster.client("querier-0");
+    let second = cluster.client("querier-1");
+    let now = now_ms();
+    let today = now_ms() / DAY_MS * DAY_MS;
     let past: Vec<i64> = (0..24).map(|hour| today - 2 * DAY_MS + hour * 3_600_000).collect();
     push_samples(&cluster.distributor_client(), "present", &[now - 30_000]).await;
     push_samples(&cluster.distributor_client(), "past", &past).await;
-    let (even, odd) = ("6247500".to_owned(), "6250000".to_owned());
+    let even = "6247500".to_owned();
+    let odd = "6250000".to_owned();
     let by_half = [even.clone(), odd.clone()];
     assert_eq!(query_values(&first, "sum by (half) (present)", None).await, by_half);
     assert_eq!(

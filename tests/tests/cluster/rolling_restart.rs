@@ -41,8 +41,8 @@ async fn a_request_in_flight_is_answered_after_sigterm() {
         ..ClusterSpec::default()
     });
     let mut running = cluster.start_all().await;
-    let (url, body) =
-        (cluster.member("distributor-0").url(), ouro_tests::ledger::PushGenerator::new("late").next_push());
+    let url = cluster.member("distributor-0").url();
+    let body = ouro_tests::ledger::PushGenerator::new("late").next_push();
     let mut ledger = ouro_tests::ledger::RowLedger::default();
     let address = url.strip_prefix("http://").expect("a URL");
     let mut stream = TcpStream::connect(address).await.expect("connects");

@@ -208,7 +208,8 @@ async fn all_kinds_of_lines_are_stored() {
             _ => {}
         }
         let client = process.client();
-        let (start, end) = (format!("{}000000", time - 1000), format!("{}000000", time + 1000));
+        let start = format!("{}000000", time - 1000);
+        let end = format!("{}000000", time + 1000);
         let range = [("query", "{job=\"odd\"}"), ("start", &*start), ("end", &end), ("direction", "forward")];
         let headers = [("x-scope-orgid", "odd"), ("x-loki-response-encoding-flags", "categorize-labels")];
         let query: String = range.iter().map(|(name, value)| format!("{name}={}&", percent_encode(value))).collect();

@@ -23,9 +23,12 @@ fn group(name: &str, expr: &str) -> String {
 async fn groups_survive_the_round_trip_through_a_querier() {
     let roles = &[(Role::Ingester, 1), (Role::Distributor, 1), (Role::Querier, 1), (Role::Ruler, 2)];
     let cluster = new_cluster(ClusterSpec { roles, placement: "replicas = 1", ..ClusterSpec::default() });
-    let (_running, client) = (cluster.start_all().await, cluster.querier_client());
+    let _running = cluster.start_all().await;
+    let client = cluster.querier_client();
     wait_until("the querier knows a ruler", async || call(&client, "GET", MIMIR, "").await.text == "{}\n").await;
-    let (namespace, name, text) = ("a%2Fb%20%25%C3%A9", "x%2F+%3F", group("x/+?", "vector(1)") + "# a comment\n");
+    let namespace = "a%2Fb%20%25%C3%A9";
+    let name = "x%2F+%3F";
+    let text = group("x/+?", "vector(1)") + "# a comment\n";
     for (method, path, body, status, words) in [
         ("GET", format!("{MIMIR}/{namespace}/{name}"), "", 404, "group does not exist"),
         ("POST", format!("{MIMIR}/{namespace}"), &*text, 202, "success"),
@@ -39,7 +42,8 @@ async fn groups_survive_the_round_trip_through_a_querier() {
         call(&client, method, &path, body).await.assert_status(&format!("{method} {path}"), status, &[words]);
     }
     assert_eq!(client.get("other", LOKI, &[]).await.expect("an answer").text, "{}\n");
-    let (rulers, path) = (["ruler-0", "ruler-1"].map(|name| cluster.client(name)), format!("{MIMIR}/many"));
+    let rulers = ["ruler-0", "ruler-1"].map(|name| cluster.client(name));
+    let path = format!("{MIMIR}/many");
     for ruler in &rulers {
         wait_until("the ruler knows the ingester", async || call(ruler, "GET", MIMIR, "").await.status == 200).await;
     }
@@ -52,7 +56,9 @@ async fn groups_survive_the_round_trip_through_a_querier() {
 async fn invalid_requests_change_nothing() {
     let home = new_home("[limits.rules]\nmax_rules = 2\n[limits.notifications]\nmax_silences = 0");
     let process = home.start();
-    let (client, path, valid) = (process.client(), &*format!("{MIMIR}/n"), group("g", "up"));
+    let client = process.client();
+    let path = &*format!("{MIMIR}/n");
+    let valid = group("g", "up");
     call(&client, "POST", path, &valid).await.assert_status("valid", 202, &[]);
     let before = call(&client, "GET", MIMIR, "").await.text;
     let silence = |value, end| {
@@ -85,7 +91,8 @@ async fn invalid_requests_change_nothing() {
 
 #[tokio::test]
 async fn saved_documents_survive_a_crash_and_the_loss_of_the_disk() {
-    let (home, other) = (new_home(""), new_home(""));
+    let home = new_home("");
+    let other = new_home("");
     let process = home.start();
     let config = "alertmanager_config: '{route: {receiver: kept}, receivers: [{name: kept}]}'";
     let silence = r#"{"matchers": [{"name": "a", "value": "kept"}], "endsAt": "2999-01-01T00:00:00Z"}"#;

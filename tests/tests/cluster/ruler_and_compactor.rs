@@ -63,7 +63,8 @@ async fn the_ruler_records_a_rule() {
 async fn the_ruler_records_a_histogram() {
     let cluster = cluster_with_ruler();
     let _running = cluster.start_all().await;
-    let (push, read) = (cluster.distributor_client(), cluster.querier_client());
+    let push = cluster.distributor_client();
+    let read = cluster.querier_client();
     let native = |samples: &[(i64, f64)]| WriteSeries::new(&[("__name__", "native")], samples);
     let histogram = WriteHistogram { time: now_ms(), sum: 12.5, offset: 1, buckets: vec![2, 0, 4] };
     write_series(&push, WriteSeries { histograms: vec![histogram], ..native(&[]) }).await;
@@ -93,7 +94,8 @@ async fn recorded_times(read: &TestClient) -> Vec<f64> {
 async fn a_crash_of_the_ruler_leaves_only_a_gap() {
     let cluster = cluster_with_ruler();
     let mut running = cluster.start_all().await;
-    let (push, read) = (cluster.distributor_client(), cluster.querier_client());
+    let push = cluster.distributor_client();
+    let read = cluster.querier_client();
     write_base(&push).await;
     let more_than = async |count: usize| {
         wait_until("the rule is recorded", async || {
@@ -103,9 +105,11 @@ async fn a_crash_of_the_ruler_leaves_only_a_gap() {
         .await;
     };
     more_than(1).await;
-    let (mut downtime, mut kills) = (Duration::ZERO, 0);
+    let mut downtime = Duration::ZERO;
+    let mut kills = 0;
     for _ in 0..3 {
-        let (begun, before) = (Instant::now(), recorded_times(&read).await.len());
+        let begun = Instant::now();
+        let before = recorded_times(&read).await.len();
         running.remove("ruler-0").expect("it runs").kill();
         cluster.start(&mut running, "ruler-0");
         more_than(before + 1).await;
@@ -172,7 +176,8 @@ async fn the_compactor_deletes_orphans() {
     let at = cluster.member_index("compactor-0");
     cluster.write_settings(at, "", "[compactor]\ninterval = \"500ms\"\ngrace = \"1s\"\n");
     let mut running = cluster.start_all().await;
-    let (generator, mut ledger) = (PushGenerator::new("sweep"), RowLedger::default());
+    let generator = PushGenerator::new("sweep");
+    let mut ledger = RowLedger::default();
     ledger.send_many(&cluster.distributor_client(), &generator, 10).await;
     let folder = cluster.objects_folder().join("segments");
     wait_until("heads are flushed", async || folder.is_dir() && !has_no_files(&folder)).await;

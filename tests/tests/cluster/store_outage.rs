@@ -37,7 +37,9 @@ async fn wait_reported_back(client: &TestClient) {
 #[tokio::test]
 async fn flushes_to_s3_can_be_read() {
     let s3 = S3Server::start();
-    let (home, generator, mut ledger) = (new_home(&s3_settings(&s3)), PushGenerator::new("s3"), RowLedger::default());
+    let home = new_home(&s3_settings(&s3));
+    let generator = PushGenerator::new("s3");
+    let mut ledger = RowLedger::default();
     let process = home.start();
     let config = process.client().get_text("/config").await;
     assert!(config.contains("<hidden>") && !config.contains(SECRET_KEY), "{config}");
@@ -58,7 +60,9 @@ async fn flushes_to_s3_can_be_read() {
 #[tokio::test]
 async fn an_unreachable_s3_delays_only_flushes() {
     let s3 = S3Server::start();
-    let (home, generator, mut ledger) = (new_home(&s3_settings(&s3)), PushGenerator::new("away"), RowLedger::default());
+    let home = new_home(&s3_settings(&s3));
+    let generator = PushGenerator::new("away");
+    let mut ledger = RowLedger::default();
     let process = home.start();
     let client = process.client();
     ledger.send_many(&client, &generator, 6).await;
@@ -92,8 +96,9 @@ async fn flushes_are_repeated_after_errors() {
         [S3Fault::DoneThenInternal, S3Fault::DoneThenCut, S3Fault::DoneThenHang, S3Fault::SlowDown, S3Fault::Hang]
     {
         let s3 = S3Server::start();
-        let (home, generator, mut ledger) =
-            (new_home(&s3_settings(&s3)), PushGenerator::new("fault"), RowLedger::default());
+        let home = new_home(&s3_settings(&s3));
+        let generator = PushGenerator::new("fault");
+        let mut ledger = RowLedger::default();
         let process = home.start();
         let client = process.client();
         ledger.send_many(&client, &generator, 6).await;
@@ -109,8 +114,9 @@ async fn flushes_are_repeated_after_errors() {
 #[tokio::test]
 async fn queries_without_a_reachable_s3() {
     let s3 = S3Server::start();
-    let (home, generator, mut ledger) =
-        (new_home(&s3_settings(&s3)), PushGenerator::new("reads"), RowLedger::default());
+    let home = new_home(&s3_settings(&s3));
+    let generator = PushGenerator::new("reads");
+    let mut ledger = RowLedger::default();
     let process = home.start();
     ledger.send_many(&process.client(), &generator, 6).await;
     process.client().flush().await;
@@ -136,12 +142,14 @@ async fn queries_without_a_reachable_s3() {
 #[tokio::test]
 async fn an_unavailable_folder_delays_only_flushes() {
     let home = new_home("[ingester.flush]\nretry = \"500ms\"\n");
-    let (generator, mut ledger) = (PushGenerator::new("folder"), RowLedger::default());
+    let generator = PushGenerator::new("folder");
+    let mut ledger = RowLedger::default();
     let process = home.start();
     let client = process.client();
     ledger.send_many(&client, &generator, 6).await;
     client.flush().await;
-    let (objects, hidden) = (home.data().join("objects"), home.sibling_path("hidden"));
+    let objects = home.data().join("objects");
+    let hidden = home.sibling_path("hidden");
     std::fs::rename(&objects, &hidden).expect("renamed");
     std::fs::write(&objects, "not a folder").expect("written");
     ledger.send_many(&client, &generator, 6).await;

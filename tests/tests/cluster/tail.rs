@@ -52,7 +52,8 @@ async fn open_web_socket(url: &str, query: &str) -> TcpStream {
 
 /// Reads a WebSocket frame. Returns its opcode and payload.
 async fn read_frame(socket: &mut TcpStream) -> std::io::Result<(u8, Vec<u8>)> {
-    let (kind, length) = (socket.read_u8().await?, socket.read_u8().await?);
+    let kind = socket.read_u8().await?;
+    let length = socket.read_u8().await?;
     assert!(kind & 0xf0 == 0x80 && length < 128, "expected an unfragmented frame without a mask: {kind:x} {length:x}");
     let length = match length {
         126 => u64::from(socket.read_u16().await?),
@@ -84,7 +85,8 @@ fn lines_of(message: &Value) -> Vec<String> {
 #[tokio::test]
 async fn a_tail_returns_lines_as_they_are_pushed() {
     let process = new_home("[limits]\nmax_tails = 2\nmax_query_range = \"1d\"\n").start();
-    let (client, url) = (process.client(), process.url.clone());
+    let client = process.client();
+    let url = process.url.clone();
     assert!(push_line(&client, "level=info old").await && push_line(&client, "level=warn old").await);
     let mut socket = open_web_socket(&url, "{app=\"a\"} | logfmt | level=\"info\"").await;
     let first = read_message(&mut socket).await.expect("a message");

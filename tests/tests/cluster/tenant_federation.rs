@@ -41,7 +41,8 @@ async fn rows_of_several_tenants_have_a_tenant_label() {
     push_rows(&client, "bb", time, &[("job", "x"), ("__tenant_id__", "mine")]).await;
     push_rows(&client, "ccc", time, &[("job", "x"), ("secret", "s")]).await;
     let at = (time / 1000 + 30).to_string();
-    let (start, end) = (format!("{}000000", time - 60_000), format!("{}000000", time + 60_000));
+    let start = format!("{}000000", time - 60_000);
+    let end = format!("{}000000", time + 60_000);
     for when in ["in heads", "in segments"] {
         for (query, want) in [
             ("shared", &["a", "bb"][..]),

@@ -28,7 +28,8 @@ async fn push_rows(client: &TestClient, tenant: &str, time: i64) {
 }
 
 async fn check_own_rows(client: &TestClient, tenant: &str, time: i64, when: &str) {
-    let (start, end) = (format!("{}000000", time - 60_000), format!("{}000000", time + 60_000));
+    let start = format!("{}000000", time - 60_000);
+    let end = format!("{}000000", time + 60_000);
     let range = [("start", &*start), ("end", &*end)];
     let with = |more: (&'static str, &'static str)| [range[0], range[1], more];
     let lines = client.get_json(tenant, "/loki/api/v1/query_range", &with(("query", "{job=\"same\"}"))).await;

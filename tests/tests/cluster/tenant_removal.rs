@@ -66,6 +66,7 @@ async fn only_the_administrator_cancels_the_deletion() {
 async fn a_cluster_raises_its_feature_version() {
     let cluster = new_cluster(ClusterSpec::default());
     let _running = cluster.start_all().await;
-    wait_until("the version is raised", async || cluster.fetch_ring().await["feature_version"].as_u64() > Some(0)).await;
+    wait_until("the version is raised", async || cluster.fetch_ring().await["feature_version"].as_u64() > Some(0))
+        .await;
     assert_eq!(cluster.fetch_ring().await["outdated"], serde_json::json!([]));
 }

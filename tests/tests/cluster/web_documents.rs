@@ -35,7 +35,8 @@ async fn visit(client: &TestClient, link: &Value, path: &str) -> ClientResponse 
 #[tokio::test]
 async fn dashboards_last_until_their_tenant_is_deleted() {
     let home = new_home("[limits]\ndeletion = true\n[compactor]\ninterval = \"200ms\"\ndelete_delay = \"0s\"\n");
-    let (process, board) = (home.start(), r#"{"title": "Shop", "panels": []}"#);
+    let process = home.start();
+    let board = r#"{"title": "Shop", "panels": []}"#;
     let huge = json!({"title": "x", "text": "x".repeat(2 << 20)}).to_string();
     for (id, body, status) in [
         ("a", board, 204),
@@ -68,7 +69,8 @@ async fn a_link_runs_only_its_queries_until_it_is_revoked() {
     process.kill();
     home.write_test_settings(TOKEN_SETTINGS);
     let process = home.start();
-    let (visitor, admin) = (process.client(), process.client().with_token(&admin_token(home.data()).await));
+    let visitor = process.client();
+    let admin = process.client().with_token(&admin_token(home.data()).await);
     visit(&visitor, &of_open_mode, "dashboard").await.assert_status("a link that anyone could make", 404, &[]);
 
     let blind = visitor.with_token(&create_token(&admin, "team", &["manage"], None).await);

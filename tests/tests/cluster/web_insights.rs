@@ -135,7 +135,8 @@ async fn any_range_is_answered_or_refused() {
 async fn deleted_lines_before_the_range_leave_no_trace() {
     let home = new_home("[limits]\ndeletion = true\n");
     let process = home.start();
-    let (client, deleted_until) = (process.client(), now_ms() / 1000 - 8000);
+    let client = process.client();
+    let deleted_until = now_ms() / 1000 - 8000;
     for seconds_ago in [9000..9001, 1..2] {
         push_lines(&client, "team", "ERROR lost", seconds_ago).await;
     }

@@ -26,7 +26,8 @@ fn sum(rows: &[Value], column: &str) -> u64 {
 async fn usage_counts_each_row_once_across_a_crash() {
     let home = new_home(&format!("{TOKEN_SETTINGS}[compactor]\ninterval = \"200ms\"\n"));
     let process = home.start_with_failpoints("flush::after_catalog=panic");
-    let (token, mut ledger) = (admin_token(home.data()).await, RowLedger::default());
+    let token = admin_token(home.data()).await;
+    let mut ledger = RowLedger::default();
     let admin = process.client().with_token(&token);
     ledger.send_many(&admin, &PushGenerator::new("team"), 10).await;
     RowLedger::default().send_many(&admin, &PushGenerator::with_padding("large", 2000), 10).await;
@@ -56,10 +57,8 @@ async fn stored_bytes_are_those_of_the_object_store() {
     client.flush().await;
     let rows = read_rows(&client).await;
     let today = &rows[rows.len() - 2..];
-    let (reported, stored) = (
-        sum(today, "stored_log_bytes") + sum(today, "stored_metric_bytes"),
-        bytes_in(&home.data().join("objects/segments")),
-    );
+    let reported = sum(today, "stored_log_bytes") + sum(today, "stored_metric_bytes");
+    let stored = bytes_in(&home.data().join("objects/segments"));
     assert!(reported.abs_diff(stored) <= stored / 1000, "{reported} reported, {stored} stored");
     assert!(sum(&today[..1], "stored_log_bytes") > 5 * sum(&today[1..], "stored_log_bytes"), "{today:?}");
     for range in ["from=yesterday", "from=2026-02-30", "from=2020-01-01&to=2026-01-01", "from=2026-01-02&to=2026-01-01"]

@@ -23,7 +23,8 @@ impl NewCredential {
         lifetime: Option<Duration>,
         creator: &str,
     ) -> NewCredential {
-        let (secret, now) = (SecretToken::generate(), unix_seconds());
+        let secret = SecretToken::generate();
+        let now = unix_seconds();
         let record = CredentialRecord {
             kind,
             id: secret.id().to_owned(),

@@ -138,7 +138,8 @@ impl SignInStep {
     }
 
     async fn start_session(&self, session: NewCredential, next: &str) -> Result<Response, AccessError> {
-        let (secret, policy) = (session.issue(&self.gate).await?, self.gate.cookie_policy(&self.request));
+        let secret = session.issue(&self.gate).await?;
+        let policy = self.gate.cookie_policy(&self.request);
         let cookies = [
             policy.write(SESSION_COOKIE, secret.expose(), self.gate.settings.session_lifetime),
             policy.write(ATTEMPT_COOKIE, "", Duration::ZERO),

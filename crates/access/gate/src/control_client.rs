@@ -31,7 +31,8 @@ impl ControlGroupClient {
     }
 
     pub async fn commit(&self, command: &CredentialCommand) -> Result<(), AccessError> {
-        let (request, start) = (CommitRequest { command: command.encode().into(), forwarded: false }, Instant::now());
+        let request = CommitRequest { command: command.encode().into(), forwarded: false };
+        let start = Instant::now();
         while start.elapsed() < COMMIT_TIMEOUT {
             if let Some(committed) = await_reply(self.0.clone().commit(request.clone())).await {
                 let reply = serde_json::from_slice::<CredentialReply>(&committed.reply);

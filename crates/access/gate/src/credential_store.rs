@@ -69,7 +69,8 @@ impl CredentialStore {
 
     /// Returns a table with everything that any member committed before this call. Concurrent calls share a fetch.
     pub async fn current_table(&self) -> Result<Arc<CredentialTable>, AccessError> {
-        let (now, mut as_of) = (Instant::now(), self.0.current_as_of.subscribe());
+        let now = Instant::now();
+        let mut as_of = self.0.current_as_of.subscribe();
         self.0.fetch_wanted.notify_one();
         let fetched = timeout(REFRESH_TIMEOUT, as_of.wait_for(|time| *time > now)).await;
         fetched.map(|_| self.table()).map_err(|_| AccessError::ControlUnavailable)

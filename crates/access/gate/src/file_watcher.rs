@@ -43,7 +43,8 @@ impl AccessFileWatcher {
     /// drop their data.
     fn check_files(mut self) -> AccessFileWatcher {
         self.reload_settings();
-        let (read, before) = (ConfiguredAccess::read(&self.settings), self.store.table().configured.clone());
+        let read = ConfiguredAccess::read(&self.settings);
+        let before = self.store.table().configured.clone();
         if self.last_read.as_ref() == Some(&read) && read != *before {
             read.log_problems();
             audit_changes("token", &before.tokens, &read.tokens, |token| token.scope.to_string());
@@ -94,7 +95,8 @@ mod tests {
     #[test]
     fn tokens_follow_their_files() {
         let folder = tempfile::tempdir().expect("a folder");
-        let (settings, file) = (folder.path().join("ouro.yaml"), folder.path().join("token"));
+        let settings = folder.path().join("ouro.yaml");
+        let file = folder.path().join("token");
         let store = CredentialStore::new(
             &AccessSettings::default(),
             transport::link::select_per_request(|| None),

@@ -159,7 +159,8 @@ impl AccessGate {
                     return Box::pin(self.authorize_signed(request, policy, token)).await;
                 }
             };
-        let (known, now) = (self.find_credential(request, kind, &token).await?, unix_seconds());
+        let known = self.find_credential(request, kind, &token).await?;
+        let now = unix_seconds();
         let caller = self.known_caller(request, &known, user.as_deref());
         let checked = if known.has_expired(now) {
             Err(AccessError::Expired(caller.name().to_owned()))
@@ -177,7 +178,9 @@ impl AccessGate {
     }
 
     fn known_caller(&self, request: &Parts, known: &KnownCredential, user: Option<&str>) -> RequestCaller {
-        let (store, kind, hash) = (self.store.clone(), known.record.kind, known.record.hash);
+        let store = self.store.clone();
+        let kind = known.record.kind;
+        let hash = known.record.hash;
         let lookup = move || {
             let current = store.table().find(kind, &hash).filter(|known| !known.has_expired(unix_seconds()));
             current.map(|known| known.verified.clone())

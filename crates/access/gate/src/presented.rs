@@ -74,7 +74,8 @@ impl CookiePolicy {
 
     /// The header that sets a cookie. A lifetime of zero removes it.
     pub fn write(self, name: &str, value: &str, lifetime: Duration) -> (HeaderName, String) {
-        let (prefix, seconds) = (self.prefix(), lifetime.as_secs());
+        let prefix = self.prefix();
+        let seconds = lifetime.as_secs();
         let secure = if self.is_secure { "; Secure" } else { "" };
         (
             header::SET_COOKIE,
@@ -99,7 +100,8 @@ mod tests {
     fn the_first_credential_counts() {
         let token = SecretToken::generate();
         let text = token.expose();
-        let (bearer, cookie) = (format!("bearer  {text}"), format!("other=é; __Host-ouro_session={text}"));
+        let bearer = format!("bearer  {text}");
+        let cookie = format!("other=é; __Host-ouro_session={text}");
         let basic = format!("Basic {}", STANDARD.encode(format!("team:{text}\n")));
         check(&[("authorization", &bearer)], Ok(Token { token: token.clone(), user: None }));
         check(&[("authorization", &basic)], Ok(Token { token: token.clone(), user: Some("team".into()) }));

@@ -139,7 +139,8 @@ pub(crate) async fn fetch_json(request: RequestBuilder) -> Result<Value, OidcErr
     {
         body.extend_from_slice(&chunk);
     }
-    let (status, json) = (response.status(), serde_json::from_slice::<Value>(&body).unwrap_or_default());
+    let status = response.status();
+    let json = serde_json::from_slice::<Value>(&body).unwrap_or_default();
     match json["error"].as_str() {
         None if status.is_success() && json.is_object() => Ok(json),
         Some(code) if matches!(status.as_u16(), 400 | 401) => Err(OidcError::Refused(format!("{code:.100}"))),

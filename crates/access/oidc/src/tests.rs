@@ -140,7 +140,8 @@ async fn keys_follow_the_provider_and_outlast_its_outage() {
 
 #[tokio::test]
 async fn a_sign_in_accepts_only_its_own_answers() {
-    let (provider, attempt) = (TestProvider::start().await, SignInAttempt::generate());
+    let provider = TestProvider::start().await;
+    let attempt = SignInAttempt::generate();
     let client = OidcClient {
         issuer: &provider.issuer,
         id: "ouro",

@@ -74,7 +74,8 @@ impl NotificationConfig {
     /// Reads the operator's template files too. The caller must bound the size of the text with its aliases expanded.
     pub fn parse(text: &str, source: ConfigSource<'_>) -> Result<NotificationConfig, NotificationError> {
         let text = parse_yaml(text).or_else(|error| invalid(error.to_string()))?;
-        let (global, templates) = (text.global.unwrap_or_default(), load_templates(&text.templates, source)?);
+        let global = text.global.unwrap_or_default();
+        let templates = load_templates(&text.templates, source)?;
         let (mut budget, max_inherited) = match source {
             ConfigSource::Tenant { max_regex_size: limit @ Some(_), .. } => {
                 (document_budget(limit), MAX_INHERITED_SIZE)

@@ -193,7 +193,8 @@ impl DispatchState {
         let mut sending_bytes: usize = self.log.values().filter_map(|entry| entry.sending_bytes).sum();
         let mut due: Vec<_> = self.log.iter_mut().filter(|(_, entry)| entry.due_at <= now).collect();
         due.sort_by_key(|(_, entry)| (!entry.is_sending(), entry.failures > 0, entry.due_at));
-        let (mut planned, mut sends) = (Vec::new(), BTreeMap::<_, usize>::new());
+        let mut planned = Vec::new();
+        let mut sends = BTreeMap::<_, usize>::new();
         for (key, entry, group) in due.into_iter().filter_map(|(key, entry)| Some((*key, entry, groups.get(key)?))) {
             let sends = sends.entry((&group.route.receiver, group.integration)).or_default();
             if !entry.is_sending()
@@ -335,7 +336,8 @@ impl NotificationLogEntry {
     ) -> Option<[AlertsByFingerprint; 2]> {
         let route = group.route;
         let integration = &config.integrations(&route.receiver)[group.integration];
-        let (mut firing, mut resolved) = (BTreeMap::new(), BTreeMap::new());
+        let mut firing = BTreeMap::new();
+        let mut resolved = BTreeMap::new();
         for (fingerprint, alert) in &group.alerts {
             match (alert.posted.is_firing(now), muted.contains(fingerprint)) {
                 (true, false) => drop(firing.insert(*fingerprint, alert.clone())),

@@ -105,7 +105,9 @@ pub(crate) fn is_regex(op: MatchOp) -> bool {
 
 /// Splits at the commas outside of quotes.
 fn split_list(text: &str) -> impl Iterator<Item = &str> {
-    let (text, mut is_quoted, mut is_escaped) = (text.trim(), false, false);
+    let text = text.trim();
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     let is_separator = move |c| {
         is_quoted ^= c == '"' && !is_escaped;
         is_escaped = c == '\\' && !is_escaped;

@@ -49,7 +49,8 @@ pub(crate) fn call(name: &str, args: &[TemplateValue]) -> Option<Result<Template
 }
 
 fn compare(name: &str, args: &[TemplateValue]) -> Result<TemplateValue, ExpandError> {
-    let (first, second) = (&args[0], &args[1]);
+    let first = &args[0];
+    let second = &args[1];
     let order = || first.compare(second);
     Ok(TemplateValue::Bool(match name {
         "eq" => {
@@ -112,7 +113,8 @@ fn slice(args: &[TemplateValue]) -> Result<TemplateValue, ExpandError> {
         },
         Some(other) => Err(format!("cannot index slice/array with type {}", other.kind())),
     };
-    let (from, to) = (bound(1, 0)?, bound(2, length)?);
+    let from = bound(1, 0)?;
+    let to = bound(2, length)?;
     if from > to {
         return Err(format!("invalid slice index: {from} > {to}").into());
     }

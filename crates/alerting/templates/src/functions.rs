@@ -130,7 +130,8 @@ fn call_dialect_function(
             TemplateValue::Bool(regex(expansion, &string(&args[0])?, &subject)?.is_match(&subject))
         }
         "reReplaceAll" => {
-            let (replacement, subject) = (string(&args[1])?, string(&args[2])?);
+            let replacement = string(&args[1])?;
+            let subject = string(&args[2])?;
             let regex = regex(expansion, &string(&args[0])?, &subject)?;
             // Every match can grow to the length of the replacement, and every `$0` can repeat the subject.
             for _ in regex.match_ranges(&subject) {

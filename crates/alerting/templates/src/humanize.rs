@@ -87,9 +87,13 @@ fn duration(v: f64) -> String {
         let (v, prefix) = if v == 0.0 { (v, "") } else { scale_up(v) };
         return format!("{}{prefix}s", four_digits(v));
     }
-    let (sign, v) = (if v < 0.0 { "-" } else { "" }, v.abs());
+    let sign = if v < 0.0 { "-" } else { "" };
+    let v = v.abs();
     let whole = v as i64;
-    let (seconds, minutes, hours, days) = (whole % 60, whole / 60 % 60, whole / 3600 % 24, whole / 86_400);
+    let seconds = whole % 60;
+    let minutes = whole / 60 % 60;
+    let hours = whole / 3600 % 24;
+    let days = whole / 86_400;
     match (days, hours, minutes) {
         (0, 0, 0) => format!("{sign}{}s", four_digits(v)),
         (0, 0, _) => format!("{sign}{minutes}m {seconds}s"),

@@ -55,7 +55,8 @@ mod tests {
     fn label_sets_have_alertmanagers_methods_and_html_is_escaped() {
         let labels =
             [("a", "<1>"), ("alertname", "Down"), ("b", " 2 ")].map(|(name, value)| (name.into(), value.into()));
-        let (data, mut library) = (TemplateValue::labels(&labels.into()), TemplateLibrary::default());
+        let data = TemplateValue::labels(&labels.into());
+        let mut library = TemplateLibrary::default();
         library.add_file(r#"{{ define "bold" }}<b>{{ . }}</b>{{ end }}"#).expect("valid");
         for (text, is_html, want) in [
             (r#"{{ .SortedPairs.Values | join "," }}"#, false, "Down,<1>, 2 "),

@@ -20,7 +20,8 @@ struct FormatDirective {
 
 pub(crate) fn format(format: &str, args: &[TemplateValue]) -> Result<String, ExpandError> {
     let mut out = BoundedText::default();
-    let (mut args, mut rest) = (args.iter(), format);
+    let mut args = args.iter();
+    let mut rest = format;
     while let Some(at) = rest.find('%') {
         out.add(&rest[..at])?;
         rest = &rest[at + 1..];
@@ -194,7 +195,9 @@ mod tests {
 
     #[test]
     fn verbs_are_those_of_go() {
-        let (int, float, word) = (TemplateValue::Int(42), TemplateValue::Float(4.14159), TemplateValue::text("häuser"));
+        let int = TemplateValue::Int(42);
+        let float = TemplateValue::Float(4.14159);
+        let word = TemplateValue::text("häuser");
         for (pattern, arg, want) in [
             ("%d|%%", &int, "42|%"),
             ("%5d|", &int, "   42|"),

@@ -81,7 +81,8 @@ pub(crate) fn parse(text: &str, variables: &[&str], is_function: fn(&str) -> boo
 
 fn parse_tree(text: &str, variables: &[&str], is_function: fn(&str) -> bool) -> Result<SyntaxTree, SyntaxError> {
     let variables = variables.iter().map(|name| (*name).to_owned()).collect();
-    let (items, defined) = (lexer::tokenize(text)?, HashMap::new());
+    let items = lexer::tokenize(text)?;
+    let defined = HashMap::new();
     let mut parser = TemplateParser {
         items,
         at: 0,
@@ -307,7 +308,8 @@ impl TemplateParser {
 
     /// Parses the body of a template, which cannot use the variables around it.
     fn definition(&mut self, name: String) -> Result<(), SyntaxError> {
-        let (variables, loops) = (std::mem::take(&mut self.variables), std::mem::take(&mut self.loops));
+        let variables = std::mem::take(&mut self.variables);
+        let loops = std::mem::take(&mut self.loops);
         let (body, end) = self.block(false)?;
         (self.variables, self.loops) = (variables, loops);
         if end != BlockEnd::End {
@@ -389,7 +391,8 @@ impl TemplateParser {
     }
 
     fn operand(&mut self, context: &str) -> Result<CommandOperand, SyntaxError> {
-        let (token, mut fields) = (self.next(), Vec::new());
+        let token = self.next();
+        let mut fields = Vec::new();
         let position = self.position;
         let term = match token {
             TemplateToken::Dot => OperandTerm::Dot,

@@ -54,7 +54,9 @@ fn civil(ns: i64) -> DateTime {
 
 /// Formats a time by a layout such as `2006-01-02 15:04`.
 pub(crate) fn format(layout: &str, ns: i64) -> String {
-    let (time, mut out, mut rest) = (civil(ns), String::new(), layout);
+    let time = civil(ns);
+    let mut out = String::new();
+    let mut rest = layout;
     while let Some(letter) = rest.chars().next() {
         if let Some((text, length)) = fraction(rest, ns) {
             out += &text;
@@ -91,7 +93,8 @@ pub(crate) fn show(ns: i64) -> String {
 
 /// `time.Duration.String`: `1h30m0s`, `1.5ms`.
 pub(crate) fn show_duration(ns: i64) -> String {
-    let (sign, ns) = (if ns < 0 { "-" } else { "" }, ns.unsigned_abs());
+    let sign = if ns < 0 { "-" } else { "" };
+    let ns = ns.unsigned_abs();
     let decimal = |unit: u64| {
         let text = format!("{}.{:0width$}", ns / unit, ns % unit, width = unit.ilog10() as usize);
         if unit == 1 { ns.to_string() } else { text.trim_end_matches('0').trim_end_matches('.').to_owned() }
@@ -102,7 +105,8 @@ pub(crate) fn show_duration(ns: i64) -> String {
         1_000..1_000_000 => format!("{sign}{}µs", decimal(1_000)),
         1_000_000..1_000_000_000 => format!("{sign}{}ms", decimal(1_000_000)),
         _ => {
-            let (hours, minutes) = (ns / HOUR as u64, ns / MINUTE as u64 % 60);
+            let hours = ns / HOUR as u64;
+            let minutes = ns / MINUTE as u64 % 60;
             let seconds = format!("{}.{:09}", ns / SECOND as u64 % 60, ns % SECOND as u64);
             let seconds = seconds.trim_end_matches('0').trim_end_matches('.');
             match (hours, minutes) {

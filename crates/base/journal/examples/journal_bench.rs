@@ -78,7 +78,8 @@ fn main() {
     let rounds = (options.gb * 1e9) as u64 / options.round as u64;
     let keep = (options.keep * 1e9) as u64 / options.round as u64 * options.spread / options.groups;
 
-    let (start, before) = (Instant::now(), cpu_seconds());
+    let start = Instant::now();
+    let before = cpu_seconds();
     let mut slowest = 0.0_f64;
     for at in 0..rounds {
         let mut round = JournalRound::new();
@@ -96,7 +97,8 @@ fn main() {
             }
         }
     }
-    let (wall, used) = (start.elapsed().as_secs_f64(), cpu_seconds() - before);
+    let wall = start.elapsed().as_secs_f64();
+    let used = cpu_seconds() - before;
     let stats = journal.stats();
     let gb = stats.written as f64 / 1e9;
     println!(
@@ -123,7 +125,10 @@ fn main() {
     );
 
     let reads = 20_000;
-    let (start, before, mut bytes, mut state) = (Instant::now(), cpu_seconds(), 0, 88_172_645_463_325_252_u64);
+    let start = Instant::now();
+    let before = cpu_seconds();
+    let mut bytes = 0;
+    let mut state = 88_172_645_463_325_252_u64;
     for _ in 0..reads {
         state ^= state << 13;
         state ^= state >> 7;

@@ -103,7 +103,8 @@ fn decode_group(bytes: &mut Bytes) -> Option<RecordedGroup> {
         return None;
     }
     let mut terms = runs.chunks_exact(12).map(|run| (u32_at(run, 0), u64_at(run, 4)));
-    let (mut left, mut term) = (0, 0);
+    let mut left = 0;
+    let mut term = 0;
     let mut entries = Vec::with_capacity(count);
     for (at, place) in places.chunks_exact(8).enumerate() {
         if left == 0 {
@@ -181,7 +182,8 @@ pub(crate) fn read_index(segment: &JournalFile) -> Result<Option<Vec<RecordedGro
     if !valid {
         return Ok(None);
     }
-    let (offset, len) = (u64::from(u32_at(&trailer, 16)), u64::from(u32_at(&trailer, 20)));
+    let offset = u64::from(u32_at(&trailer, 16));
+    let len = u64::from(u32_at(&trailer, 20));
     if offset + len > end {
         return Ok(None);
     }

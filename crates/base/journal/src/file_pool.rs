@@ -46,9 +46,11 @@ struct FilePoolState {
 
 impl FilePool {
     pub(crate) fn new(disk: Arc<JournalDir>, settings: &JournalSettings) -> FilePool {
-        let (segment, max) = (settings.file_bytes(), settings.max_size.0);
+        let segment = settings.file_bytes();
+        let max = settings.max_size.0;
         let keep = (max / segment / MAX_SPARES_DIVISOR).clamp(1, MAX_SPARES);
-        let (live, state) = (AtomicU64::new(0), Mutex::new(FilePoolState::default()));
+        let live = AtomicU64::new(0);
+        let state = Mutex::new(FilePoolState::default());
         FilePool { disk, segment, reserve: settings.reserve.0, max, keep, live, state }
     }
 

@@ -204,7 +204,8 @@ mod tests {
 
     /// (index, term, segment) pushed one by one.
     fn check(pushed: &[(u64, u64, u32)], bounds: (u64, u64), terms: &[(u64, Option<u64>)], idle: &[u32]) {
-        let (mut log, mut holds) = (GroupIndex::default(), EntryCounts::default());
+        let mut log = GroupIndex::default();
+        let mut holds = EntryCounts::default();
         for (index, term, segment) in pushed {
             log.push(*index, place(*segment), *term, &mut holds);
         }
@@ -227,7 +228,8 @@ mod tests {
 
     #[test]
     fn compaction_keeps_the_end_and_the_terms() {
-        let (mut log, mut holds) = (GroupIndex::default(), EntryCounts::default());
+        let mut log = GroupIndex::default();
+        let mut holds = EntryCounts::default();
         for index in 1..=10 {
             log.push(index, place(index as u32 / 4 + 1), index / 3, &mut holds);
         }
@@ -245,7 +247,8 @@ mod tests {
 
     #[test]
     fn bounds_without_places_are_incomplete() {
-        let (mut log, mut holds) = (GroupIndex::default(), EntryCounts::default());
+        let mut log = GroupIndex::default();
+        let mut holds = EntryCounts::default();
         log.set_bounds(3, 9, &mut holds);
         assert!(!log.is_complete());
         log.push(6, place(2), 1, &mut holds);

@@ -67,7 +67,8 @@ impl JournalFile {
             return Err(JournalError::corrupt(number, 8, what));
         }
         let salt = FileSalt { number, mark: u64_at(&bytes, 16) };
-        let (capacity, small) = (u64_at(&bytes, 24), u32_at(&bytes, 32) & 1 == 1);
+        let capacity = u64_at(&bytes, 24);
+        let small = u32_at(&bytes, 32) & 1 == 1;
         if capacity > u64::from(u32::MAX) {
             return Err(JournalError::corrupt(number, 24, format!("its header has a capacity of {capacity} bytes")));
         }

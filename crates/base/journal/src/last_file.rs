@@ -121,7 +121,8 @@ struct TornTail {
 
 /// Searches for record headers after the end of the valid rounds.
 fn scan_tail(window: &mut ReadWindow<'_>, end: u32) -> Result<TornTail, JournalError> {
-    let (salt, capacity) = (window.segment.salt, window.segment.capacity);
+    let salt = window.segment.salt;
+    let capacity = window.segment.capacity;
     // A file that was cut ends with its last bytes.
     let held = window.segment.len()?;
     let mut tail = TornTail { proof: None, attempt: 0, end: if held < capacity { held } else { 0 } };

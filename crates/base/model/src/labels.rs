@@ -306,7 +306,8 @@ pub struct LabelsBuilder(Vec<(String, String)>);
 impl LabelsBuilder {
     /// Sets a label; an empty value removes it.
     pub fn set(&mut self, name: impl Into<String>, value: impl Into<String>) -> &mut LabelsBuilder {
-        let (name, value) = (name.into(), value.into());
+        let name = name.into();
+        let value = value.into();
         let at = self.0.binary_search_by(|(n, _)| n.as_str().cmp(&name));
         match (at, value.is_empty()) {
             (Ok(at), true) => drop(self.0.remove(at)),

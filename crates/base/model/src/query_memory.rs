@@ -93,7 +93,8 @@ impl QueryMemory {
     /// # Errors
     /// If the pool has no room for them.
     pub fn charge(&self, bytes: u64) -> Result<(), MemoryError> {
-        let (pool, limit) = (&self.pool, self.pool.limit());
+        let pool = &self.pool;
+        let limit = self.pool.limit();
         let is_small = self.held().saturating_add(bytes) <= SMALL_QUERY_BYTES;
         let fits = |held: u64| held.checked_add(bytes).filter(|held| is_small || *held <= limit.0);
         match pool.held.fetch_update(Relaxed, Relaxed, fits) {
@@ -145,7 +146,8 @@ mod tests {
     #[test]
     fn queries_share_the_pool_and_return_memory() {
         let pool = MemoryPool::new(ByteSize::mib(100), ByteSize::mib(200));
-        let (large, small) = (pool.new_query(), pool.new_query());
+        let large = pool.new_query();
+        let small = pool.new_query();
         large.charge(80 << 20).expect("there is room");
         let busy = small.charge(30 << 20).expect_err("too much with the other one");
         assert_eq!(busy.reason(), Reason::Unavailable);

@@ -92,7 +92,8 @@ impl Extend<i64> for SharedTimes {
 
 impl<T: AsRef<[i64]> + ?Sized> PartialEq<T> for SharedTimes {
     fn eq(&self, other: &T) -> bool {
-        let (own, other): (&[i64], &[i64]) = (self, other.as_ref());
+        let own: &[i64] = self;
+        let other: &[i64] = other.as_ref();
         std::ptr::eq(own, other) || own == other
     }
 }
@@ -135,7 +136,8 @@ mod tests {
     #[test]
     fn shared_times_are_copied_only_to_be_changed() {
         let all: Arc<[i64]> = [1, 2, 3, 4].into();
-        let (mut a, b) = (SharedTimes::shared(&all, 1..3), SharedTimes::shared(&all, 1..3));
+        let mut a = SharedTimes::shared(&all, 1..3);
+        let b = SharedTimes::shared(&all, 1..3);
         assert!(a.ptr_eq(&b) && a == b && a == [2, 3]);
         a.push(9);
         assert_eq!((&a[..], &b[..], &all[..]), (&[2, 3, 9][..], &[2, 3][..], &[1, 2, 3, 4][..]));
@@ -144,11 +146,13 @@ mod tests {
 
     #[test]
     fn equal_joins_share_their_result() {
-        let (first, second): (Arc<[i64]>, Arc<[i64]>) = ([1, 2].into(), [5, 6].into());
+        let first: Arc<[i64]> = [1, 2].into();
+        let second: Arc<[i64]> = [5, 6].into();
         let mut joined = TimesJoiner::default();
         let mut join =
             |a: Range<usize>, b| joined.join(SharedTimes::shared(&first, a), SharedTimes::shared(&second, b));
-        let (one, two) = (join(0..2, 0..1), join(0..2, 0..1));
+        let one = join(0..2, 0..1);
+        let two = join(0..2, 0..1);
         assert!(one.ptr_eq(&two) && one == [1, 2, 5]);
         assert_eq!(join(1..2, 0..1), [2, 5]);
         assert_eq!(join(1..2, 0..2), [2, 5, 6]);

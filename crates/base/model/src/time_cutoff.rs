@@ -55,7 +55,9 @@ mod tests {
 
     #[test]
     fn the_cutoff_never_loosens() {
-        let (newest, oldest, range) = (TimeCutoff::new(true), TimeCutoff::new(false), TimeRange::new(10, 20));
+        let newest = TimeCutoff::new(true);
+        let oldest = TimeCutoff::new(false);
+        let range = TimeRange::new(10, 20);
         assert_eq!([newest.clip(range), oldest.clip(range)], [range; 2]);
         [14, 12].into_iter().for_each(|time| newest.tighten(time));
         [16, 18].into_iter().for_each(|time| oldest.tighten(time));

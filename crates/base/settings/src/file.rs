@@ -25,7 +25,8 @@ pub fn read_file(path: &Path, defaults: &Dict) -> Result<Dict, SettingsError> {
 fn describe_toml_error(error: &toml::de::Error, text: &str) -> String {
     let Some(span) = error.span() else { return error.message().to_owned() };
     let before = text.get(..span.start).unwrap_or_default();
-    let (line, column) = (before.split('\n').count(), before.chars().rev().take_while(|c| *c != '\n').count() + 1);
+    let line = before.split('\n').count();
+    let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
     let key = text.get(span).filter(|_| error.message() == "duplicate key").map(|key| format!(" `{key}`"));
     format!("TOML parse error at line {line}, column {column}: {}{}", error.message(), key.unwrap_or_default())
 }

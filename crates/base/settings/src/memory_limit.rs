@@ -106,7 +106,8 @@ fn available_memory(root: &Path) -> ByteSize {
     let groups = read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();
     let limits = groups.lines().filter_map(|line| {
         let mut parts = line.splitn(3, ':').skip(1);
-        let (controllers, path) = (parts.next()?, parts.next()?);
+        let controllers = parts.next()?;
+        let path = parts.next()?;
         let mounts = root.join("sys/fs/cgroup");
         match controllers {
             // cgroup v2, alone or beside v1.

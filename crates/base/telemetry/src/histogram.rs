@@ -41,7 +41,8 @@ mod tests {
 
     #[test]
     fn buckets_are_cumulative_and_include_their_bound() {
-        let (mut histogram, mut out) = (DurationHistogram::default(), Exposition::default());
+        let mut histogram = DurationHistogram::default();
+        let mut out = Exposition::default();
         for millis in [0, 1000, 1500, 500_000] {
             histogram.observe(Duration::from_millis(millis));
         }

@@ -31,7 +31,8 @@ pub struct CapturedSpan {
 
 impl CapturedSpan {
     pub(crate) fn start(parent: TraceContext, name: String) -> CapturedSpan {
-        let (id, start) = (rand::random_range(1..=u64::MAX), SystemTime::now());
+        let id = rand::random_range(1..=u64::MAX);
+        let start = SystemTime::now();
         let (duration, texts, numbers) = Default::default();
         CapturedSpan { parent, id, name, is_server: false, start, duration, texts, numbers }
     }

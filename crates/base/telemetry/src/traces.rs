@@ -63,7 +63,10 @@ impl TraceContext {
             let field = fields.next().filter(|field| field.len() == digits && !field.starts_with('+'))?;
             u128::from_str_radix(field, 16).ok()
         };
-        let (version, trace_id, span_id, flags) = (read_hex(2)?, read_hex(32)?, read_hex(16)? as u64, read_hex(2)?);
+        let version = read_hex(2)?;
+        let trace_id = read_hex(32)?;
+        let span_id = read_hex(16)? as u64;
+        let flags = read_hex(2)?;
         let is_valid = version != 0xff && trace_id != 0 && span_id != 0 && (version > 0 || fields.next().is_none());
         is_valid.then_some(TraceContext { trace_id, span_id, is_sampled: flags & 1 == 1 })
     }

@@ -136,7 +136,8 @@ fn push_differences(prefix: &str, before: &Map<String, Value>, now: &Map<String,
     let names: BTreeSet<&String> = before.keys().chain(now.keys()).collect();
     for name in names {
         let text = |map: &Map<String, Value>| map.get(name).map_or("nothing".to_owned(), Value::to_string);
-        let (old, new) = (text(before), text(now));
+        let old = text(before);
+        let new = text(now);
         if old != new {
             lines.push(format!("{prefix}.{name}: {new} instead of {old}"));
         }

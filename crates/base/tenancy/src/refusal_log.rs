@@ -62,7 +62,8 @@ impl RefusalLog {
         let entries = tenants.get(admitted.tenant()).into_iter().flatten().map(|(reason, history)| {
             let recent = history.hours.range(first_hour(now)..);
             let (pushes, rows) = recent.fold((0, 0), |sum, (_, counts)| (sum.0 + counts.0, sum.1 + counts.1));
-            let (tenant, example) = (admitted.tenant().clone(), history.example.clone());
+            let tenant = admitted.tenant().clone();
+            let example = history.example.clone();
             RefusalEntry { tenant, reason: (*reason).to_owned(), pushes, rows, last_seen: history.last_seen, example }
         });
         entries.filter(|entry| entry.pushes > 0).collect()

@@ -168,8 +168,8 @@ mod tests {
     use super::*;
 
     fn change(store: &mut AlertingStore, tenant: &str, planned_on: u64, text: Option<&str>) -> bool {
-        let (tenant, changes) =
-            (TenantId::new(tenant).expect("a name"), vec![(DocumentKey::NotificationConfig, text.map(Arc::from))]);
+        let tenant = TenantId::new(tenant).expect("a name");
+        let changes = vec![(DocumentKey::NotificationConfig, text.map(Arc::from))];
         store.apply(&AlertingCommand::Change { tenant, planned_on, changes, now: 100 }.encode())
     }
 
@@ -198,7 +198,8 @@ mod tests {
             Vec::from_iter((0..5).map(|n| (DocumentKey::Silence { id: n.to_string() }, "x".repeat(1000).into())));
         let documents = Arc::new(TenantDocuments { version: 500, texts });
         let tenants = ["a", "b"].map(|name| (TenantId::new(name).expect("a name"), documents.clone()));
-        let (lost, mut rebuilt) = (AlertingStore { version: 500, tenants: tenants.into() }, AlertingStore::default());
+        let lost = AlertingStore { version: 500, tenants: tenants.into() };
+        let mut rebuilt = AlertingStore::default();
         while let Some(command) = rebuilt.next_restore_command(&lost, 2000, 100) {
             assert!(command.encode().len() < 2500 && rebuilt.apply(&command.encode()));
         }
@@ -208,7 +209,8 @@ mod tests {
 
     #[test]
     fn a_restored_store_replaces_the_copies_of_its_readers() {
-        let (mut lost, mut rebuilt) = (AlertingStore::default(), AlertingStore::default());
+        let mut lost = AlertingStore::default();
+        let mut rebuilt = AlertingStore::default();
         change(&mut lost, "a", 0, Some("copied"));
         let restore = AlertingCommand::Restore { copy: lost.clone(), now: 200 }.encode();
         change(&mut lost, "a", 100, Some("not copied"));

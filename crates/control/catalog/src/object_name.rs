@@ -39,12 +39,15 @@ impl ObjectName {
                 let (signal, index) = shard.rsplit_once('-')?;
                 let shard = ShardId::new(parse_signal(signal)?, index.parse().ok()?);
                 let mut numbers = file.strip_suffix(".seg")?.splitn(3, '-').map(hex);
-                let (after, through, term) = (numbers.next()??, numbers.next()??, numbers.next()??);
+                let after = numbers.next()??;
+                let through = numbers.next()??;
+                let term = numbers.next()??;
                 Some(ObjectName::Segment { shard, after, through, term })
             }
             ["blocks", tenant, signal, file] => {
                 let (epoch, serial) = file.strip_suffix(".blk")?.split_once('-')?;
-                let (epoch, serial) = (hex(epoch)?, u32::from_str_radix(serial, 16).ok()?);
+                let epoch = hex(epoch)?;
+                let serial = u32::from_str_radix(serial, 16).ok()?;
                 Some(ObjectName::Block { tenant: tenant.to_owned(), signal: parse_signal(signal)?, epoch, serial })
             }
             _ => None,

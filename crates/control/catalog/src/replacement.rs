@@ -94,12 +94,14 @@ pub(crate) fn check_replacement(catalog: &Catalog, removed: &[String], added: &[
         return Err("a name is listed twice".into());
     }
     let Some((oldest, newest)) = inputs.places() else { return Err("nothing is replaced".into()) };
-    let (signals, tenants) = (inputs.signals(), inputs.tenants());
+    let signals = inputs.signals();
+    let tenants = inputs.tenants();
     if signals.len() != 1 {
         return Err("logs and metrics cannot be merged".into());
     }
     check_order(catalog, &inputs, &tenants, oldest, newest)?;
-    let (level, flushed) = (inputs.level(), inputs.flushed());
+    let level = inputs.level();
+    let flushed = inputs.flushed();
     let mut names = HashSet::new();
     for block in added {
         let name = &block.name;

@@ -1,7 +1,5 @@
 //! The catalog's state machine.
 
-use control_state::{ControlPart, FeatureVersion};
-use model::TenantId;
 use crate::command::{CatalogCommand, CatalogReply};
 use crate::compaction_lease::{CompactionLease, MergeLeases};
 use crate::entry::{BlockEntry, SegmentEntry, ShardEntry};
@@ -9,8 +7,10 @@ use crate::installation_id::InstallationId;
 use crate::merge_records::{MergeRecord, MergeRecords};
 use crate::replacement;
 use crate::usage::RecentIntake;
+use control_state::{ControlPart, FeatureVersion};
 use deletes::DeleteRequests;
 use model::ShardId;
+use model::TenantId;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, sync::Arc};
 

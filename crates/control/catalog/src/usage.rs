@@ -128,11 +128,13 @@ mod tests {
 
     /// Adds a segment of two tenants twice, as a leader does that gets no reply.
     fn add(catalog: &mut Catalog, (signal, index): (Signal, u32), day: i64, size: PartSize) {
-        let (shard, name) = (ShardId { signal, index }, catalog.version().to_string());
+        let shard = ShardId { signal, index };
+        let name = catalog.version().to_string();
         let tenants = [(TenantId::anonymous(), 1), (TenantId::ouro(), 3)]
             .map(|(tenant, rows)| TenantEntry { tenant, rows, min: 0, max: 0, size })
             .into();
-        let (after, created) = (catalog.shard(shard).through, day * DAY_MS);
+        let after = catalog.shard(shard).through;
+        let created = day * DAY_MS;
         let segment = SegmentEntry {
             name,
             shard,
@@ -153,7 +155,8 @@ mod tests {
 
     #[test]
     fn rows_are_counted_once_on_their_day() {
-        let (mut catalog, mut report) = (Catalog::default(), DayUsage::new());
+        let mut catalog = Catalog::default();
+        let mut report = DayUsage::new();
         [SIZE, PartSize::default()].into_iter().for_each(|size| add(&mut catalog, (Signal::Logs, 0), 7, size));
         [0, 0, 1].into_iter().for_each(|shard| add(&mut catalog, (Signal::Metrics, shard), 7, SIZE));
         let mut restored = Catalog::default();

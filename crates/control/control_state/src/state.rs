@@ -119,7 +119,8 @@ impl ControlState {
         let fields: BTreeMap<&str, &RawValue> = serde_json::from_slice(snapshot)?;
         let version = fields.get(VERSION_KEY).map(|json| serde_json::from_str(json.get())).transpose()?;
         let version = check_supported(version.unwrap_or(FeatureVersion::INITIAL))?;
-        let decode = |slot: &PartSlot| Ok(PartSlot { part: slot.part.decode(fields.get(slot.name).copied())?, ..*slot });
+        let decode =
+            |slot: &PartSlot| Ok(PartSlot { part: slot.part.decode(fields.get(slot.name).copied())?, ..*slot });
         Ok(ControlState { version, parts: self.parts.iter().map(decode).collect::<Result<_, ControlStateError>>()? })
     }
 }

@@ -1,9 +1,9 @@
 //! The state machine. Commands carry their time in Unix seconds, and can be repeated if their reply was lost.
 
-use control_state::{ControlPart, FeatureVersion};
 use crate::record::{CredentialKind, CredentialRecord, GroupMapping};
 use crate::scope::AccessScope;
 use crate::secret::SecretHash;
+use control_state::{ControlPart, FeatureVersion};
 use model::TenantId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

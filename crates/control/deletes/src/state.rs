@@ -90,7 +90,11 @@ impl DeleteRequests {
         let reply = match command {
             DeleteCommand::Ask { tenant, signal, query, start, end, created } => {
                 let progress = DeleteProgress::Received;
-                self.add_request(tenant, DeleteRequest { version, signal, query, start, end, created, progress }, limits)
+                self.add_request(
+                    tenant,
+                    DeleteRequest { version, signal, query, start, end, created, progress },
+                    limits,
+                )
             }
             DeleteCommand::Cancel { tenant, signal, request, force } => self.cancel(&tenant, signal, request, force),
             DeleteCommand::Finish { done } => {

@@ -1,7 +1,7 @@
 //! The state machine: the elected replicas, and the changes since a version.
 
-use control_state::{ControlPart, FeatureVersion};
 use crate::command::{ElectionCommand, ElectionReply};
+use control_state::{ControlPart, FeatureVersion};
 use model::TenantId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

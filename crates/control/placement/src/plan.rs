@@ -88,7 +88,8 @@ pub fn plan_steps(
     if let Some(control) = found.get(&GroupId::CONTROL) {
         steps.extend(next_control_step(control, ingesters, rules));
     }
-    let (mut under_way, mut fresh) = (0, Vec::new());
+    let mut under_way = 0;
+    let mut fresh = Vec::new();
     for (group, voters) in select_target_nodes(ingesters, &groups, rules.replicas) {
         let Some(now) = found.get(&group) else { continue };
         let nodes = table.group(group).map(|placed| placed.nodes.as_slice());
@@ -157,7 +158,8 @@ fn next_group_step(
     rules: &PlacementRules,
 ) -> Option<PlacementStep> {
     let GroupReplicas { leader, voters, learners, .. } = found;
-    let (leader, alive) = (*leader, |node: u64| ingesters.iter().any(|i| i.id == node && i.alive));
+    let leader = *leader;
+    let alive = |node: u64| ingesters.iter().any(|i| i.id == node && i.alive);
     let is_member = |node: &u64| voters.contains(node) || learners.contains(node);
     let is_wanted = |node: &u64| target.voters.contains(node) || target.learners.contains(node);
     // A desired member that is alive but not in the group yet.

@@ -1,7 +1,7 @@
 //! The state machine: rule slots, their holders, and the holders' notes.
 
-use control_state::{ControlPart, FeatureVersion};
 use crate::command::{LeaseCommand, LeaseReply};
+use control_state::{ControlPart, FeatureVersion};
 use model::TenantId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -142,7 +142,8 @@ impl RuleLeases {
         for (tenant, name, text) in &notes {
             let before = self.notes.get(tenant).and_then(|notes| notes.get(name));
             let size = |text: &Arc<str>| (name.len() + text.len()) as i64;
-            let (before, after) = (before.map_or(0, |note| size(&note.text)), text.as_ref().map_or(0, size));
+            let before = before.map_or(0, |note| size(&note.text));
+            let after = text.as_ref().map_or(0, size);
             *grown.entry(tenant).or_default() += after - before;
         }
         for (tenant, grown) in grown {

@@ -103,7 +103,8 @@ pub(crate) fn put_update(buf: &mut impl BufMut, update: &MemberUpdate) {
 pub(crate) fn decode_header(bytes: &mut &[u8]) -> Option<Header<MemberIdentity>> {
     let [kind, probe_number] = take_bytes(bytes)?;
     let src_incarnation: Incarnation = u16::from_be_bytes(take_bytes(bytes)?);
-    let (src, dst) = (decode_identity(bytes)?, decode_identity(bytes)?);
+    let src = decode_identity(bytes)?;
+    let dst = decode_identity(bytes)?;
     let mut third = || decode_identity(bytes);
     let message = match kind {
         1 => Message::Ping(probe_number),

@@ -86,7 +86,8 @@ impl Gossip {
         me.check()?;
         let gossip = settings.gossip.clone();
         let config = foca_config(&gossip, 1);
-        let (rng, draining) = (SmallRng::seed_from_u64(seed), me.draining);
+        let rng = SmallRng::seed_from_u64(seed);
+        let draining = me.draining;
         Ok(Gossip {
             foca: Foca::new(MemberIdentity::new(me), config, SmallRng::seed_from_u64(!seed), GossipCodec),
             frame: PacketFrame::new(&settings.name),
@@ -171,7 +172,8 @@ impl Gossip {
         self.draining = draining;
         if self.own_status == OwnStatus::Member && self.me().draining != draining {
             let renewed = self.identity().renewed(0, draining);
-            let (old, new) = (self.identity().member().clone(), renewed.member().clone());
+            let old = self.identity().member().clone();
+            let new = renewed.member().clone();
             out.changes.push(MembershipChange::Replaced { old, new });
             self.become_identity(now, renewed, out);
         }
@@ -197,7 +199,8 @@ impl Gossip {
             OwnStatus::Member => live.push(self.identity().clone()),
             OwnStatus::Shadowed(rival) => {
                 live.push(rival.clone());
-                let (kept, hidden) = (rival.member().clone(), self.identity().member().clone());
+                let kept = rival.member().clone();
+                let hidden = self.identity().member().clone();
                 conflict = Some(MemberConflict { kept, hidden });
             }
             OwnStatus::Left => {}
@@ -224,8 +227,11 @@ impl Gossip {
         out: &mut GossipOutput,
         work: impl FnOnce(&mut Foca, &mut FocaRuntime<'_>) -> Result<(), foca::Error>,
     ) {
-        let (before, me) = (self.foca.num_members(), self.identity().name());
-        let (frame, timers, down) = (self.frame, &mut self.timers, &mut self.down);
+        let before = self.foca.num_members();
+        let me = self.identity().name();
+        let frame = self.frame;
+        let timers = &mut self.timers;
+        let down = &mut self.down;
         if let Err(error) = work(&mut self.foca, &mut FocaRuntime { now, frame, me, timers, down, out }) {
             tracing::debug!(%error, "gossip");
         }

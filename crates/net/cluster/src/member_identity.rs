@@ -52,7 +52,8 @@ impl MemberIdentity {
     }
 
     fn from_parts(member: ClusterMember, bytes: Box<[u8]>) -> MemberIdentity {
-        let (name, digest) = (NameHash(xxh3_64(member.name.as_bytes())), xxh3_64(&bytes));
+        let name = NameHash(xxh3_64(member.name.as_bytes()));
+        let digest = xxh3_64(&bytes);
         MemberIdentity { name, inner: Arc::new(MemberIdentityData { member: Arc::new(member), bytes, digest }) }
     }
 
@@ -209,7 +210,8 @@ mod tests {
             );
         }
         let address = format!("{}:4100", "h".repeat(ADDRESS_LIMIT - 5));
-        let (zone, version) = ("z".repeat(ZONE_LIMIT), "v".repeat(VERSION_LIMIT));
+        let zone = "z".repeat(ZONE_LIMIT);
+        let version = "v".repeat(VERSION_LIMIT);
         let longest =
             MemberIdentity::new(ClusterMember { address, zone, version, ..member(&"n".repeat(NAME_LIMIT), 1) });
         assert_eq!(longest.bytes().len(), 274);
@@ -240,7 +242,8 @@ mod tests {
 
     #[test]
     fn the_higher_incarnation_wins() {
-        let (old, new) = (MemberIdentity::new(member("a", 1)), MemberIdentity::new(member("a", 2)));
+        let old = MemberIdentity::new(member("a", 1));
+        let new = MemberIdentity::new(member("a", 2));
         assert!(new.wins_over(&old) && !old.wins_over(&new) && !old.wins_over(&old.clone()));
         let renewed = old.renewed(5, false);
         assert_eq!((renewed.incarnation(), renewed.member().draining), (6, false));

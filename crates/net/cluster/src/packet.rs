@@ -136,7 +136,10 @@ impl PacketFrame {
     /// Decodes a packet. The result is never larger than the packet.
     pub(crate) fn decode_packet(self, packet: &[u8]) -> Result<GossipPacket<'_>, PacketRejection> {
         let Some((header, body)) = packet.split_first_chunk::<HEADER>() else { return Err(PacketRejection::Malformed) };
-        let (magic, version, cluster, kind) = (&header[..2], header[2], &header[3..11], header[11]);
+        let magic = &header[..2];
+        let version = header[2];
+        let cluster = &header[3..11];
+        let kind = header[11];
         if magic != MAGIC || packet.len() > PACKET_LIMIT {
             return Err(PacketRejection::Malformed);
         }

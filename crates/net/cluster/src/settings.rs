@@ -134,7 +134,8 @@ impl GossipSettings {
             ("cluster.gossip.announce", self.announce, 100, 600_000),
         ];
         for (key, value, least, most) in bounds {
-            let (least, most) = (Duration::from_millis(least), Duration::from_millis(most));
+            let least = Duration::from_millis(least);
+            let most = Duration::from_millis(most);
             if !(least..=most).contains(&value) {
                 return Err(MembershipError::Settings {
                     key,

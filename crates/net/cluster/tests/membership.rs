@@ -110,7 +110,10 @@ async fn a_name_conflict_is_noticed_by_the_loser() {
     let yields = |of: usize| {
         let (id, address) = me(of as u64 + 1);
         let rival = me(2 - of as u64).1;
-        let (twin, name, zone, version) = (&twins[of], "m".to_owned(), "a".to_owned(), "0.1.0".to_owned());
+        let twin = &twins[of];
+        let name = "m".to_owned();
+        let zone = "a".to_owned();
+        let version = "0.1.0".to_owned();
         let member =
             ClusterMember { id, name, role: Role::Ingester, zone, address, version, incarnation: 0, draining: false };
         let told = move |m: &Arc<MemberList>| m.rival_of(&member).is_some_and(|held| held.address == rival);

@@ -67,7 +67,8 @@ async fn run_load(groups: &[RaftGroup], load: &BenchLoad) -> Vec<Duration> {
     let each = count / load.concurrency;
     let tasks: Vec<_> = (0..load.concurrency)
         .map(|n| {
-            let (group, data) = (groups[n % groups.len()].clone(), data.clone());
+            let group = groups[n % groups.len()].clone();
+            let data = data.clone();
             tokio::spawn(async move {
                 let mut times = Vec::with_capacity(each);
                 for _ in 0..each {
@@ -89,10 +90,11 @@ async fn run_load(groups: &[RaftGroup], load: &BenchLoad) -> Vec<Duration> {
 
 async fn measure(name: &str, hosts: &[RaftHost], groups: &[RaftGroup], load: &BenchLoad) {
     let before: Vec<_> = hosts.iter().map(RaftHost::stats).collect();
-    let (begun, cpu_before) = (Instant::now(), cpu_seconds());
+    let begun = Instant::now();
+    let cpu_before = cpu_seconds();
     let times = run_load(groups, load).await;
-    let (wall, used) =
-        (begun.elapsed().as_secs_f64(), (cpu_seconds().0 - cpu_before.0, cpu_seconds().1 - cpu_before.1));
+    let wall = begun.elapsed().as_secs_f64();
+    let used = (cpu_seconds().0 - cpu_before.0, cpu_seconds().1 - cpu_before.1);
     let gb = (times.len() * load.entry_bytes) as f64 / 1e9;
     let syncs: u64 = hosts.iter().zip(&before).map(|(host, before)| host.stats().syncs - before.syncs).sum();
     println!(
@@ -121,7 +123,8 @@ fn open_groups(host: &RaftHost, voters: &[NodeId]) -> Vec<RaftGroup> {
 }
 
 fn loads() -> Vec<BenchLoad> {
-    let (kib, mb) = (1 << 10, 1_000_000);
+    let kib = 1 << 10;
+    let mb = 1_000_000;
     vec![
         BenchLoad { entry_bytes: 256 * kib, total_bytes: 1000 * mb, concurrency: 256 },
         BenchLoad { entry_bytes: 64 * kib, total_bytes: 500 * mb, concurrency: 256 },
@@ -140,7 +143,8 @@ async fn bench_one_node(dir: &Path) {
         measure("1 node", std::slice::from_ref(&host), &groups, &load).await;
     }
     host.shutdown().await;
-    let (begun, cpu_before) = (Instant::now(), cpu_seconds());
+    let begun = Instant::now();
+    let cpu_before = cpu_seconds();
     let host = RaftHost::open(dir, NodeId(1), settings(), Arc::new(NoPeers)).expect("opens");
     let opened = begun.elapsed();
     let groups = open_groups(&host, &[NodeId(1)]);
@@ -162,7 +166,8 @@ fn resident_bytes() -> u64 {
 async fn bench_three_nodes(dir: &Path) {
     let nodes = [NodeId(1), NodeId(2), NodeId(3)];
     let net = Arc::new(BenchNetwork::default());
-    let (mut hosts, mut groups) = (Vec::new(), Vec::new());
+    let mut hosts = Vec::new();
+    let mut groups = Vec::new();
     for node in nodes {
         let link = Arc::new(BenchTransport(node, net.clone()));
         let host = RaftHost::open(&dir.join(node.to_string()), node, settings(), link).expect("opens");

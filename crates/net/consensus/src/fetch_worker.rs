@@ -78,7 +78,8 @@ impl FetchWorker {
 
 fn read_entries(shared: &HostShared, wanted: FetchRequest) -> FetchedEntries {
     let FetchRequest { group, low, high } = wanted;
-    let (mut entries, mut size) = (Vec::new(), 0);
+    let mut entries = Vec::new();
+    let mut size = 0;
     for index in low..high {
         match shared.reader.read(group, index) {
             Ok(record) => {

@@ -100,7 +100,8 @@ impl RaftGroup {
     }
 
     fn charge_proposal(&self, bytes: u64, urgent: bool) -> Result<ByteCharge, ConsensusError> {
-        let (settings, slot) = (&self.shared.settings, &self.slot);
+        let settings = &self.shared.settings;
+        let slot = &self.slot;
         self.check_size(bytes)?;
         if urgent {
             return Ok(ByteCharge::new(&slot.uncommitted, bytes + ENTRY_OVERHEAD_BYTES));
@@ -157,7 +158,8 @@ impl RaftGroup {
     pub async fn truncate_log(&self, through: u64, snapshot: Bytes) -> Result<(), ConsensusError> {
         self.check_open()?;
         let slot = &self.slot;
-        let (applied, first) = (self.applied(), slot.first.load(Relaxed));
+        let applied = self.applied();
+        let first = slot.first.load(Relaxed);
         if through < first {
             return Ok(());
         }
@@ -169,7 +171,9 @@ impl RaftGroup {
         let Some(term) = self.shared.reader.term(slot.group, through) else { return Ok(()) };
         let members = slot.members_at(through).ok_or(not_applied)?;
         let base = LogBase { index: through, term, members };
-        let (files, group, written) = (Arc::clone(&self.shared.files), slot.group, base.clone());
+        let files = Arc::clone(&self.shared.files);
+        let group = slot.group;
+        let written = base.clone();
         self.run_blocking(move || files.write(group, &written, &snapshot)).await?;
         fail::fail_point!("consensus::compact_after_snapshot");
         let slot = Arc::clone(slot);
@@ -200,7 +204,8 @@ impl RaftGroup {
 
     /// Reads a committed entry's data from the journal. Blocks on disk I/O.
     pub fn read_entry(&self, index: u64) -> Result<Bytes, ConsensusError> {
-        let (first, committed) = (self.slot.first.load(Relaxed), self.slot.committed.load(Acquire));
+        let first = self.slot.first.load(Relaxed);
+        let committed = self.slot.committed.load(Acquire);
         let missing = ConsensusError::NoEntry { group: self.slot.group, index, first, committed };
         if index < first || index > committed {
             return Err(missing);

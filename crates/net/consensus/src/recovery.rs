@@ -68,7 +68,8 @@ pub(crate) fn open_replica(
     adjust_hard_state(&mut state, last);
 
     let slot = Arc::new(GroupSlot::new(group, follow, &state.base, last));
-    let (reader, files) = (shared.reader.clone(), Arc::clone(&shared.files));
+    let reader = shared.reader.clone();
+    let files = Arc::clone(&shared.files);
     let store = ReplicaLog::new(group, reader, files, state, last, noted);
     let replica =
         RaftReplica::new(shared.me, &shared.settings, store, Arc::clone(&slot), !follows, shared.simulation_seed)?;
@@ -112,7 +113,8 @@ fn read_tracked(
     state: &mut ReplicaState,
     last: u64,
 ) -> Result<TrackedEntries, ConsensusError> {
-    let (mut found, mut indexes) = (TrackedEntries::default(), BTreeSet::new());
+    let mut found = TrackedEntries::default();
+    let mut indexes = BTreeSet::new();
     for index in state.tracked.range(state.base.index + 1..).take_while(|index| **index <= last) {
         if found.track(&entry_from_record(shared.reader.read(group, *index)?)) {
             indexes.insert(*index);

@@ -289,7 +289,8 @@ impl RaftReplica {
             let _ = answer.send(Err(self.not_leader_error()));
             return false;
         }
-        let (index, term) = (self.node.raft.raft_log.last_index(), self.node.raft.term);
+        let index = self.node.raft.raft_log.last_index();
+        let term = self.node.raft.term;
         self.waiters.push_back((ProposalWaiter { index, term, answer }, charge));
         true
     }
@@ -350,7 +351,8 @@ impl RaftReplica {
         let raft = &self.node.raft;
         self.slot.first.store(self.store().first(), Relaxed);
         self.slot.last.store(raft.raft_log.last_index(), Relaxed);
-        let (leader, term) = (self.leader(), raft.term);
+        let leader = self.leader();
+        let term = raft.term;
         self.slot.publish(|status| (status.leader, status.term) = (leader, term));
         self.publish_progress();
     }

@@ -90,7 +90,8 @@ impl ReplicaState {
             VERSION_1 => (0, 0),
             _ => (data.try_get_u64_le().ok()?, data.try_get_u64_le().ok()?),
         };
-        let (has_snapshot_file, removed) = (flags & IN_FILE != 0, flags & REMOVED != 0);
+        let has_snapshot_file = flags & IN_FILE != 0;
+        let removed = flags & REMOVED != 0;
         data.is_empty().then_some(ReplicaState { hard_state, base, has_snapshot_file, tracked, removed, removed_last })
     }
 }

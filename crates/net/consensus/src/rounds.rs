@@ -62,8 +62,8 @@ impl RoundRunner {
         fetcher: FetchQueue,
         snapshots: SnapshotQueue,
     ) -> RoundRunner {
-        let (pace, peers) =
-            (RoundPacer::new(shared.settings.round_pace), PeerLimiter::new(shared.settings.max_inflight.0));
+        let pace = RoundPacer::new(shared.settings.round_pace);
+        let peers = PeerLimiter::new(shared.settings.max_inflight.0);
         let next_tick = Instant::now() + shared.settings.tick;
         RoundRunner {
             shared,
@@ -140,7 +140,8 @@ impl RoundRunner {
         self.persist()?;
         self.start_fetches();
         self.limit_memory();
-        let (proposals, bytes) = (self.stats.proposals - before.0, self.stats.entry_bytes - before.1);
+        let proposals = self.stats.proposals - before.0;
+        let bytes = self.stats.entry_bytes - before.1;
         self.pace.record_round(begun, proposals, bytes);
         self.reclaim_space_if_due();
         self.publish();

@@ -206,7 +206,8 @@ mod tests {
     fn the_newest_one_is_read_and_older_ones_go() {
         let dir = tempfile::tempdir().expect("a directory");
         let files = SnapshotDirectory::open(dir.path(), 1000).expect("opens");
-        let (group, other) = (GroupId(5), GroupId(55));
+        let group = GroupId(5);
+        let other = GroupId(55);
         assert_eq!(files.newest(group).expect("lists"), None);
         for index in [9, 300, 20] {
             files.write(group, &base_at(index), format!("state {index}").as_bytes()).expect("writes");

@@ -49,7 +49,8 @@ impl ConnectionTimeouts {
     }
 
     pub fn when_stopping(self) -> ConnectionTimeouts {
-        let (header, idle) = (self.header.min(WAIT_WHEN_STOPPING), self.idle.min(WAIT_WHEN_STOPPING));
+        let header = self.header.min(WAIT_WHEN_STOPPING);
+        let idle = self.idle.min(WAIT_WHEN_STOPPING);
         ConnectionTimeouts { header, idle, ..self }
     }
 

@@ -59,7 +59,8 @@ impl ConnectionTable {
 
     /// Counts a connection until the returned guard is dropped.
     pub fn register(self: &Arc<ConnectionTable>) -> OpenConnection {
-        let (id, state) = (self.next_id.fetch_add(1, Ordering::Relaxed), Arc::<ConnectionState>::default());
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+        let state = Arc::<ConnectionState>::default();
         self.open().insert(id, state.clone());
         self.count.send_modify(|count| *count += 1);
         OpenConnection { connections: self.clone(), id, state }

@@ -60,7 +60,8 @@ impl RequestObserver {
         for route in self.0.lock().unwrap_or_else(PoisonError::into_inner).values() {
             let by_status = route.by_status.lock().unwrap_or_else(PoisonError::into_inner).clone();
             for (status, histogram) in by_status {
-                let (RouteClass { kind, signal }, status) = (route.class, status.to_string());
+                let RouteClass { kind, signal } = route.class;
+                let status = status.to_string();
                 let labels = [("kind", kind), ("signal", signal), ("route", &route.pattern), ("status", &status)];
                 out.histogram("ouro_request_duration_seconds", help, &labels, &histogram);
             }
@@ -149,7 +150,9 @@ impl ObservedRequest {
 
 impl Drop for ObservedRequest {
     fn drop(&mut self) {
-        let (route, status, took) = (&self.route, self.status, self.started.elapsed());
+        let route = &self.route;
+        let status = self.status;
+        let took = self.started.elapsed();
         route.by_status.lock().unwrap_or_else(PoisonError::into_inner).entry(status).or_default().observe(took);
         let request_id = self.id.to_str().ok();
         tracing::record_all!(self.span, request_id, http.response.status_code = status);
@@ -178,7 +181,8 @@ mod tests {
 
     #[test]
     fn requests_get_ids_and_are_counted_by_pattern_and_status() {
-        let (observer, mut out) = (Arc::<RequestObserver>::default(), Exposition::default());
+        let observer = Arc::<RequestObserver>::default();
+        let mut out = Exposition::default();
         let routes = Router::new().route("/a/{name}", get(async || "")).route("/hang", get(std::future::pending::<()>));
         let routes = observer.clone().wrap(routes, |_| RouteClass::OTHER);
         for (path, id, want_id_len) in

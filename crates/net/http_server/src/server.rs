@@ -103,7 +103,9 @@ impl HttpServer {
     pub fn try_clone(&self, settings: &HttpSettings) -> io::Result<HttpServer> {
         let listener = TcpListener::from_std(self.listener.as_fd().try_clone_to_owned()?.into())?;
         let connections = Arc::new(ConnectionTable::new(self.connections.limit(), ConnectionTimeouts::new(settings)));
-        let (guard, requests, tls) = (self.guard.clone(), self.requests.clone(), self.tls.clone());
+        let guard = self.guard.clone();
+        let requests = self.requests.clone();
+        let tls = self.tls.clone();
         Ok(HttpServer { listener, connections, guard, requests, compression: false, tls })
     }
 
@@ -146,8 +148,10 @@ impl HttpServer {
             let client =
                 ClientConnection { address: peer.ip(), is_tls: tls.is_some(), max_connections: connections.limit() };
             let mut handler = ConnectionHandler::new(&socket, client, routes.clone(), guard.clone());
-            let (connection, tls) = (connections.register(), tls.clone());
-            let (is_stopping, serving) = (is_stopping.clone(), serving.clone());
+            let connection = connections.register();
+            let tls = tls.clone();
+            let is_stopping = is_stopping.clone();
+            let serving = serving.clone();
             tokio::spawn(async move {
                 if let Some(socket) = handler.handshake(socket, tls, &connection).await {
                     handler.serve(HttpStream::new(socket, connection), is_stopping).await;

@@ -12,7 +12,8 @@ async fn connections_are_accepted_again_once_there_are_files() {
     const CLIENTS: u64 = 30;
     let settings = HttpSettings { max_connections: Some(1000), ..HttpSettings::default() };
     let server = HttpServer::bind(SocketAddr::from(([127, 0, 0, 1], 0)), &settings).await.expect("a port");
-    let (address, metrics) = (server.local_addr().expect("an address"), server.metrics());
+    let address = server.local_addr().expect("an address");
+    let metrics = server.metrics();
     // The kernel completes these connections before the server accepts them.
     let mut clients: Vec<TcpStream> =
         (0..CLIENTS).map(|_| TcpStream::connect(address).expect("a connection")).collect();

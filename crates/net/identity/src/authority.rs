@@ -189,7 +189,8 @@ fn create_file(path: &Path, text: &str, mode: u32) -> Result<(), IdentityError> 
 
 /// Replaces a file atomically.
 fn replace_file(dir: &Path, name: &str, text: &str, mode: u32) -> Result<(), IdentityError> {
-    let (path, new) = (dir.join(name), dir.join(format!("{name}.new")));
+    let path = dir.join(name);
+    let new = dir.join(format!("{name}.new"));
     // A previous run may have left the temporary file.
     match fs::remove_file(&new) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(IdentityError::io("remove", &new)(error)),

@@ -45,10 +45,12 @@ mod tests {
     /// One letter for each ingester: `l` leads, `f` has a log, `e` is empty. The first three should vote.
     fn reports(states: &str) -> GroupReports {
         let reply = |(id, state): (u64, char)| {
-            let (name, [zone, address, version]) = (id.to_string(), <[String; 3]>::default());
+            let name = id.to_string();
+            let [zone, address, version] = <[String; 3]>::default();
             let role = Role::Ingester;
             let member = ClusterMember { id, name, role, zone, address, version, incarnation: 0, draining: false };
-            let (leader, voters) = (if state == 'l' { id } else { 0 }, if state == 'e' { vec![] } else { vec![id] });
+            let leader = if state == 'l' { id } else { 0 };
+            let voters = if state == 'e' { vec![] } else { vec![id] };
             let groups = vec![GroupStatus { leader, voters, ..Default::default() }];
             let control_voters = ["1", "2", "3"].map(String::from).into();
             (member.into(), GroupsReply { groups, control_voters, ..Default::default() })

@@ -74,7 +74,8 @@ impl Gossip for GossipReceiver {
     }
 
     async fn find_member(&self, request: Request<FindMemberRequest>) -> Result<Response<FindMemberReply>, Status> {
-        let (name, members) = (request.into_inner().name, self.membership.members().borrow().clone());
+        let name = request.into_inner().name;
+        let members = self.membership.members().borrow().clone();
         let address = members.by_name(&name).map(|member| member.address.clone()).unwrap_or_default();
         Ok(Response::new(FindMemberReply { address, is_responder: name == self.own_name }))
     }

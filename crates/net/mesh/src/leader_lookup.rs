@@ -20,14 +20,15 @@ pub async fn call_unless_replaced<T, F>(call: impl Future<Output = T>, mut leade
 where
     F: Future<Output = Option<u64>>,
 {
-    let (call, replaced) = (pin!(call), async {
+    let call = pin!(call);
+    let replaced = async {
         loop {
             sleep(LOOKUP_INTERVAL).await;
             if let Some(node) = leader().await {
                 return node;
             }
         }
-    });
+    };
     tokio::select! {
         biased;
         answer = call => Ok(answer),
@@ -79,7 +80,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_call_is_abandoned_for_a_new_leader() {
-        let (asked, begun) = (Cell::new(0), Instant::now());
+        let asked = Cell::new(0);
+        let begun = Instant::now();
         let elected = || {
             asked.set(asked.get() + 1);
             ready((asked.get() == 6).then_some(2))

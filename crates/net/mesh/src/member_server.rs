@@ -59,7 +59,9 @@ pub(crate) async fn serve(
             tracing::warn!(limit = MAX_CONNECTIONS, "too many member connections; closed a new one");
             continue;
         };
-        let (acceptor, routes, closed) = (acceptor.clone(), routes.clone(), closed.clone());
+        let acceptor = acceptor.clone();
+        let routes = routes.clone();
+        let closed = closed.clone();
         connections.spawn(async move {
             let _place = place;
             serve_connection(stream, acceptor, routes, closed).await;

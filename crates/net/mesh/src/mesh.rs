@@ -58,7 +58,8 @@ impl Mesh {
         cluster.check()?;
         let identity = OwnIdentity::open(tls, &cluster.name, role)?;
         let name = cluster.member_name()?;
-        let (certificate, named) = (identity.own_peer().name, tls.names.is_empty());
+        let certificate = identity.own_peer().name;
+        let named = tls.names.is_empty();
         if named && certificate != name {
             return Err(MeshError::Name { certificate, settings: name });
         }
@@ -228,7 +229,8 @@ impl JoiningMember {
     /// Serves these services and routes to other members, and announces this member. Continues until `Mesh::leave`.
     pub fn serve(self, services: Routes, routes: Router, node: &ProcessNode) -> Mesh {
         let JoiningMember { mesh, identity, listener, driver, outgoing, seeds } = self;
-        let (membership, own_name) = (mesh.membership.clone(), mesh.me.name.clone());
+        let membership = mesh.membership.clone();
+        let own_name = mesh.me.name.clone();
         let gossip = GossipServer::new(gossip_transport::GossipReceiver { membership, own_name });
         let routes = services.add_service(gossip).into_axum_router().merge(routes);
         let door = member_server::serve(listener, identity.acceptor(), routes, mesh.closed.subscribe());

@@ -56,7 +56,8 @@ impl SeedChecks {
 
     /// Reports a fault whenever this member stays alone.
     pub async fn watch_isolation(self, mesh: Mesh, health: ProcessHealth) {
-        let (mut members, grace) = (mesh.members(), self.settings.gossip.announce * MAX_UNANSWERED_ANNOUNCEMENTS);
+        let mut members = mesh.members();
+        let grace = self.settings.gossip.announce * MAX_UNANSWERED_ANNOUNCEMENTS;
         while members.wait_for(|members| members.len() <= 1).await.is_ok() && members.has_changed().is_ok() {
             while timeout(grace, members.wait_for(|members| members.len() > 1)).await.is_err() {
                 health.report(ProcessFault::NoMembers, Some(self.explain_isolation().await));

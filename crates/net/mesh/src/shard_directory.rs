@@ -146,7 +146,8 @@ impl ShardDirectory {
                 return answered.unwrap_or_else(|_| Err(no_leader_error(shard, None)));
             }
         };
-        let (mut pause, mut last) = (MIN_RETRY_PAUSE, None);
+        let mut pause = MIN_RETRY_PAUSE;
+        let mut last = None;
         let mut hint = self.leader(shard);
         loop {
             let mut asked = Vec::new();

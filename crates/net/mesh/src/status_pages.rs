@@ -49,14 +49,16 @@ pub fn router(page: StatusPages) -> Router {
 }
 
 async fn ready(State(page): State<StatusPages>, uri: Uri) -> (StatusCode, String) {
-    let (shards, members) = (page.table.borrow().writable(), page.mesh.members().borrow().clone());
+    let shards = page.table.borrow().writable();
+    let members = page.mesh.members().borrow().clone();
     page.readiness.render(&uri, not_ready_reason(page.mesh.me(), &members, shards.logs + shards.metrics))
 }
 
 /// Why the process is not ready: another process has its name, or it does not know any shards yet.
 fn not_ready_reason(me: &ClusterMember, members: &MemberList, shards: u32) -> Option<String> {
     if let Some(rival) = members.rival_of(me) {
-        let (name, at) = (&rival.name, &rival.address);
+        let name = &rival.name;
+        let at = &rival.address;
         return Some(format!("{name} at {at} has the name of this member (cluster.member) and was started later"));
     }
     let live = members.len();
@@ -109,7 +111,9 @@ fn render_html(overview: &ClusterOverview) -> String {
         let leader = group.leader.as_deref().map_or("<span class=bad>none</span>".to_owned(), escape_html);
         let replicas: Vec<String> = group.replicas.iter().map(render_replica).collect();
         let moving = if group.moving { "moving" } else { "" };
-        let (name, term, entries) = (&group.name, group.term, group.entries);
+        let name = &group.name;
+        let term = group.term;
+        let entries = group.entries;
         let _ = write!(
             out,
             "<tr><td>{name}<td>{leader}<td>{term}<td>{entries}<td>{}<td class=soft>{moving}",

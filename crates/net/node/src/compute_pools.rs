@@ -163,7 +163,8 @@ mod tests {
     #[test]
     fn a_single_read_can_use_all_cores() {
         let compute = ComputePools::new(3);
-        let (first, second) = (compute.spare_core(), compute.spare_core());
+        let first = compute.spare_core();
+        let second = compute.spare_core();
         assert!(first.is_some() && second.is_some() && compute.spare_core().is_none());
         drop(first);
         assert!(compute.spare_core().is_some());
@@ -184,10 +185,13 @@ mod tests {
     #[tokio::test]
     async fn pools_limit_concurrency() {
         let compute = ComputePools::new(2);
-        let (now, most) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
+        let now = Arc::new(AtomicUsize::new(0));
+        let most = Arc::new(AtomicUsize::new(0));
         let mut running = tokio::task::JoinSet::new();
         for _ in 0..40 {
-            let (compute, now, most) = (compute.clone(), now.clone(), most.clone());
+            let compute = compute.clone();
+            let now = now.clone();
+            let most = most.clone();
             running.spawn(async move {
                 let count = move || {
                     most.fetch_max(now.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);

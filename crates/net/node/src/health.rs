@@ -92,7 +92,8 @@ impl ProcessHealth {
 
     /// Raises a fault with this cause, or clears it if there is none.
     pub fn report(&self, fault: ProcessFault, cause: Option<String>) {
-        let (faults, now) = (&mut self.lock().faults, Instant::now());
+        let faults = &mut self.lock().faults;
+        let now = Instant::now();
         let Some(cause) = cause else {
             if let Some(raised) = faults.remove(&fault) {
                 tracing::info!(fault = fault.label(), seconds = (now - raised.since).as_secs(), "fault cleared");

@@ -47,7 +47,8 @@ impl ProcessNode {
     pub fn watch_limits(&self, overrides: LimitOverrides, check: LimitCheck) -> Arc<LimitTable> {
         let table = Arc::new(LimitTable::new(&overrides));
         if self.sources().file_path().is_some() {
-            let (sources, health) = (self.sources().clone(), self.health().clone());
+            let sources = self.sources().clone();
+            let health = self.health().clone();
             let watch = LimitWatcher { sources, seen: None, overrides, check, table: table.clone(), health };
             self.spawn("limits", watch.run(self.stop_signal()));
         }
@@ -117,7 +118,8 @@ mod tests {
     use std::path::Path;
 
     fn watch(path: &Path) -> LimitWatcher {
-        let (table, overrides) = (Arc::default(), LimitOverrides::default());
+        let table = Arc::default();
+        let overrides = LimitOverrides::default();
         let check: LimitCheck = |limits| if limits.shards == 13 { Err("13 brings bad luck".into()) } else { Ok(()) };
         let sources = SettingsSources::default().with_file(Some(path));
         LimitWatcher { sources, seen: None, overrides, check, table, health: ProcessHealth::default() }

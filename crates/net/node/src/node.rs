@@ -65,7 +65,9 @@ impl ProcessNode {
     }
 
     fn from_parts(compute: ComputePools, sources: SettingsSources, gate: Option<TaskGate>) -> ProcessNode {
-        let (stop, tasks, health) = (watch::Sender::new(false), Mutex::default(), ProcessHealth::default());
+        let stop = watch::Sender::new(false);
+        let tasks = Mutex::default();
+        let health = ProcessHealth::default();
         ProcessNode { inner: Arc::new(ProcessNodeState { stop, tasks, compute, health, sources, gate }) }
     }
 
@@ -102,7 +104,8 @@ impl ProcessNode {
     }
 
     fn spawn_boxed(&self, name: String, task: Pin<Box<dyn Future<Output = ()> + Send>>) {
-        let (named, stop) = (name.clone(), self.inner.stop.clone());
+        let named = name.clone();
+        let stop = self.inner.stop.clone();
         let running = match &self.inner.gate {
             None => tokio::spawn(task),
             Some(gate) => tokio::spawn(gate.wrap_future(task)),

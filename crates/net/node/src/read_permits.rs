@@ -180,7 +180,8 @@ mod tests {
         let order: Arc<Mutex<Vec<&str>>> = Arc::default();
         let mut tasks = tokio::task::JoinSet::new();
         for name in ["a", "a", "a", "b", "b", "c"] {
-            let (places, order) = (places.clone(), order.clone());
+            let places = places.clone();
+            let order = order.clone();
             tasks.spawn(async move {
                 let _place = places.acquire(name).await;
                 order.lock().expect("not poisoned").push(name);

@@ -64,7 +64,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn tasks_stop_while_the_gate_is_shut() {
-        let (gate, begun) = (TaskGate::default(), Instant::now());
+        let gate = TaskGate::default();
+        let begun = Instant::now();
         let mut nap = gate.wrap_future(sleep(Duration::from_secs(1)));
         gate.shut();
         assert!(timeout(Duration::from_secs(5), &mut nap).await.is_err(), "it slept on");

@@ -51,7 +51,8 @@ impl HashRing {
                 if chosen.len() == count || (once && chosen.len() == self.zones) {
                     break;
                 }
-                let (name, zone) = (node.key.0.as_str(), node.value.as_str());
+                let name = node.key.0.as_str();
+                let zone = node.value.as_str();
                 let taken = chosen.iter().any(|(n, z)| *n == name || (once && *z == zone));
                 if !taken {
                     chosen.push((name, zone));
@@ -139,7 +140,8 @@ mod tests {
 
     #[test]
     fn each_zone_has_one_replica() {
-        let (members, mut load) = (nine(), BTreeMap::<String, u32>::new());
+        let members = nine();
+        let mut load = BTreeMap::<String, u32>::new();
         let ring = ring_of(&members);
         for shard in 0..1000 {
             let replicas = ring.replicas(format!("logs-{shard}").as_bytes(), 3);
@@ -165,10 +167,12 @@ mod tests {
 
     #[test]
     fn removing_a_member_moves_only_its_replicas() {
-        let (before, after) = (ring_of(&nine()), ring_of(&nine()[1..]));
+        let before = ring_of(&nine());
+        let after = ring_of(&nine()[1..]);
         for shard in 0..500 {
             let key = format!("metrics-{shard}");
-            let (old, new) = (before.replicas(key.as_bytes(), 3), after.replicas(key.as_bytes(), 3));
+            let old = before.replicas(key.as_bytes(), 3);
+            let new = after.replicas(key.as_bytes(), 3);
             let lost = usize::from(old.contains(&"ingester-0"));
             assert_eq!(new.iter().filter(|name| !old.contains(name)).count(), lost, "{key}");
         }

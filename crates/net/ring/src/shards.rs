@@ -70,11 +70,13 @@ mod tests {
 
     #[test]
     fn growth_moves_little() {
-        let (mut moved, mut used) = (0, BTreeMap::<u32, u32>::new());
+        let mut moved = 0;
+        let mut used = BTreeMap::<u32, u32>::new();
         for n in 0..4000 {
             let tenant = tenant(&format!("tenant-{n}"));
             let shards = |total, count| tenant_shards(&tenant, Signal::Logs, total, count);
-            let (small, large) = (shards(8, 2), shards(8, 3));
+            let small = shards(8, 2);
+            let large = shards(8, 3);
             assert!(small.iter().all(|shard| large.contains(shard)), "more shards keep the old ones");
             moved += usize::from(shards(8, 1) != shards(9, 1));
             *used.entry(shards(8, 1)[0]).or_default() += 1;

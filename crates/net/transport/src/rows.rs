@@ -86,7 +86,8 @@ pub fn decode_log_page(rows: v1::LogRows) -> Result<LogPage, MalformedMessage> {
     if !(sorted && whole && fits) {
         return Err(MalformedMessage("the columns of a page do not fit"));
     }
-    let (labels, receive_order) = (decode_labels(&rows.labels)?, (0, rows.received));
+    let labels = decode_labels(&rows.labels)?;
+    let receive_order = (0, rows.received);
     Ok(LogPage { labels, times: rows.times, text, ends: rows.ends, metadata, receive_order })
 }
 
@@ -166,7 +167,9 @@ pub fn decode_series_page(page: v1::SeriesPage) -> Result<Vec<SeriesSamples>, Ma
     if !fit || samples != page.values.len() as u64 {
         return Err(bad);
     }
-    let (mut start, mut at, mut last) = (0, 0, 0i64);
+    let mut start = 0;
+    let mut at = 0;
+    let mut last = 0i64;
     let mut read = |(end, count): (&u32, &u32)| {
         let packed = page.labels.get(start..*end as usize).ok_or(bad.clone())?;
         let own = at..at + *count as usize;
@@ -175,7 +178,8 @@ pub fn decode_series_page(page: v1::SeriesPage) -> Result<Vec<SeriesSamples>, Ma
             last = last.wrapping_add(*delta);
             last
         });
-        let (times, values) = (times.collect(), page.values[own].to_vec());
+        let times = times.collect();
+        let values = page.values[own].to_vec();
         Ok(SeriesSamples { labels: Some(decode_labels(packed)?), times, values, ..SeriesSamples::default() })
     };
     page.label_ends.iter().zip(&page.counts).map(&mut read).collect()

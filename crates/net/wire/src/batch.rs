@@ -133,7 +133,8 @@ impl ShardLogEntry {
         if data.len() < 2 {
             return Err(DecodeError::Truncated);
         }
-        let (version, kind) = (data.get_u8(), data.get_u8());
+        let version = data.get_u8();
+        let kind = data.get_u8();
         match (version, kind) {
             (ENTRY_VERSION, KIND_BATCHES | KIND_ZSTD_BATCHES) => {
                 let mut batches = Vec::new();
@@ -200,7 +201,8 @@ impl BatchHeader {
         let name = std::str::from_utf8(name).map_err(|_| DecodeError::Utf8)?;
         let tenant = TenantId::new(name).map_err(|_| DecodeError::InvalidTenant)?;
         data.advance(len);
-        let (rows, body_len) = (data.try_get_u32_le()?, data.try_get_u32_le()?);
+        let rows = data.try_get_u32_le()?;
+        let body_len = data.try_get_u32_le()?;
         let times = TimeRange::new(data.try_get_i64_le()?, data.try_get_i64_le()?);
         let count = data.try_get_u32_le()? as usize;
         if data.remaining() != count.saturating_mul(36) {

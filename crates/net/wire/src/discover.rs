@@ -143,7 +143,8 @@ fn level_in_words(line: &str) -> Option<&'static str> {
     let mut at = 0;
     while at < bytes.len() {
         let length = bytes[at..].iter().take_while(|b| b.is_ascii_alphanumeric()).count();
-        let (before, after) = (&bytes[..at], &bytes[at + length..]);
+        let before = &bytes[..at];
+        let after = &bytes[at + length..];
         if let Some(level) = line.get(at..at + length).and_then(level_from_word)
             && is_word_start(before)
             && is_word_end(after)
@@ -198,7 +199,8 @@ fn is_empty_field(after: &[u8]) -> bool {
 
 fn level_in_logfmt(line: &str, fields: &[String]) -> Option<&'static str> {
     memchr::memchr_iter(b'=', line.as_bytes()).find_map(|at| {
-        let (before, after) = (line.get(..at)?, line.get(at + 1..)?);
+        let before = line.get(..at)?;
+        let after = line.get(at + 1..)?;
         let start = before.rfind(|c: char| c.is_whitespace()).map_or(0, |space| space + 1);
         let key = before.get(start..)?;
         if !fields.iter().any(|field| field == key) {

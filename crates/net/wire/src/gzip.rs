@@ -72,7 +72,8 @@ mod tests {
         let text = &b"hello hello hello"[..];
         for level in 0..10 {
             let level = flate2::Compression::new(level);
-            let (mut raw, mut zlib) = (Vec::new(), Vec::new());
+            let mut raw = Vec::new();
+            let mut zlib = Vec::new();
             flate2::read::DeflateEncoder::new(text, level).read_to_end(&mut raw).expect("packs");
             flate2::read::ZlibEncoder::new(text, level).read_to_end(&mut zlib).expect("packs");
             for packed in [raw, zlib] {

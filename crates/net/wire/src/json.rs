@@ -211,7 +211,8 @@ mod tests {
 
     /// Reads an array of one element and returns the element as text.
     fn text(json: &[u8]) -> JsonResult<String> {
-        let (mut reader, mut found) = (JsonReader::new(json), String::new());
+        let mut reader = JsonReader::new(json);
+        let mut found = String::new();
         reader.read_array(|reader| reader.read_text().map(|text| found = text.into_owned()))?;
         reader.expect_end().map(|()| found)
     }

@@ -217,7 +217,8 @@ impl<'a> RawEntry<'a> {
 /// that only its entry is refused and not the whole push.
 #[inline]
 fn read_time(field: &ProtobufField<'_>) -> Result<i64, DecodeError> {
-    let (mut seconds, mut nanos) = (0i64, 0i64);
+    let mut seconds = 0i64;
+    let mut nanos = 0i64;
     let mut fields = field.message()?;
     while let Some(part) = fields.read()? {
         match part.number {
@@ -232,7 +233,8 @@ fn read_time(field: &ProtobufField<'_>) -> Result<i64, DecodeError> {
 
 /// Reads a name and a value, which may not be valid UTF-8.
 pub(crate) fn read_pair(message: &[u8]) -> Result<(&[u8], &[u8]), DecodeError> {
-    let (mut name, mut value) = (&[][..], &[][..]);
+    let mut name = &[][..];
+    let mut value = &[][..];
     let mut fields = ProtobufFields::new(message);
     while let Some(field) = fields.read()? {
         match field.number {

@@ -76,8 +76,8 @@ mod tests {
         };
         assert_eq!(ends(Signal::Metrics, 25_000), [("up".to_owned(), 14_999)]);
         assert_eq!(ends(Signal::Logs, 25_000), [("{app=\"a\"}".to_owned(), 14_999_999_999)]);
-        let (one, other) =
-            (expired_requests(&retention, Signal::Logs, 1), expired_requests(&retention, Signal::Logs, 2));
+        let one = expired_requests(&retention, Signal::Logs, 1);
+        let other = expired_requests(&retention, Signal::Logs, 2);
         assert_eq!(one[0].version, other[0].version);
         let for_ever = ShorterRetention { keep: Duration::ZERO, ..retention.shorter[0].clone() };
         let retention = RetentionSettings { shorter: vec![for_ever], ..RetentionSettings::default() };

@@ -180,7 +180,8 @@ impl<'a> SeriesAggregator<'a> {
         budget: &'a EvalBudget<'a>,
         annotate: AnnotationSink<'_>,
     ) -> Result<SeriesAggregator<'a>, EvalError> {
-        let (mut param_values, mut value_label) = (Vec::new(), String::new());
+        let mut param_values = Vec::new();
+        let mut value_label = String::new();
         match param {
             AggregateParam::None => {}
             AggregateParam::Numbers(values) => param_values = values,

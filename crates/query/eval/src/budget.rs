@@ -196,7 +196,8 @@ impl<'a> EvalBudget<'a> {
         compare: &impl Fn(&T, &T) -> Ordering,
     ) -> Result<Vec<T>, EvalError> {
         let mut merged = Vec::with_capacity(left.len() + right.len());
-        let (mut left, mut right) = (left.into_iter().peekable(), right.into_iter().peekable());
+        let mut left = left.into_iter().peekable();
+        let mut right = right.into_iter().peekable();
         while let (Some(a), Some(b)) = (left.peek(), right.peek()) {
             if merged.len().is_multiple_of(STEPS_PER_CHECK) {
                 self.check_cancelled()?;
@@ -242,7 +243,8 @@ mod tests {
     #[test]
     fn charges_count_towards_the_memory_of_all_queries() {
         let pool = MemoryPool::new(ByteSize::mib(10), ByteSize::mib(20));
-        let (memory, other) = (pool.new_query(), pool.new_query());
+        let memory = pool.new_query();
+        let other = pool.new_query();
         other.charge(4 << 20).expect("there is room");
         let budget = EvalBudget::new(1 << 30, &|| false).with_shared_memory(Some(&memory));
         assert_eq!(budget.charge(5 << 20), Ok(()));
@@ -316,7 +318,8 @@ mod tests {
         let budget = EvalBudget::new(100, &|| false);
         for len in [0, 1, SORTED_ITEMS_PER_CHECK, SORTED_ITEMS_PER_CHECK + 1, 5 * SORTED_ITEMS_PER_CHECK + 7] {
             let items: Vec<(usize, usize)> = (0..len).map(|at| (at.wrapping_mul(0x9E37_79B9) % 1000, at)).collect();
-            let (mut got, mut want) = (items.clone(), items);
+            let mut got = items.clone();
+            let mut want = items;
             budget.sort_by(&mut got, |a, b| a.0.cmp(&b.0)).expect("nobody cancels");
             want.sort_by_key(|item| item.0);
             assert!(got == want, "{len} items");

@@ -203,14 +203,16 @@ impl NativeHistogram {
     /// Widens the zero buckets until both have the same threshold. Returns the count of the widened zero bucket of
     /// `other`.
     fn reconcile_zero(&mut self, other: &NativeHistogram) -> f64 {
-        let (mut count, mut threshold) = (other.zero_count, other.zero_threshold);
+        let mut count = other.zero_count;
+        let mut threshold = other.zero_threshold;
         // Thresholds only grow, from one bucket bound to the next, so the loop ends.
         while threshold != self.zero_threshold {
             if self.zero_threshold > threshold {
                 (count, threshold) = other.zero_count_within(self.zero_threshold);
             } else if threshold > self.zero_threshold {
                 (self.zero_count, self.zero_threshold) = self.zero_count_within(threshold);
-                let (schema, threshold) = (self.schema, self.zero_threshold);
+                let schema = self.schema;
+                let threshold = self.zero_threshold;
                 self.positive.retain(|(index, _)| buckets::lower_bound(*index, schema) >= threshold);
                 self.negative.retain(|(index, _)| buckets::lower_bound(*index, schema) >= threshold);
             } else {
@@ -250,7 +252,8 @@ impl NativeHistogram {
         let equal = |a: f64, b: f64| a == b || (a.is_nan() && b.is_nan());
         let buckets = |a: &[(i32, f64)], b: &[(i32, f64)]| {
             let some = |v: &[(i32, f64)]| v.iter().copied().filter(|(_, c)| *c != 0.0).collect::<Vec<_>>();
-            let (a, b) = (some(a), some(b));
+            let a = some(a);
+            let b = some(b);
             a.len() == b.len() && a.iter().zip(&b).all(|(a, b)| a.0 == b.0 && equal(a.1, b.1))
         };
         self.schema == other.schema
@@ -294,7 +297,8 @@ fn add_buckets(to: &mut Vec<(i32, f64)>, from: &[(i32, f64)], sign: f64) {
         return;
     }
     let mut out = Vec::with_capacity(to.len().max(from.len()));
-    let (mut mine, mut theirs) = (to.iter().peekable(), from.iter().peekable());
+    let mut mine = to.iter().peekable();
+    let mut theirs = from.iter().peekable();
     loop {
         match (mine.peek(), theirs.peek()) {
             (Some(a), Some(b)) if a.0 == b.0 => {
@@ -341,7 +345,8 @@ fn expand_spans(spans: &[BucketSpan], counts: &[f64]) -> Vec<(i32, f64)> {
 }
 
 fn build_spans(buckets: &[(i32, f64)]) -> (Vec<BucketSpan>, Vec<f64>) {
-    let (mut spans, mut counts): (Vec<BucketSpan>, Vec<f64>) = (Vec::new(), Vec::new());
+    let mut spans: Vec<BucketSpan> = Vec::new();
+    let mut counts: Vec<f64> = Vec::new();
     let mut next = 0i64;
     for (index, count) in buckets.iter().filter(|(_, count)| *count != 0.0) {
         let gap = i64::from(*index) - next;

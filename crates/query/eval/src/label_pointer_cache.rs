@@ -47,7 +47,8 @@ mod tests {
     #[test]
     fn only_the_same_allocation_is_found() {
         let set = |at: u32| Labels::from_pairs([("at", at.to_string())]);
-        let (all, mut recent) = ((0..1000).map(set).collect::<Vec<_>>(), LabelPointerCache::default());
+        let all = (0..1000).map(set).collect::<Vec<_>>();
+        let mut recent = LabelPointerCache::default();
         for (at, labels) in (0u32..).zip(&all) {
             assert_eq!(recent.get(labels), None);
             recent.insert(labels.clone(), at);

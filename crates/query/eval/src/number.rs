@@ -305,7 +305,8 @@ mod tests {
         fn floats_have_the_shortest_digits_and_no_exponent(bits: u64, small in -1e6f64..1e6, places in 0..6i32) {
             for value in [f64::from_bits(bits), small, (small * 10f64.powi(places)).round() / 10f64.powi(places)] {
                 if value.is_finite() {
-                    let (text, other) = (format_float(value), format!("{value}"));
+                    let text = format_float(value);
+                    let other = format!("{value}");
                     // If two texts of that length are equally close, the standard library picks the greater one.
                     let is_tie = text.len() == other.len() && text.parse() == Ok(value);
                     proptest::prop_assert!(text == other || is_tie, "{text} or {other}");
@@ -316,12 +317,16 @@ mod tests {
         #[test]
         fn merged_parts_equal_the_whole(values in proptest::collection::vec(-1e9f64..1e9, 0..60), cut: proptest::sample::Index) {
             let fold = |values: &[f64]| {
-                let (mut sum, mut mean, mut deviation) = (KahanSum::default(), RunningMean::default(), RunningVariance::default());
+                let mut sum = KahanSum::default();
+                let mut mean = RunningMean::default();
+                let mut deviation = RunningVariance::default();
                 values.iter().for_each(|v| { sum.add(*v); mean.add(*v); deviation.add(*v) });
                 (sum, mean, deviation)
             };
             let (left, right) = values.split_at(cut.index(values.len() + 1));
-            let ((mut sum, mut mean, mut deviation), other, whole) = (fold(left), fold(right), fold(&values));
+            let (mut sum, mut mean, mut deviation) = fold(left);
+            let other = fold(right);
+            let whole = fold(&values);
             sum.merge(other.0);
             mean.merge(other.1);
             deviation.merge(other.2);

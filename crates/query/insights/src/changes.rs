@@ -139,7 +139,8 @@ pub fn find_changes(input: &InsightInput<'_>, selection: SecondsInterval) -> Cha
 fn plan_comparison(input: &InsightInput<'_>, selection: SecondsInterval, history_start: i64) -> StepComparison {
     let both = SecondsInterval { start: compared_interval(selection).start.max(history_start), ..selection };
     let resolution = input.resolution(both);
-    let (mut steps, selection) = (CountSteps::new(both, MAX_STEPS, resolution), selection.aligned(resolution));
+    let mut steps = CountSteps::new(both, MAX_STEPS, resolution);
+    let selection = selection.aligned(resolution);
     let before = (selection.start - steps.start) / steps.step;
     steps.start = selection.start - before * steps.step;
     StepComparison { steps, baseline: 0..before as usize, selection: before as usize..steps.count() }

@@ -140,7 +140,8 @@ impl<'l> LineFields<'l> {
     fn read_pairs(&mut self, line: &'l str) {
         let mut rest = line;
         while let Some(equals) = memchr::memchr(b'=', rest.as_bytes()) {
-            let (name, value) = (rest[..equals].rsplit(' ').next().unwrap_or_default(), &rest[equals + 1..]);
+            let name = rest[..equals].rsplit(' ').next().unwrap_or_default();
+            let value = &rest[equals + 1..];
             let (value, after) = split_value(value, |byte| byte == b' ');
             self.add(name, value);
             rest = after;
@@ -173,7 +174,9 @@ impl<'l> LineFields<'l> {
     /// Reads `[GIN] time | 200 | 1.2ms | client | GET "/path"`.
     fn read_gin_line(&mut self, line: &'l str) -> Option<()> {
         let mut columns = line.strip_prefix("[GIN]")?.split('|').map(str::trim_ascii);
-        let (status, duration, (method, path)) = (columns.nth(1)?, columns.next()?, columns.nth(1)?.split_once(' ')?);
+        let status = columns.nth(1)?;
+        let duration = columns.next()?;
+        let (method, path) = columns.nth(1)?.split_once(' ')?;
         self.add_request(method, path.trim_matches([' ', '"']), status);
         self.add("duration", duration);
         Some(())

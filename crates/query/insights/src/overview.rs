@@ -68,7 +68,8 @@ pub fn build_overview(
 ) -> OverviewReport {
     let only_measured: Vec<Labels> = measured.keys().map(|name| Labels::from_pairs([(SERVICE_NAME, name)])).collect();
     let mut tally = input.tally(interval, MAX_STEPS);
-    let (steps, warnings) = (tally.steps, tally.warnings());
+    let steps = tally.steps;
+    let warnings = tally.warnings();
     tally.applications.retain(|_, application| application.line_counts.iter().any(|count| *count > 0));
     for labels in only_measured.iter().filter(|labels| Matcher::all_match(input.matchers, *labels)) {
         let key = (SERVICE_NAME, labels.value(SERVICE_NAME));
@@ -87,8 +88,10 @@ fn describe_application(
     measured: &BTreeMap<String, RequestFigures>,
 ) -> ApplicationReport {
     let ApplicationTally { line_counts, error_counts, .. } = application;
-    let (all, recent) = (0..steps.count(), steps.index(steps.end - RECENT_SECONDS).unwrap_or(0)..steps.count());
-    let (errors, rise) = (error_counts.iter().sum(), find_rise(steps, error_counts, line_counts));
+    let all = 0..steps.count();
+    let recent = steps.index(steps.end - RECENT_SECONDS).unwrap_or(0)..steps.count();
+    let errors = error_counts.iter().sum();
+    let rise = find_rise(steps, error_counts, line_counts);
     let requests = request_figures(application, measured.get(application.name).copied().unwrap_or_default());
     let failed = requests.failed_requests.unwrap_or(0);
     // Frames of stack traces would outnumber their errors.
@@ -157,7 +160,8 @@ pub struct ErrorReport {
 /// Lists the most frequent patterns of errors.
 pub fn list_errors(input: &InsightInput<'_>, interval: SecondsInterval, limit: usize) -> ErrorReport {
     let tally = input.tally(interval, MAX_STEPS);
-    let (steps, all) = (tally.steps, 0..tally.steps.count());
+    let steps = tally.steps;
+    let all = 0..tally.steps.count();
     let mut found = largest_patterns(&tally, all.clone()).into_iter().filter(|found| found.pattern.is_error());
     let errors = found.by_ref().take(limit).map(|found| input.describe(found, steps, all.clone())).collect();
     ErrorReport { steps, errors, omitted: found.count(), warnings: tally.warnings() }

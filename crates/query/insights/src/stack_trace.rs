@@ -74,7 +74,8 @@ pub fn event_lines<'l, 't>(lines: &'l [&'t str], at: usize) -> &'l [&'t str] {
     }
     let mut end = at + 1;
     loop {
-        let (last, has_traceback) = (frames_after(end), lines[start..end].iter().any(is_header));
+        let last = frames_after(end);
+        let has_traceback = lines[start..end].iter().any(is_header);
         let frames = &lines[end..last];
         match frames.iter().position(is_header) {
             None => return &lines[start..last],
@@ -90,7 +91,8 @@ mod tests {
 
     #[test]
     fn events_end_where_the_next_begins() {
-        let (header, chain) = (FRAME_STARTS[0], FRAME_STARTS[1]);
+        let header = FRAME_STARTS[0];
+        let chain = FRAME_STARTS[1];
         let python =
             ["ERROR x", header, "  a", "AError", "", chain, header, "  b", "BError", header, "  c", "CError", "ok"];
         let java = ["ok", "java.io.IOException: x", "\tat a", "Caused by: y", "\tat b", "ok"];

@@ -69,10 +69,13 @@ impl StepComparison {
     ///
     /// Some lines follow the clock and others the traffic, so any count between these two expectations is usual.
     pub fn score(&self, counts: &[u64], all: &[u64], burst_lines: f64) -> f64 {
-        let ((now, before), (all_now, all_before), by_time) = (self.sums(counts), self.sums(all), self.time_ratio());
+        let (now, before) = self.sums(counts);
+        let (all_now, all_before) = self.sums(all);
+        let by_time = self.time_ratio();
         let by_traffic = (all_now - now + by_time) / (all_before - before + 1.0);
         let by_traffic = by_traffic.clamp(by_time / MAX_TRAFFIC_FACTOR, by_time * MAX_TRAFFIC_FACTOR);
-        let (low, high) = (by_time.min(by_traffic), by_time.max(by_traffic));
+        let low = by_time.min(by_traffic);
+        let high = by_time.max(by_traffic);
         let score = if now > before * high * MIN_FACTOR {
             g_squared(now, before, high)
         } else if now < before * low / MIN_FACTOR {
@@ -147,7 +150,8 @@ mod tests {
     #[test]
     fn traffic_and_bursts_are_usual() {
         let comparison = StepComparison { steps: STEPS, baseline: 0..4, selection: 4..5 };
-        let (steady, tripled) = ([1000; 5], [1000, 1000, 1000, 1000, 3000]);
+        let steady = [1000; 5];
+        let tripled = [1000, 1000, 1000, 1000, 3000];
         for (counts, all, want) in [
             ([50, 50, 50, 50, 150], steady, 1),
             ([50, 50, 50, 50, 150], tripled, 0),

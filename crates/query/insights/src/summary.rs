@@ -190,8 +190,8 @@ impl LineCounter {
     /// Returns the id of the current pattern.
     fn pattern_id(&mut self) -> u32 {
         self.pattern_ids.get(&self.pattern).copied().unwrap_or_else(|| {
-            let (count, next_id) =
-                (&mut self.patterns_by_severity[self.pattern.severity as usize], self.pattern_ids.len() as u32);
+            let count = &mut self.patterns_by_severity[self.pattern.severity as usize];
+            let next_id = self.pattern_ids.len() as u32;
             *count += 1;
             let pattern = if *count > MAX_PATTERNS { self.pattern.overflow() } else { self.pattern.clone() };
             *self.pattern_ids.entry(pattern).or_insert(next_id)
@@ -200,8 +200,8 @@ impl LineCounter {
 
     fn count_line(&mut self, class: LineClass, time_ns: i64) {
         let Ok(second) = u32::try_from(to_seconds(time_ns)) else { return };
-        let (time, StreamSummary { series, durations, .. }) =
-            (second - second % self.resolution_seconds, &mut self.streams[self.stream]);
+        let time = second - second % self.resolution_seconds;
+        let StreamSummary { series, durations, .. } = &mut self.streams[self.stream];
         let id = *self.series_ids.entry((self.stream, class.pattern)).or_insert_with(|| {
             series.push(CountSeries { pattern: class.pattern, times: TimeRange::EMPTY, counts: Vec::new() });
             series.len() - 1

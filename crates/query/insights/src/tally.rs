@@ -94,7 +94,9 @@ impl<'s> LogTally<'s> {
     }
 
     fn add_stream(&mut self, stream: &'s StreamSummary, patterns: &[LinePattern]) {
-        let (steps, labels, last_ns) = (self.steps, &stream.labels, self.steps.interval().nanoseconds().max);
+        let steps = self.steps;
+        let labels = &stream.labels;
+        let last_ns = self.steps.interval().nanoseconds().max;
         let Some(key) = labels.get(SERVICE_NAME).map(|name| (SERVICE_NAME, name)).or_else(|| labels.iter().next())
         else {
             return;
@@ -103,7 +105,8 @@ impl<'s> LogTally<'s> {
             return;
         }
         let application = self.applications.entry(key).or_insert_with(|| ApplicationTally::new(key, labels, steps));
-        let (mut lines, mut times) = (vec![0; steps.count()], TimeRange::EMPTY);
+        let mut lines = vec![0; steps.count()];
+        let mut times = TimeRange::EMPTY;
         for series in stream.series.iter().filter(|series| series.times.min <= last_ns) {
             times = times.union(series.times);
             let example = (if series.times.max <= last_ns { series.times.max } else { series.times.min }, labels);

@@ -29,7 +29,9 @@ fn main() {
         let mut rows =
             LogPage::new(Labels::from_pairs([("app", app), ("pod", &pod), ("namespace", "prod"), ("cluster", "eu-1")]));
         for row in 0..ROWS_PER_PAGE {
-            let (status, took, id) = ([200, 200, 404, 500][row % 4], row % 977, page * ROWS_PER_PAGE + row);
+            let status = [200, 200, 404, 500][row % 4];
+            let took = row % 977;
+            let id = page * ROWS_PER_PAGE + row;
             let line = if page % 2 == 0 {
                 format!(
                     r#"{{"level":"info","status":{status},"took_ms":{took},"request":{{"method":"GET","path":"/simple/pkg-{}","id":"req-{id:08}"}},"agent":"pip/24.0 (CPython 3.12)"}}"#,

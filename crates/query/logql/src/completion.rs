@@ -82,7 +82,8 @@ fn can_follow(tokens: &[LogqlToken], next: &LogqlToken, regexes: &mut RegexBudge
 
 /// Returns the position of the quote that begins a string without an end.
 fn find_open_quote(text: &str) -> Option<usize> {
-    let (mut bytes, mut open) = (text.bytes().enumerate(), None);
+    let mut bytes = text.bytes().enumerate();
+    let mut open = None;
     while let Some((at, byte)) = bytes.next() {
         match open {
             None if matches!(byte, b'"' | b'`') => open = Some((at, byte)),

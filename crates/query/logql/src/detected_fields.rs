@@ -87,7 +87,8 @@ pub fn detect_fields(
     options: &LogqlOptions,
 ) -> Result<BTreeMap<String, DetectedField>, LogqlError> {
     let mut all = BTreeMap::new();
-    let (mut json, mut logfmt) = (LogPage::new(Labels::empty()), LogPage::new(Labels::empty()));
+    let mut json = LogPage::new(Labels::empty());
+    let mut logfmt = LogPage::new(Labels::empty());
     for stream in found {
         for entry in &stream.entries {
             let own = entry.structured_metadata.iter().chain(&entry.parsed);
@@ -198,7 +199,8 @@ mod tests {
     #[test]
     fn json_fields_have_a_path() {
         let line = r#"{"a": {"b-c": {"d": 1}}, "e": 2, "f": [3]}"#.to_owned();
-        let (structured_metadata, parsed) = (Labels::empty(), Labels::empty());
+        let structured_metadata = Labels::empty();
+        let parsed = Labels::empty();
         let entry = LogEntry { time_ns: 1, line, structured_metadata, parsed, empty_fields: Vec::new() };
         let stream = StreamEntries { labels: Labels::empty(), entries: vec![entry] };
         let found = detect_fields(&[stream], &LogqlOptions::default()).expect("fields");

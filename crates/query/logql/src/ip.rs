@@ -17,7 +17,8 @@ impl IpPattern {
 
     fn parse_opt(text: &str) -> Option<IpPattern> {
         if let Some((first, last)) = text.split_once('-') {
-            let (first, last): (IpAddr, IpAddr) = (first.parse().ok()?, last.parse().ok()?);
+            let first: IpAddr = first.parse().ok()?;
+            let last: IpAddr = last.parse().ok()?;
             let is_valid = first.is_ipv4() == last.is_ipv4() && first <= last;
             return is_valid.then_some(IpPattern { first, last });
         }

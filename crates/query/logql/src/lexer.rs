@@ -168,7 +168,8 @@ impl<'a> LogqlLexer<'a> {
     /// Reads the next token. Returns false after the last one.
     fn read_token(&mut self) -> bool {
         self.skip_blanks();
-        let (line, column) = (self.line, self.column);
+        let line = self.line;
+        let column = self.column;
         let Some(first) = self.rest.chars().next() else {
             return self.push(LogqlToken::End, line, column);
         };

@@ -98,8 +98,11 @@ impl CompiledLineFilter {
 /// pass.
 pub(crate) fn candidate_rows(filters: &[CompiledLineFilter], page: &LogPage) -> Option<Vec<usize>> {
     let finder = filters.iter().filter_map(CompiledLineFilter::needle).max_by_key(|finder| finder.needle().len())?;
-    let (text, length) = (page.text.as_bytes(), finder.needle().len());
-    let (mut rows, mut at, mut row) = (Vec::new(), 0, 0);
+    let text = page.text.as_bytes();
+    let length = finder.needle().len();
+    let mut rows = Vec::new();
+    let mut at = 0;
+    let mut row = 0;
     while let Some(found) = text.get(at..).and_then(|rest| finder.find(rest)) {
         let start = at + found;
         row += page.ends.get(row..)?.partition_point(|end| *end as usize <= start);

@@ -119,7 +119,8 @@ impl PatternSampler {
         if !same_group || (self.current_group.labels != *part.labels() && self.sampled_lines < MAX_FULL_SAMPLES) {
             self.current_group = GroupTemplates::new(Some(part.template_group()), part.labels().clone());
         }
-        let (shapes, steps) = (part.templates().to_vec(), self.step_starts(part.times()));
+        let shapes = part.templates().to_vec();
+        let steps = self.step_starts(part.times());
         // Grouped by template, in time order.
         let mut rows: Vec<usize> = (0..steps.len()).filter(|row| self.range.contains(part.times()[*row])).collect();
         rows.sort_by_key(|row| shapes[*row]);

@@ -77,7 +77,9 @@ impl LogPipeline {
         stages: &[PipelineStage],
         regexes: &mut RegexBudget,
     ) -> Result<LogPipeline, LogqlParseError> {
-        let (mut line_filters, mut steps, mut contains) = (Vec::new(), Vec::new(), Vec::new());
+        let mut line_filters = Vec::new();
+        let mut steps = Vec::new();
+        let mut contains = Vec::new();
         let mut original = true; // whether no stage has changed the line yet
         for stage in stages {
             let step = PipelineStep::new(stage, regexes).map_err(LogqlParseError::without_position)?;

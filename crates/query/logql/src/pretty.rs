@@ -53,7 +53,8 @@ fn metric_lines(metric: &MetricExpr, level: usize) -> String {
             format_call(&head, param, &metric_lines(&aggregation.inner, level + 1), level)
         }
         MetricExpr::Binary(binary) => {
-            let (left, right) = (metric_lines(&binary.left, level + 1), metric_lines(&binary.right, level + 1));
+            let left = metric_lines(&binary.left, level + 1);
+            let right = metric_lines(&binary.right, level + 1);
             format!("{left}\n{}{}\n{right}", indent(level), operator_text(binary))
         }
         MetricExpr::LabelReplace(replace) => {

@@ -71,7 +71,9 @@ pub(crate) fn parse_prometheus_duration(text: &str) -> Result<i64, String> {
     if text.is_empty() {
         return Err("empty duration string".into());
     }
-    let (mut rest, mut total, mut next) = (text, 0i64, 0);
+    let mut rest = text;
+    let mut total = 0i64;
+    let mut next = 0;
     while !rest.is_empty() {
         let invalid = || format!("not a valid duration string: {}", quote(text));
         let number = rest.bytes().take_while(u8::is_ascii_digit).count();
@@ -115,7 +117,8 @@ pub(crate) fn format_go_duration(ns: i64) -> String {
         };
         return format!("{sign}{}{unit}", format_fraction(size, scale));
     }
-    let (hours, minutes) = (size / 3_600_000_000_000, size / 60_000_000_000 % 60);
+    let hours = size / 3_600_000_000_000;
+    let minutes = size / 60_000_000_000 % 60;
     let seconds = format_fraction(size % 60_000_000_000, 1_000_000_000);
     match (hours, minutes) {
         (0, 0) => format!("{sign}{seconds}s"),
@@ -206,7 +209,8 @@ pub(crate) fn format_bytes(size: u64) -> String {
     if size < 10 {
         return format!("{size}B");
     }
-    let (mut scaled, mut unit) = (size as f64, 0);
+    let mut scaled = size as f64;
+    let mut unit = 0;
     const UNITS: [&str; 7] = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
     while scaled >= 1000.0 && unit < UNITS.len() - 1 {
         scaled /= 1000.0;
@@ -241,7 +245,10 @@ pub(crate) fn parse_float(text: &str) -> Option<f64> {
 fn parse_hex_float(text: &str) -> Option<f64> {
     let at = text.find(['p', 'P'])?; // Go requires an exponent here
     let exponent: i32 = text[at + 1..].parse().ok()?;
-    let (mut value, mut scale, mut digits, mut point) = (0f64, 0i32, 0, false);
+    let mut value = 0f64;
+    let mut scale = 0i32;
+    let mut digits = 0;
+    let mut point = false;
     for c in text[..at].chars() {
         if c == '.' && !point {
             point = true;

@@ -182,9 +182,11 @@ proptest! {
         (at, cut) in any::<(prop::sample::Index, prop::sample::Index)>(),
         byte: u8,
     ) {
-        let (keeps, expr) = (LogTaskRecorder::default(), parse(&text).expect("a query"));
+        let keeps = LogTaskRecorder::default();
+        let expr = parse(&text).expect("a query");
         let _ = evaluate_range(&keeps, &expr, 0, 10 * SECOND, SECOND, &LogqlOptions::default());
-        let (mut task, rows) = (keeps.0.into_inner(), source(&rows));
+        let mut task = keeps.0.into_inner();
+        let rows = source(&rows);
         prop_assume!(!task.is_empty());
         let place = at.index(task.len());
         task[place] = byte;
@@ -218,7 +220,8 @@ proptest! {
     fn metric_queries_agree_with_the_reference(rows in random::rows(0..120), text in random::metric(), start in 0..40i64, step in 1..20i64) {
         let expr = parse(&text).map_err(|e| TestCaseError::fail(format!("{text}: {e}")))?;
         let LogqlExpr::Metric(metric) = &expr else { panic!("{text} is no metric query") };
-        let (source, options) = (source(&rows), LogqlOptions::default());
+        let source = source(&rows);
+        let options = LogqlOptions::default();
         let times: Vec<i64> = (0..8).map(|n| (start + n * step) * SECOND).collect();
         let mut want = Ok(SeriesValues::new());
         for time in &times {
@@ -257,7 +260,8 @@ proptest! {
     fn log_queries_agree_with_the_reference(rows in random::rows(0..120), text in random::log(), start in 0..60i64, len in 1..80i64, limit in 1..60usize, newest: bool) {
         let expr = parse(&text).map_err(|e| TestCaseError::fail(format!("{text}: {e}")))?;
         let LogqlExpr::Log(log) = &expr else { panic!("{text} is no log query") };
-        let (start, end) = (start * SECOND, (start + len) * SECOND);
+        let end = (start + len) * SECOND;
+        let start = start * SECOND;
         let mut want: Vec<_> = rows.iter().filter(|row| start <= row.time && row.time < end).filter_map(|row| obvious::run(row, log, None)).collect();
         want.sort_by_key(|seen| if newest { -seen.time } else { seen.time });
         want.truncate(limit);

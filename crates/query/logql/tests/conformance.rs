@@ -136,7 +136,8 @@ fn parse_cases(name: &str, cases: &Value, report: &mut ConformanceReport) {
                     query,
                     pass_if(got == want, || format!("{got:?}, wanted {want:?}")),
                 );
-                let (pretty, wanted) = (expr.pretty(), text_field(case, "pretty"));
+                let pretty = expr.pretty();
+                let wanted = text_field(case, "pretty");
                 let outcome = pass_if(pretty == wanted, || format!("{pretty}\nwanted\n{wanted}"));
                 report.add(&format!("{name}:pretty"), query, outcome);
                 let again = logql::parse(&got).map(|e| e.to_string());
@@ -360,7 +361,8 @@ fn stage_prefix(case: &Value) -> Option<(String, bool)> {
     if case["stream"].as_object().is_some_and(|stream| stream.keys().any(|name| name.starts_with("__"))) {
         return None;
     }
-    let (mut before, mut exact) = (Vec::new(), true);
+    let mut before = Vec::new();
+    let mut exact = true;
     if let Some(error) = case["in_error"].as_str() {
         let (line, provoke) = match error {
             "JSONParserErr" => ("{", "| json"),

@@ -14,7 +14,8 @@ const SECOND: i64 = 1_000_000_000;
 
 /// Returns a stream `{app="a"}` with one line per second.
 fn source(lines: &[&str]) -> Memory {
-    let (stream, mut memory) = (BTreeMap::from([("app".to_owned(), "a".to_owned())]), Memory::default());
+    let stream = BTreeMap::from([("app".to_owned(), "a".to_owned())]);
+    let mut memory = Memory::default();
     (1..).zip(lines).for_each(|(at, line)| memory.push(&stream, at * SECOND, line, &BTreeMap::new()));
     memory
 }

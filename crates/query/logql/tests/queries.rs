@@ -138,7 +138,8 @@ fn operators() {
     check("1 / 0", &["NaN"]);
     check("vector(1) / vector(0)", &["{} NaN"]);
     let count = |app: &str| format!(r#"sum by (app) (count_over_time({{app=~"{app}"}}[1m]))"#);
-    let (web, all) = (count("web"), count(".+"));
+    let web = count("web");
+    let all = count(".+");
     check(&format!("{all} > 2"), &[r#"{app="api"} 6"#, r#"{app="web"} 6"#]);
     check(&format!("3 > bool {all}"), &[r#"{app="api"} 0"#, r#"{app="meta"} 1"#, r#"{app="web"} 0"#]);
     check(&format!("{all} and {web}"), &[r#"{app="web"} 6"#]);
@@ -315,7 +316,8 @@ fn exceeded_limits_are_errors() {
 
 #[test]
 fn the_wrong_type_of_query_is_an_error() {
-    let (lines, numbers) = (parse(r#"{a="b"}"#).expect("good"), parse("1").expect("good"));
+    let lines = parse(r#"{a="b"}"#).expect("good");
+    let numbers = parse("1").expect("good");
     assert!(!lines.is_metric() && numbers.is_metric());
     assert_eq!(
         evaluate_instant(&source(), &lines, 0, &LogqlOptions::default()).map_err(|e| e.reason()),

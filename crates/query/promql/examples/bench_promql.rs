@@ -47,7 +47,8 @@ impl GeneratedSeries {
     fn new(count: usize, interval: i64) -> GeneratedSeries {
         let mut series = Vec::new();
         for at in 0..count {
-            let (instance, job) = (format!("10.0.{}.{}:9100", at / 250, at % 250), format!("job-{}", at % 20));
+            let instance = format!("10.0.{}.{}:9100", at / 250, at % 250);
+            let job = format!("job-{}", at % 20);
             let code = ["200", "204", "404", "500", "503"][at % 5];
             let common = [("instance", instance.as_str()), ("job", &job), ("namespace", "prod"), ("cluster", "eu-1")];
             let with = |name: &str, more: (&str, &str)| {
@@ -57,7 +58,8 @@ impl GeneratedSeries {
             series.push(with("n", ("version", "1.2.3")));
         }
         for at in 0..count {
-            let (pod, job) = (format!("pod-{}", at / 10), format!("job-{}", at / 10 % 20));
+            let pod = format!("pod-{}", at / 10);
+            let job = format!("job-{}", at / 10 % 20);
             let pairs = [(METRIC_NAME, "h_bucket"), ("le", BUCKET_BOUNDS[at % 10]), ("pod", &pod), ("job", &job)];
             series.push(Labels::from_pairs(pairs));
         }
@@ -102,7 +104,8 @@ const QUERIES: [&str; 14] = [
 fn main() {
     let mut arguments = std::env::args().skip(1).map(|a| a.parse::<i64>().expect("a number"));
     let series = arguments.next().unwrap_or(2000) as usize;
-    let (steps, step) = (arguments.next().unwrap_or(1000), 1000 * arguments.next().unwrap_or(15));
+    let steps = arguments.next().unwrap_or(1000);
+    let step = 1000 * arguments.next().unwrap_or(15);
     let interval = 1000 * arguments.next().unwrap_or(15);
     let start = 1_700_000_000_000;
     let source = GeneratedSeries::new(series, interval);
@@ -115,7 +118,8 @@ fn main() {
         for _ in 0..3 {
             source.samples.store(0, Relaxed);
             PEAK_BYTES.store(LIVE_BYTES.load(Relaxed), Relaxed);
-            let (before, began) = (LIVE_BYTES.load(Relaxed), Instant::now());
+            let before = LIVE_BYTES.load(Relaxed);
+            let began = Instant::now();
             let end = start + (steps - 1) * step;
             let answer = range(&source, &expr, start, end, step, &PromqlOptions::default()).expect("an answer");
             times.push(began.elapsed());

@@ -127,7 +127,8 @@ impl DurationExpr {
             DurationKind::Range => range?,
             DurationKind::Negate(inner) => -seconds(inner)?,
             DurationKind::Binary(op, a, b) => {
-                let (a, b) = (seconds(a)?, seconds(b)?);
+                let a = seconds(a)?;
+                let b = seconds(b)?;
                 if b == 0.0 && matches!(op, binary::BinaryOperator::Div | binary::BinaryOperator::Mod) {
                     return None;
                 }

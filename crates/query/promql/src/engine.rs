@@ -355,7 +355,8 @@ impl<'a> PromqlEngine<'a> {
             DurationKind::Range => (self.query_times.end - self.query_times.start) as f64 / 1000.0,
             DurationKind::Negate(inner) => -self.seconds(inner)?,
             DurationKind::Binary(op, a, b) => {
-                let (a, b) = (self.seconds(a)?, self.seconds(b)?);
+                let a = self.seconds(a)?;
+                let b = self.seconds(b)?;
                 if b == 0.0 && matches!(op, BinaryOperator::Div | BinaryOperator::Mod) {
                     let what = if *op == BinaryOperator::Div { "division" } else { "modulo" };
                     return Err(EvalError::bad_input(format!(

@@ -58,7 +58,8 @@ impl RangeCollector {
         // Extended range selectors read samples around their window, and histogram functions samples before it.
         let before = range.checked_add(self.lookback.checked_mul(2)?)?;
         let after = if selector.range_edges == RangeEdges::Smoothed { self.lookback } else { 0 };
-        let (min, max) = (at.min.checked_sub(before)?, at.max.checked_add(after)?);
+        let min = at.min.checked_sub(before)?;
+        let max = at.max.checked_add(after)?;
         let seen = self.range.get_or_insert(TimeRange::new(min, max));
         *seen = TimeRange::new(seen.min.min(min), seen.max.max(max));
         Some(())

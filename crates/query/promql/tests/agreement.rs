@@ -240,7 +240,8 @@ proptest! {
             }
         };
         prop_assert_eq!(&got.annotations, &want.annotations, "{}", text);
-        let (got, want) = (points(got.value), points(want.value));
+        let got = points(got.value);
+        let want = points(want.value);
         prop_assert_eq!(got.keys().collect::<Vec<_>>(), want.keys().collect::<Vec<_>>(), "{}", text);
         for (key, value) in got {
             prop_assert!(is_near(f64::from_bits(value), f64::from_bits(want[&key])), "{}: {:?}", text, key);
@@ -249,7 +250,9 @@ proptest! {
 
     #[test]
     fn no_sample_outside_of_the_sample_range_is_read(source in source(), text in random::vector(), start in 0..200_000i64, step in 1_000..40_000i64) {
-        let (expr, options, end) = (parse(&text).expect("a query"), PromqlOptions::default(), start + 12 * step);
+        let expr = parse(&text).expect("a query");
+        let options = PromqlOptions::default();
+        let end = start + 12 * step;
         let Some(reach) = sample_range(&expr, start, end, step, &options) else { return Ok(()) };
         let read = RangeRecorder(source, Cell::new(TimeRange::EMPTY));
         if range(&read, &expr, start, end, step, &options).is_ok() && !read.1.get().is_empty() {
@@ -277,7 +280,8 @@ proptest! {
         let got = points(answer.value);
         prop_assert_eq!(got.keys().collect::<Vec<_>>(), want.keys().collect::<Vec<_>>(), "{}", text);
         for (key, value) in &got {
-            let (got, want) = (f64::from_bits(*value), f64::from_bits(want[key]));
+            let got = f64::from_bits(*value);
+            let want = f64::from_bits(want[key]);
             prop_assert!(is_near(got, want), "{}: {:?} is {}, not {}", text, key, got, want);
         }
     }

@@ -19,7 +19,8 @@ impl SeriesSource for MinuteSource {
     fn select(&self, matchers: &[Matcher], _: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         let all = ["m", "n", "b"].into_iter().flat_map(|name| (0..SERIES_PER_METRIC).map(move |number| (name, number)));
         let labelled = all.map(|(name, number)| {
-            let (instance, bound) = ((number / 10).to_string(), (number % 10).to_string());
+            let instance = (number / 10).to_string();
+            let bound = (number % 10).to_string();
             Labels::from_pairs([("__name__", name), ("instance", &instance), ("le", &bound)])
         });
         let found: Vec<Labels> = labelled.filter(|labels| Matcher::all_match(matchers, labels)).collect();
@@ -128,7 +129,8 @@ impl SeriesSource for PushdownRecorder {
 
 #[test]
 fn pushdown_tasks_can_be_cancelled() {
-    let (source, query) = (PushdownRecorder(RefCell::default()), "sum by (instance) (rate(m[5m]))");
+    let source = PushdownRecorder(RefCell::default());
+    let query = "sum by (instance) (rate(m[5m]))";
     let options = PromqlOptions { query_text: Some(query.into()), ..PromqlOptions::default() };
     range(&source, &parse(query).expect("a query"), 0, HOUR_MS, 1000, &options).expect("an answer");
     let checks = Arc::new(AtomicUsize::new(0));

@@ -22,7 +22,9 @@ fn cases_of_prometheus() {
         fs::read_dir(folder).expect("the folder of cases").map(|e| e.expect("an entry").path()).collect();
     files.retain(|path| path.extension().is_some_and(|e| e == "json"));
     files.sort();
-    let (mut passed, mut total, mut failures) = (0, 0, Vec::new());
+    let mut passed = 0;
+    let mut total = 0;
+    let mut failures = Vec::new();
     for path in files {
         let name = path.file_stem().expect("a file name").to_string_lossy().into_owned();
         if name == "INDEX" || !only.is_empty() && !only.split(',').any(|o| o == name) {
@@ -42,7 +44,9 @@ fn cases_of_prometheus() {
 }
 
 fn run_file(name: &str, cases: &Json, failures: &mut Vec<String>) -> (usize, usize) {
-    let (mut good, mut all, mut variants) = (0, 0, (0, 0));
+    let mut good = 0;
+    let mut all = 0;
+    let mut variants = (0, 0);
     for group in cases["groups"].as_array().expect("groups") {
         let mut source = JsonSource::default();
         for step in group["steps"].as_array().expect("steps") {
@@ -134,7 +138,8 @@ fn query_variants(step: &Json) -> Vec<(ConformanceQuery, Option<i64>)> {
     let ranges = step["expect"]["type"] != "string" && step["expect"]["type"] != "matrix";
     if ranges && step["range_variant"] != false && step["expect"]["ordered"] != true {
         for at in 0..queries.len() {
-            let (text, time) = (queries[at].0.text.clone(), queries[at].0.start);
+            let text = queries[at].0.text.clone();
+            let time = queries[at].0.start;
             if !of_query.iter().any(|f| text.contains(f)) {
                 let query = ConformanceQuery {
                     text,

@@ -131,7 +131,8 @@ fn signs_apply_to_the_whole_power() {
 
 #[test]
 fn floats_and_histograms_are_not_interpolated() {
-    let (mut source, mut histograms) = (parse_series(&["m 3 4"]), parse_series(&[]));
+    let mut source = parse_series(&["m 3 4"]);
+    let mut histograms = parse_series(&[]);
     histograms.add_histograms("m", &["plain", "plain", "plain"]);
     source.append_histograms(&histograms, 2);
     let mixed = "PromQL warning: encountered a mix of histograms and floats for metric name \"m\" (1:1)";

@@ -109,7 +109,8 @@ fn continuing_segments<'a>(catalog: &Catalog, names: &'a [ObjectName]) -> Vec<&'
 
 /// The highest epoch and the last log index of each shard in all names. Neither may be used again.
 fn highest_used(names: &[ObjectName]) -> (u64, Vec<(ShardId, u64)>) {
-    let (mut highest, mut logs) = (0, BTreeMap::new());
+    let mut highest = 0;
+    let mut logs = BTreeMap::new();
     for name in names {
         match name {
             ObjectName::Segment { shard, through, .. } => {

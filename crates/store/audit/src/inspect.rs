@@ -60,7 +60,8 @@ pub struct ContentSize {
 /// # Errors
 /// The object cannot be read, has an unknown format, or is damaged in the parts that were read.
 pub fn inspect_object(object: impl ObjectSource + 'static) -> Result<ObjectInspection, AuditError> {
-    let (name, bytes) = (object.name().to_owned(), object.size().map_err(block::BlockError::from)?);
+    let name = object.name().to_owned();
+    let bytes = object.size().map_err(block::BlockError::from)?;
     let segment = SegmentReader::open(object)?;
     let directory = segment.directory();
     let (signal, created) = match &directory.meta {

@@ -22,8 +22,10 @@ fn mix_bits(n: u64) -> u64 {
 }
 
 fn test_line(n: u64) -> String {
-    let (a, b) = (mix_bits(2 * n), mix_bits(2 * n + 1));
-    let (head, tail) = ((a >> 32, a >> 16 & 0xffff, a & 0xfff), (b >> 52, b & 0xffff_ffff_ffff));
+    let a = mix_bits(2 * n);
+    let b = mix_bits(2 * n + 1);
+    let head = (a >> 32, a >> 16 & 0xffff, a & 0xfff);
+    let tail = (b >> 52, b & 0xffff_ffff_ffff);
     let id = format!("{:08x}-{:04x}-4{:03x}-8{:03x}-{:012x}", head.0, head.1, head.2, tail.0, tail.1);
     format!(r#"{{"id":"{id}","n":{},"path":"/p/{}"}}"#, n * n, n % 7)
 }

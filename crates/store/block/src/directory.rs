@@ -130,8 +130,10 @@ impl SegmentMeta {
 
     fn decode(signal: Signal, data: &mut &[u8]) -> Option<SegmentMeta> {
         let shard = ShardId::new(signal, data.try_get_u32_le().ok()?);
-        let (after, through) = (data.try_get_u64_le().ok()?, data.try_get_u64_le().ok()?);
-        let (term, created) = (data.try_get_u64_le().ok()?, data.try_get_i64_le().ok()?);
+        let after = data.try_get_u64_le().ok()?;
+        let through = data.try_get_u64_le().ok()?;
+        let term = data.try_get_u64_le().ok()?;
+        let created = data.try_get_i64_le().ok()?;
         Some(SegmentMeta { shard, level: 0, after, through, term, created })
     }
 }
@@ -153,8 +155,10 @@ impl BlockMeta {
     }
 
     fn decode(signal: Signal, level: u8, data: &mut &[u8]) -> Option<BlockMeta> {
-        let (epoch, created) = (data.try_get_u64_le().ok()?, data.try_get_i64_le().ok()?);
-        let (order, after) = (data.try_get_u64_le().ok()?, data.try_get_u64_le().ok()?);
+        let epoch = data.try_get_u64_le().ok()?;
+        let created = data.try_get_i64_le().ok()?;
+        let order = data.try_get_u64_le().ok()?;
+        let after = data.try_get_u64_le().ok()?;
         let shard = data.try_get_u32_le().ok()?;
         let shards = data.try_get_u32_le().ok()?;
         let flushed = (0..shards).map(|_| Some((data.try_get_u32_le().ok()?, data.try_get_u64_le().ok()?)));
@@ -168,12 +172,14 @@ impl PartEntry {
         let len = usize::from(data.try_get_u8().ok()?);
         let tenant = TenantId::new(std::str::from_utf8(data.get(..len)?).ok()?).ok()?;
         data.advance(len);
-        let (rows, raw_bytes) = (data.try_get_u64_le().ok()?, data.try_get_u64_le().ok()?);
+        let rows = data.try_get_u64_le().ok()?;
+        let raw_bytes = data.try_get_u64_le().ok()?;
         let times = TimeRange::new(data.try_get_i64_le().ok()?, data.try_get_i64_le().ok()?);
         let mut sections = Vec::new();
         for _ in 0..data.try_get_u8().ok()? {
             let kind = data.try_get_u8().ok()?;
-            let (offset, len) = (data.try_get_u64_le().ok()?, data.try_get_u64_le().ok()?);
+            let offset = data.try_get_u64_le().ok()?;
+            let len = data.try_get_u64_le().ok()?;
             offset.checked_add(len)?;
             sections.push(SectionEntry { kind, offset, len });
         }

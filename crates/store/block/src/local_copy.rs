@@ -124,7 +124,8 @@ mod tests {
     fn a_copy_has_the_offsets_of_the_object() {
         let folder = tempfile::tempdir().expect("a folder");
         let far = FakeRemoteObject { broken_from: u64::MAX, reads: AtomicU64::new(0) };
-        let (start, end) = (1000, 1000 + 6 * READ_BYTES + 7);
+        let start = 1000;
+        let end = 1000 + 6 * READ_BYTES + 7;
         let copy = LocalCopy::fetch(&far, start..end, &folder.path().join("new")).expect("copied");
         for range in [start..start + 3, start + READ_BYTES - 2..start + READ_BYTES + 2, end - 9..end] {
             assert_eq!(copy.read(range.clone()).expect("there"), far.read(range).expect("there"));

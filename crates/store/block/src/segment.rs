@@ -95,7 +95,8 @@ impl ContainerTrailer {
         if !trailer.ends_with(TRAILER_MAGIC) {
             return Err("it does not end like a segment");
         }
-        let (offset, len) = (trailer.get_u64_le(), trailer.get_u32_le());
+        let offset = trailer.get_u64_le();
+        let len = trailer.get_u32_le();
         Ok(ContainerTrailer { offset, len, crc: trailer.get_u32_le(), version: trailer.get_u16_le() })
     }
 }
@@ -186,7 +187,8 @@ mod tests {
 
     #[tokio::test]
     async fn the_origin_of_a_block_is_read_back() {
-        let (signal, flushed) = (Signal::Metrics, vec![(0, 9), (3, u64::MAX)]);
+        let signal = Signal::Metrics;
+        let flushed = vec![(0, 9), (3, u64::MAX)];
         let meta = BlockMeta { signal, level: 2, epoch: 7, created: -5, order: 8, after: 4, shard: 3, flushed };
         let (data, directory) = crate::write_block(meta.clone(), test_part("a", "text"));
         let (dir, store) = store_object(data).await;

@@ -36,7 +36,8 @@ pub fn create_file(folder: &Path, number: u64) -> io::Result<File> {
 /// Calls `found` with the name, range and offset of each record. Stops at the first incomplete one.
 pub fn scan_records(file: &File, mut found: impl FnMut(&str, Range<u64>, u64)) -> io::Result<()> {
     let len = file.metadata()?.len();
-    let (mut at, mut bytes) = (0, vec![0; SCAN_READ_BYTES]);
+    let mut at = 0;
+    let mut bytes = vec![0; SCAN_READ_BYTES];
     while at + HEADER_BYTES as u64 <= len {
         let here = (len - at).min(SCAN_READ_BYTES as u64) as usize;
         file.read_exact_at(&mut bytes[..here], at)?;

@@ -79,7 +79,9 @@ impl DiskCache {
             (state.bytes, state.next) = (state.bytes + len, number + 1);
         }
         let max_file_bytes = (limit / FILE_COUNT).clamp(FILE_BYTES.start, FILE_BYTES.end).min(limit);
-        let (folder, write_lock, state) = (folder.to_owned(), Mutex::default(), Mutex::new(state));
+        let folder = folder.to_owned();
+        let write_lock = Mutex::default();
+        let state = Mutex::new(state);
         let cache = DiskCache { folder, limit, max_file_bytes, _lock: lock, write_lock, state };
         cache.evict_until_fits(0)?;
         Ok(cache)

@@ -63,7 +63,8 @@ fn checksum(head: &[u8], name: &[u8]) -> u32 {
 
 /// Encodes a record. Returns None if the name or the range is too long.
 pub fn encode_record(name: &str, start: u64, data: &[u8]) -> Option<Vec<u8>> {
-    let (name_len, len) = (u16::try_from(name.len()).ok()?, u32::try_from(data.len()).ok()?);
+    let name_len = u16::try_from(name.len()).ok()?;
+    let len = u32::try_from(data.len()).ok()?;
     let mut out = Vec::with_capacity(HEADER_BYTES + name.len() + data.len());
     out.extend_from_slice(MAGIC);
     out.extend_from_slice(&name_len.to_le_bytes());

@@ -52,16 +52,20 @@ fn load(dir: &str) -> LogCorpus {
     // Interleave the files, as pushes of several agents would arrive.
     while files.iter().any(|file| !file.is_empty()) {
         for file in files.iter_mut().filter(|file| !file.is_empty()) {
-            let (len, entries, raw) = (file.get_u32_le(), file.get_u32_le(), file.get_u32_le());
+            let len = file.get_u32_le();
+            let entries = file.get_u32_le();
+            let raw = file.get_u32_le();
             let tenant_len = file.get_u16_le() as usize;
             let tenant = file.split_to(tenant_len);
             let payload = file.split_to(len as usize);
             let tenant = std::str::from_utf8(&tenant).ok().and_then(|name| TenantId::new(name).ok());
             let body = wire::snappy::decompress(&payload, 1 << 30).expect("snappy");
-            let (mut times, mut streams) = (TimeRange::EMPTY, Vec::new());
+            let mut times = TimeRange::EMPTY;
+            let mut streams = Vec::new();
             for stream in wire::loki::streams(&body) {
                 let stream = stream.expect("a stream");
-                let (mut range, mut rows) = (TimeRange::EMPTY, 0);
+                let mut range = TimeRange::EMPTY;
+                let mut rows = 0;
                 for entry in stream.entries() {
                     range.include(entry.expect("an entry").time);
                     rows += 1;
@@ -205,7 +209,8 @@ fn main() {
 }
 
 fn compare(corpus: &LogCorpus, readers: &[LogPartReader]) {
-    let (mut want, mut have) = (0u128, 0u128);
+    let mut want = 0u128;
+    let mut have = 0u128;
     for (header, payload) in &corpus.batches {
         let body = wire::snappy::decompress(payload, header.body_len as usize).expect("snappy");
         for stream in wire::loki::streams(&body) {

@@ -148,7 +148,8 @@ fn run(name: &str, make: MakeLine, rows: u64, tenants: u64) {
     let settings = LogStoreSettings { verify: std::env::var("VERIFY").is_ok(), ..LogStoreSettings::default() };
     let head = LogHead::new(settings);
     let per_batch = (rows / tenants).min(10_000);
-    let (mut raw, mut compressed) = (0u64, 0usize);
+    let mut raw = 0u64;
+    let mut compressed = 0usize;
     for at in 0..rows / per_batch {
         let labels = format!("{{app=\"web-{}\"}}", at % 5);
         let mut builder = wire::loki::LokiPushBuilder::new();
@@ -163,7 +164,8 @@ fn run(name: &str, make: MakeLine, rows: u64, tenants: u64) {
             TimeRange::new((at * per_batch) as i64 * 1_000_003, (at * per_batch + per_batch) as i64 * 1_000_003);
         let streams = vec![StreamHeader { key: wire::loki::stream_key(&labels), rows: per_batch as u32, times }];
         let tenant = TenantId::new(&format!("tenant-{}", at % tenants)).expect("a tenant");
-        let (rows, body_len) = (per_batch as u32, body.len() as u32);
+        let rows = per_batch as u32;
+        let body_len = body.len() as u32;
         let header =
             BatchHeader { id: BatchId(0), tenant, format: BodyFormat::LokiPush, rows, body_len, times, streams };
         let payload: Bytes = wire::snappy::compress(&body).into();

@@ -49,7 +49,8 @@ fn line(stream: u64, n: u64) -> String {
         r >> 8 & 0xfff,
         mix(r) >> 16
     );
-    let (took, size) = (r % 900, mix(r + 1) % 90_000);
+    let took = r % 900;
+    let size = mix(r + 1) % 90_000;
     if stream.is_multiple_of(3) {
         let paths = ["/simple/", "/pypi/json/", "/files/"];
         return format!(
@@ -77,9 +78,11 @@ fn batch(stream: u64, first: u64, base: i64) -> (BatchHeader, Bytes, u64) {
     let labels = format!("{{app=\"app-{}\", pod=\"pod-{stream}\", namespace=\"shop\"}}", stream % 12);
     let mut builder = wire::loki::LokiPushBuilder::new();
     builder.begin_stream(&labels);
-    let (mut times, mut raw) = (TimeRange::EMPTY, 0);
+    let mut times = TimeRange::EMPTY;
+    let mut raw = 0;
     for n in first..first + 400 {
-        let (time, text) = (base + (n - first) as i64 * 2_000_000 + (mix(n) % 1_000_000) as i64, line(stream, n));
+        let time = base + (n - first) as i64 * 2_000_000 + (mix(n) % 1_000_000) as i64;
+        let text = line(stream, n);
         builder.entry(time, &text, []);
         times.include(time);
         raw += text.len() as u64;
@@ -99,7 +102,8 @@ fn batch(stream: u64, first: u64, base: i64) -> (BatchHeader, Bytes, u64) {
 
 fn flush(number: u64, bytes: u64, settings: &LogStoreSettings) -> (TenantPart, u64) {
     let head = LogHead::new(settings.clone());
-    let (mut raw, mut index) = (0, 0);
+    let mut raw = 0;
+    let mut index = 0;
     while raw < bytes {
         let n = number * 1_000_000 + index;
         let base = 1_800_000_000_000_000_000 + (n / 60) as i64 * 1_000_000_000;
@@ -121,7 +125,8 @@ fn open(part: TenantPart) -> LogPartReader {
 
 /// The number of rows and a checksum of them, independent of their order.
 fn digest<'a>(readers: impl IntoIterator<Item = &'a LogPartReader>) -> (u64, u128) {
-    let (mut rows, mut sum) = (0, 0u128);
+    let mut rows = 0;
+    let mut sum = 0u128;
     for page in readers.into_iter().flat_map(|reader| reader.pages(&LineSelection::all())) {
         let page = page.expect("decodes");
         let stream = xxh3_128(page.labels.packed());
@@ -136,22 +141,26 @@ fn digest<'a>(readers: impl IntoIterator<Item = &'a LogPartReader>) -> (u64, u12
 
 fn main() {
     let argument = |at, default| std::env::args().nth(at).and_then(|text| text.parse().ok()).unwrap_or(default);
-    let (segments, megabytes): (u64, u64) = (argument(1, 24), argument(2, 40));
+    let segments: u64 = argument(1, 24);
+    let megabytes: u64 = argument(2, 40);
     let settings = LogStoreSettings { verify: false, ..LogStoreSettings::default() };
     let start = cpu_seconds();
     let (parts, raw): (Vec<TenantPart>, Vec<u64>) =
         (0..segments).map(|number| flush(number, megabytes * 1_000_000, &settings)).unzip();
-    let (raw, before) = (raw.iter().sum::<u64>(), parts.iter().map(size).sum::<u64>());
+    let raw = raw.iter().sum::<u64>();
+    let before = parts.iter().map(size).sum::<u64>();
     let gb = raw as f64 / 1e9;
     println!(
         "{segments} segments, {gb:.3} GB of lines; made and flushed with {:.2} CPU-s/GB",
         (cpu_seconds() - start) / gb
     );
     let inputs: Vec<LogPartReader> = parts.into_iter().map(open).collect();
-    let (start, idle) = (cpu_seconds(), resident_mib("VmRSS:"));
+    let start = cpu_seconds();
+    let idle = resident_mib("VmRSS:");
     let merge = LogMerge::new(TenantId::anonymous(), &inputs, TimeRange::ALL, 512 << 20, &settings).expect("begins");
     let merged: Vec<TenantPart> = merge.collect::<Result<_, _>>().expect("merges");
-    let (spent, after) = (cpu_seconds() - start, merged.iter().map(size).sum::<u64>());
+    let spent = cpu_seconds() - start;
+    let after = merged.iter().map(size).sum::<u64>();
     println!(
         "merge: {:.3} CPU-s/GB, {} parts; memory {idle:.0} MiB before, {:.0} MiB after, peak of all {:.0} MiB",
         spent / gb,

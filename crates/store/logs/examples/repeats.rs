@@ -33,7 +33,8 @@ fn head(agents: i64, settings: &LogStoreSettings) -> LogHead {
         let mut builder = wire::loki::LokiPushBuilder::new();
         builder.begin_stream(&labels);
         let turn = batch / STREAMS;
-        let (mut times, start) = (TimeRange::EMPTY, turn / agents * agents * ROWS * MILLI);
+        let mut times = TimeRange::EMPTY;
+        let start = turn / agents * agents * ROWS * MILLI;
         for row in 0..ROWS {
             let time = start + row * agents * MILLI + turn % agents * 1_000;
             let text = format!(
@@ -73,7 +74,8 @@ fn measure(what: &str, mut work: impl FnMut() -> u64) {
 }
 
 fn main() {
-    let (settings, tenant) = (LogStoreSettings { verify: false, ..LogStoreSettings::default() }, TenantId::anonymous());
+    let settings = LogStoreSettings { verify: false, ..LogStoreSettings::default() };
+    let tenant = TenantId::anonymous();
     for agents in [1, 8] {
         let head = head(agents, &settings);
         let view = head.view();

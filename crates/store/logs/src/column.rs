@@ -278,7 +278,8 @@ impl ColumnEncoder {
             ColumnState::Typed(form) => self.encode_typed(form, relations),
             ColumnState::Dictionary => self.encode_dictionary(compressor, scratch),
             ColumnState::Texts => {
-                let (mut pages, mut texts) = (Vec::with_capacity(self.page_ends.len()), TextDictionary::default());
+                let mut pages = Vec::with_capacity(self.page_ends.len());
+                let mut texts = TextDictionary::default();
                 for (start, end) in self.page_ranges() {
                     let mut page = Vec::new();
                     if start < end {
@@ -514,7 +515,8 @@ fn detect_form(raw: &[u8], spans: &[TextSpan], before: Option<&[u8]>) -> Option<
     let first = sample[0];
     let start = first.iter().position(u8::is_ascii_digit)?;
     let end = first.iter().rposition(u8::is_ascii_digit)? + 1;
-    let (mut prefix, mut suffix) = (&first[..start], &first[end..]);
+    let mut prefix = &first[..start];
+    let mut suffix = &first[end..];
     for value in &sample {
         let same = prefix.iter().zip(*value).take_while(|(a, b)| a == b).count();
         prefix = &prefix[..same];

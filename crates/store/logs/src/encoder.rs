@@ -149,7 +149,8 @@ impl LogPartBuilder {
         let lengths = self.sections.lengths();
         let group = row_group::encode_row_group(rows, self.index.page_rows, buffers, compressor, &mut self.sections)?;
         if self.verify {
-            let (page_rows, streams) = (self.index.page_rows, self.index.streams.clone());
+            let page_rows = self.index.page_rows;
+            let streams = self.index.streams.clone();
             let index = LogPartIndex { page_rows, streams, groups: vec![group.clone()], ..LogPartIndex::default() };
             LogPartReader::from_index(index, Arc::new(self.sections.copy_since(&lengths)), lengths)
                 .compare_rows(rows)?;

@@ -37,7 +37,8 @@ impl FilterKeys {
     pub fn add_text(&mut self, text: &[u8]) {
         let mut start = 0;
         while start < text.len() {
-            let (mut flags, mut end) = (0u8, start);
+            let mut flags = 0u8;
+            let mut end = start;
             while end < text.len() {
                 let kind = BYTE_KINDS[usize::from(text[end])];
                 if kind == SEPARATOR {
@@ -308,7 +309,8 @@ mod tests {
     #[test]
     fn pooled_ids_differ_from_ids_in_texts() {
         let id = |text: &str| parse_uuid(text.as_bytes()).expect("an id");
-        let (text, pooled) = ("4abf32a3-ba90-483a-a3a9-64828d31284f", "5abf32a3-ba90-483a-a3a9-64828d31284f");
+        let text = "4abf32a3-ba90-483a-a3a9-64828d31284f";
+        let pooled = "5abf32a3-ba90-483a-a3a9-64828d31284f";
         let filter = filter(&["path/4abf32a3-ba90-483a-a3a9-64828d31284f.txt"], &[id(pooled)]);
         assert_eq!(look_up(&filter, text), FilterVerdict::Possible);
         assert_eq!(look_up(&filter, pooled), FilterVerdict::OnlyInPool(id(pooled)));

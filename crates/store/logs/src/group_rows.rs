@@ -108,17 +108,20 @@ impl GroupRows {
             if self.rows.len() > first && self.is_full(max_bytes, max_rows) {
                 break;
             }
-            let (start, meta_start) = (self.text.len() as u32, self.metadata.len() as u32);
+            let start = self.text.len() as u32;
+            let meta_start = self.metadata.len() as u32;
             self.text.extend_from_slice(page.line(position).as_bytes());
             if let Some(metadata) = page.metadata(position) {
                 render_metadata(metadata, &mut self.metadata);
             }
-            let (end, meta_end) = (self.text.len() as u32, self.metadata.len() as u32);
+            let end = self.text.len() as u32;
+            let meta_end = self.metadata.len() as u32;
             self.rows.push(LogRow { time: page.times[position], start, end, meta_start, meta_end });
         }
         let appended = &self.rows[first..];
         if let (Some(oldest), Some(newest)) = (appended.first(), appended.last()) {
-            let (rows, times) = (appended.len() as u32, TimeRange::new(oldest.time, newest.time));
+            let rows = appended.len() as u32;
+            let times = TimeRange::new(oldest.time, newest.time);
             match self.runs.last_mut().filter(|run| run.stream == stream) {
                 Some(run) => *run = GroupRun { stream, rows: run.rows + rows, times: run.times.union(times) },
                 None => self.runs.push(GroupRun { stream, rows, times }),
@@ -141,7 +144,8 @@ impl GroupRows {
 
     /// Hashes a row's line and metadata.
     fn row_hash(&self, row: &LogRow) -> u128 {
-        let (line, metadata) = (xxh3_128(self.line(row)), self.metadata(row));
+        let line = xxh3_128(self.line(row));
+        let metadata = self.metadata(row);
         if metadata.is_empty() { line } else { line ^ xxh3_128(metadata).rotate_left(1) }
     }
 

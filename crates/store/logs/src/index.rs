@@ -192,12 +192,14 @@ impl RowGroupEntry {
         at: &mut PerSection<u64>,
         index: &LogPartIndex,
     ) -> Result<RowGroupEntry, LogStoreError> {
-        let (page_rows, streams) = (index.page_rows, index.streams.len());
+        let page_rows = index.page_rows;
+        let streams = index.streams.len();
         let rows = u32::try_from(cursor.read_varint()?)
             .map_err(|_| LogStoreError::Corrupt { why: "a row group is too large" })?;
         let mut group = RowGroupEntry { rows, raw_bytes: cursor.read_varint()?, ..RowGroupEntry::default() };
         let base = cursor.read_signed()?;
-        let (mut last, mut counted) = (0u64, 0u64);
+        let mut last = 0u64;
+        let mut counted = 0u64;
         let runs = cursor.read_item_count()?;
         group.runs.reserve_exact(runs);
         for position in 0..runs {

@@ -282,7 +282,8 @@ impl LineSplitter {
         template.columns.clear();
         for slot in &template.slots {
             let active = &mut self.column_count;
-            let (columns, pending) = (&mut self.columns, &mut self.pending_values);
+            let columns = &mut self.columns;
+            let pending = &mut self.pending_values;
             let column = *self.column_by_key.entry(slot.key).or_insert_with(|| {
                 if *active == columns.len() {
                     columns.push(ColumnEncoder::default());

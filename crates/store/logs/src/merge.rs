@@ -59,7 +59,8 @@ impl LogMerge {
         part_bytes: u64,
         settings: &LogStoreSettings,
     ) -> Result<LogMerge, LogStoreError> {
-        let (mut sources, mut by_stream) = (Vec::new(), BinaryHeap::new());
+        let mut sources = Vec::new();
+        let mut by_stream = BinaryHeap::new();
         for reader in inputs {
             for (number, group) in reader.index().groups.iter().enumerate() {
                 if let Some(first) = first_stream(reader, group, range) {
@@ -126,7 +127,8 @@ impl LogMerge {
         encoder: &mut LogEncoder,
         building: &mut LogPartBuilder,
     ) -> Result<bool, LogStoreError> {
-        let (max_bytes, max_rows) = (self.settings.row_group.as_usize(), self.settings.group_rows as usize);
+        let max_bytes = self.settings.row_group.as_usize();
+        let max_rows = self.settings.group_rows as usize;
         while !encoder.rows.is_full(max_bytes, max_rows) {
             let Some(Reverse((_, number))) = self.by_time.pop() else {
                 if self.next_stream()? {

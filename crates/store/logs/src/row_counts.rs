@@ -45,10 +45,13 @@ pub fn can_count_run(grid: TimeGrid, run: &GroupRun, range: TimeRange) -> bool {
 
 /// Encodes the row counts of rows with these times, run by run. Returns `None` if they would not pay off.
 pub fn encode(runs: &[GroupRun], times: impl Iterator<Item = i64>, interval: CountInterval) -> Option<Vec<u8>> {
-    let (mut out, mut written, mut rows, mut times) =
-        (Vec::new(), 0, 0, times.map(|time| interval.interval_of(time)).peekable());
+    let mut out = Vec::new();
+    let mut written = 0;
+    let mut rows = 0;
+    let mut times = times.map(|time| interval.interval_of(time)).peekable();
     for run in runs {
-        let (mut left, mut last) = (run.rows, interval.interval_of(run.times.min) - 1);
+        let mut left = run.rows;
+        let mut last = interval.interval_of(run.times.min) - 1;
         while left > 0 {
             let at = times.next()?;
             let mut count = 1;
@@ -101,7 +104,9 @@ pub fn tick_ends(
     interval: CountInterval,
     grid: TimeGrid,
 ) -> Result<Vec<(u32, i64)>, LogStoreError> {
-    let (mut cursor, mut all, mut rows) = (VarintCursor(encoded), Vec::<(u32, i64)>::new(), 0u32);
+    let mut cursor = VarintCursor(encoded);
+    let mut all = Vec::<(u32, i64)>::new();
+    let mut rows = 0u32;
     for run in runs {
         let first = all.len();
         for_each_count(&mut cursor, run, interval, |time, count| {
@@ -123,7 +128,8 @@ fn for_each_count(
     interval: CountInterval,
     mut take: impl FnMut(i64, u32),
 ) -> Result<(), LogStoreError> {
-    let (mut left, mut at) = (u64::from(run.rows), interval.interval_of(run.times.min).saturating_sub(1));
+    let mut left = u64::from(run.rows);
+    let mut at = interval.interval_of(run.times.min).saturating_sub(1);
     while left > 0 {
         let head = cursor.read_varint()?;
         let gap = if head & 1 == 1 { cursor.read_varint()? } else { 0 };
@@ -186,7 +192,8 @@ mod tests {
             let ticks = TimeGrid { step: step * grain.nanos(), phase: phase * grain.nanos() };
             all.iter_mut().flatten().for_each(|time| *time *= grain.nanos() / 1000);
             all.iter_mut().for_each(|times| times.sort_unstable());
-            let (runs, all_times) = (runs(&all), all.concat());
+            let runs = runs(&all);
+            let all_times = all.concat();
             let range = TimeRange::new(from * ticks.step + ticks.phase + 1, (from + len) * ticks.step + ticks.phase);
             let marks = encode(&runs, all_times.iter().copied(), grain).expect("pays");
             decode(&marks, &runs, grain, (ticks, range), |run| run.stream != 1, |run, counts| {
@@ -195,7 +202,8 @@ mod tests {
                 let want = all[run.stream as usize].iter().filter(|time| range.contains(**time)).count();
                 assert_eq!(counts.iter().map(|(_, count)| *count as usize).sum::<usize>(), want);
             }).expect("marks");
-            let (mut row, all_ticks) = (0, tick_ends(&marks, &runs, grain, ticks).expect("marks"));
+            let mut row = 0;
+            let all_ticks = tick_ends(&marks, &runs, grain, ticks).expect("marks");
             for (end, tick) in all_ticks {
                 prop_assert!(row < end && all_times[row as usize..end as usize].iter().all(|time| ticks.next_tick(*time) == tick));
                 row = end;

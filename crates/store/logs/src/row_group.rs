@@ -92,7 +92,8 @@ pub fn encode_row_group(
     if raw_bytes < MIN_COLUMNAR_BYTES {
         return encode_row_group_as(false, rows, page_rows, buffers, compressor, out);
     }
-    let (before, used) = (out.lengths(), out.bytes());
+    let before = out.lengths();
+    let used = out.bytes();
     let split = encode_row_group_as(true, rows, page_rows, buffers, compressor, out)?;
     if raw_bytes >= MAX_TRY_BOTH_BYTES {
         return Ok(split);

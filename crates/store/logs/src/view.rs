@@ -243,7 +243,8 @@ impl HeadPages {
     fn drop_duplicates(&mut self) {
         let mut duplicates = DuplicateFilter::default();
         // For the selected streams of one generation.
-        let (mut of, mut keys): (Option<&Arc<[bool]>>, Vec<Option<u64>>) = (None, Vec::new());
+        let mut of: Option<&Arc<[bool]>> = None;
+        let mut keys: Vec<Option<u64>> = Vec::new();
         for PendingBatch { labels: names, wanted, batch, .. } in &self.pending {
             if of.is_none_or(|of| !Arc::ptr_eq(of, wanted)) {
                 keys =

@@ -42,7 +42,8 @@ impl StoredPayload for CountingPayload {
 /// A batch with a stream for each run of lines with the same labels.
 fn batch(tenant: &str, lines: &[TestLine]) -> (BatchHeader, Bytes) {
     let mut builder = wire::loki::LokiPushBuilder::new();
-    let (mut all, mut streams) = (TimeRange::EMPTY, Vec::new());
+    let mut all = TimeRange::EMPTY;
+    let mut streams = Vec::new();
     for run in lines.chunk_by(|a, b| a.labels == b.labels) {
         builder.begin_stream(&run[0].labels);
         let mut times = TimeRange::EMPTY;
@@ -175,7 +176,8 @@ fn check(lines: &[TestLine], batches: usize) {
     // Duplicates have a test of their own.
     let mut seen = BTreeSet::new();
     let once: Vec<TestLine> = lines.iter().filter(|line| seen.insert((*line).clone())).cloned().collect();
-    let (lines, mut store) = (&once[..], TestStore::new(small_settings()));
+    let lines = &once[..];
+    let mut store = TestStore::new(small_settings());
     for lines in lines.chunks(lines.len().div_ceil(batches).max(1)) {
         store.add("t", lines);
     }
@@ -192,7 +194,8 @@ fn check(lines: &[TestLine], batches: usize) {
     let reader = open(part);
     reader.verify().expect("is whole");
     assert_eq!(lines_of(reader.pages(&all)), want);
-    let (first, middle) = (&lines[0], &lines[lines.len() / 2]);
+    let first = &lines[0];
+    let middle = &lines[lines.len() / 2];
     let view = store.head.view();
     let needle: String = middle.text.chars().skip(2).take(40).collect();
     let range = TimeRange::new(first.time.min(middle.time), first.time.max(middle.time));
@@ -391,7 +394,8 @@ fn parts_of_small_tenants_are_small() {
 
 #[test]
 fn duplicate_lines_are_returned_once() {
-    let (mut store, all) = (TestStore::new(LogStoreSettings::default()), LineSelection::all());
+    let mut store = TestStore::new(LogStoreSettings::default());
+    let all = LineSelection::all();
     let same = line("a", 1, "the same");
     (0..3).for_each(|_| store.add("t", &[same.clone(), line("a", 1, "another"), same.clone()]));
     let want = sorted(&[line("a", 1, "another"), same]);
@@ -509,14 +513,16 @@ fn layouts_are_cached_and_ids_read_in_chunks() {
         bytes.load(Ordering::Relaxed)
     };
     let sections: Arc<dyn PartSections> = Arc::new(CountingSections(MemorySections(part.sections), bytes.clone()));
-    let (reader, layouts) = (LogPartReader::open(sections).expect("opens"), Arc::new(LayoutCache::new(1 << 20)));
+    let reader = LogPartReader::open(sections).expect("opens");
+    let layouts = Arc::new(LayoutCache::new(1 << 20));
     let alone = newest(&reader);
     assert!(alone * 2 < all, "{alone} of {all} bytes for one line");
     let reader = reader.with_layout_cache(&layouts);
     assert_eq!((newest(&reader), layouts.memory_bytes() > 0), (alone, true));
     assert!(newest(&reader) < alone);
     // Layouts that do not fit into the cache are read each time.
-    let (reader, layouts) = (reader.with_layout_cache(&Arc::new(LayoutCache::new(1))), layouts);
+    let reader = reader.with_layout_cache(&Arc::new(LayoutCache::new(1)));
+    let layouts = layouts;
     assert_eq!((newest(&reader), newest(&reader)), (alone, alone));
     assert!(layouts.memory_bytes() <= 1 << 20);
 }

@@ -22,7 +22,8 @@ impl StoredPayload for InMemoryPayload {
 
 fn batch(lines: &[LineTuple]) -> (BatchHeader, Bytes) {
     let mut builder = wire::loki::LokiPushBuilder::new();
-    let (mut all, mut streams) = (TimeRange::EMPTY, Vec::new());
+    let mut all = TimeRange::EMPTY;
+    let mut streams = Vec::new();
     for run in lines.chunk_by(|a, b| a.0 == b.0) {
         let labels = format!("{{app={:?}}}", run[0].0);
         builder.begin_stream(&labels);

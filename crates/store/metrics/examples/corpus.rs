@@ -26,7 +26,9 @@ fn main() {
     let head = MetricHead::new(MetricStoreSettings::default());
     let tenant = TenantId::anonymous();
     let mut spent = [Duration::ZERO; 3];
-    let (mut samples, mut index, mut sum) = (0u64, 0u64, 0u64);
+    let mut samples = 0u64;
+    let mut index = 0u64;
+    let mut sum = 0u64;
     let mut input = SampleFingerprint::default();
     // Interleave the files, as pushes of several agents would arrive.
     let mut readers: Vec<_> =
@@ -93,7 +95,8 @@ fn main() {
 fn read_head(head: &MetricHead, tenant: &TenantId) {
     let view = head.view();
     for (name, matchers) in queries() {
-        let (mut series, mut samples) = (0, 0);
+        let mut series = 0;
+        let mut samples = 0;
         let took = fastest_run(|| {
             (series, samples) = (0, 0);
             for one in view.select(tenant, &matchers, TimeRange::ALL) {
@@ -150,7 +153,8 @@ fn compare(head: &MetricHead, part: &block::TenantPart, input: u64) {
     drop(want);
     for (name, matchers) in queries() {
         for round in ["cold", "warm"] {
-            let (mut series, mut samples) = (0, 0);
+            let mut series = 0;
+            let mut samples = 0;
             let took = fastest_run(|| {
                 (series, samples) = (0, 0);
                 let fresh = MetricPartReader::open(Arc::new(MemorySections(part.sections.clone()))).expect("opens");

@@ -17,9 +17,11 @@ fn mix(n: u64) -> u64 {
 }
 
 fn labels(series: u64) -> Labels {
-    let (pod, metric) = (series / 50, series % 50);
+    let pod = series / 50;
+    let metric = series % 50;
     let name = format!("container_{}_{metric}", ["cpu_seconds_total", "memory_bytes", "info"][metric as usize % 3]);
-    let (pod, node) = (format!("web-{:08x}", mix(pod)), format!("node-{}", pod % 20));
+    let node = format!("node-{}", pod % 20);
+    let pod = format!("web-{:08x}", mix(pod));
     Labels::from_pairs([("__name__", name.as_str()), ("namespace", "shop"), ("node", &node), ("pod", &pod)])
 }
 
@@ -60,7 +62,8 @@ fn peak_memory() -> String {
 
 /// The number of samples and a checksum of them, independent of their order.
 fn digest<'a>(readers: impl IntoIterator<Item = &'a Arc<MetricPartReader>>) -> (u64, u64) {
-    let (mut rows, mut sum) = (0, 0u64);
+    let mut rows = 0;
+    let mut sum = 0u64;
     for series in readers.into_iter().flat_map(|reader| reader.select(&[], TimeRange::ALL).expect("selects")) {
         let series = series.expect("decodes");
         let id = series.labels().id().0 as u64;
@@ -74,7 +77,9 @@ fn digest<'a>(readers: impl IntoIterator<Item = &'a Arc<MetricPartReader>>) -> (
 
 fn main() {
     let argument = |at, default| std::env::args().nth(at).and_then(|text| text.parse().ok()).unwrap_or(default);
-    let (segments, series, count): (u64, u64, u64) = (argument(1, 24), argument(2, 20_000), argument(3, 60));
+    let segments: u64 = argument(1, 24);
+    let series: u64 = argument(2, 20_000);
+    let count: u64 = argument(3, 60);
     let settings = MetricStoreSettings::default();
     let mut ids: Vec<u64> = (0..series).collect();
     let all: Vec<Labels> = ids.iter().map(|id| labels(*id)).collect();
@@ -94,7 +99,8 @@ fn main() {
         "{million:.1} M samples of {series} series in {segments} segments; made and encoded with {spent:.3} CPU-s/M"
     );
     let inputs: Vec<Arc<MetricPartReader>> = parts.into_iter().map(open).collect();
-    let (start, idle) = (thread_cpu_time(), peak_memory());
+    let start = thread_cpu_time();
+    let idle = peak_memory();
     let merge = MetricMerge::new(TenantId::anonymous(), &inputs, TimeRange::ALL, 512 << 20, &settings).expect("begins");
     let merged: Vec<TenantPart> = merge.collect::<Result<_, _>>().expect("merges");
     let spent = (thread_cpu_time() - start).as_secs_f64() / million;

@@ -296,7 +296,8 @@ fn xor_code(bytes: u8, low: u8) -> u8 {
 
 const XOR_CODES: [(u8, u8); 36] = {
     let mut codes = [(0, 0); 36];
-    let (mut at, mut bytes) = (0, 1);
+    let mut at = 0;
+    let mut bytes = 1;
     while bytes <= 8 {
         let mut low = 0;
         while low + bytes <= 8 {

@@ -48,7 +48,9 @@ impl MetricMerge {
         part_bytes: u64,
         settings: &MetricStoreSettings,
     ) -> Result<MetricMerge, MetricStoreError> {
-        let (mut sources, mut exemplars, mut metadata) = (Vec::new(), Vec::new(), BTreeSet::new());
+        let mut sources = Vec::new();
+        let mut exemplars = Vec::new();
+        let mut metadata = BTreeSet::new();
         for reader in inputs {
             sources.push(reader.find_series(&[])?.read(range, SeriesProjection::default()));
             exemplars.extend(reader.exemplars(&[], range)?);

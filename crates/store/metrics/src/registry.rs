@@ -334,7 +334,8 @@ impl SeriesRegistry {
 
     fn remove_series(&mut self, at: u32) {
         let entry = &mut self.entries[at as usize];
-        let (tenant, key) = (entry.tenant, entry.key);
+        let tenant = entry.tenant;
+        let key = entry.key;
         let labels = std::mem::take(&mut entry.labels);
         entry.tenant = NO_TENANT;
         self.series_counts[tenant as usize] -= 1;

@@ -87,7 +87,8 @@ mod tests {
     #[test]
     fn numbers_are_shared_and_reused() {
         let mut symbols = SymbolTable::default();
-        let (a, b) = (symbols.acquire("a"), symbols.acquire("b"));
+        let a = symbols.acquire("a");
+        let b = symbols.acquire("b");
         assert_eq!(symbols.acquire("a"), a);
         symbols.release(a);
         assert_eq!(symbols.find("a"), Some(a));

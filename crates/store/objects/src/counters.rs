@@ -85,15 +85,18 @@ impl StorageCounters {
 
     pub fn write(&self, out: &mut Exposition) {
         for operation in OPERATIONS {
-            let (counts, name) = (&self.counts[operation as usize], operation.name());
+            let counts = &self.counts[operation as usize];
+            let name = operation.name();
             for (outcome, count) in OUTCOMES.iter().zip(&counts.ended) {
-                let (help, labels) = ("Requests to the object store.", [("operation", name), ("outcome", *outcome)]);
+                let help = "Requests to the object store.";
+                let labels = [("operation", name), ("outcome", *outcome)];
                 out.counter("ouro_object_store_requests_total", help, &labels, count.load(Relaxed));
             }
             let seconds = counts.micros.load(Relaxed) as f64 / 1e6;
             let help = "Total duration of these requests.";
             out.float_counter("ouro_object_store_request_seconds_total", help, &[("operation", name)], seconds);
-            let (help, bytes) = ("Bytes read and written by these requests.", counts.bytes.load(Relaxed));
+            let help = "Bytes read and written by these requests.";
+            let bytes = counts.bytes.load(Relaxed);
             out.counter("ouro_object_store_bytes_total", help, &[("operation", name)], bytes);
         }
         for (name, help, count) in [

@@ -26,7 +26,8 @@ pub fn merge_options(
     };
     let has = |name: &str, words: &[&str]| words.iter().any(|word| name.contains(word));
     let named = |words: &[&str]| settings.keys().any(|name| has(&name.to_ascii_lowercase(), words));
-    let (who, endpoint) = (named(&CREDENTIAL_WORDS), named(&["endpoint"]));
+    let who = named(&CREDENTIAL_WORDS);
+    let endpoint = named(&["endpoint"]);
     let mut options = BTreeMap::new();
     for (name, value) in variables.filter(|(name, _)| name.starts_with(prefix)) {
         let name = name.to_ascii_lowercase();

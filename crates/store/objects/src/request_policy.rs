@@ -49,7 +49,8 @@ impl RequestPolicy {
         request: impl Fn() -> F,
     ) -> Result<T, Error> {
         self.retry_budget.earn();
-        let (begun, mut pause) = (Instant::now(), FIRST_RETRY_DELAY);
+        let begun = Instant::now();
+        let mut pause = FIRST_RETRY_DELAY;
         loop {
             let failed = match request().await {
                 Err(error) if is_transient(&error) => error,
@@ -94,7 +95,8 @@ impl RequestPolicy {
         tally: &ReadCosts,
         request: impl Fn() -> F,
     ) -> Result<Bytes, Error> {
-        let (begun, pace) = (Instant::now(), &self.latencies[usize::from(len > LONG_READ_BYTES)]);
+        let begun = Instant::now();
+        let pace = &self.latencies[usize::from(len > LONG_READ_BYTES)];
         let ask = || {
             tally.add_request();
             self.count_request(StorageOperation::Read, Bytes::len, request())
@@ -165,7 +167,8 @@ mod tests {
         asked_want: std::ops::RangeInclusive<u32>,
         want: bool,
     ) {
-        let (asked, requests) = (Cell::new(0), RequestPolicy::default());
+        let asked = Cell::new(0);
+        let requests = RequestPolicy::default();
         let request = || async {
             asked.set(asked.get() + 1);
             if asked.get() <= failures { Err(test_error(is_passing)) } else { Ok(()) }
@@ -187,7 +190,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_failing_store_gets_few_extra_requests() {
-        let (asked, requests) = (Cell::new(0), RequestPolicy::default());
+        let asked = Cell::new(0);
+        let requests = RequestPolicy::default();
         for _ in 0..2000 {
             let request = || async {
                 asked.set(asked.get() + 1);
@@ -195,8 +199,8 @@ mod tests {
             };
             requests.retry(Duration::from_millis(200), request).await.expect_err("on purpose");
         }
-        let (repeats, refused) =
-            (requests.counters.retries.load(Relaxed), requests.counters.refused_retries.load(Relaxed));
+        let repeats = requests.counters.retries.load(Relaxed);
+        let refused = requests.counters.refused_retries.load(Relaxed);
         assert_eq!(asked.get(), 2000 + repeats);
         assert!((280..420).contains(&repeats) && refused > 1000, "{repeats} repeats, {refused} refused");
     }
@@ -216,7 +220,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_hanging_read_is_hedged() {
-        let (requests, tally, asked) = (policy_with_samples().await, ReadCosts::default(), Cell::new(0));
+        let requests = policy_with_samples().await;
+        let tally = ReadCosts::default();
+        let asked = Cell::new(0);
         let begun = Instant::now();
         let once_hung = || {
             asked.set(asked.get() + 1);
@@ -238,7 +244,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn few_reads_are_hedged_when_all_are_slow() {
-        let (requests, tally) = (policy_with_samples().await, ReadCosts::default());
+        let requests = policy_with_samples().await;
+        let tally = ReadCosts::default();
         for _ in 0..10 {
             let slow = (0..50).map(|_| requests.hedge_read(1, &tally, || delayed_answer(Duration::from_secs(2), b"-")));
             futures::future::join_all(slow).await;

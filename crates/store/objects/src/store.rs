@@ -156,7 +156,8 @@ impl ObjectStorage {
         if let Some(parts) = self.multipart.as_ref().filter(|_| data.len() > PART_BYTES) {
             return self.upload(parts, name, data).await;
         }
-        let (path, len) = (Path::from(name), data.len());
+        let path = Path::from(name);
+        let len = data.len();
         self.request(StorageOperation::Put, name, |_| len, || self.client.put(&path, data.clone().into()))
             .await
             .map(drop)
@@ -235,7 +236,8 @@ impl ObjectStorage {
 
     /// Lists all objects whose names begin with `prefix/`. The time limit applies to each page.
     pub async fn list(&self, prefix: &str) -> Result<Vec<ListedObject>, ObjectStorageError> {
-        let (path, mut all) = (Path::from(prefix), Vec::<ObjectMeta>::new());
+        let path = Path::from(prefix);
+        let mut all = Vec::<ObjectMeta>::new();
         loop {
             // If a page fails, the listing resumes after the last name.
             let after = all.last().map(|meta| meta.location.clone());
@@ -299,7 +301,8 @@ impl ObjectStorage {
         name: &str,
         answer: Result<Result<T, object_store::Error>, Elapsed>,
     ) -> Result<T, ObjectStorageError> {
-        let (operation, limit) = (operation.name(), self.timeout);
+        let operation = operation.name();
+        let limit = self.timeout;
         match answer {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(object_store::Error::NotFound { .. })) => {

@@ -40,7 +40,9 @@ impl ObjectStorage {
     ) -> Result<(), ObjectStorageError> {
         let path = Path::from(name);
         let id = self.request(StorageOperation::Upload, name, |_| 0, || parts.create_multipart(&path)).await?;
-        let (store, parts, name) = (self.clone(), parts.clone(), name.to_owned());
+        let store = self.clone();
+        let parts = parts.clone();
+        let name = name.to_owned();
         let mut upload = PendingUpload { store, parts, name, id, is_complete: false };
         let starts = (0..data.len()).step_by(PART_BYTES).enumerate();
         let sent = starts
@@ -55,7 +57,8 @@ impl ObjectStorage {
 
 impl PendingUpload {
     async fn send_part(&self, number: usize, data: Bytes) -> Result<PartId, ObjectStorageError> {
-        let (path, len) = (Path::from(self.name.as_str()), data.len());
+        let path = Path::from(self.name.as_str());
+        let len = data.len();
         let send = || self.parts.put_part(&path, &self.id, number, data.clone().into());
         for _ in 1..MAX_PART_ATTEMPTS {
             match self.store.request(StorageOperation::Part, &self.name, |_| len, send).await {
@@ -86,8 +89,10 @@ impl Drop for PendingUpload {
         if self.is_complete {
             return;
         }
-        let (store, parts) = (self.store.clone(), self.parts.clone());
-        let (name, id) = (std::mem::take(&mut self.name), std::mem::take(&mut self.id));
+        let store = self.store.clone();
+        let parts = self.parts.clone();
+        let name = std::mem::take(&mut self.name);
+        let id = std::mem::take(&mut self.id);
         runtime.spawn(async move {
             let path = Path::from(name.as_str());
             let aborted =

@@ -47,8 +47,8 @@ pub async fn export_lines(
         let started = Instant::now();
         (source.fetch_lines(query, &window).await, window, started.elapsed())
     };
-    let (mut windows, mut answers) =
-        (QueryWindows::new(range, WINDOW_WIDTHS_NS.0, WINDOW_WIDTHS_NS.1), FuturesOrdered::new());
+    let mut windows = QueryWindows::new(range, WINDOW_WIDTHS_NS.0, WINDOW_WIDTHS_NS.1);
+    let mut answers = FuturesOrdered::new();
     loop {
         while answers.len() < MAX_CONCURRENT_WINDOWS
             && let Some(window) = windows.next()

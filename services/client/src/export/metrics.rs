@@ -42,7 +42,8 @@ pub async fn export_samples(
     table: &mut ParquetTable<ExportedSample>,
     progress: &mut ExportProgress,
 ) -> anyhow::Result<()> {
-    let (mut windows, mut again) = (QueryWindows::new(range, WINDOW_WIDTHS_MS.0, WINDOW_WIDTHS_MS.1), Vec::new());
+    let mut windows = QueryWindows::new(range, WINDOW_WIDTHS_MS.0, WINDOW_WIDTHS_MS.1);
+    let mut again = Vec::new();
     let mut written = WrittenSamples::default();
     while let Some(window) = again.pop().or_else(|| windows.next()) {
         let started = Instant::now();
@@ -74,7 +75,8 @@ pub async fn export_samples(
 
 /// Encodes a `prometheus.ReadRequest` with one query, for a response in streamed chunks.
 fn encode_read_request(matchers: &[Matcher], window: &Range<i64>) -> Vec<u8> {
-    let (mut query, mut out) = (Vec::new(), Vec::new());
+    let mut query = Vec::new();
+    let mut out = Vec::new();
     put_uint(&mut query, 1, window.start as u64);
     put_uint(&mut query, 2, (window.end - 1) as u64);
     for matcher in matchers {
@@ -138,7 +140,8 @@ impl WindowReader<'_> {
         let is_new = |time: i64| {
             self.window.contains(&time) && !written.iter().any(|(before, upto)| time < *before && time <= *upto)
         };
-        let (mut rows, mut last) = (Vec::new(), None);
+        let mut rows = Vec::new();
+        let mut last = None;
         for chunk in found.chunks {
             match chunk::decode_chunk(chunk).map_err(decode_failure)? {
                 ChunkSamples::Floats(samples) => {

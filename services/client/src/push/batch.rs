@@ -138,7 +138,8 @@ impl BatchReader {
         let id = batch_id(&self.end.to_string(), &self.input.to_le_bytes()).0 as u64;
         let times = batch.entries.iter().filter_map(|entry| entry.time);
         let times = times.fold((i64::MAX, i64::MIN), |(first, last), time| (first.min(time), last.max(time)));
-        let (first, last) = (batch.entries.first()?, batch.entries.last()?);
+        let first = batch.entries.first()?;
+        let last = batch.entries.last()?;
         self.end = last.end_offset;
         // Times of undated lines must keep increasing in the next batch.
         self.seed = BatchSeed { now: seed.now + undated as i64, previous };
@@ -183,7 +184,8 @@ mod tests {
 
     #[test]
     fn a_batch_can_be_built_again() {
-        let (mut first, mut again) = (reader(1, 4), reader(1, 4));
+        let mut first = reader(1, 4);
+        let mut again = reader(1, 4);
         first.feed(b"two\nTraceback (most recent call last):\n  x\nthr");
         let batch = first.next_complete().expect("two entries");
         assert_eq!((batch.entries, batch.lines, batch.end, batch.undated, batch.joined), (2, (1, 2), 47, 2, 1));

@@ -112,7 +112,9 @@ mod tests {
     use std::sync::Arc;
 
     fn batch(entries: u64) -> PushBatch {
-        let (lines, times, seed) = ((1, entries), (0, 0), BatchSeed::default());
+        let lines = (1, entries);
+        let times = (0, 0);
+        let seed = BatchSeed::default();
         PushBatch { body: vec![0; 1000 - BATCH_OVERHEAD], entries, joined: 0, lines, end: 0, times, undated: 0, seed }
     }
 

@@ -37,7 +37,9 @@ impl BatchDelivery {
         ending: watch::Receiver<PushDeadline>,
         meanwhile: &str,
     ) -> BatchDelivery {
-        let (unreachable, last_progress, totals) = (OngoingProblem::default(), Instant::now(), PushTotals::default());
+        let unreachable = OngoingProblem::default();
+        let last_progress = Instant::now();
+        let totals = PushTotals::default();
         BatchDelivery { server, report, ending, meanwhile: meanwhile.to_owned(), unreachable, last_progress, totals }
     }
 

@@ -204,7 +204,8 @@ impl LogFollower {
         sending: Option<SendingBatch>,
     ) -> Result<(), FollowError> {
         self.switch_file(head, place);
-        let (mut stored, mut read) = (place, place);
+        let mut stored = place;
+        let mut read = place;
         loop {
             let text = log.read()?;
             let mut text = text.as_slice();
@@ -274,7 +275,8 @@ impl LogFollower {
             return Err(anyhow::anyhow!("{path} is compressed and cannot grow; push it without --follow").into());
         }
         self.switch_file(&head, place);
-        let (mut stored, mut read) = (place, place);
+        let mut stored = place;
+        let mut read = place;
         let mut identity = identify(&mut file, stored)?;
         if let Some(SendingBatch { end, seed }) =
             sending.filter(|sending| (place..place + MAX_BATCH_BYTES).contains(&sending.end))

@@ -61,7 +61,8 @@ impl LogFile {
         }
         file.seek(SeekFrom::Start(0))?;
         head.clear();
-        let (mut log, mut read) = (LogFile::new(file)?, 0);
+        let mut log = LogFile::new(file)?;
+        let mut read = 0;
         while read < place || head.is_empty() {
             let text = log.read()?;
             if text.is_empty() {

@@ -10,8 +10,10 @@ use wire::lines::{LineDecoder, LineEntry};
 
 /// Prints each entry with its time, or `-` if it has none.
 pub fn preview_lines(args: &PushArgs, file: File) -> anyhow::Result<()> {
-    let (mut log, mut decoder) = (LogFile::new(file)?, LineDecoder::new(args.line_options()?, unix_nanos()));
-    let (mut entries, mut out) = (Vec::new(), BufWriter::new(stdout().lock()));
+    let mut log = LogFile::new(file)?;
+    let mut decoder = LineDecoder::new(args.line_options()?, unix_nanos());
+    let mut entries = Vec::new();
+    let mut out = BufWriter::new(stdout().lock());
     loop {
         let text = log.read()?;
         match text.is_empty() {

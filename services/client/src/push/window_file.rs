@@ -74,9 +74,11 @@ mod tests {
         let mut decoder = LineDecoder::new(LineOptions::default(), 0);
         decoder.feed(b"line\n", &mut entries);
         decoder.finish(&mut entries);
-        let (mut file, mut window) = (open(), RepeatWindow::default());
+        let mut file = open();
+        let mut window = RepeatWindow::default();
         for _ in 0..9 {
-            let (summary, lines) = (window.summary(), window.lines().clone());
+            let summary = window.summary();
+            let lines = window.lines().clone();
             let mut batch = EntryBatch { entries: vec![entries[0].clone(); MAX_ENTRIES_PER_PUSH] };
             batch.assign_times(&mut Some(0), 0, &mut window);
             file.write(&window).expect("writes");

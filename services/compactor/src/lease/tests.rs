@@ -30,7 +30,10 @@ impl v1::control_server::Control for FakeControlGroup {
         Err(Status::unimplemented("nobody asks"))
     }
 
-    async fn remove_tenant(&self, _: Request<v1::RemoveTenantRequest>) -> Result<Response<v1::RemoveTenantReply>, Status> {
+    async fn remove_tenant(
+        &self,
+        _: Request<v1::RemoveTenantRequest>,
+    ) -> Result<Response<v1::RemoveTenantReply>, Status> {
         Err(Status::unimplemented("nobody asks"))
     }
 

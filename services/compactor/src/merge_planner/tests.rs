@@ -48,7 +48,8 @@ fn segments_are_merged_when_there_are_enough_old_ones() {
 
 #[test]
 fn unmergeable_objects_are_skipped() {
-    let (mut catalog, settings) = (catalog_of_segments(&[0, 1, 2, 3, 4, 5, 6]), settings());
+    let mut catalog = catalog_of_segments(&[0, 1, 2, 3, 4, 5, 6]);
+    let settings = settings();
     let name = |catalog: &Catalog, after| catalog.segments().find(|s| s.after == after).expect("there").name.clone();
     let broken = HashSet::from([name(&catalog, 3)]);
     let next = |catalog: &Catalog| {
@@ -71,7 +72,8 @@ fn apply_job(catalog: Catalog, job: &MergeJob) -> Catalog {
 #[test]
 fn a_row_is_rewritten_at_most_three_times() {
     let settings = settings();
-    let (mut catalog, mut rewritten) = (catalog_with([]), 0);
+    let mut catalog = catalog_with([]);
+    let mut rewritten = 0;
     for tick in 0..130i64 {
         let now = tick * 10;
         if now < 1000 {
@@ -110,7 +112,8 @@ fn large_blocks_are_not_merged() {
 #[test]
 fn a_small_tenant_has_few_objects_after_years() {
     let check = |kept: Option<u64>, want: std::ops::RangeInclusive<usize>| {
-        let (mut catalog, mut reads) = (catalog_with([]), 0);
+        let mut catalog = catalog_with([]);
+        let mut reads = 0;
         let settings = CompactorSettings { job_bytes: ByteSize(10_000), ..settings() };
         let kept = |_: &TenantId, _| kept.map(Duration::from_millis);
         for day in 0..700i64 {
@@ -138,7 +141,8 @@ fn a_small_tenant_has_few_objects_after_years() {
 /// Objects that other compactors merge are skipped, and nothing is merged past them.
 #[test]
 fn merges_of_other_compactors_are_left_alone() {
-    let (catalog, settings) = (catalog_of_segments(&[0, 1, 2, 3, 4, 5, 6]), settings());
+    let catalog = catalog_of_segments(&[0, 1, 2, 3, 4, 5, 6]);
+    let settings = settings();
     let next = |busy: &[u64]| {
         let busy = catalog.segments().filter(|s| busy.contains(&s.after)).map(|s| s.name.clone()).collect();
         let job = MergePlanner { leased: &busy, ..test_planner(&catalog, &settings, 5000, &Arc::default()) }.next_job();

@@ -114,7 +114,8 @@ async fn another_replica_is_elected_after_the_failover() {
 #[tokio::test(start_paused = true)]
 async fn distributors_share_heartbeats() {
     let group = TestControlGroup::new();
-    let (one, other) = (group.start_elector(), group.start_elector());
+    let one = group.start_elector();
+    let other = group.start_elector();
     assert_eq!(push(&one, "c", "a").await, Ok(true));
     assert_eq!(push(&other, "c", "b").await, Ok(false), "the first push needs a request");
     for _ in 0..30 {

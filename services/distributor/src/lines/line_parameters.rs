@@ -28,7 +28,8 @@ impl LineParameters {
         let refuse = |why: String| PushError::InvalidLines { why };
         let Query(parameters) =
             Query::<Vec<(String, String)>>::try_from_uri(uri).map_err(|error| refuse(error.to_string()))?;
-        let (mut labels, mut options) = (header_labels(headers).map_err(refuse)?, LineOptions::default());
+        let mut labels = header_labels(headers).map_err(refuse)?;
+        let mut options = LineOptions::default();
         if let Some(charset) = stated_charset(headers) {
             options.charset = charset;
         }

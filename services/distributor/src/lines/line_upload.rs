@@ -126,7 +126,8 @@ async fn push_part(
 ) -> Result<PushResult, PushError> {
     let end = Instant::now() + distributor.settings().read_timeout;
     loop {
-        let (headers, body) = (HeaderMap::new(), Body::from(body.clone()));
+        let headers = HeaderMap::new();
+        let body = Body::from(body.clone());
         // The parts of an upload are stored one by one.
         let push =
             PushRequest { content: PushContent::Lines, encoding: BodyEncoding::None, headers, body, may_linger: false };

@@ -171,7 +171,8 @@ mod tests {
 
     /// Returns the entry that the first of two lines of a body gets.
     fn send(recent: &RecentLines, tenant: &str, time: i64, body: u64) -> LineEntry {
-        let (mut decoder, mut entries) = (LineDecoder::new(LineOptions::default(), 0), Vec::new());
+        let mut decoder = LineDecoder::new(LineOptions::default(), 0);
+        let mut entries = Vec::new();
         decoder.feed(format!("equal\nbody {body}\n").as_bytes(), &mut entries);
         decoder.finish(&mut entries);
         entries.iter_mut().for_each(|entry| entry.time = Some(time));

@@ -172,7 +172,8 @@ pub fn encode_v2(series: &[AgentSeries<'_>], histograms: &[&[u8]]) -> Vec<u8> {
     let mut symbols: Vec<&str> = vec![""];
     let mut messages = Vec::new();
     for (at, (labels, points)) in series.iter().enumerate() {
-        let (mut message, mut refs) = (Vec::new(), Vec::new());
+        let mut message = Vec::new();
+        let mut refs = Vec::new();
         for text in labels.iter().flat_map(|(name, value)| [*name, *value]) {
             let known = symbols.iter().position(|symbol| *symbol == text);
             let place = known.unwrap_or_else(|| {

@@ -28,7 +28,9 @@ fn distinct_entries(agent: &TestAgent) -> BTreeSet<(i64, char)> {
 
 #[tokio::test]
 async fn bodies_add_their_lines_unless_they_were_sent_before() {
-    let (long, run, flood) = ("ab".repeat(300), "a".repeat(100), "a".repeat(600));
+    let long = "ab".repeat(300);
+    let run = "a".repeat(100);
+    let flood = "a".repeat(600);
     for (bodies, want) in [
         (&["aaa"][..], 3),
         (&["abac"], 4),
@@ -77,7 +79,8 @@ async fn other_streams_and_tenants_move_no_line() {
 
 #[tokio::test]
 async fn a_retry_at_another_distributor_adds_nothing() {
-    let (first, other) = (TestAgent::new(), TestAgent::new());
+    let first = TestAgent::new();
+    let other = TestAgent::new();
     for letters in ["aba", "caad"] {
         first.post(LINES_PATH, &[], body(letters)).await.assert_status(204, &[]);
     }

@@ -44,7 +44,8 @@ async fn lines_are_stored_as_a_stream() {
 #[tokio::test]
 async fn times_are_read_from_a_json_field() {
     let agent = TestAgent::with_limits(r#"{"reject_old": "7d"}"#);
-    let (time, old) = (unix_nanos() / 1_000_000 - 60_000, 1_000_000_000);
+    let time = unix_nanos() / 1_000_000 - 60_000;
+    let old = 1_000_000_000;
     let body = format!("{{\"at\":{time},\"status\":200}}\n{{\"at\":{old}}}\n");
     let answer = agent.post(&format!("{LINES_PATH}&time_field=at"), &[], body).await;
     answer.assert_status(400, &["limits.reject_old", "[greater_than_max_sample_age]", "1 of 2 rows"]);

@@ -172,7 +172,8 @@ async fn invalid_streams_and_lines_are_refused_with_a_reason() {
 async fn refusals_are_named_and_counted_by_reason() {
     let limits = r#"{"max_line_size": "20B", "max_label_names": 2, "max_label_name_length": 5, "max_label_value_length": 6,
                      "max_metadata_size": "8B", "creation_grace": "1h", "reject_old": "7d"}"#;
-    let (t, hour) = (unix_nanos(), 3_600_000_000_000);
+    let t = unix_nanos();
+    let hour = 3_600_000_000_000;
     let mut metadata = wire::loki::LokiPushBuilder::new();
     metadata.begin_stream(WEB_STREAM).entry(t, "a", [("trace", "1234")]);
     // The names of Loki's reasons, and the phrases that Loki's agents search for in the texts.
@@ -346,7 +347,8 @@ async fn cri_lines_are_parsed_if_enabled() {
         "2026-01-01T00:00:00Z stdout F a half",
     ];
     let time = 1_767_225_600_000_000_000;
-    let (out, err) = (r#"{app="web", stream="stdout"}"#, r#"{app="web", stream="stderr"}"#);
+    let out = r#"{app="web", stream="stdout"}"#;
+    let err = r#"{app="web", stream="stderr"}"#;
     let want = [(out, "one and a half"), (err, "oh"), (WEB_STREAM, "plain")]
         .map(|(labels, line)| (labels.to_owned(), vec![line.to_owned()]));
     let rows: Vec<(i64, &str)> = raw.iter().map(|line| (unix_nanos(), *line)).collect();

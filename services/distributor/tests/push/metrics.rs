@@ -96,7 +96,8 @@ async fn undecodable_requests_are_refused() {
     check(&[V1_HEADER, SNAPPY_HEADER], &snappy::compress(b"\x0a\x05"), 400, &["protobuf", "too early"][1..]).await;
     check(&[("x-scope-orgid", "a|b")], &v1, 400, &["2 tenants"]).await;
     let body = |symbols: &[&[u8]], refs: &[u8]| {
-        let (mut body, mut message) = (Vec::new(), Vec::new());
+        let mut body = Vec::new();
+        let mut message = Vec::new();
         symbols.iter().for_each(|symbol| put_bytes(&mut body, 4, symbol));
         put_bytes(&mut message, 1, refs);
         put_bytes(&mut body, 5, &message);
@@ -199,7 +200,9 @@ async fn metadata_and_exemplars_are_stored_without_samples() {
     agent.push_metrics(V1_HEADER, &body).await.assert_status(204, &[]);
     let batch = agent.shards.only_batch();
     assert_eq!((batch.header.rows, batch.body().as_deref()), (0, Ok(body.as_slice())));
-    let (mut exemplar, mut series, mut body) = (Vec::new(), Vec::new(), Vec::new());
+    let mut exemplar = Vec::new();
+    let mut series = Vec::new();
+    let mut body = Vec::new();
     put_double(&mut exemplar, 2, 1.0);
     put_bytes(&mut series, 1, &[1, 2]);
     put_bytes(&mut series, 4, &exemplar);

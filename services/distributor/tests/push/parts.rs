@@ -63,7 +63,8 @@ async fn a_repeated_push_with_invalid_rows_has_the_same_id() {
 #[tokio::test]
 async fn metadata_names_are_made_valid_for_logql() {
     let mut builder = LokiPushBuilder::new();
-    let (odd, good) = ([("trace.id", "1"), ("b", "2")], [("b", "2"), ("a", "1")]);
+    let odd = [("trace.id", "1"), ("b", "2")];
+    let good = [("b", "2"), ("a", "1")];
     builder.begin_stream("{app=\"a\"}").entry(unix_nanos(), "odd", odd).entry(unix_nanos(), "good", good);
     let protobuf = snappy::compress(&builder.finish());
     let time = unix_nanos().to_string();

@@ -46,7 +46,8 @@ async fn a_shorter_retention_refuses_only_the_rows_that_it_selects() {
         ]},
         "relabel": [{"source_labels": ["__name__"], "regex": "noisy", "target_label": "tier", "replacement": "low"}],
     });
-    let (old, new) = (unix_nanos() - 3 * HOUR_NANOS, unix_nanos() - HOUR_NANOS);
+    let old = unix_nanos() - 3 * HOUR_NANOS;
+    let new = unix_nanos() - HOUR_NANOS;
 
     let agent = TestAgent::with_limits(&limits.to_string());
     let lines = [(old, "old debug"), (old, "old error"), (new, "new debug")];

@@ -23,7 +23,8 @@ async fn times_in_another_unit_are_refused_with_a_hint() {
     let units = [("seconds", 1_000_000_000), ("milliseconds", 1_000_000), ("microseconds", 1_000)];
     for agent in default_and_unlimited_agents() {
         for (unit, nanos) in units {
-            let (time, text) = (unix_nanos() / nanos, expected_hint(unit, "nanoseconds"));
+            let time = unix_nanos() / nanos;
+            let text = expected_hint(unit, "nanoseconds");
             agent.push_logs(&encode_logs(&[("{app=\"a\"}", &[(time, "x")])])).await.assert_status(400, &[&text]);
             let json = json!({"streams": [{"stream": {"app": "a"}, "values": [[time.to_string(), "x"], [time, "x"]]}]});
             agent.post(LOKI_PATH, &[JSON_HEADER], json.to_string()).await.assert_status(400, &[&text, "2 of 2 rows"]);
@@ -47,7 +48,9 @@ async fn times_in_another_unit_are_refused_with_a_hint() {
 #[tokio::test]
 async fn an_out_of_range_time_affects_only_its_line() {
     let agent = TestAgent::new();
-    let (mut stamp, mut entry, mut stream) = (Vec::new(), Vec::new(), Vec::new());
+    let mut stamp = Vec::new();
+    let mut entry = Vec::new();
+    let mut stream = Vec::new();
     put_uint(&mut stamp, 1, (unix_nanos() / 1_000_000) as u64);
     put_bytes(&mut entry, 1, &stamp);
     put_bytes(&mut stream, 1, b"{a=\"b\"}");

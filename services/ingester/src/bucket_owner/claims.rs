@@ -3,7 +3,6 @@
 //!
 //! The id is committed before the marker is written, so a claim that a crash interrupts is repeated with the same id.
 
-use control_state::ControlPart;
 use super::guard::BucketGuard;
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
@@ -14,6 +13,7 @@ use audit::ownership::{
     BucketClaim, BucketSurvey, HEARTBEAT_INTERVAL, HeartbeatWatch, OwnerActivity, OwnerMarker, write_heartbeat,
 };
 use catalog::{CatalogCommand, InstallationId};
+use control_state::ControlPart;
 use node::{ProcessFault, ProcessHealth, ProcessNode};
 use objects::{ObjectStorage, ObjectStorageError};
 use std::time::Duration;

@@ -78,7 +78,8 @@ impl Alerting for Ingester {
     async fn commit(&self, request: Request<CommitRequest>) -> Result<Response<CommitReply>, Status> {
         self.control().check_restored()?;
         let CommitRequest { command, forwarded } = request.into_inner();
-        let reply = self.control().commit_command(AlertingStore::TAG, command, !forwarded).await.map_err(|e| e.status())?;
+        let reply =
+            self.control().commit_command(AlertingStore::TAG, command, !forwarded).await.map_err(|e| e.status())?;
         Ok(Response::new(CommitReply { reply }))
     }
 

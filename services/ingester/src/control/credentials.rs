@@ -30,7 +30,8 @@ impl ControlReplica {
 impl Credentials for Ingester {
     async fn commit(&self, request: Request<CommitRequest>) -> Result<Response<CommitReply>, Status> {
         let CommitRequest { command, forwarded } = request.into_inner();
-        let reply = self.control().commit_command(CredentialState::TAG, command, !forwarded).await.map_err(|e| e.status())?;
+        let reply =
+            self.control().commit_command(CredentialState::TAG, command, !forwarded).await.map_err(|e| e.status())?;
         Ok(Response::new(CommitReply { reply }))
     }
 

@@ -44,5 +44,8 @@ pub async fn remove_tenant(control: &ControlReplica, tenant: &str) -> Result<(),
 async fn open_tenant_deletions(control: &ControlReplica, tenant: &TenantId) -> Result<Vec<u64>, Status> {
     let catalog = control.confirmed_catalog().await.map_err(|error| error.status())?;
     let requests = catalog.deletes().tenant_requests(tenant).iter();
-    Ok(requests.filter(|request| request.is_open() && request.is_whole_tenant()).map(|request| request.version).collect())
+    Ok(requests
+        .filter(|request| request.is_open() && request.is_whole_tenant())
+        .map(|request| request.version)
+        .collect())
 }

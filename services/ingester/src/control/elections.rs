@@ -31,7 +31,8 @@ impl ControlReplica {
 impl Elections for Ingester {
     async fn elect(&self, request: Request<ElectRequest>) -> Result<Response<ElectReply>, Status> {
         let ElectRequest { command, forwarded } = request.into_inner();
-        let reply = self.control().commit_command(ReplicaElections::TAG, command, !forwarded).await.map_err(|e| e.status())?;
+        let reply =
+            self.control().commit_command(ReplicaElections::TAG, command, !forwarded).await.map_err(|e| e.status())?;
         Ok(Response::new(ElectReply { reply }))
     }
 

@@ -11,7 +11,8 @@ use transport::v1::{CommitReply, CommitRequest};
 impl Rules for Ingester {
     async fn commit(&self, request: Request<CommitRequest>) -> Result<Response<CommitReply>, Status> {
         let CommitRequest { command, forwarded } = request.into_inner();
-        let reply = self.control().commit_command(RuleLeases::TAG, command, !forwarded).await.map_err(|e| e.status())?;
+        let reply =
+            self.control().commit_command(RuleLeases::TAG, command, !forwarded).await.map_err(|e| e.status())?;
         Ok(Response::new(CommitReply { reply }))
     }
 }

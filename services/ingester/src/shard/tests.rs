@@ -35,7 +35,8 @@ impl StateMachine for TestShardMachine {
 }
 
 async fn open_shard(dir: &Path, flush: &FlushSettings) -> (RaftHost, Arc<LocalShard<LogShardHead>>) {
-    let (id, me) = (ShardId::new(Signal::Logs, 0), NodeId(1));
+    let id = ShardId::new(Signal::Logs, 0);
+    let me = NodeId(1);
     let host = RaftHost::open(dir, me, consensus::ConsensusSettings::default(), Arc::new(NoPeers)).expect("opens");
     let settings = LogHeadSettings::new(&IngesterSettings::default(), Arc::default());
     let shard = LocalShard::new(id, me, &settings, flush);
@@ -46,7 +47,8 @@ async fn open_shard(dir: &Path, flush: &FlushSettings) -> (RaftHost, Arc<LocalSh
 
 /// A batch with one line.
 fn one_line_batch(n: u8) -> ShardBatch {
-    let (labels, times) = ("{a=\"b\"}", TimeRange::new(i64::from(n), i64::from(n)));
+    let labels = "{a=\"b\"}";
+    let times = TimeRange::new(i64::from(n), i64::from(n));
     let mut builder = LokiPushBuilder::new();
     builder.begin_stream(labels);
     builder.entry(i64::from(n), &format!("line {n}"), []);

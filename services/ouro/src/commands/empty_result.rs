@@ -90,7 +90,8 @@ impl EmptyResult<'_> {
     }
 
     async fn explain_no_rows(&self, signal: QueriedSignal) -> Option<String> {
-        let ([rows, ..], [others, _, flag]) = (signal.row_words(), signal.other().row_words());
+        let [rows, ..] = signal.row_words();
+        let [others, _, flag] = signal.other().row_words();
         let tenant = self.client.describe_tenant();
         if !self.fetch_names(signal, "/labels", MAX_LOOKBACK).await?.is_empty() {
             return Some(format!("{tenant} has only older {rows}; use --since 30d"));

@@ -69,7 +69,8 @@ impl RuleFileArgs {
 
     /// Prints the mistakes and warnings of all files.
     fn lint(&self) -> anyhow::Result<NamespaceTexts> {
-        let (mut namespaces, mut invalid) = (NamespaceTexts::new(), 0);
+        let mut namespaces = NamespaceTexts::new();
+        let mut invalid = 0;
         for path in &self.files {
             match ruler::lint_file(path, self.api()) {
                 Ok(file) => {
@@ -132,7 +133,8 @@ fn describe_changes(namespace: &str, saved: &[GroupText], wanted: &[GroupText]) 
     let by_name = |groups: &[GroupText]| {
         BTreeMap::from_iter(groups.iter().map(|group| (group.name.clone().unwrap_or_default(), group.to_yaml())))
     };
-    let (saved, wanted) = (by_name(saved), by_name(wanted));
+    let saved = by_name(saved);
+    let wanted = by_name(wanted);
     let describe = |name| match (saved.get(name), wanted.get(name)) {
         (None, _) => format!("create {namespace}/{name}\n"),
         (_, None) => format!("delete {namespace}/{name}\n"),

@@ -29,7 +29,8 @@ const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█']
 /// Draws the values with at most `width` characters. Gaps are spaces.
 pub fn format_sparkline(values: &[f64], width: usize) -> String {
     let finite = || values.iter().copied().filter(|v| v.is_finite());
-    let (low, high) = (finite().fold(f64::INFINITY, f64::min), finite().fold(f64::NEG_INFINITY, f64::max));
+    let low = finite().fold(f64::INFINITY, f64::min);
+    let high = finite().fold(f64::NEG_INFINITY, f64::max);
     let step = values.len().div_ceil(width.max(1)).max(1);
     let bar = |chunk: &[f64]| {
         let value = chunk.iter().copied().filter(|v| v.is_finite()).fold(f64::NEG_INFINITY, f64::max);

@@ -67,7 +67,9 @@ async fn follow_lines(
     (pause, longest_pause): (Duration, Duration),
     mut show: impl FnMut(TailEvent) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let (mut position, mut next_pause, mut is_first) = (TailPosition::new(from), pause, true);
+    let mut position = TailPosition::new(from);
+    let mut next_pause = pause;
+    let mut is_first = true;
     loop {
         let params = [
             ("query", query.to_owned()),

@@ -131,7 +131,9 @@ impl PlannedMember {
         let seeds: Vec<String> =
             plan.members_of_role(Role::Ingester).map(|i| format!("127.0.0.1:{}", i.member_port)).take(3).collect();
         let certs = data.join("certs");
-        let (name, zone, role) = (&self.name, &self.zone, self.role);
+        let name = &self.name;
+        let zone = &self.zone;
+        let role = self.role;
         let mut text = format!(
             "# {name} of a cluster on this machine, made by `ouro dev`.\n\
              listen = \"127.0.0.1:{api}\"\n\
@@ -160,7 +162,8 @@ impl PlannedMember {
             text.push_str(&format!("[web]\npush_url = {:?}\n", plan.url(Role::Distributor)));
         }
         if role == Role::Ingester {
-            let (control, replicas) = (plan.control_members(), plan.replicas);
+            let control = plan.control_members();
+            let replicas = plan.replicas;
             text.push_str(&format!("[ingester.placement]\ncontrol = {control:?}\nreplicas = {replicas}\n"));
         }
         text.push_str(&super::monitoring::member_settings(&plan.url(Role::Distributor)));

@@ -35,7 +35,8 @@ impl SelfObserver {
         // that soon.
         let first_pause = Duration::from_millis(if self.instance.is_some() { 10_000 } else { 200 });
         tokio::time::sleep(first_pause.min(self.interval)).await;
-        let (mut unsent, mut described) = (Vec::new(), None::<Instant>);
+        let mut unsent = Vec::new();
+        let mut described = None::<Instant>;
         loop {
             self.push_lines(&mut unsent).await;
             let with_metadata = described.is_none_or(|sent| sent.elapsed() >= METADATA_INTERVAL);
@@ -90,7 +91,9 @@ fn logs_body(lines: &[CapturedLine], instance: Option<&str>) -> Vec<u8> {
 
 /// Remote write 1.0: `timeseries = 1 {labels = 1 {name = 1, value = 2}, samples = 2 {value = 1, timestamp = 2}}`.
 fn metrics_body(meters: &[ExposedMetric], instance: Option<&str>, now: i64) -> Vec<u8> {
-    let (mut request, mut series, mut message) = (Vec::new(), Vec::new(), Vec::new());
+    let mut request = Vec::new();
+    let mut series = Vec::new();
+    let mut message = Vec::new();
     for meter in meters {
         series.clear();
         let name = [meter.name, meter.suffix].concat();

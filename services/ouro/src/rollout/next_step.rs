@@ -37,7 +37,8 @@ impl WorkloadState {
     /// A ready pod is restarted only while all are available. One that is not ready is restarted at once, so that an
     /// upgrade can repair it.
     fn next_restart(&self) -> RolloutStep {
-        let (mut unready, mut outdated) = (Vec::new(), Vec::new());
+        let mut unready = Vec::new();
+        let mut outdated = Vec::new();
         for set in &self.sets {
             if set["status"]["observedGeneration"] != set["metadata"]["generation"] {
                 return RolloutStep::Wait { names: name_of(set).to_owned() };

@@ -15,7 +15,8 @@ use reqwest::Method;
 const MAX_SNAPSHOTS: usize = 20;
 
 pub async fn create_backup(args: BackupArgs) -> anyhow::Result<()> {
-    let (source, server) = (open_store(&args.store)?, ApiClient::new(&args.server)?);
+    let source = open_store(&args.store)?;
+    let server = ApiClient::new(&args.server)?;
     let repository = BackupRepository::new(open_repository(&args.repository, &args.store)?);
     let flushed = server.change(Method::POST, "/flush?wait=true", String::new()).await;
     flushed.context("cannot flush; --address must be an ingester or a single process")?;
@@ -69,7 +70,8 @@ pub async fn restore_backup(args: RestoreArgs) -> anyhow::Result<()> {
     if args.list {
         return print_backups(&repository, ids).await;
     }
-    let (manifest, progress) = (repository.read_manifest(id).await?, new_progress_bar()?);
+    let manifest = repository.read_manifest(id).await?;
+    let progress = new_progress_bar()?;
     let outcome = if args.check {
         repository.verify(&manifest, &|bytes| progress.inc(bytes)).await?;
         "matches its checksums".to_owned()
@@ -95,7 +97,8 @@ async fn print_backups(repository: &BackupRepository, ids: Vec<String>) -> anyho
     let mut rows = Vec::new();
     for id in ids {
         let manifest = repository.read_manifest(&id).await?;
-        let (objects, missing) = (manifest.object_count().to_string(), manifest.missing.len().to_string());
+        let objects = manifest.object_count().to_string();
+        let missing = manifest.missing.len().to_string();
         rows.push(vec![id, objects, missing, ByteSize(manifest.total_bytes()).to_string()]);
     }
     print!("{}", format_table(&["id", "objects", "missing", "size"], &rows));

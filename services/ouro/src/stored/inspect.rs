@@ -26,7 +26,8 @@ pub async fn inspect_object(args: InspectArgs) -> anyhow::Result<()> {
 fn format_inspection(all: &ObjectInspection, lines: usize) -> String {
     let mut out =
         format!("{}\n  {}, written {}\n", all.name, all.origin, format_time(i128::from(all.created) * 1_000_000));
-    let (raw, bytes) = (ByteSize(all.raw_bytes), ByteSize(all.bytes));
+    let raw = ByteSize(all.raw_bytes);
+    let bytes = ByteSize(all.bytes);
     let ratio = all.raw_bytes as f64 / all.bytes.max(1) as f64;
     let what = if all.signal == "logs" { "lines" } else { "samples" };
     out.push_str(&format!("  {} {what}, {raw} before encoding, {bytes} here ({ratio:.1} : 1)\n\n", all.rows));

@@ -72,7 +72,9 @@ fn to_located(store: &ObjectStorage, name: String) -> (String, LocatedObject) {
 
 /// Reads the directories of objects, and reports those with rows of the tenant.
 async fn verify_tenant_absent(all: Vec<(String, LocatedObject)>, tenant: TenantId) -> anyhow::Result<()> {
-    let (progress, count, mut found) = (new_progress_bar(all.len())?, all.len(), 0);
+    let progress = new_progress_bar(all.len())?;
+    let count = all.len();
+    let mut found = 0;
     for (text, LocatedObject { object, .. }) in all {
         let own = tenant.clone();
         if let Some(rows) = tokio::task::spawn_blocking(move || audit::count_tenant_rows(object, &own)).await?? {
@@ -95,7 +97,10 @@ fn new_progress_bar(objects: usize) -> anyhow::Result<ProgressBar> {
 /// Reads whole objects and reports damaged ones. Returns their number.
 async fn read_objects(all: Vec<(String, LocatedObject)>) -> anyhow::Result<usize> {
     let progress = new_progress_bar(all.len())?;
-    let (mut bytes, mut rows, mut damaged, count) = (0, 0, 0, all.len());
+    let mut bytes = 0;
+    let mut rows = 0;
+    let mut damaged = 0;
+    let count = all.len();
     for (text, LocatedObject { object, name }) in all {
         match tokio::task::spawn_blocking(move || audit::verify_object(object, name.as_deref())).await? {
             Ok(whole) => {

@@ -18,7 +18,8 @@ struct FollowedLog {
 
 impl FollowedLog {
     fn new() -> FollowedLog {
-        let (folder, port) = (tempfile::tempdir().expect("a folder"), free_port());
+        let folder = tempfile::tempdir().expect("a folder");
+        let port = free_port();
         FollowedLog { folder, port, server: FakePushServer::start(port, &[]), written: Vec::new() }
     }
 

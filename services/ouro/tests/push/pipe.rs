@@ -11,7 +11,9 @@ fn lines(count: usize) -> Vec<String> {
 
 #[test]
 fn an_unreachable_server_does_not_block_the_program() {
-    let (port, folder, lines) = (free_port(), tempfile::tempdir().expect("a folder"), lines(100_000));
+    let port = free_port();
+    let folder = tempfile::tempdir().expect("a folder");
+    let lines = lines(100_000);
     let mut program = PushProcess::start(port, folder.path(), &[]);
     program.wait_for_stderr("cannot connect to http://127.0.0.1:");
     // Much more than fits into a pipe.
@@ -26,7 +28,9 @@ fn an_unreachable_server_does_not_block_the_program() {
 
 #[test]
 fn lines_beyond_the_buffer_are_dropped_and_counted() {
-    let (port, folder, lines) = (free_port(), tempfile::tempdir().expect("a folder"), lines(200_000));
+    let port = free_port();
+    let folder = tempfile::tempdir().expect("a folder");
+    let lines = lines(200_000);
     let mut program = PushProcess::start(port, folder.path(), &["--buffer", "1MiB"]);
     program.write(&(lines.join("\n") + "\n"));
     program.wait_for_stderr("the buffer is full (1 MiB, --buffer)");
@@ -43,7 +47,8 @@ fn lines_beyond_the_buffer_are_dropped_and_counted() {
 
 #[test]
 fn the_wait_for_an_unreachable_server_is_limited() {
-    let (port, folder) = (free_port(), tempfile::tempdir().expect("a folder"));
+    let port = free_port();
+    let folder = tempfile::tempdir().expect("a folder");
     let mut program = PushProcess::start(port, folder.path(), &["--wait", "200ms"]);
     program.write("one\ntwo\n");
     let (code, messages) = program.end();
@@ -61,7 +66,8 @@ fn the_wait_for_an_unreachable_server_is_limited() {
 
 #[test]
 fn retries_store_nothing_twice() {
-    let (port, folder) = (free_port(), tempfile::tempdir().expect("a folder"));
+    let port = free_port();
+    let folder = tempfile::tempdir().expect("a folder");
     let answers = [(503, "starting"), (429, "slow down"), (599, "it is stored, but who knows"), (500, "oops")];
     let server = FakePushServer::start(port, &answers);
     let mut program = PushProcess::start(port, folder.path(), &[]);
@@ -73,7 +79,8 @@ fn retries_store_nothing_twice() {
 
 #[test]
 fn equal_lines_are_stored_across_pauses() {
-    let (port, folder) = (free_port(), tempfile::tempdir().expect("a folder"));
+    let port = free_port();
+    let folder = tempfile::tempdir().expect("a folder");
     let server = FakePushServer::start(port, &[]);
     let mut program = PushProcess::start(port, folder.path(), &[]);
     for count in [2, 4] {
@@ -86,7 +93,8 @@ fn equal_lines_are_stored_across_pauses() {
 
 #[test]
 fn refused_lines_are_reported_and_the_others_stored() {
-    let (port, folder) = (free_port(), tempfile::tempdir().expect("a folder"));
+    let port = free_port();
+    let folder = tempfile::tempdir().expect("a folder");
     let lines: Vec<String> = (0..30_000).map(|number| format!("line {number}")).collect();
     let why = "max entry size exceeded [line_too_long] (1 of 10000 rows refused)";
     let server = FakePushServer::start(port, &[(204, ""), (400, why)]);
@@ -101,7 +109,8 @@ fn refused_lines_are_reported_and_the_others_stored() {
 
 #[test]
 fn large_batches_are_split() {
-    let (port, folder) = (free_port(), tempfile::tempdir().expect("a folder"));
+    let port = free_port();
+    let folder = tempfile::tempdir().expect("a folder");
     let server = FakePushServer::start(port, &[(413, "too large"), (204, ""), (413, "too large")]);
     let log = folder.path().join("x.log");
     std::fs::write(&log, "one\ntwo\nthree\n").expect("writes");

@@ -27,7 +27,8 @@ impl PushProcess {
             .stderr(Stdio::piped())
             .spawn()
             .expect("ouro starts");
-        let (errors, said) = (child.stderr.take().expect("a pipe"), Arc::new(Mutex::new(String::new())));
+        let errors = child.stderr.take().expect("a pipe");
+        let said = Arc::new(Mutex::new(String::new()));
         let heard = Arc::clone(&said);
         let listener = std::thread::spawn(move || {
             for line in BufReader::new(errors).lines().map_while(Result::ok) {

@@ -8,7 +8,8 @@ const KEY_LIKE_FILES: [&str; 4] = ["tls.crt", "memory.max", "memory.high", "memo
 
 /// Returns the keys that do not exist in any of these settings, with their location.
 pub fn find_unknown_keys(settings: &[toml::Table]) -> Vec<String> {
-    let (mut keys, mut sections) = (BTreeSet::new(), BTreeSet::new());
+    let mut keys = BTreeSet::new();
+    let mut sections = BTreeSet::new();
     settings.iter().for_each(|table| collect_keys(table, "", &mut keys, &mut sections));
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     // Keys without a default are not printed, but the generated page has them.
@@ -67,7 +68,10 @@ fn find_keys<'t>(literal: &'t str, sections: &BTreeSet<String>) -> Vec<&'t str> 
 
 /// Returns the string literals and their line numbers. Comments are skipped.
 fn string_literals(program: &str) -> Vec<(usize, String)> {
-    let (bytes, mut at, mut line, mut found) = (program.as_bytes(), 0, 1, Vec::new());
+    let bytes = program.as_bytes();
+    let mut at = 0;
+    let mut line = 1;
+    let mut found = Vec::new();
     while at < bytes.len() {
         let rest = &program[at..];
         let skipped = if rest.starts_with("//") {

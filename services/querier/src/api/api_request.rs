@@ -57,7 +57,8 @@ impl FromRequest<Querier> for ApiRequest {
         let path = RawPathParams::from_request_parts(&mut parts, querier).await.map_err(IntoResponse::into_response)?;
         let path_name = path.iter().map(|(_, value)| value).collect();
         let route = parts.extensions.get().cloned();
-        let (headers, uri) = (std::mem::take(&mut parts.headers), parts.uri.clone());
+        let headers = std::mem::take(&mut parts.headers);
+        let uri = parts.uri.clone();
         let body = Bytes::from_request(Request::from_parts(parts, body), querier)
             .await
             .map_err(IntoResponse::into_response)?;

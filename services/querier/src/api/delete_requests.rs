@@ -103,7 +103,8 @@ fn parse_range(params: &RequestParams, signal: Signal, now: i64) -> Result<(i64,
     if start.is_none() && signal == Signal::Logs {
         return Err(QueryError::bad_input("start time not set"));
     }
-    let (start, end) = (start.unwrap_or(i64::MIN), params.get_parsed("end", time)?.unwrap_or(now));
+    let start = start.unwrap_or(i64::MIN);
+    let end = params.get_parsed("end", time)?.unwrap_or(now);
     if end > now {
         return Err(QueryError::bad_input("deletes in the future are not allowed"));
     }

@@ -56,7 +56,8 @@ pub fn insight_router(querier: Querier, settings_url: &str) -> Router {
 }
 
 async fn run_handler(insight: Arc<InsightRequest>, handler: InsightHandler) -> Result<String, QueryError> {
-    let (querier, admitted) = (insight.request.querier.clone(), insight.request.admit_tenants()?);
+    let querier = insight.request.querier.clone();
+    let admitted = insight.request.admit_tenants()?;
     let work = move |context: &QueryContext| handler(&insight, context);
     let (mut answer, missing_rows) = execution::run_query(&querier, admitted, QueryOptions::default(), work).await?;
     if let Some(Value::Array(warnings)) = answer.get_mut("warnings") {
@@ -79,15 +80,16 @@ impl InsightRequest {
     }
 
     fn errors(&self, context: &QueryContext) -> Result<Value, QueryError> {
-        let (interval, limit) =
-            (self.interval(context)?, self.request.parse_count("limit", DEFAULT_ERRORS, MAX_ERRORS)?);
+        let interval = self.interval(context)?;
+        let limit = self.request.parse_count("limit", DEFAULT_ERRORS, MAX_ERRORS)?;
         self.with_summaries(context, interval, interval.start, &|input| {
             json!(insights::list_errors(input, interval, limit))
         })
     }
 
     fn changes(&self, context: &QueryContext) -> Result<Value, QueryError> {
-        let (interval, should_find) = (self.interval(context)?, self.request.params.get("find") == Some("true"));
+        let interval = self.interval(context)?;
+        let should_find = self.request.params.get("find") == Some("true");
         let compared = insights::compared_interval(interval);
         self.with_summaries(context, compared, compared.start.min(interval.start - HISTORY_SECONDS), &|input| {
             let rise = should_find.then(|| insights::find_error_rise(input, interval)).flatten();
@@ -125,7 +127,8 @@ impl InsightRequest {
         let query = self.request.params.get("query").map(parse_logql).transpose()?;
         let matchers = query.as_ref().and_then(LogqlExpr::first_selector).unwrap_or_default();
         let request = SummaryRequest { matchers: matchers.to_vec(), interval, history_start };
-        let (mut summaries, mut complete_since) = (Vec::new(), history_start);
+        let mut summaries = Vec::new();
+        let mut complete_since = history_start;
         for tenant in context.rows.tenants() {
             let (own, since) = tenant.log_summaries(&request, &*context.spare_threads)?;
             summaries.extend(own);
@@ -159,7 +162,8 @@ fn read_event(
     time_ns: i64,
     title: &str,
 ) -> Result<Option<String>, QueryError> {
-    let (expr, options) = (LogqlExpr::Log(LogExpr { matchers, stages: Vec::new() }), query_options(context));
+    let expr = LogqlExpr::Log(LogExpr { matchers, stages: Vec::new() });
+    let options = query_options(context);
     let read = |start, end, direction| {
         logql::select_entries(&context.rows, &expr, start, end, MAX_EVENT_LINES, direction, &options)
     };

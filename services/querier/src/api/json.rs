@@ -110,7 +110,8 @@ pub fn write_list<T>(out: &mut String, all: impl IntoIterator<Item = T>, mut wri
 
 /// Writes Unix milliseconds as seconds, like Prometheus: with three decimals unless they are zero.
 pub fn write_seconds(out: &mut String, millis: i64) {
-    let (whole, rest) = (millis / 1000, (millis % 1000).abs());
+    let whole = millis / 1000;
+    let rest = (millis % 1000).abs();
     if millis < 0 && whole == 0 {
         out.push('-');
     }

@@ -98,8 +98,10 @@ async fn answer_range(request: &LokiRequest) -> Result<DataWithWarnings, QueryEr
             .await;
     }
     let admitted = request.admit_tenants()?;
-    let (limit, order) = (request.limit(combine_limits(&admitted).max_log_rows)?, request.order()?);
-    let (categorize, interval) = (request.wants_categorized_labels(), request.interval()?);
+    let limit = request.limit(combine_limits(&admitted).max_log_rows)?;
+    let order = request.order()?;
+    let categorize = request.wants_categorized_labels();
+    let interval = request.interval()?;
     request
         .run_query(move |context| {
             check_query_range(&context.limits, start, end)?;

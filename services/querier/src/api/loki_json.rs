@@ -27,7 +27,9 @@ pub struct LokiStats {
 impl LokiStats {
     /// `begun` is when the query started, `entries` the number of entries in its response.
     pub fn new(rows: &FederatedRows, begun: Instant, entries: u64) -> LokiStats {
-        let (lines, bytes, pages) = (rows.counters.lines(), rows.counters.bytes(), rows.counters.pages());
+        let lines = rows.counters.lines();
+        let bytes = rows.counters.bytes();
+        let pages = rows.counters.pages();
         let objects = rows.object_read_counts();
         LokiStats { seconds: begun.elapsed().as_secs_f64(), entries, lines, bytes, pages, objects }
     }

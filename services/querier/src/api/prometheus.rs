@@ -123,7 +123,8 @@ impl InstantQuery {
 async fn answer_instant(request: request::PrometheusRequest) -> Result<(ResponseData, QueryAnnotations), QueryError> {
     let begun = Instant::now();
     let instant_query = InstantQuery::from_params(&request.params)?;
-    let (stats, ready) = (request.params.get("stats").map(str::to_owned), Instant::now());
+    let stats = request.params.get("stats").map(str::to_owned);
+    let ready = Instant::now();
     request
         .run_query(move |context| {
             let stats = PrometheusStats::from_param(
@@ -195,7 +196,8 @@ async fn answer_range(request: request::PrometheusRequest) -> Result<(ResponseDa
     let limit = params.get_parsed("limit", parse_limit)?;
     let text = params.get("query").unwrap_or("").to_owned();
     let expr = parse_promql(&text)?;
-    let (stats, ready) = (params.get("stats").map(str::to_owned), Instant::now());
+    let stats = params.get("stats").map(str::to_owned);
+    let ready = Instant::now();
     let results = request.querier.state.backends.results.clone().filter(|_| !request.forbids_cached_results());
     request
         .run_query(move |context| {
@@ -204,7 +206,8 @@ async fn answer_range(request: request::PrometheusRequest) -> Result<(ResponseDa
             let mut options = query_options(context, &text, lookback);
             options.max_steps = MAX_STEPS as u64 + 1;
             options.sample_stats = stats.as_ref().map(PrometheusStats::tally);
-            let (tenants, now) = (context.rows.tenant_names(), request_params::now_ms());
+            let tenants = context.rows.tenant_names();
+            let now = request_params::now_ms();
             let range =
                 RangeQuery { expr: &expr, query_text: &text, tenants, start, end, step, options: &options, now };
             let RangeAnswer { mut answer, cached_steps } = match &results {

@@ -114,9 +114,12 @@ impl PrometheusStats {
     pub fn write_to(&self, data: &mut ResponseData, rows: &FederatedRows, kept: u64) {
         let data = data.end_mut();
         let seconds = |from: Instant, to: Instant| to.saturating_duration_since(from).as_secs_f64();
-        let (now, tally) = (Instant::now(), &self.tally);
-        let (parsing, waiting) = (seconds(self.received_at, self.parsed_at), seconds(self.parsed_at, self.started_at));
-        let (evaluation, all) = (seconds(self.started_at, now), seconds(self.received_at, now));
+        let now = Instant::now();
+        let tally = &self.tally;
+        let parsing = seconds(self.received_at, self.parsed_at);
+        let waiting = seconds(self.parsed_at, self.started_at);
+        let evaluation = seconds(self.started_at, now);
+        let all = seconds(self.received_at, now);
         data.truncate(data.len() - 1);
         data.push_str(&format!(
             ",\"stats\":{{\"timings\":{{\"evalTotalTime\":{evaluation},\"resultSortTime\":0,\
@@ -132,8 +135,10 @@ impl PrometheusStats {
             });
             data.push(',');
         }
-        let (total, peak, series, read) =
-            (tally.total(), tally.peak(), rows.counters.series(), rows.counters.samples());
+        let total = tally.total();
+        let peak = tally.peak();
+        let series = rows.counters.series();
+        let read = rows.counters.samples();
         data.push_str(&format!(
             "\"totalQueryableSamples\":{total},\"peakSamples\":{peak},\"samplesRead\":{read},\"seriesRead\":{series}}},\
              \"results\":{{\"stepsKept\":{kept}}}"

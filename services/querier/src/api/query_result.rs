@@ -16,7 +16,8 @@ pub fn is_accepted(headers: &HeaderMap) -> bool {
 
 /// Encodes series of one sample each. The series of a scalar has no labels. Annotations are lost.
 pub fn encode_answer(answer: &QueryAnswer) -> Result<Vec<u8>, QueryError> {
-    let (mut out, mut message) = (Vec::new(), Vec::new());
+    let mut out = Vec::new();
+    let mut message = Vec::new();
     match &answer.value {
         QueryValue::Scalar(points) => {
             let (time, value) = points.first().copied().unwrap_or((0, f64::NAN));

@@ -53,7 +53,9 @@ impl<S: Send + Sync + 'static, T: Send + 'static> ParallelReads<S, T> {
 
     fn start_reading(&self, source: Arc<S>) -> (Arc<S>, Receiver<ItemMessage<T>>) {
         let (sender, receiver) = sync_channel(MAX_BUFFERED_ITEMS);
-        let (read, of, span) = (self.read.clone(), source.clone(), Span::current());
+        let read = self.read.clone();
+        let of = source.clone();
+        let span = Span::current();
         self.runtime.spawn_blocking(move || {
             let taker = ItemSender(sender);
             span.in_scope(|| read(&of, &taker));
@@ -142,8 +144,10 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn sources_are_read_concurrently_and_returned_in_order() {
-        let (runtime, at_once) = (Handle::current(), Arc::new(Barrier::new(MAX_PARALLEL_SOURCES)));
-        let (now, most) = (AtomicUsize::new(0), Arc::new(AtomicUsize::new(0)));
+        let runtime = Handle::current();
+        let at_once = Arc::new(Barrier::new(MAX_PARALLEL_SOURCES));
+        let now = AtomicUsize::new(0);
+        let most = Arc::new(AtomicUsize::new(0));
         let seen = most.clone();
         let all = ParallelReads::new(runtime, 0..2 * MAX_PARALLEL_SOURCES, move |source, taker| {
             seen.fetch_max(now.fetch_add(1, SeqCst) + 1, SeqCst);
@@ -161,7 +165,8 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn an_error_ends_all_reads() {
-        let (runtime, given) = (Handle::current(), Arc::new(AtomicUsize::new(0)));
+        let runtime = Handle::current();
+        let given = Arc::new(AtomicUsize::new(0));
         let count = given.clone();
         let mut all = ParallelReads::new(runtime.clone(), 0..3usize, move |source, taker| match source {
             0 => assert!(taker.send(Ok(7))),

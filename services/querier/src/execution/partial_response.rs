@@ -72,7 +72,8 @@ mod tests {
 
     #[test]
     fn skipped_shards_are_named_and_only_unavailable_ones_can_be_skipped() {
-        let (shard, away) = (ShardId::new(Signal::Logs, 3), QueryError::new(Reason::Unavailable, "no leader"));
+        let shard = ShardId::new(Signal::Logs, 3);
+        let away = QueryError::new(Reason::Unavailable, "no leader");
         let partial = PartialResponse::new(false);
         assert_eq!(partial.warnings(), [""; 0]);
         partial.skip_shard(shard, away.clone()).expect("goes on");

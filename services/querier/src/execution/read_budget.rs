@@ -41,7 +41,9 @@ impl ReadBudget {
         max_read: ByteSize,
         cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
     ) -> Arc<ReadBudget> {
-        let (held, read, tally) = (AtomicU64::new(0), AtomicU64::new(0), Arc::default());
+        let held = AtomicU64::new(0);
+        let read = AtomicU64::new(0);
+        let tally = Arc::default();
         Arc::new(ReadBudget { max_held, held, max_read, read, tally, cancelled, memory })
     }
 
@@ -272,7 +274,8 @@ mod tests {
     #[test]
     fn a_charge_can_be_resized() {
         let reading = ReadBudget::new(ByteSize(100), ByteSize(u64::MAX), Arc::new(|| false));
-        let (mut one, mut other) = (reading.charge(), reading.charge());
+        let mut one = reading.charge();
+        let mut other = reading.charge();
         one.resize(60).expect("there is room");
         assert!(other.resize(41).is_err());
         one.resize(10).expect("less");

@@ -142,7 +142,8 @@ mod tests {
             };
             let mut levelled = test_page();
             add_to_page(&mut levelled, &DiscoverySettings::default());
-            let (mut after, before) = (ask(test_page()), ask(levelled));
+            let mut after = ask(test_page());
+            let before = ask(levelled);
             add_to_entries(&mut after, &DiscoverySettings::default());
             let levels = |found: &[StreamEntries]| {
                 let entries = found.iter().flat_map(|stream| &stream.entries);

@@ -244,7 +244,8 @@ impl<'s> StoredStreams<'s> {
 
 /// Returns the times that two sorted lists have in common, each once.
 fn common_times(one: &[i64], other: &[i64]) -> Vec<i64> {
-    let (mut found, mut rest) = (Vec::new(), other);
+    let mut found = Vec::new();
+    let mut rest = other;
     for time in one {
         rest = &rest[rest.partition_point(|other| other < time)..];
         match rest.first() {

@@ -402,7 +402,8 @@ impl Querier {
         let gone = replies.clone();
         let is_cancelled: Arc<dyn Fn() -> bool + Send + Sync> = Arc::new(move || gone.is_closed());
         let shared_memory = Some(self.state.compute.memory().new_query());
-        let (max_bytes, max_read) = (ByteSize(request.max_bytes), ByteSize(request.max_read));
+        let max_bytes = ByteSize(request.max_bytes);
+        let max_read = ByteSize(request.max_read);
         let source = PeerLogSource {
             backends: &self.state.backends,
             tenant,
@@ -417,7 +418,9 @@ impl Querier {
             LogqlOptions { max_memory, shared_memory, is_cancelled, spare_threads, ..LogqlOptions::default() };
         logql::evaluate_task(&source, &request.work, &options, &mut |message| replies.send_partial(message))?;
         let PeerLogSource { counters, budget, .. } = source;
-        let (pages, lines, bytes) = (counters.pages(), counters.lines(), counters.bytes());
+        let pages = counters.pages();
+        let lines = counters.lines();
+        let bytes = counters.bytes();
         Ok(replies.send(FoldReply { pages, lines, bytes, ..read_cost(&budget) })?)
     }
 }

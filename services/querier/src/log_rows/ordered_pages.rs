@@ -99,7 +99,8 @@ impl<'r> OrderedPages<'r> {
     }
 
     fn open_next_objects(&mut self) -> Result<(), QueryError> {
-        let (rows, wanted) = (self.rows, &self.selection);
+        let rows = self.rows;
+        let wanted = &self.selection;
         let next = self.pending.drain(..self.open_count.min(self.pending.len()));
         let next: Vec<PendingObject> = next.filter(|object| wanted.may_match(object.times)).collect();
         if self.open_count > 1 {
@@ -118,7 +119,8 @@ impl<'r> OrderedPages<'r> {
     /// Starts prefetching for the first object, and for later ones if the earlier ones probably do not have enough
     /// lines.
     fn start_readahead(&mut self) -> Result<(), QueryError> {
-        let (mut ahead, mut planned) = (self.readahead_groups, 0);
+        let mut ahead = self.readahead_groups;
+        let mut planned = 0;
         for next in &mut self.opened {
             if !next.is_begun {
                 next.is_begun = true;

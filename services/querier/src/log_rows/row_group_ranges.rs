@@ -115,7 +115,8 @@ impl<R: Clone> RowGroupRange<R> {
 
     /// Returns the part of it within some row groups.
     pub fn intersect_groups(&self, groups: Range<usize>) -> Option<RowGroupRange<R>> {
-        let (from, until) = (groups.start.max(self.groups().start), groups.end.min(self.groups().end));
+        let from = groups.start.max(self.groups().start);
+        let until = groups.end.min(self.groups().end);
         (from < until).then(|| self.subrange(from - self.first_group..until - self.first_group))
     }
 

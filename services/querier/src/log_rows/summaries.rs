@@ -61,7 +61,8 @@ impl TenantRows {
         let ranges = self.backends.select_row_groups(&self.tenant, &heads.objects, &wanted, &self.budget)?;
         let mut groups: Vec<_> = ranges.iter().flat_map(split_into_groups).collect();
         let complete_since = limit_history(&mut groups, request);
-        let (view, next_group) = (self.row_group_view(wanted, heads.hidden, true, TimeGrid::ALL), AtomicUsize::new(0));
+        let view = self.row_group_view(wanted, heads.hidden, true, TimeGrid::ALL);
+        let next_group = AtomicUsize::new(0);
         let hold = |summary: Arc<LogSummary>| self.budget.hold(summary.memory_bytes()).map(|()| summary);
         let work = |()| {
             let mut builder = SummaryBuilder::default();
@@ -147,7 +148,8 @@ fn split_into_groups(range: &RowGroupRange) -> impl Iterator<Item = SummarizedGr
 /// Removes the oldest row groups of a history that is too large. Returns the second at which the rest begins.
 fn limit_history(groups: &mut Vec<SummarizedGroup>, request: &SummaryRequest) -> i64 {
     groups.sort_by_key(|group| Reverse(group.times.max));
-    let (end_of, mut rows) = (|group: &SummarizedGroup| SecondsInterval::covering(group.times).end, 0);
+    let end_of = |group: &SummarizedGroup| SecondsInterval::covering(group.times).end;
+    let mut rows = 0;
     let excess = groups.iter().position(|group| {
         rows += if end_of(group) <= request.interval.start { group.rows.row_count() } else { 0 };
         rows > MAX_HISTORY_ROWS

@@ -74,12 +74,11 @@ impl ObjectReaders {
     ) -> ObjectReaders {
         let half = indexes.0 / 2;
         let layouts = half / 4;
-        let (logs, metrics) = (
-            new_reader_cache(half - layouts, logs::LogPartReader::memory_bytes),
-            new_reader_cache(half, metrics::MetricPartReader::max_memory_bytes),
-        );
+        let logs = new_reader_cache(half - layouts, logs::LogPartReader::memory_bytes);
+        let metrics = new_reader_cache(half, metrics::MetricPartReader::max_memory_bytes);
         let layouts = Arc::new(logs::LayoutCache::new(layouts));
-        let (directories, disjoint_runs) = (Cache::new(MAX_OPEN_DIRECTORIES), Cache::new(MAX_DISJOINT_RUNS));
+        let directories = Cache::new(MAX_OPEN_DIRECTORIES);
+        let disjoint_runs = Cache::new(MAX_DISJOINT_RUNS);
         let head_parts = Arc::new(head_parts);
         ObjectReaders { subranges, head_parts, catalog, directories, logs, layouts, metrics, disjoint_runs }
     }

@@ -74,7 +74,10 @@ mod tests {
     #[test]
     fn each_object_is_reported_as_new_once() {
         let mut known = HashSet::new();
-        let (a, b, c, d) = ((5, "a", 1), (7, "b", 2), (6, "c", 3), (1, "d", 4));
+        let a = (5, "a", 1);
+        let b = (7, "b", 2);
+        let c = (6, "c", 3);
+        let d = (1, "d", 4);
         assert_eq!(take_new_objects(vec![a, b, c], &mut known, 2), [b, c]);
         assert_eq!(take_new_objects(vec![b, c, d], &mut known, 2), [d]);
         assert_eq!(take_new_objects(vec![b, c, d], &mut known, 2), []);

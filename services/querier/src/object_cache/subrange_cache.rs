@@ -126,8 +126,9 @@ impl SubrangeCache {
         let bytes = settings.cache.0;
         let cache = Cache::with_weighter((bytes / SUBRANGE_BYTES) as usize + 1, bytes, SubrangeWeighter);
         let disk = if store.is_local() { None } else { SubrangeDiskCache::open(&settings.disk_cache) };
-        let (peer_read_permits, counters, runtime) =
-            (Semaphore::new(MAX_PEER_READS), SubrangeCounters::default(), Handle::current());
+        let peer_read_permits = Semaphore::new(MAX_PEER_READS);
+        let counters = SubrangeCounters::default();
+        let runtime = Handle::current();
         SubrangeCache {
             state: Arc::new(SubrangeCacheState { store, cache, disk, peers, runtime, peer_read_permits, counters }),
         }

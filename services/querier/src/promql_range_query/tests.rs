@@ -126,7 +126,8 @@ type BothAnswers = (Result<RangeAnswer, QueryError>, Result<RangeAnswer, QueryEr
 /// Returns the answers with and without the cache.
 fn try_evaluate_both(store: &FakeStore, results: &ResultCache, asked: &TestQuery<'_>) -> BothAnswers {
     let TestQuery { text: query_text, start, end, step } = *asked;
-    let (expr, options) = (promql::parse(query_text).expect("a query"), PromqlOptions::default());
+    let expr = promql::parse(query_text).expect("a query");
+    let options = PromqlOptions::default();
     let tenants = "a".to_owned();
     let range = RangeQuery { expr: &expr, query_text, tenants, start, end, step, options: &options, now: NOW };
     (
@@ -154,7 +155,8 @@ fn steady_store(days: i64) -> FakeStore {
 
 #[test]
 fn closed_days_are_evaluated_once() {
-    let (mut store, results) = (steady_store(6), new_cache(1 << 20));
+    let mut store = steady_store(6);
+    let results = new_cache(1 << 20);
     store.flush();
     let asked = |start, end| TestQuery { text: "sum(sum_over_time(m[1h]))", start, end, step: HOUR };
     let check = |store: &FakeStore, asked: TestQuery<'_>, kept: u64, reads: usize| {
@@ -185,11 +187,15 @@ fn closed_days_are_evaluated_once() {
 
 #[test]
 fn queries_that_depend_on_the_whole_range_or_look_far_back_are_not_cached() {
-    let (store, results) = (steady_store(6), new_cache(1 << 20));
+    let store = steady_store(6);
+    let results = new_cache(1 << 20);
     for query_text in ["m @ end()", "max_over_time(m[2d])", "vector(1)", "m + m @ 0"] {
         let expr = promql::parse(query_text).expect("a query");
         let options = PromqlOptions { experimental: true, ..PromqlOptions::default() };
-        let (start, end, step, tenants) = (DAY_MS, 5 * DAY_MS, HOUR, "a".to_owned());
+        let start = DAY_MS;
+        let end = 5 * DAY_MS;
+        let step = HOUR;
+        let tenants = "a".to_owned();
         let range = RangeQuery { expr: &expr, query_text, tenants, start, end, step, options: &options, now: NOW };
         for _ in 0..2 {
             let answered = range
@@ -211,7 +217,8 @@ fn queries_that_depend_on_the_whole_range_or_look_far_back_are_not_cached() {
 
 #[test]
 fn annotations_are_cached_with_their_day() {
-    let (store, results) = (steady_store(6), new_cache(1 << 20));
+    let store = steady_store(6);
+    let results = new_cache(1 << 20);
     // `sort` has no effect on a range, which causes an annotation.
     let check = |text: &str, start, end, kept| {
         let (by_days, whole) = evaluate_both(&store, &results, &TestQuery { text, start, end: end - 1, step: HOUR });
@@ -231,11 +238,15 @@ fn annotations_are_cached_with_their_day() {
 
 #[test]
 fn an_answer_from_cached_days_respects_the_memory_limit() {
-    let (store, results) = (steady_store(6), new_cache(1 << 20));
+    let store = steady_store(6);
+    let results = new_cache(1 << 20);
     let expr = promql::parse("m").expect("a query");
     let ask = |max_memory| {
         let options = PromqlOptions { max_memory, ..PromqlOptions::default() };
-        let (start, end, step, tenants) = (DAY_MS, 5 * DAY_MS - 1, HOUR / 2, "a".to_owned());
+        let start = DAY_MS;
+        let end = 5 * DAY_MS - 1;
+        let step = HOUR / 2;
+        let tenants = "a".to_owned();
         let range = RangeQuery { expr: &expr, query_text: "m", tenants, start, end, step, options: &options, now: NOW };
         range
             .evaluate_by_day(&store, &results, |range| Ok(FakeClosedRange::new(&store, range)))
@@ -248,7 +259,8 @@ fn an_answer_from_cached_days_respects_the_memory_limit() {
 
 #[test]
 fn the_cache_respects_its_size_limit() {
-    let (store, results) = (steady_store(6), new_cache(20_000));
+    let store = steady_store(6);
+    let results = new_cache(20_000);
     for step in 1..40 {
         let asked = TestQuery { text: "m", start: DAY_MS, end: 5 * DAY_MS, step: HOUR / 2 + step };
         let (by_days, whole) = evaluate_both(&store, &results, &asked);
@@ -298,7 +310,8 @@ proptest! {
 
     #[test]
     fn the_cache_does_not_change_answers(deeds in prop::collection::vec(any_action(), 1..60)) {
-        let (mut store, results) = (steady_store(5), new_cache(1 << 22));
+        let mut store = steady_store(5);
+        let results = new_cache(1 << 22);
         for deed in deeds {
             match deed {
                 TestAction::Push(series, time, value) => store.push(series, time, f64::from(value)),

@@ -87,7 +87,8 @@ impl TenantRows {
         let heads = std::mem::take(&mut snapshot.heads.heads);
         let Some(all) = self.collect_head_answers(heads).await? else { return Ok(None) };
         self.backends.peer_task_counters.folded_in_heads.fetch_add(1, Relaxed);
-        let (mut partials, mut lines) = (Vec::new(), Vec::new());
+        let mut partials = Vec::new();
+        let mut lines = Vec::new();
         for mut answer in all {
             partials.push(answer.partial);
             lines.append(&mut answer.lines);
@@ -113,7 +114,9 @@ impl TenantRows {
 
     /// Returns `None` if the answer is incomplete, because the leader runs an older version.
     async fn read_head_answer(&self, mut head: HeadStream) -> Result<Option<HeadAnswer>, (ShardId, QueryError)> {
-        let (mut said, mut given, mut given_bytes) = (PartialResult::default(), Vec::new(), 0);
+        let mut said = PartialResult::default();
+        let mut given = Vec::new();
+        let mut given_bytes = 0;
         loop {
             self.budget.check().map_err(|error| (head.shard, error))?;
             match head.next_reply().await {

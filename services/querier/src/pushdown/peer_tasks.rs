@@ -134,7 +134,9 @@ pub async fn collect_partial_result(
 /// Returns the last reply of a task, with the bytes that it read and its requests to the object store.
 pub fn read_cost(reading: &ReadBudget) -> FoldReply {
     let tally = reading.tally();
-    let (requests, fetched, cached) = (tally.requests(), tally.bytes(), tally.cached_bytes());
+    let requests = tally.requests();
+    let fetched = tally.bytes();
+    let cached = tally.cached_bytes();
     FoldReply { read: reading.read(), requests, fetched, cached, ..FoldReply::default() }
 }
 

@@ -96,8 +96,8 @@ pub fn find_matched_objects(
     matchers: &[Matcher],
     reading: &Arc<ReadBudget>,
 ) -> Result<MatchedObjects, QueryError> {
-    let (is_far, catalog) =
-        (|name: &String| !backends.object_readers.has_metrics(name, tenant), backends.catalog.last_fetched());
+    let is_far = |name: &String| !backends.object_readers.has_metrics(name, tenant);
+    let catalog = backends.catalog.last_fetched();
     let times = |name: &str| {
         let segment = catalog.segment(name).and_then(|segment| segment.tenant(tenant));
         let block = || catalog.block(name).map(|block| TimeRange::new(block.min, block.max));
@@ -165,7 +165,8 @@ impl Querier {
         let channel = replies.clone();
         let is_cancelled: Arc<dyn Fn() -> bool + Send + Sync> = Arc::new(move || channel.is_closed());
         let shared_memory = Some(self.state.compute.memory().new_query());
-        let (most, most_read) = (ByteSize(request.max_bytes), ByteSize(request.max_read));
+        let most = ByteSize(request.max_bytes);
+        let most_read = ByteSize(request.max_read);
         let reading = ReadBudget::with_shared_memory(shared_memory.clone(), most, most_read, is_cancelled.clone());
         let mut found = find_matched_objects(&self.state.backends, &tenant, &request.objects, &matchers, &reading)?;
         if let Some(from) = request.from {

@@ -133,7 +133,9 @@ impl FederatedRows {
             let Some(closed) = closed else { return Ok(None) };
             tenants.push(TenantRows { closed: Some(Arc::new(closed)), ..rows.clone() });
         }
-        let (counters, runtime, budget) = (self.counters.clone(), self.runtime.clone(), self.budget.clone());
+        let counters = self.counters.clone();
+        let runtime = self.runtime.clone();
+        let budget = self.budget.clone();
         Ok(Some(FederatedRows { tenants, counters, runtime, budget }))
     }
 
@@ -253,7 +255,8 @@ impl FederatedRows {
             let found = self.series(signal, matchers, range)?;
             return Ok(merge_values(vec![found.iter().filter_map(|labels| labels.get(name).map(Box::from)).collect()]));
         }
-        let (name, stored) = (name.to_owned(), split.stored.clone());
+        let name = name.to_owned();
+        let stored = split.stored.clone();
         let found = self
             .query_tenants(self.matching_tenants(&split), move |rows| rows.label_values(signal, &name, &stored, range));
         Ok(merge_values(found.map(|found| found.map(|(_, values)| values)).collect::<Result<_, _>>()?))

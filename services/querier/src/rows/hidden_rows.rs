@@ -25,7 +25,11 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl QueryBackends {
     /// Commits a command in the control group. When this returns, queries of this querier respect it.
-    pub async fn commit_delete(&self, command: &DeleteCommand, caller: &RequestCaller) -> Result<DeleteReply, QueryError> {
+    pub async fn commit_delete(
+        &self,
+        command: &DeleteCommand,
+        caller: &RequestCaller,
+    ) -> Result<DeleteReply, QueryError> {
         let internal = |e: serde_json::Error| QueryError::new(Reason::Internal, e.to_string());
         let command = serde_json::to_vec(command).map_err(internal)?.into();
         let by_tenant = caller.credential().is_some_and(|credential| !credential.grants.admin);
@@ -85,7 +89,8 @@ impl<'t> VisibleRows<'t> {
             RowBatch::Counted(_) | RowBatch::Partial(_) => return (self.sink)(rows),
             RowBatch::Templated(part) => {
                 let times = part.times();
-                let (first, last) = (times.first().copied(), times.last().copied());
+                let first = times.first().copied();
+                let last = times.last().copied();
                 let range = TimeRange::new(first.unwrap_or(i64::MAX), last.unwrap_or(i64::MIN));
                 if !self.hidden.may_hide(part.labels(), range) {
                     return (self.sink)(RowBatch::Templated(part));
@@ -138,7 +143,9 @@ impl TenantRows {
                 }
             }
             Signal::Logs => {
-                let (matchers, contains, needs_lines) = (matchers.to_vec(), Vec::new(), false);
+                let matchers = matchers.to_vec();
+                let contains = Vec::new();
+                let needs_lines = false;
                 let selection = LogSelection {
                     matchers,
                     range,

@@ -49,7 +49,9 @@ pub type OpenedObjects = Vec<(Vec<u128>, ObjectSeries)>;
 impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> MergedSeries<F> {
     pub fn new(heads: Vec<IdentifiedSeries>, newest_only: bool, in_order: bool, open: F) -> MergedSeries<F> {
         let (objects, leader, head_series, times) = Default::default();
-        let (open, next_from_objects, failed) = (Some(open), None, false);
+        let open = Some(open);
+        let next_from_objects = None;
+        let failed = false;
         MergedSeries {
             open,
             heads,
@@ -105,7 +107,8 @@ impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> MergedSeries<F> {
 
     /// Merges all samples of a series that is next in some of the objects.
     fn merge_all_samples(&mut self, identity: u128) -> Result<Option<SeriesSamples>, QueryError> {
-        let (mut whole, mut others): (Option<SeriesSamples>, usize) = (None, 0);
+        let mut whole: Option<SeriesSamples> = None;
+        let mut others: usize = 0;
         let mut join = |series: SeriesSamples| match &mut whole {
             None => whole = Some(series),
             Some(whole) => {

@@ -159,7 +159,8 @@ impl ShardHeads {
 
     /// Returns the tenants with rows in the heads whose leaders answer.
     pub async fn list_tenants(&self) -> BTreeSet<TenantId> {
-        let (counts, nobody) = (self.directory.table().readable(), TenantId::anonymous());
+        let counts = self.directory.table().readable();
+        let nobody = TenantId::anonymous();
         let shards: Vec<ShardId> = Signal::ALL.into_iter().flat_map(|signal| counts.shards(signal)).collect();
         let asked = shards.into_iter().map(async |shard| {
             let query = HeadQuery::new(&nobody, shard.signal, What::Tenants);

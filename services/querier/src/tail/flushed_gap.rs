@@ -39,9 +39,11 @@ impl FlushedGap {
         let range = rows.retention.clip(Signal::Logs, TimeRange::new(seen.floor(), i64::MAX));
         let catalog = rows.backends.catalog.at_least(self.version).await?;
         let objects = self.overlapping_objects(&catalog, rows, range);
-        let (matchers, contains) = (matchers.to_vec(), contains.to_vec());
+        let matchers = matchers.to_vec();
+        let contains = contains.to_vec();
         let selection = logs::LineSelection { matchers, range, contains, needs_lines: true };
-        let (reader, mut noted) = (rows.clone(), std::mem::take(seen));
+        let reader = rows.clone();
+        let mut noted = std::mem::take(seen);
         let work = move || {
             let found = read_unseen_rows(&reader, &objects, &selection, &mut noted);
             (found, noted)
@@ -74,7 +76,8 @@ fn read_unseen_rows(
     selection: &logs::LineSelection,
     seen: &mut SeenRows,
 ) -> Result<GapRows, QueryError> {
-    let (mut found, mut bytes) = (GapRows::default(), 0);
+    let mut found = GapRows::default();
+    let mut bytes = 0;
     for (place, name) in (0..).zip(objects) {
         let Some(reader) = rows.backends.object_readers.logs(name, &rows.tenant, &rows.budget)? else { continue };
         for page in reader.pages(selection) {

@@ -50,8 +50,8 @@ mod tests {
 
     #[test]
     fn the_number_of_open_tails_is_limited() {
-        let (tails, [a, b]) =
-            (Arc::new(OpenTails::default()), ["a", "b"].map(|name| TenantId::new(name).expect("a name")));
+        let tails = Arc::new(OpenTails::default());
+        let [a, b] = ["a", "b"].map(|name| TenantId::new(name).expect("a name"));
         let held = [tails.acquire(&a, 2).expect("room"), tails.acquire(&a, 2).expect("room")];
         let error = tails.acquire(&a, 2).err().expect("no room");
         assert!(error.text.contains("(3 > 2)") && error.text.contains("limits.max_tails"), "{}", error.text);

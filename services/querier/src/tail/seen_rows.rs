@@ -105,7 +105,8 @@ mod tests {
 
     #[test]
     fn known_rows_are_recognized_and_forgotten_ones_are_not_new() {
-        let (mut seen, rows) = (SeenRows::default(), page(&[(1, "a"), (2, "b"), (2, "c"), (3, "d")]));
+        let mut seen = SeenRows::default();
+        let rows = page(&[(1, "a"), (2, "b"), (2, "c"), (3, "d")]);
         seen.record(&rows);
         let others = page(&[(1, "A"), (2, "b"), (2, "C"), (3, "D")]);
         let new = |seen: &SeenRows| (0..4).map(|row| seen.is_new(&others, row)).collect::<Vec<_>>();

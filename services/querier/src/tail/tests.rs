@@ -4,7 +4,8 @@ use super::*;
 
 fn stream_entries(stream: &str, times: std::ops::Range<i64>, line: &str) -> StreamEntries {
     let entry = |time_ns| {
-        let (structured_metadata, parsed) = (Labels::empty(), Labels::empty());
+        let structured_metadata = Labels::empty();
+        let parsed = Labels::empty();
         LogEntry { time_ns, line: line.to_owned(), structured_metadata, parsed, empty_fields: Vec::new() }
     };
     StreamEntries { labels: Labels::from_pairs([("s", stream)]), entries: times.map(entry).collect() }

@@ -15,7 +15,8 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
         assert_eq!(Silence::parse(stored.as_bytes(), None).expect("decodes"), silence);
     }
     let source = ConfigSource::Tenant { template_files: &Default::default(), max_regex_size };
-    let (config, mut state) = (NotificationConfig::parse(config, source).unwrap_or_default(), DispatchState::default());
+    let config = NotificationConfig::parse(config, source).unwrap_or_default();
+    let mut state = DispatchState::default();
     state.post(serde_json::from_str(json).unwrap_or_default(), &config, 10, 1);
     for now in [1, 60_000, 600_000] {
         state.plan(&config, &[], 10, now).iter().for_each(|planned| state.finish(planned, true, now));

@@ -127,8 +127,8 @@ pub async fn list_groups(request: RulerRequest) -> RulerResponse {
 
 /// Adds `integrations` and `lastError` to Alertmanager's format, for the web interface.
 pub async fn list_receivers(request: RulerRequest) -> RulerResponse {
-    let (TenantAlerts { config, report, .. }, settings) =
-        (TenantAlerts::fetch(&request).await?, request.ruler.settings());
+    let TenantAlerts { config, report, .. } = TenantAlerts::fetch(&request).await?;
+    let settings = request.ruler.settings();
     let names = BTreeSet::from_iter(config.route.reachable_receivers(&settings.tenant_labels(&request.tenant)));
     let receivers = names.into_iter().map(|name| {
         let mut shown = json!({ "name": name, "integrations": config.integration_kinds(name) });

@@ -97,7 +97,8 @@ async fn serve(target: ApiTarget, handler: RulerHandler, request: Request) -> Ru
 }
 
 async fn read_body(body: Body, limit: usize) -> Result<Bytes, RulerError> {
-    let (mut frames, mut bytes) = (Limited::new(body, limit + MAX_DRAINED_BYTES), Vec::new());
+    let mut frames = Limited::new(body, limit + MAX_DRAINED_BYTES);
+    let mut bytes = Vec::new();
     let too_large = || RulerError::BodyTooLarge(ByteSize(limit as u64));
     while let Some(frame) = frames.frame().await {
         if let Ok(data) = frame.map_err(|_| too_large())?.into_data()
@@ -142,7 +143,8 @@ fn only_header(headers: &HeaderMap, name: header::HeaderName) -> HeaderMap {
 
 /// Each API has its own format for errors.
 fn failure(path: &str, error: &RulerError) -> Response {
-    let (status, why) = (transport::status::http_status(error.reason()), error.to_string());
+    let status = transport::status::http_status(error.reason());
+    let why = error.to_string();
     if path.starts_with("/prometheus/api/") {
         let kind = match error.reason() {
             Reason::Unprocessable => "execution",

@@ -99,7 +99,8 @@ pub async fn list_alerts(request: RulerRequest) -> RulerResponse {
 /// Returns the state of all groups of a tenant from all rulers, and a warning for each ruler that did not answer.
 async fn collect_views(request: &RulerRequest) -> Result<(GroupViews, Vec<String>), RulerError> {
     let RulerRequest { ruler, tenant, memory, .. } = request;
-    let (mut views, mut warnings) = (ruler.own_views(tenant), Vec::new());
+    let mut views = ruler.own_views(tenant);
+    let mut warnings = Vec::new();
     let others = ruler.inner.backend.other_members(Role::Ruler).into_iter();
     let requests =
         others.map(|(name, link)| async move { (name, call_ruler(link, "/ruler/groups", tenant, None).await) });

@@ -20,7 +20,8 @@ const MAX_EXPIRED_SILENCES: usize = 50;
 
 pub async fn list(request: RulerRequest) -> RulerResponse {
     let filter = MatcherSet::parse_filter(request.parameter("filter")).map_err(RulerError::invalid)?;
-    let (saved, now) = (request.fetch_saved().await?, unix_millis());
+    let saved = request.fetch_saved().await?;
+    let now = unix_millis();
     let has_filter = |silence: &&Silence| filter.0.iter().all(|matcher| silence.matchers.0.contains(matcher));
     json_response(
         sorted(&saved, now).into_iter().filter(has_filter).map(|silence| silence_json(silence, now)).collect(),

@@ -98,7 +98,8 @@ impl TenantDispatchTask {
             self.state = run_blocking(|| DispatchState::decode(&note, unix_millis())).unwrap_or_default();
         }
         loop {
-            let (mut batch, limit) = (Vec::new(), requests.max_capacity());
+            let mut batch = Vec::new();
+            let limit = requests.max_capacity();
             let delay = Duration::from_millis((self.next_plan_at() - unix_millis()).clamp(0, PLAN_INTERVAL_MS) as u64);
             tokio::select! {
                 count = requests.recv_many(&mut batch, limit) => if count == 0 { break },
@@ -191,8 +192,10 @@ impl TenantDispatchTask {
         let config = self.services.config(saved);
         for planned in run_blocking(|| self.state.plan(&config, &saved.silences, max_count, now)) {
             self.attempts.1 += 1;
-            let (services, tenant, lease, config) =
-                (self.services.clone(), self.tenant.clone(), self.lease.clone(), config.clone());
+            let services = self.services.clone();
+            let tenant = self.tenant.clone();
+            let lease = self.lease.clone();
+            let config = config.clone();
             let threads = self.sending_threads.clone();
             self.sending.spawn(async move {
                 let sent = threads.poll(services.send(&tenant, &lease, &config, &planned)).await;
@@ -204,7 +207,9 @@ impl TenantDispatchTask {
     }
 
     fn finish(&mut self, (planned, sent): SendOutcome) {
-        let (now, tenant, receiver) = (unix_millis(), &self.tenant, &planned.receiver);
+        let now = unix_millis();
+        let tenant = &self.tenant;
+        let receiver = &planned.receiver;
         self.state.finish(&planned, sent.is_ok(), now);
         self.plan_at = now;
         let key = (receiver.clone(), planned.kind);

@@ -69,11 +69,14 @@ impl AlertBuilder<'_> {
         alerting: &AlertingSpec,
         samples: Vec<LabeledSample<RecordedValue>>,
     ) -> Result<Vec<FoundAlert>, RulerError> {
-        let (labels, annotations) = (parse_templates(&self.rule.labels)?, parse_templates(&alerting.annotations)?);
-        let (mut found, mut seen) = (Vec::new(), HashSet::new());
+        let labels = parse_templates(&self.rule.labels)?;
+        let annotations = parse_templates(&alerting.annotations)?;
+        let mut found = Vec::new();
+        let mut seen = HashSet::new();
         for (metric, value) in samples {
             // Prometheus raises alerts for histograms too, with the value 0.
-            let (metric, value) = (Labels::from_pairs(metric), value.as_float().unwrap_or(0.0));
+            let metric = Labels::from_pairs(metric);
+            let value = value.as_float().unwrap_or(0.0);
             self.lines.remove("");
             let mut built = LabelsBuilder::from(&metric);
             built.remove(model::labels::METRIC_NAME);
@@ -96,7 +99,8 @@ impl AlertBuilder<'_> {
         labels: &Labels,
         value: f64,
     ) -> Result<BTreeMap<String, String>, RulerError> {
-        let (mut texts, timeout) = (BTreeMap::new(), self.evaluator.settings.timeout);
+        let mut texts = BTreeMap::new();
+        let timeout = self.evaluator.settings.timeout;
         for (name, template) in templates {
             self.slice.yield_if_over().await;
             let text = self
@@ -121,7 +125,8 @@ impl AlertBuilder<'_> {
     async fn expand(&mut self, template: &AlertTemplate, labels: &Labels, value: f64) -> Result<String, RulerError> {
         let RuleEvaluator { settings, storage, .. } = self.evaluator;
         loop {
-            let (external_labels, external_url) = (&settings.external_labels, &settings.external_url);
+            let external_labels = &settings.external_labels;
+            let external_url = &settings.external_url;
             let data = AlertData { labels, external_labels, external_url, value, time: self.at, lines: &self.lines };
             match template.expand(&data, &self.answers) {
                 Err(ExpandError::MissingAnswer(query)) => {

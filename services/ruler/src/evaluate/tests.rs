@@ -45,7 +45,9 @@ impl Rules for FakeCluster {
 
 impl FakeCluster {
     fn routes(&self) -> Router {
-        let (instant, range, push) = (self.clone(), self.clone(), self.clone());
+        let instant = self.clone();
+        let range = self.clone();
+        let push = self.clone();
         let query = async move |headers: http::HeaderMap, Form(form): Form<HashMap<String, String>>| {
             assert_eq!(headers["accept"], QUERY_RESULT_TYPE);
             match instant.instant_answers.lock().expect("not poisoned").get(&form["query"]) {
@@ -198,7 +200,8 @@ impl EvaluationTest {
 async fn recorded_series_end_with_a_stale_marker() {
     let mut story = EvaluationTest::begin("  - {record: r, expr: e}\n").await;
     story.cluster.set_answer("e", &[("a", 1.0), ("b", 2.0)]);
-    let (a, b) = (r#"{__name__="r", l="a"}"#, r#"{__name__="r", l="b"}"#);
+    let a = r#"{__name__="r", l="a"}"#;
+    let b = r#"{__name__="r", l="b"}"#;
     assert_eq!(story.evaluate_at(15_000).await, [format!("{a} 1@15000"), format!("{b} 2@15000")]);
     story.cluster.set_answer("e", &[("a", 1.0)]);
     assert_eq!(story.evaluate_at(30_000).await, [format!("{a} 1@30000"), format!("{b} stale@30000")]);

@@ -121,7 +121,8 @@ impl FileChecker<'_> {
             return None;
         }
         let signal = group.r#type.or((source == GroupSource::Api(Signal::Logs)).then_some(Signal::Logs));
-        let (mut rules, mut warnings) = (Vec::new(), Vec::new());
+        let mut rules = Vec::new();
+        let mut warnings = Vec::new();
         let mut regexes = RegexBudget::new(self.max_regex_size, "one rule group");
         let written = group.rules.iter().flatten().enumerate();
         for (n, rule) in written.filter_map(|(n, rule)| Some((n, rule.as_ref()?))) {
@@ -147,7 +148,8 @@ impl FileChecker<'_> {
         }
         match self.settings(group, &name) {
             Ok((interval, query_offset)) => {
-                let (tenant, file) = (self.origin.tenant.clone(), self.origin.file.to_owned());
+                let tenant = self.origin.tenant.clone();
+                let file = self.origin.file.to_owned();
                 let source_tenants = group.source_tenants.clone().unwrap_or_default();
                 let limit = usize::try_from(group.limit.unwrap_or(0)).unwrap_or(0);
                 Some(RuleGroup {

@@ -16,7 +16,8 @@ const FIXTURE: &str = include_str!("../../tests/fixtures/rules.yaml");
 fn the_fixture_is_parsed() {
     let groups = read_one(FIXTURE).expect("reads");
     assert_eq!(groups.len(), 2);
-    let (first, second) = (&groups[0], &groups[1]);
+    let first = &groups[0];
+    let second = &groups[1];
     assert_eq!((first.tenant.as_str(), first.interval, first.limit), ("team-a", Duration::from_secs(15), 0));
     assert_eq!((second.interval, second.limit), (Duration::from_secs(60), 10));
     assert_eq!((first.rules[0].name.as_str(), first.rules[0].alerting.is_none()), ("job:up:sum", true));

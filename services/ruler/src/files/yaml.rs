@@ -71,7 +71,8 @@ impl<'de> Visitor<'de> for TextMapVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<TextMap, A::Error> {
-        let (mut texts, mut merged) = (BTreeMap::new(), Vec::new());
+        let mut texts = BTreeMap::new();
+        let mut merged = Vec::new();
         while let Some(name) = map.next_key::<String>()? {
             if name == "<<" {
                 merged.extend(map.next_value::<MergeKey<TextMap>>()?.0);

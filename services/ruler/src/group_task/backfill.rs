@@ -106,7 +106,8 @@ async fn find_evaluations(
     group: &RuleGroup,
     before: i64,
 ) -> Result<BTreeSet<i64>, RulerError> {
-    let (tenants, offset) = (QueryTenants { owner: &group.tenant, sources: &[] }, millis(group.query_offset));
+    let tenants = QueryTenants { owner: &group.tenant, sources: &[] };
+    let offset = millis(group.query_offset);
     let interval = millis(group.interval).max(1);
     let end = before - before % interval - offset;
     for window in [RECENT_GAP_MS, MAX_GAP_MS] {

@@ -60,7 +60,8 @@ impl TenantQueue {
         let turn = self.turn.acquire().await;
         let permit = self.permits.acquire().await;
         drop(turn);
-        let (begun, mut work) = (Instant::now(), Box::pin(work));
+        let begun = Instant::now();
+        let mut work = Box::pin(work);
         let quick = timeout(MAX_PERMIT_TIME, &mut work).await;
         drop(permit);
         let result = if let Ok(result) = quick { result } else { work.await };
@@ -100,7 +101,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn many_slow_groups_hardly_delay_another_tenant() {
-        let (scheduler, begun) = (GroupScheduler::new(1), Instant::now());
+        let scheduler = GroupScheduler::new(1);
+        let begun = Instant::now();
         for _ in 0..100 {
             let queue = scheduler.tenant_queue(&TenantId::anonymous());
             tokio::spawn(async move { queue.run(sleep(MINUTE)).await });

@@ -35,8 +35,10 @@ fn held_slots(leases: &SlotLeases) -> Vec<u32> {
 #[tokio::test(start_paused = true)]
 async fn another_ruler_takes_over_after_the_lease() {
     let group = FakeRulesService::default();
-    let (mut one, mut other) = (leases_of(&group, "one", false), leases_of(&group, "other", false));
-    let (all, none) = (BTreeSet::from([0, 1]), BTreeSet::new());
+    let mut one = leases_of(&group, "one", false);
+    let mut other = leases_of(&group, "other", false);
+    let all = BTreeSet::from([0, 1]);
+    let none = BTreeSet::new();
     one.renew(&all, &[]).await.expect("beats");
     other.renew(&all, &[]).await.expect("beats");
     assert_eq!((held_slots(&one), held_slots(&other)), (vec![0, 1], vec![]));
@@ -71,7 +73,8 @@ async fn another_ruler_takes_over_after_the_lease() {
 #[tokio::test(start_paused = true)]
 async fn released_slots_are_available_immediately() {
     let group = FakeRulesService::default();
-    let (mut one, mut other) = (leases_of(&group, "one", false), leases_of(&group, "other", false));
+    let mut one = leases_of(&group, "one", false);
+    let mut other = leases_of(&group, "other", false);
     one.renew(&BTreeSet::from([0, 1]), &[]).await.expect("beats");
     one.renew(&BTreeSet::from([0]), &[1]).await.expect("beats");
     other.renew(&BTreeSet::from([1]), &[]).await.expect("beats");

@@ -156,7 +156,8 @@ mod tests {
 
     #[tokio::test]
     async fn no_document_is_parsed_twice() {
-        let (parser, tenant) = (Arc::new(DocumentParser::new(Duration::from_secs(60))), TenantId::anonymous());
+        let parser = Arc::new(DocumentParser::new(Duration::from_secs(60)));
+        let tenant = TenantId::anonymous();
         let copy = TenantCopy::start(parser.clone(), tenant.clone(), documents(1, &[("a", "up"), ("bad", "(")]));
         let first = copy.wait_until_parsed().await.expect("parsed");
         let next = documents(2, &[("a", "up"), ("bad", "("), ("c", "down")]);
@@ -177,7 +178,8 @@ mod tests {
         let parser = Arc::new(DocumentParser::new(Duration::from_secs(60)));
         let mut releases = Vec::new();
         for _ in 0..2 * PARSING_THREADS {
-            let (parser, (release, released)) = (parser.clone(), std::sync::mpsc::channel::<()>());
+            let parser = parser.clone();
+            let (release, released) = std::sync::mpsc::channel::<()>();
             tokio::spawn(async move { parser.run_in_turn(move || released.recv()).await });
             releases.push(release);
         }

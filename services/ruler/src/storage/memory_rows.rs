@@ -93,7 +93,8 @@ impl SeriesSource for MemoryRows {
 
 impl LogSource for MemoryRows {
     fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        let (matchers, range) = (selection.matchers.clone(), selection.range);
+        let matchers = selection.matchers.clone();
+        let range = selection.range;
         let streams = self.streams.iter().filter(move |page| Matcher::all_match(&matchers, &page.labels));
         let pages =
             streams.map(move |page| page.select_rows((0..page.len()).filter(|row| range.contains(page.times[*row]))));

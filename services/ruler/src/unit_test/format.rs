@@ -139,7 +139,8 @@ impl RuleTestCase {
     }
 
     pub fn load_rows(&self, step_ms: i64) -> Result<MemoryRows, String> {
-        let (mut rows, interval) = (MemoryRows::default(), self.interval.map_or(step_ms, |own| own.0));
+        let mut rows = MemoryRows::default();
+        let interval = self.interval.map_or(step_ms, |own| own.0);
         rows.options.default_step = Duration::from_millis(step_ms as u64);
         rows.streams = self.input_logs.iter().map(TestInputStream::to_page).collect::<Result<_, _>>()?;
         for TestInputSeries { series, values } in &self.input_series {
@@ -154,7 +155,8 @@ impl RuleTestCase {
 impl TestInputStream {
     /// Lines get the level that a server would detect.
     fn to_page(&self) -> Result<LogPage, String> {
-        let (mut page, fields) = (LogPage::new(parse_labels(&self.stream)?), DiscoverySettings::default().level_fields);
+        let mut page = LogPage::new(parse_labels(&self.stream)?);
+        let fields = DiscoverySettings::default().level_fields;
         let mut levels = LevelDetector::new(&fields);
         page.labels.iter().for_each(|(name, value)| levels.add_field(name, value));
         for TestInputLine { line, at, every, count } in &self.lines {

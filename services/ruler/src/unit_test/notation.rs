@@ -70,7 +70,8 @@ fn parse_histograms(text: &str) -> Option<Vec<RecordedValue>> {
     let (term, count) = text.rsplit_once("}}")?;
     let count = if count.is_empty() { 0 } else { parse_count(count.strip_prefix('x')?)? };
     let (start, step) = term.split_once("}}").map_or((term, None), |(start, step)| (start, Some(step)));
-    let (mut histogram, mut values) = (parse_histogram(start)?, Vec::new());
+    let mut histogram = parse_histogram(start)?;
+    let mut values = Vec::new();
     for _ in 0..=count {
         values.push(RecordedValue::Histogram(histogram.to_model().into()));
         match step.map(|step| step.split_once("{{")) {
@@ -85,7 +86,8 @@ fn parse_histograms(text: &str) -> Option<Vec<RecordedValue>> {
 
 /// Parses fields such as `sum:5 buckets:[1 2]`.
 fn parse_histogram(mut text: &str) -> Option<NativeHistogram> {
-    let (mut histogram, mut sides) = (NativeHistogram::default(), [(0i16, Vec::new()), (0, Vec::new())]);
+    let mut histogram = NativeHistogram::default();
+    let mut sides = [(0i16, Vec::new()), (0, Vec::new())];
     while !text.trim().is_empty() {
         let (name, rest) = text.split_once(':').map(|(name, rest)| (name.trim(), rest.trim()))?;
         let (value, rest) =

@@ -31,7 +31,10 @@ use StoryEvent::*;
 /// Returns the notifications of 120 seconds: time, integration, firing (+) and resolved (-) alerts.
 fn run(events: &[(i64, StoryEvent)], max_saved_bytes: usize) -> Vec<String> {
     let config = NotificationConfig::of_tenant(CONFIG).expect("valid");
-    let (mut state, mut silences, mut outage_end, mut sent) = (DispatchState::default(), Vec::new(), 0, Vec::new());
+    let mut state = DispatchState::default();
+    let mut silences = Vec::new();
+    let mut outage_end = 0;
+    let mut sent = Vec::new();
     let mut saved = (0, state.encode(max_saved_bytes));
     for second in 0..120 {
         let now = START_MS + second * 1000;
@@ -120,7 +123,8 @@ fn a_failover_resolves_and_repeats_nothing() {
 
 #[test]
 fn known_alerts_are_updated_at_the_limit() {
-    let (mut state, config) = (DispatchState::default(), NotificationConfig::default());
+    let mut state = DispatchState::default();
+    let config = NotificationConfig::default();
     assert_eq!(state.post(["n=a", "n=b", "n=a"].map(PostedAlert::with_labels).into(), &config, 1, START_MS), 1);
     state.plan(&config, &[], 1, START_MS + config.resolve_timeout_ms);
     assert!(state.is_empty());
@@ -135,7 +139,8 @@ fn a_group_is_not_resolved_while_unsaved_alerts_may_fire() {
 
 #[test]
 fn a_hanging_receiver_takes_neither_all_connections_nor_all_room() {
-    let (mut state, config) = (DispatchState::default(), NotificationConfig::of_tenant(CONFIG).expect("valid"));
+    let mut state = DispatchState::default();
+    let config = NotificationConfig::of_tenant(CONFIG).expect("valid");
     state.post((0..9).map(|n| PostedAlert::with_labels(&format!("group={n}"))).collect(), &config, 9, START_MS);
     let counts = [0, 5000, 6000].map(|later| state.plan(&config, &[], 9, START_MS + later).len());
     assert_eq!(counts, [0, MAX_SENDS_PER_INTEGRATION, 0]);
@@ -165,7 +170,8 @@ fn alerts_share_the_members_of_the_log() {
 
 #[test]
 fn large_notifications_take_turns() {
-    let (mut state, config) = (DispatchState::default(), fan_out_config(1));
+    let mut state = DispatchState::default();
+    let config = fan_out_config(1);
     let mut alert = PostedAlert::with_labels("n=a");
     alert.annotations.insert("text".into(), "\0".repeat(MAX_ALERT_BYTES / 8));
     assert_eq!(state.post(vec![alert], &config, 1, START_MS), 0);
@@ -177,7 +183,8 @@ fn large_notifications_take_turns() {
 
 #[test]
 fn alerts_that_are_too_costly_to_match_are_dropped() {
-    let (mut state, config) = (DispatchState::default(), NotificationConfig::default());
+    let mut state = DispatchState::default();
+    let config = NotificationConfig::default();
     let labels = [("a", 10), ("a", 30_000), ("b", 30_000), ("b", 40_000)];
     let alerts = labels.map(|(name, bytes)| PostedAlert::with_labels(&format!("{name}={}", "x".repeat(bytes))));
     state.post(alerts.into(), &config, 9, START_MS);

@@ -73,7 +73,8 @@ impl PagerDutyConfig {
         };
         let defaults = DEFAULT_DETAILS.map(|(name, source)| (name.to_owned(), message.expand_source(source, false)));
         let details = defaults.into_iter().chain(message.texts(&self.details));
-        let (client, severity) = (text(&self.client, "client"), message.text(&self.severity));
+        let client = text(&self.client, "client");
+        let severity = message.text(&self.severity);
         // Tenants that share a service must not resolve each other's incidents.
         let incident = format!("{}/{}", message.tenant, message.planned.group_key);
         without_empty(json!({

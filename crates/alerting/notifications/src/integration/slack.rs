@@ -74,7 +74,8 @@ impl SlackConfig {
             None => truncate(text(field, name).replace("<!", "&lt;!"), MAX_DEFAULT_TEXT_CHARS),
         };
         let fields = self.fields.iter().map(|SlackField { title, value, short }| {
-            let (title, value) = (message.expand(title, false), message.expand(value, false));
+            let title = message.expand(title, false);
+            let value = message.expand(value, false);
             json!({ "title": title, "value": value, "short": short.unwrap_or(self.short_fields) })
         });
         let mut attachment = without_empty(json!({

@@ -37,7 +37,8 @@ async fn send(config: &NotificationConfig, allowed_networks: &[IpNet]) -> Result
 
 #[tokio::test]
 async fn the_operators_receivers_use_files() {
-    let ((port, requests), folder) = (start_receiver().await, tempfile::tempdir().expect("a folder"));
+    let (port, requests) = start_receiver().await;
+    let folder = tempfile::tempdir().expect("a folder");
     let url = format!("http://127.0.0.1:{port}/200");
     for (name, text) in [("url", &*url), ("key", "hush\n"), ("a.tmpl", r#"{{ define "__alertmanager" }}Ours{{ end }}"#)]
     {

@@ -9,7 +9,8 @@ fn run(text: &str, value: f64, answers: &QueryAnswers) -> Result<String, ExpandE
         [("job", "x"), ("instance", "h.example.org:9100"), ("seconds", "5400"), ("path", "/a b&c"), ("a.b", "dot")];
     let labels = model::Labels::from_pairs(pairs);
     let external = BTreeMap::from([("cluster".to_owned(), "c".to_owned())]);
-    let (external_url, time) = ("http://o/rules/", 1_435_065_584_128);
+    let external_url = "http://o/rules/";
+    let time = 1_435_065_584_128;
     let data =
         AlertData { labels: &labels, external_labels: &external, external_url, value, time, lines: &HashMap::new() };
     AlertTemplate::parse(text).map_err(ExpandError::Failed)?.expand(&data, answers)

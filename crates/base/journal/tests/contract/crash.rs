@@ -112,7 +112,8 @@ fn a_last_round_with_holes_is_dropped_in_full() {
 #[test]
 fn a_flipped_bit_never_hides_an_acknowledged_round() {
     let story = record_last_round();
-    let (mut corrupt, mut cut) = (0, 0);
+    let mut corrupt = 0;
+    let mut cut = 0;
     for at in 0..story.range.end + 200 {
         let mut bytes = story.after.clone();
         bytes[at] ^= 1 << (at % 8);
@@ -148,7 +149,8 @@ fn a_flipped_bit_in_a_sealed_segment_is_seen_when_opened_or_read() {
     drop(journal);
     let sealed = segments(dir.path()).remove(1);
     let good = fs::read(&sealed).unwrap();
-    let (mut at_open, mut at_read) = (0, 0);
+    let mut at_open = 0;
+    let mut at_read = 0;
     for at in (0..good.len()).step_by(13) {
         let mut bytes = good.clone();
         bytes[at] ^= 0x10;

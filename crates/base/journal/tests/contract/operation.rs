@@ -35,7 +35,8 @@ fn segments_are_recycled_and_their_old_records_never_pass() {
         fill(&mut journal, A, 40, 1000).unwrap();
         journal.compact(A, journal.last_index(A) - 5);
         journal.wait_for_recycler();
-        let (first, last) = (journal.first_index(A), journal.last_index(A));
+        let first = journal.first_index(A);
+        let last = journal.last_index(A);
         drop(journal);
         journal = open(dir.path(), small());
         assert_eq!((journal.first_index(A), journal.last_index(A)), (first, last));
@@ -139,10 +140,14 @@ fn readers_go_on_beside_appends_and_compaction() {
     let dir = tempfile::tempdir().unwrap();
     let mut journal = open(dir.path(), small());
     fill(&mut journal, A, 20, 800).unwrap();
-    let (reader, done, read) = (journal.reader(), AtomicBool::new(false), AtomicU64::new(0));
+    let reader = journal.reader();
+    let done = AtomicBool::new(false);
+    let read = AtomicU64::new(0);
     std::thread::scope(|scope| {
         for thread in 0..3 {
-            let (reader, done, read) = (reader.clone(), &done, &read);
+            let reader = reader.clone();
+            let done = &done;
+            let read = &read;
             scope.spawn(move || {
                 let mut at = thread;
                 while !done.load(Relaxed) {

@@ -4,7 +4,9 @@ use super::*;
 use proptest::prelude::*;
 
 fn elect(elections: &mut ReplicaElections, cluster: &str, replica: &str, seen: u64) -> ElectionReply {
-    let (tenant, cluster, replica) = (TenantId::anonymous(), cluster.into(), replica.into());
+    let tenant = TenantId::anonymous();
+    let cluster = cluster.into();
+    let replica = replica.into();
     elections.apply(&ElectionCommand::Elect { tenant, cluster, replica, seen, most: 2 }.encode())
 }
 
@@ -54,9 +56,12 @@ proptest! {
     fn changes_lead_to_the_complete_state(
         steps in prop::collection::vec((0u8..4, 0u8..4, 0u8..3, any::<bool>()), 1..60)
     ) {
-        let (mut elections, mut followed, mut known) = (ReplicaElections::default(), BTreeMap::new(), 0);
+        let mut elections = ReplicaElections::default();
+        let mut followed = BTreeMap::new();
+        let mut known = 0;
         for (what, cluster, replica, look) in steps {
-            let (tenant, cluster) = (TenantId::anonymous(), format!("c{cluster}"));
+            let tenant = TenantId::anonymous();
+            let cluster = format!("c{cluster}");
             let own = elections.tenants.get(&tenant).and_then(|own| own.get(&cluster));
             let sign = own.map_or(0, |elected| elected.sign);
             let replica = format!("r{replica}");

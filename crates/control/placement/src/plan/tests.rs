@@ -176,7 +176,8 @@ impl SimulatedGroups {
         let mut leads: BTreeMap<u64, usize> =
             self.ingesters.iter().filter(|i| i.alive && !i.draining).map(|i| (i.id, 0)).collect();
         for (id, mut nodes) in select_target_nodes(&self.ingesters, &ids, REPLICAS) {
-            let (found, placed) = (&self.groups[&id], self.table.group(id).expect("placed"));
+            let found = &self.groups[&id];
+            let placed = self.table.group(id).expect("placed");
             let mut voters = found.voters.clone();
             voters.sort_unstable();
             nodes.sort_unstable();
@@ -314,7 +315,8 @@ proptest! {
         start in 3usize..7, shards in 1u32..20, events in prop::collection::vec(event(), 0..25),
     ) {
         let mut world = SimulatedGroups::new(start, shards);
-        let (mut next_id, mut next_name) = (100, start);
+        let mut next_id = 100;
+        let mut next_name = start;
         for event in events {
             // One failure at a time: each event waits until the previous one is repaired.
             match event {

@@ -12,7 +12,9 @@ fn beat(
     dead: &[(&str, u64)],
 ) -> Vec<(u32, String, u64)> {
     let dead = dead.iter().map(|(name, beats)| ((*name).to_owned(), *beats)).collect();
-    let (holder, want, free) = (holder.to_owned(), want.to_vec(), free.to_vec());
+    let holder = holder.to_owned();
+    let want = want.to_vec();
+    let free = free.to_vec();
     let reply = leases.apply(&LeaseCommand::Beat { holder, patience: 1000, want, free, dead }.encode());
     match LeaseReply::decode(&reply.encode()) {
         LeaseReply::Held { slots, .. } => slots.into_iter().map(|(n, slot)| (n, slot.holder, slot.epoch)).collect(),

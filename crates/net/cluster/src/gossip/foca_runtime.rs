@@ -62,7 +62,8 @@ impl foca::Runtime<MemberIdentity> for FocaRuntime<'_> {
                 if let Some((member, _)) = self.down.get_mut(&new.name()) {
                     *member = new.clone();
                 }
-                let (old, new) = (old.member().clone(), new.member().clone());
+                let old = old.member().clone();
+                let new = new.member().clone();
                 self.out.changes.push(MembershipChange::Replaced { old, new });
             }
             // These concern ourselves. `Gossip` already knows, because only it creates identities.

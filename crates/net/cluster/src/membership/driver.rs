@@ -138,7 +138,8 @@ fn log_change(change: MembershipChange) {
             tracing::info!(member = new.name, "member is draining");
         }
         MembershipChange::Replaced { old, new } => {
-            let (was, draining) = (&old.address, new.draining);
+            let was = &old.address;
+            let draining = new.draining;
             tracing::info!(member = new.name, was, address = new.address, draining, "member changed");
         }
         MembershipChange::Forgotten(member) => {
@@ -182,7 +183,9 @@ impl AtomicMembershipCounters {
 
     pub(super) fn stats(&self) -> MembershipCounters {
         let value = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        let (malformed, version, foreign) = (value(&self.malformed), value(&self.version), value(&self.foreign));
+        let malformed = value(&self.malformed);
+        let version = value(&self.version);
+        let foreign = value(&self.foreign);
         MembershipCounters {
             sent: value(&self.sent),
             received: value(&self.received),

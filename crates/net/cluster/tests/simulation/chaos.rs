@@ -52,7 +52,8 @@ fn run(seed: u64) -> Result<Duration, String> {
         world.start(0, member);
     }
     // An earlier suspicion may still take effect, so the last time without agreement counts.
-    let (healed, mut time) = (world.now, Ok(Duration::ZERO));
+    let healed = world.now;
+    let mut time = Ok(Duration::ZERO);
     while world.now < healed + MAX_AGREEMENT_TIME + MIN_STABLE_TIME {
         world.run(Duration::from_millis(500));
         if world.now > healed + MAX_AGREEMENT_TIME / 2 {
@@ -111,8 +112,8 @@ fn inject_failure(world: &mut GossipSimulator, hosts: usize, named: &mut usize) 
             let mut all: Vec<usize> = (0..hosts).collect();
             all.shuffle(&mut world.rng);
             let cut = world.rng.random_range(1..hosts);
-            let (left, right): (HashSet<usize>, HashSet<usize>) =
-                (all[..cut].iter().copied().collect(), all[cut..].iter().copied().collect());
+            let left: HashSet<usize> = all[..cut].iter().copied().collect();
+            let right: HashSet<usize> = all[cut..].iter().copied().collect();
             if world.rng.random_bool(0.6) {
                 world.network.cuts.push((right.clone(), left.clone()));
             }

@@ -25,9 +25,11 @@ fn a_thousand_join_and_a_hundred_are_lost() {
         begin.elapsed()
     );
     world.run(Duration::from_secs(15));
-    let (packets, bytes) = (world.packets, world.bytes);
+    let packets = world.packets;
+    let bytes = world.bytes;
     world.run(Duration::from_secs(10));
-    let (packets, bytes) = ((world.packets - packets) / 10, (world.bytes - bytes) / 10);
+    let packets = (world.packets - packets) / 10;
+    let bytes = (world.bytes - bytes) / 10;
     println!("then {packets} packets and {} KB a second, {:?} real", bytes >> 10, begin.elapsed());
     let packets = world.packets;
     for host in 0..LOST {

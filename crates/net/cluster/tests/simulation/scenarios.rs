@@ -124,7 +124,8 @@ fn a_paused_member_comes_back_by_itself() {
 #[test]
 fn partitions_reunite() {
     let cut = |world: &mut GossipSimulator, time: Duration| {
-        let (left, right): (HashSet<usize>, HashSet<usize>) = ((0..5).collect(), (5..10).collect());
+        let left: HashSet<usize> = (0..5).collect();
+        let right: HashSet<usize> = (5..10).collect();
         world.network.cuts = vec![(left.clone(), right.clone()), (right, left)];
         world.run(time);
         assert_eq!((world.members(0).len(), world.members(9).len()), (5, 5));
@@ -190,8 +191,10 @@ fn clusters_with_different_names_never_merge() {
             world.check_agreement(cluster).unwrap_or_else(|text| panic!("{cluster}: {text}"));
         }
         // A member of each cluster takes over the address of one of the other.
-        let (a, b) = (4 + turn % 3 * 2, 5 + turn % 2 * 2);
-        let (at_a, at_b) = (world.new_process(&format!("m-{b}"), a), world.new_process(&format!("m-{a}"), b));
+        let a = 4 + turn % 3 * 2;
+        let b = 5 + turn % 2 * 2;
+        let at_a = world.new_process(&format!("m-{b}"), a);
+        let at_b = world.new_process(&format!("m-{a}"), b);
         world.swap_clusters(a, b);
         world.start(a, at_a);
         world.start(b, at_b);

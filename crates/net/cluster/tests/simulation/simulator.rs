@@ -84,7 +84,8 @@ impl GossipSimulator {
     pub fn add_host(&mut self, cluster: &str, seeds: &[usize]) -> usize {
         let seeds = seeds.iter().map(|host| address(*host)).collect();
         let cluster = cluster.to_owned();
-        let (waiting, published) = (Vec::new(), None);
+        let waiting = Vec::new();
+        let published = None;
         self.hosts.push(SimulatedHost { gossip: None, seeds, paused: false, published, cluster, waiting, wake: None });
         self.hosts.len() - 1
     }
@@ -225,7 +226,8 @@ impl GossipSimulator {
 
     /// Runs until all live processes of a cluster list exactly each other; returns the time that took.
     pub fn run_until_agreement(&mut self, cluster: &str, bound: Duration) -> Result<Duration, String> {
-        let (start, mut wrong) = (self.now, 0);
+        let start = self.now;
+        let mut wrong = 0;
         loop {
             match self.check_agreement_from(&mut wrong, cluster) {
                 Ok(()) => return Ok(self.now - start),
@@ -285,7 +287,8 @@ impl GossipNetwork {
     /// Loses up to a sixth of all packets, duplicates some, and is sometimes slower than the probe timeout.
     pub fn bad(rng: &mut SmallRng) -> GossipNetwork {
         let delay = Duration::from_millis(1)..Duration::from_millis(rng.random_range(10..400));
-        let (loss, doubles) = (rng.random_range(0.0..0.16), rng.random_range(0.0..0.1));
+        let loss = rng.random_range(0.0..0.16);
+        let doubles = rng.random_range(0.0..0.1);
         GossipNetwork { loss, doubles, delay, cuts: Vec::new() }
     }
 }

@@ -36,7 +36,9 @@ impl ApplyWorker {
         reader: &JournalReader,
         files: &Arc<SnapshotDirectory>,
     ) -> ApplyWorker {
-        let (lane, reader, files) = (Arc::clone(lane), reader.clone(), Arc::clone(files));
+        let lane = Arc::clone(lane);
+        let reader = reader.clone();
+        let files = Arc::clone(files);
         ApplyWorker { lane, me, reader, files, runners: HashMap::new() }
     }
 

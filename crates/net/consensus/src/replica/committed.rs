@@ -38,7 +38,8 @@ impl RaftReplica {
         let mut range: Option<(u64, u64)> = None;
         let mut changes = Vec::new();
         for entry in entries {
-            let (index, term) = (entry.index, entry.term);
+            let index = entry.index;
+            let term = entry.term;
             // Set before the entry can be applied, because the machine may look it up.
             self.slot.committed.store(index, Release);
             self.note_truncation(index);
@@ -62,7 +63,8 @@ impl RaftReplica {
     }
 
     fn queue_entry(&self, shared: &HostShared, entry: &Entry, range: &mut Option<(u64, u64)>) {
-        let (index, term) = (entry.index, entry.term);
+        let index = entry.index;
+        let term = entry.term;
         let limit = shared.settings.apply_queue.0;
         let data = match self.store().cached(index) {
             _ if is_member_change(record_kind(entry)) => Some(Bytes::new()),

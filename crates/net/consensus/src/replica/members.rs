@@ -28,7 +28,8 @@ impl RaftReplica {
         let change = ConfChange { change_type, node_id: node.0, ..ConfChange::default() };
         match self.node.propose_conf_change(Vec::new(), change) {
             Ok(()) => {
-                let (index, term) = (self.node.raft.raft_log.last_index(), self.node.raft.term);
+                let index = self.node.raft.raft_log.last_index();
+                let term = self.node.raft.term;
                 self.pending_changes.push(PendingChange { index, term, answer });
             }
             Err(error) => {

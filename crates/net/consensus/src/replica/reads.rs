@@ -21,7 +21,8 @@ impl RaftReplica {
             return;
         }
         let raft = &self.node.raft;
-        let (leads, current) = (self.is_leader(), raft.commit_to_current_term() && self.can_serve_reads());
+        let leads = self.is_leader();
+        let current = raft.commit_to_current_term() && self.can_serve_reads();
         if leads && current && self.is_only_voter() {
             let index = raft.raft_log.committed;
             let answers = self.reads.take_all();

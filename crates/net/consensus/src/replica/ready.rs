@@ -120,7 +120,8 @@ impl RaftReplica {
 
     /// Writes the commit index, which rounds omit.
     pub(crate) fn write_commit(&mut self, round: &mut JournalRound) {
-        let (group, last) = (self.slot.group, self.store().last());
+        let group = self.slot.group;
+        let last = self.store().last();
         let committed = self.node.raft.raft_log.committed.min(last);
         let state = &mut self.store_mut().state;
         if committed > state.hard_state.commit {

@@ -11,7 +11,8 @@ pub(crate) fn split_message(mut message: Message, max: u64) -> Vec<Message> {
     }
     let entries = message.take_entries().into_vec();
     let mut parts: Vec<Message> = Vec::new();
-    let (mut part, mut held) = (message, 0);
+    let mut part = message;
+    let mut held = 0;
     for entry in entries {
         let bytes = entry.data.len() as u64;
         if let Some(last) = part.entries.last()

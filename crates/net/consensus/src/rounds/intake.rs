@@ -100,7 +100,8 @@ impl RoundRunner {
     }
 
     fn add_replica(&mut self, replica: RaftReplica) {
-        let (group, base) = (replica.slot.group, replica.store().state.base.index);
+        let group = replica.slot.group;
+        let base = replica.store().state.base.index;
         if !replica.is_new() {
             // A crash may have come between the snapshot and the truncation.
             self.journal.compact(group, base);

@@ -30,7 +30,8 @@ impl RoundRunner {
 
     /// Truncates the log at a base whose snapshot is on disk.
     pub(crate) fn truncate_log(&mut self, cut: inbox::LogTruncation) {
-        let (group, through) = (cut.slot.group, cut.base.index);
+        let group = cut.slot.group;
+        let through = cut.base.index;
         let Some(replica) = self.replicas.get_mut(&group).filter(|replica| Arc::ptr_eq(&replica.slot, &cut.slot))
         else {
             // The group was removed. Dropping `cut.answer` tells the caller.

@@ -16,7 +16,8 @@ use tokio::time::timeout;
 type RunningGroups = Arc<Mutex<Vec<RaftGroup>>>;
 
 async fn write_entries(writer: usize, running: RunningGroups, stop: Arc<AtomicBool>) -> Vec<Bytes> {
-    let (mut acknowledged, mut serial) = (Vec::new(), 0);
+    let mut acknowledged = Vec::new();
+    let mut serial = 0;
     while !stop.load(Relaxed) {
         let groups = running.lock().expect("sound").clone();
         for group in groups {
@@ -85,7 +86,8 @@ async fn run_with_faults(follow: FollowerMode, seed: u8) {
     let mut rng = TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]);
     let mut cluster = RaftTestCluster::with_mode(settings(), follow);
     cluster.wait_for_leader().await;
-    let (running, stop) = (RunningGroups::default(), Arc::new(AtomicBool::new(false)));
+    let running = RunningGroups::default();
+    let stop = Arc::new(AtomicBool::new(false));
     let renew = |cluster: &RaftTestCluster| {
         let groups = cluster.nodes.values().map(|member| member.group.clone()).collect();
         *running.lock().expect("sound") = groups;

@@ -38,7 +38,8 @@ async fn a_member_that_missed_its_removal_does_no_harm_and_comes_back() {
         assert_eq!((group.status().leader, group.status().term), (Some(leader), term), "nobody listens to it");
         propose(&group, "undisturbed").await;
 
-        let (host, old) = (cluster.host(gone), cluster.group(gone).clone());
+        let host = cluster.host(gone);
+        let old = cluster.group(gone).clone();
         host.remove_group(GROUP).await.expect("is closed");
         assert!(matches!(old.propose(Bytes::from_static(b"x")).await, Err(ConsensusError::Removed { group: GROUP })));
         assert!(matches!(old.read_index(deadline()).await, Err(ConsensusError::Removed { .. })));
@@ -95,7 +96,8 @@ async fn a_node_that_lost_its_entries_does_not_vote() {
 async fn a_former_only_voter_does_not_elect_itself_from_an_old_snapshot() {
     let mut cluster = RaftTestCluster::new(settings());
     voters().into_iter().for_each(|node| cluster.stop_node(node));
-    let (first, second) = (NodeId(4), NodeId(5));
+    let first = NodeId(4);
+    let second = NodeId(5);
     cluster.start_node(first, &[first]);
     cluster.start_node(second, &[]);
     cluster.propose("before").await;

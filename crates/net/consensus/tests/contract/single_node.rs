@@ -57,18 +57,21 @@ async fn many_groups_share_their_syncs() {
     let mut tasks = tokio::task::JoinSet::new();
     for text in numbered_entries(0..EACH) {
         for (group, _) in &groups {
-            let (group, text) = (group.clone(), text.clone());
+            let group = group.clone();
+            let text = text.clone();
             tasks.spawn(async move { propose(&group, text).await });
         }
     }
     tasks.join_all().await;
     // A round is counted after its answers are sent.
-    let (all, end) = (GROUPS * EACH as u64, deadline());
+    let all = GROUPS * EACH as u64;
+    let end = deadline();
     while host.stats().proposals - before.proposals < all && tokio::time::Instant::now() < end {
         tokio::task::yield_now().await;
     }
     let stats = host.stats();
-    let (proposals, syncs) = (stats.proposals - before.proposals, stats.syncs - before.syncs);
+    let proposals = stats.proposals - before.proposals;
+    let syncs = stats.syncs - before.syncs;
     assert_eq!((proposals, stats.groups, stats.leading), (GROUPS * EACH as u64, GROUPS, GROUPS));
     assert!(syncs * 8 <= proposals, "{syncs} syncs for {proposals} proposals");
     for (_, recorder) in &groups {
@@ -170,7 +173,8 @@ async fn proposals_over_a_limit_are_refused_with_the_limit() {
     let mut tasks = tokio::task::JoinSet::new();
     let mut busy = None;
     for _ in 0..200 {
-        let (proposer, data) = (group.clone(), Bytes::from(vec![1; 10_000]));
+        let proposer = group.clone();
+        let data = Bytes::from(vec![1; 10_000]);
         tasks.spawn(async move { proposer.propose(data).await.map(|p| p.index) });
         tokio::time::sleep(Duration::from_millis(2)).await;
         if let Some(Ok(Err(error))) = tasks.try_join_next() {

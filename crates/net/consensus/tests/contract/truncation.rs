@@ -117,7 +117,8 @@ async fn the_last_of_many_truncations_is_done() {
     let cluster = RaftTestCluster::with_mode(settings(), FollowerMode::KeepLog);
     let leader = cluster.wait_for_leader().await;
     let group = cluster.group(leader).clone();
-    let (mut tasks, mut last) = (tokio::task::JoinSet::new(), 0);
+    let mut tasks = tokio::task::JoinSet::new();
+    let mut last = 0;
     for n in 0..40 {
         last = propose(&group, format!("entry {n}")).await;
         let group = group.clone();

@@ -295,7 +295,9 @@ impl RaftTestCluster {
     }
 
     pub fn with_mode(settings: ConsensusSettings, follow: FollowerMode) -> RaftTestCluster {
-        let (net, nodes, dirs) = (Arc::default(), BTreeMap::new(), BTreeMap::new());
+        let net = Arc::default();
+        let nodes = BTreeMap::new();
+        let dirs = BTreeMap::new();
         let mut cluster = RaftTestCluster { net, settings, nodes, dirs, follow };
         voters().into_iter().for_each(|node| cluster.start_node(node, &voters()));
         cluster

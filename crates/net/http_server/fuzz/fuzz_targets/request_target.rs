@@ -6,7 +6,8 @@ use http_server::request_target::{TargetScanner, encode_from};
 use libfuzzer_sys::fuzz_target;
 
 fn encoded<'a>(pieces: impl Iterator<Item = &'a [u8]>) -> Vec<u8> {
-    let (mut scanner, mut out) = (TargetScanner::default(), Vec::new());
+    let mut scanner = TargetScanner::default();
+    let mut out = Vec::new();
     for piece in pieces {
         let first = scanner.next_to_encode(piece).unwrap_or(piece.len());
         out.extend_from_slice(&piece[..first]);

@@ -6,7 +6,9 @@ use proptest::prelude::*;
 
 /// What hyper reads if `bytes` arrive in parts that end at `cuts`.
 fn encoded(bytes: &[u8], cuts: &[usize]) -> Vec<u8> {
-    let (mut scanner, mut out, mut from) = (TargetScanner::default(), Vec::new(), 0);
+    let mut scanner = TargetScanner::default();
+    let mut out = Vec::new();
+    let mut from = 0;
     let mut ends: Vec<usize> = cuts.iter().map(|cut| cut % (bytes.len() + 1)).chain([bytes.len()]).collect();
     ends.sort_unstable();
     for end in ends {

@@ -30,8 +30,9 @@ pub struct TestServer {
 impl TestServer {
     pub async fn start(settings: HttpSettings) -> TestServer {
         let server = HttpServer::bind(SocketAddr::from(([127, 0, 0, 1], 0)), &settings).await.expect("a port");
-        let (address, metrics, stop) =
-            (server.local_addr().expect("an address"), server.metrics(), Arc::new(Notify::new()));
+        let address = server.local_addr().expect("an address");
+        let metrics = server.metrics();
+        let stop = Arc::new(Notify::new());
         let stopped = stop.clone();
         let running =
             tokio::spawn(async move { server.serve(routes(), async move { stopped.notified().await }).await });

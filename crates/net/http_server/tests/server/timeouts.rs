@@ -78,8 +78,9 @@ async fn half_open_connections_do_not_block_requests() {
 #[tokio::test(start_paused = true)]
 async fn a_stopping_server_completes_pending_requests() {
     let server = TestServer::start(settings_with(|_| {})).await;
-    let (mut idle, mut half_open, mut asking) =
-        (server.connect().await, server.connect().await, server.connect().await);
+    let mut idle = server.connect().await;
+    let mut half_open = server.connect().await;
+    let mut asking = server.connect().await;
     idle.send(GET).await;
     idle.read_until("short").await;
     half_open.send("GET /short HTTP/1.1\r\nHost").await;

@@ -20,7 +20,8 @@ async fn members_of_a_cluster_connect() {
     let querier = member(&ca, Role::Querier, "querier-7");
     let meant = expect(Some(Role::Ingester), Some("ingester-0"));
     let (near, far) = connect(&querier.connector(), &ingester.acceptor(), meant).await;
-    let (mut near, mut far) = (near.unwrap(), far.unwrap());
+    let mut near = near.unwrap();
+    let mut far = far.unwrap();
     assert_eq!(near.1.to_string(), "spiffe://ouro/ingester/ingester-0");
     assert_eq!(far.1.to_string(), "spiffe://ouro/querier/querier-7");
     assert_eq!(near.0.get_ref().1.alpn_protocol(), Some(&b"h2"[..]));
@@ -58,7 +59,8 @@ async fn a_connection_to_an_unexpected_member_is_rejected() {
 
 #[tokio::test]
 async fn an_authority_must_be_trusted_by_both_ends() {
-    let (ca, other) = (TestAuthority::new(), TestAuthority::new());
+    let ca = TestAuthority::new();
+    let other = TestAuthority::new();
     let here = member(&ca, Role::Ingester, "a");
     let there = member(&other, Role::Querier, "b");
     let (near, far) = connect(&there.connector(), &here.acceptor(), any_peer()).await;

@@ -122,7 +122,8 @@ fn is_alert(error: &io::Error) -> bool {
 
 #[tokio::test]
 async fn certificates_that_are_not_of_this_cluster_are_refused_in_the_handshake() {
-    let (ca, other) = (TestAuthority::new(), TestAuthority::new());
+    let ca = TestAuthority::new();
+    let other = TestAuthority::new();
     let target = member(&ca, Role::Ingester, "ingester-0");
     let member = "spiffe://ouro/querier/a";
     let aged = |from, to| {
@@ -194,7 +195,8 @@ async fn an_acceptor_sends_no_session_tickets() {
         let (near, far) = connect_tcp().await;
         let acceptor = target.acceptor();
         let (near, far) = tokio::join!(connector.connect("a.b".try_into().unwrap(), near), acceptor.accept(far));
-        let (mut near, (mut far, _)) = (near.unwrap(), far.unwrap());
+        let mut near = near.unwrap();
+        let (mut far, _) = far.unwrap();
         far.write_all(b"x").await.unwrap();
         far.flush().await.unwrap();
         // Tickets would arrive before this byte.
@@ -220,7 +222,8 @@ async fn a_connector_does_not_resume_sessions() {
     for _ in 0..2 {
         let (near, far) = connect_tcp().await;
         let (near, far) = tokio::join!(from.connect(near, any_peer()), acceptor.accept(far));
-        let (mut near, mut far) = (near.unwrap().0, far.unwrap());
+        let mut near = near.unwrap().0;
+        let mut far = far.unwrap();
         far.write_all(b"x").await.unwrap();
         far.flush().await.unwrap();
         near.read_u8().await.unwrap();

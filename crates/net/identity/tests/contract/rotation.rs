@@ -24,7 +24,8 @@ async fn new_connections_use_the_new_certificate() {
     let watch = tokio::spawn(async move { watched.watch(async { drop(stopped.await) }).await });
 
     let (near, far) = connect(&querier, &acceptor, any_peer()).await;
-    let (mut near, mut far) = (near.unwrap(), far.unwrap());
+    let mut near = near.unwrap();
+    let mut far = far.unwrap();
     assert_eq!(near.1.to_string(), FIRST);
 
     files.write_pair(&ca.member(SECOND));
@@ -64,7 +65,8 @@ fn a_partly_written_rotation_is_completed_later() {
 
 #[test]
 fn invalid_files_are_reported_once() {
-    let (ca, other) = (TestAuthority::new(), TestAuthority::new());
+    let ca = TestAuthority::new();
+    let other = TestAuthority::new();
     let good = ca.member(FIRST);
     let files = TestFiles::new(&ca.pem, &good);
     let ingester = files.open(Role::Ingester);
@@ -133,7 +135,8 @@ fn a_swapped_folder_of_links_is_seen() {
 /// All members stay connected in each step: trust both authorities, use new certificates, trust only the new authority.
 #[tokio::test]
 async fn an_authority_is_replaced_without_a_gap() {
-    let (old, new) = (TestAuthority::new(), TestAuthority::new());
+    let old = TestAuthority::new();
+    let new = TestAuthority::new();
     let both = format!("{}{}", old.pem, new.pem);
     let members = ["spiffe://ouro/ingester/a", "spiffe://ouro/ingester/b"];
     let files = members.map(|uri| TestFiles::new(&old.pem, &old.member(uri)));

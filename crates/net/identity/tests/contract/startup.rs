@@ -19,7 +19,8 @@ fn check(files: &TestFiles, words: &[&str]) {
 
 #[test]
 fn an_error_names_the_file_and_what_to_do() {
-    let (ca, other) = (TestAuthority::new(), TestAuthority::new());
+    let ca = TestAuthority::new();
+    let other = TestAuthority::new();
     let good = ca.member(MEMBER);
     let with = |pair: &TestCertificate| TestFiles::new(&ca.pem, pair);
     let changed = |name: &str, text: &str| {

@@ -81,7 +81,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn unfinished_tasks_and_abandoned_waits_are_measured() {
-        let (pool, mut out) = (WorkPool::new("a", 1), Exposition::default());
+        let pool = WorkPool::new("a", 1);
+        let mut out = Exposition::default();
         let _running = pool.acquire().await;
         assert!(tokio::time::timeout(Duration::from_secs(2), pool.acquire()).await.is_err());
         tokio::time::advance(Duration::from_secs(3)).await;

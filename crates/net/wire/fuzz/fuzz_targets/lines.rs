@@ -21,7 +21,8 @@ const OPTIONS: [(&str, &str); 5] = [
 ];
 
 fn inflate(mut data: &[u8]) -> Vec<u8> {
-    let (mut inflater, mut text) = (StreamInflater::new(InputCompression::Detect, HTTP_WINDOW_LOG).expect("begins"), Vec::new());
+    let mut inflater = StreamInflater::new(InputCompression::Detect, HTTP_WINDOW_LOG).expect("begins");
+    let mut text = Vec::new();
     while text.len() < LIMIT && inflater.inflate(&mut data, &mut text).unwrap_or(false) {}
     let _ = inflater.finish(&mut text);
     text
@@ -30,7 +31,8 @@ fn inflate(mut data: &[u8]) -> Vec<u8> {
 fn decode<'a>(pieces: impl Iterator<Item = &'a [u8]>, (name, value): (&str, &str)) -> (Vec<LineEntry>, LineNotices) {
     let mut options = LineOptions::default();
     options.set(name, value).expect("valid");
-    let (mut decoder, mut entries) = (LineDecoder::new(options, 1_797_756_844_000_000_000), Vec::new());
+    let mut decoder = LineDecoder::new(options, 1_797_756_844_000_000_000);
+    let mut entries = Vec::new();
     pieces.for_each(|piece| decoder.feed(piece, &mut entries));
     decoder.finish(&mut entries);
     (entries, decoder.take_notices())
@@ -42,8 +44,10 @@ fuzz_target!(|data: &[u8]| {
     let whole = decode(std::iter::once(text.as_slice()), option);
     assert_eq!(decode(text.chunks(3), option), whole);
     let (mut entries, _) = whole;
-    let (mut previous, mut left) = (None, entries.len());
-    let (mut window, mut distinct) = (RepeatWindow::default(), std::collections::HashSet::new());
+    let mut previous = None;
+    let mut left = entries.len();
+    let mut window = RepeatWindow::default();
+    let mut distinct = std::collections::HashSet::new();
     while let Some(mut batch) = EntryBatch::take(&mut entries, 1000, true) {
         if batch.assign_times(&mut previous, 1, &mut window) == 0 {
             assert!(batch.entries.iter().all(|entry| distinct.insert((entry.time, entry.content_hash()))));

@@ -10,7 +10,8 @@ use wire::prometheus::RemoteWriteVersion;
 const LIMIT: usize = 1 << 20;
 
 fn logs(body: &[u8]) {
-    let (otlp, discover) = (OtlpSettings::default(), DiscoverySettings::default());
+    let otlp = OtlpSettings::default();
+    let discover = DiscoverySettings::default();
     if let Ok(push) = translate(body, LogMapping { otlp: &otlp, discover: &discover, now: 1, limit: LIMIT }) {
         assert!(
             wire::loki::streams(&push).all(|stream| stream.is_ok_and(|stream| stream.entries().all(|e| e.is_ok())))

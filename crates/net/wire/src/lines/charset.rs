@@ -90,7 +90,8 @@ impl TextCharset {
 /// Whether a line that is not valid UTF-8 is probably Windows-1252: mostly ASCII with single other letters, and without
 /// bytes that are undefined in that encoding.
 fn is_windows_1252(line: &[u8]) -> bool {
-    let (mut letters, mut others) = (0, 0);
+    let mut letters = 0;
+    let mut others = 0;
     for byte in line {
         match byte {
             b'a'..=b'z' | b'A'..=b'Z' => letters += 1,
@@ -116,7 +117,8 @@ mod tests {
             let text = if mark { "\u{feff}añb" } else { "añb" };
             text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()
         };
-        let (le, be) = (TextCharset::Named(UTF_16LE), TextCharset::Named(UTF_16BE));
+        let le = TextCharset::Named(UTF_16LE);
+        let be = TextCharset::Named(UTF_16BE);
         for (head, want) in [
             (&b"text"[..], Some((TextCharset::Detect, 0))),
             (b"\xef\xbb\xbftext", Some((TextCharset::Detect, 3))),
@@ -130,7 +132,8 @@ mod tests {
             assert_eq!(TextCharset::Detect.detect(head, false), want, "{head:?}");
         }
         assert_eq!(TextCharset::Detect.detect(b"\xff\xfe", true), Some((le, 2)));
-        let (utf_8, none) = (TextCharset::Named(UTF_8), TextCharset::from_name("no such"));
+        let utf_8 = TextCharset::Named(UTF_8);
+        let none = TextCharset::from_name("no such");
         assert_eq!((TextCharset::from_name("UTF8"), none), (Some(utf_8), None));
         assert_eq!(utf_8.detect(b"a\0b\0", false), Some((utf_8, 0)));
     }

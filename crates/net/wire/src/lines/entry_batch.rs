@@ -119,7 +119,8 @@ mod tests {
     #[test]
     fn an_id_makes_equal_batches_distinct() {
         let batch = EntryBatch { entries: vec![entry(Some(5), "x")] };
-        let (one, two) = (batch.encode_push("{a=\"b\"}", Some(1)), batch.encode_push("{a=\"b\"}", Some(2)));
+        let one = batch.encode_push("{a=\"b\"}", Some(1));
+        let two = batch.encode_push("{a=\"b\"}", Some(2));
         assert_ne!(one, two);
         for body in [one, batch.encode_push("{a=\"b\"}", None)] {
             let [stream] = <[_; 1]>::try_from(streams(&body).collect::<Vec<_>>()).expect("one stream");

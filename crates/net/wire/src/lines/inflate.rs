@@ -100,7 +100,9 @@ impl StreamInflater {
                 if !std::mem::replace(open, true) {
                     **member = Decompress::new_gzip(15);
                 }
-                let (read, written, start) = (member.total_in(), member.total_out(), out.len());
+                let read = member.total_in();
+                let written = member.total_out();
+                let start = out.len();
                 out.resize(start + MAX_OUTPUT_PER_CALL, 0);
                 let status = member.decompress(input, &mut out[start..], FlushDecompress::None);
                 let status = status.map_err(|error| DecodeError::Gzip { why: error.to_string() })?;
@@ -174,7 +176,8 @@ mod tests {
 
     /// Decompresses `data` in pieces of `size` bytes.
     fn inflate(data: &[u8], size: usize, compression: InputCompression) -> Result<Vec<u8>, DecodeError> {
-        let (mut inflater, mut out) = (StreamInflater::new(compression, HTTP_WINDOW_LOG)?, Vec::new());
+        let mut inflater = StreamInflater::new(compression, HTTP_WINDOW_LOG)?;
+        let mut out = Vec::new();
         for mut piece in data.chunks(size) {
             loop {
                 let before = out.len();
@@ -192,7 +195,8 @@ mod tests {
     fn compression_is_detected() {
         let text = "a line of text\n".repeat(2_000).into_bytes();
         let gzip = crate::gzip::compress(&text);
-        let (zeros, twice) = (vec![0u8; 300_000], text.repeat(2));
+        let zeros = vec![0u8; 300_000];
+        let twice = text.repeat(2);
         for (name, data, want) in [
             ("plain", text.clone(), &text),
             ("gzip", gzip.clone(), &text),

@@ -167,7 +167,8 @@ impl InputSplitter {
     }
 
     fn split_array(&mut self, bytes: &[u8], each: &mut impl FnMut(RawLine<'_>)) {
-        let (start, mut next) = (self.offset, 0);
+        let start = self.offset;
+        let mut next = 0;
         while next < bytes.len() {
             let SplitMode::Array(scanner) = &mut self.mode else { return };
             let plain = scanner.string_len(&bytes[next..]);
@@ -213,7 +214,8 @@ mod tests {
     use proptest::prelude::*;
 
     fn split(pieces: &[&[u8]], limit: usize) -> Vec<(Vec<u8>, u64, u64)> {
-        let (mut splitter, mut lines) = (InputSplitter::new(TextCharset::Detect, true, limit), Vec::new());
+        let mut splitter = InputSplitter::new(TextCharset::Detect, true, limit);
+        let mut lines = Vec::new();
         let mut each = |line: RawLine<'_>| lines.push((line.bytes.to_vec(), line.end_offset, line.dropped_bytes));
         pieces.iter().for_each(|piece| splitter.feed(piece, &mut each));
         splitter.finish(&mut each);
@@ -268,7 +270,8 @@ mod tests {
         fn the_result_does_not_depend_on_the_pieces(bytes in prop::collection::vec(prop_oneof![Just(b'\n'), Just(b'\r'), Just(0), Just(b'{'), Just(b'['), Just(b'"'), any::<u8>()], 0..80), cuts in prop::collection::vec(0usize..80, 0..5)) {
             let mut cuts: Vec<usize> = cuts.into_iter().map(|cut| cut.min(bytes.len())).collect();
             cuts.sort_unstable();
-            let (mut pieces, mut start) = (Vec::new(), 0);
+            let mut pieces = Vec::new();
+            let mut start = 0;
             for cut in cuts {
                 pieces.push(&bytes[start..cut]);
                 start = cut;

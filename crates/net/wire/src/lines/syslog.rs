@@ -167,7 +167,9 @@ fn split_structured_data(text: &str) -> Option<(&str, &str)> {
     if let Some(text) = text.strip_prefix("- ") {
         return Some(("", text));
     }
-    let (mut in_value, mut escaped, mut has_value) = (false, false, false);
+    let mut in_value = false;
+    let mut escaped = false;
+    let mut has_value = false;
     for (at, byte) in text.bytes().enumerate() {
         match byte {
             _ if at == 0 && byte != b'[' => return None,

@@ -7,7 +7,8 @@ use proptest::prelude::*;
 const TIME: i64 = 1_797_756_844_000_000_000;
 
 fn decode(pieces: &[&[u8]], options: &LineOptions) -> (Vec<LineEntry>, LineNotices) {
-    let (mut decoder, mut entries) = (LineDecoder::new(options.clone(), TIME + 5), Vec::new());
+    let mut decoder = LineDecoder::new(options.clone(), TIME + 5);
+    let mut entries = Vec::new();
     pieces.iter().for_each(|piece| decoder.feed(piece, &mut entries));
     decoder.finish(&mut entries);
     (entries, decoder.take_notices())
@@ -53,7 +54,8 @@ fn newline_bytes(name: &str) -> u64 {
 
 #[test]
 fn fastly_formats_are_read() {
-    let (one, two) = (r#"{"timestamp":"2026-12-20T08:54:04Z","status":200}"#, r#"{"timestamp":1797756844,"a":"]},{"}"#);
+    let one = r#"{"timestamp":"2026-12-20T08:54:04Z","status":200}"#;
+    let two = r#"{"timestamp":1797756844,"a":"]},{"}"#;
     let classic = |line: &str| format!("<134>2026-12-20T08:54:03Z cache-bma1 edge[1]: {line}\n");
     let loggly = |line: &str| format!("<134>1 2026-12-20T08:54:03Z cache-bma1 edge 1 - [t@41058 tag=\"x\"] {line}\n");
     let logplex = |line: &str| {
@@ -116,7 +118,8 @@ fn detection_can_be_turned_off() {
 
 #[test]
 fn flush_returns_complete_lines() {
-    let (mut decoder, mut entries) = (LineDecoder::new(LineOptions::default(), TIME), Vec::new());
+    let mut decoder = LineDecoder::new(LineOptions::default(), TIME);
+    let mut entries = Vec::new();
     decoder.feed(b"up\n", &mut entries);
     decoder.flush(&mut entries);
     decoder.feed(b"do", &mut entries);

@@ -127,7 +127,8 @@ impl<'a> JsonPushReader<'a> {
 
     /// Reads an entry of the form `["<unix ns>", "line", {metadata}]`.
     fn read_entry_array(&mut self, reader: &mut JsonReader<'a>) -> Result<EntryParts<'a>, JsonSyntaxError> {
-        let (mut parts, mut at) = (EntryParts::default(), 0);
+        let mut parts = EntryParts::default();
+        let mut at = 0;
         self.metadata.clear();
         reader.read_array(|reader| {
             at += 1;

@@ -16,7 +16,8 @@ fn encode(push: &TestStreams, late_labels: bool) -> Vec<u8> {
             put_bytes(&mut stream, 1, labels.as_bytes());
         }
         for (time, line, metadata) in rows {
-            let (mut stamp, mut entry) = (Vec::new(), Vec::new());
+            let mut stamp = Vec::new();
+            let mut entry = Vec::new();
             put_uint(&mut stamp, 1, time.div_euclid(1_000_000_000) as u64);
             put_uint(&mut stamp, 2, time.rem_euclid(1_000_000_000) as u64);
             put_bytes(&mut entry, 1, &stamp);
@@ -102,7 +103,8 @@ fn an_error_is_the_last_item() {
 #[test]
 fn invalid_pushes_are_refused() {
     let stream = |fields: &dyn Fn(&mut Vec<u8>)| {
-        let (mut stream, mut body) = (Vec::new(), Vec::new());
+        let mut stream = Vec::new();
+        let mut body = Vec::new();
         fields(&mut stream);
         put_bytes(&mut body, 1, &stream);
         decode(&body).expect_err("refused").to_string()
@@ -120,7 +122,10 @@ fn invalid_pushes_are_refused() {
 #[test]
 fn out_of_range_times_become_the_first_or_last() {
     for (seconds, want) in [(1_700_000_000_000, i64::MAX), (-1_700_000_000_000, i64::MIN)] {
-        let (mut stamp, mut entry, mut stream, mut body) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let mut stamp = Vec::new();
+        let mut entry = Vec::new();
+        let mut stream = Vec::new();
+        let mut body = Vec::new();
         put_uint(&mut stamp, 1, seconds as u64);
         put_uint(&mut stamp, 2, 5);
         put_bytes(&mut entry, 1, &stamp);
@@ -133,7 +138,9 @@ fn out_of_range_times_become_the_first_or_last() {
 
 #[test]
 fn invalid_utf8_in_lines_and_metadata_is_replaced() {
-    let (mut entry, mut stream, mut body) = (Vec::new(), Vec::new(), Vec::new());
+    let mut entry = Vec::new();
+    let mut stream = Vec::new();
+    let mut body = Vec::new();
     put_bytes(&mut entry, 2, b"a\xffb");
     put_bytes(&mut entry, 3, b"\x0a\x01n\x12\x01\xfe");
     put_bytes(&mut stream, 1, b"{}");
@@ -286,7 +293,8 @@ proptest! {
 
     #[test]
     fn built_and_copied_pushes_are_equal(push in any_pushes()) {
-        let (mut builder, mut copy) = (LokiPushBuilder::new(), LokiPushBuilder::new());
+        let mut builder = LokiPushBuilder::new();
+        let mut copy = LokiPushBuilder::new();
         for (labels, rows) in &push {
             builder.begin_stream(labels);
             for (time, line, metadata) in rows {

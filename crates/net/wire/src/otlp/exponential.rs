@@ -88,7 +88,9 @@ impl SparseBuckets {
                 offset = i64::from(part.sint32()?);
             }
         }
-        let (mut at, mut fits, mut buckets) = (offset, true, Vec::<(i32, u64)>::new());
+        let mut at = offset;
+        let mut fits = true;
+        let mut buckets = Vec::<(i32, u64)>::new();
         for part in field.message()? {
             let part = part?;
             if part.number != 2 {
@@ -111,13 +113,16 @@ impl SparseBuckets {
     }
 
     fn write(&self, out: &mut Vec<u8>, spans: u32, deltas: u32) {
-        let (mut packed, mut before) = (Vec::new(), 0i64);
+        let mut packed = Vec::new();
+        let mut before = 0i64;
         let mut put = |count: u64| {
             put_varint(&mut packed, encode_zigzag(i64::try_from(count).unwrap_or(i64::MAX) - before));
             before = i64::try_from(count).unwrap_or(i64::MAX);
         };
         // A span's offset is the distance from the end of the previous span. That of the first span is its index.
-        let (mut end, mut offset, mut length) = (0i64, 0i64, 0u64);
+        let mut end = 0i64;
+        let mut offset = 0i64;
+        let mut length = 0u64;
         let mut all = Vec::new();
         for (index, count) in &self.0 {
             let gap = i64::from(*index) - end;

@@ -132,7 +132,8 @@ impl JsonTranscoder {
         number: u32,
         message: &'static MessageSchema,
     ) -> Result<(), JsonSyntaxError> {
-        let (start, around) = (self.result.body.len(), self.error.take());
+        let start = self.result.body.len();
+        let around = self.error.take();
         self.write_message(reader, number, message)?;
         if let Some(why) = std::mem::replace(&mut self.error, around) {
             self.result.body.truncate(start);

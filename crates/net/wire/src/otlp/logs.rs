@@ -72,7 +72,8 @@ pub fn translate(body: &[u8], mapping: LogMapping<'_>) -> Result<Vec<u8>, Decode
 
 impl LogTranslation<'_> {
     fn translate_resource_logs(&mut self, field: &ProtobufField<'_>) -> Result<(), DecodeError> {
-        let (mut labels, mut common) = (SortedLabels::new(), MetadataPairs::default());
+        let mut labels = SortedLabels::new();
+        let mut common = MetadataPairs::default();
         for part in field.message()? {
             let part = part?;
             if part.number == 1 {
@@ -202,7 +203,8 @@ impl LogTranslation<'_> {
         line.clear();
         record.body.write_text(&mut line)?;
         self.builder.begin_entry(record.time(self.mapping.now), &line);
-        let (mut text, mut level) = (std::mem::take(&mut self.text), resource.level);
+        let mut text = std::mem::take(&mut self.text);
+        let mut level = resource.level;
         for (name, value) in &common.0 {
             level.add_field(name, value);
             self.builder.add_metadata(name, value);

@@ -169,7 +169,10 @@ impl<'s> MetricTranslation<'s> {
     }
 
     fn translate_metric(&mut self, field: &ProtobufField<'_>) -> Result<(), DecodeError> {
-        let (mut raw, mut help, mut unit, mut data) = ("", "", "", None);
+        let mut raw = "";
+        let mut help = "";
+        let mut unit = "";
+        let mut data = None;
         for part in field.message()? {
             let part = part?;
             match part.number {
@@ -181,7 +184,9 @@ impl<'s> MetricTranslation<'s> {
             }
         }
         let Some(data) = data else { return Ok(()) };
-        let (mut temporality, mut monotonic, mut points) = (0, false, 0);
+        let mut temporality = 0;
+        let mut monotonic = false;
+        let mut points = 0;
         for part in data.message()? {
             let part = part?;
             match part.number {

@@ -16,7 +16,8 @@ pub fn encode_success(request: OtlpSignal, refused: u64, why: Option<&str>, json
         let partial = serde_json::json!({"partialSuccess": {name: refused.to_string(), "errorMessage": why}});
         return partial.to_string().into_bytes();
     }
-    let (mut partial, mut out) = (Vec::new(), Vec::new());
+    let mut partial = Vec::new();
+    let mut out = Vec::new();
     put_uint(&mut partial, 1, refused);
     put_bytes(&mut partial, 2, why.as_bytes());
     put_bytes(&mut out, 1, &partial);
@@ -39,7 +40,9 @@ pub fn encode_status(code: u32, text: &str, retry_after: Option<Duration>, json:
     put_uint(&mut out, 1, u64::from(code));
     put_bytes(&mut out, 2, text.as_bytes());
     if let Some(wait) = retry_after {
-        let (mut duration, mut info, mut any) = (Vec::new(), Vec::new(), Vec::new());
+        let mut duration = Vec::new();
+        let mut info = Vec::new();
+        let mut any = Vec::new();
         put_uint(&mut duration, 1, wait.as_secs());
         put_uint(&mut duration, 2, u64::from(wait.subsec_nanos()));
         put_bytes(&mut info, 1, &duration);

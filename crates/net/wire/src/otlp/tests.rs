@@ -168,8 +168,8 @@ fn all_json_variants_are_read() {
         json!({"timeUnixNano": 5.0, "severityNumber": "10", "severityText": "7", "traceId": "AQIDBAUGBwgJCgsMDQ4PEA=="}),
     ] {
         let read = |body: Value| from_json(body.to_string().as_bytes(), OtlpSignal::Logs).expect("reads");
-        let (found, want) =
-            (translated_lines(&log_request(json!([]), record.clone()), &OtlpSettings::default()), want.clone());
+        let found = translated_lines(&log_request(json!([]), record.clone()), &OtlpSettings::default());
+        let want = want.clone();
         assert_eq!(
             found,
             translated_lines(&want, &OtlpSettings::default()),
@@ -201,7 +201,8 @@ fn invalid_utf8_is_replaced() {
     let mut bad = body("a?b");
     bad.iter_mut().filter(|byte| **byte == b'?').for_each(|byte| *byte = 0xe4);
     let clean = sanitize(&bad, OtlpSignal::Logs).expect("reads");
-    let (otlp, discover) = (OtlpSettings::default(), DiscoverySettings::default());
+    let otlp = OtlpSettings::default();
+    let discover = DiscoverySettings::default();
     let mapping = LogMapping { otlp: &otlp, discover: &discover, now: NOW, limit: 1 << 20 };
     assert_eq!(logs::translate(&bad, mapping), Err(DecodeError::Utf8));
     let push = logs::translate(&clean, mapping).expect("translates");
@@ -315,7 +316,8 @@ fn deltas_are_kept_if_enabled() {
         ])
     };
     let keep = OtlpSettings { delta: DeltaPolicy::Keep, ..OtlpSettings::default() };
-    let (delta, cumulative) = (translate_metrics(json!([]), of(1), &keep), translate_metrics(json!([]), of(2), &keep));
+    let delta = translate_metrics(json!([]), of(1), &keep);
+    let cumulative = translate_metrics(json!([]), of(2), &keep);
     assert_eq!((delta.refused, format_samples(&delta.body)), (0, format_samples(&cumulative.body)));
     assert_eq!(
         format_samples(&delta.body)[..3],
@@ -468,7 +470,8 @@ proptest! {
 }
 
 fn translate_arbitrary(bytes: &[u8]) {
-    let (otlp, discover) = (OtlpSettings::default(), DiscoverySettings::default());
+    let otlp = OtlpSettings::default();
+    let discover = DiscoverySettings::default();
     if let Ok(push) = logs::translate(bytes, LogMapping { otlp: &otlp, discover: &discover, now: NOW, limit: 1000 }) {
         assert!(streams(&push).all(|stream| stream.is_ok_and(|stream| stream.entries().all(|entry| entry.is_ok()))));
     }

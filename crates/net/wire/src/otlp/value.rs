@@ -107,7 +107,8 @@ impl<'a> AttributeValue<'a> {
 
 /// Reads a `KeyValue`.
 pub fn read_attribute<'a>(field: &ProtobufField<'a>) -> Result<(&'a str, AttributeValue<'a>), DecodeError> {
-    let (mut key, mut value) = ("", AttributeValue::Empty);
+    let mut key = "";
+    let mut value = AttributeValue::Empty;
     for part in field.message()? {
         let part = part?;
         match part.number {
@@ -222,7 +223,8 @@ pub fn encode_base64(out: &mut String, bytes: &[u8]) {
 pub fn decode_base64(text: &str) -> Option<Vec<u8>> {
     let text = text.trim_end_matches('=').as_bytes();
     let mut out = Vec::with_capacity(text.len() / 4 * 3 + 2);
-    let (mut bits, mut have) = (0u32, 0);
+    let mut bits = 0u32;
+    let mut have = 0;
     for byte in text {
         let digit = match byte {
             b'A'..=b'Z' => byte - b'A',

@@ -23,7 +23,8 @@ const TRUNCATED_CHUNK: DecodeError = DecodeError::Chunk { why: "it has fewer byt
 /// # Errors
 /// Fails if the chunk is invalid or has another type. Only Prometheus itself sends chunks of integer histograms.
 pub fn decode_chunk(message: &[u8]) -> Result<ChunkSamples, DecodeError> {
-    let (mut kind, mut data) = (0, &[][..]);
+    let mut kind = 0;
+    let mut data = &[][..];
     for field in ProtobufFields::new(message) {
         let field = field?;
         match field.number {
@@ -43,7 +44,9 @@ fn decode_floats(data: &[u8]) -> Result<Vec<(i64, f64)>, DecodeError> {
     let mut bits = ChunkBits { data, at: 0 };
     let count = bits.read_bits(16)?;
     let mut samples = Vec::new();
-    let (mut time, mut step, mut value) = (0i64, 0i64, XorFloat::default());
+    let mut time = 0i64;
+    let mut step = 0i64;
+    let mut value = XorFloat::default();
     for number in 0..count {
         match number {
             0 => {
@@ -64,9 +67,11 @@ fn decode_floats(data: &[u8]) -> Result<Vec<(i64, f64)>, DecodeError> {
 
 fn decode_histograms(data: &[u8]) -> Result<Vec<(i64, Histogram)>, DecodeError> {
     let mut bits = ChunkBits { data, at: 0 };
-    let (count, header) = (bits.read_bits(16)?, bits.read_bits(8)?);
+    let count = bits.read_bits(16)?;
+    let header = bits.read_bits(8)?;
     let (layout, [positive, negative]) = read_layout(&mut bits)?;
-    let (mut time, mut step) = (bits.read_varbit()?, 0i64);
+    let mut time = bits.read_varbit()?;
+    let mut step = 0i64;
     let mut numbers = vec![XorFloat::default(); 3 + positive + negative];
     for number in &mut numbers {
         number.bits = bits.read_bits(64)?;
@@ -114,7 +119,8 @@ fn read_layout(bits: &mut ChunkBits<'_>) -> Result<(Histogram, [usize; 2]), Deco
         exponent => 0.5 * 2f64.powi(exponent as i32 - 243),
     };
     let schema = bits.read_varbit()? as i32;
-    let ((positive_spans, positive), (negative_spans, negative)) = (read_spans(bits)?, read_spans(bits)?);
+    let (positive_spans, positive) = read_spans(bits)?;
+    let (negative_spans, negative) = read_spans(bits)?;
     let mut custom_values = Vec::new();
     if schema == CUSTOM_BUCKETS {
         for _ in 0..bits.read_unsigned_varbit()? {
@@ -155,7 +161,8 @@ struct ChunkBits<'d> {
 
 impl ChunkBits<'_> {
     fn read_bits(&mut self, count: u32) -> Result<u64, DecodeError> {
-        let (mut out, mut left) = (0u64, count);
+        let mut out = 0u64;
+        let mut left = count;
         while left > 0 {
             let byte = *self.data.get(self.at / 8).ok_or(TRUNCATED_CHUNK)?;
             let there = 8 - (self.at % 8) as u32;

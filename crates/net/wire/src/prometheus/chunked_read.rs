@@ -53,7 +53,8 @@ pub fn read_all_series(message: &[u8]) -> Result<Vec<ChunkedSeries<'_>>, DecodeE
 }
 
 fn read_one_series(fields: ProtobufFields<'_>) -> Result<ChunkedSeries<'_>, DecodeError> {
-    let (mut labels, mut chunks) = (Vec::new(), Vec::new());
+    let mut labels = Vec::new();
+    let mut chunks = Vec::new();
     for field in fields {
         let field = field?;
         match field.number {
@@ -83,7 +84,8 @@ mod tests {
         let messages = [vec![7; 300], vec![], vec![1]];
         let all: Vec<u8> = messages.iter().flat_map(|message| framed(message)).collect();
         for end in 0..=all.len() {
-            let (mut came, mut found) = (&all[..end], Vec::new());
+            let mut came = &all[..end];
+            let mut found = Vec::new();
             while let Some(message) = take_frame(&mut came).expect("good so far") {
                 found.push(message.to_vec());
             }

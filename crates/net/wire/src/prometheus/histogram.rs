@@ -39,9 +39,12 @@ fn invalid_histogram(why: &'static str) -> DecodeError {
 /// Reads a histogram, converts differences to absolute counts, and checks the invariants of `model::Histogram`.
 pub(super) fn read_histogram(mut fields: ProtobufFields<'_>, has_start: bool) -> Result<HistogramSample, DecodeError> {
     let mut value = Histogram::default();
-    let (mut time, mut start) = (0, 0);
-    let (mut negative, mut positive) = (BucketSide::default(), BucketSide::default());
-    let (mut integer, mut custom) = (None, Vec::new());
+    let mut time = 0;
+    let mut start = 0;
+    let mut negative = BucketSide::default();
+    let mut positive = BucketSide::default();
+    let mut integer = None;
+    let mut custom = Vec::new();
     while let Some(field) = fields.read()? {
         match field.number {
             1 => (integer, value.count) = (Some(true), field.varint()? as f64),
@@ -80,8 +83,11 @@ pub(super) fn read_histogram(mut fields: ProtobufFields<'_>, has_start: bool) ->
 /// Merges buckets into ones that are 2^`shift` times as wide on the logarithmic scale. The upper bound of bucket *i* is
 /// base^*i*, so the last bucket merged into a wider one has the same upper bound.
 fn merge_buckets(spans: &[BucketSpan], counts: &[f64], shift: i32) -> (Vec<BucketSpan>, Vec<f64>) {
-    let (mut merged, mut sums) = (Vec::<BucketSpan>::new(), Vec::<f64>::new());
-    let (mut at, mut end, mut counts) = (0i64, 0i64, counts.iter());
+    let mut merged = Vec::<BucketSpan>::new();
+    let mut sums = Vec::<f64>::new();
+    let mut at = 0i64;
+    let mut end = 0i64;
+    let mut counts = counts.iter();
     for span in spans {
         at += i64::from(span.offset);
         for count in counts.by_ref().take(span.length as usize) {

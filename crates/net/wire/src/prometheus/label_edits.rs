@@ -42,7 +42,8 @@ pub fn remove_label(body: &[u8], version: RemoteWriteVersion, name: &str) -> Res
         symbols.iter().flat_map(|symbols| symbols.iter_bytes()).map(|s| s == name.as_bytes()).collect();
     let mut out = Vec::with_capacity(body.len());
     let mut failed = None;
-    let (mut message, mut refs) = (Vec::new(), Vec::new());
+    let mut message = Vec::new();
+    let mut refs = Vec::new();
     for_each_field(body, |field, raw| {
         if field.number != version.series_field() {
             return out.extend_from_slice(raw);
@@ -125,7 +126,9 @@ pub fn replace_labels<N: AsRef<str>>(
         new.index_of(""); // the first symbol must be empty
     }
     let mut out = Vec::with_capacity(body.len());
-    let (mut at, mut message, mut pair) = (0, Vec::new(), Vec::new());
+    let mut at = 0;
+    let mut message = Vec::new();
+    let mut pair = Vec::new();
     for_each_field(body, |field, raw| {
         if field.number != version.series_field() {
             return out.extend_from_slice(raw);

@@ -53,7 +53,8 @@ pub fn remove_samples(body: &[u8], version: RemoteWriteVersion, refused: &[Sampl
 
 fn remove_from_series(message: &[u8], numbers: SeriesFields, refused: &[SampleRemoval]) -> Vec<u8> {
     let mut out = Vec::with_capacity(message.len());
-    let (mut floats, mut histograms) = (0, 0);
+    let mut floats = 0;
+    let mut histograms = 0;
     let is_refused = |kind: RemovalKind, at: &mut u32| {
         let found = refused.binary_search_by(|refused| (refused.kind, refused.sample).cmp(&(kind, *at)));
         *at += 1;

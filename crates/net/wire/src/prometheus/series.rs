@@ -141,7 +141,8 @@ impl<'a> TimeSeries<'a> {
     fn symbols_key(&self, symbols: &RequestSymbols<'a>) -> Result<(u128, usize), DecodeError> {
         const MOST: usize = 64;
         let mut hashes = [0u8; 16 * MOST];
-        let (mut count, mut key) = (0, 0u128);
+        let mut count = 0;
+        let mut key = 0u128;
         let mut label_bytes = 0;
         for field in self.fields(LABELS) {
             let mut packed = field?.bytes()?;
@@ -247,7 +248,8 @@ fn read_exemplar<'a>(message: &'a [u8], symbols: Option<&Arc<RequestSymbols<'a>>
         let (name, value) = pair?;
         labels.set(name, value);
     }
-    let (mut value, mut time) = (0.0, 0);
+    let mut value = 0.0;
+    let mut time = 0;
     for field in ProtobufFields::new(message) {
         let field = field?;
         match field.number {
@@ -312,7 +314,8 @@ impl<'a> Iterator for LabelIter<'a> {
 }
 
 pub(super) fn read_label(mut fields: ProtobufFields<'_>) -> Result<(&str, &str), DecodeError> {
-    let (mut name, mut value) = ("", "");
+    let mut name = "";
+    let mut value = "";
     while let Some(field) = fields.read()? {
         match field.number {
             1 => name = field.text()?,

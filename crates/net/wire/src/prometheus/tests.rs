@@ -130,7 +130,8 @@ fn encode_histogram(sample: &HistogramSample) -> Vec<u8> {
             put_uint(&mut inner, 2, u64::from(span.length));
             put_bytes(&mut out, number, &inner);
         }
-        let (mut packed, mut last) = (Vec::new(), 0);
+        let mut packed = Vec::new();
+        let mut last = 0;
         for count in counts {
             if histogram.integer {
                 put_varint(&mut packed, fold(*count as i64 - last));
@@ -230,7 +231,8 @@ fn sample_series(version: RemoteWriteVersion) -> Vec<WrittenSeries> {
 #[test]
 fn truncated_requests_give_an_error_or_complete_series() {
     for version in VERSIONS {
-        let (body, want) = (encode(&sample_series(version), version), sample_series(version));
+        let body = encode(&sample_series(version), version);
+        let want = sample_series(version);
         assert_eq!(decode(&body, version).as_ref(), Ok(&want));
         for len in 0..body.len() {
             if let Ok(found) = decode(&body[..len], version) {
@@ -292,7 +294,9 @@ fn keys_depend_only_on_the_labels() {
 
 #[test]
 fn labels_between_other_fields_are_read() {
-    let (mut first, mut second, mut body) = (Vec::new(), Vec::new(), Vec::new());
+    let mut first = Vec::new();
+    let mut second = Vec::new();
+    let mut body = Vec::new();
     put_bytes(&mut first, 1, b"\x0a\x01a\x12\x011");
     put_bytes(&mut first, 1, b"\x0a\x01b\x12\x012");
     put_bytes(&mut first, 2, b"\x10\x05");
@@ -311,7 +315,8 @@ fn labels_between_other_fields_are_read() {
 #[test]
 fn inconsistent_requests_are_refused() {
     let v2 = |symbols: &[&[u8]], number: u32, field: &[u8]| {
-        let (mut body, mut message) = (Vec::new(), Vec::new());
+        let mut body = Vec::new();
+        let mut message = Vec::new();
         symbols.iter().for_each(|symbol| put_bytes(&mut body, 4, symbol));
         put_bytes(&mut message, number, field);
         put_bytes(&mut body, 5, &message);
@@ -368,7 +373,8 @@ fn an_invalid_histogram_does_not_affect_others() {
 
 #[test]
 fn metadata_of_version_1_is_read() {
-    let (mut item, mut body) = (Vec::new(), encode(&sample_series(RemoteWriteVersion::V1), RemoteWriteVersion::V1));
+    let mut item = Vec::new();
+    let mut body = encode(&sample_series(RemoteWriteVersion::V1), RemoteWriteVersion::V1);
     put_uint(&mut item, 1, 2);
     put_bytes(&mut item, 2, b"up");
     put_bytes(&mut item, 4, b"Whether it is up.");
@@ -469,7 +475,9 @@ fn any_histograms() -> impl Strategy<Value = HistogramSample> {
 
 /// Returns the counts by bucket index, after merging groups of `factor` buckets.
 fn counts_by_index(spans: &[BucketSpan], counts: &[f64], factor: i64) -> BTreeMap<i64, f64> {
-    let (mut found, mut at, mut counts) = (BTreeMap::new(), 0i64, counts.iter());
+    let mut found = BTreeMap::new();
+    let mut at = 0i64;
+    let mut counts = counts.iter();
     for span in spans {
         at += i64::from(span.offset);
         for count in counts.by_ref().take(span.length as usize) {
@@ -546,7 +554,8 @@ proptest! {
     fn replacing_labels_equals_encoding_with_them(series in any_series(), other in prop::collection::vec(("..?", "..?"), 0..4), at: u64) {
         for version in VERSIONS {
             let body = encode(&series, version);
-            let (mut want, mut changes) = (series.clone(), BTreeMap::new());
+            let mut want = series.clone();
+            let mut changes = BTreeMap::new();
             for (place, written) in want.iter_mut().enumerate().filter(|(place, _)| at >> place & 1 == 1) {
                 written.labels = other.clone();
                 changes.insert(place as u32, other.clone());
@@ -577,7 +586,8 @@ proptest! {
     fn removing_samples_equals_encoding_without_them(series in any_series(), drop: u64) {
         for version in VERSIONS {
             let body = encode(&series, version);
-            let (mut refused, mut want) = (Vec::new(), series.clone());
+            let mut refused = Vec::new();
+            let mut want = series.clone();
             for (at, written) in want.iter_mut().enumerate() {
                 let mut sample = 0;
                 written.samples.retain(|_| {

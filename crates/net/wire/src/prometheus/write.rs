@@ -56,8 +56,9 @@ mod tests {
     use model::histogram::{BucketSpan, CUSTOM_BUCKETS, ResetHint};
 
     fn check(value: Histogram) {
-        let (labels, mut message, mut body) =
-            (Labels::from_pairs([("__name__", "h"), ("a", "")]), Vec::new(), Vec::new());
+        let labels = Labels::from_pairs([("__name__", "h"), ("a", "")]);
+        let mut message = Vec::new();
+        let mut body = Vec::new();
         put_labels(&mut message, &labels);
         put_sample(&mut message, -7, -0.0);
         put_histogram(&mut message, 1_700_000_000_000, &value);

@@ -54,7 +54,8 @@ impl SeriesSelection {
         budget: &EvalBudget<'_>,
         annotate: AnnotationSink<'_>,
     ) -> Result<(), EvalError> {
-        let (id, labels) = (self.next_id, column.labels.clone());
+        let id = self.next_id;
+        let labels = column.labels.clone();
         self.next_id += 1;
         let has_greatest_labels = self.greatest_labels.as_ref().is_none_or(|greatest| labels > *greatest);
         if has_greatest_labels {
@@ -133,7 +134,9 @@ impl SeriesSelection {
         if k < 1.0 {
             return (false, None);
         }
-        let (top, columns, chosen) = (self.op == AggregateOperator::TopK, &self.columns, &mut self.chosen[step]);
+        let top = self.op == AggregateOperator::TopK;
+        let columns = &self.columns;
+        let chosen = &mut self.chosen[step];
         let is_before = |id: &usize| columns.get(id).is_some_and(|kept| candidate.labels < kept.column.labels);
         let is_worse = |(other, id): &(f64, usize)| match compare_rank(top, *other, value) {
             Ordering::Equal => !candidate.has_greatest_labels && is_before(id),

@@ -66,8 +66,9 @@ fn count_values_counts_each_value() {
 
 #[test]
 fn selecting_operators_keep_input_series() {
-    let (one, two, three) =
-        (r#"{__name__="m", g="a", i="1"}"#, r#"{__name__="m", g="a", i="2"}"#, r#"{__name__="m", g="b", i="3"}"#);
+    let one = r#"{__name__="m", g="a", i="1"}"#;
+    let two = r#"{__name__="m", g="a", i="2"}"#;
+    let three = r#"{__name__="m", g="b", i="3"}"#;
     let k = |k: f64| AggregateParam::Numbers(vec![k; 3]);
     check(AggregateOperator::TopK, group_by(&[]), k(1.0), &[&format!("{one} _ 4 _"), &format!("{three} 3 _ 7")]);
     check(
@@ -160,7 +161,8 @@ proptest! {
         let budget = EvalBudget::new(1 << 20, &|| false);
         let grouping = || SeriesGrouping { without, labels: if by { vec!["g".into()] } else { Vec::new() } };
         let new = || SeriesAggregator::new(op, grouping(), param.clone(), 3, &budget, &mut |_| {}).expect("good parameters");
-        let (mut alone, mut several) = (new(), [new(), new(), new()]);
+        let mut alone = new();
+        let mut several = [new(), new(), new()];
         for (column, share) in columns_of(&cells).into_iter().zip(shares) {
             alone.push(column.clone(), &mut |_| {}).expect("fits");
             several[share].push(column, &mut |_| {}).expect("fits");

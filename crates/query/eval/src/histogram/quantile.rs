@@ -70,7 +70,8 @@ impl NativeHistogram {
         if self.is_custom() || (bucket.lower <= 0.0 && bucket.upper >= 0.0) {
             return (bucket.lower + (bucket.upper - bucket.lower) * fraction, effect);
         }
-        let (low, high) = (bucket.lower.abs().log2(), bucket.upper.abs().log2());
+        let low = bucket.lower.abs().log2();
+        let high = bucket.upper.abs().log2();
         if bucket.lower > 0.0 {
             return ((low + (high - low) * fraction).exp2(), effect);
         }
@@ -154,6 +155,8 @@ pub(crate) fn fraction_below(bucket: HistogramBucket, value: f64, linear: bool) 
     if linear {
         return (value - bucket.lower) / (bucket.upper - bucket.lower);
     }
-    let (low, high, at) = (bucket.lower.abs().log2(), bucket.upper.abs().log2(), value.abs().log2());
+    let low = bucket.lower.abs().log2();
+    let high = bucket.upper.abs().log2();
+    let at = value.abs().log2();
     if value > 0.0 { (at - low) / (high - low) } else { 1.0 - (at - high) / (low - high) }
 }

@@ -47,14 +47,16 @@ impl NativeHistogram {
     /// Count and sum stay exact if nothing is removed. Otherwise both are computed from the buckets.
     fn trim(&mut self, threshold: f64, side: TrimSide) {
         let zero = self.zero_bucket();
-        let (schema, custom) = (self.schema, self.is_custom());
+        let schema = self.schema;
+        let custom = self.is_custom();
         let spread = if custom { BucketSpread::Linear } else { BucketSpread::Exponential };
         let bounds: Vec<HistogramBucket> = match custom {
             true => self.buckets(),
             false => self.positive.iter().map(|(at, count)| exponential_bucket(*at, schema, *count)).collect(),
         };
         let mut changed = false;
-        let (mut count, mut sum) = (0.0, 0.0);
+        let mut count = 0.0;
+        let mut sum = 0.0;
         let mut cut = |observed: &mut f64, bucket: HistogramBucket, spread: BucketSpread| {
             let kept =
                 if *observed == 0.0 { TrimmedBucket::EMPTY } else { trim_bucket(bucket, threshold, side, spread) };
@@ -83,7 +85,8 @@ impl NativeHistogram {
     /// Returns the zero bucket. If only one side of zero has observations, the bucket ends at zero on the other side.
     fn zero_bucket(&self) -> HistogramBucket {
         let observed = |buckets: &[(i32, f64)]| buckets.iter().any(|(_, count)| *count != 0.0);
-        let (negative, positive) = (observed(&self.negative), observed(&self.positive));
+        let negative = observed(&self.negative);
+        let positive = observed(&self.positive);
         HistogramBucket {
             lower: if positive && !negative { 0.0 } else { -self.zero_threshold },
             upper: if negative && !positive { 0.0 } else { self.zero_threshold },
@@ -98,7 +101,8 @@ fn exponential_bucket(index: i32, schema: i32, count: f64) -> HistogramBucket {
 
 fn trim_bucket(bucket: HistogramBucket, threshold: f64, side: TrimSide, spread: BucketSpread) -> TrimmedBucket {
     let HistogramBucket { lower, upper, count } = bucket;
-    let (is_above, is_below) = (lower >= threshold, upper <= threshold);
+    let is_above = lower >= threshold;
+    let is_below = upper <= threshold;
     match side {
         // A zero bucket of width 0 is at or above its own bounds.
         TrimSide::Below if is_above => TrimmedBucket::EMPTY,

@@ -7,7 +7,8 @@ use libfuzzer_sys::fuzz_target;
 use model::{Labels, LogPage};
 
 fuzz_target!(|text: &str| {
-    let (mut page, mut builder) = (LogPage::new(Labels::from_pairs([("app", "a")])), SummaryBuilder::default());
+    let mut page = LogPage::new(Labels::from_pairs([("app", "a")]));
+    let mut builder = SummaryBuilder::default();
     text.split('\0').zip(0..40).for_each(|(line, second)| page.push(second * 1_000_000_000, line, Labels::empty()));
     builder.add_rows(RowBatch::Lines(page.clone()), 1).expect("lines need no reading");
     let summaries = &[builder.finish().into()];

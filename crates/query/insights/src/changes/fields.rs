@@ -40,8 +40,10 @@ pub fn find_field_changes(
     let values = count_values(tally);
     let threshold = score_threshold(values.len());
     let compare = |((is_label, name, value), counts): ((bool, &str, &str), Vec<u64>)| {
-        let ((now, before), score) = (comparison.sums(&counts), comparison.score(&counts, lines, BURST_LINES));
-        let (share, baseline_share) = (now / all_now, before / all_before);
+        let (now, before) = comparison.sums(&counts);
+        let score = comparison.score(&counts, lines, BURST_LINES);
+        let share = now / all_now;
+        let baseline_share = before / all_before;
         let follows_release =
             RELEASE_LABELS.contains(&name) || (has_release && INSTANCE_LABELS.iter().any(|part| name.contains(part)));
         (score > threshold && share > baseline_share && !follows_release).then(|| FieldChange {

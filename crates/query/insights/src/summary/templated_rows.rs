@@ -158,7 +158,8 @@ impl HashedTemplate {
 fn find_slots(template: &LineTemplate, line: &str) -> Option<Vec<Range<usize>>> {
     let line = line.strip_suffix(&template.suffix)?;
     let Some(((first, _), others)) = template.slots.split_first() else { return Some(Vec::new()) };
-    let (mut start, mut spans) = (first.len(), Vec::new());
+    let mut start = first.len();
+    let mut spans = Vec::new();
     for (literal, _) in others {
         // The space between a date and its time of day belongs to the slot.
         let is_time = matches!(line.as_bytes().get(start..)?, [_, _, _, _, b'-', _, _, _, _, _, b' ', _, _, b':', ..]);
@@ -290,7 +291,8 @@ impl TemplatePlan {
             }
             SlotValues::MaskedNumbers => keyed_rows.for_each(|(key, _)| mix(key, 0)),
             SlotValues::Texts(texts) => {
-                let (mut hashes, mut buffer) = (vec![None; texts.len()], String::new());
+                let mut hashes = vec![None; texts.len()];
+                let mut buffer = String::new();
                 for (key, row) in keyed_rows {
                     let code = texts.codes[*row];
                     let hash = hashes.get_mut(code as usize);

@@ -13,7 +13,8 @@ use std::sync::Arc;
 type TimedLines = Vec<(i64, String)>;
 
 fn summarize(labels: &[(&str, &str)], lines: TimedLines, resolution: i64) -> Arc<LogSummary> {
-    let (mut page, mut builder) = (LogPage::new(Labels::from_pairs(labels.iter().copied())), SummaryBuilder::default());
+    let mut page = LogPage::new(Labels::from_pairs(labels.iter().copied()));
+    let mut builder = SummaryBuilder::default();
     for (second, text) in lines {
         text.lines().for_each(|line| page.push(second * 1_000_000_000, line, Labels::empty()));
     }

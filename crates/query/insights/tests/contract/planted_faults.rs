@@ -18,16 +18,17 @@ fn ask(summaries: &[Arc<LogSummary>], interval: SecondsInterval, should_find: bo
 
 /// Returns the rank of the planted error, and the number of rows without it.
 fn run_case(random: &mut StdRng, usual: &[Arc<LogSummary>], should_find: bool) -> (Option<usize>, usize) {
-    let (end, seconds) =
-        (random.random_range(DAY * 3 / 4..DAY), if should_find { 3600 } else { random.random_range(300..3600) });
-    let (interval, message) = (SecondsInterval { start: end - seconds, end }, new_message(random, "ERROR"));
+    let end = random.random_range(DAY * 3 / 4..DAY);
+    let seconds = if should_find { 3600 } else { random.random_range(300..3600) };
+    let interval = SecondsInterval { start: end - seconds, end };
+    let message = new_message(random, "ERROR");
     let begin = random.random_range(interval.start..end);
     let lines = (0..random.random_range(3..=10))
         .map(|_| (random.random_range(begin..end), fill_in(random, &message)))
         .collect();
     let planted = summarize(&[("service_name", APPLICATIONS[0]), ("pod", "planted")], lines, 60);
-    let (without, with) =
-        (ask(usual, interval, should_find), ask(&[usual, &[planted]].concat(), interval, should_find));
+    let without = ask(usual, interval, should_find);
+    let with = ask(&[usual, &[planted]].concat(), interval, should_find);
     (
         with.patterns.iter().position(|change| change.pattern.example.stream.contains("planted")),
         without.patterns.len() + without.fields.len(),
@@ -42,7 +43,10 @@ fn check_days(seeds: std::ops::Range<u64>) {
     }
     let within = |places: usize| cases.iter().filter(|(rank, _)| rank.is_some_and(|rank| rank < places)).count();
     let with_false_rows = |least: usize| cases.iter().filter(|(_, rows)| *rows >= least).count();
-    let (all, first, three, several) = (cases.len(), within(1), within(3), with_false_rows(2));
+    let all = cases.len();
+    let first = within(1);
+    let three = within(3);
+    let several = with_false_rows(2);
     println!("{all} cases: {first} first, {three} among the first three");
     println!("without the fault: {} with a false row, {several} with more than one", with_false_rows(1));
     assert!(100 * first >= 95 * all && 100 * three >= 99 * all && several == 0);

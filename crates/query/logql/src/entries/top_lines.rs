@@ -57,7 +57,8 @@ impl LineCandidate {
 
 impl<'b> TopLines<'b> {
     pub fn new(limit: usize, order: LogDirection, budget: &'b EvalBudget<'b>) -> TopLines<'b> {
-        let (by_time, positions) = (BTreeMap::new(), HashMap::new());
+        let by_time = BTreeMap::new();
+        let positions = HashMap::new();
         TopLines { by_time, positions, count: 0, limit, order, has_repeats: false, budget }
     }
 
@@ -89,7 +90,8 @@ impl<'b> TopLines<'b> {
 
     /// Adds a processed row of a page, unless it is a duplicate.
     pub fn push(&mut self, row: &PipelineRow<'_>, page: &LogPage, at: usize) -> Result<(), LogqlError> {
-        let (time, id) = (page.times[at], page.labels.id().0 ^ page.line_hash(at));
+        let time = page.times[at];
+        let id = page.labels.id().0 ^ page.line_hash(at);
         let place = ReceivedOrder { stream: page.labels.clone(), received: page.receive_order, row: at };
         let same = self.by_time.entry(time).or_default();
         match self.positions.entry((time, id)) {

@@ -128,7 +128,8 @@ pub(crate) fn unpack(line: &str) -> Result<UnpackedLine<'_>, String> {
     if scan.byte() != Some(b'{') {
         return Err("expecting json object(6), but it is not".into());
     }
-    let (mut entry, mut labels) = (None, Vec::new());
+    let mut entry = None;
+    let mut labels = Vec::new();
     scan.object(&mut |scan, key| {
         let value = scan.value()?;
         if let RawJsonValue::Text(..) = value {
@@ -153,7 +154,8 @@ pub(crate) enum JsonPathStep {
 /// Parses a path such as `a.b[0]["c d"]`.
 pub(crate) fn parse_path(text: &str) -> Result<Vec<JsonPathStep>, String> {
     let fault = || format!("cannot parse expression [{text}]");
-    let (mut steps, mut rest) = (Vec::new(), text.trim());
+    let mut steps = Vec::new();
+    let mut rest = text.trim();
     while !rest.is_empty() {
         if let Some(inner) = rest.strip_prefix('[') {
             if let Some(quoted) = inner.strip_prefix('"') {
@@ -349,7 +351,8 @@ impl<'l> JsonScanner<'l> {
     fn string(&mut self) -> Result<RawJsonValue<'l>, String> {
         let start = self.at + 1;
         let bytes = self.text.as_bytes();
-        let (mut at, mut escaped) = (start, false);
+        let mut at = start;
+        let mut escaped = false;
         loop {
             at += memchr::memchr2(b'"', b'\\', bytes.get(at..).unwrap_or_default())
                 .ok_or("Value is string, but can't find closing '\"' symbol")?;

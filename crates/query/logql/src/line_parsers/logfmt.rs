@@ -127,11 +127,13 @@ fn unexpected_char(line: &str, at: usize) -> String {
 /// quote, the rest of the line belongs to the value, and the pair is invalid.
 fn parse_quoted(line: &str, start: usize) -> Result<(Cow<'_, str>, usize), PairError<'_>> {
     let bytes = line.as_bytes();
-    let (mut at, mut escaped) = (start + 1, false);
+    let mut at = start + 1;
+    let mut escaped = false;
     loop {
         match bytes.get(at) {
             None => {
-                let (position, message) = (bytes.len(), "unterminated quoted value".to_owned());
+                let position = bytes.len();
+                let message = "unterminated quoted value".to_owned();
                 return Err(PairError { position, message, pair: None, end: position });
             }
             Some(b'"') => break,

@@ -231,7 +231,8 @@ impl SampleAccumulator {
         let scaled = |value: f64| if per_second { value / seconds } else { value };
         match self {
             SampleAccumulator::Whole { counts, sums } => {
-                let (mut count, mut sum) = (0, 0);
+                let mut count = 0;
+                let mut sum = 0;
                 for (step, more) in counts.iter().take(grid.steps).enumerate() {
                     count += more;
                     sum += sums.get(step).copied().unwrap_or(0);

@@ -12,7 +12,8 @@ use eval::merged_columns::MergedColumns;
 
 impl MetricEvaluation<'_> {
     pub(super) fn eval_binary(&self, binary: &BinaryExpr) -> Result<Vec<SeriesColumn>, LogqlError> {
-        let (left, right) = (self.eval(&binary.left)?, self.eval(&binary.right)?);
+        let left = self.eval(&binary.left)?;
+        let right = self.eval(&binary.right)?;
         match (left, right) {
             (MetricOutput::Columns(left), MetricOutput::Columns(right)) if binary.op.is_set_operator() => {
                 self.apply_set_operator(binary, left, right)

@@ -51,7 +51,8 @@ impl MetricEvaluation<'_> {
     /// Counts all rows, here and on other members.
     pub(super) fn collect_series(&self, sampler: &RangeSampler<'_>) -> Result<SeriesSet, LogqlError> {
         let aggregation = sampler.aggregation;
-        let (range, offset) = (aggregation.range, aggregation.offset);
+        let range = aggregation.range;
+        let offset = aggregation.offset;
         let first = self.grid.start.saturating_sub(offset).saturating_sub(range).saturating_add(1);
         let times = TimeRange::new(first, self.grid.end().saturating_sub(offset));
         if self.grid.steps == 0 {
@@ -114,7 +115,8 @@ impl MetricEvaluation<'_> {
 
 /// Returns the ticks at which all windows begin and end.
 pub(super) fn window_ticks(times: TimeRange, range: i64, grid: StepGrid) -> TimeGrid {
-    let (mut step, mut rest) = (range, if grid.steps > 1 { grid.step } else { 0 });
+    let mut step = range;
+    let mut rest = if grid.steps > 1 { grid.step } else { 0 };
     while rest != 0 {
         (step, rest) = (rest, step % rest);
     }

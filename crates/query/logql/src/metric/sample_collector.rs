@@ -53,7 +53,9 @@ impl SampleCollector<'_> {
 
     /// Counts the rows of one run.
     pub(super) fn count_run(&self, visit: RowProducer<'_>) -> Result<SeriesSet, LogqlError> {
-        let (mut set, mut cache, mut result) = (SeriesSet::default(), TemplateCache::default(), Ok(()));
+        let mut set = SeriesSet::default();
+        let mut cache = TemplateCache::default();
+        let mut result = Ok(());
         visit(&mut |rows| {
             result = self.count_batch(rows, &mut cache, &mut set);
             if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
@@ -115,7 +117,8 @@ impl SampleCollector<'_> {
     }
 
     pub(super) fn count_page(&self, page: &LogPage, set: &mut SeriesSet) -> Result<(), LogqlError> {
-        let (sampler, times) = (self.sampler, self.times);
+        let sampler = self.sampler;
+        let times = self.times;
         let labels: Vec<(&str, &str)> = page.labels.iter().collect();
         let mut row = PipelineRow::new(&labels);
         // The series of rows without labels of their own, which are most rows in most queries.

@@ -134,7 +134,8 @@ impl SampleCollector<'_> {
         lines: &mut Vec<usize>,
     ) -> Result<(), LogqlError> {
         let signature = cache.signature(block, part.labels(), self.sampler);
-        let (times, shapes) = (part.times(), part.templates());
+        let times = part.times();
+        let shapes = part.templates();
         let mut table = vec![RowOutcome::Unknown; block.combination_count()];
         // If only the number of rows matters, the rows of a combination are added at once.
         let mut tally =

@@ -75,7 +75,8 @@ impl MetricEvaluation<'_> {
         if self.grid.steps == 1 {
             columns.retain(|column| column.has_value(0));
             self.budget.sort_by(&mut columns, |a, b| {
-                let (a, b) = (a.float(0).unwrap_or(f64::NAN), b.float(0).unwrap_or(f64::NAN));
+                let a = a.float(0).unwrap_or(f64::NAN);
+                let b = b.float(0).unwrap_or(f64::NAN);
                 // NaN comes last in both directions.
                 a.is_nan().cmp(&b.is_nan()).then(if descending { b.total_cmp(&a) } else { a.total_cmp(&b) })
             })?;

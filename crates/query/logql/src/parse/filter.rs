@@ -92,7 +92,8 @@ impl LogqlParser<'_> {
                 LogqlToken::Ident(_) | LogqlToken::Sym("(") => (self.label_filter_after(LeftOperator::Nothing)?, true),
                 _ => break,
             };
-            let (one, two) = (Box::new(left), Box::new(right));
+            let one = Box::new(left);
+            let two = Box::new(right);
             left = if and { LabelFilterExpr::And(one, two) } else { LabelFilterExpr::Or(one, two) };
         }
         self.depth -= 1;

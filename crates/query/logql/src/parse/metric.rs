@@ -260,7 +260,8 @@ fn build_binary(
             )))
         }
     };
-    let (left, right) = (leg(left, "left")?, leg(right, "right")?);
+    let left = leg(left, "left")?;
+    let right = leg(right, "right")?;
     if op.is_set_operator() {
         for (metric, side) in [(&left, "left"), (&right, "right")] {
             if let MetricExpr::Literal(value) = metric {

@@ -152,7 +152,8 @@ impl LogqlParser<'_> {
     }
 
     fn logfmt(&mut self) -> LogqlParseResult<PipelineStage> {
-        let (mut strict, mut keep_empty) = (false, false);
+        let mut strict = false;
+        let mut keep_empty = false;
         while let LogqlToken::Flag(flag) = self.peek() {
             match flag.as_str() {
                 "--strict" => strict = true,

@@ -33,16 +33,19 @@ impl ScaledDecimal {
 /// Calculates `+`, `-`, `*` or `/`. Uses float arithmetic for numbers that are too large or have too many digits.
 pub(super) fn calculate(op: char, a: f64, b: f64) -> f64 {
     let exact = || -> Option<f64> {
-        let (a, b) = (ScaledDecimal::from_float(a)?, ScaledDecimal::from_float(b)?);
+        let a = ScaledDecimal::from_float(a)?;
+        let b = ScaledDecimal::from_float(b)?;
         let scale = a.scale.max(b.scale);
         match op {
             '+' => ScaledDecimal { units: a.at_scale(scale)?.checked_add(b.at_scale(scale)?)?, scale },
             '-' => ScaledDecimal { units: a.at_scale(scale)?.checked_sub(b.at_scale(scale)?)?, scale },
             '*' => ScaledDecimal { units: a.units.checked_mul(b.units)?, scale: a.scale + b.scale },
             _ => {
-                let (left, right) = (a.at_scale(scale)?, b.at_scale(scale)?);
+                let left = a.at_scale(scale)?;
+                let right = b.at_scale(scale)?;
                 let left = left.checked_mul(10i128.pow(DIVISION_DIGITS))?;
-                let (quotient, rest) = (left.checked_div(right)?, left.checked_rem(right)?);
+                let quotient = left.checked_div(right)?;
+                let rest = left.checked_rem(right)?;
                 let up = i128::from(rest.unsigned_abs() * 2 >= right.unsigned_abs());
                 let away = if (left < 0) == (right < 0) { up } else { -up };
                 ScaledDecimal { units: quotient + away, scale: DIVISION_DIGITS }

@@ -188,7 +188,8 @@ impl TemplateRun<'_> {
             ));
         }
         let given = given.map_or(Ok(FunctionValue::Missing), |pipe| self.eval_pipe(pipe))?;
-        let (root, variables) = (self.root.replace(given.clone()), std::mem::take(&mut self.variables));
+        let root = self.root.replace(given.clone());
+        let variables = std::mem::take(&mut self.variables);
         self.calls += 1;
         let result = self.run_with_dot(given, body);
         self.calls -= 1;

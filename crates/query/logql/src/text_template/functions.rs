@@ -175,7 +175,8 @@ fn call_number_function(name: &str, args: &[FunctionValue]) -> Option<Result<Fun
         "sub" => int(ints().reduce(i64::wrapping_sub)),
         "mul" => int(ints().reduce(i64::wrapping_mul)),
         "div" | "mod" => {
-            let (left, right) = (args[0].to_int(), args[1].to_int());
+            let left = args[0].to_int();
+            let right = args[1].to_int();
             if right == 0 {
                 return Some(Err(format!("error calling {name}: runtime error: integer divide by zero")));
             }

@@ -148,7 +148,8 @@ impl<'t> TemplateScanner<'t> {
             }
             '.' if rest[1..].starts_with(|c: char| c.is_ascii_digit()) => read_number(rest),
             '.' => {
-                let (mut path, mut end) = (Vec::new(), 0);
+                let mut path = Vec::new();
+                let mut end = 0;
                 while rest[end..].starts_with('.') && name_end(end + 1) > end + 1 {
                     let next = name_end(end + 1);
                     path.push(rest[end + 1..next].to_owned());

@@ -40,7 +40,8 @@ pub(super) fn call_text_function(name: &str, args: &[FunctionValue]) -> Result<F
         "indent" => ok(indent(args[0].to_int(), &text(1))?),
         "nindent" => ok(format!("\n{}", indent(args[0].to_int(), &text(1))?)),
         "repeat" => {
-            let (count, unit) = (usize::try_from(args[0].to_int()).unwrap_or(0), text(1));
+            let count = usize::try_from(args[0].to_int()).unwrap_or(0);
+            let unit = text(1);
             if unit.len().saturating_mul(count) > MAX_OUTPUT {
                 return Err(format!("error calling repeat: the text is longer than {MAX_OUTPUT} bytes"));
             }
@@ -205,7 +206,9 @@ fn encode_base64(bytes: &[u8]) -> String {
 
 fn decode_base64(text: &str) -> Option<Vec<u8>> {
     let text = text.trim_end_matches('=');
-    let (mut word, mut bits, mut out) = (0u32, 0, Vec::new());
+    let mut word = 0u32;
+    let mut bits = 0;
+    let mut out = Vec::new();
     for b in text.bytes().filter(|b| !matches!(b, b'\n' | b'\r')) {
         let index = ALPHABET.iter().position(|a| *a == b)?;
         word = (word << 6 | index as u32) & 0xffff;

@@ -167,7 +167,8 @@ fn call_duration_method(ns: i64, name: &str, args: &[FunctionValue]) -> Option<R
         "Abs" => FunctionValue::Duration(ns.saturating_abs()),
         "String" => FunctionValue::Text(quantity::format_go_duration(ns)),
         "Truncate" | "Round" => {
-            let (size, unit) = (i128::from(ns).abs(), args[0].to_int().into());
+            let size = i128::from(ns).abs();
+            let unit = args[0].to_int().into();
             let size = round_to_unit(size, unit, name == "Round").min(i64::MAX.into()) as i64;
             FunctionValue::Duration(if ns < 0 { -size } else { size })
         }

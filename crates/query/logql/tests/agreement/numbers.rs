@@ -87,7 +87,8 @@ fn eval_binary(rows: &[Row], binary: &BinaryExpr, time: i64) -> Result<LabeledVa
         let right = eval_vector(rows, &binary.right, time)?;
         return Ok(right.into_iter().filter_map(|(l, v)| Some((l, apply_operator(binary, number, v, v)?))).collect());
     }
-    let (left, right) = (eval_vector(rows, &binary.left, time)?, eval_vector(rows, &binary.right, time)?);
+    let left = eval_vector(rows, &binary.left, time)?;
+    let right = eval_vector(rows, &binary.right, time)?;
     let matching = binary.matching.as_ref();
     let has = |vector: &LabeledValues, labels: &LabelMap| {
         vector.keys().any(|other| signature(other, matching) == signature(labels, matching))
@@ -129,7 +130,8 @@ fn join_vectors(
             return Err(QueryFailed);
         }
     }
-    let (mut out, mut matched) = (LabeledValues::new(), BTreeSet::new());
+    let mut out = LabeledValues::new();
+    let mut matched = BTreeSet::new();
     for (labels, value) in many {
         let own = signature(labels, matching);
         let Some((other, other_value)) = ones.get(&own) else { continue };
@@ -289,7 +291,8 @@ fn fixed_labels(range: &RangeAggregation) -> LabelMap {
 
 /// Returns the value of the window that ends at `end`, if it has one.
 fn aggregate_window(range: &RangeAggregation, samples: &[(i64, f64)], end: i64) -> Option<f64> {
-    let (count, seconds) = (samples.len() as f64, range.range as f64 / 1e9);
+    let count = samples.len() as f64;
+    let seconds = range.range as f64 / 1e9;
     let numbers = || samples.iter().map(|(_, number)| *number);
     let sum: f64 = numbers().sum();
     Some(match range.op {
@@ -310,7 +313,8 @@ fn aggregate_window(range: &RangeAggregation, samples: &[(i64, f64)], end: i64) 
             let mut sorted: Vec<f64> = numbers().collect();
             sorted.sort_by(f64::total_cmp);
             let rank = quantile * (count - 1.0);
-            let (below, above) = (sorted[rank.floor() as usize], sorted[rank.ceil() as usize]);
+            let below = sorted[rank.floor() as usize];
+            let above = sorted[rank.ceil() as usize];
             below + (above - below) * rank.fract()
         }
         RangeOp::Stddev => variance(&numbers().collect::<Vec<_>>()).sqrt(),
@@ -324,12 +328,14 @@ fn aggregate_window(range: &RangeAggregation, samples: &[(i64, f64)], end: i64) 
 /// further away than 1.1 average gaps, it is extrapolated by half a gap only. The counter is never extrapolated below
 /// zero.
 fn counter_rate(samples: &[(i64, f64)], end: i64, seconds: f64) -> Option<f64> {
-    let (first, last) = (samples.first()?, samples.last()?);
+    let first = samples.first()?;
+    let last = samples.last()?;
     if first.0 == last.0 {
         return Some(0.0);
     }
     let increase: f64 = samples.windows(2).map(|w| if w[1].1 < w[0].1 { w[1].1 } else { w[1].1 - w[0].1 }).sum();
-    let (to_start, to_end) = (seconds - (end - first.0) as f64 / 1e9, (end - last.0) as f64 / 1e9);
+    let to_start = seconds - (end - first.0) as f64 / 1e9;
+    let to_end = (end - last.0) as f64 / 1e9;
     let covered = (last.0 - first.0) as f64 / 1e9;
     let gap = covered / (samples.len() - 1) as f64;
     let extrapolated = |edge: f64| if edge >= gap * 1.1 { gap / 2.0 } else { edge };

@@ -196,7 +196,8 @@ fn line_filter(line: &str, filter: &LineFilterExpr) -> bool {
 
 /// Returns the named captures of a pattern. If the line ends early, the capture at its end gets the rest.
 fn pattern_captures(pattern: &str, line: &str) -> LabelMap {
-    let (mut rest, mut pairs) = (line, LabelMap::new());
+    let mut rest = line;
+    let mut pairs = LabelMap::new();
     for part in pattern.split('<').skip(1) {
         let (name, until) = part.split_once('>').expect("a name");
         let end = if until.is_empty() { None } else { rest.find(until) };

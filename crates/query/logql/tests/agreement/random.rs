@@ -270,7 +270,8 @@ pub fn metric() -> impl Strategy<Value = String> {
         ];
         (select(ops), select(by), leaf).prop_map(|(fold, by, inner)| format!("{fold}{by}({inner})")).boxed()
     };
-    let (whole, one) = (whole.boxed(), one.boxed());
+    let whole = whole.boxed();
+    let one = one.boxed();
     let exact = prop_oneof![
         2 => folded(vec!["sum", "min", "max", "count"], whole.clone()),
         1 => folded(vec!["min", "max", "count"], one.clone()),

@@ -53,7 +53,8 @@ const TEMPLATES: [(&str, Meaning); 24] = [
         s.get("status").chars().map(|c| if ('0'..='4').contains(&c) { '#' } else { c }).collect()
     }),
     (r##"{{ regexReplaceAllLiteral "a[^+]" .app "$1" }}"##, |s| {
-        let (mut rest, mut out) = (s.get("app").chars().peekable(), String::new());
+        let mut rest = s.get("app").chars().peekable();
+        let mut out = String::new();
         while let Some(c) = rest.next() {
             match rest.next_if(|next| c == 'a' && *next != '+') {
                 Some(_) => out.push_str("$1"),
@@ -86,7 +87,8 @@ const TEMPLATES: [(&str, Meaning); 24] = [
     }),
     (r#"{{ trimPrefix "a" .app }} {{- trimSuffix "b" .app }} {{ .app | trimAll "t" }}"#, |s| {
         let app = s.get("app");
-        let (front, back) = (app.strip_prefix('a').unwrap_or(app), app.strip_suffix('b').unwrap_or(app));
+        let front = app.strip_prefix('a').unwrap_or(app);
+        let back = app.strip_suffix('b').unwrap_or(app);
         format!("{front}{back} {}", app.trim_matches('t'))
     }),
     (r#"{{ urlencode "a b&c" }} {{ urldecode "a%20b" }} {{ b64enc "hi" }} {{ b64dec "aGk=" }}"#, |_| {

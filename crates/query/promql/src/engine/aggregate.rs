@@ -45,7 +45,8 @@ impl<'a> PromqlEngine<'a> {
         after: Vec<SeriesColumn>,
         steps: usize,
     ) -> Result<Vec<SeriesColumn>, EvalError> {
-        let (mut all, mut places) = (Vec::new(), HashMap::new());
+        let mut all = Vec::new();
+        let mut places = HashMap::new();
         for (columns, is_after) in [(before, false), (after, true)] {
             for column in columns {
                 self.budget.check_cancelled()?;
@@ -73,7 +74,8 @@ impl<'a> PromqlEngine<'a> {
         let ExprKind::Aggregate { op, grouping, param, arg } = &expr.kind else {
             return Err(EvalError::execution("the expression is not an aggregation"));
         };
-        let (mut at, mut given) = (arg.position, AggregateParam::None);
+        let mut at = arg.position;
+        let mut given = AggregateParam::None;
         if let Some(param) = param {
             at = param.position;
             given = match &param.without_parens().kind {

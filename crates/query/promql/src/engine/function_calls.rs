@@ -42,7 +42,8 @@ impl PromqlEngine<'_> {
                 sink(SeriesColumn::from_floats(Labels::empty(), numbers))
             }
             ("clamp", [vector, low, high]) => {
-                let (low, high) = (self.evaluate_scalar(low, grid)?, self.evaluate_scalar(high, grid)?);
+                let low = self.evaluate_scalar(low, grid)?;
+                let high = self.evaluate_scalar(high, grid)?;
                 self.filter_map_floats(vector, grid, sink, |step, value| {
                     (low[step] <= high[step] || low[step].is_nan() || high[step].is_nan())
                         .then(|| math::max(low[step], math::min(high[step], value)))
@@ -255,7 +256,8 @@ impl PromqlEngine<'_> {
                         None => Ok(factors),
                     }
                 };
-                let (smoothing, trend) = (factor(smoothing, "smoothing")?, factor(trend, "trend")?);
+                let smoothing = factor(smoothing, "smoothing")?;
+                let trend = factor(trend, "trend")?;
                 self.map_windows(range, grid, sink, WindowFunction::default(), |step, window, annotations| {
                     if window.times.len() < 2 {
                         return OwnedCell::Absent;
@@ -365,7 +367,8 @@ impl PromqlEngine<'_> {
                 // Histograms have no order and are removed. NaN comes last in both directions.
                 columns.retain(|column| column.float(0).is_some());
                 self.budget.sort_by(&mut columns, |a, b| {
-                    let (a, b) = (a.float(0).unwrap_or(f64::NAN), b.float(0).unwrap_or(f64::NAN));
+                    let a = a.float(0).unwrap_or(f64::NAN);
+                    let b = b.float(0).unwrap_or(f64::NAN);
                     match (a.is_nan(), b.is_nan()) {
                         (false, false) if down => b.total_cmp(&a),
                         (false, false) => a.total_cmp(&b),

@@ -82,7 +82,8 @@ impl PromqlEngine<'_> {
                 Ok(())
             }
             ("histogram_fraction", [lower, upper, vector]) => {
-                let (lower, upper) = (self.evaluate_scalar(lower, grid)?, self.evaluate_scalar(upper, grid)?);
+                let lower = self.evaluate_scalar(lower, grid)?;
+                let upper = self.evaluate_scalar(upper, grid)?;
                 for family in self.collect_families(vector, grid)? {
                     let column = self.family_fraction(&family, &lower, &upper, vector.position, grid);
                     self.emit_family(column, &family, sink)?;

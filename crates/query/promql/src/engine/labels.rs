@@ -45,7 +45,9 @@ impl PromqlEngine<'_> {
         let [vector, to, template, from, pattern] = args else {
             return Err(EvalError::execution("label_replace needs five arguments"));
         };
-        let (from, template, pattern) = (string_argument(from), string_argument(template), string_argument(pattern));
+        let from = string_argument(from);
+        let template = string_argument(template);
+        let pattern = string_argument(pattern);
         let to = label_name(to, "destination", "label_replace")?;
         let regex = GoRegex::anchored(&pattern)
             .map_err(|_| EvalError::execution(format!("invalid regular expression in label_replace(): {pattern}")))?;
@@ -104,7 +106,8 @@ impl PromqlEngine<'_> {
 
 /// Compares texts in natural order: `a2` comes before `a10`.
 pub(super) fn compare_natural(a: &str, b: &str) -> Ordering {
-    let (mut a, mut b) = (a, b);
+    let mut a = a;
+    let mut b = b;
     loop {
         match (a.chars().next(), b.chars().next()) {
             (None, None) => return Ordering::Equal,
@@ -112,8 +115,10 @@ pub(super) fn compare_natural(a: &str, b: &str) -> Ordering {
             (_, None) => return Ordering::Greater,
             (Some(x), Some(y)) if x.is_ascii_digit() && y.is_ascii_digit() => {
                 let digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
-                let (left, right) = (&a[..digits(a)], &b[..digits(b)]);
-                let (x, y) = (left.trim_start_matches('0'), right.trim_start_matches('0'));
+                let left = &a[..digits(a)];
+                let right = &b[..digits(b)];
+                let x = left.trim_start_matches('0');
+                let y = right.trim_start_matches('0');
                 let order = x.len().cmp(&y.len()).then_with(|| x.cmp(y));
                 if order != Ordering::Equal {
                     return order;

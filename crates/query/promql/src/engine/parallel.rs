@@ -62,8 +62,9 @@ impl SharedContext<'_> {
         work: impl FnOnce(&PromqlEngine<'_>) -> Result<T, EvalError>,
     ) -> Result<(T, CountedAnnotations), EvalError> {
         let SharedContext { root, options, query_times, lookback_ms, budget, needs_reset_hints } = self;
-        let (source, shared_exprs, needs_reset_hints) =
-            (&SeriesRun(Cell::new(Some(run))), SharedExprs::default(), Cell::new(needs_reset_hints));
+        let source = &SeriesRun(Cell::new(Some(run)));
+        let shared_exprs = SharedExprs::default();
+        let needs_reset_hints = Cell::new(needs_reset_hints);
         let (annotations, annotation_count, nameless_labels) = Default::default();
         let engine = PromqlEngine {
             root,

@@ -76,7 +76,8 @@ impl PromqlEngine<'_> {
             let rest = StepGrid { start: grid.time(step), steps: grid.steps - step, ..grid };
             Ok::<_, EvalError>(self.pushdown_selection(expr, rest)?.is_none_or(|(_, range)| range.min < from))
         };
-        let (mut low, mut high) = (0, grid.steps.saturating_sub(MIN_PUSHDOWN_STEPS - 1));
+        let mut low = 0;
+        let mut high = grid.steps.saturating_sub(MIN_PUSHDOWN_STEPS - 1);
         while low < high {
             let middle = low + (high - low) / 2;
             (low, high) = if looks_before(middle)? { (middle + 1, high) } else { (low, middle) };
@@ -90,8 +91,9 @@ impl PromqlEngine<'_> {
         let Some(query) = self.options.query_text.as_deref() else { return Ok(None) };
         let Some(place) = expr_index(self.root, expr) else { return Ok(None) };
         let PromqlOptions { default_step, experimental, delayed_name_removal, start_timestamps, .. } = *self.options;
-        let (times, lookback, hints) =
-            (self.query_times, Duration::from_millis(self.lookback_ms as u64), self.needs_reset_hints.get());
+        let times = self.query_times;
+        let lookback = Duration::from_millis(self.lookback_ms as u64);
+        let hints = self.needs_reset_hints.get();
         let expr = expr.to_string();
         let task = AggregateTask {
             query,

@@ -14,7 +14,8 @@ impl PromqlEngine<'_> {
             ExprKind::Paren(inner) | ExprKind::Plus(inner) => self.evaluate_scalar(inner, grid),
             ExprKind::Negate(inner) => Ok(self.evaluate_scalar(inner, grid)?.into_iter().map(|v| -v).collect()),
             ExprKind::Binary { op, left, right, .. } => {
-                let (mut left, right) = (self.evaluate_scalar(left, grid)?, self.evaluate_scalar(right, grid)?);
+                let mut left = self.evaluate_scalar(left, grid)?;
+                let right = self.evaluate_scalar(right, grid)?;
                 self.budget
                     .steps(0..grid.steps)
                     .for_each(|step| left[step] = op.apply_to_floats(left[step], right[step]));

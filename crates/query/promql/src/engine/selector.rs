@@ -53,10 +53,8 @@ impl PromqlEngine<'_> {
                 self.range_spec(&selector.time_shift, self.positive_millis(range)?, selector.range_edges, grid)?;
             return Ok(spec.selected_range(grid));
         }
-        let (first, last) = (
-            self.shifted_time(&selector.time_shift, grid.start)?,
-            self.shifted_time(&selector.time_shift, grid.end())?,
-        );
+        let first = self.shifted_time(&selector.time_shift, grid.start)?;
+        let last = self.shifted_time(&selector.time_shift, grid.end())?;
         let after = if selector.range_edges == RangeEdges::Smoothed { self.lookback_ms } else { 0 };
         Ok(TimeRange::new(first.saturating_sub(self.lookback_ms).saturating_add(1), last.saturating_add(after)))
     }
@@ -114,7 +112,8 @@ impl PromqlEngine<'_> {
         if grid.steps == 0 {
             return Ok(());
         }
-        let (first, fixed) = (self.shifted_time(&selector.time_shift, grid.start)?, selector.time_shift.at.is_some());
+        let first = self.shifted_time(&selector.time_shift, grid.start)?;
+        let fixed = selector.time_shift.at.is_some();
         let range = self.selected_range(selector, None, grid)?;
         let cells = grid.steps * 8;
         self.select_series(&selector.matchers, range, &mut |series| {
@@ -150,7 +149,8 @@ impl PromqlEngine<'_> {
         if grid.steps == 0 {
             return Ok(());
         }
-        let (first, fixed) = (self.shifted_time(&selector.time_shift, grid.start)?, selector.time_shift.at.is_some());
+        let first = self.shifted_time(&selector.time_shift, grid.start)?;
+        let fixed = selector.time_shift.at.is_some();
         let range = self.selected_range(selector, None, grid)?;
         self.select_series(&selector.matchers, range, &mut |series| {
             let labels = series.labels();
@@ -195,7 +195,8 @@ fn fill_reset_hints(series: &mut SeriesSamples) {
 
 /// Fast path of [`SamplePicker`] for series without histograms.
 fn pick_floats(series: &SeriesSamples, first: i64, lookback: i64, grid: StepGrid, column: &mut SeriesColumn) {
-    let (times, values) = (&series.times[..], &series.values[..]);
+    let times = &series.times[..];
+    let values = &series.values[..];
     let mut next = 0;
     for step in 0..grid.steps {
         let time = first + (grid.time(step) - grid.start);

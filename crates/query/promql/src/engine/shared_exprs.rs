@@ -108,7 +108,9 @@ impl PromqlEngine<'_> {
         }
         let wanted = self.shared_exprs.slots.borrow()[slot].remaining_uses > 0;
         let remarks = self.annotation_count.get();
-        let (mut columns, mut size, mut fits) = (Vec::new(), 0, wanted);
+        let mut columns = Vec::new();
+        let mut size = 0;
+        let mut fits = wanted;
         self.stream_uncached(expr, grid, &mut |column| {
             if fits {
                 let more = column.size();

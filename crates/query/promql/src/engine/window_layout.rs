@@ -112,11 +112,13 @@ impl WindowLayout {
         is_cancelled: &dyn Fn() -> bool,
     ) -> Vec<f64> {
         let slopes = self.extrapolations.get_or_init(|| self.slopes(how));
-        let (mut passed, mut ended) = (0..0, false);
+        let mut passed = 0..0;
+        let mut ended = false;
         let steps = self.windows.iter().zip(slopes);
         steps
             .map(|(window, slope)| {
-                let (from, to) = (window.from as usize, window.to as usize);
+                let from = window.from as usize;
+                let to = window.to as usize;
                 if to - from < 2 {
                     return ABSENT;
                 }

@@ -75,7 +75,8 @@ impl WindowedSamples {
     /// Converts the values of a subquery to samples.
     fn from_column(column: &SeriesColumn, grid: StepGrid) -> WindowedSamples {
         let floats = column.floats().iter().filter(|value| !is_absent(**value)).count();
-        let (times, values) = (SharedTimes::from(Vec::<i64>::with_capacity(floats)), Vec::with_capacity(floats));
+        let times = SharedTimes::from(Vec::<i64>::with_capacity(floats));
+        let values = Vec::with_capacity(floats);
         let (starts, drops, histograms) = Default::default();
         let mut samples = WindowedSamples { times, values, starts, drops, histograms };
         for step in 0..grid.steps {
@@ -228,7 +229,8 @@ impl RangeSeries<'_> {
         let (before, after) = self.spec.margins();
         let samples = &self.samples;
         let layout = self.spec.layout(&samples.times, self.grid);
-        let (mut drops, mut histograms) = (0..0, 0..0);
+        let mut drops = 0..0;
+        let mut histograms = 0..0;
         let places = samples.drops.get().map_or(&[][..], |(places, _)| places);
         for step in 0..self.grid.steps {
             // The callback can take long.
@@ -237,7 +239,8 @@ impl RangeSeries<'_> {
             }
             let end = self.spec.end(self.grid, step);
             let start = end.saturating_sub(self.spec.range_ms);
-            let (low, high) = (start.saturating_sub(before), end.saturating_add(after));
+            let low = start.saturating_sub(before);
+            let high = end.saturating_add(after);
             let floats = layout.window(step);
             advance_window(&mut histograms, samples.histograms.len(), |i| samples.histograms[i].time, low, high);
             // A drop counts if both of its samples are within the window.
@@ -319,7 +322,8 @@ impl PromqlEngine<'_> {
                 let outcome = self.stream_subquery(&subquery.expr, inner, &mut |column| {
                     self.budget.charge(size)?;
                     let samples = WindowedSamples::from_column(&column, inner);
-                    let (labels, drop_name) = (column.labels, column.drop_name);
+                    let labels = column.labels;
+                    let drop_name = column.drop_name;
                     let series = RangeSeries { labels, drop_name, samples, spec: &spec, grid, budget };
                     self.count_windows(&series, grid);
                     let outcome = each(series);

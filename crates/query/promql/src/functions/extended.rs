@@ -50,7 +50,8 @@ pub fn smoothed_value(
     lookback: i64,
     annotations: &mut WindowAnnotations<'_>,
 ) -> OwnedCell {
-    let (mut before, mut after) = (None, None);
+    let mut before = None;
+    let mut after = None;
     for (at, _, point) in samples.points() {
         if at <= time {
             before = (at > time.saturating_sub(lookback)).then_some((at, point));
@@ -178,7 +179,8 @@ pub fn extended_difference(
     annotations: &mut WindowAnnotations<'_>,
 ) -> OwnedCell {
     let samples: Vec<TimedPoint<'_>> = window.points().collect();
-    let (start, end) = (window.start, window.end);
+    let start = window.start;
+    let end = window.end;
     let has_starts = how.is_counter && how.has_start_times;
     let zeros = if has_starts { counter_starts(&samples, start.saturating_sub(lookback)) } else { Vec::new() };
     let points = insert_zeros(&samples, &zeros);
@@ -333,7 +335,9 @@ mod tests {
         let times: Vec<i64> = samples.iter().map(|s| s.0).collect();
         let values: Vec<f64> = samples.iter().map(|s| s.1).collect();
         let starts: Vec<i64> = samples.iter().map(|s| s.2).collect();
-        let (times, values, starts) = (&times[..], &values[..], &starts[..]);
+        let times = &times[..];
+        let values = &values[..];
+        let starts = &starts[..];
         let window = SampleWindow { times, offset: 0, values, starts, drops: None, histograms: &[], start, end };
         let how = DifferenceKind { is_counter: true, per_second: false, has_start_times: true };
         let got = match extended_difference(&window, how, edges, 1000, &mut WindowAnnotations::new("m")) {

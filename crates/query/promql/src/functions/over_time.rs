@@ -83,7 +83,8 @@ impl SlidingExtreme {
 
     /// Returns the extreme of the next window, which must have floats. The result is NaN only if all values are.
     pub fn advance(&mut self, window: &SampleWindow<'_>) -> f64 {
-        let (start, end) = (window.offset, window.offset + window.values.len());
+        let start = window.offset;
+        let end = window.offset + window.values.len();
         let value = |place: usize| window.values[place - start];
         while self.candidates.front().is_some_and(|place| *place < start) {
             self.candidates.pop_front();

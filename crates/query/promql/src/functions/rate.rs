@@ -23,7 +23,8 @@ pub struct DifferenceKind {
 pub fn non_counter_reason(labels: &Labels) -> Option<String> {
     const TYPES: [&str; 2] = ["counter", "histogram"];
     const SUFFIXES: [&str; 4] = ["_total", "_sum", "_count", "_bucket"];
-    let (metric, kind) = (labels.metric_name(), labels.value("__type__"));
+    let metric = labels.metric_name();
+    let kind = labels.value("__type__");
     let is_counter = match kind {
         "" => SUFFIXES.iter().any(|suffix| metric.ends_with(suffix)),
         kind => TYPES.contains(&kind),
@@ -209,7 +210,8 @@ fn histogram_difference(
     born: bool,
     annotations: &mut WindowAnnotations<'_>,
 ) -> Option<NativeHistogram> {
-    let (first, last) = (&points[0].value, &points[points.len() - 1].value);
+    let first = &points[0].value;
+    let last = &points[points.len() - 1].value;
     let gauge = |h: &NativeHistogram| h.reset == ResetHint::Gauge;
     if how.is_counter && (gauge(first) || gauge(last)) {
         annotations.warn_not_counter();

@@ -53,7 +53,8 @@ impl<'a> SampleWindow<'a> {
     }
 
     pub fn last(&self) -> Option<(i64, i64, SamplePoint<'a>)> {
-        let (floats, histograms) = (self.times.len().saturating_sub(1), self.histograms.len().saturating_sub(1));
+        let floats = self.times.len().saturating_sub(1);
+        let histograms = self.histograms.len().saturating_sub(1);
         let mut points = self.points_from(floats, histograms);
         let last = points.next();
         points.next().or(last)
@@ -61,7 +62,8 @@ impl<'a> SampleWindow<'a> {
 
     /// Returns the last two samples, if there are two.
     pub fn last_two(&self) -> Option<[(i64, i64, SamplePoint<'a>); 2]> {
-        let (floats, histograms) = (self.times.len().saturating_sub(2), self.histograms.len().saturating_sub(2));
+        let floats = self.times.len().saturating_sub(2);
+        let histograms = self.histograms.len().saturating_sub(2);
         let mut found = None;
         let mut before = None;
         for point in self.points_from(floats, histograms) {

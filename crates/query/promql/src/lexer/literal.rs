@@ -38,7 +38,9 @@ pub fn parse_duration_seconds(text: &str) -> Option<f64> {
         ("s", 1000),
         ("ms", 1),
     ];
-    let (mut rest, mut next_unit, mut total) = (text, 0, 0i64);
+    let mut rest = text;
+    let mut next_unit = 0;
+    let mut total = 0i64;
     while !rest.is_empty() {
         let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
         let count: i64 = rest[..digits].parse().ok()?;

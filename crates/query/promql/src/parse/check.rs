@@ -51,7 +51,8 @@ pub fn check_types(expr: &PromqlExpr) -> CheckResult {
         ExprKind::Binary { op, left, right, return_bool, matching } => {
             check_types(left)?;
             check_types(right)?;
-            let (a, b) = (left.value_type(), right.value_type());
+            let a = left.value_type();
+            let b = right.value_type();
             let vectors = a == ValueType::Vector && b == ValueType::Vector;
             if *return_bool && !op.is_comparison() {
                 return fail(expr, "bool modifier can only be used on comparison operators");
@@ -106,8 +107,10 @@ fn check_selector(expr: &PromqlExpr, selector: &SeriesSelector) -> CheckResult {
 }
 
 fn check_call(expr: &PromqlExpr, function: &FunctionSignature, args: &[PromqlExpr]) -> CheckResult {
-    let (name, count) = (function.name, args.len());
-    let (min, max) = (function.min_args(), function.max_args());
+    let name = function.name;
+    let count = args.len();
+    let min = function.min_args();
+    let max = function.max_args();
     if count < min || count > max {
         let want = match (min == max, count < min) {
             (true, _) => format!("{min}"),

@@ -59,7 +59,8 @@ impl PromqlParser<'_> {
 
     /// Limits the length of a chain of operators, which is nested on the left.
     fn check_duration_depth(&self, span: &DurationExpr) -> PromqlParseResult<()> {
-        let (mut depth, mut at) = (0, span);
+        let mut depth = 0;
+        let mut at = span;
         while let DurationKind::Binary(_, left, _) = &at.kind {
             (depth, at) = (depth + 1, left);
         }

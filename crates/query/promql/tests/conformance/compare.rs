@@ -19,7 +19,8 @@ fn is_almost_equal(a: f64, b: f64) -> bool {
     if !a.is_finite() || !b.is_finite() {
         return false;
     }
-    let (sum, difference) = (a.abs() + b.abs(), (a - b).abs());
+    let sum = a.abs() + b.abs();
+    let difference = (a - b).abs();
     if a == 0.0 || b == 0.0 || sum < f64::MIN_POSITIVE {
         return difference < EPSILON * f64::MIN_POSITIVE;
     }
@@ -36,7 +37,8 @@ fn compare_histogram(want: &Json, got: &Histogram) -> Result<(), String> {
         return Err(format!("sum {} != {}", got.sum, want.sum));
     }
     let buckets = |h: &NativeHistogram| -> Vec<_> { h.buckets().into_iter().filter(|b| b.count != 0.0).collect() };
-    let (want, got) = (buckets(&want), buckets(&got));
+    let want = buckets(&want);
+    let got = buckets(&got);
     let same = want.len() == got.len()
         && want.iter().zip(&got).all(|(a, b)| {
             is_almost_equal(a.lower, b.lower) && is_almost_equal(a.upper, b.upper) && is_almost_equal(a.count, b.count)
@@ -154,7 +156,8 @@ fn compare_series(expect: &Json, got: Vec<(Labels, TypedPoints)>, times: bool) -
         if expect["ordered"] == true && expected["pos"].as_u64() != Some(at as u64 + 1) {
             return Err(format!("order: {labels} at {}", at + 1));
         }
-        let (mut floats, mut histograms) = (Vec::new(), Vec::new());
+        let mut floats = Vec::new();
+        let mut histograms = Vec::new();
         for point in expected["points"].as_array().expect("points") {
             if point[1].is_object() { histograms.push(point) } else { floats.push(point) }
         }

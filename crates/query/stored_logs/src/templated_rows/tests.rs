@@ -34,7 +34,8 @@ pub fn build_part(lines: &[(&str, i64, String)]) -> block::TenantPart {
     let head = LogHead::new(settings);
     for (number, chunk) in (1u64..).zip(lines.chunks(64)) {
         let mut builder = wire::loki::LokiPushBuilder::new();
-        let (mut all, mut streams) = (TimeRange::EMPTY, Vec::new());
+        let mut all = TimeRange::EMPTY;
+        let mut streams = Vec::new();
         for (labels, time, text) in chunk {
             builder.begin_stream(labels);
             builder.entry(*time, text, std::iter::empty());
@@ -252,13 +253,15 @@ fn check_queries(lines: Vec<(usize, i64, String)>, queries: &[&str]) -> Result<(
 
 /// Describes all patterns of a part with their counts, as errors, and its requests.
 fn describe_summary(reader: &LogPartReader, as_templates: bool) -> serde_json::Value {
-    let (mut builder, pages) = (insights::SummaryBuilder::default(), reader.pages(&LineSelection::all()));
+    let mut builder = insights::SummaryBuilder::default();
+    let pages = reader.pages(&LineSelection::all());
     let mut add = |rows: RowBatch<'_>| builder.add_rows(rows, 1).map(std::ops::ControlFlow::Continue).expect("counted");
     match as_templates {
         true => assert!(produce_rows(pages, 0, &mut add).is_ok()),
         false => pages.for_each(|page| assert!(add(RowBatch::Lines(page.expect("a page"))).is_continue())),
     }
-    let (summaries, interval) = (&[Arc::new(builder.finish())], insights::SecondsInterval { start: 0, end: 1 });
+    let summaries = &[Arc::new(builder.finish())];
+    let interval = insights::SecondsInterval { start: 0, end: 1 };
     let input = insights::InsightInput {
         summaries,
         complete_since: 0,

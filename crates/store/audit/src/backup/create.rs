@@ -26,7 +26,9 @@ pub async fn copy_snapshot(
     progress: TransferProgress<'_>,
 ) -> Result<BackupManifest, AuditError> {
     let id = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%S%.3fZ").to_string();
-    let (catalog, stored, listed) = (snapshot.catalog()?, repository.list_copies().await?, source.list("").await?);
+    let catalog = snapshot.catalog()?;
+    let stored = repository.list_copies().await?;
+    let listed = source.list("").await?;
     let mut manifest = BackupManifest { id, snapshot, objects: Vec::new(), missing: Vec::new() };
 
     // Documents change under the same name, so they are always read, and first, to be close to the snapshot.

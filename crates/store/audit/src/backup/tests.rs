@@ -47,7 +47,8 @@ impl TestStores {
     }
 
     async fn restore(&self, id: &str, target: &str) -> Result<ObjectStorage, AuditError> {
-        let (repository, target) = (self.repository(), self.store(target));
+        let repository = self.repository();
+        let target = self.store(target);
         restore_backup(&repository.read_manifest(id).await?, &repository, &target, &|_| {}).await?;
         Ok(target)
     }

@@ -21,7 +21,8 @@ fn empty_bucket() -> ObjectStorage {
 fn segment(after: u64, created: i64) -> (SegmentEntry, Bytes) {
     let shard = ShardId::new(Signal::Logs, 0);
     let meta = SegmentMeta { shard, level: 0, after, through: after + 1, term: 1, created };
-    let (tenant, times) = (TenantId::anonymous(), TimeRange::new(1, 2));
+    let tenant = TenantId::anonymous();
+    let times = TimeRange::new(1, 2);
     let part = TenantPart { tenant, rows: 1, raw_bytes: 1, series: 0, times, sections: vec![(1, "row".into())] };
     let (data, directory) = block::write_segment(meta, vec![part]);
     (crate::segment_entry(&meta, &directory, data.len() as u64), data)
@@ -58,7 +59,9 @@ async fn check(store: &ObjectStorage, marker: &OwnerMarker, catalog: &Catalog, w
 
 #[tokio::test]
 async fn a_bucket_must_match_the_installation() {
-    let (none, own, other) = (OwnerMarker::Missing, OwnerMarker::Claimed(claim(1)), OwnerMarker::Claimed(claim(2)));
+    let none = OwnerMarker::Missing;
+    let own = OwnerMarker::Claimed(claim(1));
+    let other = OwnerMarker::Claimed(claim(2));
     let taken = OwnerMarker::Claimed(BucketClaim { is_takeover: true, ..claim(2) });
     let accepted = OwnerMarker::Claimed(BucketClaim { complete_from_version: 4, ..claim(1) });
     let foreign = "belongs to installation 0000000000000002";
@@ -93,7 +96,8 @@ async fn a_bucket_must_match_the_installation() {
 
 #[tokio::test]
 async fn copies_of_the_catalog_count() {
-    let (store, mut catalog) = (bucket_with(&[0, 1], OWN_TIME).await, catalog_with(2, None));
+    let store = bucket_with(&[0, 1], OWN_TIME).await;
+    let mut catalog = catalog_with(2, None);
     let names = catalog.segments().map(|segment| segment.name.clone()).collect();
     catalog.apply(&CatalogCommand::Remove { names, epoch: None }.encode());
     save_copy(&store, &catalog).await.expect("written");
@@ -130,7 +134,8 @@ async fn markers_are_read_back() {
 
 #[tokio::test(start_paused = true)]
 async fn an_owner_is_absent_only_if_it_was_never_seen_running() {
-    let (store, mut watch) = (empty_bucket(), HeartbeatWatch::default());
+    let store = empty_bucket();
+    let mut watch = HeartbeatWatch::default();
     let mut poll_after = async |pause| {
         tokio::time::sleep(pause).await;
         watch.poll(&store).await.expect("read").1

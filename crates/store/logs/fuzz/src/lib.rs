@@ -28,7 +28,8 @@ pub fn encode(streams: &[&str], lines: &[&str], page_rows: u32) -> TenantPart {
         }
     }
     let body = builder.finish();
-    let (rows, times) = (lines.len() as u32, TimeRange::new(0, TIMES));
+    let rows = lines.len() as u32;
+    let times = TimeRange::new(0, TIMES);
     let headers = streams.iter().map(|labels| StreamHeader { key: ouro_wire::loki::key(labels), rows, times });
     let header = Header {
         id: BatchId(0),

@@ -90,7 +90,8 @@ fn hash_text(text: &[u8]) -> u32 {
     const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
     let mixed = match (text.first_chunk::<8>(), text.last_chunk::<8>()) {
         (Some(head), Some(tail)) if text.len() <= 16 => {
-            let (head, tail) = (u64::from_le_bytes(*head), u64::from_le_bytes(*tail));
+            let head = u64::from_le_bytes(*head);
+            let tail = u64::from_le_bytes(*tail);
             (head ^ tail.rotate_left(29).wrapping_mul(ODD)).wrapping_mul(ODD)
         }
         (Some(_), _) => xxh3_64(text),

@@ -243,7 +243,9 @@ fn parse_float(text: &[u8]) -> Option<FormNumbers> {
 #[inline]
 fn parse_address(text: &[u8]) -> Option<i64> {
     let mut value = 0u32;
-    let (mut octet, mut digits, mut dots) = (0u32, 0, 0);
+    let mut octet = 0u32;
+    let mut digits = 0;
+    let mut dots = 0;
     for byte in text {
         if *byte == b'.' {
             if digits == 0 || dots == 3 {
@@ -301,7 +303,8 @@ const HEX_PAIRS: [[u8; 2]; 256] = {
 
 #[inline]
 fn parse_hex_digits(text: &[u8]) -> Option<u64> {
-    let (mut value, mut bad) = (0u64, 0u8);
+    let mut value = 0u64;
+    let mut bad = 0u8;
     for byte in text {
         let digit = HEX_VALUES[usize::from(*byte)];
         bad |= digit;
@@ -375,7 +378,8 @@ impl TimeForm {
 
 #[inline]
 fn parse_two_digits(text: &[u8], at: usize) -> Option<i64> {
-    let (a, b) = (text[at].wrapping_sub(b'0'), text[at + 1].wrapping_sub(b'0'));
+    let a = text[at].wrapping_sub(b'0');
+    let b = text[at + 1].wrapping_sub(b'0');
     (a <= 9 && b <= 9).then(|| i64::from(a) * 10 + i64::from(b))
 }
 
@@ -387,9 +391,11 @@ fn parse_time(text: &[u8], form: TimeForm) -> Option<i64> {
         return None;
     }
     let year = parse_two_digits(text, 0)? * 100 + parse_two_digits(text, 2)?;
-    let (month, day) = (parse_two_digits(text, 5)?, parse_two_digits(text, 8)?);
-    let (hour, minute, second) =
-        (parse_two_digits(text, 11)?, parse_two_digits(text, 14)?, parse_two_digits(text, 17)?);
+    let month = parse_two_digits(text, 5)?;
+    let day = parse_two_digits(text, 8)?;
+    let hour = parse_two_digits(text, 11)?;
+    let minute = parse_two_digits(text, 14)?;
+    let second = parse_two_digits(text, 17)?;
     // In nanoseconds, these years are far from the limits of an i64.
     if !(1971..=2200).contains(&year) || !(1..=12).contains(&month) || day < 1 || day > days_in_month(year, month) {
         return None;
@@ -525,8 +531,10 @@ fn write_hex(value: u64, width: u8, out: &mut Vec<u8>) {
 
 fn write_time(value: i64, form: TimeForm, out: &mut Vec<u8>) {
     let unit = 10i64.pow(u32::from(form.digits).min(9));
-    let (seconds, fraction) = (value.div_euclid(unit), value.rem_euclid(unit));
-    let (days, of_day) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
+    let seconds = value.div_euclid(unit);
+    let fraction = value.rem_euclid(unit);
+    let days = seconds.div_euclid(86_400);
+    let of_day = seconds.rem_euclid(86_400);
     let (year, month, day) = civil_from_days(days);
     let pair = |n: i64| DIGIT_PAIRS[n.rem_euclid(100) as usize];
     let [y1, y2] = pair(year / 100);

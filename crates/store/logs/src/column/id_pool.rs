@@ -212,7 +212,8 @@ mod tests {
     fn check(ids: &[u128]) {
         let mut pool = IdPool::default();
         let positions: Vec<u32> = ids.iter().map(|id| pool.intern(*id)).collect();
-        let (packing, mut out) = (pool.choose_packing(), Vec::new());
+        let packing = pool.choose_packing();
+        let mut out = Vec::new();
         packing.pack(pool.ids(), &mut out);
         let packed = PackedIds::new(out.clone().into(), packing, pool.ids().len()).expect("opens");
         for (id, position) in ids.iter().zip(positions) {

@@ -36,7 +36,10 @@ pub fn encode(values: &[i64], ends: &[u32]) -> Result<EncodedInts, LogStoreError
     let Some(first) = values.first() else {
         return Ok(EncodedInts { descriptor: vec![KIND_CONSTANT, 0], pages: Vec::new() });
     };
-    let (mut min, mut max, mut runs, mut last) = (*first, *first, 1usize, *first);
+    let mut min = *first;
+    let mut max = *first;
+    let mut runs = 1usize;
+    let mut last = *first;
     for value in values {
         min = min.min(*value);
         max = max.max(*value);
@@ -107,7 +110,8 @@ pub fn pack_page(values: &[i64]) -> Vec<u8> {
 }
 
 fn pack_bits(values: &[i64], min: i64, width: usize, out: &mut Vec<u8>) {
-    let (mut pending, mut held) = (0u128, 0usize);
+    let mut pending = 0u128;
+    let mut held = 0usize;
     for value in values {
         pending |= u128::from(value.wrapping_sub(min) as u64) << held;
         held += width;
@@ -188,7 +192,8 @@ fn encode_pco(values: &[i64], ends: &[u32]) -> Result<EncodedInts, LogStoreError
 /// Compares the size of differences with the spread of the values, in a sample of a thousand neighbours.
 fn gains_by_delta(values: &[i64]) -> bool {
     let step = (values.len() / 8).max(1);
-    let (mut plain, mut delta) = (0u32, 0u32);
+    let mut plain = 0u32;
+    let mut delta = 0u32;
     for start in (0..values.len()).step_by(step) {
         let sample = &values[start..values.len().min(start + 128)];
         let middle = sample[sample.len() / 2];

@@ -98,7 +98,8 @@ fn find_aligned(members: &[&RelationCandidate<'_>], times: &[i64], found: &mut V
         Some(unit) => TermSource::Time(unit as u8),
         None => TermSource::Number(members[at].number),
     };
-    let (mut derived, mut used) = (vec![false; members.len()], vec![false; members.len()]);
+    let mut derived = vec![false; members.len()];
+    let mut used = vec![false; members.len()];
     for target in 0..members.len() {
         if used[target] {
             continue;
@@ -241,7 +242,9 @@ mod tests {
         let random = |seed: u64| -> Vec<i64> {
             (1..200u64).map(|n| (n.wrapping_mul(seed).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40) as i64).collect()
         };
-        let (a, b, times) = (random(3), random(5), random(7));
+        let a = random(3);
+        let b = random(5);
+        let times = random(7);
         let sum: Vec<i64> = a.iter().zip(&b).map(|(a, b)| a + b + 7).collect();
         let late: Vec<i64> = times.iter().zip(&a).map(|(t, a)| t - a).collect();
         let millis: Vec<i64> = times.iter().map(|t| t.div_euclid(1000) + 1).collect();

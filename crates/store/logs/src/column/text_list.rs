@@ -249,10 +249,12 @@ mod tests {
 
     #[test]
     fn repeated_texts_are_stored_once() {
-        let (mut compressor, mut texts) = (FrameCompressor::new().expect("a context"), TextDictionary::default());
+        let mut compressor = FrameCompressor::new().expect("a context");
+        let mut texts = TextDictionary::default();
         for (distinct, is_repeated) in [(1, true), (50, true), (51, false), (100, false)] {
             let values: Vec<String> = (0..100).map(|at| format!("value\n{}", at % distinct)).collect();
-            let (bytes, mut out) = (values.iter().map(|value| value.as_bytes()), Vec::new());
+            let bytes = values.iter().map(|value| value.as_bytes());
+            let mut out = Vec::new();
             pack_page(bytes, &mut texts, &mut compressor, &mut Vec::new(), &mut out).expect("packs");
             let mut numbers = vec![7];
             let read = TextList::unpack_page(&out, 100, &mut numbers).expect("unpacks");

@@ -42,7 +42,8 @@ impl GroupRows {
 
     /// Returns the rows of the last time, for the next row group. `before` is the same as for `drop_duplicates`.
     pub fn last_rows(&self, before: Option<&LastRows>) -> Option<LastRows> {
-        let (time, run) = (self.rows.last()?.time, self.runs.last()?);
+        let time = self.rows.last()?.time;
+        let run = self.runs.last()?;
         let own = self.rows.iter().rev().take(run.rows as usize).take_while(|row| row.time == time);
         let mut lines: HashSet<u128> = own.map(|row| self.row_hash(row)).collect();
         let is_one_time = self.runs.len() == 1 && self.rows[0].time == time;
@@ -67,7 +68,8 @@ impl GroupRows {
     /// Removes the rows at these positions, which are sorted. The run times stay valid, since one row of each time
     /// remains.
     fn remove_rows(&mut self, positions: &[usize]) {
-        let (mut next, mut start) = (positions, 0);
+        let mut next = positions;
+        let mut start = 0;
         for run in &mut self.runs {
             let end = start + run.rows as usize;
             let own = next.partition_point(|position| *position < end);
@@ -75,7 +77,8 @@ impl GroupRows {
             (next, start) = (&next[own..], end);
         }
         self.runs.retain(|run| run.rows > 0);
-        let (mut next, mut at) = (positions, 0);
+        let mut next = positions;
+        let mut at = 0;
         self.rows.retain(|_| {
             let is_removed = next.first() == Some(&at);
             next = &next[usize::from(is_removed)..];

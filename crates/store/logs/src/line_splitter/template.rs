@@ -78,7 +78,8 @@ pub struct LearnedTemplate {
 
 impl LearnedTemplate {
     pub fn new(line: &[u8], draft: &TemplateDraft, hash: u64) -> LearnedTemplate {
-        let (mut literals, mut literal_ends) = (Vec::new(), Vec::new());
+        let mut literals = Vec::new();
+        let mut literal_ends = Vec::new();
         let mut start = 0;
         for ((slot, end), _) in &draft.slots {
             literals.extend_from_slice(&line[start..*slot as usize]);
@@ -102,7 +103,8 @@ impl LearnedTemplate {
     /// Returns whether a line matches this template. If so, `spans` has the values of its slots.
     pub fn match_line(&self, line: &[u8], spans: &mut Vec<TextSpan>) -> bool {
         spans.clear();
-        let (mut at, mut literal) = (0usize, 0usize);
+        let mut at = 0usize;
+        let mut literal = 0usize;
         for (slot, end) in self.slots.iter().zip(&self.literal_ends) {
             let text = &self.literals[literal..*end as usize];
             literal = *end as usize;
@@ -180,7 +182,8 @@ pub fn quoted_end(line: &[u8], mut at: usize) -> Option<usize> {
         // Eight bytes at a time: the lowest set bit marks the first quote or backslash.
         while let Some(chunk) = line.get(at..).and_then(|rest| rest.first_chunk::<8>()) {
             let word = u64::from_le_bytes(*chunk);
-            let (quote, escape) = (word ^ (LOW_BITS * b'"' as u64), word ^ (LOW_BITS * b'\\' as u64));
+            let quote = word ^ (LOW_BITS * b'"' as u64);
+            let escape = word ^ (LOW_BITS * b'\\' as u64);
             let found = (quote.wrapping_sub(LOW_BITS) & !quote | escape.wrapping_sub(LOW_BITS) & !escape) & HIGH_BITS;
             if found != 0 {
                 at += found.trailing_zeros() as usize / 8;

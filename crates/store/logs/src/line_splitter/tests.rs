@@ -31,7 +31,8 @@ fn rebuild(lines: &[&str]) -> Vec<String> {
 /// Several row groups, each with thousands of new templates that some lines share.
 #[test]
 fn the_number_of_templates_is_limited() {
-    let (mut splitter, mut pool) = (LineSplitter::new(), IdPool::default());
+    let mut splitter = LineSplitter::new();
+    let mut pool = IdPool::default();
     for group in 0..6 {
         splitter.begin_row_group();
         let mut raw = String::new();
@@ -54,7 +55,8 @@ fn the_number_of_templates_is_limited() {
 
 fn templates_of(lines: &[&str]) -> Vec<u32> {
     let raw: String = lines.concat();
-    let (mut splitter, mut pool) = (LineSplitter::new(), IdPool::default());
+    let mut splitter = LineSplitter::new();
+    let mut pool = IdPool::default();
     splitter.begin_row_group();
     let mut start = 0;
     for line in lines {

@@ -73,7 +73,8 @@ impl ColumnKind {
             KIND_TYPED => {
                 let code = cursor.read_slice(5)?.first_chunk().copied().and_then(ValueForm::from_code);
                 let form = code.ok_or(LogStoreError::Corrupt { why: "a column has an unknown form" })?;
-                let (prefix, suffix) = (cursor.read_bytes()?.to_vec(), cursor.read_bytes()?.to_vec());
+                let prefix = cursor.read_bytes()?.to_vec();
+                let suffix = cursor.read_bytes()?.to_vec();
                 let has_exceptions = cursor.read_byte()? != 0;
                 let numbers = (0..form.arity()).map(|_| {
                     let terms = relation::read_terms(&mut cursor)?;

@@ -128,7 +128,8 @@ impl<'a> PageChannel<'a> {
                     self.reader(column).add_term(part, times.into_iter(), term.negative)?;
                 }
                 TermSource::Number(number) => {
-                    let (other, other_part) = (number as usize / 2, number as usize % 2);
+                    let other = number as usize / 2;
+                    let other_part = number as usize % 2;
                     if other == column || other >= self.layout.columns.len() {
                         return Err(LogStoreError::corrupt("a column is derived from an unknown column"));
                     }
@@ -154,8 +155,8 @@ impl<'a> PageChannel<'a> {
     /// Returns the row time for each value of a column, in a [unit](UNITS).
     fn value_times(&self, column: usize, unit: u8) -> Vec<i64> {
         // A damaged page may have fewer times than rows. `ColumnReader::add_term` refuses that.
-        let (uses, times) =
-            (self.values_per_row(column as u32), &self.times[..self.row_templates.len().min(self.times.len())]);
+        let uses = self.values_per_row(column as u32);
+        let times = &self.times[..self.row_templates.len().min(self.times.len())];
         let mut out = match self.has_one_each(&uses) {
             true => times.to_vec(),
             false => {

@@ -208,7 +208,8 @@ impl LogPageIter {
         let Some(group) = self.order.get(self.next).map(|number| &groups[*number]) else { return Ok(None) };
         let is_wanted = |run: &GroupRun| self.is_selected(run);
         let Some(rounded) = self.find_rounded_times(group) else { return Ok(None) };
-        let (mut all, mut labels) = (Vec::new(), Ok(()));
+        let mut all = Vec::new();
+        let mut labels = Ok(());
         let mut take = |run: &GroupRun, counts| match inner.labels(run.stream) {
             Ok(own) => all.push(StreamRowCounts { labels: own, counts }),
             Err(error) => labels = Err(error),
@@ -318,7 +319,8 @@ impl LogPageIter {
         };
         let wanted = |(stream, rows): (u32, Range<u32>)| {
             let own = &times[local(&rows)];
-            let (first, last) = (own.iter().position(is_wanted)?, own.iter().rposition(is_wanted)?);
+            let first = own.iter().position(is_wanted)?;
+            let last = own.iter().rposition(is_wanted)?;
             Some((stream, rows.start + first as u32..rows.start + last as u32 + 1))
         };
         let parts: Vec<_> = parts.into_iter().filter_map(wanted).collect();
@@ -345,7 +347,8 @@ impl LogPageIter {
         lines.search_in(parts.iter().map(|(_, rows)| local(rows)).collect());
         if let Some(take) = take.filter(|_| without_metadata) {
             for (stream, rows) in parts {
-                let (rows, labels) = (local(&rows), inner.labels(stream)?);
+                let rows = local(&rows);
+                let labels = inner.labels(stream)?;
                 if take(VisitedRows::Part(RowPart::new(labels, group, rows, &times, self.range, &mut lines)?))
                     .is_break()
                 {
@@ -385,7 +388,8 @@ impl LogPageIter {
 
     /// Returns whether the newest rows come first. They are at the end of each stream's rows.
     fn is_backward(&self) -> bool {
-        let (quota, cutoff) = (self.quota.as_ref(), self.cutoff.as_ref());
+        let quota = self.quota.as_ref();
+        let cutoff = self.cutoff.as_ref();
         quota.map_or_else(|| cutoff.is_some_and(TimeCutoff::wants_newest), RowQuota::is_newest_first)
     }
 
@@ -393,7 +397,8 @@ impl LogPageIter {
     #[allow(clippy::type_complexity)] // used twice, just above
     fn select_next_page(&mut self) -> Result<Option<(usize, usize, Vec<(u32, Range<u32>)>)>, LogStoreError> {
         let inner = self.reader.0.clone();
-        let (page_rows, backward) = (inner.index.page_rows, self.is_backward());
+        let page_rows = inner.index.page_rows;
+        let backward = self.is_backward();
         if !self.needs_ids && self.current.as_ref().is_some_and(PlannedGroup::has_read_ids) {
             // Later row groups will probably need ids too.
             self.needs_ids = true;

@@ -419,7 +419,8 @@ impl<'a> PageRegion<'a> {
     }
 
     pub fn read(&self, frame: Range<u64>) -> Result<Bytes, LogStoreError> {
-        let (start, end) = (frame.start - self.range.start, frame.end - self.range.start);
+        let start = frame.start - self.range.start;
+        let end = frame.end - self.range.start;
         if start == end {
             return Ok(Bytes::new());
         }

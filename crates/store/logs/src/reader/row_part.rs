@@ -82,8 +82,8 @@ impl<'p, 'l> RowPart<'p, 'l> {
     pub fn match_fragments(&mut self, filter: &FragmentFilter<'_>) -> Result<FragmentMatches, LogStoreError> {
         let FragmentMatches { matched, undecided } = self.lines.match_fragments(filter)?;
         let own = |rows: &[usize]| {
-            let (from, to) =
-                (rows.partition_point(|row| *row < self.rows.start), rows.partition_point(|row| *row < self.rows.end));
+            let from = rows.partition_point(|row| *row < self.rows.start);
+            let to = rows.partition_point(|row| *row < self.rows.end);
             rows[from..to.max(from)].iter().map(|row| row - self.rows.start).collect()
         };
         Ok(FragmentMatches { matched: own(matched), undecided: own(undecided) })

@@ -129,9 +129,11 @@ impl GroupTimes {
     /// Returns the times of a run within a range, sorted.
     pub fn times_within(&mut self, run: &StreamRun, range: TimeRange) -> Result<Vec<i64>, LogStoreError> {
         let page_rows = self.inner.index.page_rows;
-        let (first, end) = (run.rows.start / page_rows, run.rows.end.div_ceil(page_rows));
+        let first = run.rows.start / page_rows;
+        let end = run.rows.end.div_ceil(page_rows);
         // Find the first page in which the stream has rows at or after the start of the range.
-        let (mut from, mut until) = (first, end);
+        let mut from = first;
+        let mut until = end;
         while from < until {
             let middle = from + (until - from) / 2;
             let is_before = self.times_in_page(run, middle)?.last().is_none_or(|last| *last < range.min);
@@ -150,11 +152,13 @@ impl GroupTimes {
 
     /// Returns the times of a run in one page.
     fn times_in_page(&mut self, run: &StreamRun, page: u32) -> Result<&[i64], LogStoreError> {
-        let (inner, page) = (self.inner.clone(), page as usize);
+        let inner = self.inner.clone();
+        let page = page as usize;
         let meta: &RowGroupEntry = &inner.index.groups[self.group];
         let rows = meta.rows_of_page(page, inner.index.page_rows);
         if self.page != Some(page) {
-            let (frame, count) = (meta.times[page].clone(), (rows.end - rows.start) as usize);
+            let frame = meta.times[page].clone();
+            let count = (rows.end - rows.start) as usize;
             self.page = None;
             inner.read_times(frame, &self.decoder, (count, count), &mut self.times)?;
             self.page = Some(page);

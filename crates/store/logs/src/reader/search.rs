@@ -159,7 +159,8 @@ impl StoredTemplate {
         let last = self.slots.len();
         self.literals().enumerate().all(|(at, text)| {
             // The text before the first value and after the last one may be empty.
-            let (first, after) = (ends(text.first()).unwrap_or(at == last), ends(text.last()).unwrap_or(at == 0));
+            let first = ends(text.first()).unwrap_or(at == last);
+            let after = ends(text.last()).unwrap_or(at == 0);
             (at == 0 || first) && (at == last || after)
         })
     }
@@ -181,7 +182,8 @@ impl StoredTemplate {
         let literal = |range: &Range<u32>| &self.text[range.start as usize..range.end as usize];
         let literals = self.slots.iter().map(|(range, _)| literal(range)).chain([literal(&self.last_literal)]);
         for (at, text) in literals.enumerate() {
-            let (after_slot, before_slot) = (at > 0, at < self.slots.len());
+            let after_slot = at > 0;
+            let before_slot = at < self.slots.len();
             let begins = |k: &usize| text.ends_with(&needle[..*k]);
             let continues = |k: &usize| text.starts_with(&needle[*k..]) || needle[*k..].starts_with(text);
             if finder.find(text).is_some()

@@ -28,7 +28,8 @@ struct BatchTimes {
 impl DuplicateFilter {
     /// Registers a batch that will be read, with the time range of one of its streams.
     pub fn add_batch(&mut self, stream: u64, times: TimeRange) {
-        let (all, overlapping) = (TimeRange::EMPTY, TimeRange::EMPTY);
+        let all = TimeRange::EMPTY;
+        let overlapping = TimeRange::EMPTY;
         let own = self.streams.entry(stream).or_insert(BatchTimes { all, overlapping });
         if own.all.overlaps(times) {
             own.overlapping = own.overlapping.union(own.all.intersect(times));
@@ -105,7 +106,8 @@ mod tests {
 
     #[test]
     fn old_rows_are_forgotten() {
-        let (labels, count) = (Labels::from_pairs([("app", "a")]), MIN_ROWS_TO_CLEAN as i64 + 1000);
+        let labels = Labels::from_pairs([("app", "a")]);
+        let count = MIN_ROWS_TO_CLEAN as i64 + 1000;
         let mut filter = DuplicateFilter::default();
         (0..2).for_each(|_| filter.add_batch(stream_key(labels.as_packed()), TimeRange::new(0, count)));
         for time in 0..count {

@@ -78,7 +78,8 @@ impl MetricHead {
         bounds: &AdmissionLimits,
     ) -> Result<BatchAdmission, MetricStoreError> {
         let version = RemoteWriteVersion::from_format(format).ok_or(MetricStoreError::WrongSignal)?;
-        let (mut admission, mut new) = (BatchAdmission::default(), NewSeries::default());
+        let mut admission = BatchAdmission::default();
+        let mut new = NewSeries::default();
         if prometheus::metadata(body, version).next().is_none() {
             admission.samples = Some(AdmittedSamples { epoch: self.shared.registry().epoch(), all: Vec::new() });
         }

@@ -86,7 +86,8 @@ fn samples_are_read_by_matchers_and_range() {
 #[test]
 fn a_head_finds_a_tenants_oldest_sample() {
     let head = MetricHead::new(MetricStoreSettings::default());
-    let (me, other) = (TenantId::anonymous(), TenantId::new("other").expect("a name"));
+    let me = TenantId::anonymous();
+    let other = TenantId::new("other").expect("a name");
     let oldest = |tenant: &TenantId, min, max| head.view().oldest_time(tenant, TimeRange::new(min, max));
     assert_eq!(oldest(&me, i64::MIN, i64::MAX), None);
     apply(

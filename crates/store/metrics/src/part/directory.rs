@@ -79,7 +79,8 @@ impl PartDirectory {
         frame::verify_checksum(packed, crc)?;
         let body = frame::open(packed)?;
         let mut body = ByteCursor::new(&body);
-        let (series, rows) = (body.read_u32()?, body.read_varint()?);
+        let series = body.read_u32()?;
+        let rows = body.read_varint()?;
         if series > MAX_SERIES {
             return corrupt("the directory has too many series");
         }
@@ -107,7 +108,8 @@ impl PartDirectory {
             });
         }
         let mut pages = Vec::new();
-        let (mut last, mut all) = (0i64, 0u64);
+        let mut last = 0i64;
+        let mut all = 0u64;
         for _ in 0..body.read_count(8)? {
             let count = body.read_u32()?;
             let min = last.wrapping_add(body.read_signed()?);

@@ -26,7 +26,8 @@ impl PartExtras {
             }
         }
         put_varint(&mut body, self.exemplars.len() as u64);
-        let (mut last, mut last_time) = (0, 0i64);
+        let mut last = 0;
+        let mut last_time = 0i64;
         for (series, exemplars) in &self.exemplars {
             put_varint(&mut body, u64::from(series - last));
             last = *series;
@@ -55,10 +56,14 @@ impl PartExtras {
         let mut extras = PartExtras::default();
         for _ in 0..body.read_count(4)? {
             let mut text = || body.read_text().map(str::to_owned);
-            let (family, kind, help, unit) = (text()?, text()?, text()?, text()?);
+            let family = text()?;
+            let kind = text()?;
+            let help = text()?;
+            let unit = text()?;
             extras.metadata.push(MetricMetadata { family, kind, help, unit });
         }
-        let (mut series, mut time) = (0u32, 0i64);
+        let mut series = 0u32;
+        let mut time = 0i64;
         for _ in 0..body.read_count(2)? {
             series = series.saturating_add(body.read_u32()?);
             let mut exemplars = Vec::new();

@@ -79,7 +79,10 @@ impl LabelColumnsWriter {
     pub fn finish(self, frames: &mut FrameWriter) -> Result<EncodedLabelColumns, MetricStoreError> {
         let mut names: Vec<(Box<str>, usize)> = self.names.into_iter().collect();
         names.sort_unstable();
-        let (mut entries, mut frame_entries, mut out, mut raw) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let mut entries = Vec::new();
+        let mut frame_entries = Vec::new();
+        let mut out = Vec::new();
+        let mut raw = Vec::new();
         let mut columns: Vec<Option<LabelColumnBuilder>> = self.columns.into_iter().map(Some).collect();
         for (name, at) in names {
             let Some(column) = columns[at].take() else { continue };
@@ -202,7 +205,8 @@ impl LabelColumn {
         let mut ends = Vec::with_capacity(count);
         let mut last = 0..0;
         for _ in 0..count {
-            let (shared, len) = (cursor.read_varint()? as usize, cursor.read_count(1)?);
+            let shared = cursor.read_varint()? as usize;
+            let len = cursor.read_count(1)?;
             let start = bytes.len();
             // Shared prefixes make the text longer than its encoding. No encoder writes values of this total length.
             if shared > last.len() || start.saturating_add(shared + len) > MAX_TEXT_BYTES {
@@ -236,7 +240,8 @@ impl LabelColumn {
 
     /// Returns the number of a value, if any series has it. The empty text is 0.
     pub fn find(&self, value: &str) -> Option<u32> {
-        let (mut low, mut high) = (0, self.value_count() as u32);
+        let mut low = 0;
+        let mut high = self.value_count() as u32;
         while low <= high {
             let middle = low + (high - low) / 2;
             match self.value(middle).cmp(value) {
@@ -281,7 +286,8 @@ impl LabelColumn {
     pub fn add_identities(self: &Arc<LabelColumn>, series: &[u32], identities: &mut [u128]) {
         // With many series, each value is hashed only once.
         let mut hashes = vec![0u128; if self.value_count() < series.len() { self.value_count() + 1 } else { 0 }];
-        let (mut cursor, mut last) = (LabelCursor::new(self.clone()), (0, 0));
+        let mut cursor = LabelCursor::new(self.clone());
+        let mut last = (0, 0);
         for (series, identity) in series.iter().zip(identities) {
             let number = cursor.value_number(*series);
             if number != last.0 {
@@ -309,7 +315,9 @@ impl LabelColumn {
         let is_kept = |number: u32| keep.get(number as usize).copied().unwrap_or(false);
         match (chosen, &self.index) {
             (Some(mut chosen), _) => {
-                let (mut near, mut run, mut keeps) = (0, 0..0, false);
+                let mut near = 0;
+                let mut run = 0..0;
+                let mut keeps = false;
                 chosen.retain(|series| {
                     if !run.contains(series) {
                         let (number, around) = self.value_run(*series, &mut near);

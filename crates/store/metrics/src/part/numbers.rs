@@ -89,7 +89,8 @@ fn pack_groups(mut numbers: &[i64], groups: &[usize], out: &mut Vec<u8>) {
         let width = 64 - (max.wrapping_sub(min) as u64).leading_zeros();
         put_signed(out, min);
         out.push(width as u8);
-        let (mut word, mut filled) = (0u128, 0);
+        let mut word = 0u128;
+        let mut filled = 0;
         for &number in own {
             word |= u128::from(number.wrapping_sub(min) as u64) << filled;
             filled += width;
@@ -120,7 +121,9 @@ fn unpack_group(cursor: &mut ByteCursor<'_>, n: usize, out: &mut Vec<i64>) -> Re
     let bytes = n.checked_mul(width as usize).map(|bits| bits.div_ceil(8));
     let data = cursor.read_slice(bytes.unwrap_or(usize::MAX))?;
     let mask = if width == 64 { u64::MAX } else { (1 << width) - 1 };
-    let (mut word, mut filled, mut at) = (0u128, 0, 0);
+    let mut word = 0u128;
+    let mut filled = 0;
+    let mut at = 0;
     for _ in 0..n {
         while filled < width {
             let next = match data.get(at..at + 8) {

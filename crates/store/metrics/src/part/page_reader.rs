@@ -227,7 +227,8 @@ impl PageReader {
         }
         self.next = position + 1;
         let Some(opened) = self.all_series.get(position) else { return corrupt("a page has no such series") };
-        let (number, has_starts) = (opened.times, !opened.starts.is_empty());
+        let number = opened.times;
+        let has_starts = !opened.starts.is_empty();
         let histograms = self.histograms.read_series(&self.all_series, position, vectors)?;
         let mut series = SeriesSamples { histograms, ..SeriesSamples::default() };
         series.histograms.retain(|h| range.contains(h.time));
@@ -389,7 +390,9 @@ impl PageHistograms {
 
 /// Reads runs of start timestamps until they cover `n` samples.
 fn read_runs(cursor: &mut ByteCursor<'_>, n: usize) -> Result<Vec<(usize, i64)>, MetricStoreError> {
-    let (mut all, mut start, mut runs) = (0usize, 0i64, Vec::new());
+    let mut all = 0usize;
+    let mut start = 0i64;
+    let mut runs = Vec::new();
     while all < n {
         let len = cursor.read_varint()? as usize;
         start = start.wrapping_add(cursor.read_signed()?);

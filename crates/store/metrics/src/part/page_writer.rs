@@ -143,7 +143,8 @@ impl PageWriter {
             (0..self.series.len()).filter(|&at| !self.series[at].residuals.is_empty()).collect();
         by_class.sort_by_key(|&at| self.series[at].residual_bits);
         let mut streams: Vec<Vec<usize>> = Vec::new();
-        let (mut filled, mut class) = (usize::MAX, 0);
+        let mut filled = usize::MAX;
+        let mut class = 0;
         for at in by_class {
             let series = &self.series[at];
             let full = filled >= MIN_STREAM_NUMBERS && series.residual_bits != class || filled == usize::MAX;
@@ -167,7 +168,8 @@ impl PageWriter {
 
     fn encode_meta(&self, stream_of: &[u8], streams: usize) -> Vec<u8> {
         let mut out = Vec::with_capacity(self.series.len() * 12);
-        let (mut last, mut last_histogram) = (0, 0);
+        let mut last = 0;
+        let mut last_histogram = 0;
         for series in &self.series {
             put_signed(&mut out, i64::from(series.times) - last);
             last = i64::from(series.times);

@@ -59,9 +59,11 @@ pub(super) struct NumberedRange {
 
 /// Returns the ranges of things that are stored one after the other, given count and length of each.
 fn number_ranges(all: impl Iterator<Item = (u32, u64)>) -> Result<Vec<NumberedRange>, MetricStoreError> {
-    let (mut number, mut offset) = (0u32, 0u64);
+    let mut number = 0u32;
+    let mut offset = 0u64;
     let to_range = |(count, len): (u32, u64)| {
-        let (from, at) = (number, offset);
+        let from = number;
+        let at = offset;
         number = number.checked_add(count)?;
         offset = offset.checked_add(len)?;
         Some(NumberedRange { numbers: from..number, bytes: at..offset })
@@ -227,7 +229,8 @@ impl MetricPartReader {
         if extras.exemplars.is_empty() {
             return Ok(Vec::new());
         }
-        let (chosen, mut columns) = (self.matching_series(matchers)?, self.all_labels()?);
+        let chosen = self.matching_series(matchers)?;
+        let mut columns = self.all_labels()?;
         let mut all = Vec::new();
         for (series, mut exemplars) in extras.exemplars {
             exemplars.retain(|exemplar| range.contains(exemplar.time));

@@ -166,7 +166,8 @@ proptest! {
     /// Tests the decoder without checksums.
     #[test]
     fn damaged_pages_never_panic(all in prop::collection::vec(any_series(), 1..20), at in any::<usize>(), flip in 1u8.., cut in any::<usize>()) {
-        let (mut frames, mut numbers) = (FrameWriter::new(3).expect("zstd"), NumberEncoder::new(6));
+        let mut frames = FrameWriter::new(3).expect("zstd");
+        let mut numbers = NumberEncoder::new(6);
         // zstd would refuse damaged metadata. Uncompressed, the damage reaches the decoder.
         let mut writer = PageWriter::default();
         let mut vectors = TestVectors(Vec::new());
@@ -219,7 +220,8 @@ proptest! {
             series.values.iter_mut().skip(usize::from(stale.1) % count).step_by(7).for_each(|v| *v = f64::from_bits(STALE_NAN_BITS));
         }
         let part = encode(&all, &MetricStoreSettings { page_samples: 50, ..MetricStoreSettings::default() });
-        let (reader, range) = (Arc::new(open_reader(&part).expect("opens")), TimeRange::new(min, min + len));
+        let reader = Arc::new(open_reader(&part).expect("opens"));
+        let range = TimeRange::new(min, min + len);
         let identities = reader.find_series(&[]).expect("finds").identities().expect("reads");
         prop_assert_eq!(identities, all.iter().map(|series| series_identity(&series.labels())).collect::<Vec<_>>());
         let names: Option<LabelFilter> = Some(Arc::new(|name: &str| name == "__name__"));
@@ -227,7 +229,8 @@ proptest! {
             let look = SeriesProjection { labels: labels.clone(), newest_only, presence_only };
             let mut read = reader.find_series(&[]).expect("finds").read(range, look.clone());
             for (at, series) in all.iter().enumerate() {
-                let (whole, got) = (clip_series(series, range), read.next_unlabelled().expect("reads").expect("as many"));
+                let whole = clip_series(series, range);
+                let got = read.next_unlabelled().expect("reads").expect("as many");
                 prop_assert_eq!(got.is_some(), !whole.is_empty());
                 // Skip the labels of some series.
                 if let Some(mut got) = got.filter(|_| at % every == 0) {

@@ -87,8 +87,11 @@ impl TimesWriter {
             return Ok(());
         }
         let mut meta = Vec::new();
-        let (mut steps, mut changes, mut groups) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut rest, mut previous) = (&self.pending[..], 0i64);
+        let mut steps = Vec::new();
+        let mut changes = Vec::new();
+        let mut groups = Vec::new();
+        let mut rest = &self.pending[..];
+        let mut previous = 0i64;
         for &len in &self.lens {
             let (own, more) = rest.split_at(len);
             rest = more;
@@ -148,7 +151,8 @@ pub fn decode_page(page: &[u8], vectors: u32) -> Result<Vec<Arc<[i64]>>, MetricS
     let mut all = Vec::with_capacity(heads.len());
     for (len, first, first_step) in heads {
         previous = previous.wrapping_add(first);
-        let (mut time, mut step) = (previous, first_step);
+        let mut time = previous;
+        let mut step = first_step;
         let mut times = Vec::with_capacity(len);
         times.push(time);
         if len > 1 {
@@ -176,7 +180,8 @@ mod tests {
     proptest! {
         #[test]
         fn vectors_round_trip(all in prop::collection::vec(prop::collection::btree_set(any::<i64>(), 1..30), 1..20)) {
-            let (mut frames, mut numbers) = (FrameWriter::new(1).expect("zstd"), NumberEncoder::new(4));
+            let mut frames = FrameWriter::new(1).expect("zstd");
+            let mut numbers = NumberEncoder::new(4);
             let mut writer = TimesWriter::default();
             let all: Vec<Vec<i64>> = all.into_iter().map(|set| set.into_iter().collect()).collect();
             let ids: Vec<u32> = all.iter().map(|t| writer.add_vector(t, &mut frames, &mut numbers).expect("numbers")).collect();

@@ -225,7 +225,8 @@ fn from_decimal(whole: i64, scale: u8) -> f64 {
 
 /// Returns the decimal whose float addition to `from` gives `to`.
 fn decimal_step(from: u64, to: u64, scale: u8) -> Option<i64> {
-    let (from, to) = (f64::from_bits(from), f64::from_bits(to));
+    let from = f64::from_bits(from);
+    let to = f64::from_bits(to);
     let whole = ((to - from) * POWERS[usize::from(scale)]).round() as i64;
     let exact = (from + from_decimal(whole, scale)).to_bits() == to.to_bits();
     (exact && whole.unsigned_abs() < 1 << 53).then_some(whole)
@@ -394,7 +395,8 @@ mod tests {
     /// Encodes and decodes series with the same times, and returns the chosen kinds.
     fn check(all: &[Vec<f64>]) -> Vec<ValueKind> {
         let mut encoder = ValueEncoder::default();
-        let (mut residuals, mut wholes) = (Vec::new(), Vec::new());
+        let mut residuals = Vec::new();
+        let mut wholes = Vec::new();
         let mut kinds = Vec::new();
         for values in all {
             let encoded = encoder.encode(values, 1, &mut residuals);

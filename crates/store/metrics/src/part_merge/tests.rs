@@ -27,7 +27,8 @@ fn any_input() -> impl Strategy<Value = MergeInput> {
 }
 
 fn metadata(help: u8) -> MetricMetadata {
-    let (family, kind) = (format!("m{}", help % 2), "gauge".to_owned());
+    let family = format!("m{}", help % 2);
+    let kind = "gauge".to_owned();
     MetricMetadata { family, kind, help: help.to_string(), unit: String::new() }
 }
 

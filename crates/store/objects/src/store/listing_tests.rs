@@ -72,7 +72,9 @@ impl ObjectStore for SlowPages {
 
 impl SlowPages {
     fn paged(&self, names: BoxStream<'static, Result<ObjectMeta>>) -> BoxStream<'static, Result<ObjectMeta>> {
-        let (pause, fails, pages) = (self.pause, self.fails, self.pages.clone());
+        let pause = self.pause;
+        let fails = self.fails;
+        let pages = self.pages.clone();
         let page = move |meta| {
             let fails = pages.fetch_add(1, Relaxed) == fails;
             async move {

@@ -47,7 +47,8 @@ async fn answer_query(
         return (StatusCode::SERVICE_UNAVAILABLE, "shard logs-0 has no leader").into_response();
     }
     let number = |name: &str| params[name].parse::<i64>().expect("a number");
-    let (start, end) = (number("start"), number("end"));
+    let start = number("start");
+    let end = number("end");
     if end - start > store.range * SECOND {
         return (StatusCode::BAD_REQUEST, "the range is too long (limits.max_query_range)").into_response();
     }
@@ -80,7 +81,8 @@ async fn run_export(store: FakeLogStore, path: &Path, longest: Duration) -> anyh
     let address = format!("http://{}", listener.local_addr()?);
     let server = tokio::spawn(async { axum::serve(listener, router).await });
     let client = ApiClient::new(&ConnectionArgs { address, tenant: Some("team".into()), ..Default::default() })?;
-    let (range, mut table) = (0..1000 * SECOND, ParquetTable::new(ExportTarget::new(path, true)?, Vec::new()));
+    let range = 0..1000 * SECOND;
+    let mut table = ParquetTable::new(ExportTarget::new(path, true)?, Vec::new());
     let query = parse_log_query("{app=\"web\"} |= \"a\"")?;
     let done =
         export_lines(&client, &query, &range, &mut table, &mut ExportProgress::without_pauses(&range, longest)).await;

@@ -142,7 +142,8 @@ mod tests {
     #[tokio::test]
     async fn files_have_the_exported_samples() {
         let series = |name: &str| Arc::new(SampleSeries::new(&Labels::from_pairs([(METRIC_NAME, name), ("job", "a")])));
-        let (up, took) = (series("up"), series("took"));
+        let up = series("up");
+        let took = series("took");
         let histogram = Histogram {
             count: 3.0,
             sum: 4.5,

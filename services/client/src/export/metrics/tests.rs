@@ -31,7 +31,8 @@ struct FakeMetricStore {
 
 /// Encodes an XOR chunk with one sample.
 fn encode_chunk(minute: i64) -> Vec<u8> {
-    let (mut data, mut out) = (vec![0, 1], Vec::new());
+    let mut data = vec![0, 1];
+    let mut out = Vec::new();
     put_varint(&mut data, (minute * MINUTE * 2) as u64);
     data.extend((minute as f64).to_be_bytes());
     put_uint(&mut out, 3, 1);
@@ -40,7 +41,9 @@ fn encode_chunk(minute: i64) -> Vec<u8> {
 }
 
 fn encode_frame(labels: &Labels, minutes: &[i64]) -> Vec<u8> {
-    let (mut series, mut message, mut out) = (Vec::new(), Vec::new(), Vec::new());
+    let mut series = Vec::new();
+    let mut message = Vec::new();
+    let mut out = Vec::new();
     put_labels(&mut series, labels);
     minutes.iter().for_each(|minute| put_bytes(&mut series, 2, &encode_chunk(*minute)));
     put_bytes(&mut message, 1, &series);
@@ -86,7 +89,8 @@ async fn run_export(store: FakeMetricStore, path: &Path, longest: Duration) -> a
     let address = format!("http://{}", listener.local_addr()?);
     let server = tokio::spawn(async { axum::serve(listener, router).await });
     let client = ApiClient::new(&ConnectionArgs { address, tenant: Some("team".into()), ..Default::default() })?;
-    let (range, mut table) = (0..1000 * MINUTE, ParquetTable::new(ExportTarget::new(path, true)?, Vec::new()));
+    let range = 0..1000 * MINUTE;
+    let mut table = ParquetTable::new(ExportTarget::new(path, true)?, Vec::new());
     let mut progress = ExportProgress::without_pauses(&range, longest);
     let done = export_samples(&client, &parse_selector("up")?, &range, &mut table, &mut progress).await;
     server.abort();

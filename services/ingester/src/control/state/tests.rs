@@ -33,7 +33,14 @@ fn apply_delete(state: &mut ControlState, command: DeleteCommand) -> DeleteReply
 }
 
 fn delete_command(name: &str, query: &str) -> DeleteCommand {
-    DeleteCommand::Ask { tenant: tenant(name), signal: Signal::Logs, query: query.into(), start: i64::MIN, end: 9, created: 0 }
+    DeleteCommand::Ask {
+        tenant: tenant(name),
+        signal: Signal::Logs,
+        query: query.into(),
+        start: i64::MIN,
+        end: 9,
+        created: 0,
+    }
 }
 
 fn snapshot_text(state: &ControlState) -> String {
@@ -43,7 +50,14 @@ fn snapshot_text(state: &ControlState) -> String {
 /// Released members read and write these.
 #[test]
 fn tags_and_names_never_change() {
-    let tags = [Catalog::TAG, PlacementTable::TAG, RuleLeases::TAG, ReplicaElections::TAG, CredentialState::TAG, AlertingStore::TAG];
+    let tags = [
+        Catalog::TAG,
+        PlacementTable::TAG,
+        RuleLeases::TAG,
+        ReplicaElections::TAG,
+        CredentialState::TAG,
+        AlertingStore::TAG,
+    ];
     assert_eq!(tags, [1, 2, 3, 4, 5, 6]);
     let mut state = new_state();
     let shards = ShardCounts { logs: 3, metrics: 1 };
@@ -62,16 +76,24 @@ fn tags_and_names_never_change() {
 fn a_removed_tenant_is_in_no_part() {
     let mut state = new_state();
     raise_version(&mut state);
-    let renew = LeaseCommand::Beat { holder: "r".into(), patience: 1, want: vec![0], free: Vec::new(), dead: Vec::new() };
+    let renew =
+        LeaseCommand::Beat { holder: "r".into(), patience: 1, want: vec![0], free: Vec::new(), dead: Vec::new() };
     apply(&mut state, RuleLeases::TAG, renew.encode());
     for name in ["leaves", "stays"] {
         let notes = vec![(tenant(name), "alerts".into(), Some("firing".into()))];
         apply(&mut state, RuleLeases::TAG, LeaseCommand::Save { slot: 0, epoch: 1, notes }.encode());
-        let elect = ElectionCommand::Elect { tenant: tenant(name), cluster: "c".into(), replica: "r".into(), seen: 0, most: 1 };
+        let elect =
+            ElectionCommand::Elect { tenant: tenant(name), cluster: "c".into(), replica: "r".into(), seen: 0, most: 1 };
         apply(&mut state, ReplicaElections::TAG, elect.encode());
         let changes = vec![(DocumentKey::NotificationConfig, Some("secret".into()))];
-        apply(&mut state, AlertingStore::TAG, AlertingCommand::Change { tenant: tenant(name), planned_on: 0, changes, now: 1 }.encode());
-        let DeleteReply::Taken { request } = apply_delete(&mut state, delete_command(name, "{a=`b`}")) else { panic!("refused") };
+        apply(
+            &mut state,
+            AlertingStore::TAG,
+            AlertingCommand::Change { tenant: tenant(name), planned_on: 0, changes, now: 1 }.encode(),
+        );
+        let DeleteReply::Taken { request } = apply_delete(&mut state, delete_command(name, "{a=`b`}")) else {
+            panic!("refused")
+        };
         apply_delete(&mut state, DeleteCommand::Finish { done: vec![(tenant(name), request.version)] });
     }
     for (name, tenants) in [("one", json!(["leaves"])), ("both", json!(["leaves", "stays"]))] {
@@ -118,7 +140,13 @@ fn any_catalog_command() -> impl Strategy<Value = Vec<u8>> {
         (any_name(), shard(), 0..6u64, 0..6u64, any::<i64>()).prop_map(|(name, shard, after, through, min)| {
             let tenants =
                 vec![TenantEntry { tenant: TenantId::anonymous(), rows: 1, min, max: 9, size: Default::default() }];
-            let (level, term, created, order, rows, raw_bytes, bytes) = (0, 1, min, 7, 1, 1, 1);
+            let level = 0;
+            let term = 1;
+            let created = min;
+            let order = 7;
+            let rows = 1;
+            let raw_bytes = 1;
+            let bytes = 1;
             SegmentEntry { name, shard, level, after, through, term, created, order, rows, raw_bytes, bytes, tenants }
         });
     let block = (any_name(), shard(), 0..4u64, 0..6u64).prop_map(|(name, shard, order, through)| BlockEntry {
@@ -140,11 +168,13 @@ fn any_catalog_command() -> impl Strategy<Value = Vec<u8>> {
     let tenant = TenantId::anonymous();
     let delete = prop_oneof![
         (any_name(), any::<i64>(), any::<i64>()).prop_map(move |(query, start, end)| {
-            let (tenant, signal) = (TenantId::anonymous(), Signal::Logs);
+            let tenant = TenantId::anonymous();
+            let signal = Signal::Logs;
             DeleteCommand::Ask { tenant, signal, query, start, end, created: 0 }
         }),
         (0..9u64, any::<bool>()).prop_map(|(request, force)| {
-            let (tenant, signal) = (TenantId::anonymous(), Signal::Logs);
+            let tenant = TenantId::anonymous();
+            let signal = Signal::Logs;
             DeleteCommand::Cancel { tenant, signal, request, force }
         }),
         (0..9u64).prop_map(move |request| DeleteCommand::Finish { done: vec![(tenant.clone(), request)] }),

@@ -58,7 +58,8 @@ fn warnings_are_added_to_objects() {
         ("{}", &["a"], r#"{"warnings":["a"]}"#),
         (r#"{"streams":1}"#, &["a", "b\""], r#"{"streams":1,"warnings":["a","b\""]}"#),
     ] {
-        let (mut object, warnings) = (object.to_owned(), warnings.iter().map(|w| (*w).to_owned()).collect::<Vec<_>>());
+        let mut object = object.to_owned();
+        let warnings = warnings.iter().map(|w| (*w).to_owned()).collect::<Vec<_>>();
         add_warnings(&mut object, &warnings);
         assert_eq!(object, want);
     }

@@ -127,7 +127,8 @@ async fn answer_stats(request: &LokiRequest) -> Result<DataWithWarnings, QueryEr
             let lengths = LineLengths::sample(context, &matchers, range)?;
             let entries: u64 = streams.values().sum();
             let bytes: f64 = streams.iter().map(|(stream, lines)| lengths.estimate_bytes(stream, *lines)).sum();
-            let (streams, bytes) = (streams.len(), bytes.round() as u64);
+            let streams = streams.len();
+            let bytes = bytes.round() as u64;
             Ok(format!("{{\"streams\":{streams},\"chunks\":{pages},\"entries\":{entries},\"bytes\":{bytes}}}"))
         })
         .await

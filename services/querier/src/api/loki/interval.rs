@@ -70,7 +70,8 @@ mod tests {
     fn returned_lines_are_at_least_the_interval_apart() {
         let mut page = LogPage::new(Labels::from_pairs([("a", "b")]));
         (0..5000).for_each(|time| page.push(time, "x", Labels::empty()));
-        let (source, expr) = (FakeLines(page), logql::parse(r#"{a="b"}"#).expect("a query"));
+        let source = FakeLines(page);
+        let expr = logql::parse(r#"{a="b"}"#).expect("a query");
         let check = |order, range, limit, interval, want: &[i64]| {
             let found = entries_at_interval(&source, &expr, range, limit, order, interval, &LogqlOptions::default())
                 .expect("lines");

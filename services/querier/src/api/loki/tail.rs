@@ -80,7 +80,8 @@ async fn begin_session(request: &LokiRequest) -> Result<TailSession, QueryError>
     let (Some(admitted), true) = (admitted.pop(), admitted.is_empty()) else {
         return Err(QueryError::bad_input("tail supports only one tenant per request (X-Scope-OrgID)"));
     };
-    let (limits, now) = (admitted.limits(), now_ns());
+    let limits = admitted.limits();
+    let now = now_ns();
     let longest = limits
         .max_query_range
         .map_or(HOUR_NS, |most| i64::try_from(most.as_nanos()).map_or(HOUR_NS, |most| most.min(HOUR_NS)));

@@ -82,7 +82,8 @@ fn decode_request(
     regexes: &mut RegexBudget,
 ) -> Result<(Vec<RemoteReadQuery>, ResponseType), QueryError> {
     let bad = |e: DecodeError| QueryError::bad_input(format!("remote read: {e}"));
-    let (mut queries, mut kinds) = (Vec::new(), Vec::new());
+    let mut queries = Vec::new();
+    let mut kinds = Vec::new();
     for field in ProtobufFields::new(request) {
         let field = field.map_err(bad)?;
         if field.number == 1 {
@@ -130,7 +131,9 @@ fn decode_query(fields: ProtobufFields<'_>, regexes: &mut RegexBudget) -> Result
 
 fn decode_matcher(fields: ProtobufFields<'_>, regexes: &mut RegexBudget) -> Result<Matcher, QueryError> {
     let bad = |e: DecodeError| QueryError::bad_input(format!("remote read: {e}"));
-    let (mut op, mut name, mut value) = (MatchOp::Equal, "", "");
+    let mut op = MatchOp::Equal;
+    let mut name = "";
+    let mut value = "";
     for field in fields {
         let field = field.map_err(bad)?;
         match field.number {
@@ -170,7 +173,8 @@ mod tests {
     }
 
     fn encode_test_request(matchers: &[Vec<u8>]) -> Vec<u8> {
-        let (mut query, mut out) = (Vec::new(), Vec::new());
+        let mut query = Vec::new();
+        let mut out = Vec::new();
         put_uint(&mut query, 1, -5i64 as u64);
         put_uint(&mut query, 2, 1000);
         matchers.iter().for_each(|matcher| put_bytes(&mut query, 3, matcher));

@@ -86,7 +86,8 @@ pub fn write_limited_list<'t>(
     limit: Option<usize>,
 ) -> (String, QueryAnnotations) {
     let limit = limit.filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-    let (mut out, mut warnings) = (String::new(), QueryAnnotations::default());
+    let mut out = String::new();
+    let mut warnings = QueryAnnotations::default();
     let is_cut = texts.len() > limit;
     json::write_strings(&mut out, texts.take(limit));
     if is_cut {

@@ -11,7 +11,8 @@ use model::Signal;
 
 pub async fn labels(request: PrometheusRequest) -> Response {
     let result = async {
-        let (range, selectors) = (parse_metadata_range(&request.params)?, parse_selectors(&request.params)?);
+        let range = parse_metadata_range(&request.params)?;
+        let selectors = parse_selectors(&request.params)?;
         let limit = request.params.get_parsed("limit", parse_limit)?;
         request
             .run_query(move |context| {
@@ -26,7 +27,8 @@ pub async fn labels(request: PrometheusRequest) -> Response {
 pub async fn label_values(request: PrometheusRequest) -> Response {
     let name = request.path_name.clone();
     let result = async {
-        let (range, selectors) = (parse_metadata_range(&request.params)?, parse_selectors(&request.params)?);
+        let range = parse_metadata_range(&request.params)?;
+        let selectors = parse_selectors(&request.params)?;
         let limit = request.params.get_parsed("limit", parse_limit)?;
         let name = unescape_label_name(&name);
         if name.is_empty() {
@@ -45,7 +47,8 @@ pub async fn label_values(request: PrometheusRequest) -> Response {
 
 pub async fn series(request: PrometheusRequest) -> Response {
     let result = async {
-        let (range, selectors) = (parse_metadata_range(&request.params)?, parse_selectors(&request.params)?);
+        let range = parse_metadata_range(&request.params)?;
+        let selectors = parse_selectors(&request.params)?;
         if selectors.is_empty() {
             return Err(QueryError::bad_input("no match[] parameter provided"));
         }
@@ -58,7 +61,8 @@ pub async fn series(request: PrometheusRequest) -> Response {
                     range,
                 )?);
                 context.reserve_answer(found.iter().take(limit).map(answer_size::labels_bytes).sum())?;
-                let (mut out, mut warnings) = (String::new(), QueryAnnotations::default());
+                let mut out = String::new();
+                let mut warnings = QueryAnnotations::default();
                 json::write_list(&mut out, found.iter().take(limit), json::write_labels);
                 if found.len() > limit {
                     warnings.add_warning("results truncated due to limit".into());
@@ -77,7 +81,8 @@ fn unescape_label_name(name: &str) -> String {
 }
 
 fn decode_escapes(escaped: &str) -> Option<String> {
-    let (mut out, mut rest) = (String::new(), escaped);
+    let mut out = String::new();
+    let mut rest = escaped;
     while let Some(at) = rest.find('_') {
         out.push_str(&rest[..at]);
         rest = &rest[at + 1..];

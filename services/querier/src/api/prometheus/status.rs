@@ -79,8 +79,10 @@ pub async fn tsdb(request: PrometheusRequest) -> Response {
             let memory = values.iter().map(|(name, values)| ((*name).to_owned(), bytes(values)));
             let names = names.into_iter().filter(|(name, _)| !name.is_empty());
             let names = names.map(|(name, count)| (name.to_owned(), count));
-            let (series, label_pairs) = (found.len(), pairs.len());
-            let (min, max) = (range.min, range.max.min(request_params::now_ms()));
+            let series = found.len();
+            let label_pairs = pairs.len();
+            let min = range.min;
+            let max = range.max.min(request_params::now_ms());
             let mut out = format!(
                 "{{\"headStats\":{{\"numSeries\":{series},\"numLabelPairs\":{label_pairs},\"minTime\":{min},\"maxTime\":{max}}}"
             );

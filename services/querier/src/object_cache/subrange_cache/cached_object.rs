@@ -82,7 +82,9 @@ impl CachedObject {
         let Ok(around) = self.align_to_subranges(&(range.start..end)) else { return };
         self.count_subranges(&around);
         for start in (around.start..around.end).step_by(MAX_CACHED_READ_BYTES as usize) {
-            let (ranges, name, tally) = (self.ranges.clone(), self.name.clone(), self.tally.clone());
+            let ranges = self.ranges.clone();
+            let name = self.name.clone();
+            let tally = self.tally.clone();
             let origin = self.origin.clone();
             let part = start..around.end.min(start + MAX_CACHED_READ_BYTES);
             self.ranges.state.runtime.spawn(

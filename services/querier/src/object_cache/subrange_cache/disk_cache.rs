@@ -37,13 +37,17 @@ struct SubrangeDiskState {
 impl SubrangeDiskCache {
     /// Opens the folder in the background. Returns `None` if the size is 0. Must be called within the Tokio runtime.
     pub fn open(settings: &DiskCacheSettings) -> Option<SubrangeDiskCache> {
-        let (folder, size) = (settings.folder.clone(), settings.size.0);
+        let folder = settings.folder.clone();
+        let size = settings.size.0;
         if size == 0 {
             return None;
         }
-        let (cache, first_access, writing) =
-            (OnceLock::new(), quick_cache::sync::Cache::new(MAX_TRACKED_SUBRANGES), Semaphore::new(MAX_PENDING_WRITES));
-        let (write_permits, hits, writes) = (Arc::new(writing), AtomicU64::new(0), AtomicU64::new(0));
+        let cache = OnceLock::new();
+        let first_access = quick_cache::sync::Cache::new(MAX_TRACKED_SUBRANGES);
+        let writing = Semaphore::new(MAX_PENDING_WRITES);
+        let write_permits = Arc::new(writing);
+        let hits = AtomicU64::new(0);
+        let writes = AtomicU64::new(0);
         let disk = SubrangeDiskCache(Arc::new(SubrangeDiskState {
             cache,
             checked: SetOnce::new(),
@@ -106,7 +110,9 @@ impl SubrangeDiskCache {
         let Ok(turn) = self.0.write_permits.clone().try_acquire_owned() else { return };
         // Prevents that another access writes the same subrange meanwhile.
         self.0.first_access.insert(tile.clone(), Instant::now());
-        let (disk, tile, data) = (self.clone(), tile.clone(), data.clone());
+        let disk = self.clone();
+        let tile = tile.clone();
+        let data = data.clone();
         tokio::task::spawn_blocking(move || {
             let _turn = turn;
             let Some(cache) = disk.0.cache.get() else { return };
@@ -140,9 +146,11 @@ impl SubrangeDiskCache {
         );
         let help = "1 while the disk cache is in use (querier.disk_cache).";
         out.gauge("ouro_querier_disk_cache_on", help, &[], f64::from(u8::from(is_on)));
-        let (help, found) = ("Subranges read from the disk cache.", hits.load(Relaxed));
+        let help = "Subranges read from the disk cache.";
+        let found = hits.load(Relaxed);
         out.counter("ouro_querier_disk_cache_hits_total", help, &[], found);
-        let (help, written) = ("Subranges written to the disk cache.", writes.load(Relaxed));
+        let help = "Subranges written to the disk cache.";
+        let written = writes.load(Relaxed);
         out.counter("ouro_querier_disk_cache_writes_total", help, &[], written);
     }
 }

@@ -63,7 +63,8 @@ impl TestChoices {
             }
         }
         if self.choose(2) == 0 {
-            let (first, count) = (self.choose(7), 2 + self.choose(5));
+            let first = self.choose(7);
+            let count = 2 + self.choose(5);
             world.merge_objects(first, count, [2_000, u64::MAX][self.choose(2)]);
         }
     }
@@ -76,14 +77,16 @@ fn batch_header(
     times: TimeRange,
     streams: Vec<StreamHeader>,
 ) -> BatchHeader {
-    let (rows, body_len) = (rows as u32, body.len() as u32);
+    let rows = rows as u32;
+    let body_len = body.len() as u32;
     BatchHeader { id: BatchId(1), tenant: tenant(), format, rows, body_len, times, streams }
 }
 
 type SentSample<'s> = (&'s Labels, i64, f64);
 
 fn append_samples(world: &TestWorld, shard: u32, samples: &[SentSample<'_>]) {
-    let (mut body, mut times) = (Vec::new(), TimeRange::EMPTY);
+    let mut body = Vec::new();
+    let mut times = TimeRange::EMPTY;
     for (labels, time, value) in samples {
         let mut series = Vec::new();
         for (name, value) in labels.iter() {
@@ -109,7 +112,8 @@ fn spread_samples(world: &TestWorld, shards: u32, all: &[SeriesSamples], chance:
     let labels: Vec<Labels> = all.iter().map(SeriesSamples::labels).collect();
     for (series, labels) in all.iter().zip(&labels) {
         // A series stays in its shard, or it moves and none of its samples has two values.
-        let (moves, home) = (chance.choose(3) == 0, chance.choose(shards as usize));
+        let moves = chance.choose(3) == 0;
+        let home = chance.choose(shards as usize);
         for (time, value) in series.times.iter().zip(&series.values) {
             let shard = if moves { chance.choose(shards as usize) } else { home };
             let batch = chance.choose(batches);
@@ -186,7 +190,8 @@ fn find_difference<E>(got: Result<PointMap, E>, want: Result<PointMap, E>, toler
 
 fn append_lines(world: &TestWorld, shard: u32, rows: &[&Row]) {
     let mut builder = wire::loki::LokiPushBuilder::new();
-    let (mut times, mut streams) = (TimeRange::EMPTY, Vec::new());
+    let mut times = TimeRange::EMPTY;
+    let mut streams = Vec::new();
     for row in rows {
         let labels = wire::loki::label_text(STREAMS[row.stream].iter().copied());
         builder.begin_stream(&labels);
@@ -228,8 +233,10 @@ fn follow_tail(world: &TestWorld, shards: u32, rows: &[Row], history: usize, cha
     let limits = Arc::new(tenancy::LimitTable::new(&tenancy::LimitOverrides::default()));
     let admitted =
         tenancy::admit_reads(&limits, &tenancy::RequestCaller::trusted_for("acme")).expect("admitted").remove(0);
-    let (querier, begins, mut tail, mut told) =
-        (world.querier(limits), chance.choose(rows.len() + 1), None, Vec::new());
+    let querier = world.querier(limits);
+    let begins = chance.choose(rows.len() + 1);
+    let mut tail = None;
+    let mut told = Vec::new();
     let mut take = |lines: TailBatch| {
         assert_eq!(lines.dropped, 0);
         told.extend(lines.streams.into_iter().flat_map(|stream| stream.entries).map(|entry| entry.line));
@@ -243,7 +250,8 @@ fn follow_tail(world: &TestWorld, shards: u32, rows: &[Row], history: usize, cha
             tail = Some(begun);
         }
         let named = |at: usize| Row { line: format!("row {at}"), ..rows[at].clone() };
-        let (row, again) = (named(at), named(at - chance.choose(at.min(3) + 1)));
+        let row = named(at);
+        let again = named(at - chance.choose(at.min(3) + 1));
         append_lines(world, row.stream as u32 % shards, &[&row]);
         if chance.choose(3) == 0 {
             append_lines(world, again.stream as u32 % shards, &[&again, &again]);
@@ -332,7 +340,8 @@ fn objects_beyond_the_limit_are_not_read() {
         let first = if order == LogDirection::Backward { 20 * 90 + 9 - 18 } else { 1 };
         assert_eq!(times, (0..10).map(|at| (first + at * 2) * SECOND).collect::<Vec<_>>(), "{order:?}");
         // The store has 2,000 lines in 20 batches, of which two are in a head.
-        let (pages, lines) = (source.1.into_inner(), source.2.into_inner());
+        let pages = source.1.into_inner();
+        let lines = source.2.into_inner();
         assert!(lines <= 150 && pages <= 8, "{order:?}: {lines} lines in {pages} pages");
     }
 }
@@ -370,9 +379,11 @@ fn rows_are_counted_per_tick_without_reading_times() {
         world.drop_flushed(0);
     }
     let _within = RUNTIME.enter();
-    let (everywhere, memory) = (world.tenant_rows(), single_log_source(&rows));
+    let everywhere = world.tenant_rows();
+    let memory = single_log_source(&rows);
     let check = |text: &str, start: i64, step: i64| {
-        let (expr, options) = (logql::parse(text).expect("a query"), logql::LogqlOptions::default());
+        let expr = logql::parse(text).expect("a query");
+        let options = logql::LogqlOptions::default();
         let ask = |source: &dyn LogSource| {
             logql::evaluate_range(source, &expr, start, start + 9 * step, step, &options).map(collect_points)
         };
@@ -392,9 +403,13 @@ fn rows_are_counted_per_tick_without_reading_times() {
         check(r#"sum by (level) (count_over_time({app=~".+"} | json [1m]))"#, start, 60 * SECOND);
     }
     let counted = |range: TimeRange, step: i64| {
-        let (matchers, contains) = (Vec::new(), Vec::new());
-        let (needs_lines, direction, limit, horizon, ticks) =
-            (false, LogDirection::Forward, None, None, TimeGrid { step, phase: 0 });
+        let matchers = Vec::new();
+        let contains = Vec::new();
+        let needs_lines = false;
+        let direction = LogDirection::Forward;
+        let limit = None;
+        let horizon = None;
+        let ticks = TimeGrid { step, phase: 0 };
         let selection = LogSelection {
             matchers,
             range,
@@ -455,7 +470,9 @@ proptest! {
         spread_samples(&world, shards, &all, &mut chance);
         let _within = RUNTIME.enter();
         all.sort_by(|a, b| metrics::compare_labels(&a.labels(), &b.labels()));
-        let (alone, everywhere, one_place) = (promql::PromqlOptions::default(), world.tenant_rows(), SingleSource(all));
+        let alone = promql::PromqlOptions::default();
+        let everywhere = world.tenant_rows();
+        let one_place = SingleSource(all);
         // With up to 15 additional threads, sums differ in their last bits.
         let together = promql::PromqlOptions { spare_threads: Arc::new(|| Some(Box::new(()))), ..alone.clone() };
         for text in &texts {
@@ -550,13 +567,17 @@ proptest! {
             parallel_after: std::time::Duration::ZERO,
             ..logql::LogqlOptions::default()
         };
-        let (everywhere, one_place) = (world.tenant_rows(), single_log_source(&all));
-        let (start, end, step) = (start * SECOND, (start + 8 * step) * SECOND, step * SECOND);
+        let everywhere = world.tenant_rows();
+        let one_place = single_log_source(&all);
+        let end = (start + 8 * step) * SECOND;
+        let start = start * SECOND;
+        let step = step * SECOND;
         let mut excused = 0;
         for text in &numbers {
             let expr = logql::parse(text).expect("a query");
             let ask = |source: &dyn LogSource| logql::evaluate_range(source, &expr, start, end, step, &options).map(collect_points);
-            let (before, want) = (world.peer_task_counts().1, ask(&one_place));
+            let before = world.peer_task_counts().1;
+            let want = ask(&one_place);
             // Peers may also fail because of an invalid line, which is an error of the query.
             let is_error = want.is_err();
             prop_assert_eq!(find_difference(ask(&everywhere), want, 1e-9), None, "{}", text);

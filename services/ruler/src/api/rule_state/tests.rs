@@ -19,7 +19,8 @@ fn group(name: &str) -> Arc<RuleGroup> {
 #[test]
 fn groups_are_paginated() {
     let groups: Vec<_> = ["a", "b", "c"].iter().map(|name| (group_token(&group(name)), json!(name))).collect();
-    let (mut query, mut seen) = ("group_limit=2".to_owned(), Vec::new());
+    let mut query = "group_limit=2".to_owned();
+    let mut seen = Vec::new();
     loop {
         let (page, next) = RulesParams::parse(&query).expect("reads").page(groups.clone()).expect("a page");
         seen.push(page.len());

@@ -17,7 +17,8 @@ fn read_at(now: &str, text: &str, options: &[(&str, &str)]) -> (Vec<String>, Vec
     for (name, value) in options {
         assert_eq!(line_options.set(name, value), Ok(true));
     }
-    let (mut decoder, mut entries) = (LineDecoder::new(line_options, unix_nanos(now)), Vec::new());
+    let mut decoder = LineDecoder::new(line_options, unix_nanos(now));
+    let mut entries = Vec::new();
     decoder.feed(text.as_bytes(), &mut entries);
     decoder.finish(&mut entries);
     let show = |time: i64| Timestamp::from_nanosecond(time.into()).expect("in range").to_string();

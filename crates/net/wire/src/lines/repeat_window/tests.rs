@@ -68,7 +68,8 @@ proptest! {
         lines in prop::collection::vec((prop::sample::select(&[-1, 0, 1, 3, 999_998, SECOND][..]), "[abc]"), 0..200),
         restart in 0..200usize,
     ) {
-        let (mut window, mut restarted) = (RepeatWindow::default(), RepeatWindow::default());
+        let mut window = RepeatWindow::default();
+        let mut restarted = RepeatWindow::default();
         let mut entries = HashSet::new();
         let mut last_times = HashMap::new();
         for (index, (time, line)) in lines.into_iter().enumerate() {

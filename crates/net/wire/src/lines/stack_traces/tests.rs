@@ -10,7 +10,8 @@ fn expected_entries() -> Vec<&'static str> {
 }
 
 fn decode(text: &str, piece_bytes: usize) -> Vec<LineEntry> {
-    let (mut decoder, mut entries) = (LineDecoder::new(LineOptions::default(), i64::MAX / 2), Vec::new());
+    let mut decoder = LineDecoder::new(LineOptions::default(), i64::MAX / 2);
+    let mut entries = Vec::new();
     text.as_bytes().chunks(piece_bytes).for_each(|piece| decoder.feed(piece, &mut entries));
     decoder.finish(&mut entries);
     entries
@@ -67,7 +68,8 @@ fn the_padding_of_a_logger_is_no_indentation() {
 fn long_input_is_not_held_back_without_bound() {
     let frame = "\tat shop.Main.run(Main.java:7)\n";
     for (first, repeated) in [("java.lang.StackOverflowError\n", frame), ("Error: x\n", "text\n"), ("", "text\n")] {
-        let (mut decoder, mut entries) = (LineDecoder::new(LineOptions::default(), 0), Vec::new());
+        let mut decoder = LineDecoder::new(LineOptions::default(), 0);
+        let mut entries = Vec::new();
         let lines = 3 * MAX_TRACE_BYTES / frame.len();
         decoder.feed(format!("{first}{}", repeated.repeat(lines)).as_bytes(), &mut entries);
         let returned = entries.len();

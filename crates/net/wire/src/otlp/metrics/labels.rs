@@ -28,7 +28,9 @@ pub struct RankedLabel {
 impl MetricTranslation<'_> {
     /// Adds `job`, `instance`, and the resource attributes that the tenant wants as labels of every series.
     pub(super) fn read_resource(&mut self, field: &ProtobufField<'_>) -> Result<(), DecodeError> {
-        let (mut service, mut namespace, mut instance) = (String::new(), String::new(), String::new());
+        let mut service = String::new();
+        let mut namespace = String::new();
+        let mut instance = String::new();
         for part in field.message()? {
             let part = part?;
             if part.number != 1 {

@@ -67,11 +67,12 @@ impl MetricTranslation<'_> {
         field: &ProtobufField<'_>,
     ) -> Result<(), DecodeError> {
         let point = self.read_point(field, HISTOGRAM_FIELDS)?;
-        let (mut counts, mut bounds) =
-            (std::mem::take(&mut self.buffers.counts), std::mem::take(&mut self.buffers.bounds));
+        let mut counts = std::mem::take(&mut self.buffers.counts);
+        let mut bounds = std::mem::take(&mut self.buffers.bounds);
         counts.clear();
         bounds.clear();
-        let (mut count, mut sum) = (0, None);
+        let mut count = 0;
+        let mut sum = None;
         for part in point.fields {
             let part = part?;
             match part.number {
@@ -111,7 +112,8 @@ impl MetricTranslation<'_> {
     ) -> Result<(), DecodeError> {
         let point = self.read_point(field, SUMMARY_FIELDS)?;
         // Protobuf omits zeros.
-        let (mut count, mut sum) = (0, 0.0);
+        let mut count = 0;
+        let mut sum = 0.0;
         for part in point.fields {
             let part = part?;
             match part.number {
@@ -135,7 +137,8 @@ impl MetricTranslation<'_> {
         point: &DataPoint<'_>,
         field: &ProtobufField<'_>,
     ) -> Result<(), DecodeError> {
-        let (mut quantile, mut value) = (0.0, 0.0);
+        let mut quantile = 0.0;
+        let mut value = 0.0;
         for item in field.message()? {
             let item = item?;
             match item.number {
@@ -201,7 +204,10 @@ impl MetricTranslation<'_> {
     }
 
     fn read_exemplar(&mut self, field: &ProtobufField<'_>) -> Result<(), DecodeError> {
-        let (mut value, mut time, mut chars, mut refs) = (0.0, 0, 0, Vec::new());
+        let mut value = 0.0;
+        let mut time = 0;
+        let mut chars = 0;
+        let mut refs = Vec::new();
         for part in field.message()? {
             let part = part?;
             let id = match part.number {

@@ -37,7 +37,8 @@ pub(in crate::text_template) fn parse_time(layout: &str, text: &str, zone: &Time
         offset: None,
         zone: None,
     };
-    let (mut layout, mut rest) = (layout, text);
+    let mut layout = layout;
+    let mut rest = text;
     loop {
         let (literal, part) = split_next_part(layout);
         rest = strip_literal(rest, literal)?;

@@ -6,7 +6,8 @@ use std::fmt::Write;
 
 /// Formats a time.
 pub(in crate::text_template) fn format_time(layout: &str, time: &Zoned) -> String {
-    let (mut out, mut rest) = (String::new(), layout);
+    let mut out = String::new();
+    let mut rest = layout;
     loop {
         let (text, found) = split_next_part(rest);
         out.push_str(text);

@@ -117,7 +117,8 @@ impl XorEncoder {
         if differs == 0 {
             return out.write_bits(0, 1);
         }
-        let (leading, trailing) = (differs.leading_zeros().min(31), differs.trailing_zeros());
+        let leading = differs.leading_zeros().min(31);
+        let trailing = differs.trailing_zeros();
         match self.window.filter(|window| leading >= window.0 && trailing >= window.1) {
             Some((leading, trailing)) => {
                 out.write_bits(0b10, 2);

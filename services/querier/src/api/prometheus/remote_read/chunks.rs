@@ -59,7 +59,8 @@ fn encode_float_chunk(samples: &[(i64, f64)]) -> Vec<u8> {
     let mut out = BitWriter::from_bytes(&(samples.len() as u16).to_be_bytes());
     out.write_zigzag(*first);
     let mut xor = XorEncoder::write_first(&mut out, *value);
-    let (mut last, mut step) = (*first, None);
+    let mut last = *first;
+    let mut step = None;
     for (time, value) in rest {
         let now = time.wrapping_sub(last);
         match step {
@@ -122,7 +123,8 @@ fn encode_histogram_chunk(samples: &[&HistogramSample]) -> Vec<u8> {
     out.write_varbit(first.time);
     let mut xors: Vec<XorEncoder> =
         histogram_numbers(&first.value).map(|number| XorEncoder::write_first(&mut out, number)).collect();
-    let (mut last, mut step) = (first.time, 0i64);
+    let mut last = first.time;
+    let mut step = 0i64;
     for sample in rest {
         let now = sample.time.wrapping_sub(last);
         out.write_varbit(now.wrapping_sub(step));

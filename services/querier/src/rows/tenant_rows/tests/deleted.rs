@@ -47,7 +47,8 @@ proptest! {
         let left: Vec<Row> = all.iter().filter(|row| !is_named(row)).cloned().collect();
         let streams: HashSet<Labels> =
             left.iter().map(|row| Labels::from_pairs(STREAMS[row.stream].iter().copied())).collect();
-        let (options, one_place) = (logql::LogqlOptions::default(), single_log_source(&left));
+        let options = logql::LogqlOptions::default();
+        let one_place = single_log_source(&left);
         let order = if newest { LogDirection::Backward } else { LogDirection::Forward };
         for state in ["hidden", "rewritten", "processed"] {
             match state {
@@ -62,7 +63,9 @@ proptest! {
                 _ => requests.iter().for_each(|request| world.finish_delete(*request)),
             }
             let everywhere = world.tenant_rows();
-            let (start, end, step) = (0, 110 * SECOND, 10 * SECOND);
+            let start = 0;
+            let end = 110 * SECOND;
+            let step = 10 * SECOND;
             for text in &numbers {
                 let expr = logql::parse(text).expect("a query");
                 let ask = |source: &dyn LogSource| logql::evaluate_range(source, &expr, start, end, step, &options).map(collect_points);
@@ -92,7 +95,8 @@ proptest! {
         spread_lines(&world, shards, &all, &mut chance);
         let _within = RUNTIME.enter();
         let of = |(at, keep): &(usize, u64)| {
-            let (logs, keep) = (Some(LINE_SELECTORS[*at].0.to_owned()), Duration::from_secs(*keep));
+            let logs = Some(LINE_SELECTORS[*at].0.to_owned());
+            let keep = Duration::from_secs(*keep);
             ShorterRetention { logs, metrics: None, keep }
         };
         let retention = RetentionSettings { shorter: shorter.iter().map(of).collect(), ..RetentionSettings::default() };
@@ -101,9 +105,12 @@ proptest! {
             shorter.iter().any(|(at, keep)| row.time < (110 - *keep as i64) * SECOND && LINE_SELECTORS[*at].1(row))
         };
         let left: Vec<Row> = all.iter().filter(|row| !has_passed(row)).cloned().collect();
-        let (options, one_place) = (logql::LogqlOptions::default(), single_log_source(&left));
+        let options = logql::LogqlOptions::default();
+        let one_place = single_log_source(&left);
         let order = if newest { LogDirection::Backward } else { LogDirection::Forward };
-        let (start, end, step) = (0, 110 * SECOND, 10 * SECOND);
+        let start = 0;
+        let end = 110 * SECOND;
+        let step = 10 * SECOND;
         for text in &numbers {
             let expr = logql::parse(text).expect("a query");
             let ask = |source: &dyn LogSource| logql::evaluate_range(source, &expr, start, end, step, &options).map(collect_points);
@@ -146,7 +153,8 @@ proptest! {
         }
         left.retain(|series| !series.is_empty());
         let names: HashSet<Labels> = left.iter().map(SeriesSamples::labels).collect();
-        let (options, one_place) = (promql::PromqlOptions::default(), SingleSource(left));
+        let options = promql::PromqlOptions::default();
+        let one_place = SingleSource(left);
         for state in ["hidden", "rewritten", "processed"] {
             match state {
                 "hidden" => {}

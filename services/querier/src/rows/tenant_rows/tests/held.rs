@@ -25,7 +25,8 @@ fn world_with_one_object() -> TestWorld {
 
 /// Returns the number of series and the maximum number of bytes held.
 fn read_all_series(rows: &TenantRows, matchers: &[Matcher]) -> Result<(usize, u64), SourceError> {
-    let (mut count, mut most) = (0, 0);
+    let mut count = 0;
+    let mut most = 0;
     for series in SeriesSource::select(rows, matchers, TimeRange::ALL)? {
         series?;
         count += 1;

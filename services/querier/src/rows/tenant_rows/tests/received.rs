@@ -34,7 +34,8 @@ fn expected_lines(rows: &[&Row], limit: usize, order: LogDirection) -> StreamLin
 
 fn query_lines(world: &TestWorld, range: TimeRange, limit: usize, order: LogDirection) -> StreamLines {
     let expr = logql::parse(r#"{app=~".+"}"#).expect("a query");
-    let (rows, options) = (world.tenant_rows(), logql::LogqlOptions::default());
+    let rows = world.tenant_rows();
+    let options = logql::LogqlOptions::default();
     let found = logql::select_entries(&rows, &expr, range.min, range.max, limit, order, &options).expect("lines");
     let lines = |entries: Vec<logql::LogEntry>| entries.into_iter().map(|entry| (entry.time_ns, entry.line)).collect();
     found.into_iter().map(|stream| (stream.labels, lines(stream.entries))).collect()
@@ -42,7 +43,8 @@ fn query_lines(world: &TestWorld, range: TimeRange, limit: usize, order: LogDire
 
 /// Returns the number of lines that a metric query counts, by stream.
 fn query_counts(world: &TestWorld, text: &str) -> BTreeMap<Labels, f64> {
-    let (expr, options) = (logql::parse(text).expect("a query"), logql::LogqlOptions::default());
+    let expr = logql::parse(text).expect("a query");
+    let options = logql::LogqlOptions::default();
     let value = logql::evaluate_range(&world.tenant_rows(), &expr, 200 * SECOND, 200 * SECOND, SECOND, &options)
         .expect("numbers");
     collect_points(value).into_iter().map(|((labels, _), count)| (labels, count)).collect()
@@ -97,7 +99,8 @@ proptest! {
             let range = TimeRange::new(0, 200 * SECOND);
             for limit in &limits {
                 for order in [LogDirection::Forward, LogDirection::Backward] {
-                    let (got, want) = (query_lines(&world, range, *limit, order), expected_lines(&rows, *limit, order));
+                    let got = query_lines(&world, range, *limit, order);
+                    let want = expected_lines(&rows, *limit, order);
                     prop_assert_eq!(got, want, "{} lines {:?}, {}", limit, order, state);
                 }
             }

@@ -225,7 +225,8 @@ impl TestWorld {
         let mut state = self.ingesters.lock();
         let IngesterState { shards, catalog, .. } = &mut *state;
         let shard = &mut shards[shard as usize];
-        let (after, through) = (shard.flushed.0, shard.applied);
+        let after = shard.flushed.0;
+        let through = shard.applied;
         let parts = shard.cut(through);
         if parts.is_empty() {
             return;
@@ -234,7 +235,8 @@ impl TestWorld {
         let name = ObjectName::Segment { shard: shard.id, after, through, term: 1 }.to_string();
         let (data, directory) = block::write_segment(meta, parts);
         let tenants = directory.parts.iter().map(|part| {
-            let (min, max) = (part.times.min, part.times.max);
+            let min = part.times.min;
+            let max = part.times.max;
             TenantEntry { tenant: part.tenant.clone(), rows: part.rows, min, max, size: Default::default() }
         });
         let segment = SegmentEntry {
@@ -310,7 +312,8 @@ impl TestWorld {
         let open =
             |name: &String| SegmentReader::open(self.store.object(name)).expect("opens").tenant_sections(&tenant());
         let sections = names.iter().filter_map(open);
-        let (place, flushed) = (inputs.place().expect("a place"), inputs.flushed());
+        let place = inputs.place().expect("a place");
+        let flushed = inputs.flushed();
         let parts: Vec<TenantPart> = match self.signal {
             Signal::Logs => {
                 let readers: Vec<_> = sections.map(|s| logs::LogPartReader::open(s).expect("opens")).collect();
@@ -342,7 +345,8 @@ impl TestWorld {
                 shard: place.shard.index,
                 flushed: flushed.iter().map(|(shard, through)| (shard.index, *through)).collect(),
             };
-            let (rows, TimeRange { min, max }) = (part.rows, part.times);
+            let rows = part.rows;
+            let TimeRange { min, max } = part.times;
             let (data, _) = block::write_block(meta, part);
             added.push(BlockEntry {
                 name: name.clone(),
@@ -383,7 +387,8 @@ impl TestShard {
 
     /// Answers like an ingester.
     fn select(&self, request: v1::SelectRequest, changed: u64) -> (Vec<Rows>, Result<(), Status>) {
-        let (tenant, range) = (tenant(), TimeRange::new(request.min_time, request.max_time));
+        let tenant = tenant();
+        let range = TimeRange::new(request.min_time, request.max_time);
         let matchers = rows::decode_matchers(request.matchers.clone()).expect("matchers");
         let (parts, lines) = match &self.head {
             TestHead::Logs(head) if request.parts() != v1::PartUse::Unspecified && self.id.index != OUTDATED_SHARD => {
@@ -525,8 +530,10 @@ impl LogSource for HeadLineSource {
 impl TestWorld {
     /// Creates a delete request. Returns its version.
     pub fn request_delete(&self, query: &str, range: TimeRange) -> u64 {
-        let (signal, query) = (self.signal, query.to_owned());
-        let (start, end) = (range.min, range.max);
+        let signal = self.signal;
+        let query = query.to_owned();
+        let start = range.min;
+        let end = range.max;
         let ask = deletes::DeleteCommand::Ask { tenant: tenant(), signal, query, start, end, created: 0 };
         self.ingesters.delete(ask).version
     }
@@ -615,7 +622,10 @@ impl Control for FakeIngesters {
         Err(Status::unimplemented("nobody asks"))
     }
 
-    async fn remove_tenant(&self, _: Request<v1::RemoveTenantRequest>) -> Result<Response<v1::RemoveTenantReply>, Status> {
+    async fn remove_tenant(
+        &self,
+        _: Request<v1::RemoveTenantRequest>,
+    ) -> Result<Response<v1::RemoveTenantReply>, Status> {
         Err(Status::unimplemented("nobody asks"))
     }
 

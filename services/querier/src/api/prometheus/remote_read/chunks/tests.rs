@@ -83,7 +83,8 @@ proptest! {
         threshold in prop_oneof![Just(0.0), Just(2f64.powi(-128)), Just(0.001), Just(4.0)],
     ) {
         let mut series = SeriesSamples::new(Labels::empty());
-        let (mut time, mut count) = (0, 0.0);
+        let mut time = 0;
+        let mut count = 0.0;
         for (step, layout, more, hint) in all {
             time += step;
             let reset = if more == 0 { ResetHint::from_code(hint) } else { ResetHint::Unknown };
@@ -102,7 +103,9 @@ proptest! {
                 series.values.push(count);
             }
         }
-        let (mut read, mut floats, mut until) = (Vec::new(), Vec::new(), i64::MIN);
+        let mut read = Vec::new();
+        let mut floats = Vec::new();
+        let mut until = i64::MIN;
         for message in &encode_chunks(&series, TimeRange::ALL) {
             let (encoding, first, last, _) = decode_message(message);
             prop_assert!(until < first);
