@@ -168,7 +168,7 @@ def start_generator(server: Ouro, args: argparse.Namespace, log: Path) -> subpro
 def measure_periods(args: argparse.Namespace, folder: Path, periods: list[Period]) -> None:
     """Appends to `periods`, so that those before an error can be printed."""
     with contextlib.ExitStack() as running:
-        server = Ouro(args.programs / "ouro", folder / "data", tenant="load-0")
+        server = Ouro(args.programs / "ouro", folder / "data", tenant="load-0", caches=True)
         running.callback(server.kill)
         log = folder / "generator.log"
         generator = running.enter_context(start_generator(server, args, log))

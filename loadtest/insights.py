@@ -84,7 +84,8 @@ def main() -> None:
     args = parser.parse_args()
     random.seed(1)
     with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as running:
-        server, end = Ouro(args.programs / "ouro", f"{folder}/data"), int(time.time()) - HOUR
+        server = Ouro(args.programs / "ouro", f"{folder}/data", caches=True)
+        end = int(time.time()) - HOUR
         running.callback(server.stop)
         push(server, args, end - DAY, DAY)
         server.send("/flush?wait=true", b"")

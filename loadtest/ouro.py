@@ -10,12 +10,17 @@ from server import Server, free_port
 
 
 class Ouro(Server):
-    """An Ouro process with its data in a folder. Requests are sent as `tenant`, or without a tenant if it is None."""
+    """An Ouro process with its data in a folder. Requests are sent as `tenant`, or without a tenant if it is None.
 
-    def __init__(self, binary: str | Path, folder: str | Path, tenant: str | None = None) -> None:
+    Queries skip the cache of results unless `caches` is set, because most measurements repeat a query.
+    """
+
+    def __init__(self, binary: str | Path, folder: str | Path, tenant: str | None = None, *, caches: bool = False) -> None:
         port = free_port()
         command = [str(binary), "--data", str(folder), "--listen", f"127.0.0.1:{port}"]
         headers = {"Content-Type": "application/json", **({"X-Scope-OrgID": tenant} if tenant else {})}
+        if not caches:
+            headers["Cache-Control"] = "no-store"
         super().__init__(command, port, Path(f"{folder}.log"), headers=headers)
 
     def ask(self, path: str, **parameters: str | int) -> tuple[Any, float]:
