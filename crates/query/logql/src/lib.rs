@@ -41,6 +41,6 @@ pub use entries::{LogEntry, StreamEntries, select_entries};
 pub use error::{LogqlError, LogqlParseError};
 pub use line_filter::CompiledLineFilter;
 pub use metric::{evaluate_instant, evaluate_range, evaluate_task};
-pub use options::LogqlOptions;
+pub use options::{LogqlOptions, PARALLEL_SEARCH_AFTER};
 pub use parse::{parse, parse_with_budget};
 pub use patterns::mine_patterns;

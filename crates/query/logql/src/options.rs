@@ -6,6 +6,9 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The default of [`LogqlOptions::parallel_after`].
+pub const PARALLEL_SEARCH_AFTER: Duration = Duration::from_millis(20);
+
 /// Additional steps of a range whose ends are aligned to multiples of its step.
 pub(crate) const ALIGNMENT_STEPS: u64 = 2;
 
@@ -42,7 +45,7 @@ impl Default for LogqlOptions {
             max_steps: 11_000,
             is_cancelled: Arc::new(|| false),
             spare_threads: Arc::new(|| None),
-            parallel_after: Duration::from_millis(20),
+            parallel_after: PARALLEL_SEARCH_AFTER,
             caches_partials: false,
             now: 0,
         }

@@ -227,6 +227,9 @@ impl LogSource for TenantRows {
         let mut objects: Vec<PendingObject> = (0..).zip(names).map(object).collect();
         if order == LogDirection::Backward {
             objects.reverse();
+            // The heads come first. If they take long, a second thread should search the objects meanwhile, and the
+            // engine starts one only between two scans.
+            snapshot.heads.wait_for_replies(logql::PARALLEL_SEARCH_AFTER);
         }
         let view = self.row_group_view(wanted.clone(), snapshot.hidden, false, TimeGrid::ALL);
         let heads = single_scan(head_pages(snapshot.heads, horizon.clone()));

@@ -87,6 +87,8 @@ pub struct HeadStream {
     messages: Streaming<SelectReply>,
     /// Replies of the last message that have not been taken yet.
     buffered: vec::IntoIter<SelectReply>,
+    /// What `wait_for_reply` has received.
+    arrived: Option<tonic::Result<Option<SelectReply>>>,
 }
 
 impl HeadStream {
@@ -96,10 +98,21 @@ impl HeadStream {
             if let Some(reply) = self.ready() {
                 return Ok(Some(reply));
             }
-            match self.messages.message().await?.and_then(|message| message.reply) {
+            let message = match self.arrived.take() {
+                Some(message) => message,
+                None => self.messages.message().await,
+            };
+            match message?.and_then(|message| message.reply) {
                 Some(Reply::Many(many)) => self.buffered = many.replies.into_iter(),
                 other => return Ok(other),
             }
+        }
+    }
+
+    /// Waits until the next message has arrived or the answer has ended. Can be cancelled without losing one.
+    pub async fn wait_for_reply(&mut self) {
+        if self.buffered.len() == 0 && self.arrived.is_none() {
+            self.arrived = Some(self.messages.message().await);
         }
     }
 
@@ -216,6 +229,7 @@ impl ShardHeads {
             ));
         };
         let parts = parts.iter().map(|part| ListedPart::decode(shard, query.tenant, part)).collect::<Result<_, _>>()?;
-        Ok(HeadStream { shard, flushed, catalog_version, applied, parts, messages, buffered: Vec::new().into_iter() })
+        let buffered = Vec::new().into_iter();
+        Ok(HeadStream { shard, flushed, catalog_version, applied, parts, messages, buffered, arrived: None })
     }
 }

@@ -141,6 +141,12 @@ impl HeadReplies {
         self.heads.pop();
     }
 
+    /// Waits until each head has sent rows or has none, but no longer than `timeout`.
+    pub fn wait_for_replies(&mut self, timeout: Duration) {
+        let replies = futures::future::join_all(self.heads.iter_mut().map(HeadStream::wait_for_reply));
+        let _ = self.runtime.block_on(async { tokio::time::timeout(timeout, replies).await });
+    }
+
     /// Counts bytes of received rows.
     pub fn count_read(&self, bytes: usize) {
         self.budget.count_read(bytes as u64);
