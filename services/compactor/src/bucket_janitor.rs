@@ -142,14 +142,18 @@ impl BucketJanitor {
         let catalog = self.current_catalog(lease).await?;
         clear.retain(|(tenant, request)| !due_deletes::has_rows_left(&catalog, tenant, request));
         let mut deleted_tenants = HashMap::new();
-        for (tenant, _) in due.requests().filter(|(_, request)| request.is_whole_tenant()) {
-            let own = catalog.deletes().tenant_requests(tenant).iter();
-            let mut open = own.filter(|request| request.is_open() && request.is_whole_tenant());
-            let has_no_rows = open.all(|request| clear.iter().any(|(_, other)| other.version == request.version));
+        for (tenant, _) in due.requests().filter(|(tenant, request)| catalog.deletes().deletes_tenant(tenant, request))
+        {
+            // Requests with a selector must be processed first, so that the removal drops them.
+            let mut open = catalog.deletes().tenant_requests(tenant).iter().filter(|request| request.is_open());
+            let has_no_rows = open.all(|request| {
+                request.is_whole_tenant() && clear.iter().any(|(_, other)| other.version == request.version)
+            });
             deleted_tenants.insert(tenant.clone(), has_no_rows);
         }
         let removed = self.removals.advance(&merger, &deleted_tenants).await;
-        clear.retain(|(tenant, request)| !request.is_whole_tenant() || removed.contains(tenant));
+        clear
+            .retain(|(tenant, request)| !catalog.deletes().deletes_tenant(tenant, request) || removed.contains(tenant));
         if clear.is_empty() {
             return Ok(());
         }

@@ -35,6 +35,8 @@ async fn the_next_tenant_of_a_name_inherits_nothing() {
     create_token(&admin, "other", ALL_RIGHTS, None).await;
     send(&old, "POST", RULES_PATH, RULE_GROUP).await.assert_status("a rule group", 202, &[]);
     send(&old, "PUT", DASHBOARD_PATH, r#"{"title": "Shop"}"#).await.assert_status("a dashboard", 204, &[]);
+    let secret = "/loki/api/v1/delete?start=1700000000&query=%7Bapp%3D%22secret%22%7D";
+    send(&old, "POST", secret, "").await.assert_status("a delete request", 204, &[]);
 
     send(&admin, "POST", "/compactor/delete_tenant", "").await.assert_status("the deletion", 200, &[]);
     wait_until_deleted(&admin).await;
@@ -44,6 +46,8 @@ async fn the_next_tenant_of_a_name_inherits_nothing() {
     for path in [RULES_PATH, DASHBOARD_PATH] {
         send(&admin, "GET", path, "").await.assert_status(path, 404, &[]);
     }
+    let requests = send(&admin, "GET", "/loki/api/v1/delete", "").await.text;
+    assert!(!requests.contains("secret"), "{requests}");
     let tokens = send(&admin, "GET", "/api/v1/ouro/tokens", "").await.text;
     assert!(tokens.contains(r#"["other"]"#) && !tokens.contains(r#"["team"]"#), "{tokens}");
 }

@@ -43,6 +43,17 @@ impl DeleteRequests {
         self.tenants.get(tenant).map_or(&[], Vec::as_slice)
     }
 
+    /// Whether a request belongs to the deletion of the tenant itself. That has one request for each signal, and ends
+    /// when one of them is cancelled.
+    pub fn deletes_tenant(&self, tenant: &TenantId, request: &DeleteRequest) -> bool {
+        let own = self.tenant_requests(tenant);
+        let has_request = |signal: &Signal| {
+            own.iter()
+                .any(|other| other.is_whole_tenant() && other.created == request.created && other.signal == *signal)
+        };
+        request.is_whole_tenant() && Signal::ALL.iter().all(has_request)
+    }
+
     /// All requests that are not processed.
     pub fn open_requests(&self) -> impl Iterator<Item = (&TenantId, &Arc<DeleteRequest>)> {
         let all = self.tenants.iter().flat_map(|(tenant, own)| own.iter().map(move |request| (tenant, request)));

@@ -108,13 +108,16 @@ async fn delete_tenant(args: DeleteTenantArgs) -> anyhow::Result<()> {
     let has =
         format!("{} has {rows} rows in {segments} segments and {blocks} blocks, and possibly recent rows", args.name);
     if is("blocks_deleted") {
-        println!("all rows of {} are deleted; check with `ouro verify --without {}`", args.name, args.name);
+        println!(
+            "all rows of {0} are deleted; after compactor.grace, check with `ouro verify --without {0}`",
+            args.name
+        );
     } else if status["asked"].is_null() {
         println!("{has}; delete them with --yes");
     } else if is("processed") {
-        println!("{has}, which arrived after the others were deleted");
+        println!("{has}, which arrived after the request; delete them too with --yes");
     } else {
-        println!("{has}; they are hidden, and merges remove them after compactor.delete_delay");
+        println!("{has}; they are hidden, and removed after compactor.delete_delay and any upgrade in progress");
     }
     Ok(())
 }
