@@ -21,17 +21,17 @@ struct WriteCosts {
 
 // Measured; docs/capacity.md names the command for each.
 const SNAPPY_WRITES: WriteCosts = WriteCosts {
-    distributor_cpu_seconds: RowCost { logs: 7.5, metrics: 2.6 },
+    distributor_cpu_seconds: RowCost { logs: 9.6, metrics: 3.3 },
     journal_bytes: RowCost { logs: 286e6, metrics: 40e6 },
 };
 const ZSTD_WRITES: WriteCosts = WriteCosts {
-    distributor_cpu_seconds: RowCost { logs: 9.4, metrics: 2.6 },
+    distributor_cpu_seconds: RowCost { logs: 12.0, metrics: 3.3 },
     journal_bytes: RowCost { logs: 147e6, metrics: 12e6 },
 };
 /// All three replicas together, with the flush.
-const INGESTER_CPU_SECONDS: RowCost = RowCost { logs: 21.5, metrics: 5.3 };
+const INGESTER_CPU_SECONDS: RowCost = RowCost { logs: 22.3, metrics: 5.3 };
 const MERGE_CPU_SECONDS: RowCost = RowCost { logs: 7.5, metrics: 0.057 };
-const PARSE_CPU_SECONDS_PER_GB: f64 = 0.28;
+const PARSE_CPU_SECONDS_PER_GB: f64 = 0.64;
 const BUCKET_BYTES: RowCost = RowCost { logs: 54e6, metrics: 0.9e6 };
 const MEMORY_BYTES_PER_SERIES: f64 = 500.0;
 
