@@ -60,7 +60,12 @@ pub fn write_heads(out: &mut Exposition, signal: Signal, stats: &[ShardHeadStats
     let labels = &[("signal", signal.name())];
     let sum = |value: fn(&ShardHeadStats) -> u64| stats.iter().map(value).sum::<u64>() as f64;
     out.gauge("ouro_head_rows", "Rows that are not flushed yet.", labels, sum(|s| s.rows));
-    out.gauge("ouro_head_raw_bytes", "Their bytes before compression.", labels, sum(|s| s.raw_bytes));
+    out.gauge(
+        "ouro_head_raw_bytes",
+        "Bytes of the rows that are not flushed yet, before compression.",
+        labels,
+        sum(|s| s.raw_bytes),
+    );
     out.gauge("ouro_head_memory_bytes", "Memory of heads.", labels, sum(|s| s.memory_bytes));
     out.gauge("ouro_head_series", "Series in heads.", labels, sum(|s| s.series));
 }

@@ -93,9 +93,9 @@ impl StorageCounters {
                 out.counter("ouro_object_store_requests_total", help, &labels, count.load(Relaxed));
             }
             let seconds = counts.micros.load(Relaxed) as f64 / 1e6;
-            let help = "Total duration of these requests.";
+            let help = "Total duration of requests to the object store.";
             out.float_counter("ouro_object_store_request_seconds_total", help, &[("operation", name)], seconds);
-            let help = "Bytes read and written by these requests.";
+            let help = "Bytes read and written by requests to the object store.";
             let bytes = counts.bytes.load(Relaxed);
             out.counter("ouro_object_store_bytes_total", help, &[("operation", name)], bytes);
         }
