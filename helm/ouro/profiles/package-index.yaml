@@ -20,8 +20,8 @@ ingester:
 querier:
   autoscaling: {enabled: true}
   resources:
-    requests: {cpu: 1500m, memory: 4Gi}
-    limits: {memory: 4Gi}
+    requests: {cpu: 2500m, memory: 6Gi}
+    limits: {memory: 6Gi}
 compactor:
   resources:
     requests: {cpu: 2, memory: 4Gi}
