@@ -11,7 +11,6 @@ use crate::orphans::{self, UnnamedObjects};
 use crate::retention;
 use crate::shard_heads;
 use crate::tenant_removal::TenantRemovals;
-use audit::usage_reports;
 use catalog::object_name::OBJECT_FOLDERS;
 use catalog::{Catalog, CatalogCommand, CatalogReply};
 use mesh::ShardDirectory;
@@ -178,7 +177,7 @@ impl BucketJanitor {
     async fn save_catalog(&mut self, lease: &HeldLease) -> Result<(), CompactorError> {
         let catalog = self.current_catalog(lease).await?;
         if catalog.version() > 0 && self.saved_version != Some(catalog.version()) {
-            audit::catalog_copies::save_copy(&self.merger.store, &catalog).await?;
+            integrity::catalog_copies::save_copy(&self.merger.store, &catalog).await?;
             self.saved_version = Some(catalog.version());
         }
         Ok(())

@@ -14,7 +14,7 @@ pub enum CompactorError {
     #[error(transparent)]
     Catalog(#[from] catalog::CatalogError),
     #[error("writing the backup of the catalog failed: {0}")]
-    CatalogBackup(#[from] audit::AuditError),
+    CatalogBackup(#[from] integrity::IntegrityError),
     #[error("the catalog refused the change: {0}")]
     Refused(String),
     #[error("the inputs of the merge are no longer in the catalog (version {version})")]

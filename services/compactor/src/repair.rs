@@ -5,8 +5,8 @@ use crate::error::CompactorError;
 use crate::lease::{self, LeaseResult};
 use crate::merge_planner::MergeJob;
 use crate::merger::BlockMerger;
-use audit::LoadedObject;
 use catalog::{Catalog, MergeInputs, MergeRecord};
+use integrity::LoadedObject;
 use model::TenantId;
 use node::WorkKind;
 
@@ -48,7 +48,7 @@ impl BlockMerger {
                     let object = LoadedObject { name: name.clone(), data };
                     let verify = {
                         let name = name.clone();
-                        move || audit::verify_object(object, Some(&name))
+                        move || integrity::verify_object(object, Some(&name))
                     };
                     self.compute.run(WorkKind::Compactions, verify).await.err().map(|error| error.to_string())
                 }

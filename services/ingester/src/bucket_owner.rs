@@ -1,4 +1,4 @@
-//! Keeps installations from writing to each other's buckets, by the rules of `audit::ownership`.
+//! Keeps installations from writing to each other's buckets, by the rules of `integrity::ownership`.
 //!
 //! Every member that writes or deletes does so through the store of its `guard`. Only ingesters change the owner, in
 //! `claims`; `api` lets an operator do so.

@@ -3,8 +3,8 @@
 use crate::bucket_owner::BucketClaims;
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
-use audit::ownership::HeartbeatWatch;
 use catalog::{Catalog, CatalogCommand, CatalogReply};
+use integrity::ownership::HeartbeatWatch;
 
 /// Does nothing if the control group has any state. Returns an error if the object store cannot be read, or may have an
 /// owner that runs; no shard may begin then. Pass the same `owner_watch` to the next attempt.
@@ -21,7 +21,7 @@ pub async fn rebuild_if_empty(
     let store = &claims.store();
     control.adopt_restored_backup(store).await?;
     control.restore_alerting(store).await?;
-    let found = audit::rebuild_catalog(store)
+    let found = integrity::rebuild_catalog(store)
         .await
         .map_err(|error| IngesterError::CatalogRebuild { why: error.to_string() })?;
     found.faults.iter().for_each(|fault| tracing::error!(fault, "found a fault in the object store"));

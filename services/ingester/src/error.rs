@@ -1,6 +1,6 @@
 //! The errors of an ingester.
 
-use audit::ownership::MAX_OWNER_SILENCE;
+use integrity::ownership::MAX_OWNER_SILENCE;
 use model::{ByteSize, Reason, ShardId};
 use std::path::PathBuf;
 
@@ -60,7 +60,9 @@ pub enum IngesterError {
     #[error(transparent)]
     Catalog(#[from] catalog::CatalogError),
     #[error(transparent)]
-    Audit(#[from] audit::AuditError),
+    Integrity(#[from] integrity::IntegrityError),
+    #[error(transparent)]
+    Backup(#[from] backup::BackupError),
     #[error("{store} belongs to {owner}; waiting {MAX_OWNER_SILENCE:?} to see whether that still runs")]
     OwnerUnknown { store: String, owner: String },
     #[error(
@@ -103,7 +105,8 @@ impl IngesterError {
             | IngesterError::Starting
             | IngesterError::ControlState(_)
             | IngesterError::OwnerChanged
-            | IngesterError::Audit(_)
+            | IngesterError::Integrity(_)
+            | IngesterError::Backup(_)
             | IngesterError::OwnerUnknown { .. }
             | IngesterError::OwnerRunning { .. }
             | IngesterError::BucketNotOwned { .. }

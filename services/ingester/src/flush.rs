@@ -136,7 +136,7 @@ impl HeadFlusher {
                 let parts = H::encode(&cut.rows)?;
                 let series: HashMap<_, _> = parts.iter().map(|part| (part.tenant.clone(), part.series)).collect();
                 let (data, directory) = block::write_segment(meta, parts);
-                let mut entry = audit::segment_entry(&meta, &directory, data.len() as u64);
+                let mut entry = integrity::segment_entry(&meta, &directory, data.len() as u64);
                 entry.tenants.iter_mut().for_each(|part| part.size.series = series[&part.tenant]);
                 Ok((entry, data))
             })

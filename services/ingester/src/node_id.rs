@@ -7,9 +7,9 @@
 
 use crate::bucket_owner::check_owner_absent;
 use crate::error::IngesterError;
-use audit::ownership::HeartbeatWatch;
 use bytes::Bytes;
 use consensus::NodeId;
+use integrity::ownership::HeartbeatWatch;
 use model::Reason;
 use node::{ProcessFault, ProcessHealth};
 use objects::ObjectStorage;

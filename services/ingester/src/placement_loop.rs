@@ -5,9 +5,9 @@ use crate::catalog_rebuild;
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::settings::PlacementSettings;
-use audit::ownership::HeartbeatWatch;
 use cluster::ClusterMember;
 use control_state::{ClusterCommand, FeatureVersion};
+use integrity::ownership::HeartbeatWatch;
 use mesh::{GroupReports, Mesh};
 use model::{GroupId, Role, ShardCounts};
 use placement::{

@@ -3,7 +3,6 @@
 use crate::error::WebError;
 use crate::request::WebRequest;
 use crate::settings::UsagePrices;
-use audit::usage_reports::{format_day, load_report, parse_day, today};
 use axum::Json;
 use axum::extract::Query;
 use axum::http::header;
@@ -14,6 +13,7 @@ use model::TenantId;
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use tenancy::TenantRight;
+use usage_reports::{format_day, load_report, parse_day, today};
 
 const DAYS_PER_MONTH: i64 = 30;
 const MAX_REPORT_DAYS: i64 = 366;

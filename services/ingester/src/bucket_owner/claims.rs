@@ -7,13 +7,13 @@ use super::guard::BucketGuard;
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::peers::IngesterPeers;
-use audit::backup::check_restore_finished;
-use audit::catalog_copies::{delete_copies_after, save_copy};
-use audit::ownership::{
-    BucketClaim, BucketSurvey, HEARTBEAT_INTERVAL, HeartbeatWatch, OwnerActivity, OwnerMarker, write_heartbeat,
-};
+use backup::check_restore_finished;
 use catalog::{CatalogCommand, InstallationId};
 use control_state::ControlPart;
+use integrity::catalog_copies::{delete_copies_after, save_copy};
+use integrity::ownership::{
+    BucketClaim, BucketSurvey, HEARTBEAT_INTERVAL, HeartbeatWatch, OwnerActivity, OwnerMarker, write_heartbeat,
+};
 use node::{ProcessFault, ProcessHealth, ProcessNode};
 use objects::{ObjectStorage, ObjectStorageError};
 use std::time::Duration;

@@ -6,9 +6,9 @@
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::peers::IngesterPeers;
-use audit::ownership::{BucketSurvey, OwnerConflict, OwnerMarker};
 use catalog::{Catalog, InstallationId};
 use futures::FutureExt;
+use integrity::ownership::{BucketSurvey, OwnerConflict, OwnerMarker};
 use mesh::Mesh;
 use node::{ProcessFault, ProcessHealth, ProcessNode};
 use objects::{ObjectStorage, ObjectStorageError};

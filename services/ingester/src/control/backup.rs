@@ -2,11 +2,11 @@
 
 use super::ControlReplica;
 use crate::error::IngesterError;
-use audit::backup::{ControlSnapshot, RESTORED_CREDENTIALS};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::get;
 use axum::{BoxError, Router};
+use backup::{ControlSnapshot, RESTORED_CREDENTIALS};
 use control_state::ControlPart;
 use credentials::{CredentialCommand, CredentialKind, CredentialReply, CredentialState};
 use objects::{ObjectStorage, ObjectStorageError};

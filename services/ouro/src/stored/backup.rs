@@ -4,7 +4,7 @@ use super::object_location::{create_store, data_folder, open_repository, open_st
 use crate::args::{BackupArgs, RestoreArgs};
 use crate::commands::format_table;
 use anyhow::{Context, bail, ensure};
-use audit::backup::{self, BackupManifest, BackupRepository};
+use backup::{BackupManifest, BackupRepository};
 use client::http::ApiClient;
 use indicatif::{ProgressBar, ProgressStyle};
 use model::ByteSize;

@@ -4,7 +4,7 @@ use super::object_location;
 use crate::args::InspectArgs;
 use crate::commands::format_table;
 use anyhow::Context;
-use audit::{ObjectInspection, PartInspection};
+use integrity::{ObjectInspection, PartInspection};
 use model::ByteSize;
 
 /// Without `--all`, the smallest parts beyond this number are summed up.
@@ -13,7 +13,7 @@ const MAX_CONTENT_LINES: usize = 20;
 pub async fn inspect_object(args: InspectArgs) -> anyhow::Result<()> {
     let found = object_location::locate_object(&args.object, &args.store)?;
     let object = found.object;
-    let inspection = tokio::task::spawn_blocking(move || audit::inspect_object(object)).await?;
+    let inspection = tokio::task::spawn_blocking(move || integrity::inspect_object(object)).await?;
     let inspection = inspection.with_context(|| args.object.clone())?;
     if args.json {
         println!("{}", serde_json::to_string_pretty(&inspection)?);

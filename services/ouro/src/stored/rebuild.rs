@@ -3,15 +3,15 @@
 
 use super::object_location;
 use crate::args::CatalogRebuildArgs;
-use audit::RebuiltCatalog;
-use audit::ownership::OwnerMarker;
 use ingester::INITIAL_INGESTERS_PREFIX;
+use integrity::RebuiltCatalog;
+use integrity::ownership::OwnerMarker;
 use model::ByteSize;
 use std::collections::BTreeSet;
 
 pub async fn rebuild_catalog(args: CatalogRebuildArgs) -> anyhow::Result<()> {
     let store = object_location::open_store(&args.store)?;
-    let found = audit::rebuild_catalog(&store).await?;
+    let found = integrity::rebuild_catalog(&store).await?;
     println!("{}", format_catalog(&found));
     found.faults.iter().for_each(|fault| println!("{fault}"));
     let marker = OwnerMarker::read(&store).await?;

@@ -2,10 +2,10 @@
 
 use super::object_location::{self, LocatedObject};
 use crate::args::{CatalogVerifyArgs, VerifyArgs};
-use audit::{BucketAudit, CatalogObject};
 use catalog::{ObjectName, object_name::OBJECT_FOLDERS};
 use client::http::ApiClient;
 use indicatif::{ProgressBar, ProgressStyle};
+use integrity::{BucketAudit, CatalogObject};
 use model::{ByteSize, TenantId};
 use objects::{ListedObject, ObjectStorage};
 
@@ -77,7 +77,7 @@ async fn verify_tenant_absent(all: Vec<(String, LocatedObject)>, tenant: TenantI
     let mut found = 0;
     for (text, LocatedObject { object, .. }) in all {
         let own = tenant.clone();
-        if let Some(rows) = tokio::task::spawn_blocking(move || audit::count_tenant_rows(object, &own)).await?? {
+        if let Some(rows) = tokio::task::spawn_blocking(move || integrity::count_tenant_rows(object, &own)).await?? {
             found += 1;
             progress.suspend(|| println!("{text}: {rows} rows of {tenant}"));
         }
@@ -102,7 +102,7 @@ async fn read_objects(all: Vec<(String, LocatedObject)>) -> anyhow::Result<usize
     let mut damaged = 0;
     let count = all.len();
     for (text, LocatedObject { object, name }) in all {
-        match tokio::task::spawn_blocking(move || audit::verify_object(object, name.as_deref())).await? {
+        match tokio::task::spawn_blocking(move || integrity::verify_object(object, name.as_deref())).await? {
             Ok(whole) => {
                 bytes += whole.bytes;
                 rows += whole.rows;

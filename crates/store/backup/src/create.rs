@@ -1,12 +1,12 @@
 //! Copies the objects of a snapshot into the repository.
 
-use super::manifest::{BackupManifest, ControlSnapshot, ObjectCopy};
-use super::repository::{BackupRepository, COPY_FOLDER, MANIFEST_FOLDER};
-use super::{MAX_CONCURRENT_COPIES, TransferProgress};
-use crate::catalog_copies::COPIES_FOLDER;
-use crate::error::AuditError;
+use crate::error::BackupError;
+use crate::manifest::{BackupManifest, ControlSnapshot, ObjectCopy};
+use crate::repository::{BackupRepository, COPY_FOLDER, MANIFEST_FOLDER};
+use crate::{MAX_CONCURRENT_COPIES, TransferProgress};
 use catalog::object_name::OBJECT_FOLDERS;
 use futures::{StreamExt, stream};
+use integrity::catalog_copies::COPIES_FOLDER;
 use objects::{ObjectStorage, ObjectStorageError};
 use std::collections::HashMap;
 use tokio::sync::Semaphore;
@@ -24,7 +24,7 @@ pub async fn copy_snapshot(
     source: &ObjectStorage,
     repository: &BackupRepository,
     progress: TransferProgress<'_>,
-) -> Result<BackupManifest, AuditError> {
+) -> Result<BackupManifest, BackupError> {
     let id = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%S%.3fZ").to_string();
     let catalog = snapshot.catalog()?;
     let stored = repository.list_copies().await?;
@@ -54,12 +54,12 @@ pub async fn copy_snapshot(
             repository.write_copy(&copy, data).await?;
             progress(copy.bytes);
         }
-        Ok::<_, AuditError>(copy)
+        Ok::<_, BackupError>(copy)
     };
     let mut copies = stream::iter(to_read).map(copy_object).buffer_unordered(MAX_CONCURRENT_COPIES);
     while let Some(result) = copies.next().await {
         match result {
-            Err(AuditError::Store(ObjectStorageError::NotFound { name })) => manifest.missing.push(name),
+            Err(BackupError::Store(ObjectStorageError::NotFound { name })) => manifest.missing.push(name),
             result => manifest.objects.push(result?),
         }
     }

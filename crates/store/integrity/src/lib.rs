@@ -1,24 +1,21 @@
 //! Tools for segments and blocks: `inspect` lists what an object contains, `verify` checks all of its data,
 //! `bucket_audit` compares a catalog with the bucket, and `catalog_rebuild` restores a lost catalog.
-//! `usage_reports` keeps what tenants sent and stored, day by day. `backup` copies a cluster to another store and back.
 //! `ownership` decides which installation may write to a bucket.
 
-pub mod backup;
 mod bucket_audit;
 pub mod catalog_copies;
 mod catalog_rebuild;
-mod compression;
+pub mod compression;
 mod error;
 mod inspect;
 mod loaded_object;
 pub mod ownership;
 mod segment_entry;
-pub mod usage_reports;
 mod verify;
 
 pub use bucket_audit::{BucketAudit, CatalogObject};
 pub use catalog_rebuild::{RebuiltCatalog, rebuild_catalog};
-pub use error::AuditError;
+pub use error::IntegrityError;
 pub use inspect::{ContentSize, ObjectInspection, ObjectOrigin, PartInspection, inspect_object};
 pub use loaded_object::LoadedObject;
 pub use segment_entry::segment_entry;

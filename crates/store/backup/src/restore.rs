@@ -1,12 +1,12 @@
 //! Fills an empty object store from a backup. Ingesters with empty disks then rebuild the catalog from it.
 
-use super::manifest::BackupManifest;
-use super::repository::BackupRepository;
-use super::{MAX_CONCURRENT_COPIES, TransferProgress};
-use crate::catalog_copies;
-use crate::error::AuditError;
-use crate::ownership::OwnerMarker;
+use crate::error::BackupError;
+use crate::manifest::BackupManifest;
+use crate::repository::BackupRepository;
+use crate::{MAX_CONCURRENT_COPIES, TransferProgress};
 use futures::{StreamExt, TryStreamExt, stream};
+use integrity::catalog_copies;
+use integrity::ownership::OwnerMarker;
 use objects::{ObjectStorage, ObjectStorageError};
 use std::collections::HashSet;
 
@@ -24,15 +24,15 @@ pub async fn restore_backup(
     repository: &BackupRepository,
     target: &ObjectStorage,
     progress: TransferProgress<'_>,
-) -> Result<(), AuditError> {
+) -> Result<(), BackupError> {
     let mut catalog = manifest.snapshot.catalog()?;
     catalog.forget_merge_inputs();
     repository.check_copies_exist(manifest).await?;
     let present: HashSet<String> = target.list("").await?.into_iter().map(|object| object.name).collect();
     match (unfinished_restore(target).await?, present.iter().min()) {
         (Some(id), _) if id == manifest.id => {}
-        (Some(id), _) => return Err(AuditError::UnfinishedRestore { id }),
-        (None, Some(name)) => return Err(AuditError::NotEmpty { store: target.describe(), name: name.clone() }),
+        (Some(id), _) => return Err(BackupError::UnfinishedRestore { id }),
+        (None, Some(name)) => return Err(BackupError::NotEmpty { store: target.describe(), name: name.clone() }),
         (None, None) => target.put(UNFINISHED_MARKER, manifest.id.clone().into()).await?,
     }
     // Otherwise the installation that was backed up would find its objects here and claim the store.
@@ -41,7 +41,7 @@ pub async fn restore_backup(
     let copies = stream::iter(absent).map(async |copy| {
         target.put(&copy.name, repository.read_copy(copy).await?).await?;
         progress(copy.bytes);
-        Ok::<_, AuditError>(())
+        Ok::<_, BackupError>(())
     });
     copies.buffer_unordered(MAX_CONCURRENT_COPIES).try_collect::<()>().await?;
     catalog_copies::save_copy(target, &catalog).await?;
@@ -50,12 +50,12 @@ pub async fn restore_backup(
 }
 
 /// Fails if the store has only a part of a backup. No cluster may begin with it.
-pub async fn check_restore_finished(store: &ObjectStorage) -> Result<(), AuditError> {
-    unfinished_restore(store).await?.map_or(Ok(()), |id| Err(AuditError::UnfinishedRestore { id }))
+pub async fn check_restore_finished(store: &ObjectStorage) -> Result<(), BackupError> {
+    unfinished_restore(store).await?.map_or(Ok(()), |id| Err(BackupError::UnfinishedRestore { id }))
 }
 
 /// The id of the backup that the store has only a part of.
-pub async fn unfinished_restore(store: &ObjectStorage) -> Result<Option<String>, AuditError> {
+pub async fn unfinished_restore(store: &ObjectStorage) -> Result<Option<String>, BackupError> {
     match store.get(UNFINISHED_MARKER).await {
         Err(ObjectStorageError::NotFound { .. }) => Ok(None),
         id => Ok(Some(String::from_utf8_lossy(&id?).into_owned())),

@@ -4,7 +4,7 @@
 //! entries they hold. Blocks after it are ignored, because the objects they were merged from are still in the copy.
 
 use crate::catalog_copies;
-use crate::error::AuditError;
+use crate::error::IntegrityError;
 use crate::segment_entry::segment_entry;
 use block::{ContainerMeta, SegmentReader};
 use catalog::{Catalog, CatalogCommand, CatalogReply, ObjectName, SegmentEntry, object_name::OBJECT_FOLDERS};
@@ -25,7 +25,7 @@ pub struct RebuiltCatalog {
 }
 
 /// Reads the newest copy and adds the segments that continue it. Does not change the bucket.
-pub async fn rebuild_catalog(store: &ObjectStorage) -> Result<RebuiltCatalog, AuditError> {
+pub async fn rebuild_catalog(store: &ObjectStorage) -> Result<RebuiltCatalog, IntegrityError> {
     let mut faults = Vec::new();
     let copy = catalog_copies::read_newest_copy(store, |fault| faults.push(fault)).await?;
     let mut anew =
@@ -61,20 +61,20 @@ pub async fn rebuild_catalog(store: &ObjectStorage) -> Result<RebuiltCatalog, Au
 }
 
 /// Reads the directory of a segment or block. Also returns the size of the object.
-pub(crate) async fn open_object(store: &ObjectStorage, name: &str) -> Result<(SegmentReader, u64), AuditError> {
+pub(crate) async fn open_object(store: &ObjectStorage, name: &str) -> Result<(SegmentReader, u64), IntegrityError> {
     let object = store.object(name);
     let opened = tokio::task::spawn_blocking(move || {
         let bytes = object.size().map_err(block::BlockError::from)?;
-        Ok::<_, AuditError>((SegmentReader::open(object)?, bytes))
+        Ok::<_, IntegrityError>((SegmentReader::open(object)?, bytes))
     });
-    opened.await.map_err(|error| AuditError::Ended { why: error.to_string() })?
+    opened.await.map_err(|error| IntegrityError::Ended { why: error.to_string() })?
 }
 
-async fn read_segment_entry(store: &ObjectStorage, name: String) -> Result<SegmentEntry, AuditError> {
+async fn read_segment_entry(store: &ObjectStorage, name: String) -> Result<SegmentEntry, IntegrityError> {
     let (segment, bytes) = open_object(store, &name).await?;
     match &segment.directory().meta {
         ContainerMeta::Segment(meta) => Ok(segment_entry(meta, segment.directory(), bytes)),
-        ContainerMeta::Block(_) => Err(AuditError::Name { name, is: "a block".to_owned() }),
+        ContainerMeta::Block(_) => Err(IntegrityError::Name { name, is: "a block".to_owned() }),
     }
 }
 

@@ -3,7 +3,7 @@
 use block::SegmentReader;
 use logs::{LineSelection, LogPartReader};
 use model::{LogPage, TenantId};
-use ouro_audit::{LoadedObject, verify_object};
+use ouro_integrity::{LoadedObject, verify_object};
 
 /// 400 lines in two streams, 50 ms apart.
 const VERSION_3: &[u8] = include_bytes!("logs-version-3.seg");

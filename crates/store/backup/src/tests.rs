@@ -1,9 +1,8 @@
 //! Backups between local folders.
 
 use super::*;
-use crate::AuditError;
-use crate::ownership::OwnerMarker;
 use catalog::Catalog;
+use integrity::ownership::OwnerMarker;
 use objects::{ObjectStorage, ObjectStorageSettings};
 use serde_json::json;
 use std::cell::Cell;
@@ -46,7 +45,7 @@ impl TestStores {
         (manifest, count.get())
     }
 
-    async fn restore(&self, id: &str, target: &str) -> Result<ObjectStorage, AuditError> {
+    async fn restore(&self, id: &str, target: &str) -> Result<ObjectStorage, BackupError> {
         let repository = self.repository();
         let target = self.store(target);
         restore_backup(&repository.read_manifest(id).await?, &repository, &target, &|_| {}).await?;
@@ -70,7 +69,7 @@ async fn backups_share_unchanged_objects_and_keep_their_own_versions() {
         assert_eq!([old.get(name).await.unwrap(), new.get(name).await.unwrap()], ["old", "new"]);
     }
     assert_eq!(OwnerMarker::read(&new).await.expect("read"), OwnerMarker::Vacant);
-    assert!(matches!(stores.restore("2", "old").await, Err(AuditError::NotEmpty { .. })));
+    assert!(matches!(stores.restore("2", "old").await, Err(BackupError::NotEmpty { .. })));
 }
 
 #[tokio::test]
@@ -81,9 +80,9 @@ async fn damage_leaves_the_restore_unfinished() {
     let (manifest, _) = stores.back_up(1).await;
     stores.repository().write_copy(&manifest.objects[0], "abd".into()).await.expect("written");
     assert!(stores.repository().verify(&manifest, &|_| {}).await.is_err());
-    assert!(matches!(stores.restore("1", "new").await, Err(AuditError::DamagedBackup { .. })));
+    assert!(matches!(stores.restore("1", "new").await, Err(BackupError::DamagedBackup { .. })));
     assert!(check_restore_finished(&stores.store("new")).await.is_err());
-    assert!(matches!(stores.restore("0", "new").await, Err(AuditError::UnfinishedRestore { .. })));
+    assert!(matches!(stores.restore("0", "new").await, Err(BackupError::UnfinishedRestore { .. })));
     stores.repository().write_copy(&manifest.objects[0], "abc".into()).await.expect("written");
     check_restore_finished(&stores.restore("1", "new").await.expect("continued")).await.expect("finished");
 }

@@ -1,6 +1,6 @@
 //! Lists the contents of an object and the bytes that they take.
 
-use crate::error::AuditError;
+use crate::error::IntegrityError;
 use block::{ContainerMeta, ObjectSource, PartEntry, PartSections, SegmentReader};
 use model::{Signal, TenantId, TimeRange};
 use serde::Serialize;
@@ -59,7 +59,7 @@ pub struct ContentSize {
 ///
 /// # Errors
 /// The object cannot be read, has an unknown format, or is damaged in the parts that were read.
-pub fn inspect_object(object: impl ObjectSource + 'static) -> Result<ObjectInspection, AuditError> {
+pub fn inspect_object(object: impl ObjectSource + 'static) -> Result<ObjectInspection, IntegrityError> {
     let name = object.name().to_owned();
     let bytes = object.size().map_err(block::BlockError::from)?;
     let segment = SegmentReader::open(object)?;
@@ -90,7 +90,7 @@ fn inspect_part(
     signal: Signal,
     entry: &PartEntry,
     sections: Arc<dyn PartSections>,
-) -> Result<PartInspection, AuditError> {
+) -> Result<PartInspection, IntegrityError> {
     let tenant = entry.tenant.clone();
     let (series, sizes) = match signal {
         Signal::Logs => {
@@ -98,11 +98,11 @@ fn inspect_part(
                 let reader = logs::LogPartReader::open(sections)?;
                 Ok((reader.streams().len() as u64, reader.sizes()?))
             };
-            read().map_err(|source| AuditError::Logs { tenant: tenant.clone(), source })?
+            read().map_err(|source| IntegrityError::Logs { tenant: tenant.clone(), source })?
         }
         Signal::Metrics => {
             let reader = metrics::MetricPartReader::open(sections);
-            let reader = reader.map_err(|source| AuditError::Metrics { tenant: tenant.clone(), source })?;
+            let reader = reader.map_err(|source| IntegrityError::Metrics { tenant: tenant.clone(), source })?;
             (reader.series_count(), reader.sizes())
         }
     };

@@ -3,7 +3,7 @@
 use model::TenantId;
 
 #[derive(Debug, thiserror::Error)]
-pub enum AuditError {
+pub enum IntegrityError {
     #[error(transparent)]
     Store(#[from] objects::ObjectStorageError),
     #[error(transparent)]
@@ -22,12 +22,4 @@ pub enum AuditError {
     Name { name: String, is: String },
     #[error(transparent)]
     Catalog(#[from] catalog::CatalogError),
-    #[error("the backup has an unknown format")]
-    BackupFormat(#[from] serde_json::Error),
-    #[error("{name} in the repository is damaged or missing")]
-    DamagedBackup { name: String },
-    #[error("{store} is not empty, it has {name}; restore to a new bucket, prefix or folder")]
-    NotEmpty { store: String, name: String },
-    #[error("the restore of backup {id} is unfinished; continue it with `ouro restore --id {id}`")]
-    UnfinishedRestore { id: String },
 }

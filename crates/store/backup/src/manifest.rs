@@ -1,6 +1,6 @@
 //! The contents of one backup.
 
-use crate::error::AuditError;
+use crate::error::BackupError;
 use catalog::Catalog;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -9,19 +9,19 @@ use serde_json::value::RawValue;
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ControlSnapshot {
     catalog: Box<RawValue>,
-    pub(super) credentials: Box<RawValue>,
+    pub(crate) credentials: Box<RawValue>,
 }
 
 impl ControlSnapshot {
     /// `credentials` is JSON that only ingesters interpret.
-    pub fn new(catalog: &Catalog, credentials: &[u8]) -> Result<ControlSnapshot, AuditError> {
+    pub fn new(catalog: &Catalog, credentials: &[u8]) -> Result<ControlSnapshot, BackupError> {
         Ok(ControlSnapshot {
             catalog: serde_json::from_slice(&catalog.encode())?,
             credentials: serde_json::from_slice(credentials)?,
         })
     }
 
-    pub fn catalog(&self) -> Result<Catalog, AuditError> {
+    pub fn catalog(&self) -> Result<Catalog, BackupError> {
         Ok(Catalog::decode(self.catalog.get().as_bytes())?)
     }
 }
@@ -30,8 +30,8 @@ impl ControlSnapshot {
 pub struct BackupManifest {
     /// The time of the snapshot in UTC. Ids sort by time.
     pub id: String,
-    pub(super) snapshot: ControlSnapshot,
-    pub(super) objects: Vec<ObjectCopy>,
+    pub(crate) snapshot: ControlSnapshot,
+    pub(crate) objects: Vec<ObjectCopy>,
     /// Objects that were not in the store when they were to be copied.
     pub missing: Vec<String>,
 }
@@ -48,7 +48,7 @@ impl BackupManifest {
 
 /// The copy of an object in the repository.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(super) struct ObjectCopy {
+pub(crate) struct ObjectCopy {
     /// The name in the cluster's store.
     pub name: String,
     /// From the catalog; 0 for objects that it does not list. A cluster that was restored to an earlier state uses names

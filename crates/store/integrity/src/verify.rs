@@ -1,6 +1,6 @@
 //! Verifies a whole object: reads and decodes all of it and checks its checksums.
 
-use crate::error::AuditError;
+use crate::error::IntegrityError;
 use crate::inspect::ObjectOrigin;
 use block::{ContainerMeta, ObjectSource, PartEntry, SegmentReader};
 use catalog::ObjectName;
@@ -19,7 +19,10 @@ pub struct VerifiedObject {
 /// # Errors
 /// The first fault: the object cannot be read or decoded, has other row counts than its directory, or does not fit its
 /// name.
-pub fn verify_object(object: impl ObjectSource + 'static, name: Option<&str>) -> Result<VerifiedObject, AuditError> {
+pub fn verify_object(
+    object: impl ObjectSource + 'static,
+    name: Option<&str>,
+) -> Result<VerifiedObject, IntegrityError> {
     let bytes = object.size().map_err(block::BlockError::from)?;
     let segment = SegmentReader::open(object)?;
     let directory = segment.directory();
@@ -38,11 +41,14 @@ pub fn verify_object(object: impl ObjectSource + 'static, name: Option<&str>) ->
 }
 
 /// The number of a tenant's rows according to the object's directory. None if it has none of the tenant. Blocks on I/O.
-pub fn count_tenant_rows(object: impl ObjectSource + 'static, tenant: &TenantId) -> Result<Option<u64>, AuditError> {
+pub fn count_tenant_rows(
+    object: impl ObjectSource + 'static,
+    tenant: &TenantId,
+) -> Result<Option<u64>, IntegrityError> {
     Ok(SegmentReader::open(object)?.directory().part(tenant).map(|part| part.rows))
 }
 
-fn check_part(segment: &SegmentReader, signal: Signal, entry: &PartEntry) -> Result<(), AuditError> {
+fn check_part(segment: &SegmentReader, signal: Signal, entry: &PartEntry) -> Result<(), IntegrityError> {
     let tenant = &entry.tenant;
     let Some(sections) = segment.tenant_sections(tenant) else { return Ok(()) };
     let found = match signal {
@@ -52,7 +58,7 @@ fn check_part(segment: &SegmentReader, signal: Signal, entry: &PartEntry) -> Res
                 reader.verify()?;
                 Ok(reader.rows())
             };
-            check().map_err(|source| AuditError::Logs { tenant: tenant.clone(), source })?
+            check().map_err(|source| IntegrityError::Logs { tenant: tenant.clone(), source })?
         }
         Signal::Metrics => {
             let check = || {
@@ -60,14 +66,18 @@ fn check_part(segment: &SegmentReader, signal: Signal, entry: &PartEntry) -> Res
                 reader.verify()?;
                 Ok(reader.rows())
             };
-            check().map_err(|source| AuditError::Metrics { tenant: tenant.clone(), source })?
+            check().map_err(|source| IntegrityError::Metrics { tenant: tenant.clone(), source })?
         }
     };
-    if found == entry.rows { Ok(()) } else { Err(AuditError::Rows { tenant: tenant.clone(), rows: entry.rows, found }) }
+    if found == entry.rows {
+        Ok(())
+    } else {
+        Err(IntegrityError::Rows { tenant: tenant.clone(), rows: entry.rows, found })
+    }
 }
 
 /// Checks that an object's name fits its contents.
-fn check_name(name: &str, meta: &ContainerMeta) -> Result<(), AuditError> {
+fn check_name(name: &str, meta: &ContainerMeta) -> Result<(), IntegrityError> {
     let fits = match (ObjectName::parse(name), meta) {
         (Some(ObjectName::Segment { shard, after, through, term }), ContainerMeta::Segment(own)) => {
             (shard, after, through, term) == (own.shard, own.after, own.through, own.term)
@@ -80,6 +90,6 @@ fn check_name(name: &str, meta: &ContainerMeta) -> Result<(), AuditError> {
     if fits {
         Ok(())
     } else {
-        Err(AuditError::Name { name: name.to_owned(), is: ObjectOrigin::from_meta(meta).to_string() })
+        Err(IntegrityError::Name { name: name.to_owned(), is: ObjectOrigin::from_meta(meta).to_string() })
     }
 }

@@ -5,11 +5,13 @@
 //! direction. Both can be killed at any point and run again.
 
 mod create;
+mod error;
 mod manifest;
 mod repository;
 mod restore;
 
 pub use create::copy_snapshot;
+pub use error::BackupError;
 pub use manifest::{BackupManifest, ControlSnapshot};
 pub use repository::BackupRepository;
 pub use restore::{RESTORED_CREDENTIALS, check_restore_finished, restore_backup, unfinished_restore};

@@ -4,7 +4,7 @@ use super::conflict::OwnerConflict;
 use super::marker::OwnerMarker;
 use crate::catalog_copies::read_newest_copy;
 use crate::catalog_rebuild::open_object;
-use crate::error::AuditError;
+use crate::error::IntegrityError;
 use block::ContainerMeta;
 use catalog::{Catalog, InstallationId, ObjectName, object_name::OBJECT_FOLDERS};
 use model::Reason;
@@ -33,7 +33,7 @@ struct ExpectedObject<'a> {
 }
 
 impl BucketSurvey {
-    pub async fn take(store: &ObjectStorage) -> Result<BucketSurvey, AuditError> {
+    pub async fn take(store: &ObjectStorage) -> Result<BucketSurvey, IntegrityError> {
         let mut sizes = BTreeMap::new();
         for folder in OBJECT_FOLDERS {
             let listed = store.list(folder).await?.into_iter();
@@ -55,7 +55,7 @@ impl BucketSurvey {
         own: Option<&InstallationId>,
         before: &Catalog,
         after: &Catalog,
-    ) -> Result<Option<OwnerConflict>, AuditError> {
+    ) -> Result<Option<OwnerConflict>, IntegrityError> {
         let mut expected = expected_objects(before);
         expected.retain(|object| after.contains(object.name));
         let conflict = match marker {
@@ -77,7 +77,7 @@ impl BucketSurvey {
         &self,
         expected: &[ExpectedObject<'_>],
         catalog: &Catalog,
-    ) -> Result<Option<OwnerConflict>, AuditError> {
+    ) -> Result<Option<OwnerConflict>, IntegrityError> {
         let conflict = self.find_missing(expected, catalog).or_else(|| self.find_newer_catalog(catalog));
         if let Some(conflict) = conflict.or_else(|| self.find_later_segment(catalog)) {
             return Ok(Some(conflict));
@@ -153,10 +153,10 @@ impl BucketSurvey {
     }
 
     /// All installations use the same names, and sizes can be equal too. The millisecond of the flush tells them apart.
-    async fn is_same_object(&self, object: &ExpectedObject<'_>) -> Result<bool, AuditError> {
+    async fn is_same_object(&self, object: &ExpectedObject<'_>) -> Result<bool, IntegrityError> {
         let reader = match open_object(&self.store, object.name).await {
             Ok((reader, _)) => reader,
-            Err(AuditError::Block(error)) if error.reason() != Reason::Unavailable => return Ok(false),
+            Err(IntegrityError::Block(error)) if error.reason() != Reason::Unavailable => return Ok(false),
             Err(error) => return Err(error),
         };
         let created = match &reader.directory().meta {

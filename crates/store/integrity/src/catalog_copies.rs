@@ -4,16 +4,16 @@
 //! checksum.
 
 use crate::compression::{compress, decompress};
-use crate::error::AuditError;
+use crate::error::IntegrityError;
 use catalog::Catalog;
 use objects::ObjectStorage;
 
-pub(crate) const COPIES_FOLDER: &str = "catalog";
+pub const COPIES_FOLDER: &str = "catalog";
 /// The newest copy, and two more in case it is damaged.
 const MAX_COPIES: usize = 3;
 
 /// Writes a copy and deletes the oldest ones.
-pub async fn save_copy(store: &ObjectStorage, catalog: &Catalog) -> Result<(), AuditError> {
+pub async fn save_copy(store: &ObjectStorage, catalog: &Catalog) -> Result<(), IntegrityError> {
     store.put(&copy_name(catalog.version()), compress(&catalog.encode())?.into()).await?;
     for old in list_copies(store).await?.into_iter().skip(MAX_COPIES) {
         store.delete(&old).await?;
@@ -22,7 +22,7 @@ pub async fn save_copy(store: &ObjectStorage, catalog: &Catalog) -> Result<(), A
 }
 
 /// Deletes the copies of higher versions, which another catalog has left. A rebuild would prefer them.
-pub async fn delete_copies_after(store: &ObjectStorage, version: u64) -> Result<(), AuditError> {
+pub async fn delete_copies_after(store: &ObjectStorage, version: u64) -> Result<(), IntegrityError> {
     for name in list_copies(store).await?.iter().filter(|name| **name > copy_name(version)) {
         store.delete(name).await?;
     }
@@ -33,7 +33,7 @@ pub async fn delete_copies_after(store: &ObjectStorage, version: u64) -> Result<
 pub async fn read_newest_copy(
     store: &ObjectStorage,
     mut damaged: impl FnMut(String),
-) -> Result<Option<Catalog>, AuditError> {
+) -> Result<Option<Catalog>, IntegrityError> {
     for name in list_copies(store).await? {
         match decode_copy(&store.get(&name).await?) {
             Ok(catalog) => return Ok(Some(catalog)),
@@ -53,7 +53,7 @@ fn is_copy_name(name: &str) -> bool {
 }
 
 /// Ordered from newest to oldest.
-async fn list_copies(store: &ObjectStorage) -> Result<Vec<String>, AuditError> {
+async fn list_copies(store: &ObjectStorage) -> Result<Vec<String>, IntegrityError> {
     let mut names: Vec<String> = store.list(COPIES_FOLDER).await?.into_iter().map(|object| object.name).collect();
     names.retain(|name| is_copy_name(name));
     names.sort_unstable_by(|a, b| b.cmp(a));
