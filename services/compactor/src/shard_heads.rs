@@ -7,7 +7,7 @@ use model::{Matcher, ShardId, TenantId};
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Status;
-use transport::v1::{SelectRequest, What, read_client::ReadClient, select_reply::Reply};
+use transport::v1::{SelectKind, SelectRequest, read_client::ReadClient, select_reply::Reply};
 use transport::{ServiceLink, link::MAX_MESSAGE_BYTES, rows};
 
 /// How long to look for a shard's leader.
@@ -46,7 +46,7 @@ async fn head_has_no_rows(
     let question = SelectRequest {
         tenant: tenant.to_string(),
         shard: Some(rows::encode_shard(shard)),
-        what: What::Series.into(),
+        kind: SelectKind::Series.into(),
         matchers: rows::encode_matchers(matchers),
         min_time: request.start,
         max_time: request.end,
@@ -61,7 +61,7 @@ async fn head_has_no_rows(
             let mut is_clear = true;
             while let Some(message) = messages.get_mut().message().await? {
                 match message.reply {
-                    Some(Reply::View(_)) => {}
+                    Some(Reply::Position(_)) => {}
                     _ => {
                         is_clear = false;
                         break;

@@ -344,7 +344,7 @@ impl Ingester {
 
     async fn select(&self, request: v1::SelectRequest) -> Result<SelectMessages, Status> {
         let bad = |e: rows::MalformedMessage| status::grpc_status(model::Reason::BadInput, e.to_string());
-        let what = request.what();
+        let kind = request.kind();
         let parts = request.parts();
         let shard = rows::decode_shard(request.shard).map_err(bad)?;
         let has_regex = request.matchers.iter().any(rows::is_regex);
@@ -354,17 +354,17 @@ impl Ingester {
         let question = ShardQuery {
             tenant: TenantId::new(&request.tenant)
                 .map_err(|e| status::grpc_status(model::Reason::BadInput, e.to_string()))?,
-            what,
+            kind,
             matchers: matchers.map_err(bad)?,
             range: TimeRange::new(request.min_time, request.max_time),
             contains: request.contains,
             limit: usize::try_from(request.limit).ok().filter(|limit| *limit > 0),
             newest: request.newest,
-            after_index: request.after,
-            argument: request.work,
+            after_index: request.after_index,
+            argument: request.argument,
             max_bytes: request.max_bytes,
-            accepts_packed: request.together,
-            stored_until: request.folds_after,
+            accepts_batches: request.accepts_batches,
+            stored_until: request.stored_until,
             parts,
             times_only: request.times_only,
         };

@@ -149,16 +149,16 @@ impl ShardHead for LogShardHead {
         means: &QueryResources,
         emit: EmitReply<'_>,
     ) -> Result<(), IngesterError> {
-        let ShardQuery { tenant, what, matchers, range, limit, newest, after_index, .. } = question;
-        match what {
-            v1::What::Series => emit_labels(view.series(tenant, matchers, *range), emit),
-            v1::What::Tenants => emit_tenants(&view.tenants(), emit),
-            v1::What::Values => {
+        let ShardQuery { tenant, kind, matchers, range, limit, newest, after_index, .. } = question;
+        match kind {
+            v1::SelectKind::Series => emit_labels(view.series(tenant, matchers, *range), emit),
+            v1::SelectKind::Tenants => emit_tenants(&view.tenants(), emit),
+            v1::SelectKind::LabelValues => {
                 let mut values = ValueEmitter::new(question, emit);
                 view.for_each_series(tenant, matchers, *range, |labels| values.add(labels));
                 values.finish();
             }
-            v1::What::Rows => {
+            v1::SelectKind::Rows => {
                 let selection = line_selection(question);
                 let mut pages = match (limit, newest) {
                     (None, _) => view.pages(tenant, &selection),
@@ -168,13 +168,13 @@ impl ShardHead for LogShardHead {
                 while let Some(page) = pages.next() {
                     let page = page?;
                     let size = page.memory_bytes();
-                    let page = v1::LogRows { reach: pages.time_bound(), ..rows::encode_log_page(page) };
+                    let page = v1::LogRows { time_bound: pages.time_bound(), ..rows::encode_log_page(page) };
                     if !emit(HeadReply::Logs(page), size) {
                         return Ok(());
                     }
                 }
             }
-            v1::What::Arrived => {
+            v1::SelectKind::NewRows => {
                 let mut pages = view.pages_after(tenant, &line_selection(question), *after_index);
                 let mut sent = 0;
                 let mut through = *after_index;
@@ -191,8 +191,11 @@ impl ShardHead for LogShardHead {
                     }
                 }
             }
-            v1::What::Folded => pushdown::evaluate_logs(view, question, means, emit)?,
-            v1::What::Metadata | v1::What::Exemplars | v1::What::Oldest | v1::What::Unspecified => {}
+            v1::SelectKind::Pushdown => pushdown::evaluate_logs(view, question, means, emit)?,
+            v1::SelectKind::Metadata
+            | v1::SelectKind::Exemplars
+            | v1::SelectKind::OldestTime
+            | v1::SelectKind::Unspecified => {}
         }
         Ok(())
     }

@@ -135,25 +135,25 @@ impl ShardHead for MetricShardHead {
         means: &QueryResources,
         emit: EmitReply<'_>,
     ) -> Result<(), IngesterError> {
-        let ShardQuery { tenant, what, matchers, range, .. } = question;
-        match what {
-            v1::What::Series => emit_labels(view.series(tenant, matchers, *range), emit),
-            v1::What::Tenants => emit_tenants(&view.tenants(), emit),
-            v1::What::Values => {
+        let ShardQuery { tenant, kind, matchers, range, .. } = question;
+        match kind {
+            v1::SelectKind::Series => emit_labels(view.series(tenant, matchers, *range), emit),
+            v1::SelectKind::Tenants => emit_tenants(&view.tenants(), emit),
+            v1::SelectKind::LabelValues => {
                 let name = String::from_utf8_lossy(&question.argument);
                 emit_values(view.label_values(tenant, &name, matchers, *range), emit);
             }
-            v1::What::Rows => match SelectHints::decode(&question.argument) {
+            v1::SelectKind::Rows => match SelectHints::decode(&question.argument) {
                 Some(hints) => {
                     emit_projected(view.select_projected(tenant, matchers, *range, &series_projection(&hints)), emit);
                 }
                 None => {
                     let projection = SeriesProjection { newest_only: question.newest, ..SeriesProjection::default() };
                     let series = view.select_projected(tenant, matchers, *range, &projection);
-                    emit_whole_series(series, question.accepts_packed, emit);
+                    emit_whole_series(series, question.accepts_batches, emit);
                 }
             },
-            v1::What::Metadata => {
+            v1::SelectKind::Metadata => {
                 for metadata in view.metadata(tenant) {
                     let size = metadata.help.len() + metadata.family.len() + 32;
                     if !emit(HeadReply::Metadata(rows::encode_metadata(&metadata)), size) {
@@ -161,7 +161,7 @@ impl ShardHead for MetricShardHead {
                     }
                 }
             }
-            v1::What::Exemplars => {
+            v1::SelectKind::Exemplars => {
                 for (labels, exemplars) in view.exemplars(tenant, matchers, *range) {
                     let size = labels.packed().len() + 64 * exemplars.len();
                     if !emit(HeadReply::Exemplars(rows::encode_exemplars(&labels, &exemplars)), size) {
@@ -169,11 +169,11 @@ impl ShardHead for MetricShardHead {
                     }
                 }
             }
-            v1::What::Oldest => {
-                emit(HeadReply::Oldest(v1::Oldest { time: view.oldest_time(tenant, *range) }), 8);
+            v1::SelectKind::OldestTime => {
+                emit(HeadReply::OldestTime(v1::OldestTime { time: view.oldest_time(tenant, *range) }), 8);
             }
-            v1::What::Folded => pushdown::evaluate_metrics(view, question, means, emit)?,
-            v1::What::Arrived | v1::What::Unspecified => {}
+            v1::SelectKind::Pushdown => pushdown::evaluate_metrics(view, question, means, emit)?,
+            v1::SelectKind::NewRows | v1::SelectKind::Unspecified => {}
         }
         Ok(())
     }
@@ -191,7 +191,7 @@ fn emit_values(all: Vec<String>, emit: EmitReply<'_>) {
     loop {
         let values: Vec<String> = rest.by_ref().take(VALUES_PER_MESSAGE).collect();
         let size = values.iter().map(|value| value.len() + size_of::<String>()).sum();
-        if !emit(HeadReply::Values(v1::Values { values }), size) || rest.len() == 0 {
+        if !emit(HeadReply::Values(v1::ValueList { values }), size) || rest.len() == 0 {
             return;
         }
     }
@@ -207,7 +207,7 @@ fn emit_projected(mut all: HeadSeriesIter<'_>, emit: EmitReply<'_>) {
             page.push(series);
         }
         let size = page.bytes();
-        if size == 0 || !emit(HeadReply::Said(page.take().into()), size) {
+        if size == 0 || !emit(HeadReply::Encoded(page.take().into()), size) {
             return;
         }
     }
@@ -300,7 +300,7 @@ mod tests {
             let mut got = Vec::new();
             for reply in answer {
                 match reply {
-                    HeadReply::Said(page) => metrics::read_series_page(&page, &mut got).expect("a page"),
+                    HeadReply::Encoded(page) => metrics::read_series_page(&page, &mut got).expect("a page"),
                     HeadReply::Page(page) => {
                         got.extend(rows::decode_series_page(page).expect("a page").into_iter().map(Into::into));
                     }

@@ -10,7 +10,7 @@ use promql::PromqlOptions;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
 use transport::rows;
-use transport::v1::Folded;
+use transport::v1::PushdownEnd;
 
 /// A tenant's series in a head. Records which of them were read.
 struct PushdownSeries<'v> {
@@ -67,11 +67,11 @@ pub fn evaluate_metrics(
     let options = PromqlOptions { max_memory, shared_memory, is_cancelled, spare_threads, ..PromqlOptions::default() };
     promql::evaluate_task(&source, &question.argument, &options, &mut |message| {
         let size = message.len();
-        if emit(HeadReply::Said(message.into()), size) { Ok(()) } else { Err(EvalError::Cancelled) }
+        if emit(HeadReply::Encoded(message.into()), size) { Ok(()) } else { Err(EvalError::Cancelled) }
     })?;
     let series = source.ids.into_inner().unwrap_or_else(PoisonError::into_inner);
     let size = size_of::<u64>() * series.len();
-    emit(HeadReply::Folded(Folded { series, ..Folded::default() }), size);
+    emit(HeadReply::PushdownEnd(PushdownEnd { series, ..PushdownEnd::default() }), size);
     Ok(())
 }
 
@@ -135,9 +135,9 @@ pub fn evaluate_logs(
     let options = logql::LogqlOptions { max_memory, shared_memory, is_cancelled, ..logql::LogqlOptions::default() };
     logql::evaluate_task(&source, &question.argument, &options, &mut |message| {
         let size = message.len();
-        if emit(HeadReply::Said(message.into()), size) { Ok(()) } else { Err(EvalError::Cancelled) }
+        if emit(HeadReply::Encoded(message.into()), size) { Ok(()) } else { Err(EvalError::Cancelled) }
     })?;
     let [pages, lines, bytes] = source.counts.map(AtomicU64::into_inner);
-    emit(HeadReply::Folded(Folded { series: Vec::new(), pages, lines, bytes }), 0);
+    emit(HeadReply::PushdownEnd(PushdownEnd { series: Vec::new(), pages, lines, bytes }), 0);
     Ok(())
 }

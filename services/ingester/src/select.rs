@@ -44,11 +44,11 @@ pub async fn select_from_head<H: ShardHead>(
     let (flushed, applied, view) = shard.view()?;
     // The reader must know all delete requests up to now.
     let version = flushed.version.max(control.catalog().deletes().changed_version());
-    let start = v1::View { flushed: flushed.through, version, applied, parts: Vec::new() };
+    let start = v1::HeadPosition { flushed: flushed.through, version, applied, parts: Vec::new() };
     // A tenant has rows in few shards, and waking a thread costs more than the answers of the others.
-    let is_empty = query.what != v1::What::Tenants && !H::may_have_tenant(&view, &query.tenant);
-    if is_empty && query.what == v1::What::Folded {
-        let replies = [HeadReply::View(start), HeadReply::Folded(v1::Folded::default())];
+    let is_empty = query.kind != v1::SelectKind::Tenants && !H::may_have_tenant(&view, &query.tenant);
+    if is_empty && query.kind == v1::SelectKind::Pushdown {
+        let replies = [HeadReply::Position(start), HeadReply::PushdownEnd(v1::PushdownEnd::default())];
         return Ok(queue_all(replies.map(|reply| Ok(v1::SelectReply { reply: Some(reply) })).into()));
     }
     if is_empty || compute.is_inline() {
@@ -89,7 +89,7 @@ fn query_resources(gone: impl Fn() -> bool + Send + Sync + 'static, compute: &Co
 }
 
 fn send_answer<H: ShardHead>(
-    start: v1::View,
+    start: v1::HeadPosition,
     view: H::View,
     mut question: ShardQuery,
     means: &QueryResources,
@@ -99,8 +99,8 @@ fn send_answer<H: ShardHead>(
     // Like an object, a part can have a line that was sent again later.
     let part_times = parts.iter().map(|part| part.times()).filter(|times| times.overlaps(question.range));
     question.stored_until = question.stored_until.max(part_times.map(|times| times.max).max());
-    let start = v1::View { parts: parts.into_iter().map(|part| describe_part(&part)).collect(), ..start };
-    if send(Ok(v1::SelectReply { reply: Some(HeadReply::View(start)) })) {
+    let start = v1::HeadPosition { parts: parts.into_iter().map(|part| describe_part(&part)).collect(), ..start };
+    if send(Ok(v1::SelectReply { reply: Some(HeadReply::Position(start)) })) {
         send_rows::<H>(&view, &question, means, send);
     }
 }
@@ -118,7 +118,7 @@ fn send_rows<H: ShardHead>(
 ) {
     let mut sent = 0u64;
     let mut over = false;
-    let mut messages = ReplyPacker { send, together: question.accepts_packed, replies: Vec::new(), bytes: 0 };
+    let mut messages = ReplyPacker { send, sends_batches: question.accepts_batches, replies: Vec::new(), bytes: 0 };
     let mut emit = |reply: HeadReply, bytes: usize| {
         sent += bytes as u64;
         over = sent > question.max_bytes;
@@ -128,7 +128,7 @@ fn send_rows<H: ShardHead>(
     let status = match result {
         _ if over => limit_exceeded(
             question,
-            if question.what == v1::What::Rows { H::ROWS_LIMIT } else { "limits.query_memory" },
+            if question.kind == v1::SelectKind::Rows { H::ROWS_LIMIT } else { "limits.query_memory" },
         ),
         Err(error) => status::grpc_status(error.reason(), error.to_string()),
         Ok(()) => {
@@ -144,7 +144,7 @@ fn send_rows<H: ShardHead>(
 /// Sends replies, packed into fewer messages if the reader supports that.
 struct ReplyPacker<S> {
     send: S,
-    together: bool,
+    sends_batches: bool,
     replies: Vec<v1::SelectReply>,
     bytes: usize,
 }
@@ -153,7 +153,7 @@ impl<S: FnMut(Result<v1::SelectReply, Status>) -> bool> ReplyPacker<S> {
     /// Returns false if the reader is gone.
     fn add(&mut self, reply: HeadReply, bytes: usize) -> bool {
         let reply = v1::SelectReply { reply: Some(reply) };
-        if !self.together {
+        if !self.sends_batches {
             return (self.send)(Ok(reply));
         }
         self.replies.push(reply);
@@ -167,7 +167,7 @@ impl<S: FnMut(Result<v1::SelectReply, Status>) -> bool> ReplyPacker<S> {
             return true;
         }
         let replies = std::mem::take(&mut self.replies);
-        (self.send)(Ok(v1::SelectReply { reply: Some(HeadReply::Many(v1::Many { replies })) }))
+        (self.send)(Ok(v1::SelectReply { reply: Some(HeadReply::Batch(v1::ReplyBatch { replies })) }))
     }
 }
 
@@ -184,13 +184,13 @@ mod tests {
     use super::*;
 
     /// Ten replies, each a quarter of the packing size.
-    fn packed_replies(together: bool) -> Vec<HeadReply> {
+    fn packed_replies(sends_batches: bool) -> Vec<HeadReply> {
         let mut messages = Vec::new();
         let send = |message: Result<v1::SelectReply, Status>| {
             messages.extend(message.expect("no error").reply);
             true
         };
-        let mut packed = ReplyPacker { send, together, replies: Vec::new(), bytes: 0 };
+        let mut packed = ReplyPacker { send, sends_batches, replies: Vec::new(), bytes: 0 };
         assert!((0..10).all(|n| packed.add(HeadReply::Through(n), MIN_MESSAGE_BYTES / 4)));
         assert!(packed.flush() && packed.flush());
         messages
@@ -200,12 +200,12 @@ mod tests {
     fn replies_are_packed_if_the_reader_supports_it() {
         let alone = packed_replies(false);
         assert_eq!(alone, (0..10).map(HeadReply::Through).collect::<Vec<_>>());
-        let many = packed_replies(true).into_iter().map(|message| match message {
-            HeadReply::Many(many) => many.replies.into_iter().filter_map(|reply| reply.reply).collect::<Vec<_>>(),
+        let batches = packed_replies(true).into_iter().map(|message| match message {
+            HeadReply::Batch(batch) => batch.replies.into_iter().filter_map(|reply| reply.reply).collect::<Vec<_>>(),
             other => vec![other],
         });
-        let many: Vec<_> = many.collect();
-        assert_eq!(many.iter().map(Vec::len).collect::<Vec<_>>(), [4, 4, 2]);
-        assert_eq!(many.concat(), alone);
+        let batches: Vec<_> = batches.collect();
+        assert_eq!(batches.iter().map(Vec::len).collect::<Vec<_>>(), [4, 4, 2]);
+        assert_eq!(batches.concat(), alone);
     }
 }

@@ -103,7 +103,7 @@ pub struct ShardHeadStats {
 /// A querier's request to a head.
 pub struct ShardQuery {
     pub tenant: TenantId,
-    pub what: v1::What,
+    pub kind: v1::SelectKind,
     pub matchers: Vec<Matcher>,
     pub range: TimeRange,
     pub contains: Vec<String>,
@@ -118,7 +118,7 @@ pub struct ShardQuery {
     pub argument: Bytes,
     pub max_bytes: u64,
     /// The reader accepts several replies in one message.
-    pub accepts_packed: bool,
+    pub accepts_batches: bool,
     /// Send lines up to this time as they are instead of evaluating them, because objects may contain them too.
     pub stored_until: Option<i64>,
     pub parts: v1::PartUse,
@@ -197,7 +197,7 @@ impl<'e> ValueEmitter<'e> {
     fn send(&mut self) {
         let values = std::mem::take(&mut self.pending);
         let bytes = std::mem::take(&mut self.bytes);
-        self.is_wanted = self.is_wanted && (self.emit)(HeadReply::Values(v1::Values { values }), bytes);
+        self.is_wanted = self.is_wanted && (self.emit)(HeadReply::Values(v1::ValueList { values }), bytes);
     }
 }
 
@@ -213,5 +213,5 @@ pub fn emit_labels(all: Vec<Labels>, emit: EmitReply<'_>) {
 pub fn emit_tenants(tenants: &[TenantId], emit: EmitReply<'_>) {
     let values: Vec<String> = tenants.iter().map(TenantId::to_string).collect();
     let bytes = values.iter().map(String::len).sum();
-    emit(HeadReply::Values(v1::Values { values }), bytes);
+    emit(HeadReply::Values(v1::ValueList { values }), bytes);
 }

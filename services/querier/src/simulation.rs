@@ -15,7 +15,7 @@ use model::{ByteSize, LogPage, Reason, ShardId, Signal, TenantId, TimeRange};
 use objects::ObjectStorage;
 use std::sync::Arc;
 use tenancy::RetentionSettings;
-use transport::{rows, v1::What, v1::select_reply::Reply};
+use transport::{rows, v1::SelectKind, v1::select_reply::Reply};
 
 /// A querier without HTTP API.
 pub struct SimulatedQuerier {
@@ -49,7 +49,7 @@ impl SimulatedQuerier {
             limits: Arc::default(),
             add_levels: false,
         };
-        let query = source.head_query(What::Rows, &[], TimeRange::ALL);
+        let query = source.head_query(SelectKind::Rows, &[], TimeRange::ALL);
         let RowSnapshot { heads, objects, .. } =
             take_snapshot(&source, &HeadQuery { signal: Signal::Logs, ..query }).await?;
         let mut pages = Vec::new();

@@ -35,7 +35,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tenancy::{ReadAccess, TenantAccess};
 use tokio::runtime::Handle;
-use transport::v1::{What, select_reply::Reply};
+use transport::v1::{SelectKind, select_reply::Reply};
 
 /// The maximum number of lines in a batch, and their bytes. Older lines are dropped.
 pub const MAX_BATCH_LINES: usize = 10_000;
@@ -207,7 +207,7 @@ impl LogTail {
     async fn poll_shards(&mut self) -> Result<PollRound, QueryError> {
         let rows = self.tenant_rows();
         let range = rows.retention.clip(Signal::Logs, TimeRange::ALL);
-        let query = rows.head_query(What::Arrived, &self.matchers, range);
+        let query = rows.head_query(SelectKind::NewRows, &self.matchers, range);
         let query = HeadQuery { signal: Signal::Logs, contains: &self.contains, ..query };
         let heads = rows.backends.heads.query_arrived(&query, &self.log_positions).await?;
         let mut turn = PollRound::default();

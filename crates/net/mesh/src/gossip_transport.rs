@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 use transport::v1::gossip_client::GossipClient;
 use transport::v1::gossip_server::Gossip;
-use transport::v1::{FindMemberReply, FindMemberRequest, TellReply, TellRequest};
+use transport::v1::{FindMemberReply, FindMemberRequest, GossipReply, GossipRequest};
 
 /// Timeout of a request. Later gossip is useless, because newer packets replace it.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
@@ -45,7 +45,7 @@ pub(crate) async fn send_packets(links: LinkPool, mut outgoing: OutgoingPackets)
             );
             tokio::spawn(async move {
                 let _places = (place, any);
-                match timeout(REQUEST_TIMEOUT, client.tell(TellRequest { packets })).await {
+                match timeout(REQUEST_TIMEOUT, client.tell(GossipRequest { packets })).await {
                     Ok(Ok(_)) => {}
                     Ok(Err(error)) => tracing::trace!(address, error = error.message(), "gossip request failed"),
                     Err(_) => tracing::trace!(address, "gossip request timed out"),
@@ -63,14 +63,14 @@ pub(crate) struct GossipReceiver {
 
 #[tonic::async_trait]
 impl Gossip for GossipReceiver {
-    async fn tell(&self, request: Request<TellRequest>) -> Result<Response<TellReply>, Status> {
+    async fn tell(&self, request: Request<GossipRequest>) -> Result<Response<GossipReply>, Status> {
         request
             .into_inner()
             .packets
             .into_iter()
             .take(MAX_PACKETS_PER_REQUEST)
             .for_each(|packet| self.membership.receive(packet));
-        Ok(Response::new(TellReply {}))
+        Ok(Response::new(GossipReply {}))
     }
 
     async fn find_member(&self, request: Request<FindMemberRequest>) -> Result<Response<FindMemberReply>, Status> {

@@ -72,8 +72,8 @@ pub fn encode_log_page(page: LogPage) -> v1::LogRows {
         times: page.times,
         text: page.text.into_bytes().into(),
         ends: page.ends,
-        reach: None,
-        received: page.receive_order.1,
+        time_bound: None,
+        receive_order: page.receive_order.1,
     }
 }
 
@@ -87,7 +87,7 @@ pub fn decode_log_page(rows: v1::LogRows) -> Result<LogPage, MalformedMessage> {
         return Err(MalformedMessage("the columns of a page do not fit"));
     }
     let labels = decode_labels(&rows.labels)?;
-    let receive_order = (0, rows.received);
+    let receive_order = (0, rows.receive_order);
     Ok(LogPage { labels, times: rows.times, text, ends: rows.ends, metadata, receive_order })
 }
 

@@ -2194,7 +2194,7 @@ pub mod elections_server {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GroupsRequest {
-    /// This one alone, if it is open; zero: all.
+    /// Selects one group. Zero selects all.
     #[prost(uint64, tag = "1")]
     pub group: u64,
 }
@@ -2230,7 +2230,7 @@ pub struct GroupStatus {
     pub voters: ::prost::alloc::vec::Vec<u64>,
     #[prost(uint64, repeated, tag = "5")]
     pub learners: ::prost::alloc::vec::Vec<u64>,
-    /// The log holds first to last; it is committed and applied up to these.
+    /// The first and last index of the log, and the indexes up to which it is committed and applied.
     #[prost(uint64, tag = "6")]
     pub first: u64,
     #[prost(uint64, tag = "7")]
@@ -2239,10 +2239,10 @@ pub struct GroupStatus {
     pub committed: u64,
     #[prost(uint64, tag = "9")]
     pub applied: u64,
-    /// Only where this node leads and has applied all that came before: it serves reads and writes.
+    /// This node leads, has applied all earlier entries, and so serves reads and writes.
     #[prost(bool, tag = "10")]
     pub serves: bool,
-    /// Of the others, where this node leads.
+    /// The progress of the other members, if this node leads.
     #[prost(message, repeated, tag = "11")]
     pub progress: ::prost::alloc::vec::Vec<MemberProgress>,
 }
@@ -2253,7 +2253,7 @@ pub struct MemberProgress {
     /// The last entry that it is known to have.
     #[prost(uint64, tag = "2")]
     pub matched: u64,
-    /// It was heard from lately.
+    /// It has answered recently.
     #[prost(bool, tag = "3")]
     pub active: bool,
 }
@@ -2759,25 +2759,25 @@ pub struct AppendReply {
 pub struct Outcome {
     #[prost(message, repeated, tag = "1")]
     pub refused: ::prost::alloc::vec::Vec<Refusal>,
-    /// The batch was known already; nothing was stored again.
+    /// The shard has applied this batch before, so nothing was stored.
     #[prost(bool, tag = "2")]
     pub repeated_batch: bool,
 }
-/// Rows that the leader refused, with the text for who sent them.
+/// Rows that the leader refused, with a text for the client.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Refusal {
     #[prost(string, tag = "1")]
     pub text: ::prost::alloc::string::String,
     #[prost(uint32, tag = "2")]
     pub rows: u32,
-    /// A word for the reason, which stays; empty when there is none.
+    /// A stable name of the reason. May be empty.
     #[prost(string, tag = "3")]
     pub reason: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FlushRequest {
-    /// Answer only when all rows that were acked before are in segments that the catalog names; else it is done some time
-    /// soon.
+    /// Answer only when the catalog lists segments with all rows that were acknowledged before. Otherwise the flush is
+    /// only scheduled.
     #[prost(bool, tag = "1")]
     pub wait: bool,
     #[prost(message, optional, tag = "2")]
@@ -2884,7 +2884,7 @@ pub mod ingest_client {
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Ingest", "Append"));
             self.inner.unary(req, path, codec).await
         }
-        /// Has the head of a shard, which this ingester has to lead, written to the object store.
+        /// Writes the head of a shard to the object store. This ingester must lead the shard.
         pub async fn flush(
             &mut self,
             request: impl tonic::IntoRequest<super::FlushRequest>,
@@ -2923,7 +2923,7 @@ pub mod ingest_server {
             &self,
             request: tonic::Request<super::AppendRequest>,
         ) -> std::result::Result<tonic::Response<super::AppendReply>, tonic::Status>;
-        /// Has the head of a shard, which this ingester has to lead, written to the object store.
+        /// Writes the head of a shard to the object store. This ingester must lead the shard.
         async fn flush(
             &self,
             request: tonic::Request<super::FlushRequest>,
@@ -3132,12 +3132,12 @@ pub mod ingest_server {
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct TellRequest {
+pub struct GossipRequest {
     #[prost(bytes = "bytes", repeated, tag = "1")]
     pub packets: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct TellReply {}
+pub struct GossipReply {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FindMemberRequest {
     #[prost(string, tag = "1")]
@@ -3242,11 +3242,11 @@ pub mod gossip_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Packets of the gossip, as the cluster crate writes them.
+        /// Delivers gossip packets, encoded by the cluster crate.
         pub async fn tell(
             &mut self,
-            request: impl tonic::IntoRequest<super::TellRequest>,
-        ) -> std::result::Result<tonic::Response<super::TellReply>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::GossipRequest>,
+        ) -> std::result::Result<tonic::Response<super::GossipReply>, tonic::Status> {
             self.inner
                 .ready()
                 .await
@@ -3300,11 +3300,11 @@ pub mod gossip_server {
     /// Generated trait containing gRPC methods that should be implemented for use with GossipServer.
     #[async_trait]
     pub trait Gossip: std::marker::Send + std::marker::Sync + 'static {
-        /// Packets of the gossip, as the cluster crate writes them.
+        /// Delivers gossip packets, encoded by the cluster crate.
         async fn tell(
             &self,
-            request: tonic::Request<super::TellRequest>,
-        ) -> std::result::Result<tonic::Response<super::TellReply>, tonic::Status>;
+            request: tonic::Request<super::GossipRequest>,
+        ) -> std::result::Result<tonic::Response<super::GossipReply>, tonic::Status>;
         /// Looks up a live member without joining. Older versions do not implement it.
         async fn find_member(
             &self,
@@ -3390,16 +3390,16 @@ pub mod gossip_server {
                 "/ouro.v1.Gossip/Tell" => {
                     #[allow(non_camel_case_types)]
                     struct TellSvc<T: Gossip>(pub Arc<T>);
-                    impl<T: Gossip> tonic::server::UnaryService<super::TellRequest>
+                    impl<T: Gossip> tonic::server::UnaryService<super::GossipRequest>
                     for TellSvc<T> {
-                        type Response = super::TellReply;
+                        type Response = super::GossipReply;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::TellRequest>,
+                            request: tonic::Request<super::GossipRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
@@ -3593,7 +3593,7 @@ pub mod raft_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Messages of all Raft groups from one node to another, as the consensus crate writes them, in their order.
+        /// Delivers the messages of all Raft groups from one node to another in order, encoded by the consensus crate.
         pub async fn send(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::SendRequest>,
@@ -3627,7 +3627,7 @@ pub mod raft_server {
     /// Generated trait containing gRPC methods that should be implemented for use with RaftServer.
     #[async_trait]
     pub trait Raft: std::marker::Send + std::marker::Sync + 'static {
-        /// Messages of all Raft groups from one node to another, as the consensus crate writes them, in their order.
+        /// Delivers the messages of all Raft groups from one node to another in order, encoded by the consensus crate.
         async fn send(
             &self,
             request: tonic::Request<tonic::Streaming<super::SendRequest>>,
@@ -3795,83 +3795,87 @@ pub mod raft_server {
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct FoldRequest {
+pub struct SeriesTaskRequest {
     #[prost(string, tag = "1")]
     pub tenant: ::prost::alloc::string::String,
     #[prost(string, repeated, tag = "2")]
     pub objects: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(message, repeated, tag = "3")]
     pub matchers: ::prost::alloc::vec::Vec<Matcher>,
-    /// Both included; milliseconds.
+    /// Both inclusive, in milliseconds.
     #[prost(sint64, tag = "4")]
     pub min_time: i64,
     #[prost(sint64, tag = "5")]
     pub max_time: i64,
-    /// Packed labels: series from these on, and before those, in the order of objects.
+    /// The bounds of the partition as packed labels, in the order of objects. `start` is inclusive, `end` exclusive.
     #[prost(bytes = "bytes", optional, tag = "6")]
-    pub from: ::core::option::Option<::prost::bytes::Bytes>,
+    pub start: ::core::option::Option<::prost::bytes::Bytes>,
     #[prost(bytes = "bytes", optional, tag = "7")]
-    pub before: ::core::option::Option<::prost::bytes::Bytes>,
+    pub end: ::core::option::Option<::prost::bytes::Bytes>,
+    /// Encoded by the promql crate.
     #[prost(bytes = "bytes", tag = "8")]
-    pub work: ::prost::bytes::Bytes,
-    /// What it may keep in memory, and answer.
+    pub task: ::prost::bytes::Bytes,
+    /// Limits the memory of the task and the size of its result.
     #[prost(uint64, tag = "9")]
     pub max_bytes: u64,
-    /// How much of objects it may read.
+    /// Limits the bytes of objects that the task reads.
     #[prost(uint64, tag = "10")]
     pub max_read: u64,
 }
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct LogTaskRequest {
+    #[prost(string, tag = "1")]
+    pub tenant: ::prost::alloc::string::String,
+    #[prost(message, repeated, tag = "2")]
+    pub row_groups: ::prost::alloc::vec::Vec<RowGroupSpan>,
+    /// Both inclusive, in nanoseconds. Rows outside are not counted.
+    #[prost(sint64, tag = "3")]
+    pub min_time: i64,
+    #[prost(sint64, tag = "4")]
+    pub max_time: i64,
+    /// Encoded by the logql crate.
+    #[prost(bytes = "bytes", tag = "5")]
+    pub task: ::prost::bytes::Bytes,
+    /// Limits the memory of the task and the size of its result.
+    #[prost(uint64, tag = "6")]
+    pub max_bytes: u64,
+    /// Limits the bytes of objects that the task reads.
+    #[prost(uint64, tag = "7")]
+    pub max_read: u64,
+}
+/// Consecutive row groups of an object. `start` is inclusive, `end` exclusive.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct FoldReply {
+pub struct RowGroupSpan {
+    #[prost(string, tag = "1")]
+    pub object: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "2")]
+    pub start: u32,
+    #[prost(uint32, tag = "3")]
+    pub end: u32,
+}
+/// The caller adds up the counts of all replies.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PeerTaskReply {
+    /// A message of the partial result, encoded by the crate that encoded the task.
     #[prost(bytes = "bytes", tag = "1")]
-    pub said: ::prost::bytes::Bytes,
-    /// Of lines, what was looked at; all of it together counts.
+    pub partial: ::prost::bytes::Bytes,
+    /// The log pages, lines and bytes that were evaluated.
     #[prost(uint64, tag = "2")]
     pub pages: u64,
     #[prost(uint64, tag = "3")]
     pub lines: u64,
     #[prost(uint64, tag = "4")]
     pub bytes: u64,
-    /// Bytes of objects that were read for it.
+    /// Bytes of objects that were read.
     #[prost(uint64, tag = "5")]
     pub read: u64,
-    /// Requests to the object store that it took, the bytes that came by them, and those that were kept.
+    /// Requests to the object store, the bytes that they returned, and the bytes that came from caches.
     #[prost(uint64, tag = "6")]
     pub requests: u64,
     #[prost(uint64, tag = "7")]
     pub fetched: u64,
     #[prost(uint64, tag = "8")]
     pub cached: u64,
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct FoldLinesRequest {
-    #[prost(string, tag = "1")]
-    pub tenant: ::prost::alloc::string::String,
-    #[prost(message, repeated, tag = "2")]
-    pub pieces: ::prost::alloc::vec::Vec<Piece>,
-    /// Both included; nanoseconds. Rows outside are not counted.
-    #[prost(sint64, tag = "3")]
-    pub min_time: i64,
-    #[prost(sint64, tag = "4")]
-    pub max_time: i64,
-    #[prost(bytes = "bytes", tag = "5")]
-    pub work: ::prost::bytes::Bytes,
-    /// What it may keep in memory, and answer.
-    #[prost(uint64, tag = "6")]
-    pub max_bytes: u64,
-    /// How much of objects it may read.
-    #[prost(uint64, tag = "7")]
-    pub max_read: u64,
-}
-/// Some row groups of an object.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Piece {
-    #[prost(string, tag = "1")]
-    pub object: ::prost::alloc::string::String,
-    #[prost(uint32, tag = "2")]
-    pub from: u32,
-    #[prost(uint32, tag = "3")]
-    pub before: u32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RangeRequest {
@@ -3886,7 +3890,7 @@ pub struct RangeRequest {
 pub struct RangeReply {
     #[prost(bytes = "bytes", tag = "1")]
     pub data: ::prost::bytes::Bytes,
-    /// Requests to the object store that it took, and how many bytes came by them: the others were kept.
+    /// Requests to the object store, and the bytes that they returned. The other bytes came from the cache.
     #[prost(uint64, tag = "2")]
     pub requests: u64,
     #[prost(uint64, tag = "3")]
@@ -3898,40 +3902,41 @@ pub struct SelectRequest {
     pub tenant: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "2")]
     pub shard: ::core::option::Option<Shard>,
-    #[prost(enumeration = "What", tag = "3")]
-    pub what: i32,
+    #[prost(enumeration = "SelectKind", tag = "3")]
+    pub kind: i32,
     #[prost(message, repeated, tag = "4")]
     pub matchers: ::prost::alloc::vec::Vec<Matcher>,
-    /// Both included; nanoseconds for logs, milliseconds for metrics.
+    /// Both inclusive: nanoseconds for logs, milliseconds for metrics.
     #[prost(sint64, tag = "5")]
     pub min_time: i64,
     #[prost(sint64, tag = "6")]
     pub max_time: i64,
-    /// Every wanted line contains all of these.
+    /// Selects only lines that contain all of these.
     #[prost(string, repeated, tag = "7")]
     pub contains: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// More bytes than this are an error, not a longer answer.
+    /// A larger answer is an error.
     #[prost(uint64, tag = "8")]
     pub max_bytes: u64,
-    /// Logs: this many of the oldest or newest lines are enough; zero: all of them.
+    /// Logs: this many of the oldest or newest lines are enough. Zero selects all.
     #[prost(uint64, tag = "9")]
     pub limit: u64,
-    /// Metrics: of the samples of each series, the newest is enough.
+    /// Logs: the newest lines come first. Metrics: the newest sample of each series is enough.
     #[prost(bool, tag = "10")]
     pub newest: bool,
-    /// What arrived: only of log entries after this one.
+    /// NEW_ROWS: selects only rows of log entries after this one.
     #[prost(uint64, tag = "11")]
-    pub after: u64,
-    /// What to do with the rows: a task as the promql or logql crate writes it.
-    /// For rows of metrics: the select hints of the eval crate. A leader that knows them answers with `said`.
+    pub after_index: u64,
+    /// PUSHDOWN: the task, encoded by the promql or logql crate.
+    /// LABEL_VALUES: the name of the label.
+    /// ROWS of metrics: the select hints of the eval crate. A leader that supports them answers with `encoded`.
     #[prost(bytes = "bytes", tag = "12")]
-    pub work: ::prost::bytes::Bytes,
-    /// Who asks can read Many and SeriesPage.
+    pub argument: ::prost::bytes::Bytes,
+    /// The caller can decode ReplyBatch and SeriesPage.
     #[prost(bool, tag = "13")]
-    pub together: bool,
-    /// Folded, logs: rows up to this time may be in objects, too. They are not folded but given as LogRows.
+    pub accepts_batches: bool,
+    /// PUSHDOWN of logs: objects may have rows up to this time too. These are returned as LogRows, not evaluated.
     #[prost(sfixed64, optional, tag = "14")]
-    pub folds_after: ::core::option::Option<i64>,
+    pub stored_until: ::core::option::Option<i64>,
     #[prost(enumeration = "PartUse", tag = "15")]
     pub parts: i32,
     /// Logs: the query uses only times and labels. This decides whether encoding pays; the answer still has the lines.
@@ -3946,7 +3951,7 @@ pub struct HeadPart {
     pub id: ::prost::bytes::Bytes,
     #[prost(uint64, tag = "2")]
     pub size: u64,
-    /// Both included.
+    /// Both inclusive.
     #[prost(sint64, tag = "3")]
     pub min_time: i64,
     #[prost(sint64, tag = "4")]
@@ -3991,7 +3996,7 @@ pub mod select_reply {
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Reply {
         #[prost(message, tag = "1")]
-        View(super::View),
+        Position(super::HeadPosition),
         #[prost(message, tag = "2")]
         Logs(super::LogRows),
         #[prost(message, tag = "3")]
@@ -4004,58 +4009,59 @@ pub mod select_reply {
         #[prost(message, tag = "6")]
         Exemplars(super::ExemplarRows),
         #[prost(message, tag = "7")]
-        Oldest(super::Oldest),
+        OldestTime(super::OldestTime),
         /// The answer ends here, with all rows up to this log index.
         #[prost(uint64, tag = "8")]
         Through(u64),
-        /// A message as the promql or logql crate writes it, or a page of series as the metrics crate does.
+        /// A message of a partial result (promql or logql crate), or a page of series (metrics crate).
         #[prost(bytes, tag = "9")]
-        Said(::prost::bytes::Bytes),
+        Encoded(::prost::bytes::Bytes),
         #[prost(message, tag = "10")]
-        Folded(super::Folded),
+        PushdownEnd(super::PushdownEnd),
         #[prost(message, tag = "11")]
-        Values(super::Values),
+        Values(super::ValueList),
         #[prost(message, tag = "12")]
-        Many(super::Many),
+        Batch(super::ReplyBatch),
         #[prost(message, tag = "13")]
         Page(super::SeriesPage),
     }
 }
-/// Replies, in order, as if each had come alone.
+/// Several replies in one message, in order.
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct Many {
+pub struct ReplyBatch {
     #[prost(message, repeated, tag = "1")]
     pub replies: ::prost::alloc::vec::Vec<SelectReply>,
 }
-/// Where a head begins: it has the rows after log index `flushed`; those up to it are in segments that the catalog
-/// knows since `version`.
+/// The range of the shard's log that an answer covers.
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct View {
+pub struct HeadPosition {
+    /// The head has the rows after this log index. Segments have the earlier ones.
     #[prost(uint64, tag = "1")]
     pub flushed: u64,
+    /// A catalog of at least this version lists those segments.
     #[prost(uint64, tag = "2")]
     pub version: u64,
-    /// It has no rows yet of what comes after this log index.
+    /// The replies have no rows after this log index.
     #[prost(uint64, tag = "3")]
     pub applied: u64,
     /// All of the tenant's parts, in the order of the log. They may have rows after `applied`.
     #[prost(message, repeated, tag = "4")]
     pub parts: ::prost::alloc::vec::Vec<HeadPart>,
 }
-/// Some values of a label, each of them once in an answer.
+/// Values of a label, or names of tenants. Each occurs once in an answer.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Values {
+pub struct ValueList {
     #[prost(string, repeated, tag = "1")]
     pub values: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-/// The end of what came of a task.
+/// The last reply of a pushdown.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Folded {
-    /// Of metrics, the lower half of the id of each series that went into it: one that is in two shards must not be folded in
-    /// each.
+pub struct PushdownEnd {
+    /// Metrics: the lower half of the id of each evaluated series. If two shards have the same series, the caller must
+    /// evaluate the task itself.
     #[prost(fixed64, repeated, tag = "1")]
     pub series: ::prost::alloc::vec::Vec<u64>,
-    /// Of logs, what was looked at.
+    /// Logs: the pages, lines and bytes that were evaluated.
     #[prost(uint64, tag = "2")]
     pub pages: u64,
     #[prost(uint64, tag = "3")]
@@ -4063,10 +4069,9 @@ pub struct Folded {
     #[prost(uint64, tag = "4")]
     pub bytes: u64,
 }
-/// Where a tenant's samples in a head begin.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Oldest {
-    /// Absent: it has none that could be within the times asked for.
+pub struct OldestTime {
+    /// Absent if the head has no sample of the tenant that could be within the requested times.
     #[prost(sint64, optional, tag = "1")]
     pub time: ::core::option::Option<i64>,
 }
@@ -4081,15 +4086,15 @@ pub struct LogRows {
     pub text: ::prost::bytes::Bytes,
     #[prost(uint32, repeated, tag = "4")]
     pub ends: ::prost::alloc::vec::Vec<u32>,
-    /// Packed labels of each row, or nothing when no row has any.
+    /// Packed labels of each row. Empty if no row has any.
     #[prost(bytes = "bytes", repeated, tag = "5")]
     pub metadata: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
-    /// Of an answer in order: no row of this or a later page is newer than that; or older, if the oldest were asked for.
+    /// In an ordered answer, no row of this or a later page is newer than this; or older, if the oldest come first.
     #[prost(sfixed64, optional, tag = "6")]
-    pub reach: ::core::option::Option<i64>,
-    /// Pages of one stream with a lower number were received earlier. 0 from leaders that do not tell.
+    pub time_bound: ::core::option::Option<i64>,
+    /// Pages of one stream with a lower number were received earlier. Leaders of older versions send 0.
     #[prost(uint64, tag = "7")]
-    pub received: u64,
+    pub receive_order: u64,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SeriesRows {
@@ -4104,18 +4109,18 @@ pub struct SeriesRows {
     #[prost(message, repeated, tag = "5")]
     pub histograms: ::prost::alloc::vec::Vec<HistogramRow>,
 }
-/// Series that have floats alone, without start times.
+/// Series that have only float samples, without start times.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SeriesPage {
-    /// Packed labels of the series, and where those of each end.
+    /// The packed labels of all series, and the offset at which those of each series end.
     #[prost(bytes = "bytes", tag = "1")]
     pub labels: ::prost::bytes::Bytes,
     #[prost(uint32, repeated, tag = "2")]
     pub label_ends: ::prost::alloc::vec::Vec<u32>,
-    /// Samples of each.
+    /// The number of samples of each series.
     #[prost(uint32, repeated, tag = "3")]
     pub counts: ::prost::alloc::vec::Vec<u32>,
-    /// Milliseconds after the sample before, be it of the same series or not.
+    /// Milliseconds since the previous sample of the page, which may belong to another series.
     #[prost(sint64, repeated, tag = "4")]
     pub time_deltas: ::prost::alloc::vec::Vec<i64>,
     #[prost(double, repeated, tag = "5")]
@@ -4141,7 +4146,7 @@ pub struct HistogramRow {
     pub reset: u32,
     #[prost(bool, tag = "9")]
     pub integer: bool,
-    /// Offset and length in turn.
+    /// Pairs of offset and length.
     #[prost(sint32, repeated, tag = "10")]
     pub positive_spans: ::prost::alloc::vec::Vec<i32>,
     #[prost(double, repeated, tag = "11")]
@@ -4180,11 +4185,67 @@ pub struct ExemplarRow {
     #[prost(sint64, tag = "3")]
     pub time: i64,
 }
-/// Whether rows that a head has encoded are listed as parts in the View. The rest of the answer then leaves them out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum SelectKind {
+    Unspecified = 0,
+    Rows = 1,
+    /// Label sets only.
+    Series = 2,
+    Metadata = 3,
+    Exemplars = 4,
+    /// Metrics: the time of the tenant's oldest sample.
+    OldestTime = 5,
+    /// Logs: rows in the order of the log, for tails. An answer that ends early ends with `through`.
+    NewRows = 6,
+    /// Evaluates a task. The answer has the messages of the partial result, and ends with a PushdownEnd.
+    Pushdown = 7,
+    /// The values of one label in the series that match.
+    LabelValues = 8,
+    /// The names of all tenants in the head, as one ValueList.
+    Tenants = 9,
+}
+impl SelectKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "SELECT_KIND_UNSPECIFIED",
+            Self::Rows => "SELECT_KIND_ROWS",
+            Self::Series => "SELECT_KIND_SERIES",
+            Self::Metadata => "SELECT_KIND_METADATA",
+            Self::Exemplars => "SELECT_KIND_EXEMPLARS",
+            Self::OldestTime => "SELECT_KIND_OLDEST_TIME",
+            Self::NewRows => "SELECT_KIND_NEW_ROWS",
+            Self::Pushdown => "SELECT_KIND_PUSHDOWN",
+            Self::LabelValues => "SELECT_KIND_LABEL_VALUES",
+            Self::Tenants => "SELECT_KIND_TENANTS",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "SELECT_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "SELECT_KIND_ROWS" => Some(Self::Rows),
+            "SELECT_KIND_SERIES" => Some(Self::Series),
+            "SELECT_KIND_METADATA" => Some(Self::Metadata),
+            "SELECT_KIND_EXEMPLARS" => Some(Self::Exemplars),
+            "SELECT_KIND_OLDEST_TIME" => Some(Self::OldestTime),
+            "SELECT_KIND_NEW_ROWS" => Some(Self::NewRows),
+            "SELECT_KIND_PUSHDOWN" => Some(Self::Pushdown),
+            "SELECT_KIND_LABEL_VALUES" => Some(Self::LabelValues),
+            "SELECT_KIND_TENANTS" => Some(Self::Tenants),
+            _ => None,
+        }
+    }
+}
+/// Whether rows that a head has encoded are listed as parts in the HeadPosition. The other replies then leave them out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum PartUse {
-    /// No: the answer has all rows. Leaders of older versions always answer like this.
+    /// No: the replies have all rows. Leaders of older versions always answer like this.
     Unspecified = 0,
     Existing = 1,
     /// The query evaluates all selected rows, so the leader first encodes those that are in no part, if that pays.
@@ -4212,62 +4273,6 @@ impl PartUse {
         }
     }
 }
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
-#[repr(i32)]
-pub enum What {
-    Unspecified = 0,
-    Rows = 1,
-    /// Label sets only.
-    Series = 2,
-    Metadata = 3,
-    Exemplars = 4,
-    /// Of metrics: when the tenant's oldest sample was taken, if the head has anything around the times asked for.
-    Oldest = 5,
-    /// Of logs: rows in the order of the log. An answer may end early, and then says so by `through`.
-    Arrived = 6,
-    /// What came of `work`, message by message, and at last Folded.
-    Folded = 7,
-    /// The values of the label that `work` names, in series that meet the matchers.
-    Values = 8,
-    /// The names of all tenants in the head, as one Values.
-    Tenants = 9,
-}
-impl What {
-    /// String value of the enum field names used in the ProtoBuf definition.
-    ///
-    /// The values are not transformed in any way and thus are considered stable
-    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-    pub fn as_str_name(&self) -> &'static str {
-        match self {
-            Self::Unspecified => "WHAT_UNSPECIFIED",
-            Self::Rows => "WHAT_ROWS",
-            Self::Series => "WHAT_SERIES",
-            Self::Metadata => "WHAT_METADATA",
-            Self::Exemplars => "WHAT_EXEMPLARS",
-            Self::Oldest => "WHAT_OLDEST",
-            Self::Arrived => "WHAT_ARRIVED",
-            Self::Folded => "WHAT_FOLDED",
-            Self::Values => "WHAT_VALUES",
-            Self::Tenants => "WHAT_TENANTS",
-        }
-    }
-    /// Creates an enum from field names used in the ProtoBuf definition.
-    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-        match value {
-            "WHAT_UNSPECIFIED" => Some(Self::Unspecified),
-            "WHAT_ROWS" => Some(Self::Rows),
-            "WHAT_SERIES" => Some(Self::Series),
-            "WHAT_METADATA" => Some(Self::Metadata),
-            "WHAT_EXEMPLARS" => Some(Self::Exemplars),
-            "WHAT_OLDEST" => Some(Self::Oldest),
-            "WHAT_ARRIVED" => Some(Self::Arrived),
-            "WHAT_FOLDED" => Some(Self::Folded),
-            "WHAT_VALUES" => Some(Self::Values),
-            "WHAT_TENANTS" => Some(Self::Tenants),
-            _ => None,
-        }
-    }
-}
 /// Generated client implementations.
 pub mod read_client {
     #![allow(
@@ -4279,6 +4284,7 @@ pub mod read_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
+    /// Served by ingesters.
     #[derive(Debug, Clone)]
     pub struct ReadClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -4348,7 +4354,7 @@ pub mod read_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// First one View, then what was asked for.
+        /// Reads the head of a shard. The first reply is a HeadPosition.
         pub async fn select(
             &mut self,
             request: impl tonic::IntoRequest<super::SelectRequest>,
@@ -4370,7 +4376,7 @@ pub mod read_client {
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Read", "Select"));
             self.inner.server_streaming(req, path, codec).await
         }
-        /// A range of a part that a View listed. It renews the part's lease. NOT_FOUND if this ingester does not have it.
+        /// Reads a range of a part that a HeadPosition listed, and renews the part's lease. NOT_FOUND if the part is gone.
         pub async fn read_part(
             &mut self,
             request: impl tonic::IntoRequest<super::ReadPartRequest>,
@@ -4410,17 +4416,18 @@ pub mod read_server {
             >
             + std::marker::Send
             + 'static;
-        /// First one View, then what was asked for.
+        /// Reads the head of a shard. The first reply is a HeadPosition.
         async fn select(
             &self,
             request: tonic::Request<super::SelectRequest>,
         ) -> std::result::Result<tonic::Response<Self::SelectStream>, tonic::Status>;
-        /// A range of a part that a View listed. It renews the part's lease. NOT_FOUND if this ingester does not have it.
+        /// Reads a range of a part that a HeadPosition listed, and renews the part's lease. NOT_FOUND if the part is gone.
         async fn read_part(
             &self,
             request: tonic::Request<super::ReadPartRequest>,
         ) -> std::result::Result<tonic::Response<super::ReadPartReply>, tonic::Status>;
     }
+    /// Served by ingesters.
     #[derive(Debug)]
     pub struct ReadServer<T> {
         inner: Arc<T>,
@@ -4637,7 +4644,7 @@ pub mod ranges_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// What a querier asks of another one, which has the object's bytes in its cache, or will have.
+    /// Served by queriers, which divide the cache of objects among themselves.
     #[derive(Debug, Clone)]
     pub struct RangesClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -4707,6 +4714,7 @@ pub mod ranges_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
+        /// Reads a range of an object through the cache of this querier.
         pub async fn read(
             &mut self,
             request: impl tonic::IntoRequest<super::RangeRequest>,
@@ -4740,12 +4748,13 @@ pub mod ranges_server {
     /// Generated trait containing gRPC methods that should be implemented for use with RangesServer.
     #[async_trait]
     pub trait Ranges: std::marker::Send + std::marker::Sync + 'static {
+        /// Reads a range of an object through the cache of this querier.
         async fn read(
             &self,
             request: tonic::Request<super::RangeRequest>,
         ) -> std::result::Result<tonic::Response<super::RangeReply>, tonic::Status>;
     }
-    /// What a querier asks of another one, which has the object's bytes in its cache, or will have.
+    /// Served by queriers, which divide the cache of objects among themselves.
     #[derive(Debug)]
     pub struct RangesServer<T> {
         inner: Arc<T>,
@@ -4916,7 +4925,7 @@ pub mod slices_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// … to do a part of a query with some of the series of some objects.
+    /// Served by queriers: each call evaluates a part of another querier's query. The result is complete when the stream ends.
     #[derive(Debug, Clone)]
     pub struct SlicesClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -4986,12 +4995,12 @@ pub mod slices_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Messages as the promql crate writes them; the end of the stream is the end of all.
+        /// Evaluates a PromQL task with one partition of the series in some objects.
         pub async fn fold(
             &mut self,
-            request: impl tonic::IntoRequest<super::FoldRequest>,
+            request: impl tonic::IntoRequest<super::SeriesTaskRequest>,
         ) -> std::result::Result<
-            tonic::Response<tonic::codec::Streaming<super::FoldReply>>,
+            tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>,
             tonic::Status,
         > {
             self.inner
@@ -5008,12 +5017,12 @@ pub mod slices_client {
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Slices", "Fold"));
             self.inner.server_streaming(req, path, codec).await
         }
-        /// The same for lines, as the logql crate writes them.
+        /// Evaluates a LogQL task with some row groups.
         pub async fn fold_lines(
             &mut self,
-            request: impl tonic::IntoRequest<super::FoldLinesRequest>,
+            request: impl tonic::IntoRequest<super::LogTaskRequest>,
         ) -> std::result::Result<
-            tonic::Response<tonic::codec::Streaming<super::FoldReply>>,
+            tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>,
             tonic::Status,
         > {
             self.inner
@@ -5047,28 +5056,28 @@ pub mod slices_server {
     pub trait Slices: std::marker::Send + std::marker::Sync + 'static {
         /// Server streaming response type for the Fold method.
         type FoldStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::FoldReply, tonic::Status>,
+                Item = std::result::Result<super::PeerTaskReply, tonic::Status>,
             >
             + std::marker::Send
             + 'static;
-        /// Messages as the promql crate writes them; the end of the stream is the end of all.
+        /// Evaluates a PromQL task with one partition of the series in some objects.
         async fn fold(
             &self,
-            request: tonic::Request<super::FoldRequest>,
+            request: tonic::Request<super::SeriesTaskRequest>,
         ) -> std::result::Result<tonic::Response<Self::FoldStream>, tonic::Status>;
         /// Server streaming response type for the FoldLines method.
         type FoldLinesStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::FoldReply, tonic::Status>,
+                Item = std::result::Result<super::PeerTaskReply, tonic::Status>,
             >
             + std::marker::Send
             + 'static;
-        /// The same for lines, as the logql crate writes them.
+        /// Evaluates a LogQL task with some row groups.
         async fn fold_lines(
             &self,
-            request: tonic::Request<super::FoldLinesRequest>,
+            request: tonic::Request<super::LogTaskRequest>,
         ) -> std::result::Result<tonic::Response<Self::FoldLinesStream>, tonic::Status>;
     }
-    /// … to do a part of a query with some of the series of some objects.
+    /// Served by queriers: each call evaluates a part of another querier's query. The result is complete when the stream ends.
     #[derive(Debug)]
     pub struct SlicesServer<T> {
         inner: Arc<T>,
@@ -5150,9 +5159,9 @@ pub mod slices_server {
                     struct FoldSvc<T: Slices>(pub Arc<T>);
                     impl<
                         T: Slices,
-                    > tonic::server::ServerStreamingService<super::FoldRequest>
+                    > tonic::server::ServerStreamingService<super::SeriesTaskRequest>
                     for FoldSvc<T> {
-                        type Response = super::FoldReply;
+                        type Response = super::PeerTaskReply;
                         type ResponseStream = T::FoldStream;
                         type Future = BoxFuture<
                             tonic::Response<Self::ResponseStream>,
@@ -5160,7 +5169,7 @@ pub mod slices_server {
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::FoldRequest>,
+                            request: tonic::Request<super::SeriesTaskRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
@@ -5196,9 +5205,9 @@ pub mod slices_server {
                     struct FoldLinesSvc<T: Slices>(pub Arc<T>);
                     impl<
                         T: Slices,
-                    > tonic::server::ServerStreamingService<super::FoldLinesRequest>
+                    > tonic::server::ServerStreamingService<super::LogTaskRequest>
                     for FoldLinesSvc<T> {
-                        type Response = super::FoldReply;
+                        type Response = super::PeerTaskReply;
                         type ResponseStream = T::FoldLinesStream;
                         type Future = BoxFuture<
                             tonic::Response<Self::ResponseStream>,
@@ -5206,7 +5215,7 @@ pub mod slices_server {
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::FoldLinesRequest>,
+                            request: tonic::Request<super::LogTaskRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {

@@ -26,7 +26,7 @@ use logql::LogqlOptions;
 use model::{ByteSize, LogPage, ShardId, Signal, TenantId, TimeCutoff, TimeGrid, TimeRange};
 use std::sync::Arc;
 use transport::v1::slices_client::SlicesClient;
-use transport::v1::{self, FoldLinesRequest, FoldReply, PartUse, What, select_reply::Reply};
+use transport::v1::{self, LogTaskRequest, PartUse, PeerTaskReply, SelectKind, select_reply::Reply};
 use transport::{ServiceLink, link::MAX_MESSAGE_BYTES, rows};
 
 /// Another querier gets a task only for at least this many rows.
@@ -53,14 +53,14 @@ impl QueryBackends {
 
 impl TenantRows {
     /// Returns a query to the heads for all lines of a selection.
-    pub(crate) fn line_query<'a>(&'a self, what: What, selection: &'a LogSelection) -> HeadQuery<'a> {
+    pub(crate) fn line_query<'a>(&'a self, kind: SelectKind, selection: &'a LogSelection) -> HeadQuery<'a> {
         let range = self.retention.clip(Signal::Logs, selection.range);
         HeadQuery {
             signal: Signal::Logs,
             contains: &selection.contains,
             parts: PartUse::Encode,
             times_only: !selection.needs_lines,
-            ..self.head_query(what, &selection.matchers, range)
+            ..self.head_query(kind, &selection.matchers, range)
         }
     }
 
@@ -82,8 +82,13 @@ impl TenantRows {
             (None, Some(_)) => PartUse::Existing,
             (None, None) => PartUse::Encode,
         };
-        let query =
-            HeadQuery { limit: in_order(*limit), newest, max_bytes, parts, ..self.line_query(What::Rows, selection) };
+        let query = HeadQuery {
+            limit: in_order(*limit),
+            newest,
+            max_bytes,
+            parts,
+            ..self.line_query(SelectKind::Rows, selection)
+        };
         let mut snapshot = self.snapshot(&query)?;
         let mut limit = *limit;
         if limit.is_some() && snapshot.hidden.may_hide_selection(matchers) {
@@ -178,14 +183,14 @@ impl TenantRows {
         for (part, (name, link)) in parts.zip(peers).filter(|(part, _)| !part.is_empty()) {
             let piece = |piece: &RowGroupRange| {
                 let groups = piece.groups();
-                v1::Piece { object: piece.name.to_string(), from: groups.start as u32, before: groups.end as u32 }
+                v1::RowGroupSpan { object: piece.name.to_string(), start: groups.start as u32, end: groups.end as u32 }
             };
-            let request = FoldLinesRequest {
+            let request = LogTaskRequest {
                 tenant: self.tenant.to_string(),
-                pieces: part.iter().map(piece).collect(),
+                row_groups: part.iter().map(piece).collect(),
                 min_time: range.min,
                 max_time: range.max,
-                work: Bytes::copy_from_slice(work),
+                task: Bytes::copy_from_slice(work),
                 max_bytes: self.budget.limit(),
                 max_read: self.budget.remaining_read(),
             };
@@ -197,7 +202,7 @@ impl TenantRows {
 
 async fn request_fold_lines(
     link: ServiceLink,
-    request: FoldLinesRequest,
+    request: LogTaskRequest,
     reading: Arc<ReadBudget>,
 ) -> Result<PartialResult, QueryError> {
     let mut client = SlicesClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
@@ -339,7 +344,7 @@ pub(super) fn head_pages<'a>(mut heads: HeadReplies, horizon: Option<TimeCutoff>
         loop {
             let (shard, reply) = heads.next_with_shard()?;
             match reply {
-                Ok(Reply::Logs(message)) if is_beyond(message.reach) => heads.skip_current_head(),
+                Ok(Reply::Logs(message)) if is_beyond(message.time_bound) => heads.skip_current_head(),
                 Ok(Reply::Logs(message)) => {
                     heads.count_read(message.text.len() + message.metadata.iter().map(Bytes::len).sum::<usize>());
                     return Some(decode_head_page(shard, message).map_err(SourceError::from));
@@ -355,7 +360,7 @@ pub(super) fn head_pages<'a>(mut heads: HeadReplies, horizon: Option<TimeCutoff>
 struct PeerLogSource<'q> {
     backends: &'q QueryBackends,
     tenant: TenantId,
-    row_groups: Vec<v1::Piece>,
+    row_groups: Vec<v1::RowGroupSpan>,
     range: TimeRange,
     budget: Arc<ReadBudget>,
     counters: ReadCounters,
@@ -375,11 +380,10 @@ impl LogSource for PeerLogSource<'_> {
         let LogSelection { matchers, range, contains, needs_lines, .. } = selection.clone();
         let wanted = logs::LineSelection { matchers, range: range.intersect(self.range), contains, needs_lines };
         let mut pieces = Vec::with_capacity(self.row_groups.len());
-        for v1::Piece { object, from, before } in &self.row_groups {
+        for v1::RowGroupSpan { object, start, end } in &self.row_groups {
             let found =
                 self.backends.select_row_groups(&self.tenant, std::slice::from_ref(object), &wanted, &self.budget)?;
-            pieces
-                .extend(found.into_iter().filter_map(|piece| piece.intersect_groups(*from as usize..*before as usize)));
+            pieces.extend(found.into_iter().filter_map(|piece| piece.intersect_groups(*start as usize..*end as usize)));
         }
         let view = RowGroupView {
             selection: wanted,
@@ -397,9 +401,9 @@ impl LogSource for PeerLogSource<'_> {
 
 impl Querier {
     /// Evaluates a part of another querier's LogQL metric query.
-    pub(crate) fn answer_fold_lines(&self, request: FoldLinesRequest, replies: &ReplySender) -> Result<(), QueryError> {
+    pub(crate) fn answer_fold_lines(&self, request: LogTaskRequest, replies: &ReplySender) -> Result<(), QueryError> {
         let tenant = TenantId::new(&request.tenant).map_err(|e| QueryError::bad_input(e.to_string()))?;
-        if let Some(strange) = request.pieces.iter().find(|piece| ObjectName::parse(&piece.object).is_none()) {
+        if let Some(strange) = request.row_groups.iter().find(|piece| ObjectName::parse(&piece.object).is_none()) {
             return Err(QueryError::bad_input(format!("{:?} is not the name of a segment or block", strange.object)));
         }
         let gone = replies.clone();
@@ -410,7 +414,7 @@ impl Querier {
         let source = PeerLogSource {
             backends: &self.state.backends,
             tenant,
-            row_groups: request.pieces,
+            row_groups: request.row_groups,
             range: TimeRange::new(request.min_time, request.max_time),
             budget: ReadBudget::with_shared_memory(shared_memory.clone(), max_bytes, max_read, is_cancelled.clone()),
             counters: ReadCounters::default(),
@@ -419,11 +423,11 @@ impl Querier {
         let spare_threads = self.state.compute.spare_core_fn();
         let options =
             LogqlOptions { max_memory, shared_memory, is_cancelled, spare_threads, ..LogqlOptions::default() };
-        logql::evaluate_task(&source, &request.work, &options, &mut |message| replies.send_partial(message))?;
+        logql::evaluate_task(&source, &request.task, &options, &mut |message| replies.send_partial(message))?;
         let PeerLogSource { counters, budget, .. } = source;
         let pages = counters.pages();
         let lines = counters.lines();
         let bytes = counters.bytes();
-        Ok(replies.send(FoldReply { pages, lines, bytes, ..read_cost(&budget) })?)
+        Ok(replies.send(PeerTaskReply { pages, lines, bytes, ..read_cost(&budget) })?)
     }
 }

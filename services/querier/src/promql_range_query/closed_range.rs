@@ -13,7 +13,7 @@ use catalog::Catalog;
 use deletes::DeleteRequest;
 use model::{ShardId, Signal, TenantId, TimeRange};
 use std::sync::Arc;
-use transport::v1::{Oldest, What, select_reply::Reply};
+use transport::v1::{OldestTime, SelectKind, select_reply::Reply};
 
 /// The closed part of a range for one tenant, with the catalog that lists its objects.
 pub struct ClosedRange {
@@ -41,13 +41,13 @@ impl TenantRows {
     /// Returns the closed part of a range, or `None` if a shard cannot be asked.
     pub async fn find_closed_range(&self, range: TimeRange) -> Result<Option<ClosedRange>, QueryError> {
         let mut heads =
-            self.backends.heads.query_all(&self.head_query(What::Oldest, &[], range), &self.partial).await?;
+            self.backends.heads.query_all(&self.head_query(SelectKind::OldestTime, &[], range), &self.partial).await?;
         let version = heads.iter().map(|head| head.catalog_version).max().unwrap_or(0);
         let flushed = heads.iter().map(|head| (head.shard, head.flushed)).collect();
         let mut closed = range;
         for head in &mut heads {
             match head.next_reply().await {
-                Ok(Some(Reply::Oldest(Oldest { time }))) => {
+                Ok(Some(Reply::OldestTime(OldestTime { time }))) => {
                     closed.max = time.map_or(closed.max, |time| closed.max.min(time.saturating_sub(1)));
                 }
                 // The leader failed, or runs an older version.

@@ -16,7 +16,7 @@ use eval::source::{LogSelection, PartialResult};
 use model::{LogPage, Matcher, Reason, ShardId, Signal, TimeRange};
 use std::collections::HashSet;
 use std::sync::atomic::Ordering::Relaxed;
-use transport::v1::{Folded, What, select_reply::Reply};
+use transport::v1::{PushdownEnd, SelectKind, select_reply::Reply};
 
 /// The maximum bytes of lines that leaders may return unevaluated. With more, all lines are read.
 const MAX_UNFOLDED_BYTES: usize = 16 << 20;
@@ -48,7 +48,7 @@ impl TenantRows {
         if self.backends.catalog.last_fetched().newest_time(Signal::Metrics, &self.tenant, range).is_some() {
             return Ok(None);
         }
-        let query = HeadQuery { argument: work, ..self.head_query(What::Folded, matchers, range) };
+        let query = HeadQuery { argument: work, ..self.head_query(SelectKind::Pushdown, matchers, range) };
         let Ok(RowSnapshot { heads, objects, hidden, .. }) = self.try_snapshot(&query).await? else { return Ok(None) };
         if !objects.is_empty() || !hidden.is_empty() {
             return Ok(None);
@@ -69,7 +69,7 @@ impl TenantRows {
         selection: &LogSelection,
         work: &[u8],
     ) -> Result<Option<LogHeadPartials>, QueryError> {
-        let query = HeadQuery { argument: work, ..self.line_query(What::Folded, selection) };
+        let query = HeadQuery { argument: work, ..self.line_query(SelectKind::Pushdown, selection) };
         let mut folds_after = self.backends.catalog.last_fetched().newest_time(Signal::Logs, &self.tenant, query.range);
         let mut snapshot = loop {
             let query = HeadQuery { stored_until: folds_after, ..query };
@@ -120,11 +120,11 @@ impl TenantRows {
         loop {
             self.budget.check().map_err(|error| (head.shard, error))?;
             match head.next_reply().await {
-                Ok(Some(Reply::Said(message))) => {
+                Ok(Some(Reply::Encoded(message))) => {
                     self.budget.hold(message.len()).map_err(|error| (head.shard, error))?;
                     said.messages.push(message.into());
                 }
-                Ok(Some(Reply::Folded(Folded { series, pages, lines, bytes }))) => {
+                Ok(Some(Reply::PushdownEnd(PushdownEnd { series, pages, lines, bytes }))) => {
                     return Ok(Some(HeadAnswer {
                         partial: PartialResult { pages, lines, bytes, ..said },
                         series,

@@ -18,7 +18,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Response, Status, Streaming};
 use tracing::Instrument;
 use transport::status;
-use transport::v1::FoldReply;
+use transport::v1::PeerTaskReply;
 
 /// A peer that fails after this time gets no requests for a while. One that fails sooner is only busy or does not
 /// support the task, and can still serve subranges.
@@ -114,12 +114,12 @@ impl<P> PeerTasks<P> {
 
 /// Collects all replies of a peer into one partial result.
 pub async fn collect_partial_result(
-    mut replies: Streaming<FoldReply>,
+    mut replies: Streaming<PeerTaskReply>,
     reading: &ReadBudget,
 ) -> Result<PartialResult, QueryError> {
     let mut said = PartialResult::default();
     while let Some(reply) = replies.message().await? {
-        let FoldReply { said: message, pages, lines, bytes, read, requests, fetched, cached } = reply;
+        let PeerTaskReply { partial: message, pages, lines, bytes, read, requests, fetched, cached } = reply;
         reading.hold(message.len())?;
         reading.count_read(read);
         reading.tally().add_remote(requests, fetched, cached);
@@ -132,17 +132,17 @@ pub async fn collect_partial_result(
 }
 
 /// Returns the last reply of a task, with the bytes that it read and its requests to the object store.
-pub fn read_cost(reading: &ReadBudget) -> FoldReply {
+pub fn read_cost(reading: &ReadBudget) -> PeerTaskReply {
     let tally = reading.tally();
     let requests = tally.requests();
     let fetched = tally.bytes();
     let cached = tally.cached_bytes();
-    FoldReply { read: reading.read(), requests, fetched, cached, ..FoldReply::default() }
+    PeerTaskReply { read: reading.read(), requests, fetched, cached, ..PeerTaskReply::default() }
 }
 
 /// Sends replies to the querier that started the task.
 #[derive(Clone)]
-pub struct ReplySender(mpsc::Sender<Result<FoldReply, Status>>);
+pub struct ReplySender(mpsc::Sender<Result<PeerTaskReply, Status>>);
 
 impl ReplySender {
     /// Whether the other querier has stopped listening.
@@ -151,10 +151,10 @@ impl ReplySender {
     }
 
     pub fn send_partial(&self, message: Vec<u8>) -> Result<(), EvalError> {
-        self.send(FoldReply { said: message.into(), ..FoldReply::default() })
+        self.send(PeerTaskReply { partial: message.into(), ..PeerTaskReply::default() })
     }
 
-    pub fn send(&self, reply: FoldReply) -> Result<(), EvalError> {
+    pub fn send(&self, reply: PeerTaskReply) -> Result<(), EvalError> {
         self.0.blocking_send(Ok(reply)).map_err(|_| EvalError::Cancelled)
     }
 }
@@ -167,7 +167,7 @@ impl Querier {
         &self,
         tenant: &str,
         work: impl FnOnce(&Querier, &ReplySender) -> Result<(), QueryError> + Send + 'static,
-    ) -> Result<Response<ReceiverStream<Result<FoldReply, Status>>>, Status> {
+    ) -> Result<Response<ReceiverStream<Result<PeerTaskReply, Status>>>, Status> {
         let Some(permit) = self.state.compute.read_permits().try_acquire(tenant) else {
             return Err(status::grpc_status(Reason::Unavailable, "this querier has no free read permit".to_owned()));
         };

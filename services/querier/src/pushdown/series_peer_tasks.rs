@@ -22,7 +22,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use transport::v1::slices_client::SlicesClient;
 use transport::v1::slices_server::{Slices, SlicesServer};
-use transport::v1::{FoldLinesRequest, FoldReply, FoldRequest};
+use transport::v1::{LogTaskRequest, PeerTaskReply, SeriesTaskRequest};
 use transport::{link::MAX_MESSAGE_BYTES, rows};
 
 impl TenantRows {
@@ -51,15 +51,15 @@ impl TenantRows {
                 None => std::mem::take(&mut rest),
             };
             let packed = |labels: &Labels| Bytes::copy_from_slice(labels.packed());
-            let request = FoldRequest {
+            let request = SeriesTaskRequest {
                 tenant: self.tenant.to_string(),
                 objects: objects.clone(),
                 matchers: rows::encode_matchers(matchers),
                 min_time: range.min,
                 max_time: range.max,
-                from: Some(packed(from)),
-                before: before.map(packed),
-                work: Bytes::copy_from_slice(task),
+                start: Some(packed(from)),
+                end: before.map(packed),
+                task: Bytes::copy_from_slice(task),
                 max_bytes: self.budget.limit(),
                 max_read: self.budget.remaining_read(),
             };
@@ -155,7 +155,7 @@ impl Querier {
         SlicesServer::new(self.clone())
     }
 
-    fn answer_fold_series(&self, request: FoldRequest, replies: &ReplySender) -> Result<(), QueryError> {
+    fn answer_fold_series(&self, request: SeriesTaskRequest, replies: &ReplySender) -> Result<(), QueryError> {
         let bad = |why: &dyn std::fmt::Display| QueryError::bad_input(why.to_string());
         let tenant = TenantId::new(&request.tenant).map_err(|e| bad(&e))?;
         if let Some(strange) = request.objects.iter().find(|name| ObjectName::parse(name).is_none()) {
@@ -169,10 +169,10 @@ impl Querier {
         let most_read = ByteSize(request.max_read);
         let reading = ReadBudget::with_shared_memory(shared_memory.clone(), most, most_read, is_cancelled.clone());
         let mut found = find_matched_objects(&self.state.backends, &tenant, &request.objects, &matchers, &reading)?;
-        if let Some(from) = request.from {
+        if let Some(from) = request.start {
             series_partitions::split_off_before(&mut found, &rows::decode_labels(&from)?)?;
         }
-        if let Some(before) = request.before {
+        if let Some(before) = request.end {
             found = series_partitions::split_off_before(&mut found, &rows::decode_labels(&before)?)?;
         }
         let options = PromqlOptions {
@@ -184,16 +184,16 @@ impl Querier {
         };
         let slice =
             PeerSeriesSource { found: Mutex::new(found), range: TimeRange::new(request.min_time, request.max_time) };
-        promql::evaluate_task(&slice, &request.work, &options, &mut |message| replies.send_partial(message))?;
+        promql::evaluate_task(&slice, &request.task, &options, &mut |message| replies.send_partial(message))?;
         Ok(replies.send(read_cost(&reading))?)
     }
 }
 
 #[tonic::async_trait]
 impl Slices for Querier {
-    type FoldStream = ReceiverStream<Result<FoldReply, Status>>;
+    type FoldStream = ReceiverStream<Result<PeerTaskReply, Status>>;
 
-    async fn fold(&self, request: Request<FoldRequest>) -> Result<Response<Self::FoldStream>, Status> {
+    async fn fold(&self, request: Request<SeriesTaskRequest>) -> Result<Response<Self::FoldStream>, Status> {
         let request = request.into_inner();
         self.run_peer_task(&request.tenant.clone(), move |querier, replies| {
             querier.answer_fold_series(request, replies)
@@ -202,7 +202,7 @@ impl Slices for Querier {
 
     type FoldLinesStream = Self::FoldStream;
 
-    async fn fold_lines(&self, request: Request<FoldLinesRequest>) -> Result<Response<Self::FoldStream>, Status> {
+    async fn fold_lines(&self, request: Request<LogTaskRequest>) -> Result<Response<Self::FoldStream>, Status> {
         let request = request.into_inner();
         self.run_peer_task(&request.tenant.clone(), move |querier, replies| querier.answer_fold_lines(request, replies))
     }

@@ -12,7 +12,7 @@ use metrics::IdentifiedSeries;
 use model::{Matcher, SeriesSamples, Signal, TimeRange};
 use std::sync::Arc;
 use transport::rows;
-use transport::v1::{What, select_reply::Reply};
+use transport::v1::{SelectKind, select_reply::Reply};
 
 /// The steps that read only heads can be pushed down separately. That visits each series twice, so it is done only if
 /// their samples would take more memory than this, or more than one part in this many of the query's limit.
@@ -29,7 +29,7 @@ impl TenantRows {
         hints: &SelectHints,
     ) -> Result<(RowSnapshot, SelectHints), QueryError> {
         let ask = |hints: &SelectHints| {
-            let query = self.head_query(What::Rows, matchers, range);
+            let query = self.head_query(SelectKind::Rows, matchers, range);
             // Leaders of older versions ignore the hints and know only `newest`.
             self.snapshot(&HeadQuery { newest: hints.newest_only, argument: &hints.encode(), ..query })
         };
@@ -76,7 +76,7 @@ pub(crate) fn read_head_series(
     for reply in heads {
         let first = all.len();
         match reply? {
-            Reply::Said(page) => metrics::read_series_page(&page, &mut all)?,
+            Reply::Encoded(page) => metrics::read_series_page(&page, &mut all)?,
             Reply::Page(page) => all.extend(rows::decode_series_page(page)?.into_iter().map(IdentifiedSeries::from)),
             Reply::Series(message) => all.push(rows::decode_series(message)?.into()),
             _ => continue,

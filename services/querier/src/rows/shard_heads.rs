@@ -12,7 +12,9 @@ use std::vec;
 use tokio::time::Instant;
 use tonic::Streaming;
 use tracing::Instrument;
-use transport::v1::{PartUse, SelectReply, SelectRequest, View, What, read_client::ReadClient, select_reply::Reply};
+use transport::v1::{
+    HeadPosition, PartUse, SelectKind, SelectReply, SelectRequest, read_client::ReadClient, select_reply::Reply,
+};
 use transport::{ServiceLink, link::MAX_MESSAGE_BYTES, rows};
 
 /// How long to look for a shard's leader. An election takes less.
@@ -29,7 +31,7 @@ pub struct ShardHeads {
 pub struct HeadQuery<'a> {
     pub tenant: &'a TenantId,
     pub signal: Signal,
-    pub what: What,
+    pub kind: SelectKind,
     pub matchers: &'a [Matcher],
     pub range: TimeRange,
     pub contains: &'a [String],
@@ -53,11 +55,11 @@ pub struct HeadQuery<'a> {
 
 impl<'a> HeadQuery<'a> {
     /// A query for all series and times.
-    pub fn new(tenant: &'a TenantId, signal: Signal, what: What) -> HeadQuery<'a> {
+    pub fn new(tenant: &'a TenantId, signal: Signal, kind: SelectKind) -> HeadQuery<'a> {
         HeadQuery {
             tenant,
             signal,
-            what,
+            kind,
             matchers: &[],
             range: TimeRange::ALL,
             contains: &[],
@@ -103,7 +105,7 @@ impl HeadStream {
                 None => self.messages.message().await,
             };
             match message?.and_then(|message| message.reply) {
-                Some(Reply::Many(many)) => self.buffered = many.replies.into_iter(),
+                Some(Reply::Batch(batch)) => self.buffered = batch.replies.into_iter(),
                 other => return Ok(other),
             }
         }
@@ -176,7 +178,7 @@ impl ShardHeads {
         let nobody = TenantId::anonymous();
         let shards: Vec<ShardId> = Signal::ALL.into_iter().flat_map(|signal| counts.shards(signal)).collect();
         let asked = shards.into_iter().map(async |shard| {
-            let query = HeadQuery::new(&nobody, shard.signal, What::Tenants);
+            let query = HeadQuery::new(&nobody, shard.signal, SelectKind::Tenants);
             match self.query_shard(shard, &query, TAIL_LEADER_TIMEOUT).await.ok()?.next_reply().await {
                 Ok(Some(Reply::Values(names))) => Some(names.values),
                 _ => None,
@@ -195,7 +197,7 @@ impl ShardHeads {
         let request = SelectRequest {
             tenant: query.tenant.to_string(),
             shard: Some(rows::encode_shard(shard)),
-            what: query.what.into(),
+            kind: query.kind.into(),
             matchers: rows::encode_matchers(query.matchers),
             min_time: query.range.min,
             max_time: query.range.max,
@@ -203,10 +205,10 @@ impl ShardHeads {
             max_bytes: query.max_bytes,
             limit: query.limit.map_or(0, |limit| limit as u64),
             newest: query.newest,
-            after: query.after_index,
-            work: Bytes::copy_from_slice(query.argument),
-            together: true,
-            folds_after: query.stored_until,
+            after_index: query.after_index,
+            argument: Bytes::copy_from_slice(query.argument),
+            accepts_batches: true,
+            stored_until: query.stored_until,
             parts: query.parts.into(),
             times_only: query.times_only,
         };
@@ -222,7 +224,7 @@ impl ShardHeads {
         let span = telemetry::child_span!("read head", %shard);
         let (first, messages) =
             self.directory.call_leader(shard, Instant::now() + timeout, call).instrument(span).await?;
-        let Some(Reply::View(View { flushed, version: catalog_version, applied, parts })) = first else {
+        let Some(Reply::Position(HeadPosition { flushed, version: catalog_version, applied, parts })) = first else {
             return Err(QueryError::new(
                 Reason::Internal,
                 format!("shard {shard} answered without the start of its head"),

@@ -32,7 +32,7 @@ use std::time::Duration;
 use tenancy::TenantLimits;
 use tokio::runtime::Handle;
 use transport::rows;
-use transport::v1::{PartUse, What, select_reply::Reply};
+use transport::v1::{PartUse, SelectKind, select_reply::Reply};
 
 /// Reads block, so this is used on the read pool only. Cheap to clone.
 #[derive(Clone)]
@@ -192,12 +192,17 @@ impl HeadReplies {
 
 impl TenantRows {
     /// Returns a query to the heads without conditions on lines.
-    pub(crate) fn head_query<'a>(&'a self, what: What, matchers: &'a [Matcher], range: TimeRange) -> HeadQuery<'a> {
+    pub(crate) fn head_query<'a>(
+        &'a self,
+        kind: SelectKind,
+        matchers: &'a [Matcher],
+        range: TimeRange,
+    ) -> HeadQuery<'a> {
         HeadQuery {
             matchers,
             range,
             max_bytes: self.budget.limit(),
-            ..HeadQuery::new(&self.tenant, Signal::Metrics, what)
+            ..HeadQuery::new(&self.tenant, Signal::Metrics, kind)
         }
     }
 
@@ -297,7 +302,7 @@ impl TenantRows {
         range: TimeRange,
     ) -> Result<HashSet<Labels>, QueryError> {
         let range = self.retention.clip(signal, range);
-        let snapshot = self.snapshot(&HeadQuery { signal, ..self.head_query(What::Series, matchers, range) })?;
+        let snapshot = self.snapshot(&HeadQuery { signal, ..self.head_query(SelectKind::Series, matchers, range) })?;
         let hidden = snapshot.hidden.clone();
         let mut all = HashSet::new();
         let mut add = |labels: Labels| {
@@ -337,7 +342,7 @@ impl TenantRows {
         range: TimeRange,
     ) -> Result<Vec<Box<str>>, QueryError> {
         let range = self.retention.clip(signal, range);
-        let query = self.head_query(What::Values, matchers, range);
+        let query = self.head_query(SelectKind::LabelValues, matchers, range);
         let mut snapshot = self.snapshot(&HeadQuery { signal, argument: name.as_bytes(), ..query })?;
         let mut values = LabelValues { label: name, values: hashbrown::HashSet::new(), budget: &self.budget };
         let mut answers: HashSet<ShardId> = HashSet::new();
@@ -385,7 +390,7 @@ impl TenantRows {
 
     /// Returns the metadata of the tenant's metric families, with the newest entry of each.
     pub fn metadata(&self) -> Result<BTreeMap<String, BTreeSet<MetricMetadata>>, QueryError> {
-        let snapshot = self.snapshot(&self.head_query(What::Metadata, &[], TimeRange::ALL))?;
+        let snapshot = self.snapshot(&self.head_query(SelectKind::Metadata, &[], TimeRange::ALL))?;
         let mut all: BTreeMap<String, BTreeSet<MetricMetadata>> = BTreeMap::new();
         let mut add = |metadata: MetricMetadata| {
             all.entry(metadata.family.clone()).or_default().insert(metadata);
@@ -410,7 +415,7 @@ impl TenantRows {
         range: TimeRange,
     ) -> Result<BTreeMap<Labels, Vec<Exemplar>>, QueryError> {
         let range = self.retention.clip(Signal::Metrics, range);
-        let snapshot = self.snapshot(&self.head_query(What::Exemplars, matchers, range))?;
+        let snapshot = self.snapshot(&self.head_query(SelectKind::Exemplars, matchers, range))?;
         let hidden = snapshot.hidden.clone();
         let mut all: BTreeMap<Labels, Vec<Exemplar>> = BTreeMap::new();
         self.backends.object_readers.open_all(Signal::Metrics, &snapshot.objects, &self.tenant, &self.budget)?;

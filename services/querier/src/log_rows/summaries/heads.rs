@@ -10,7 +10,7 @@ use eval::source::produce_pages;
 use insights::{LogSummary, SummaryBuilder};
 use model::{Matcher, Signal, TimeRange};
 use std::sync::Arc;
-use transport::v1::{PartUse, What};
+use transport::v1::{PartUse, SelectKind};
 
 pub struct SummarizedHeads {
     pub summary: Arc<LogSummary>,
@@ -30,7 +30,7 @@ impl TenantRows {
             range,
             max_bytes: self.budget.remaining_read(),
             parts: PartUse::Encode,
-            ..HeadQuery::new(&self.tenant, Signal::Logs, What::Rows)
+            ..HeadQuery::new(&self.tenant, Signal::Logs, SelectKind::Rows)
         })?;
         let hidden = self.all_hidden_lines(&snapshot)?;
         let rows = produce_pages(filter_pages(hidden.clone(), head_pages(snapshot.heads, None)));

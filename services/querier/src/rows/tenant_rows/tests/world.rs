@@ -397,18 +397,18 @@ impl TestShard {
             }
             _ => (Vec::new(), None),
         };
-        let stored_until = request.folds_after.max(parts.iter().map(|part| part.times().max).max());
+        let stored_until = request.stored_until.max(parts.iter().map(|part| part.times().max).max());
         let describe = |part: &Arc<block::HeadPart>| {
             let id = Bytes::copy_from_slice(&part.id().to_le_bytes());
             v1::HeadPart { id, size: part.size(), min_time: part.times().min, max_time: part.times().max }
         };
-        let mut replies = vec![Rows::View(v1::View {
+        let mut replies = vec![Rows::Position(v1::HeadPosition {
             parts: parts.iter().map(describe).collect(),
             flushed: self.flushed.0,
             version: self.flushed.1.max(changed),
             applied: self.applied,
         })];
-        if request.what() == v1::What::Series {
+        if request.kind() == v1::SelectKind::Series {
             let found = match &self.head {
                 TestHead::Logs(head) => head.view().series(&tenant, &matchers, range),
                 TestHead::Metrics(head) => head.view().series(&tenant, &matchers, range),
@@ -416,11 +416,11 @@ impl TestShard {
             replies.extend(found.iter().map(rows::encode_labels_reply));
             return (replies, Ok(()));
         }
-        if request.what() == v1::What::Values {
+        if request.kind() == v1::SelectKind::LabelValues {
             if self.id.index == OUTDATED_SHARD {
                 return (replies, Ok(()));
             }
-            let label = String::from_utf8(request.work.to_vec()).expect("a name");
+            let label = String::from_utf8(request.argument.to_vec()).expect("a name");
             let found = match &self.head {
                 TestHead::Logs(head) => head.view().series(&tenant, &matchers, range),
                 TestHead::Metrics(head) => head.view().series(&tenant, &matchers, range),
@@ -428,11 +428,11 @@ impl TestShard {
             let all = found.iter().flat_map(model::Labels::iter);
             let wanted = all.filter(|(name, _)| label.is_empty() || label == *name);
             let values = wanted.map(|(name, value)| if label.is_empty() { name } else { value }.to_owned()).collect();
-            replies.push(Rows::Values(v1::Values { values }));
+            replies.push(Rows::Values(v1::ValueList { values }));
             return (replies, Ok(()));
         }
         match &self.head {
-            TestHead::Logs(head) if request.what() == v1::What::Folded => {
+            TestHead::Logs(head) if request.kind() == v1::SelectKind::Pushdown => {
                 let view = lines.unwrap_or_else(|| head.view());
                 let mut range = range;
                 if let Some(after) = stored_until {
@@ -444,20 +444,20 @@ impl TestShard {
                 }
                 let source = HeadLineSource(view, range);
                 let folded =
-                    logql::evaluate_task(&source, &request.work, &logql::LogqlOptions::default(), &mut |message| {
-                        replies.push(Rows::Said(message.into()));
+                    logql::evaluate_task(&source, &request.argument, &logql::LogqlOptions::default(), &mut |message| {
+                        replies.push(Rows::Encoded(message.into()));
                         Ok(())
                     });
                 if let Err(error) = folded {
                     return (replies, Err(status::grpc_status(error.reason(), error.to_string())));
                 }
-                replies.push(Rows::Folded(v1::Folded::default()));
+                replies.push(Rows::PushdownEnd(v1::PushdownEnd::default()));
             }
             TestHead::Logs(head) => {
                 let selection = logs::LineSelection { matchers, range, contains: request.contains, needs_lines: true };
                 let view = lines.unwrap_or_else(|| head.view());
-                if request.what == i32::from(v1::What::Arrived) {
-                    let pages = view.pages_after(&tenant, &selection, request.after);
+                if request.kind == i32::from(v1::SelectKind::NewRows) {
+                    let pages = view.pages_after(&tenant, &selection, request.after_index);
                     replies.extend(pages.map(|page| Rows::Logs(rows::encode_log_page(page.expect("a page")))));
                     return (replies, Ok(()));
                 }
@@ -468,35 +468,35 @@ impl TestShard {
                 };
                 while let Some(page) = pages.next() {
                     let page = rows::encode_log_page(page.expect("a page"));
-                    replies.push(Rows::Logs(v1::LogRows { reach: pages.time_bound(), ..page }));
+                    replies.push(Rows::Logs(v1::LogRows { time_bound: pages.time_bound(), ..page }));
                 }
             }
-            TestHead::Metrics(head) if request.what() == v1::What::Oldest => {
+            TestHead::Metrics(head) if request.kind() == v1::SelectKind::OldestTime => {
                 let time = head.view().oldest_time(&tenant, range);
-                replies.push(Rows::Oldest(v1::Oldest { time }));
+                replies.push(Rows::OldestTime(v1::OldestTime { time }));
             }
-            TestHead::Metrics(head) if request.what() == v1::What::Folded => {
+            TestHead::Metrics(head) if request.kind() == v1::SelectKind::Pushdown => {
                 let series: Vec<SeriesSamples> = head.view().select(&tenant, &matchers, range).collect();
                 let ids = series.iter().map(|series| series.labels().id().0 as u64).collect();
                 let options = promql::PromqlOptions::default();
                 let folded =
-                    promql::evaluate_task(&super::SingleSource(series), &request.work, &options, &mut |message| {
-                        replies.push(Rows::Said(message.into()));
+                    promql::evaluate_task(&super::SingleSource(series), &request.argument, &options, &mut |message| {
+                        replies.push(Rows::Encoded(message.into()));
                         Ok(())
                     });
                 if let Err(error) = folded {
                     return (replies, Err(status::grpc_status(error.reason(), error.to_string())));
                 }
-                replies.push(Rows::Folded(v1::Folded { series: ids, ..v1::Folded::default() }));
+                replies.push(Rows::PushdownEnd(v1::PushdownEnd { series: ids, ..v1::PushdownEnd::default() }));
             }
-            TestHead::Metrics(head) if self.id.index != OUTDATED_SHARD && !request.work.is_empty() => {
-                let hints = eval::source::SelectHints::decode(&request.work).expect("hints");
+            TestHead::Metrics(head) if self.id.index != OUTDATED_SHARD && !request.argument.is_empty() => {
+                let hints = eval::source::SelectHints::decode(&request.argument).expect("hints");
                 let projection = crate::rows::series_partitions::columns_to_read(&hints);
                 let view = head.view();
                 let mut series = view.select_projected(&tenant, &matchers, range, &projection);
                 let mut page = metrics::SeriesPageWriter::default();
                 std::iter::from_fn(|| series.next_identified()).for_each(|one| page.push(one));
-                replies.push(Rows::Said(page.take().into()));
+                replies.push(Rows::Encoded(page.take().into()));
             }
             TestHead::Metrics(head) => {
                 let view = head.view();
@@ -582,12 +582,12 @@ impl Read for FakeIngesters {
         let shard = rows::decode_shard(request.shard).expect("a shard");
         let state = self.lock();
         let changed = state.catalog.deletes().changed_version();
-        let together = request.together && shard.index != OUTDATED_SHARD;
+        let together = request.accepts_batches && shard.index != OUTDATED_SHARD;
         let (mut replies, end) = state.shards[shard.index as usize].select(request, changed);
         drop(state);
         if together {
-            let many = replies.drain(1..).map(|reply| v1::SelectReply { reply: Some(reply) }).collect();
-            replies.push(Rows::Many(v1::Many { replies: many }));
+            let batch = replies.drain(1..).map(|reply| v1::SelectReply { reply: Some(reply) }).collect();
+            replies.push(Rows::Batch(v1::ReplyBatch { replies: batch }));
         }
         let replies = replies.into_iter().map(|reply| Ok(v1::SelectReply { reply: Some(reply) }));
         let replies: Vec<_> = replies.chain(end.err().map(Err)).collect();
