@@ -1,53 +1,53 @@
-# What an installation usually sets. Everything else that a service can be told (`ouro run ROLE --print-settings`
-# shows it) goes under its `settings`.
+# The values that most installations set. Other settings of a service go under its `settings`;
+# `ouro run ROLE --print-settings` lists them.
 
-# cluster: five services that scale apart, with certificates between them and an object store behind.
-# single: one pod does everything, on one volume. For trying it, and for installations that may be away for a moment.
-# Data does not move from one to the other.
+# cluster: five services that scale independently, with mutual TLS and an object store.
+# single: one pod with one volume. For trials, and for installations that tolerate short outages.
+# Changing the mode does not move the data.
 mode: cluster
 
 image:
-  # deploy/Dockerfile makes it.
+  # Built from deploy/Dockerfile.
   repository: ouro
   # Empty: the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Empty: made of the release's name.
+# Empty: derived from the release's name.
 fullnameOverride: ""
 
 cluster:
-  # Members of clusters with different names refuse each other. Never change it: ingesters' ids are made of it.
+  # Members of clusters with different names refuse each other. Never change it: the ids of ingesters derive from it.
   # Each release in a namespace needs its own.
   name: ouro
 
-# Where segments rest.
+# The object store for segments and blocks.
 objects:
   # s3://bucket/prefix, gs://bucket/prefix or az://container/prefix. A cluster needs one; a single pod without one uses
   # its volume.
   url: ""
-  # The store's options, by the names that the `object_store` crate gives them. For example
-  #   AWS by workload identity: region, role_arn,
+  # Options of the store, named as in the `object_store` crate. Examples:
+  #   AWS with workload identity: region, role_arn,
   #     web_identity_token_file: /var/run/secrets/eks.amazonaws.com/serviceaccount/token
   #     (and the role in serviceAccount.annotations)
-  #   an S3 server by path style: region, endpoint: https://s3.example.org, virtual_hosted_style_request: "false"
+  #   an S3 server with path-style URLs: region, endpoint: https://s3.example.org, virtual_hosted_style_request: "false"
   options: {}
-  # An existing Secret whose keys are such options too: access_key_id and secret_access_key, or AWS_ACCESS_KEY_ID and
+  # An existing Secret with further options as its keys: access_key_id and secret_access_key, or AWS_ACCESS_KEY_ID and
   # AWS_SECRET_ACCESS_KEY. Other keys are refused. After a change, `helm upgrade` restarts the pods that use it.
   secret: ""
-  # The store's own authority, beside the public ones: a ConfigMap or a Secret, and the key of the PEM in it.
+  # An additional certificate authority for the store: a ConfigMap or a Secret, and the key of the PEM file in it.
   ca:
     configMap: ""
     secret: ""
     key: ca.crt
 
-# What every tenant may do: retention: {logs: 30d}, ingestion_rate: 10MiB … Every error that a limit causes names it.
+# The limits of every tenant, such as retention: {logs: 30d} or ingestion_rate: 10MiB. An error names the limit that caused it.
 limits:
-  # What one query may hold; two of these and their surroundings fit a pod of 2Gi.
+  # The memory of one query. A pod of 2Gi has room for two such queries.
   query_memory: 512MiB
-# What single tenants may do beyond or below that: team-a: {retention: {logs: 7d}} … Pods take a change of both over
-# without a restart.
+# Overrides for single tenants, such as team-a: {retention: {logs: 7d}}. Pods reload `limits` and `tenants` without a
+# restart.
 tenants: {}
 # Named sets of limits for the tenants of a group: community: {retention: {logs: 48h}} …
 limitTemplates: {}
@@ -56,7 +56,7 @@ limitTemplates: {}
 access:
   # tokens: every request needs a token or a sign-in. open: whoever reaches the Services can act as any tenant.
   mode: open
-  # Tokens from existing Secrets. Pods take a changed Secret over without a restart.
+  # Tokens from existing Secrets. Pods reload a changed Secret without a restart.
   #   alloy: {secret: ouro-alloy, key: token, all_tenants: true, rights: [write]}
   tokens: {}
   # An existing Secret whose key client_secret is the secret of Ouro at the identity provider.
@@ -64,17 +64,16 @@ access:
   # All other keys of the settings section `access`: oidc, groups, platform … public_url defaults to the Ingress.
   settings: {}
 
-# The certificates by which the members of a cluster know each other. Members look at the files every 30 s, so a
-# renewed one needs no restart.
+# The certificates for mutual TLS between members. Members check the files every 30 s, so a renewal needs no restart.
 tls:
-  # certManager: cert-manager issues one for each service. secret: they are made elsewhere.
+  # certManager: cert-manager issues one for each service. secret: you provide them.
   mode: certManager
-  # A certificate is a service's if it carries the DNS name ROLE.DOMAIN, or the URI spiffe://CLUSTER/ROLE/anything and
-  # that alone. Empty: CLUSTER.NAMESPACE.ouro.internal, which clusters that share an issuer do not have in common.
+  # A certificate identifies a service by the DNS name ROLE.DOMAIN, or by the URI spiffe://CLUSTER/ROLE/anything, which
+  # takes precedence. Empty: CLUSTER.NAMESPACE.ouro.internal, which differs between clusters that share an issuer.
   domain: ""
   certManager:
-    # Who issues. Without a name the chart makes an authority of its own. A public one (ACME) will not do: these names
-    # are in no public DNS.
+    # Without a name, the chart creates its own certificate authority. A public issuer (ACME) does not work, because
+    # the names are not in the public DNS.
     issuer:
       name: ""
       kind: Issuer
@@ -89,7 +88,7 @@ tls:
     compactor: ""
     ruler: ""
 
-# Takes pushes.
+# Receives pushes.
 distributor:
   # null leaves the number to an autoscaler of your own.
   replicas: 2
@@ -104,24 +103,24 @@ distributor:
   settings: {}
   pod: {}
 
-# Keeps what is not in the object store yet, on volumes.
+# Keeps rows on volumes until they are flushed to the object store.
 ingester:
   # May be raised, and lowered (see hooks.drain).
   replicas: 3
-  # How many of them keep each row: 3 survive the loss of one.
+  # The number of replicas of each row. With 3, one ingester can be lost.
   replication: 3
-  # The first so many (1, 3 or 5) begin the control group and vote in it. Decide it, and `zones`, before the first
-  # install and leave both alone: ingesters that start with another list may begin a second group, which knows nothing
-  # of the first one's rows. An upgrade that would change the list is refused.
+  # The number of ingesters (1, 3 or 5) that form the control group and vote in it. Set this and `zones` before the first
+  # install, and never change them: ingesters with another list of voters may form a second group with an empty
+  # catalog. The chart refuses an upgrade that would change the list.
   control: 3
-  # Failure domains, in which the replicas of a row are kept apart: values of the nodes' label
-  # topology.kubernetes.io/zone, each with a StatefulSet of its own. `replicas` is the sum over all of them.
+  # Values of the node label topology.kubernetes.io/zone. The replicas of a row are placed in different zones. Each zone
+  # gets a StatefulSet, and `replicas` is the sum over all zones.
   zones: []
-  # Without `zones`: node, where each node is a domain; or label, where the pod's own label
-  # topology.kubernetes.io/zone says it, which Kubernetes sets from 1.35 on.
+  # Used without `zones`. node: each node counts as a zone. label: the zone is the pod's label
+  # topology.kubernetes.io/zone, which Kubernetes sets since 1.35.
   zoneFrom: node
   volume:
-    # The log may fill 80 % of it while the object store is away; then writes are refused. It can be raised if the
+    # The journal may fill 80 % of it while the object store is down; then writes are refused. It can be raised if the
     # storage class allows expansion (see hooks.rollout).
     size: 20Gi
     # Only with `helm template`, which cannot look it up: the size at the first install, once `size` differs.
@@ -134,7 +133,7 @@ ingester:
   settings:
     ingester:
       memory:
-        # With batches on their way and the log's cache this stays below 2Gi. Raise both together.
+        # Leaves room within 2Gi for pushes in flight and the journal's cache. Raise it together with the memory limit.
         heads: 768MiB
   pod: {}
 
@@ -143,8 +142,8 @@ querier:
   # Both as for distributors.
   replicas: 2
   autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 10, cpuPercent: 70}
-  # So much of what is asked for again stays on the node's disk (an emptyDir), and need not come from the object store a second
-  # time, also after the container was started anew. "0": nothing.
+  # The size of the disk cache (an emptyDir) for data of objects that is read repeatedly. It survives restarts of the
+  # container. "0" disables it.
   cache: 10Gi
   resources:
     requests: {cpu: 500m, memory: 1Gi}
@@ -152,8 +151,8 @@ querier:
   settings: {}
   pod: {}
 
-# Merges what was flushed, and keeps the object store tidy: retention, orphans. One is enough for most, several work side by
-# side; 0 stops it for a while without harm.
+# Merges segments into blocks, applies retention, and removes unused objects. One replica is usually enough; several
+# share the work. 0 pauses it safely.
 compactor:
   replicas: 1
   resources:
@@ -162,7 +161,7 @@ compactor:
   settings: {}
   pod: {}
 
-# Evaluates rules and alerts. Of several, each evaluates a part of the groups, and takes over from others that fail.
+# Evaluates rules and alerts. Several replicas divide the rule groups, and take over those of a replica that fails.
 ruler:
   replicas: 1
   # Prometheus rule groups by tenant:
@@ -176,7 +175,7 @@ ruler:
   settings: {}
   pod: {}
 
-# The pod of mode single. `objects`, `limits` and `ruler.rules` hold for it too.
+# The pod of mode single. `objects`, `limits` and `ruler.rules` apply to it too.
 single:
   volume:
     size: 20Gi
@@ -188,14 +187,14 @@ single:
   settings: {}
   pod: {}
 
-# Of all pods; a service's own `pod` is merged over it.
+# Applies to all pods. A service's own `pod` is merged over it.
 pod:
   annotations: {}
   labels: {}
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
-  # Variables of the container, as in a pod.
+  # Environment variables, in the format of a pod's container.
   env: []
   # Existing Secrets, mounted as /secrets/NAME/KEY. For passwords of notifications, set ruler.pod.secrets.
   secrets: []
@@ -223,10 +222,10 @@ service:
   type: ClusterIP
   annotations: {}
 
-# Which requests of browsers are taken (docs/http.md). Agents and Grafana's server are not affected.
+# Which requests of browsers are accepted (docs/http.md). Agents and Grafana's server are not affected.
 http:
-  # Names by which clients reach the services through a sidecar or another proxy within the pod, beside those of the
-  # Services and of the Ingress, which are known.
+  # Host names that clients use through a sidecar or another proxy within the pod. The names of the Services and of the
+  # Ingress are always allowed.
   allowedHosts: []
   # Other origins whose web pages may send requests: https://grafana.example.org
   allowedOrigins: []
@@ -234,9 +233,9 @@ http:
   # needs its controller's annotation for HTTPS backends.
   tlsSecret: ""
 
-# One host for both: pushes go to the distributors, queries to the queriers. Routes for operators, such as /config, /flush
-# and /compactor, are left out. See above before it is opened. OTLP by gRPC
-# passes only if the controller speaks HTTP/2 to the pods (Traefik: serversscheme h2c); OTLP by HTTP always does.
+# One host that sends pushes to the distributors and queries to the queriers. Routes for operators, such as /config, /flush
+# and /compactor, are left out. Check access.mode before you enable it. OTLP over gRPC works only if the controller uses
+# HTTP/2 to the pods (Traefik: serversscheme h2c); OTLP over HTTP always works.
 ingress:
   enabled: false
   className: ""
@@ -246,7 +245,7 @@ ingress:
   annotations: {}
 
 networkPolicy:
-  # Only members reach the port of members.
+  # Restricts the port for members to the pods of this release.
   enabled: false
   # Who may push, query and scrape, as the `from` of a NetworkPolicy; empty: everybody.
   clients: []

@@ -28,7 +28,7 @@ def check_upgrades(render: Renderer) -> None:
     five = {"replicas": 5}
     before = render({"ingester": five}, [])
     expect("the same values", render({"ingester": five}, before) == before, "change something")
-    expect("a second control group", "was begun by" in refusal(render, {"ingester": {"control": 1}}, before), "is accepted")
+    expect("a second control group", "was formed by" in refusal(render, {"ingester": {"control": 1}}, before), "is accepted")
 
     larger = render({"ingester": five | {"volume": {"size": "50Gi"}}}, before)
     old, new = (of(documents, "StatefulSet")[0]["spec"]["volumeClaimTemplates"] for documents in (before, larger))

@@ -1,4 +1,4 @@
-# An S3 server by path style with an authority of its own; zones by the pods' label.
+# An S3 server with path-style URLs and its own certificate authority; zones from the pods' label.
 objects:
   url: s3://ouro
   options: {endpoint: "https://rustfs.storage.svc:9000", virtual_hosted_style_request: "false"}

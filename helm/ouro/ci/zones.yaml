@@ -1,4 +1,4 @@
-# Seven ingesters in three zones, five of which begin the control group; certificates by an issuer that is there.
+# Seven ingesters in three zones, five of which form the control group; certificates from an existing issuer.
 objects:
   url: s3://logs
   options: {region: eu-central-1, role_arn: "arn:aws:iam::1:role/ouro", web_identity_token_file: /var/run/secrets/token}

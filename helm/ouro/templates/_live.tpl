@@ -1,6 +1,6 @@
-{{/* What depends on the objects that exist already. `helm template` sees none of them. */}}
+{{/* Templates that look up existing objects. `helm template` sees none of them. */}}
 
-{{/* Refuses to install a release whose members or compactor could take another one's for their own. */}}
+{{/* Refuses a release with the cluster name or the bucket of another release. */}}
 {{- define "ouro.checkNeighbours" -}}
 {{- $url := printf "%s/" (trimSuffix "/" .Values.objects.url) -}}
 {{- range (lookup "v1" "ConfigMap" .Release.Namespace "").items -}}

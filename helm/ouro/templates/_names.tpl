@@ -1,4 +1,4 @@
-{{/* What things are called, and the labels by which they find each other. */}}
+{{/* Names and labels of objects. */}}
 
 {{- define "ouro.fullname" -}}
 {{- $both := printf "%s-%s" .Release.Name .Chart.Name -}}
@@ -11,13 +11,13 @@
 {{- .Values.serviceAccount.name | default $own -}}
 {{- end }}
 
-{{/* Of all pods. */}}
+{{/* The selector of all pods. */}}
 {{- define "ouro.selector" -}}
 app.kubernetes.io/name: {{ .Chart.Name }}
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
-{{/* Of everything. (root, part) */}}
+{{/* The labels of all objects. (root, part) */}}
 {{- define "ouro.labels" -}}
 {{ include "ouro.selector" .root }}
 app.kubernetes.io/component: {{ .part }}
@@ -26,7 +26,7 @@ app.kubernetes.io/managed-by: {{ .root.Release.Service }}
 helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version | replace "+" "_" }}
 {{- end }}
 
-{{/* The DNS name that makes a certificate one of a role: this, after the role and a dot. */}}
+{{/* The DOMAIN of ROLE.DOMAIN, the DNS name that identifies a role in a certificate. */}}
 {{- define "ouro.domain" -}}
 {{- .Values.tls.domain | default (printf "%s.%s.ouro.internal" .Values.cluster.name .Release.Namespace) -}}
 {{- end }}
@@ -61,7 +61,7 @@ helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version | replace "+" "_" }
 {{- ternary (toJson $single) (include "ouro.ingesters" .) (eq .Values.mode "single") -}}
 {{- end }}
 
-{{/* The ingesters that begin the control group, as JSON: the first of each zone, then the second of each … Zones have
+{{/* The ingesters that form the control group, as JSON: the first of each zone, then the second of each … Zones have
      as many ingesters as the next one or one more, so all of these are there if there are as many ingesters. */}}
 {{- define "ouro.control" -}}
 {{- $sets := include "ouro.ingesters" . | fromJsonArray -}}

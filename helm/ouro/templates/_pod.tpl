@@ -71,7 +71,7 @@ spec:
           app.kubernetes.io/component: {{ $.role }}
     {{- end }}
   {{- end }}
-  # An ingester hands over what it leads, the others finish what they were asked.
+  # An ingester hands over its leaders; the other roles finish their requests.
   terminationGracePeriodSeconds: {{ ternary 120 60 (eq (include "ouro.keeps" .role) "yes") }}
   securityContext:
     runAsNonRoot: true
@@ -146,12 +146,12 @@ spec:
           port: http
         periodSeconds: 5
         timeoutSeconds: 3
-      # No livenessProbe: a process whose part panics ends by itself, and one that is only slow would be slower still
-      # after it was killed and read its log anew.
+      # No livenessProbe: a process exits after a panic, and a slow one would be slower still while it replays its
+      # journal after a restart.
       {{- if has .role (list "distributor" "querier") }}
       lifecycle:
         preStop:
-          # Until no Service leads here any more.
+          # Waits until no Service routes to this pod.
           sleep:
             seconds: 5
       {{- end }}
@@ -182,12 +182,12 @@ spec:
     - {name: secret-{{ $i }}, secret: {secretName: {{ $name | quote }}, defaultMode: 0440}}
     {{- end }}
     {{- if eq .role "compactor" }}
-    # For copies of what is merged.
+    # For local copies of the inputs of merges.
     - name: data
       emptyDir: {}
     {{- end }}
     {{- if include "ouro.caches" . }}
-    # Bounds itself.
+    # The cache limits its own size.
     - name: cache
       emptyDir: {}
     {{- end }}

@@ -1,6 +1,6 @@
 {{/* The settings file of a service, or of the single pod. */}}
 
-{{/* What no schema can say. */}}
+{{/* Checks that the schema cannot express. */}}
 {{- define "ouro.check" -}}
 {{- if eq .Values.mode "cluster" -}}
 {{- $_ := required "objects.url: a cluster needs one, for example s3://bucket/prefix" .Values.objects.url -}}
@@ -20,7 +20,7 @@
 {{- $map := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-ingester" (include "ouro.fullname" .)) -}}
 {{- $was := dig "data" "ouro.yaml" "" $map | fromYaml | dig "ingester" "placement" "control" list -}}
 {{- if and $was (ne (toJson $was) (include "ouro.control" .)) -}}
-{{- fail (printf "the control group of this cluster was begun by %v: leave ingester.control and ingester.zones as they were, or these values may begin a second one" $was) -}}
+{{- fail (printf "the control group of this cluster was formed by %v: leave ingester.control and ingester.zones as they were, or these values may form a second one" $was) -}}
 {{- end -}}
 {{- end -}}
 {{- end }}
@@ -116,7 +116,7 @@
 {{- define "ouro.keeps" -}}
 {{- if has . (list "ingester" "single") }}yes{{ end -}}
 {{- end }}
-{{/* (root, role): whether it keeps a part of the object store on a disk. */}}
+{{/* (root, role): whether it has a disk cache. */}}
 {{- define "ouro.caches" -}}
 {{- if and (eq .role "querier") (ne .root.Values.querier.cache "0") }}yes{{ end -}}
 {{- end }}

@@ -23,7 +23,7 @@ spec:
   isCA: true
   commonName: {{ printf "%s authority" (include "ouro.domain" .) | trunc 64 | quote }}
   secretName: {{ $name }}-ca
-  # A new key would make members strangers to those that still have a certificate of the old one.
+  # After a change of the key, members with new and old certificates would refuse each other.
   privateKey:
     algorithm: ECDSA
     size: 256
@@ -57,7 +57,7 @@ spec:
   # All pods of a service share it.
   dnsNames:
     - {{ $role }}.{{ include "ouro.domain" $ }}
-  # Each member is both ends of connections.
+  # Each member is both client and server.
   usages: [digital signature, server auth, client auth]
   privateKey:
     algorithm: ECDSA

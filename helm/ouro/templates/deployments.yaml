@@ -14,10 +14,10 @@ spec:
   {{- end }}
   strategy:
     {{- if eq $role "compactor" }}
-    # One at a time holds the lease and works: a new one beside it would wait for it.
+    # A new pod would only wait for the lease of the old one.
     type: Recreate
     {{- else }}
-    # Rulers hand their groups over: evaluations go on.
+    # Rulers hand over their groups, so evaluations continue.
     type: RollingUpdate
     rollingUpdate:
       maxSurge: 1

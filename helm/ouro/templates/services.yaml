@@ -1,4 +1,4 @@
-{{- /* For users: the same names in both modes, so that nobody's URL changes with it. */}}
+{{- /* The Services for users have the same names in both modes, so that URLs do not depend on the mode. */}}
 {{- range $name, $role := dict "push" "distributor" "query" "querier" }}
 {{- $role := ternary "single" $role (eq $.Values.mode "single") }}
 ---
@@ -23,7 +23,7 @@ spec:
       targetPort: http
 {{- end }}
 ---
-# Every pod: members find their cluster by it, and Prometheus its targets.
+# Selects all pods. Members find their cluster through it, and Prometheus its targets.
 apiVersion: v1
 kind: Service
 metadata:
@@ -32,7 +32,7 @@ metadata:
     {{- include "ouro.labels" (dict "root" . "part" "members") | nindent 4 }}
 spec:
   clusterIP: None
-  # A cluster that starts has no member that is ready.
+  # No member is ready while a cluster starts.
   publishNotReadyAddresses: true
   selector:
     {{- include "ouro.selector" . | nindent 4 }}

@@ -96,7 +96,7 @@ impl RolloutArgs {
         send(request.header("content-type", "application/json").body(eviction.to_string()), &tolerated).await.map(drop)
     }
 
-    /// Reads the token anew, because Kubernetes rotates it.
+    /// Reads the token each time, because Kubernetes rotates it.
     fn request(&self, method: Method, group: &str, path: &str) -> anyhow::Result<RequestBuilder> {
         let url = format!("{}/{group}/namespaces/{}/{path}", normalize_address(&self.api.address)?, self.namespace);
         Ok(api_client_builder(&self.api, &url)?.timeout(REQUEST_TIMEOUT).build()?.request(method, url))

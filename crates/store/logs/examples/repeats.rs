@@ -86,7 +86,7 @@ fn main() {
         measure("… and flushed", || frozen.encode().map(|part| part.expect("encodes").rows).sum());
         let part = frozen.encode().next().expect("a part").expect("encodes");
         let reader = LogPartReader::open(Arc::new(MemorySections(part.sections))).expect("opens");
-        measure("… and written anew", || {
+        measure("… and rewritten", || {
             let merge =
                 LogMerge::new(tenant.clone(), std::slice::from_ref(&reader), TimeRange::ALL, u64::MAX, &settings);
             merge.expect("begins").map(|part| part.expect("merges").rows).sum()
