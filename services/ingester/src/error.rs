@@ -4,11 +4,16 @@ use integrity::ownership::MAX_OWNER_SILENCE;
 use model::{ByteSize, Reason, ShardId};
 use std::path::PathBuf;
 
+const DAMAGE_ADVICE: &str = "; no row was changed or dropped: restore a good copy of the file (those of the journal \
+    are journal/<number>.log), or start with another data folder and keep this one";
+
 #[derive(Debug, thiserror::Error)]
 pub enum IngesterError {
     /// Opening changed and dropped no row.
-    #[error("the log in {} cannot be opened: {why}{}", folder.display(), advice(why))]
-    OpenLog { folder: PathBuf, why: String },
+    #[error("the log in {} cannot be opened: {cause}{}", folder.display(), if cause.is_damaged_log() { DAMAGE_ADVICE } else { "" })]
+    OpenLog { folder: PathBuf, cause: Box<IngesterError> },
+    #[error(transparent)]
+    RaftHost(consensus::ConsensusError),
     #[error("the folder {} cannot be used: {error}", folder.display())]
     DataFolder { folder: PathBuf, error: std::io::Error },
     #[error("group {group} is not kept here")]
@@ -91,7 +96,9 @@ pub enum IngesterError {
 impl IngesterError {
     pub fn reason(&self) -> Reason {
         match self {
-            IngesterError::Consensus { source, .. } | IngesterError::Control(source) => source.reason(),
+            IngesterError::Consensus { source, .. }
+            | IngesterError::Control(source)
+            | IngesterError::RaftHost(source) => source.reason(),
             IngesterError::ShardNotHere { .. }
             | IngesterError::NotLeading { .. }
             | IngesterError::UnknownGroup { .. }
@@ -129,6 +136,19 @@ impl IngesterError {
             | IngesterError::LogEntry { .. } => Reason::Internal,
         }
     }
+
+    fn is_damaged_log(&self) -> bool {
+        use consensus::ConsensusError::{Corrupt, JournalCorrupt};
+        match self {
+            IngesterError::Consensus { source, .. }
+            | IngesterError::Control(source)
+            | IngesterError::RaftHost(source) => {
+                matches!(source, Corrupt { .. } | JournalCorrupt(_))
+            }
+            _ => false,
+        }
+    }
+
     /// The gRPC status for other services. If another node should be asked instead, the status says so and names it if
     /// known.
     pub fn status(&self) -> tonic::Status {
@@ -152,13 +172,19 @@ impl IngesterError {
     }
 }
 
-/// Advice for logs with damaged files.
-fn advice(why: &str) -> &'static str {
-    match why.contains("corrupt") {
-        true => {
-            "; no row was changed or dropped: restore a good copy of the file (journal/<number>.log), or start with \
-             another data folder and keep this one"
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use journal::JournalError;
+
+    #[test]
+    fn only_a_damaged_log_gets_advice() {
+        let damaged = JournalError::Corrupt { segment: 7, offset: 0, what: "wrong checksum".into() };
+        let locked = JournalError::Locked { dir: "corrupt".into() };
+        for (error, has_advice) in [(damaged, true), (locked, false)] {
+            let cause = Box::new(IngesterError::RaftHost(error.into()));
+            let text = IngesterError::OpenLog { folder: "raft".into(), cause }.to_string();
+            assert_eq!(text.ends_with(DAMAGE_ADVICE), has_advice, "{text}");
         }
-        false => "",
     }
 }

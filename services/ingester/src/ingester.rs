@@ -98,7 +98,7 @@ impl Ingester {
     ) -> Result<Ingester, IngesterError> {
         let folder = data.join("raft");
         let opened = Ingester::open_log(&folder, settings, shards, limits, store, node).await;
-        opened.map_err(|error| IngesterError::OpenLog { folder, why: error.to_string() })
+        opened.map_err(|error| IngesterError::OpenLog { folder, cause: Box::new(error) })
     }
 
     async fn open_log(
@@ -110,7 +110,7 @@ impl Ingester {
         node: &ProcessNode,
     ) -> Result<Ingester, IngesterError> {
         let host = RaftHost::open(folder, SINGLE_NODE_ID, settings.consensus.clone(), Arc::new(NoPeers));
-        let host = host.map_err(IngesterError::Control)?;
+        let host = host.map_err(IngesterError::RaftHost)?;
         let control = ControlReplica::open(&host, &[SINGLE_NODE_ID], IngesterPeers::none())?;
         control.wait_for_leadership().await?;
         node.health().set_unready_reason(Some(WAITING_FOR_STORE.to_owned()));

@@ -74,15 +74,15 @@ impl Ingester {
         let joining = Mesh::open(cluster, tls, Role::Ingester, me.0).await?;
         let mesh = joining.mesh().clone();
         let (carrier, unreached) = MeshTransport::new(me, mesh.clone());
-        let broken = |why: String| IngesterError::OpenLog { folder: folder.clone(), why };
+        let open_failed = |cause| IngesterError::OpenLog { folder: folder.clone(), cause: Box::new(cause) };
         let host = RaftHost::open(&folder, me, settings.consensus.clone(), Arc::new(carrier));
-        let host = host.map_err(|error| broken(error.to_string()))?;
+        let host = host.map_err(|error| open_failed(IngesterError::RaftHost(error)))?;
         node.spawn(
             "ingester: peers not reached",
             mesh_transport::report_unreached(host.clone(), unreached, node.stop_signal()),
         );
         let seat = JoiningNode { host, me, mesh, settings, shards };
-        let (ingester, services) = Ingester::start(seat, limits, store, node).map_err(|e| broken(e.to_string()))?;
+        let (ingester, services) = Ingester::start(seat, limits, store, node).map_err(open_failed)?;
         let mesh = joining.serve(services, Router::new(), node);
         catch_up::stay_unready_until_caught_up(mesh.clone(), ingester.control().table(), node);
         Ok((ingester, mesh))

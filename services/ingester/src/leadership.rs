@@ -18,8 +18,12 @@ pub async fn wait_for_leadership(group: &RaftGroup, led: &watch::Sender<Option<u
             return Ok(());
         }
         // A failed group returns an error at once. One that is still replaying its log times out.
-        if let Err(error @ (ConsensusError::Failed(_) | ConsensusError::Corrupt { .. } | ConsensusError::Stopping)) =
-            group.read_index(Instant::now() + FAILURE_CHECK_INTERVAL).await
+        if let Err(
+            error @ (ConsensusError::Failed(_)
+            | ConsensusError::Corrupt { .. }
+            | ConsensusError::JournalCorrupt(_)
+            | ConsensusError::Stopping),
+        ) = group.read_index(Instant::now() + FAILURE_CHECK_INTERVAL).await
         {
             return Err(error);
         }

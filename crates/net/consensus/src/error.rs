@@ -50,6 +50,9 @@ pub enum ConsensusError {
     /// The files of a group are damaged or inconsistent. The replica must not start from them.
     #[error("the log of group {group} cannot be opened: {why}")]
     Corrupt { group: GroupId, why: String },
+    /// A file of the journal is damaged; the text names it.
+    #[error("{0}")]
+    JournalCorrupt(String),
     #[error("the node is stopping")]
     Stopping,
     /// The host or this group has failed permanently; the text is the cause.
@@ -76,6 +79,7 @@ impl ConsensusError {
             | ConsensusError::Transitioning { .. }
             | ConsensusError::Removed { .. }
             | ConsensusError::WrongNode { .. }
+            | ConsensusError::JournalCorrupt(_)
             | ConsensusError::Stopping
             | ConsensusError::Failed(_) => Reason::Unavailable,
         }
@@ -91,6 +95,7 @@ impl From<journal::JournalError> for ConsensusError {
         match error {
             journal::JournalError::Full { used, limit, disk } => ConsensusError::JournalFull { used, limit, disk },
             journal::JournalError::Settings { text } => ConsensusError::Settings { text: format!("journal.{text}") },
+            journal::JournalError::Corrupt { .. } => ConsensusError::JournalCorrupt(error.to_string()),
             other => ConsensusError::Failed(other.to_string()),
         }
     }
