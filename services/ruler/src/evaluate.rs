@@ -24,7 +24,7 @@ use crate::settings::RulerSettings;
 use crate::slot_lease::SlotLease;
 use crate::storage::RuleStorage;
 use crate::view;
-use model::{ByteSize, Labels, Signal, TenantId};
+use model::{ByteSize, Labels, RuleLanguage, TenantId};
 use notifications::PostedAlert;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, Mutex};
@@ -242,7 +242,7 @@ impl GroupEvaluation<'_> {
             self.memory.rules[n].last_series = Some(previous);
         }
         let result_memory = &mut evaluator.result_memory(group);
-        let found = evaluator.storage.query_instant(group.into(), rule.signal, &rule.expr, at, result_memory).await?;
+        let found = evaluator.storage.query_instant(group.into(), rule.language, &rule.expr, at, result_memory).await?;
         result_memory.grow(found.len() * rule.added_label_bytes())?;
         let series = record::recorded_series(rule, found, group.limit)?;
         let given: HashSet<Labels> = series.iter().map(|(labels, _)| labels.clone()).collect();
@@ -272,7 +272,7 @@ impl GroupEvaluation<'_> {
         let steps = [first, at - interval, interval.max(1000)];
         let storage = &self.evaluator.storage;
         let memory = &mut self.evaluator.result_memory(self.group);
-        let found = storage.query_earlier_series(self.group.into(), rule.signal, &rule.expr, steps, memory).await?;
+        let found = storage.query_earlier_series(self.group.into(), rule.language, &rule.expr, steps, memory).await?;
         memory.grow(found.len() * rule.added_label_bytes())?;
         Ok(found.iter().map(|metric| record::recorded_labels(rule, metric)).collect())
     }
@@ -388,9 +388,9 @@ fn graph_link(settings: &RulerSettings, tenant: &TenantId, rule: &RuleSpec) -> S
     let base = settings.external_url.trim_end_matches('/');
     let is_named = !settings.tenant_label.is_empty() && *tenant != TenantId::anonymous();
     let tenant = if is_named { format!("&tenant={tenant}") } else { String::new() };
-    match rule.signal {
-        Signal::Metrics => format!("{base}/graph?g0.expr={expr}&g0.tab=1{tenant}"),
-        Signal::Logs => format!("{base}/ui/logs?query={expr}{tenant}"),
+    match rule.language {
+        RuleLanguage::PromQl => format!("{base}/graph?g0.expr={expr}&g0.tab=1{tenant}"),
+        RuleLanguage::LogQl => format!("{base}/ui/logs?query={expr}{tenant}"),
     }
 }
 

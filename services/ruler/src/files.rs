@@ -10,7 +10,7 @@ pub use format::{GroupText, NamespaceTexts};
 
 use crate::error::RulerError;
 use crate::group::{GroupSource, RuleGroup};
-use model::{Signal, TenantId};
+use model::{RuleLanguage, TenantId};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -137,12 +137,12 @@ pub struct LintedFile {
 }
 
 /// Checks a file for the API of Mimir (`Metrics`) or Loki (`Logs`). The error has a line for each mistake.
-pub fn lint_file(path: &Path, api: Signal) -> Result<LintedFile, RulerError> {
+pub fn lint_file(path: &Path, api: RuleLanguage) -> Result<LintedFile, RulerError> {
     lint_text(path, &read_text(path).map_err(|why| RulerError::File { place: path.display().to_string(), why })?, api)
 }
 
 /// Like [`lint_file`], with the text of the file.
-pub fn lint_text(path: &Path, text: &str, api: Signal) -> Result<LintedFile, RulerError> {
+pub fn lint_text(path: &Path, text: &str, api: RuleLanguage) -> Result<LintedFile, RulerError> {
     let tenant = &TenantId::anonymous();
     let file = &*path.file_stem().unwrap_or_default().to_string_lossy();
     let origin = GroupOrigin {

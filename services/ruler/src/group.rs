@@ -1,6 +1,6 @@
 //! Validated groups and rules.
 
-use model::{Signal, TenantId};
+use model::{RuleLanguage, TenantId};
 use ring::key_slot;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub struct RuleGroup {
 pub enum GroupSource {
     File,
     /// Mimir's API for metrics, Loki's for logs.
-    Api(Signal),
+    Api(RuleLanguage),
     Shipped,
 }
 
@@ -44,8 +44,8 @@ impl GroupSource {
     pub fn name(self) -> Option<&'static str> {
         match self {
             GroupSource::File => None,
-            GroupSource::Api(Signal::Metrics) => Some("mimir"),
-            GroupSource::Api(Signal::Logs) => Some("loki"),
+            GroupSource::Api(RuleLanguage::PromQl) => Some("mimir"),
+            GroupSource::Api(RuleLanguage::LogQl) => Some("loki"),
             GroupSource::Shipped => Some("shipped"),
         }
     }
@@ -57,7 +57,7 @@ pub struct RuleSpec {
     pub name: String,
     pub expr: String,
     /// `Metrics` for PromQL, `Logs` for LogQL.
-    pub signal: Signal,
+    pub language: RuleLanguage,
     /// The expression as its parser prints it.
     pub printed_expr: String,
     /// The labels of the rule and of its group.

@@ -181,7 +181,7 @@ mod tests {
         RuleSpec {
             name: name.into(),
             expr: expr.into(),
-            signal: model::Signal::Metrics,
+            language: model::RuleLanguage::PromQl,
             printed_expr: expr.into(),
             labels: BTreeMap::new(),
             alerting: alert.then_some(alerting),

@@ -152,7 +152,7 @@ mod tests {
         RuleSpec {
             name: "job:up:sum".into(),
             expr: String::new(),
-            signal: model::Signal::Metrics,
+            language: model::RuleLanguage::PromQl,
             printed_expr: String::new(),
             labels,
             alerting: None,

@@ -9,7 +9,7 @@ use crate::memory_account::MemoryReservation;
 use crate::record::{self, LabeledSample, RecordedValue};
 use crate::runtime::lock;
 use memory_rows::MemoryRows;
-use model::{Labels, Signal, TenantId};
+use model::{Labels, RuleLanguage, TenantId};
 use notifications::LabelMap;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -70,21 +70,21 @@ impl RuleStorage {
     pub async fn query_instant(
         &self,
         tenants: QueryTenants<'_>,
-        signal: Signal,
+        language: RuleLanguage,
         query: &str,
         at: i64,
         memory: &mut MemoryReservation,
     ) -> Result<Vec<LabeledSample<RecordedValue>>, RulerError> {
         let form = query_form(query, &[("time", at)]);
-        match (self, signal) {
-            (Self::Memory(rows), _) => lock(rows).query_instant(signal, query, at),
-            (Self::Remote(rows), Signal::Metrics) => {
+        match (self, language) {
+            (Self::Memory(rows), _) => lock(rows).query_instant(language, query, at),
+            (Self::Remote(rows), RuleLanguage::PromQl) => {
                 let answer = rows.query("/prometheus/api/v1/query", tenants, form).await?;
                 let series = wire::prometheus::series(&answer, RemoteWriteVersion::V1).take_while(Result::is_ok);
                 memory.grow(result_bytes(&answer, series.count()))?;
                 record::parse_samples(&answer)
             }
-            (Self::Remote(rows), Signal::Logs) => {
+            (Self::Remote(rows), RuleLanguage::LogQl) => {
                 parse_log_samples(&rows.query_json("/loki/api/v1/query", tenants, form, memory).await?)
             }
         }
@@ -98,7 +98,7 @@ impl RuleStorage {
         at: i64,
         memory: &mut MemoryReservation,
     ) -> Result<Vec<LabeledSample>, RulerError> {
-        let samples = self.query_instant(tenants, Signal::Metrics, query, at, memory).await?;
+        let samples = self.query_instant(tenants, RuleLanguage::PromQl, query, at, memory).await?;
         Ok(samples.into_iter().filter_map(|(labels, value)| Some((labels, value.as_float()?))).collect())
     }
 
@@ -106,13 +106,14 @@ impl RuleStorage {
     pub async fn query_earlier_series(
         &self,
         tenants: QueryTenants<'_>,
-        signal: Signal,
+        language: RuleLanguage,
         query: &str,
         [start, end, step]: [i64; 3],
         memory: &mut MemoryReservation,
     ) -> Result<Vec<LabelMap>, RulerError> {
         let Self::Remote(rows) = self else { return Ok(Vec::new()) };
-        let path = if signal == Signal::Logs { "/loki/api/v1/query_range" } else { "/prometheus/api/v1/query_range" };
+        let path =
+            if language == RuleLanguage::LogQl { "/loki/api/v1/query_range" } else { "/prometheus/api/v1/query_range" };
         let form = query_form(query, &[("start", start), ("end", end), ("step", step)]);
         record::parse_label_sets(&rows.query_json(path, tenants, form, memory).await?)
     }

@@ -14,15 +14,15 @@ use crate::memory_account::MemoryReservation;
 use crate::settings::RulerSettings;
 use crate::storage::{QueryTenants, RuleStorage};
 use format::{AlertExpectation, QueryExpectation, RuleTestCase, RuleTestFile};
-use model::{Labels, Signal, TenantId};
+use model::{Labels, RuleLanguage, TenantId};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 const MAX_EVALUATIONS: i64 = 1_000_000;
 
-/// Returns a text for each expectation that is not met. With `Signal::Logs`, rules without a type are LogQL.
-pub async fn run_test_file(path: &Path, api: Signal) -> Result<Vec<String>, RulerError> {
+/// Returns a text for each expectation that is not met. With `RuleLanguage::LogQl`, rules without a type are LogQL.
+pub async fn run_test_file(path: &Path, api: RuleLanguage) -> Result<Vec<String>, RulerError> {
     let invalid = |why| RulerError::File { place: path.display().to_string(), why };
     let text = files::read_text(path).map_err(invalid)?;
     let file: RuleTestFile = yaml::parse_yaml(&text, YamlBounds::FILE).map_err(|error| invalid(error.to_string()))?;
@@ -36,7 +36,7 @@ pub async fn run_test_file(path: &Path, api: Signal) -> Result<Vec<String>, Rule
     Ok(failures)
 }
 
-fn load_groups(path: &Path, file: &RuleTestFile, api: Signal) -> Result<Vec<Arc<RuleGroup>>, RulerError> {
+fn load_groups(path: &Path, file: &RuleTestFile, api: RuleLanguage) -> Result<Vec<Arc<RuleGroup>>, RulerError> {
     let tenant = &TenantId::anonymous();
     let interval = Duration::from_millis(file.step_ms() as u64);
     let mut groups = Vec::new();
@@ -91,9 +91,9 @@ async fn run_case(file: &RuleTestFile, case: &RuleTestCase, groups: &[Arc<RuleGr
         let due = case.alert_rule_test.iter().filter(|expected| (time..time + step).contains(&expected.eval_time.0));
         failures.extend(due.filter_map(|expected| check_alerts(expected, groups, &memories)));
     }
-    for (signal, expected) in case.queries() {
+    for (language, expected) in case.queries() {
         failures.extend(
-            check_query(&evaluator.storage, signal, expected)
+            check_query(&evaluator.storage, language, expected)
                 .await
                 .map_err(|why| format!("{}: {why}", expected.expr))?,
         );
@@ -119,13 +119,13 @@ fn check_alerts(expected: &AlertExpectation, groups: &[Arc<RuleGroup>], memories
 
 async fn check_query(
     storage: &RuleStorage,
-    signal: Signal,
+    language: RuleLanguage,
     expected: &QueryExpectation,
 ) -> Result<Option<String>, String> {
     let show = |labels: Labels, value| format!("{labels} {}", notation::format_value(&value));
     let tenants = QueryTenants { owner: &TenantId::anonymous(), sources: &[] };
     let found = storage
-        .query_instant(tenants, signal, &expected.expr, expected.eval_time.0, &mut MemoryReservation::default())
+        .query_instant(tenants, language, &expected.expr, expected.eval_time.0, &mut MemoryReservation::default())
         .await
         .map_err(|error| error.to_string())?;
     let got = found.into_iter().map(|(labels, value)| show(Labels::from_pairs(labels), value));
@@ -150,14 +150,14 @@ mod tests {
     use super::*;
 
     async fn run(path: &str) -> Vec<String> {
-        run_test_file(&Path::new(env!("CARGO_MANIFEST_DIR")).join(path), Signal::Metrics).await.expect(path)
+        run_test_file(&Path::new(env!("CARGO_MANIFEST_DIR")).join(path), RuleLanguage::PromQl).await.expect(path)
     }
 
     #[tokio::test]
     async fn shipped_rules_pass_their_tests() {
         // promtool runs the long tests of this set.
         let own = include_str!("../../../deploy/alerts/ouro.yaml");
-        files::lint_text(Path::new("ouro.yaml"), own, Signal::Metrics).expect("valid");
+        files::lint_text(Path::new("ouro.yaml"), own, RuleLanguage::PromQl).expect("valid");
         for set in ["application", "kubernetes"] {
             assert_eq!(run(&format!("../../deploy/alerts/{set}.test.yaml")).await.join("\n"), "");
         }

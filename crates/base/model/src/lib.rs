@@ -13,6 +13,7 @@ pub mod query_memory;
 pub mod reason;
 pub mod role;
 pub mod rows;
+mod rule_language;
 pub mod shared_times;
 pub mod signal;
 pub mod size;
@@ -33,6 +34,7 @@ pub use rows::{
     Exemplar, FragmentFilter, FragmentMatches, LineTemplate, LogPage, MetricMetadata, SeriesSamples, StreamRowCounts,
     TextColumn, TimeGrid,
 };
+pub use rule_language::RuleLanguage;
 pub use shared_times::SharedTimes;
 pub use signal::Signal;
 pub use size::ByteSize;

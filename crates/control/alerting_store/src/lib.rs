@@ -5,7 +5,7 @@
 //! check limits without a lock, and it applies whole or not at all.
 
 use control_state::{ControlPart, FeatureVersion};
-use model::{Signal, TenantId};
+use model::{RuleLanguage, TenantId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ const BYTES_PER_LOG_ENTRY: u64 = 4096;
 pub enum DocumentKey {
     /// Mimir's API and Loki's have separate namespaces, because their tools delete groups that they do not know.
     RuleGroup {
-        api: Signal,
+        api: RuleLanguage,
         namespace: String,
         name: String,
     },

@@ -6,7 +6,7 @@ use super::terminal::printable;
 use crate::args::{ConnectionArgs, ShowArgs};
 use anyhow::ensure;
 use client::http::ApiClient;
-use model::Signal;
+use model::RuleLanguage;
 use reqwest::Method;
 use ruler::{GroupText, NamespaceTexts};
 use serde_json::Value;
@@ -63,8 +63,8 @@ pub async fn run_rules_command(command: RulesSubcommand) -> anyhow::Result<()> {
 }
 
 impl RuleFileArgs {
-    fn api(&self) -> Signal {
-        if self.logs { Signal::Logs } else { Signal::Metrics }
+    fn api(&self) -> RuleLanguage {
+        if self.logs { RuleLanguage::LogQl } else { RuleLanguage::PromQl }
     }
 
     /// Prints the mistakes and warnings of all files.

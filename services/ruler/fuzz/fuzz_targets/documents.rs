@@ -4,7 +4,7 @@
 use notifications::{ConfigSource, DispatchState, MatcherSet, NotificationConfig, Silence};
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
-    for api in model::Signal::ALL {
+    for api in [model::RuleLanguage::LogQl, model::RuleLanguage::PromQl] {
         let _ = ruler::lint_text("f".as_ref(), text, api);
     }
     let _ = MatcherSet::parse_filter(vec![text.to_owned()]);

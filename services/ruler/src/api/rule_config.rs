@@ -14,7 +14,7 @@ use alerting_store::{DocumentChange, DocumentKey};
 use axum::Json;
 use axum::response::IntoResponse;
 use http::StatusCode;
-use model::{ByteSize, Signal};
+use model::{ByteSize, RuleLanguage};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -95,8 +95,8 @@ pub async fn delete(request: RulerRequest) -> RulerResponse {
     accepted(&request, deleted.into_iter().map(|key| (key, None)).collect())
 }
 
-fn api_of(request: &RulerRequest) -> Signal {
-    if request.parts.uri.path().starts_with("/prometheus/") { Signal::Metrics } else { Signal::Logs }
+fn api_of(request: &RulerRequest) -> RuleLanguage {
+    if request.parts.uri.path().starts_with("/prometheus/") { RuleLanguage::PromQl } else { RuleLanguage::LogQl }
 }
 
 /// Whether the request's path names this group, its namespace, or its API.

@@ -8,7 +8,7 @@ use crate::error::RulerError;
 use crate::group::{RuleGroup, RuleSpec};
 use crate::runtime::TimeSlice;
 use crate::view::{AlertView, GroupView, GroupViews, RuleView};
-use model::{Role, Signal};
+use model::{Role, RuleLanguage};
 use notifications::format_time;
 use params::RulesParams;
 use serde::{Serialize, Serializer};
@@ -150,8 +150,8 @@ fn rule_json(rule: &RuleSpec, view: Option<&RuleView>) -> Value {
     if rule.alerting.is_some() || !rule.labels.is_empty() {
         shown["labels"] = json!(rule.labels);
     }
-    if rule.signal == Signal::Logs {
-        shown["signal"] = json!(rule.signal);
+    if rule.language == RuleLanguage::LogQl {
+        shown["signal"] = json!(rule.language);
     }
     if let Some(error) = &view.error {
         shown["lastError"] = json!(error);

@@ -9,7 +9,7 @@ use crate::record::{LabeledSample, RecordedValue};
 use crate::runtime::{TimeSlice, poll_blocking};
 use logql::LogqlExpr;
 use logql::ast::{LabelFilterExpr, MetricExpr, PipelineStage};
-use model::{Labels, LabelsBuilder, Matcher, Signal};
+use model::{Labels, LabelsBuilder, Matcher, RuleLanguage};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use templates::{AlertData, AlertTemplate, ExpandError, QueryAnswers};
 use tokio::time::Instant;
@@ -49,7 +49,7 @@ pub async fn find_alerts(
     at: i64,
 ) -> Result<Vec<FoundAlert>, RulerError> {
     let mut memory = evaluator.result_memory(group);
-    let samples = evaluator.storage.query_instant(group.into(), rule.signal, &rule.expr, at, &mut memory).await?;
+    let samples = evaluator.storage.query_instant(group.into(), rule.language, &rule.expr, at, &mut memory).await?;
     if samples.is_empty() {
         return Ok(Vec::new());
     }
@@ -148,11 +148,11 @@ impl AlertBuilder<'_> {
 
     /// An empty query stands for the rule's expression, narrowed to the labels of the alert's series.
     async fn fetch_lines(&self, query: &str, labels: &Labels) -> Result<Vec<String>, RulerError> {
-        let (query, labels) = match (query, self.rule.signal) {
-            ("", Signal::Metrics) => {
+        let (query, labels) = match (query, self.rule.language) {
+            ("", RuleLanguage::PromQl) => {
                 return Err(RulerError::invalid("in a rule over metrics, lines needs a log query"));
             }
-            ("", Signal::Logs) => (&*self.rule.expr, labels.clone()),
+            ("", RuleLanguage::LogQl) => (&*self.rule.expr, labels.clone()),
             _ => (query, Labels::empty()),
         };
         let (log, range_ns, offset_ns) = match logql::parse(query).map_err(RulerError::invalid)? {

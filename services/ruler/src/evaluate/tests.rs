@@ -413,7 +413,7 @@ async fn saved_rules_share_the_memory_of_their_tenant() {
     let rule = "  - {alert: A, expr: e, annotations: {text: '{{ range 1000 }}TEXT{{ end }}'}}\n"
         .replace("TEXT", &"x".repeat(1000));
     let mut story = EvaluationTest::begin(&rule.repeat(34)).await;
-    story.group.source = GroupSource::Api(Signal::Metrics);
+    story.group.source = GroupSource::Api(RuleLanguage::PromQl);
     story.cluster.set_answer("e", &[("a", 1.0)]);
     for time in [15_000, 30_000] {
         story.evaluate_at(time).await;
@@ -429,7 +429,7 @@ async fn results_series_and_alerts_count_towards_the_memory_of_the_tenant() {
             (0..30).map(|n| format!("  - {{{}, expr: e, {labels}}}\n", rule.replace('N', &n.to_string()))).collect();
         let mut story = EvaluationTest::begin(&rules).await;
         story.evaluator.account_limit = ByteSize(400_000);
-        story.group.source = GroupSource::Api(Signal::Metrics);
+        story.group.source = GroupSource::Api(RuleLanguage::PromQl);
         let mut failures = Vec::new();
         for (time, count) in [(15_000, 4), (30_000, 4), (45_000, 0)] {
             story.cluster.set_answer("e", &[("a", 1.0), ("b", 1.0), ("c", 1.0), ("d", 1.0)][..count]);

@@ -5,7 +5,7 @@ use super::format::{DocumentText, GroupText, RuleText};
 use super::yaml::{self, PathStep, TextMap, YamlBounds};
 use crate::error::RulerError;
 use crate::group::{AlertingSpec, GroupSource, RuleGroup, RuleSpec};
-use model::{ByteSize, RegexBudget, Signal, TenantId};
+use model::{ByteSize, RegexBudget, RuleLanguage, TenantId};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -120,15 +120,16 @@ impl FileChecker<'_> {
             self.mistake(&[path, &field[..]].concat(), format!("group {name:.80}: {why}"));
             return None;
         }
-        let signal = group.r#type.or((source == GroupSource::Api(Signal::Logs)).then_some(Signal::Logs));
+        let language =
+            group.r#type.or((source == GroupSource::Api(RuleLanguage::LogQl)).then_some(RuleLanguage::LogQl));
         let mut rules = Vec::new();
         let mut warnings = Vec::new();
         let mut regexes = RegexBudget::new(self.max_regex_size, "one rule group");
         let written = group.rules.iter().flatten().enumerate();
         for (n, rule) in written.filter_map(|(n, rule)| Some((n, rule.as_ref()?))) {
-            match check_rule(rule, labels, signal, source, &mut regexes) {
+            match check_rule(rule, labels, language, source, &mut regexes) {
                 Ok(spec) => {
-                    if rule.r#type.or(signal).is_none() && is_ambiguous(&spec, &mut regexes) {
+                    if rule.r#type.or(language).is_none() && is_ambiguous(&spec, &mut regexes) {
                         warnings.push(format!("{}: group {name}, rule {}: {AMBIGUOUS}", self.origin.place, spec.name));
                     }
                     rules.push(spec);
@@ -238,11 +239,11 @@ fn check_names(field: &str, texts: Option<&TextMap>) -> Result<(), RuleMistake> 
     }
 }
 
-/// `shared` and `signal` are the labels and the type of the group.
+/// `shared` and `language` are the labels and the type of the group.
 fn check_rule(
     rule: &RuleText,
     shared: &TextMap,
-    signal: Option<Signal>,
+    language: Option<RuleLanguage>,
     source: GroupSource,
     regexes: &mut RegexBudget,
 ) -> Result<RuleSpec, RuleMistake> {
@@ -251,8 +252,8 @@ fn check_rule(
     if expr.is_empty() {
         return Err((vec![], "field 'expr' must be set in rule".into()));
     }
-    let (signal, printed_expr) =
-        parse_expression(expr, rule.r#type.or(signal), source, regexes).map_err(|why| (vec![key_step("expr")], why))?;
+    let (language, printed_expr) = parse_expression(expr, rule.r#type.or(language), source, regexes)
+        .map_err(|why| (vec![key_step("expr")], why))?;
     check_names("labels", rule.labels.as_ref())?;
     check_names("annotations", rule.annotations.as_ref())?;
     let mut labels = shared.0.clone();
@@ -266,7 +267,7 @@ fn check_rule(
         }
         (None, Some(name)) => (name, Some(check_alerting(rule, &labels)?)),
     };
-    Ok(RuleSpec { name, expr: expr.to_owned(), signal, printed_expr, labels, alerting })
+    Ok(RuleSpec { name, expr: expr.to_owned(), language, printed_expr, labels, alerting })
 }
 
 fn check_recording(rule: &RuleText, name: &str) -> Result<(), RuleMistake> {

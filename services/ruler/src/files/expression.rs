@@ -3,25 +3,25 @@
 use crate::group::{GroupSource, RuleSpec};
 use logql::LogqlExpr;
 use model::labels::METRIC_NAME;
-use model::{RegexBudget, Signal};
+use model::{RegexBudget, RuleLanguage};
 use promql::ast::ValueType;
 use std::fmt::Display;
 
-/// Returns the signal that an expression reads, and its canonical text. PromQL takes precedence, so that the rule files
+/// Returns the language of an expression, and its canonical text. PromQL takes precedence, so that the rule files
 /// of Prometheus keep their meaning.
 pub fn parse_expression(
     expr: &str,
-    signal: Option<Signal>,
+    language: Option<RuleLanguage>,
     source: GroupSource,
     regexes: &mut RegexBudget,
-) -> Result<(Signal, String), String> {
-    if signal == Some(Signal::Logs) {
+) -> Result<(RuleLanguage, String), String> {
+    if language == Some(RuleLanguage::LogQl) {
         return from_logql(logql::parse_with_budget(expr, regexes));
     }
     let parsed = match promql::parse_with_budget(expr, regexes) {
         Ok(parsed) => parsed,
         Err(error) => {
-            let as_logql = signal.is_none().then(|| logql::parse_with_budget(expr, regexes));
+            let as_logql = language.is_none().then(|| logql::parse_with_budget(expr, regexes));
             let as_logql = as_logql.filter(|parsed| parsed.is_ok() || has_pipeline(expr));
             return as_logql.map_or_else(|| Err(format!("could not parse expression: {error}")), from_logql);
         }
@@ -32,21 +32,21 @@ pub fn parse_expression(
             "the rule can never be evaluated: it returns a {}, not an instant vector or a scalar",
             kind.name()
         )),
-        _ => Ok((Signal::Metrics, parsed.to_string())),
+        _ => Ok((RuleLanguage::PromQl, parsed.to_string())),
     }
 }
 
-fn from_logql(parsed: Result<LogqlExpr, impl Display>) -> Result<(Signal, String), String> {
+fn from_logql(parsed: Result<LogqlExpr, impl Display>) -> Result<(RuleLanguage, String), String> {
     let parsed = parsed.map_err(|error| format!("could not parse expression as LogQL: {error}"))?;
     if !parsed.is_metric() {
         return Err(format!("the expression returns lines, not numbers; try count_over_time({parsed} [5m]) > 0"));
     }
-    Ok((Signal::Logs, parsed.to_string()))
+    Ok((RuleLanguage::LogQl, parsed.to_string()))
 }
 
 /// Whether a rule that reads metrics names none, and could be meant for logs: `rate({app="shop"}[5m])`.
 pub fn is_ambiguous(rule: &RuleSpec, regexes: &mut RegexBudget) -> bool {
-    rule.signal == Signal::Metrics
+    rule.language == RuleLanguage::PromQl
         && !rule.expr.contains(METRIC_NAME)
         && logql::parse_with_budget(&rule.expr, regexes)
             .is_ok_and(|parsed| parsed.is_metric() && parsed.first_selector().is_some())

@@ -2,7 +2,7 @@
 //! the Prometheus Operator.
 
 use super::yaml::{MergeKey, PathStep, TextMap};
-use model::{Signal, TenantId};
+use model::{RuleLanguage, TenantId};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -36,7 +36,7 @@ pub struct DocumentText {
 pub struct GroupText {
     pub name: Option<String>,
     pub interval: Option<String>,
-    pub r#type: Option<Signal>,
+    pub r#type: Option<RuleLanguage>,
     pub query_offset: Option<String>,
     /// Mimir's older name of `query_offset`.
     pub evaluation_delay: Option<String>,
@@ -60,7 +60,7 @@ pub struct GroupText {
 pub struct RuleText {
     pub record: Option<String>,
     pub alert: Option<String>,
-    pub r#type: Option<Signal>,
+    pub r#type: Option<RuleLanguage>,
     pub expr: Option<String>,
     #[serde(rename = "for")]
     pub hold: Option<String>,

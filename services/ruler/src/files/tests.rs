@@ -282,16 +282,16 @@ fn folders_are_tenants_and_hidden_files_are_skipped() {
 fn the_expression_or_the_type_chooses_the_language() {
     let file =
         |fields: &str, expr: &str| format!("groups:\n- name: g\n  rules:\n  - {{alert: A, {fields} expr: '{expr}'}}");
-    for (fields, expr, signal, warnings) in [
-        ("", "rate(up[5m]) > vector(1)", Signal::Metrics, 0),
-        ("", r#"rate({a="b"} |= "x" [5m])"#, Signal::Logs, 0),
-        ("", r#"bytes_rate({a="b"}[5m])"#, Signal::Logs, 0),
-        ("", r#"rate({a="b"}[5m])"#, Signal::Metrics, 1),
-        ("type: logs,", r#"rate({a="b"}[5m])"#, Signal::Logs, 0),
-        ("", "up[5m]", Signal::Metrics, 0),
+    for (fields, expr, language, warnings) in [
+        ("", "rate(up[5m]) > vector(1)", RuleLanguage::PromQl, 0),
+        ("", r#"rate({a="b"} |= "x" [5m])"#, RuleLanguage::LogQl, 0),
+        ("", r#"bytes_rate({a="b"}[5m])"#, RuleLanguage::LogQl, 0),
+        ("", r#"rate({a="b"}[5m])"#, RuleLanguage::PromQl, 1),
+        ("type: logs,", r#"rate({a="b"}[5m])"#, RuleLanguage::LogQl, 0),
+        ("", "up[5m]", RuleLanguage::PromQl, 0),
     ] {
         let group = &read_one(&file(fields, expr)).expect(expr)[0];
-        assert_eq!((group.rules[0].signal, group.warnings.len()), (signal, warnings), "{expr}");
+        assert_eq!((group.rules[0].language, group.warnings.len()), (language, warnings), "{expr}");
     }
     for (expr, words) in [
         (r#"{a="b"} |= "x""#, "returns lines"),
@@ -299,7 +299,7 @@ fn the_expression_or_the_type_chooses_the_language() {
         ("up[5m]", "never"),
         (&"a".repeat(20_000), "the limit is"),
     ] {
-        let error = lint_text(Path::new("f"), &file("", expr), Signal::Metrics).err().expect(expr).to_string();
+        let error = lint_text(Path::new("f"), &file("", expr), RuleLanguage::PromQl).err().expect(expr).to_string();
         assert!(error.starts_with("f, line 4: group g") && error.contains(words), "{error}");
     }
 }

@@ -12,7 +12,7 @@ use crate::record::recorded_labels;
 use crate::runtime::millis;
 use crate::slot_lease::SlotLease;
 use crate::storage::QueryTenants;
-use model::Signal;
+use model::RuleLanguage;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -117,7 +117,8 @@ async fn find_evaluations(
             let matchers: Vec<_> = labels.iter().map(|(name, value)| format!("{name:?}={value:?}")).collect();
             let query = format!("count_values('time', round(1000 * max(timestamp({{{}}}))))", matchers.join(","));
             let memory = &mut evaluator.result_memory(group);
-            let found = evaluator.storage.query_earlier_series(tenants, Signal::Metrics, &query, steps, memory).await?;
+            let found =
+                evaluator.storage.query_earlier_series(tenants, RuleLanguage::PromQl, &query, steps, memory).await?;
             if !found.is_empty() {
                 return Ok(found
                     .iter()

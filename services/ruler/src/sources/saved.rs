@@ -5,7 +5,7 @@ use crate::files::yaml::{self, YamlBounds};
 use crate::files::{GroupOrigin, GroupText, MAX_LOADED_REGEX_SIZE};
 use crate::group::{GroupSource, RuleGroup};
 use alerting_store::{DocumentKey, TenantDocuments};
-use model::{ByteSize, Signal, TenantId};
+use model::{ByteSize, RuleLanguage, TenantId};
 use notifications::{ConfigSource, NotificationConfig, Silence};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -62,7 +62,7 @@ impl ConfigDocument {
 
 pub fn namespace_origin<'a>(
     tenant: &'a TenantId,
-    api: Signal,
+    api: RuleLanguage,
     namespace: &'a str,
     interval: Duration,
 ) -> GroupOrigin<'a> {

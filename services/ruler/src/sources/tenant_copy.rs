@@ -144,11 +144,11 @@ impl DocumentParser {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::Signal;
+    use model::RuleLanguage;
 
     fn documents(version: u64, groups: &[(&str, &str)]) -> Arc<TenantDocuments> {
         let key =
-            |name: &str| DocumentKey::RuleGroup { api: Signal::Metrics, namespace: "n".into(), name: name.into() };
+            |name: &str| DocumentKey::RuleGroup { api: RuleLanguage::PromQl, namespace: "n".into(), name: name.into() };
         let text = |name, expr| format!("name: {name}\nrules: [{{record: r, expr: '{expr}'}}]");
         let texts = groups.iter().map(|(name, expr)| (key(name), text(name, expr).into())).collect();
         Arc::new(TenantDocuments { version, texts })

@@ -5,7 +5,7 @@ use crate::record::{LabeledSample, RecordedValue, label_map};
 use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SeriesIter, SeriesSource, SourceError};
 use eval::value::{QueryValue, SampleValue};
 use model::rows::HistogramSample;
-use model::{Labels, LogPage, Matcher, SeriesSamples, Signal, TimeRange};
+use model::{Labels, LogPage, Matcher, RuleLanguage, SeriesSamples, TimeRange};
 use promql::PromqlOptions;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -25,11 +25,11 @@ impl MemoryRows {
 
     pub fn query_instant(
         &self,
-        signal: Signal,
+        language: RuleLanguage,
         query: &str,
         at: i64,
     ) -> Result<Vec<LabeledSample<RecordedValue>>, RulerError> {
-        let value = if signal == Signal::Logs {
+        let value = if language == RuleLanguage::LogQl {
             let expr = logql::parse(query).map_err(RulerError::invalid)?;
             logql::evaluate_instant(self, &expr, at.saturating_mul(1_000_000), &Default::default())
                 .map_err(RulerError::invalid)?

@@ -5,7 +5,7 @@ use crate::files::yaml::TextMap;
 use crate::record::RecordedValue;
 use crate::runtime::millis;
 use crate::storage::memory_rows::MemoryRows;
-use model::{Labels, LogPage, Signal};
+use model::{Labels, LogPage, RuleLanguage};
 use serde::Deserialize;
 use std::fmt;
 use std::time::Duration;
@@ -128,9 +128,9 @@ impl RuleTestFile {
 }
 
 impl RuleTestCase {
-    pub fn queries(&self) -> impl Iterator<Item = (Signal, &QueryExpectation)> {
-        let promql = self.promql_expr_test.iter().map(|query| (Signal::Metrics, query));
-        promql.chain(self.logql_expr_test.iter().map(|query| (Signal::Logs, query)))
+    pub fn queries(&self) -> impl Iterator<Item = (RuleLanguage, &QueryExpectation)> {
+        let promql = self.promql_expr_test.iter().map(|query| (RuleLanguage::PromQl, query));
+        promql.chain(self.logql_expr_test.iter().map(|query| (RuleLanguage::LogQl, query)))
     }
 
     pub fn end_ms(&self) -> i64 {
