@@ -98,7 +98,7 @@ impl ClusterLoad {
     }
 
     fn spawn_readers(&mut self, queriers: LoadBalancer, is_measured: bool) {
-        for signal in model::Signal::ALL {
+        for signal in model::Signal::INITIAL {
             let tenants = self.tenants.clone();
             let queriers = queriers.clone();
             let pause = self.pause;

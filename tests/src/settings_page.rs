@@ -75,12 +75,26 @@ impl SettingsTypes {
         match section {
             Some(fields) if default.is_some_and(Value::is_table) => {
                 for field in fields {
+                    if field.types[0] == "PerSignal" {
+                        rows.extend(signal_rows(field, &key, default));
+                        continue;
+                    }
                     self.collect_rows(field, &format!("{key}."), default.and_then(|all| all.get(&field.name)), rows);
                 }
             }
             _ => rows.push([format!("`{key}`"), default_text(default), sentence(&field.doc, &key)]),
         }
     }
+}
+
+/// The rows of a field whose keys are the names of signals, and stand in its section.
+fn signal_rows(field: &SettingsField, section: &str, defaults: Option<&Value>) -> Vec<[String; 3]> {
+    let row = |signal: model::Signal| {
+        let default = defaults?.get(signal.name())?;
+        let meaning = sentence(&field.doc, section).replace("the signal", signal.name());
+        Some([format!("`{section}.{signal}`"), default_text(Some(default)), meaning])
+    };
+    model::Signal::all().filter_map(row).collect()
 }
 
 /// Reads the fields of a struct up to its closing brace.

@@ -16,7 +16,7 @@ use integrity::CatalogObject;
 use model::{Signal, TenantId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use tenancy::RetentionSettings;
+use std::time::Duration;
 
 /// Returns the routes `/catalog`, `/compactor/status`, `/compactor/expired`, and Mimir's routes for deleting a tenant.
 pub fn router(compactor: Compactor) -> Router {
@@ -103,12 +103,23 @@ fn count_by_level(catalog: &Catalog) -> Vec<ObjectLevelStatus> {
     kinds.into_values().collect()
 }
 
-/// A different retention to try, and the tenant whose objects to list.
+/// The tenant whose objects to list, and a different retention to try.
 #[derive(Deserialize)]
 struct ExpiredParams {
-    logs: Option<String>,
-    metrics: Option<String>,
     tenant: Option<TenantId>,
+    /// Periods by the name of their signal.
+    #[serde(flatten)]
+    periods: BTreeMap<String, String>,
+}
+
+impl ExpiredParams {
+    fn parse_periods(&self) -> Result<Vec<(Signal, Duration)>, String> {
+        let periods = self.periods.iter().filter_map(|(name, text)| Some((Signal::from_name(name)?, text)));
+        let parse = |(signal, text): (Signal, &String)| {
+            settings::duration::parse(text).map(|period| (signal, period)).map_err(|why| format!("{signal}: {why}\n"))
+        };
+        periods.map(parse).collect()
+    }
 }
 
 /// An object that has expired.
@@ -123,19 +134,14 @@ struct ExpiredObject {
 /// Answers with the objects that the next maintenance removes from the catalog, or would remove with another retention.
 /// Expired rows in objects that also have newer rows are removed when these objects are merged.
 async fn list_expired(State(compactor): State<Compactor>, Query(wanted): Query<ExpiredParams>) -> Response {
-    let kept = |name: &str, text: &Option<String>| {
-        let read = |text: &String| settings::duration::parse(text).map_err(|why| format!("{name}: {why}\n"));
-        text.as_ref().map(read).transpose()
-    };
-    let (logs, metrics) = match (kept("logs", &wanted.logs), kept("metrics", &wanted.metrics)) {
-        (Ok(logs), Ok(metrics)) => (logs, metrics),
-        (Err(why), _) | (_, Err(why)) => return (StatusCode::BAD_REQUEST, why).into_response(),
+    let periods = match wanted.parse_periods() {
+        Ok(periods) => periods,
+        Err(why) => return (StatusCode::BAD_REQUEST, why).into_response(),
     };
     let is_asked = |tenant: &TenantId| wanted.tenant.as_ref().is_none_or(|asked| asked == tenant);
     let retention = |tenant: &TenantId| {
-        let own = compactor.retention(tenant);
-        let changed = RetentionSettings { logs: logs.or(own.logs), metrics: metrics.or(own.metrics), ..own.clone() };
-        if is_asked(tenant) { changed } else { own }
+        let changes = periods.iter().filter(|_| is_asked(tenant));
+        changes.fold(compactor.retention(tenant), |retention, (signal, period)| retention.with_period(*signal, *period))
     };
     json_response(compactor.read_catalog().await.map(|catalog| {
         let names = expired_objects(&catalog, crate::compactor::unix_millis(), retention);

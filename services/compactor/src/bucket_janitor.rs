@@ -129,6 +129,11 @@ impl BucketJanitor {
         let BlockMerger { control, settings, .. } = &*merger;
         let catalog = self.current_catalog(lease).await?;
         let due = DueDeletes::new(catalog.deletes(), unix_millis(), settings.delete_delay);
+        if due.is_empty() {
+            self.removals = TenantRemovals::default();
+            return Ok(());
+        }
+        let shards = shard_heads::known_shards(&self.directory)?;
         let mut clear = Vec::new();
         for (tenant, request) in due.requests() {
             // This check is cheap, so it comes before asking the heads.
@@ -141,7 +146,8 @@ impl BucketJanitor {
         let catalog = self.current_catalog(lease).await?;
         clear.retain(|(tenant, request)| !due_deletes::has_rows_left(&catalog, tenant, request));
         let mut deleted_tenants = HashMap::new();
-        for (tenant, _) in due.requests().filter(|(tenant, request)| catalog.deletes().deletes_tenant(tenant, request))
+        for (tenant, _) in
+            due.requests().filter(|(tenant, request)| catalog.deletes().deletes_tenant(tenant, request, shards))
         {
             // Requests with a selector must be processed first, so that the removal drops them.
             let mut open = catalog.deletes().tenant_requests(tenant).iter().filter(|request| request.is_open());
@@ -151,8 +157,9 @@ impl BucketJanitor {
             deleted_tenants.insert(tenant.clone(), has_no_rows);
         }
         let removed = self.removals.advance(&merger, &deleted_tenants).await;
-        clear
-            .retain(|(tenant, request)| !catalog.deletes().deletes_tenant(tenant, request) || removed.contains(tenant));
+        clear.retain(|(tenant, request)| {
+            !catalog.deletes().deletes_tenant(tenant, request, shards) || removed.contains(tenant)
+        });
         if clear.is_empty() {
             return Ok(());
         }

@@ -23,7 +23,7 @@ use tenancy::{LimitTable, RetentionSettings, TenantLimits};
 #[derive(Clone)]
 pub struct Compactor {
     pub(crate) merger: Arc<BlockMerger>,
-    directory: ShardDirectory,
+    pub(crate) directory: ShardDirectory,
     counts: Arc<CompactorCounters>,
 }
 
@@ -51,8 +51,8 @@ impl Compactor {
         }
         let Compactor { merger, directory, counts } = self;
         let merging = MergeLoop::new(merger.clone(), counts.clone());
-        let keeper = BucketJanitor::new(merger, directory, counts);
-        tokio::join!(merging.run(stopping.clone()), keeper.run(stopping));
+        let janitor = BucketJanitor::new(merger, directory, counts);
+        tokio::join!(merging.run(stopping.clone()), janitor.run(stopping));
     }
 
     /// Reads the catalog from any ingester, which may lag.

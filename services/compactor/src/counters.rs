@@ -2,7 +2,7 @@
 
 use crate::merger::MergeSummary;
 use catalog::Catalog;
-use model::Signal;
+use model::PerSignal;
 use serde::Serialize;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -29,8 +29,8 @@ pub struct CompactorCounters {
     pub rebuilt_blocks: AtomicU64,
     /// Merges with damaged blocks that cannot be rebuilt.
     pub damaged_merges: AtomicU64,
-    /// Bytes of logs and of metrics by tenant, at the last maintenance.
-    stored_bytes: Mutex<Vec<(String, [u64; 2])>>,
+    /// Bytes by tenant and signal, at the last maintenance.
+    stored_bytes: Mutex<Vec<(String, PerSignal<u64>)>>,
     jobs: AtomicU64,
     inputs: AtomicU64,
     blocks: AtomicU64,
@@ -71,12 +71,13 @@ impl CompactorCounters {
     /// If there are too many tenants, the largest ones get their own series.
     pub(crate) fn set_stored_bytes(&self, catalog: &Catalog) {
         let mut tenants: Vec<_> = catalog.stored_usage().into_iter().collect();
-        tenants.sort_by_key(|(_, usage)| usage.stored_log_bytes + usage.stored_metric_bytes);
-        let bounded = TenantMetrics::<[u64; 2]>::default();
+        tenants.sort_by_key(|(_, usage)| usage.stored_bytes());
+        let bounded = TenantMetrics::<PerSignal<u64>>::default();
         for (tenant, usage) in tenants.iter().rev() {
-            bounded.update(tenant.as_str(), |[logs, metrics]| {
-                *logs += usage.stored_log_bytes;
-                *metrics += usage.stored_metric_bytes;
+            bounded.update(tenant.as_str(), |bytes| {
+                for (signal, usage) in usage.by_signal() {
+                    *bytes.slot(signal).get_or_insert(0) += usage.stored_bytes;
+                }
             });
         }
         *self.stored_bytes.lock().unwrap_or_else(PoisonError::into_inner) = bounded.snapshot();
@@ -85,7 +86,7 @@ impl CompactorCounters {
     fn write_stored_bytes(&self, out: &mut Exposition) {
         let help = "Bytes in segments and blocks. Only the holder of the janitor lease reports them.";
         for (tenant, by_signal) in self.stored_bytes.lock().unwrap_or_else(PoisonError::into_inner).iter() {
-            for (signal, bytes) in Signal::ALL.iter().zip(by_signal) {
+            for (signal, bytes) in by_signal.iter() {
                 let labels = [("tenant", tenant.as_str()), ("signal", signal.name())];
                 out.gauge("ouro_tenant_stored_bytes", help, &labels, *bytes as f64);
             }

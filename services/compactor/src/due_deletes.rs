@@ -41,9 +41,7 @@ impl DueDeletes {
         let mut expired = BTreeMap::new();
         for tenant in tenants {
             let retention = retention(tenant);
-            let all = [Signal::Logs, Signal::Metrics]
-                .into_iter()
-                .flat_map(|s| delete_filter::expired_requests(&retention, s, now));
+            let all = Signal::all().flat_map(|signal| delete_filter::expired_requests(&retention, signal, now));
             let all: Vec<Arc<DeleteRequest>> = all.map(Arc::new).collect();
             if !all.is_empty() {
                 expired.insert(tenant.clone(), all);
@@ -165,13 +163,10 @@ mod tests {
 
     #[test]
     fn a_block_past_a_shorter_retention_is_rewritten_once() {
-        let check = |owner: &str, selector: (Option<&str>, Option<&str>), now, marked, want: usize| {
+        let check = |owner: &str, selector: (Signal, &str), now, marked, want: usize| {
             let kept = |tenant: &TenantId| {
-                let logs = selector.0.map(str::to_owned);
-                let metrics = selector.1.map(str::to_owned);
-                let keep = Duration::from_millis(100);
-                let shorter =
-                    if tenant.as_str() == owner { vec![ShorterRetention { logs, metrics, keep }] } else { Vec::new() };
+                let rule = ShorterRetention::new(selector.0, selector.1, Duration::from_millis(100));
+                let shorter = if tenant.as_str() == owner { vec![rule] } else { Vec::new() };
                 RetentionSettings { shorter, ..RetentionSettings::default() }
             };
             let first = segment_entry(Signal::Metrics, 0, 0, 0);
@@ -195,12 +190,12 @@ mod tests {
                 test_planner(&catalog, &settings, now, &due).next_job().map(|job| job.names()).unwrap_or_default();
             assert_eq!(found.len(), want, "{owner} {selector:?} at {now}, marked: {marked}");
         };
-        let up = (None, Some("up"));
+        let up = (Signal::Metrics, "up");
         check("a", up, 102, false, 1); // its newest row has the time 1
         check("a", up, 101, false, 0);
         check("a", up, 102, true, 0);
         check("b", up, 102, false, 0);
-        check("a", (Some("{a=\"b\"}"), None), 102, false, 0);
+        check("a", (Signal::Logs, "{a=\"b\"}"), 102, false, 0);
     }
 
     #[test]

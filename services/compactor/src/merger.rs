@@ -259,7 +259,7 @@ impl TenantMerge {
                 }
                 SignalMerge::Logs(Box::new(merge))
             }
-            Signal::Metrics => {
+            _ => {
                 let failed = |source| CompactorError::Metrics { tenant: tenant.clone(), source };
                 let open = |sections| metrics::MetricPartReader::open(sections).map(Arc::new);
                 let readers = sections.into_iter().map(open).collect::<Result<Vec<_>, _>>().map_err(failed)?;

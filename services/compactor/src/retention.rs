@@ -27,12 +27,13 @@ mod tests {
     use std::time::Duration;
 
     fn test_retention(tenant: &TenantId) -> RetentionSettings {
-        let kept = Some(Duration::from_millis(100));
+        let kept = Duration::from_millis(100);
+        let forever = RetentionSettings::default();
         match tenant.as_str() {
-            "ever" => RetentionSettings::default(),
-            "zero" => RetentionSettings { logs: Some(Duration::ZERO), metrics: kept, ..RetentionSettings::default() },
-            "lines" => RetentionSettings { logs: kept, ..RetentionSettings::default() },
-            _ => RetentionSettings { logs: kept, metrics: kept, ..RetentionSettings::default() },
+            "ever" => forever,
+            "zero" => forever.with_period(Signal::Logs, Duration::ZERO).with_period(Signal::Metrics, kept),
+            "lines" => forever.with_period(Signal::Logs, kept),
+            _ => forever.with_period(Signal::Logs, kept).with_period(Signal::Metrics, kept),
         }
     }
 

@@ -3,7 +3,7 @@
 use crate::error::CompactorError;
 use deletes::DeleteRequest;
 use mesh::ShardDirectory;
-use model::{Matcher, ShardId, TenantId};
+use model::{Matcher, ShardCounts, ShardId, TenantId};
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Status;
@@ -12,6 +12,15 @@ use transport::{ServiceLink, link::MAX_MESSAGE_BYTES, rows};
 
 /// How long to look for a shard's leader.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// Returns the shards that readers query, or an error while the placement is not known.
+pub fn known_shards(directory: &ShardDirectory) -> Result<ShardCounts, CompactorError> {
+    let shards = directory.table().readable();
+    if shards.total() == 0 {
+        return Err(Status::unavailable("no shard is known yet").into());
+    }
+    Ok(shards)
+}
 
 /// Whether no head has streams or series that a request selects within its range.
 ///
@@ -24,11 +33,7 @@ pub async fn no_head_has_rows(
 ) -> Result<bool, CompactorError> {
     let failed = |source| CompactorError::Delete { tenant: tenant.clone(), source };
     let matchers = delete_filter::parse_matchers(request.signal, &request.query).map_err(failed)?;
-    let count = directory.table().readable();
-    if count.count(request.signal) == 0 {
-        return Err(Status::unavailable("no shard is known yet").into());
-    }
-    for shard in count.shards(request.signal) {
+    for shard in known_shards(directory)?.shards(request.signal) {
         if !head_has_no_rows(directory, shard, tenant, &matchers, request).await? {
             return Ok(false);
         }

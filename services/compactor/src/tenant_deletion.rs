@@ -7,6 +7,7 @@
 use crate::api::json_response;
 use crate::compactor::{Compactor, unix_millis};
 use crate::error::CompactorError;
+use crate::shard_heads::known_shards;
 use crate::tenant_removal::delete_documents;
 use axum::Extension;
 use axum::extract::State;
@@ -15,7 +16,7 @@ use axum::response::{IntoResponse, Response};
 use catalog::Catalog;
 use catalog::object_name::LINK_FOLDER;
 use deletes::{DeleteCommand, DeleteProgress, DeleteReply};
-use model::{Signal, TenantId};
+use model::TenantId;
 use serde::Serialize;
 use tenancy::RequestCaller;
 
@@ -42,7 +43,7 @@ pub async fn delete_tenant(
 
 async fn request_deletion(compactor: &Compactor, tenant: &TenantId) -> Result<(), CompactorError> {
     let created = unix_millis();
-    for signal in Signal::ALL {
+    for signal in known_shards(&compactor.directory)?.signals() {
         let tenant = tenant.clone();
         let end = created.saturating_mul(signal.units_per_milli());
         let command = DeleteCommand::Ask { tenant, signal, query: String::new(), start: i64::MIN, end, created };
@@ -111,6 +112,7 @@ impl DeletionStatus {
 mod tests {
     use super::*;
     use crate::test_catalogs::{catalog_with, replace_by_block, segment_entry};
+    use model::Signal;
 
     #[test]
     fn a_tenant_is_deleted_when_no_object_has_its_data() {
@@ -121,7 +123,7 @@ mod tests {
         let now = status(&catalog);
         assert_eq!((now.blocks_deleted, now.segments, now.blocks, now.rows, now.asked), (false, 2, 0, 2, None));
         let mut versions = Vec::new();
-        for signal in Signal::ALL {
+        for signal in Signal::INITIAL {
             let tenant = tenant.clone();
             let query = String::new();
             let command = DeleteCommand::Ask { tenant, signal, query, start: i64::MIN, end: 9, created: 7 };

@@ -18,7 +18,7 @@ pub struct CheckedPush {
     pub body: Vec<u8>,
     /// The body as received, compressed by snappy, if its content equals `body`.
     pub payload: Option<Bytes>,
-    /// The time range of all remaining rows: nanoseconds for logs, milliseconds for metrics.
+    /// The time range of all remaining rows, in the unit of the signal.
     pub times: TimeRange,
     pub rows: u32,
     /// Only for logs: the streams in the order of the body.

@@ -2,6 +2,7 @@
 
 use crate::discard::DiscardCounters;
 use crate::tenant_counters::TenantPushCounters;
+use model::{PerSignal, Signal};
 use std::sync::atomic::{AtomicU64, Ordering};
 use telemetry::{Exposition, TenantMetrics};
 
@@ -20,13 +21,10 @@ pub struct DistributorCounters {
     pub pushes_limited: AtomicU64,
     /// Pushes that failed for a reason on the server's side (5xx).
     pub pushes_failed: AtomicU64,
-    /// Stored lines.
-    pub lines: AtomicU64,
+    pub(crate) rows_stored: StoredRowCounters,
     /// Truncated lines.
     pub lines_truncated: AtomicU64,
-    /// Stored samples: floats and histograms.
-    pub samples: AtomicU64,
-    /// Rows of both signals that a distributor or a shard's leader refused.
+    /// Rows of all signals that a distributor or a shard's leader refused.
     pub rows_refused: AtomicU64,
     /// Bytes of bodies as received.
     pub bytes_received: AtomicU64,
@@ -58,9 +56,7 @@ impl DistributorCounters {
         ] {
             out.counter("ouro_pushes_total", "Pushes by their outcome.", &[("outcome", outcome)], load(pushes));
         }
-        for (signal, rows) in [("logs", &self.lines), ("metrics", &self.samples)] {
-            out.counter("ouro_rows_stored_total", "Lines and samples stored.", &[("signal", signal)], load(rows));
-        }
+        self.rows_stored.write_metrics(out);
         for (name, help, counter) in [
             ("ouro_rows_refused_total", "Lines and samples refused.", &self.rows_refused),
             ("ouro_lines_truncated_total", "Lines truncated (limits.line_truncate).", &self.lines_truncated),
@@ -83,6 +79,33 @@ impl DistributorCounters {
         }
         self.discarded.write_metrics(out);
         self.by_tenant.snapshot().iter().for_each(|(tenant, counters)| counters.write_metrics(tenant, out));
+    }
+}
+
+/// Stored rows by signal.
+#[derive(Debug)]
+pub(crate) struct StoredRowCounters(PerSignal<AtomicU64>);
+
+impl Default for StoredRowCounters {
+    fn default() -> StoredRowCounters {
+        StoredRowCounters(Signal::all().map(|signal| (signal, AtomicU64::new(0))).collect())
+    }
+}
+
+impl StoredRowCounters {
+    pub fn add(&self, signal: Signal, rows: u64) {
+        if let Some(counter) = self.0.get(signal) {
+            add_to_counter(counter, rows);
+        }
+    }
+
+    fn write_metrics(&self, out: &mut Exposition) {
+        for (signal, counter) in self.0.iter() {
+            let rows = counter.load(Ordering::Relaxed);
+            if rows > 0 || signal.is_initial() {
+                out.counter("ouro_rows_stored_total", "Lines and samples stored.", &[("signal", signal.name())], rows);
+            }
+        }
     }
 }
 

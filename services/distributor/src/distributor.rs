@@ -358,7 +358,7 @@ impl Distributor {
         admitted: &TenantAccess<WriteAccess>,
         TranslatedPush { kind, sent_unit, body, payload, refused, .. }: TranslatedPush,
     ) -> Result<CheckedPush, PushError> {
-        let signal = if matches!(kind, PushKind::RemoteWrite(_)) { Signal::Metrics } else { Signal::Logs };
+        let signal = kind.format().signal();
         let times = TimeRules::new(admitted.limits(), signal, sent_unit);
         let shorter = ShorterRetentions::new(&admitted.limits().retention, signal, times.now_millis());
         let rules =
@@ -405,8 +405,7 @@ impl Distributor {
         add_to_counter(&self.counters.rows_refused, count);
         self.counters.discarded.count(&refused.rows);
         self.counters.discarded.count_unreported(DiscardReason::Relabeled, refused.dropped_by_rules);
-        let stored = if signal == Signal::Logs { &self.counters.lines } else { &self.counters.samples };
-        add_to_counter(stored, rows);
+        self.counters.rows_stored.add(signal, rows);
         self.counters.by_tenant.update(tenant.as_str(), |counters| counters.count_stored(signal, bytes, rows));
         let all = rows + count;
         let reasons = refused.rows.summary().map_or(String::new(), |reasons| format!("{reasons}: "));

@@ -32,11 +32,9 @@ impl BatchBuilder<'_> {
         mut checked: CheckedPush,
     ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
         let format = checked.format;
-        let keys: Vec<u128> = match format {
-            BodyFormat::LokiPush => checked.streams.iter().map(|stream| stream.key).collect(),
-            BodyFormat::PromV1 | BodyFormat::PromV2 => checked.series.iter().map(|series| series.key).collect(),
-        };
-        let first = *shards.first().ok_or(PushError::Internal("there are no shards (shards.logs, shards.metrics)"))?;
+        let stream_keys = checked.streams.iter().map(|stream| stream.key);
+        let keys: Vec<u128> = stream_keys.chain(checked.series.iter().map(|series| series.key)).collect();
+        let first = *shards.first().ok_or(PushError::Internal("the tenant has no shards"))?;
         let shard_of = |key: &u128| ring::series_shard(*key, shards).unwrap_or(first);
         let whole = shards.len() == 1 || keys.windows(2).all(|two| shard_of(&two[0]) == shard_of(&two[1]));
         if whole {
@@ -87,6 +85,7 @@ fn split_body(checked: &CheckedPush, parts: usize, part_of: &[usize]) -> Result<
         BodyFormat::LokiPush => return split_streams(&checked.body, parts, part_of),
         BodyFormat::PromV1 => RemoteWriteVersion::V1,
         BodyFormat::PromV2 => RemoteWriteVersion::V2,
+        BodyFormat::Opaque(_) => return Err(PushError::Internal("a body of this format cannot be split")),
     };
     Ok(split_request(&checked.body, version, parts, |at| part_of.get(at).copied().unwrap_or(0)))
 }

@@ -29,6 +29,11 @@ impl TimeUnit {
     const ALL: [TimeUnit; 4] =
         [TimeUnit::Seconds, TimeUnit::Milliseconds, TimeUnit::Microseconds, TimeUnit::Nanoseconds];
 
+    fn of_signal(signal: Signal) -> TimeUnit {
+        let nanos = TimeUnit::Milliseconds.nanos() / i128::from(signal.units_per_milli());
+        TimeUnit::ALL.into_iter().find(|unit| unit.nanos() == nanos).unwrap_or(TimeUnit::Nanoseconds)
+    }
+
     fn nanos(self) -> i128 {
         match self {
             TimeUnit::Seconds => 1_000_000_000,
@@ -75,7 +80,7 @@ impl TimeRules {
 
     /// `now` is the time since 1970.
     fn at_time(now: Duration, limits: &TenantLimits, signal: Signal, sent_unit: TimeUnit) -> TimeRules {
-        let stored_unit = if signal == Signal::Logs { TimeUnit::Nanoseconds } else { TimeUnit::Milliseconds };
+        let stored_unit = TimeUnit::of_signal(signal);
         // `i64::MIN` and `i64::MAX` stand for times that do not fit, so they are never allowed.
         let unit = |nanos: i128| {
             (nanos / stored_unit.nanos()).clamp(i128::from(i64::MIN) + 1, i128::from(i64::MAX) - 1) as i64

@@ -8,6 +8,7 @@ use crate::time_rules::TimeUnit;
 use bytes::Bytes;
 use std::time::{SystemTime, UNIX_EPOCH};
 use tenancy::{TenantAccess, WriteAccess};
+use wire::batch::BodyFormat;
 use wire::error::DecodeError;
 use wire::loki::LokiJsonBody;
 use wire::otlp::{self, OtlpJsonBody, OtlpSignal, logs};
@@ -33,6 +34,16 @@ pub enum PushKind {
     /// The conversion had an empty result. There is nothing to store, and that is not an error.
     NoLines,
     RemoteWrite(RemoteWriteVersion),
+}
+
+impl PushKind {
+    /// The format in which the push is logged.
+    pub fn format(self) -> BodyFormat {
+        match self {
+            PushKind::Loki | PushKind::NoLines => BodyFormat::LokiPush,
+            PushKind::RemoteWrite(version) => version.format(),
+        }
+    }
 }
 
 pub fn translate(

@@ -81,7 +81,7 @@ mod tests {
         let groups = shards.iter().map(|shard| (shard.group(), vec![1])).collect();
         let mut table = PlacementTable::default();
         for command in [
-            PlacementCommand::Read { shards: ShardCounts { logs: 2, metrics: 2 } },
+            PlacementCommand::Read { shards: ShardCounts::default() },
             PlacementCommand::Place { groups, after: Vec::new() },
         ] {
             table.apply(&command.encode());

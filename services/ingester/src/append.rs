@@ -74,7 +74,7 @@ pub async fn append_entry<H: ShardHead>(
     let admitted = match shard.id.signal {
         // Lines are admitted unread, which takes less time than waking a thread.
         Signal::Logs => admit()?,
-        Signal::Metrics => compute.run(WorkKind::Writes, admit).await?,
+        _ => compute.run(WorkKind::Writes, admit).await?,
     };
     let untouched = admitted.iter().all(|a| a.refused.is_empty() && a.batch.is_some());
     let mut outcomes: Vec<v1::Outcome> = Vec::with_capacity(admitted.len());

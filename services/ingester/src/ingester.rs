@@ -224,7 +224,7 @@ impl Ingester {
     fn has_unflushed_zstd(&self, shard: ShardId) -> bool {
         match shard.signal {
             Signal::Logs => self.inner.logs.find(shard).is_ok_and(|shard| shard.has_unflushed_zstd()),
-            Signal::Metrics => self.inner.metrics.find(shard).is_ok_and(|shard| shard.has_unflushed_zstd()),
+            _ => self.inner.metrics.find(shard).is_ok_and(|shard| shard.has_unflushed_zstd()),
         }
     }
 
@@ -250,7 +250,7 @@ impl Ingester {
     fn notify_flush(&self, shard: ShardId) {
         match shard.signal {
             Signal::Logs => self.inner.logs.find(shard).iter().for_each(|shard| notify_flush(shard)),
-            Signal::Metrics => self.inner.metrics.find(shard).iter().for_each(|shard| notify_flush(shard)),
+            _ => self.inner.metrics.find(shard).iter().for_each(|shard| notify_flush(shard)),
         }
     }
 
@@ -269,7 +269,7 @@ impl Ingester {
             None => Err(IngesterError::UnknownGroup { group: id }),
             Some(shard) => match shard.signal {
                 Signal::Logs => self.inner.logs.find(shard)?.group().cloned(),
-                Signal::Metrics => self.inner.metrics.find(shard)?.group().cloned(),
+                _ => self.inner.metrics.find(shard)?.group().cloned(),
             },
         }
     }
@@ -336,9 +336,7 @@ impl Ingester {
             Signal::Logs => {
                 append::append_entry(&inner.logs.find(shard)?, request.entry, bounds, compute, zstd_readers).await
             }
-            Signal::Metrics => {
-                append::append_entry(&inner.metrics.find(shard)?, request.entry, bounds, compute, zstd_readers).await
-            }
+            _ => append::append_entry(&inner.metrics.find(shard)?, request.entry, bounds, compute, zstd_readers).await,
         }
     }
 
@@ -375,7 +373,7 @@ impl Ingester {
                 Ok(shard) => select::select_from_head(&shard, question, reads, &inner.compute, &inner.control).await,
                 Err(error) => Err(error),
             },
-            Signal::Metrics => match inner.metrics.find(shard) {
+            _ => match inner.metrics.find(shard) {
                 Ok(shard) => select::select_from_head(&shard, question, reads, &inner.compute, &inner.control).await,
                 Err(error) => Err(error),
             },
@@ -389,7 +387,7 @@ impl Ingester {
         let inner = &self.inner;
         match shard.signal {
             Signal::Logs => flush::request_flush(&inner.logs.find(shard)?, wait, &inner.store).await,
-            Signal::Metrics => flush::request_flush(&inner.metrics.find(shard)?, wait, &inner.store).await,
+            _ => flush::request_flush(&inner.metrics.find(shard)?, wait, &inner.store).await,
         }
     }
 

@@ -225,7 +225,7 @@ impl PlacementLoop {
         };
         self.readable_since = Some((shards, since));
         // The first shards have no readers that could miss them.
-        let first = table.writable().logs == 0 && table.writable().metrics == 0;
+        let first = table.writable().total() == 0;
         if first || now - since >= self.settings.readers_grace {
             self.commit(PlacementCommand::Write { shards }).await?;
         }
@@ -293,8 +293,7 @@ fn check_reply(reply: PlacementReply) -> Result<(), IngesterError> {
 }
 
 fn all_have_leaders(shards: ShardCounts, found: &BTreeMap<GroupId, GroupReplicas>) -> bool {
-    let mut all = model::Signal::ALL.into_iter().flat_map(|signal| shards.shards(signal));
-    all.all(|shard| found.contains_key(&shard.group()))
+    shards.all_shards().all(|shard| found.contains_key(&shard.group()))
 }
 
 fn group_state(status: &GroupStatus) -> GroupReplicas {

@@ -81,7 +81,7 @@ impl ShardSupervisor {
         for (shard, placed) in table.groups().filter_map(placed) {
             match shard.signal {
                 Signal::Logs => self.open_shard(&self.logs, shard, &placed, &self.logs_settings)?,
-                Signal::Metrics => self.open_shard(&self.metrics, shard, &placed, &self.metrics_settings)?,
+                _ => self.open_shard(&self.metrics, shard, &placed, &self.metrics_settings)?,
             }
         }
         Ok(())

@@ -116,9 +116,9 @@ impl OuroSettings {
         if role == Some(Role::Ingester) {
             self.ingester.placement.check()?;
         }
-        for (name, count) in [("shards.logs", self.shards.logs), ("shards.metrics", self.shards.metrics)] {
-            if !(1..=1024).contains(&count) {
-                return Err(format!("{name} is {count}, it must be 1 to 1024"));
+        for (signal, count) in self.shards.by_signal.iter() {
+            if !(1..=1024).contains(count) {
+                return Err(format!("shards.{signal} is {count}, it must be 1 to 1024"));
             }
         }
         self.http.check()?;

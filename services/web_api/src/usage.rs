@@ -9,7 +9,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use catalog::usage::TenantUsage;
 use futures::{StreamExt, stream};
-use model::TenantId;
+use model::{Signal, TenantId};
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use tenancy::TenantRight;
@@ -86,8 +86,8 @@ async fn read_rows(
         report.retain(|tenant, _| caller.has_right(tenant, TenantRight::Read));
         rows.extend(report.into_iter().map(|(tenant, usage)| {
             let retention = &backends.gate.store.limits().tenant_limits(&tenant).retention;
-            let [log_retention_seconds, metric_retention_seconds] = [retention.logs, retention.metrics]
-                .map(|kept| kept.map(|kept| kept.as_secs()).filter(|kept| *kept > 0));
+            let [log_retention_seconds, metric_retention_seconds] = [Signal::Logs, Signal::Metrics]
+                .map(|signal| retention.period(signal).map(|kept| kept.as_secs()).filter(|kept| *kept > 0));
             let cost = daily_cost(&usage, &backends.settings.prices);
             UsageRow { day: format_day(day), tenant, usage, log_retention_seconds, metric_retention_seconds, cost }
         }));
@@ -97,7 +97,7 @@ async fn read_rows(
 
 fn daily_cost(usage: &TenantUsage, prices: &UsagePrices) -> f64 {
     let sent = usage.log_bytes as f64 / 1e9 * prices.log_gb + usage.samples as f64 / 1e6 * prices.million_samples;
-    let stored_gb = (usage.stored_log_bytes + usage.stored_metric_bytes) as f64 / 1e9;
+    let stored_gb = usage.stored_bytes() as f64 / 1e9;
     let monthly = usage.series as f64 / 1e3 * prices.thousand_series_month + stored_gb * prices.stored_gb_month;
     sent + monthly / DAYS_PER_MONTH as f64
 }
@@ -136,6 +136,7 @@ mod tests {
             series: 90_000,
             stored_log_bytes: 100 * gb,
             stored_metric_bytes: 20 * gb,
+            ..TenantUsage::default()
         };
         let prices = UsagePrices {
             log_gb: 1000.0,

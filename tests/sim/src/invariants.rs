@@ -83,7 +83,7 @@ impl Simulation {
             return Some("the control group has no leader".to_owned());
         };
         let table: Arc<PlacementTable> = control.ingester.control().table().borrow().clone();
-        if table.writable() != table.readable() || table.writable().logs == 0 {
+        if table.writable() != table.readable() || table.writable().total() == 0 {
             return Some("not all shards are open for writes".to_owned());
         }
         let zones: BTreeMap<u64, String> =

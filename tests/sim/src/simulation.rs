@@ -60,7 +60,7 @@ impl Simulation {
             processes: BTreeMap::new(),
             expected: (0..INITIAL_INGESTERS).map(ingester_name).collect(),
             slow_disks: BTreeSet::new(),
-            shards: ShardCounts { logs: 2, metrics: 1 },
+            shards: ShardCounts::from_iter([(model::Signal::Logs, 2), (model::Signal::Metrics, 1)]),
             leaders: BTreeMap::new(),
             starts: 0,
         };

@@ -43,7 +43,7 @@ impl LoadProgress {
     pub fn new(lanes: usize) -> LoadProgress {
         let now = Instant::now();
         let track = ClientProgress { last_begun: now, last_answered: now, longest_pause: Duration::ZERO };
-        let readers = vec![track; model::Signal::ALL.len()];
+        let readers = vec![track; model::Signal::INITIAL.len()];
         LoadProgress(Mutex::new(LoadProgressState {
             senders: vec![track; lanes],
             readers,

@@ -34,7 +34,7 @@ impl LoadTenant {
 fn signal_index(signal: Signal) -> usize {
     match signal {
         Signal::Logs => 0,
-        Signal::Metrics => 1,
+        _ => 1,
     }
 }
 
@@ -172,7 +172,7 @@ impl QueryTask {
     ) -> Result<CountOutcome, String> {
         let (path, query) = match self.signal {
             Signal::Logs => ("/loki/api/v1/query", "sum(count_over_time({job=\"story\"}[2h]))"),
-            Signal::Metrics => ("/prometheus/api/v1/query", "sum(count_over_time(story_value{job=\"story\"}[2h]))"),
+            _ => ("/prometheus/api/v1/query", "sum(count_over_time(story_value{job=\"story\"}[2h]))"),
         };
         let acked = tenant.acked[signal_index(self.signal)].load(SeqCst);
         let parameters = [("query", query), ("partial_response", if may_be_partial { "true" } else { "false" })];

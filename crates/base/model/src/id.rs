@@ -54,41 +54,6 @@ impl fmt::Display for ShardId {
     }
 }
 
-/// The number of shards of each signal. It can be raised, never lowered.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct ShardCounts {
-    /// Number of shards for logs. It can be raised, never lowered.
-    pub logs: u32,
-    /// Number of shards for metrics. It can be raised, never lowered.
-    pub metrics: u32,
-}
-
-impl Default for ShardCounts {
-    fn default() -> ShardCounts {
-        ShardCounts { logs: 4, metrics: 4 }
-    }
-}
-
-impl ShardCounts {
-    pub fn count(self, signal: Signal) -> u32 {
-        match signal {
-            Signal::Logs => self.logs,
-            Signal::Metrics => self.metrics,
-        }
-    }
-
-    /// The larger count of each signal.
-    pub fn max_each(self, other: ShardCounts) -> ShardCounts {
-        ShardCounts { logs: self.logs.max(other.logs), metrics: self.metrics.max(other.metrics) }
-    }
-
-    /// All shards of a signal.
-    pub fn shards(self, signal: Signal) -> impl Iterator<Item = ShardId> {
-        (0..self.count(signal)).map(move |index| ShardId::new(signal, index))
-    }
-}
-
 /// Identifies a batch by a hash of its content, so a retry has the same id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct BatchId(pub u128);

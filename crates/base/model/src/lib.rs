@@ -9,11 +9,13 @@ pub mod label_sets;
 pub mod labels;
 pub mod matcher;
 mod matcher_pattern;
+mod per_signal;
 pub mod query_memory;
 pub mod reason;
 pub mod role;
 pub mod rows;
 mod rule_language;
+mod shard_counts;
 pub mod shared_times;
 pub mod signal;
 pub mod size;
@@ -23,10 +25,11 @@ pub mod time_range;
 
 pub use go_regex::{GoRegex, GoRegexError, RegexBudget, RegexCaptures, RegexReplacement};
 pub use histogram::Histogram;
-pub use id::{BatchId, GroupId, ShardCounts, ShardId};
+pub use id::{BatchId, GroupId, ShardId};
 pub use label_sets::LabelSets;
 pub use labels::{Labels, LabelsBuilder, PackedLabels};
 pub use matcher::{MatchOp, Matcher};
+pub use per_signal::PerSignal;
 pub use query_memory::{MemoryError, MemoryPool, QueryMemory};
 pub use reason::Reason;
 pub use role::Role;
@@ -35,6 +38,7 @@ pub use rows::{
     TextColumn, TimeGrid,
 };
 pub use rule_language::RuleLanguage;
+pub use shard_counts::ShardCounts;
 pub use shared_times::SharedTimes;
 pub use signal::Signal;
 pub use size::ByteSize;

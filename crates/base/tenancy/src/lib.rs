@@ -17,6 +17,7 @@ mod otlp;
 mod rate_limit;
 mod refusal_log;
 mod relabel;
+mod retention;
 
 pub use admit::{
     ManageAccess, ReadAccess, TenantAccess, WriteAccess, admit_manage, admit_reads, admit_write, join_tenants,
@@ -27,8 +28,9 @@ pub use error::TenancyError;
 pub use grants::{AccessGrants, TenantRight};
 pub use ha::HaSettings;
 pub use limit_table::{LimitOverrides, LimitTable};
-pub use limits::{RetentionSettings, ShorterRetention, TenantLimits};
+pub use limits::TenantLimits;
 pub use otlp::{DeltaPolicy, DiscoverySettings, OtlpNaming, OtlpSettings};
 pub use rate_limit::RateLimitStatus;
 pub use refusal_log::{REFUSAL_HOURS, RefusalEntry, RefusalLog};
 pub use relabel::{LabelPair, RelabelAction, RelabelOutcome, RelabelRules, RelabelSettings};
+pub use retention::{RetentionSettings, ShorterRetention};

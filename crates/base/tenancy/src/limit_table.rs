@@ -1,8 +1,9 @@
 //! The limits of all tenants, which can be replaced while the process runs.
 
-use crate::limits::{RetentionSettings, TenantLimits};
+use crate::limits::TenantLimits;
+use crate::retention::RetentionSettings;
 use arc_swap::ArcSwap;
-use model::{Signal, TenantId};
+use model::TenantId;
 use serde::{Deserialize, Serialize, de::Error};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -121,7 +122,7 @@ impl LimitOverrides {
 
 fn keeps_longer(retention: &RetentionSettings, than: &RetentionSettings) -> bool {
     let is_longer = |(own, other): (Option<_>, Option<_>)| other.is_some() && (own.is_none() || own > other);
-    Signal::ALL.map(|signal| (retention.period(signal), than.period(signal))).into_iter().any(is_longer)
+    than.periods.signals().map(|signal| (retention.period(signal), than.period(signal))).any(is_longer)
         || than.shorter.iter().any(|rule| !retention.shorter.contains(rule))
 }
 
@@ -312,7 +313,7 @@ mod tests {
         let table = LimitTable::new(&now);
         let of = |name: &str| {
             let retention = &table.tenant_limits(&TenantId::new(name).expect("a name")).retention;
-            (retention.logs, retention.metrics)
+            (retention.period(model::Signal::Logs), retention.period(model::Signal::Metrics))
         };
         assert_eq!(of("a"), (Some(day), Some(30 * day)));
         assert_eq!(of("b"), (Some(7 * day), None));

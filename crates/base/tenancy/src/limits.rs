@@ -5,7 +5,8 @@ use crate::ha::HaSettings;
 use crate::otlp::{DiscoverySettings, OtlpSettings};
 use crate::rate_limit::RateLimitStatus;
 use crate::relabel::RelabelRules;
-use model::{ByteSize, Signal};
+use crate::retention::RetentionSettings;
+use model::ByteSize;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ pub struct TenantLimits {
     pub max_push_body: ByteSize,
     /// `limits.max_push_inflated`: maximum size of a push after decompression.
     pub max_push_inflated: ByteSize,
-    /// `limits.ingestion_rate`: decompressed bytes per second of both signals together, for the whole cluster; null or
+    /// `limits.ingestion_rate`: decompressed bytes per second of all signals together, for the whole cluster; null or
     /// "unlimited" for no limit.
     #[serde(with = "unlimited")]
     pub ingestion_rate: Option<ByteSize>,
@@ -107,76 +108,6 @@ pub struct TenantLimits {
     pub rules: RuleLimits,
     /// `limits.notifications`: the notifications that Ouro sends itself.
     pub notifications: NotificationLimits,
-}
-
-/// How long rows are kept. Queries no longer return older ones; they are removed from the store when their objects are
-/// rewritten.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct RetentionSettings {
-    /// `limits.retention.logs`: how long log lines are kept; null, "unlimited" or 0 keeps them forever.
-    #[serde(with = "settings::duration::option")]
-    pub logs: Option<Duration>,
-    /// `limits.retention.metrics`: how long samples are kept; null, "unlimited" or 0 keeps them forever.
-    #[serde(with = "settings::duration::option")]
-    pub metrics: Option<Duration>,
-    /// `limits.retention.shorter`: selectors of rows that are kept for a shorter time.
-    pub shorter: Vec<ShorterRetention>,
-}
-
-/// A shorter retention for the rows of a selector. Exactly one of `logs` and `metrics` must be set.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ShorterRetention {
-    /// A stream selector with optional line filters: `{app="a"} |= "debug"`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub logs: Option<String>,
-    /// A series selector: `{__name__=~"[^:]+"}`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub metrics: Option<String>,
-    /// How long these rows are kept; 0 applies the normal retention.
-    #[serde(with = "settings::duration")]
-    pub keep: Duration,
-}
-
-impl ShorterRetention {
-    /// The signal and the selector; `None` unless exactly one selector is set.
-    pub fn selector(&self) -> Option<(Signal, &str)> {
-        match (&self.logs, &self.metrics) {
-            (Some(query), None) => Some((Signal::Logs, query)),
-            (None, Some(query)) => Some((Signal::Metrics, query)),
-            _ => None,
-        }
-    }
-}
-
-impl RetentionSettings {
-    /// The retention of a signal; `None` keeps rows forever.
-    pub fn period(&self, signal: Signal) -> Option<Duration> {
-        let kept = match signal {
-            Signal::Logs => self.logs,
-            Signal::Metrics => self.metrics,
-        };
-        kept.filter(|kept| !kept.is_zero())
-    }
-
-    /// The oldest time that is still kept, in the signal's unit. `now` is in Unix milliseconds.
-    pub fn oldest_time(&self, signal: Signal, now: i64) -> i64 {
-        self.period(signal).map_or(i64::MIN, |kept| time_before(now, kept, signal))
-    }
-}
-
-impl ShorterRetention {
-    /// The oldest time of these rows that is still kept; see [`RetentionSettings::oldest_time`].
-    pub fn oldest_time(&self, signal: Signal, now: i64) -> i64 {
-        if self.keep.is_zero() { i64::MIN } else { time_before(now, self.keep, signal) }
-    }
-}
-
-/// The time `age` before `now` (Unix milliseconds), in the signal's unit.
-fn time_before(now: i64, age: Duration, signal: Signal) -> i64 {
-    let age = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
-    now.saturating_sub(age).saturating_mul(signal.units_per_milli())
 }
 
 impl Default for TenantLimits {

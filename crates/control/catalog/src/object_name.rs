@@ -37,7 +37,7 @@ impl ObjectName {
         match parts[..] {
             ["segments", shard, file] => {
                 let (signal, index) = shard.rsplit_once('-')?;
-                let shard = ShardId::new(parse_signal(signal)?, index.parse().ok()?);
+                let shard = ShardId::new(Signal::from_name(signal)?, index.parse().ok()?);
                 let mut numbers = file.strip_suffix(".seg")?.splitn(3, '-').map(hex);
                 let after = numbers.next()??;
                 let through = numbers.next()??;
@@ -48,7 +48,7 @@ impl ObjectName {
                 let (epoch, serial) = file.strip_suffix(".blk")?.split_once('-')?;
                 let epoch = hex(epoch)?;
                 let serial = u32::from_str_radix(serial, 16).ok()?;
-                Some(ObjectName::Block { tenant: tenant.to_owned(), signal: parse_signal(signal)?, epoch, serial })
+                Some(ObjectName::Block { tenant: tenant.to_owned(), signal: Signal::from_name(signal)?, epoch, serial })
             }
             _ => None,
         }
@@ -66,10 +66,6 @@ impl fmt::Display for ObjectName {
             }
         }
     }
-}
-
-fn parse_signal(text: &str) -> Option<Signal> {
-    [Signal::Logs, Signal::Metrics].into_iter().find(|signal| signal.name() == text)
 }
 
 /// Encodes a tenant as a path component: all bytes but letters, digits, `-` and `_` become `=XX`, so that no store or

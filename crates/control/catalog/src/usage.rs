@@ -1,8 +1,12 @@
 //! What each tenant sends and stores. Rows are counted when their segment enters the catalog, and so exactly once.
 
+mod records;
+
 use crate::entry::{SegmentEntry, TenantEntry};
 use crate::state::Catalog;
 use model::{Signal, TenantId};
+use records::TenantIntake;
+pub use records::{SignalUsage, TenantUsage};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,48 +15,19 @@ pub const DAY_MS: i64 = 86_400_000;
 /// The compactor has this many days to copy a day to the bucket.
 const RECENT_DAYS: usize = 3;
 
-/// One day of one tenant.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct TenantUsage {
-    pub log_lines: u64,
-    /// Lines and their metadata, uncompressed.
-    pub log_bytes: u64,
-    pub samples: u64,
-    /// The most series in one segment, summed over the shards.
-    pub series: u64,
-    pub stored_log_bytes: u64,
-    pub stored_metric_bytes: u64,
-}
-
 pub type DayUsage = BTreeMap<TenantId, TenantUsage>;
 
 /// By days since 1970, in UTC.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct RecentIntake(Vec<(i64, Arc<BTreeMap<TenantId, TenantIntake>>)>);
 
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-struct TenantIntake {
-    lines: u64,
-    bytes: u64,
-    samples: u64,
-    /// With the index of their shard.
-    series: Vec<(u32, u64)>,
-}
-
 impl RecentIntake {
     pub(crate) fn add_segment(&mut self, segment: &SegmentEntry) {
         let tenants = Arc::make_mut(find_or_push(&mut self.0, segment.created.div_euclid(DAY_MS)));
         for part in &segment.tenants {
-            let intake = tenants.entry(part.tenant.clone()).or_default();
-            if segment.shard.signal == Signal::Logs {
-                intake.lines += part.rows;
-                intake.bytes += share_of(segment.raw_bytes, segment, part, |part| part.size.raw_bytes);
-            } else {
-                intake.samples += part.rows;
-                let series = find_or_push(&mut intake.series, segment.shard.index);
-                *series = part.size.series.max(*series);
-            }
+            let raw_bytes = share_of(segment.raw_bytes, segment, part, |part| part.size.raw_bytes);
+            let sent = SignalUsage { rows: part.rows, raw_bytes, series: part.size.series, stored_bytes: 0 };
+            tenants.entry(part.tenant.clone()).or_default().add(segment.shard, sent);
         }
         self.0.drain(..self.0.len().saturating_sub(RECENT_DAYS));
     }
@@ -76,9 +51,8 @@ impl Catalog {
     /// Returns the bytes that each tenant has in segments and blocks now.
     pub fn stored_usage(&self) -> DayUsage {
         let mut usage = DayUsage::new();
-        let mut add = |tenant: &TenantId, signal, bytes| {
-            let own = usage.entry(tenant.clone()).or_default();
-            *(if signal == Signal::Logs { &mut own.stored_log_bytes } else { &mut own.stored_metric_bytes }) += bytes;
+        let mut add = |tenant: &TenantId, signal: Signal, bytes: u64| {
+            usage.entry(tenant.clone()).or_default().update(signal, |own| own.stored_bytes += bytes);
         };
         self.blocks().for_each(|block| add(&block.tenant, block.signal, block.bytes));
         for segment in self.segments() {
@@ -100,20 +74,25 @@ impl Catalog {
     /// Updates a saved report. What was sent only rises, because a rebuilt catalog may know less than the report.
     pub fn update_usage(&self, report: &mut DayUsage, day: i64, today: i64) {
         if day == today {
-            report.values_mut().for_each(|own| (own.stored_log_bytes, own.stored_metric_bytes) = (0, 0));
+            report.values_mut().for_each(TenantUsage::clear_stored_bytes);
             for (tenant, stored) in self.stored_usage() {
                 let own = report.entry(tenant).or_default();
-                (own.stored_log_bytes, own.stored_metric_bytes) = (stored.stored_log_bytes, stored.stored_metric_bytes);
+                for (signal, stored) in stored.by_signal() {
+                    own.update(signal, |own| own.stored_bytes = stored.stored_bytes);
+                }
             }
         }
         for (tenant, intake) in
             self.intake.0.iter().filter(|(known, _)| *known == day).flat_map(|(_, tenants)| &**tenants)
         {
             let own = report.entry(tenant.clone()).or_default();
-            own.log_lines = own.log_lines.max(intake.lines);
-            own.log_bytes = own.log_bytes.max(intake.bytes);
-            own.samples = own.samples.max(intake.samples);
-            own.series = own.series.max(intake.series.iter().map(|(_, series)| series).sum());
+            for (signal, sent) in intake.by_signal() {
+                own.update(signal, |own| {
+                    own.rows = own.rows.max(sent.rows);
+                    own.raw_bytes = own.raw_bytes.max(sent.raw_bytes);
+                    own.series = own.series.max(sent.series);
+                });
+            }
         }
     }
 }
@@ -169,6 +148,7 @@ mod tests {
             series: 10,
             stored_log_bytes: 50 + 25,
             stored_metric_bytes: 150,
+            later_signals: BTreeMap::new(),
         };
         for today in 8..11 {
             add(&mut catalog, (Signal::Logs, 0), today, SIZE);
@@ -176,5 +156,27 @@ mod tests {
             assert_eq!(report[&TenantId::anonymous()], want);
         }
         assert!(catalog.recent_usage_days().eq(8..11));
+    }
+
+    #[test]
+    fn a_later_signal_adds_a_field_and_changes_no_other() {
+        let mut catalog = Catalog::default();
+        let mut check = |signal, intake: &str, usage: &str| {
+            add(&mut catalog, (signal, 0), 7, SIZE);
+            let mut report = DayUsage::new();
+            catalog.update_usage(&mut report, 7, 7);
+            let tenant = TenantId::anonymous();
+            let want = format!(r#"{{"lines":0,"bytes":0,"samples":1,"series":[[0,5]]{intake}}}"#);
+            assert_eq!(serde_json::to_string(&catalog.intake.0[0].1[&tenant]).expect("encodes"), want);
+            let released = r#""log_lines":0,"log_bytes":0,"samples":1,"series":5,"stored_log_bytes":0"#;
+            let want = format!(r#"{{{released},"stored_metric_bytes":50{usage}}}"#);
+            assert_eq!(serde_json::to_string(&report[&tenant]).expect("encodes"), want);
+        };
+        check(Signal::Metrics, "", "");
+        check(
+            Signal::from_name("traces").expect("a reserved name"),
+            r#","signals":{"traces":{"rows":1,"raw_bytes":70,"series":[[0,5]]}}"#,
+            r#","signals":{"traces":{"rows":1,"raw_bytes":70,"series":5,"stored_bytes":50}}"#,
+        );
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::command::{DeleteCommand, DeleteReply};
 use crate::request::{DeleteProgress, DeleteRequest};
-use model::{Signal, TenantId, TimeRange};
+use model::{ShardCounts, Signal, TenantId, TimeRange};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,15 +43,15 @@ impl DeleteRequests {
         self.tenants.get(tenant).map_or(&[], Vec::as_slice)
     }
 
-    /// Whether a request belongs to the deletion of the tenant itself. That has one request for each signal, and ends
-    /// when one of them is cancelled.
-    pub fn deletes_tenant(&self, tenant: &TenantId, request: &DeleteRequest) -> bool {
+    /// Whether a request belongs to the deletion of the tenant itself. That has one request for each signal that has
+    /// `shards`, and ends when one of them is cancelled.
+    pub fn deletes_tenant(&self, tenant: &TenantId, request: &DeleteRequest, shards: ShardCounts) -> bool {
         let own = self.tenant_requests(tenant);
-        let has_request = |signal: &Signal| {
+        let has_request = |signal: Signal| {
             own.iter()
-                .any(|other| other.is_whole_tenant() && other.created == request.created && other.signal == *signal)
+                .any(|other| other.is_whole_tenant() && other.created == request.created && other.signal == signal)
         };
-        request.is_whole_tenant() && Signal::ALL.iter().all(has_request)
+        request.is_whole_tenant() && shards.signals().all(has_request)
     }
 
     /// All requests that are not processed.

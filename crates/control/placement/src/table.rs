@@ -2,7 +2,7 @@
 
 use control_state::{ControlPart, FeatureVersion};
 use model::TenantId;
-use model::{GroupId, ShardCounts, ShardId, Signal};
+use model::{GroupId, ShardCounts, ShardId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ pub struct KnownIngester {
 
 impl Default for PlacementTable {
     fn default() -> PlacementTable {
-        let none = ShardCounts { logs: 0, metrics: 0 };
+        let none = ShardCounts::none();
         PlacementTable { version: 0, readable: none, writable: none, groups: BTreeMap::new(), nodes: BTreeMap::new() }
     }
 }
@@ -211,8 +211,7 @@ impl PlacementTable {
 
     /// The shards of `shards` that have no group yet.
     pub fn missing_shards(&self, shards: ShardCounts) -> Vec<ShardId> {
-        let shards = Signal::ALL.into_iter().flat_map(|signal| shards.shards(signal));
-        shards.filter(|shard| self.shard(*shard).is_none()).collect()
+        shards.all_shards().filter(|shard| self.shard(*shard).is_none()).collect()
     }
 }
 
@@ -241,6 +240,19 @@ impl ControlPart for PlacementTable {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::Signal;
+
+    #[test]
+    fn later_signals_are_listed_only_if_they_have_shards() {
+        let traces = Signal::from_name("traces").expect("a reserved name");
+        let released = r#"{"logs":0,"metrics":0}"#;
+        for (count, json) in [(0, released), (2, r#"{"logs":0,"metrics":0,"traces":2}"#)] {
+            let counts = ShardCounts::none().with_count(traces, count);
+            assert_eq!(serde_json::to_string(&counts).expect("encodes"), json);
+            assert_eq!(serde_json::from_str::<ShardCounts>(json).expect("decodes"), counts);
+            assert_eq!(PlacementTable::default().missing_shards(counts).len(), count as usize);
+        }
+    }
 
     const GROUP: GroupId = GroupId(77);
 
@@ -281,7 +293,7 @@ mod tests {
     #[test]
     fn writers_use_only_shards_that_readers_query() {
         let mut table = PlacementTable::default();
-        let counts = |logs, metrics| ShardCounts { logs, metrics };
+        let counts = |logs, metrics| Signal::INITIAL.into_iter().zip([logs, metrics]).collect::<ShardCounts>();
         let refused = apply(&mut table, PlacementCommand::Write { shards: counts(1, 0) });
         assert!(matches!(refused, PlacementReply::Refused { .. }), "{refused:?}");
         apply(&mut table, PlacementCommand::Read { shards: counts(4, 2) });

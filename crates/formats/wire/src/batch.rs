@@ -16,6 +16,8 @@ const ENTRY_VERSION: u8 = 1;
 const KIND_BATCHES: u8 = 1;
 const KIND_FLUSHED: u8 = 2;
 const KIND_ZSTD_BATCHES: u8 = 3;
+/// The other bits of such a format are the code of its signal.
+const OPAQUE_FORMAT_FLAG: u8 = 0x80;
 
 /// One entry of a shard's log.
 #[derive(Debug, Clone, PartialEq)]
@@ -47,7 +49,7 @@ pub struct BatchHeader {
     pub rows: u32,
     /// The length of the decompressed body in bytes.
     pub body_len: u32,
-    /// Nanoseconds for logs, milliseconds for metrics.
+    /// In the unit of the signal.
     pub times: TimeRange,
     /// The streams in the order of the body. Empty for metrics.
     pub streams: Vec<StreamHeader>,
@@ -71,6 +73,8 @@ pub enum BodyFormat {
     PromV1,
     /// Prometheus remote write 2.0, `io.prometheus.write.v2.Request`.
     PromV2,
+    /// The one format of a later signal. Only the signal's own code decodes it.
+    Opaque(Signal),
 }
 
 impl BodyFormat {
@@ -78,6 +82,7 @@ impl BodyFormat {
         match self {
             BodyFormat::LokiPush => Signal::Logs,
             BodyFormat::PromV1 | BodyFormat::PromV2 => Signal::Metrics,
+            BodyFormat::Opaque(signal) => signal,
         }
     }
 
@@ -86,10 +91,14 @@ impl BodyFormat {
             BodyFormat::LokiPush => 1,
             BodyFormat::PromV1 => 2,
             BodyFormat::PromV2 => 3,
+            BodyFormat::Opaque(signal) => OPAQUE_FORMAT_FLAG | signal.code(),
         }
     }
 
     fn from_code(code: u8) -> Option<BodyFormat> {
+        if code & OPAQUE_FORMAT_FLAG != 0 {
+            return Signal::from_code(code & !OPAQUE_FORMAT_FLAG).map(BodyFormat::Opaque);
+        }
         [BodyFormat::LokiPush, BodyFormat::PromV1, BodyFormat::PromV2].into_iter().find(|format| format.code() == code)
     }
 }

@@ -49,7 +49,7 @@ impl RemoteWriteVersion {
 
     pub fn from_format(format: BodyFormat) -> Option<RemoteWriteVersion> {
         match format {
-            BodyFormat::LokiPush => None,
+            BodyFormat::LokiPush | BodyFormat::Opaque(_) => None,
             BodyFormat::PromV1 => Some(RemoteWriteVersion::V1),
             BodyFormat::PromV2 => Some(RemoteWriteVersion::V2),
         }

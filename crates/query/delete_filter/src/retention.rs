@@ -44,7 +44,9 @@ mod tests {
 
     fn shorter_retention(logs: Option<&str>, metrics: Option<&str>) -> ShorterRetention {
         let keep = Duration::from_secs(10);
-        ShorterRetention { logs: logs.map(str::to_owned), metrics: metrics.map(str::to_owned), keep }
+        let selectors = [(Signal::Logs, logs), (Signal::Metrics, metrics)].into_iter();
+        let selectors = selectors.filter_map(|(signal, query)| Some((signal, query?.to_owned()))).collect();
+        ShorterRetention { selectors, keep }
     }
 
     #[test]

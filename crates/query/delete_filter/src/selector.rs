@@ -42,6 +42,7 @@ impl DeleteSelector {
                 Ok(logql::LogqlExpr::Metric(_)) => Err(SelectorError::UnsupportedStages { query: query.to_owned() }),
                 Err(error) => Err(SelectorError::Invalid(error.to_string())),
             },
+            other => Err(SelectorError::Invalid(format!("{other} are not selected by LogQL or PromQL"))),
         }
     }
 

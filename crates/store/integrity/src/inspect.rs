@@ -100,7 +100,7 @@ fn inspect_part(
             };
             read().map_err(|source| IntegrityError::Logs { tenant: tenant.clone(), source })?
         }
-        Signal::Metrics => {
+        _ => {
             let reader = metrics::MetricPartReader::open(sections);
             let reader = reader.map_err(|source| IntegrityError::Metrics { tenant: tenant.clone(), source })?;
             (reader.series_count(), reader.sizes())

@@ -60,7 +60,7 @@ fn check_part(segment: &SegmentReader, signal: Signal, entry: &PartEntry) -> Res
             };
             check().map_err(|source| IntegrityError::Logs { tenant: tenant.clone(), source })?
         }
-        Signal::Metrics => {
+        _ => {
             let check = || {
                 let reader = metrics::MetricPartReader::open(sections)?;
                 reader.verify()?;

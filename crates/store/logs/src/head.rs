@@ -22,11 +22,11 @@ use crate::settings::LogStoreSettings;
 use crate::view::LogHeadView;
 use block::HeadPartPool;
 use bytes::Bytes;
-use model::{ByteSize, Labels, Signal, TimeRange};
+use model::{ByteSize, Labels, TimeRange};
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tenancy::LimitTable;
-use wire::batch::BatchHeader;
+use wire::batch::{BatchHeader, BodyFormat};
 
 /// Access to the snappy-compressed body of a stored batch. Reads may block.
 pub trait StoredPayload: Send + Sync {
@@ -105,7 +105,7 @@ impl LogHead {
         payload: &Bytes,
         stored: Arc<dyn StoredPayload>,
     ) -> Result<bool, LogStoreError> {
-        if header.format.signal() != Signal::Logs {
+        if header.format != BodyFormat::LokiPush {
             return Err(LogStoreError::WrongSignal { index });
         }
         let mut missing: HashMap<u128, Labels> = HashMap::new();

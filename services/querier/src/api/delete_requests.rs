@@ -31,7 +31,7 @@ pub fn routes() -> Router<Querier> {
 fn failure(signal: Signal, error: &QueryError) -> Response {
     match signal {
         Signal::Logs => loki::failure(error),
-        Signal::Metrics => prometheus_json::failure(error),
+        _ => prometheus_json::failure(error),
     }
 }
 
@@ -78,7 +78,7 @@ async fn create_requests(ApiRequest { querier, caller, params, .. }: ApiRequest,
 fn parse_selectors(params: &RequestParams, signal: Signal) -> Result<Vec<String>, QueryError> {
     let name = match signal {
         Signal::Logs => "query",
-        Signal::Metrics => "match[]",
+        _ => "match[]",
     };
     let all: Vec<String> = params.get_all(name).filter(|text| !text.is_empty()).map(str::to_owned).collect();
     match all.len() {
@@ -97,7 +97,7 @@ fn parse_selectors(params: &RequestParams, signal: Signal) -> Result<Vec<String>
 fn parse_range(params: &RequestParams, signal: Signal, now: i64) -> Result<(i64, i64), QueryError> {
     let (time, now): (fn(&str) -> _, i64) = match signal {
         Signal::Logs => (parse_loki_time, now.saturating_mul(Signal::Logs.units_per_milli())),
-        Signal::Metrics => (parse_prometheus_time, now),
+        _ => (parse_prometheus_time, now),
     };
     let start = params.get_parsed("start", time)?;
     if start.is_none() && signal == Signal::Logs {

@@ -38,7 +38,7 @@ impl RetentionFilter {
     pub fn clip(&self, signal: Signal, range: TimeRange) -> TimeRange {
         let oldest = match signal {
             Signal::Logs => self.oldest_log,
-            Signal::Metrics => self.oldest_sample,
+            _ => self.oldest_sample,
         };
         TimeRange::new(range.min.max(oldest), range.max)
     }
@@ -58,12 +58,9 @@ mod tests {
     #[test]
     fn a_retention_of_zero_keeps_everything() {
         let shown = |logs: Option<u64>, keep: u64| {
-            let shorter = vec![ShorterRetention {
-                logs: Some("{a=\"b\"}".into()),
-                metrics: None,
-                keep: Duration::from_secs(keep),
-            }];
-            let retention = RetentionSettings { logs: logs.map(Duration::from_secs), metrics: None, shorter };
+            let shorter = vec![ShorterRetention::new(Signal::Logs, "{a=\"b\"}", Duration::from_secs(keep))];
+            let periods = logs.iter().map(|seconds| (Signal::Logs, Duration::from_secs(*seconds))).collect();
+            let retention = RetentionSettings { periods, shorter };
             let kept = RetentionFilter::at_time(&retention, 1_000_000);
             (kept.clip(Signal::Logs, TimeRange::ALL).min, kept.delete_requests(Signal::Logs, TimeRange::ALL).count())
         };

@@ -38,7 +38,7 @@ impl HeadPartName {
     pub fn parse(text: &str) -> Option<HeadPartName> {
         let (shard, rest) = text.strip_prefix("heads/")?.split_once('/')?;
         let (signal, index) = shard.split_once('-')?;
-        let signal = Signal::ALL.into_iter().find(|own| own.name() == signal)?;
+        let signal = Signal::from_name(signal)?;
         let (tenant, file) = rest.split_once('/')?;
         let (id, size) = file.split_once('-')?;
         Some(HeadPartName {

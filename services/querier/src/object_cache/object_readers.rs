@@ -157,7 +157,7 @@ impl ObjectReaders {
                     self.logs(name, tenant, reading).map(drop)
                 },
             ),
-            Signal::Metrics => map_in_parallel(
+            _ => map_in_parallel(
                 names,
                 |name| !self.has_metrics(name, tenant),
                 |name| {

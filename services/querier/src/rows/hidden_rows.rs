@@ -142,7 +142,7 @@ impl TenantRows {
                     see(&series.map_err(failed)?.labels());
                 }
             }
-            Signal::Logs => {
+            _ => {
                 let matchers = matchers.to_vec();
                 let contains = Vec::new();
                 let needs_lines = false;

@@ -176,7 +176,7 @@ impl ShardHeads {
     pub async fn list_tenants(&self) -> BTreeSet<TenantId> {
         let counts = self.directory.table().readable();
         let nobody = TenantId::anonymous();
-        let shards: Vec<ShardId> = Signal::ALL.into_iter().flat_map(|signal| counts.shards(signal)).collect();
+        let shards: Vec<ShardId> = counts.all_shards().collect();
         let asked = shards.into_iter().map(async |shard| {
             let query = HeadQuery::new(&nobody, shard.signal, SelectKind::Tenants);
             match self.query_shard(shard, &query, TAIL_LEADER_TIMEOUT).await.ok()?.next_reply().await {

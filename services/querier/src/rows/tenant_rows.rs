@@ -322,7 +322,7 @@ impl TenantRows {
                     Some(reader) => reader.series(matchers, range),
                     None => Vec::new(),
                 },
-                Signal::Metrics => match self.backends.object_readers.metrics(object, &self.tenant, &self.budget)? {
+                _ => match self.backends.object_readers.metrics(object, &self.tenant, &self.budget)? {
                     Some(reader) => reader.series(matchers, range).map_err(in_object(object))?,
                     None => Vec::new(),
                 },
@@ -372,7 +372,7 @@ impl TenantRows {
                     };
                     reader.iter_series(matchers, range).try_for_each(|labels| values.add_from_labels(labels))?;
                 }
-                Signal::Metrics => {
+                _ => {
                     let Some(reader) = self.backends.object_readers.metrics(object, &self.tenant, &self.budget)? else {
                         continue;
                     };

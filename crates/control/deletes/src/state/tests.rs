@@ -40,7 +40,7 @@ fn a_request_hides_until_it_is_processed() {
 #[test]
 fn a_tenant_is_deleted_only_while_all_signals_are() {
     let mut deletes = DeleteRequests::default();
-    for (signal, version) in Signal::ALL.into_iter().zip(1..) {
+    for (signal, version) in Signal::INITIAL.into_iter().zip(1..) {
         let query = String::new();
         deletes.apply(
             DeleteCommand::Ask { tenant: tenant("a"), signal, query, start: i64::MIN, end: 9, created: 5 },
@@ -49,9 +49,12 @@ fn a_tenant_is_deleted_only_while_all_signals_are() {
     }
     deletes.apply(ask("a", "q", 0, 9), 8);
     let deleting = |deletes: &DeleteRequests| {
-        deletes.open_requests().filter(|(tenant, request)| deletes.deletes_tenant(tenant, request)).count()
+        deletes
+            .open_requests()
+            .filter(|(tenant, request)| deletes.deletes_tenant(tenant, request, model::ShardCounts::default()))
+            .count()
     };
-    assert_eq!(deleting(&deletes), Signal::ALL.len());
+    assert_eq!(deleting(&deletes), Signal::INITIAL.len());
     assert_eq!(deletes.apply(cancel("a", 1, false), 9), DeleteReply::Done);
     assert_eq!(deleting(&deletes), 0);
 }

@@ -60,7 +60,7 @@ fn tags_and_names_never_change() {
     ];
     assert_eq!(tags, [1, 2, 3, 4, 5, 6]);
     let mut state = new_state();
-    let shards = ShardCounts { logs: 3, metrics: 1 };
+    let shards = ShardCounts::from_iter([(Signal::Logs, 3), (Signal::Metrics, 1)]);
     apply(&mut state, PlacementTable::TAG, PlacementCommand::Read { shards }.encode());
     let snapshot: Value = serde_json::from_str(&snapshot_text(&state)).expect("JSON");
     let names: Vec<&String> = snapshot.as_object().expect("an object").keys().collect();
@@ -193,7 +193,8 @@ fn any_catalog_command() -> impl Strategy<Value = Vec<u8>> {
 
 fn any_placement_command() -> impl Strategy<Value = Vec<u8>> {
     let group = || prop_oneof![0..9u64, any::<u64>()].prop_map(GroupId);
-    let counts = (0..5u32, 0..5u32).prop_map(|(logs, metrics)| ShardCounts { logs, metrics });
+    let counts = (0..5u32, 0..5u32)
+        .prop_map(|(logs, metrics)| ShardCounts::from_iter([(Signal::Logs, logs), (Signal::Metrics, metrics)]));
     let command = prop_oneof![
         prop::collection::vec((group(), prop::collection::vec(0..4u64, 0..4)), 0..3)
             .prop_map(|groups| PlacementCommand::Place { groups, after: Vec::new() }),

@@ -40,7 +40,7 @@ fn loki_limits(limits: &TenantLimits) -> Map<String, Value> {
         ("query_timeout", json!(span(Some(limits.query_timeout)))),
         ("reject_old_samples", json!(limits.reject_old.is_some())),
         ("reject_old_samples_max_age", json!(span(limits.reject_old))),
-        ("retention_period", json!(span(limits.retention.logs))),
+        ("retention_period", json!(span(limits.retention.period(model::Signal::Logs)))),
         ("allow_structured_metadata", json!(true)),
         ("volume_enabled", json!(true)),
     ];

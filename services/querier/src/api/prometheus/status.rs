@@ -41,7 +41,8 @@ pub async fn config(request: ApiRequest) -> Response {
 pub async fn flags(request: ApiRequest) -> Response {
     respond(request.admit_tenants().map(|admitted| {
         let limits = combine_limits(&admitted);
-        let retention = limits.retention.metrics.map_or_else(|| "0s".to_owned(), settings::duration::format);
+        let retention =
+            limits.retention.period(Signal::Metrics).map_or_else(|| "0s".to_owned(), settings::duration::format);
         let flags = json!({
             "query.lookback-delta": settings::duration::format(promql::PromqlOptions::default().lookback),
             "query.timeout": settings::duration::format(limits.query_timeout),

@@ -124,7 +124,7 @@ fn partial_results_are_not_used_where_they_may_differ() {
     }
 
     // The retention ends within an interval, whose remaining rows are read.
-    let settings = RetentionSettings { logs: Some(Duration::from_secs(1)), ..RetentionSettings::default() };
+    let settings = RetentionSettings::default().with_period(Signal::Logs, Duration::from_secs(1));
     let rows = TenantRows { retention: RetentionFilter::at_time(&settings, 134_000), ..world.tenant_rows() };
     assert_eq!(read(rows, BY_LEVEL, &caching()), 70);
 

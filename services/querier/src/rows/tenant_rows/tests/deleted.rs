@@ -95,9 +95,7 @@ proptest! {
         spread_lines(&world, shards, &all, &mut chance);
         let _within = RUNTIME.enter();
         let of = |(at, keep): &(usize, u64)| {
-            let logs = Some(LINE_SELECTORS[*at].0.to_owned());
-            let keep = Duration::from_secs(*keep);
-            ShorterRetention { logs, metrics: None, keep }
+            ShorterRetention::new(Signal::Logs, LINE_SELECTORS[*at].0, Duration::from_secs(*keep))
         };
         let retention = RetentionSettings { shorter: shorter.iter().map(of).collect(), ..RetentionSettings::default() };
         let everywhere = TenantRows { retention: RetentionFilter::at_time(&retention, 110_000), ..world.tenant_rows() };

@@ -114,7 +114,7 @@ impl TestWorld {
                 Signal::Logs => {
                     TestHead::Logs(logs::LogHead::with_limits(logs_settings(), limits.clone(), pool.clone()))
                 }
-                Signal::Metrics => TestHead::Metrics(metrics::MetricHead::new(metrics_settings())),
+                _ => TestHead::Metrics(metrics::MetricHead::new(metrics_settings())),
             };
             TestShard { id: ShardId::new(signal, index), head, applied: 0, flushed: (0, 0), pending_flush: None }
         };
@@ -126,7 +126,10 @@ impl TestWorld {
         let ingesters = FakeIngesters(Arc::new(Mutex::new(state)));
         let mut table = PlacementTable::default();
         table.apply(
-            &placement::PlacementCommand::Read { shards: ShardCounts { logs: shards, metrics: shards } }.encode(),
+            &placement::PlacementCommand::Read {
+                shards: ShardCounts::from_iter([(Signal::Logs, shards), (Signal::Metrics, shards)]),
+            }
+            .encode(),
         );
         let directory = ShardDirectory::for_ingester(ingesters.link(), Arc::new(table));
         let folder = tempfile::tempdir().expect("a folder");
@@ -321,7 +324,7 @@ impl TestWorld {
                 let merge = merge.expect("begins").with_filter(Box::new(move |page| hidden.remove_hidden(page)));
                 merge.collect::<Result<_, _>>().expect("merges")
             }
-            Signal::Metrics => {
+            _ => {
                 let readers: Vec<_> =
                     sections.map(|s| Arc::new(metrics::MetricPartReader::open(s).expect("opens"))).collect();
                 let range = TimeRange::ALL;

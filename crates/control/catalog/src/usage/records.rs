@@ -1,0 +1,156 @@
+//! The stored forms of usage. Logs and metrics have fields of their own, as released; later signals share one form.
+
+use super::find_or_push;
+use model::{ShardId, Signal};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// What a tenant sent and stored of one signal.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SignalUsage {
+    pub rows: u64,
+    /// The size of the rows before encoding. Not recorded for metrics.
+    pub raw_bytes: u64,
+    /// The most series in one segment, summed over the shards. Not recorded for logs.
+    pub series: u64,
+    pub stored_bytes: u64,
+}
+
+/// One day of one tenant.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TenantUsage {
+    pub log_lines: u64,
+    /// Lines and their metadata, uncompressed.
+    pub log_bytes: u64,
+    pub samples: u64,
+    /// The most series in one segment, summed over the shards.
+    pub series: u64,
+    pub stored_log_bytes: u64,
+    pub stored_metric_bytes: u64,
+    #[serde(rename = "signals", skip_serializing_if = "BTreeMap::is_empty")]
+    pub later_signals: BTreeMap<Signal, SignalUsage>,
+}
+
+impl TenantUsage {
+    pub fn get(&self, signal: Signal) -> SignalUsage {
+        match signal {
+            Signal::Logs => SignalUsage {
+                rows: self.log_lines,
+                raw_bytes: self.log_bytes,
+                series: 0,
+                stored_bytes: self.stored_log_bytes,
+            },
+            Signal::Metrics => SignalUsage {
+                rows: self.samples,
+                raw_bytes: 0,
+                series: self.series,
+                stored_bytes: self.stored_metric_bytes,
+            },
+            later => self.later_signals.get(&later).copied().unwrap_or_default(),
+        }
+    }
+
+    pub fn by_signal(&self) -> impl Iterator<Item = (Signal, SignalUsage)> {
+        let signals = Signal::INITIAL.into_iter().chain(self.later_signals.keys().copied());
+        signals.map(|signal| (signal, self.get(signal)))
+    }
+
+    /// The stored bytes of all signals.
+    pub fn stored_bytes(&self) -> u64 {
+        self.by_signal().map(|(_, usage)| usage.stored_bytes).sum()
+    }
+
+    pub(super) fn update(&mut self, signal: Signal, change: impl FnOnce(&mut SignalUsage)) {
+        let mut usage = self.get(signal);
+        change(&mut usage);
+        match signal {
+            Signal::Logs => {
+                self.log_lines = usage.rows;
+                self.log_bytes = usage.raw_bytes;
+                self.stored_log_bytes = usage.stored_bytes;
+            }
+            Signal::Metrics => {
+                self.samples = usage.rows;
+                self.series = usage.series;
+                self.stored_metric_bytes = usage.stored_bytes;
+            }
+            later => drop(self.later_signals.insert(later, usage)),
+        }
+    }
+
+    pub(super) fn clear_stored_bytes(&mut self) {
+        self.stored_log_bytes = 0;
+        self.stored_metric_bytes = 0;
+        self.later_signals.values_mut().for_each(|usage| usage.stored_bytes = 0);
+    }
+}
+
+/// What a tenant has sent on one day, as the catalog counts it.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct TenantIntake {
+    lines: u64,
+    bytes: u64,
+    samples: u64,
+    series: SeriesByShard,
+    #[serde(default, rename = "signals", skip_serializing_if = "BTreeMap::is_empty")]
+    later_signals: BTreeMap<Signal, SignalIntake>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+struct SignalIntake {
+    rows: u64,
+    raw_bytes: u64,
+    series: SeriesByShard,
+}
+
+impl TenantIntake {
+    /// Counts the tenant's part of a segment.
+    pub(super) fn add(&mut self, shard: ShardId, sent: SignalUsage) {
+        match shard.signal {
+            Signal::Logs => {
+                self.lines += sent.rows;
+                self.bytes += sent.raw_bytes;
+            }
+            Signal::Metrics => {
+                self.samples += sent.rows;
+                self.series.raise(shard.index, sent.series);
+            }
+            later => {
+                let intake = self.later_signals.entry(later).or_default();
+                intake.rows += sent.rows;
+                intake.raw_bytes += sent.raw_bytes;
+                intake.series.raise(shard.index, sent.series);
+            }
+        }
+    }
+
+    pub(super) fn by_signal(&self) -> impl Iterator<Item = (Signal, SignalUsage)> {
+        let usage = |rows, raw_bytes, series| SignalUsage { rows, raw_bytes, series, stored_bytes: 0 };
+        let later = self.later_signals.iter();
+        [
+            (Signal::Logs, usage(self.lines, self.bytes, 0)),
+            (Signal::Metrics, usage(self.samples, 0, self.series.total())),
+        ]
+        .into_iter()
+        .chain(
+            later.map(move |(signal, intake)| (*signal, usage(intake.rows, intake.raw_bytes, intake.series.total()))),
+        )
+    }
+}
+
+/// The most series in one segment, with the index of each shard.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+struct SeriesByShard(Vec<(u32, u64)>);
+
+impl SeriesByShard {
+    fn raise(&mut self, shard: u32, series: u64) {
+        let most = find_or_push(&mut self.0, shard);
+        *most = series.max(*most);
+    }
+
+    fn total(&self) -> u64 {
+        self.0.iter().map(|(_, series)| series).sum()
+    }
+}
