@@ -8,10 +8,11 @@ use crate::client::wait_until;
 use crate::ledger::RowLedger;
 use crate::load_balancer::LoadBalancer;
 use crate::process_cluster::ProcessCluster;
-use crate::recovery::{FaultReport, RecoveryReport, now_s};
+use crate::recovery::{FaultReport, RecoveryReport};
 use load_progress::LoadProgress;
 use load_tasks::LoadTenant;
 use model::Role;
+use model::clock::unix_seconds;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -169,8 +170,14 @@ impl ClusterLoad {
         let (lines, samples) = ledger.acked_rows();
         let (pushes, queries) = self.progress.request_counts();
         let faults = std::mem::take(&mut self.faults);
-        let report =
-            RecoveryReport { story: self.name.clone(), at: now_s(), rows: lines + samples, pushes, queries, faults };
+        let report = RecoveryReport {
+            story: self.name.clone(),
+            at: unix_seconds(),
+            rows: lines + samples,
+            pushes,
+            queries,
+            faults,
+        };
         println!("{}: {} rows, pushes {:?}, queries {:?}", report.story, report.rows, report.pushes, report.queries);
         report.save(&self.folder);
         let failed = self.failures();

@@ -7,7 +7,6 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{SystemTime, UNIX_EPOCH};
 use wire::loki::LokiPushBuilder;
 
 pub const LOKI_PUSH_PATH: &str = "/loki/api/v1/push";
@@ -401,7 +400,7 @@ fn labels_from_json(value: &Value) -> String {
 }
 
 pub fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
+    model::clock::unix_millis()
 }
 
 #[cfg(test)]

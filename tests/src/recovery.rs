@@ -1,10 +1,10 @@
 //! Reports how long clusters took to recover from faults. Each test saves a file, and `format_table` prints all of
 //! them.
 
+use model::clock::unix_seconds;
 use serde::{Deserialize, Serialize};
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Older reports are left out, since they belong to an earlier run of the tests.
 const MAX_REPORT_AGE_S: u64 = 3600;
@@ -57,16 +57,12 @@ fn report_path(folder: &Path, story: &str) -> PathBuf {
     folder.join(format!("{story}.json"))
 }
 
-pub fn now_s() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
-}
-
 /// Formats the recent reports in a folder as a table.
 pub fn format_table(folder: &Path) -> String {
     let entries = std::fs::read_dir(folder).into_iter().flatten().filter_map(Result::ok);
     let texts = entries.filter_map(|entry| std::fs::read_to_string(entry.path()).ok());
     let mut reports: Vec<RecoveryReport> = texts.filter_map(|text| serde_json::from_str(&text).ok()).collect();
-    reports.retain(|report| report.at + MAX_REPORT_AGE_S > now_s());
+    reports.retain(|report| report.at + MAX_REPORT_AGE_S > unix_seconds());
     reports.sort_by(|a, b| a.story.cmp(&b.story));
     let mut out = String::from(
         "Time to recover: longest pause between acks, longest pause between complete answers, and retried requests\n",
@@ -108,9 +104,9 @@ mod tests {
             queries: RequestCounts::default(),
             faults: vec![fault("it stops", 1234), fault("it goes on", 5)],
         };
-        report("new", now_s()).save(folder.path());
-        report("old", now_s() - 2 * MAX_REPORT_AGE_S).save(folder.path());
-        report("failed", now_s()).save(folder.path());
+        report("new", unix_seconds()).save(folder.path());
+        report("old", unix_seconds() - 2 * MAX_REPORT_AGE_S).save(folder.path());
+        report("failed", unix_seconds()).save(folder.path());
         RecoveryReport::remove(folder.path(), "failed");
         let table = format_table(folder.path());
         for words in

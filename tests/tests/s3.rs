@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
+use model::clock::unix_seconds;
 use object_store::aws::{AmazonS3, AmazonS3Builder};
 use object_store::path::Path;
 use object_store::{
@@ -75,7 +76,7 @@ async fn objects_are_stored() {
     assert_eq!(got.bytes().await.expect("bytes"), "hello world");
     let head = store.head(&key).await.expect("head");
     assert_eq!((head.size, head.e_tag), (11, put.e_tag.clone()));
-    assert!((head.last_modified.timestamp() - now_s()).abs() < 5);
+    assert!((head.last_modified.timestamp() - unix_seconds() as i64).abs() < 5);
     assert_eq!(s3.object(BUCKET, "a/b c+ä%/x.seg").as_deref(), Some(&b"hello world"[..]));
     store.put(&parse_path("empty"), Bytes::new().into()).await.expect("put");
     assert_eq!(read_object(&store, "empty").await.expect("get"), "");
@@ -292,9 +293,4 @@ async fn an_unreachable_server_closes_connections() {
     let store = open_store(&s3);
     let (got, ()) = tokio::join!(store.get("k"), back);
     assert_eq!(got.expect("back"), "x");
-}
-
-fn now_s() -> i64 {
-    let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
-    since.expect("after 1970").as_secs() as i64
 }

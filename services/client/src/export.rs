@@ -14,8 +14,8 @@ pub use args::ExportArgs;
 use crate::http::ApiClient;
 use crate::language::{QueryLanguage, choose_language};
 use anyhow::{Context, anyhow};
-use jiff::Timestamp;
 use logql::ast::LogExpr;
+use model::clock::unix_nanos;
 use model::{ByteSize, Matcher};
 use parquet_table::{ParquetTable, TableRow};
 use progress::ExportProgress;
@@ -44,8 +44,7 @@ pub async fn export_rows(args: ExportArgs) -> anyhow::Result<()> {
         QueryLanguage::Metrics => ExportSelection::Samples(metrics::parse_selector(&args.query)?),
         QueryLanguage::Logs | QueryLanguage::LogMetrics => ExportSelection::Lines(logs::parse_log_query(&args.query)?),
     };
-    let now = i64::try_from(Timestamp::now().as_nanosecond()).context("the system time is out of range")?;
-    let range = range::parse_range(&args, now)?;
+    let range = range::parse_range(&args, unix_nanos())?;
     let client = ApiClient::new(&args.server)?;
     // From here on, signals end the export in an orderly way, so that the temporary file is removed.
     let signals = [SignalKind::interrupt(), SignalKind::terminate()].map(signal);

@@ -22,11 +22,12 @@ mod window_file;
 pub use args::PushArgs;
 
 use anyhow::{Context, anyhow, bail};
-use batch::{BatchReader, input_id, unix_nanos};
+use batch::{BatchReader, input_id};
 use buffer::{LineBuffer, MAX_BLOCK_TIME};
 use delivery::{BatchDelivery, DeliveryAbandoned, PushDeadline};
 use follow::{FollowError, LogFollower};
 use log_file::LogFile;
+use model::clock::unix_nanos;
 use model::labels::batch_id;
 use pipe::PipeReader;
 use report::{NoticeReport, OngoingProblem, PushReporter, PushTotals};

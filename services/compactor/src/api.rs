@@ -13,6 +13,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use catalog::Catalog;
 use integrity::CatalogObject;
+use model::clock::unix_millis;
 use model::{Signal, TenantId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -144,7 +145,7 @@ async fn list_expired(State(compactor): State<Compactor>, Query(wanted): Query<E
         changes.fold(compactor.retention(tenant), |retention, (signal, period)| retention.with_period(*signal, *period))
     };
     json_response(compactor.read_catalog().await.map(|catalog| {
-        let names = expired_objects(&catalog, crate::compactor::unix_millis(), retention);
+        let names = expired_objects(&catalog, unix_millis(), retention);
         let segments =
             catalog.segments().filter(|segment| names.contains(&segment.name)).map(|segment| ExpiredObject {
                 name: segment.name.clone(),

@@ -1,7 +1,6 @@
 //! Maintains the bucket while this compactor holds the janitor lease: removes expired objects from the catalog, and
 //! deletes objects that the catalog does not list.
 
-use crate::compactor::unix_millis;
 use crate::counters::CompactorCounters;
 use crate::due_deletes::{self, DueDeletes};
 use crate::error::CompactorError;
@@ -14,6 +13,7 @@ use crate::tenant_removal::TenantRemovals;
 use catalog::object_name::OBJECT_FOLDERS;
 use catalog::{Catalog, CatalogCommand, CatalogReply};
 use mesh::ShardDirectory;
+use model::clock::unix_millis;
 use node::StopSignal;
 use objects::ListedObject;
 use std::collections::{HashMap, HashSet};

@@ -15,7 +15,6 @@ use node::{ComputePools, StopSignal};
 use objects::ObjectStorage;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 use telemetry::Exposition;
 use tenancy::{LimitTable, RetentionSettings, TenantLimits};
 
@@ -90,9 +89,4 @@ impl Compactor {
     pub fn write_metrics(&self, out: &mut Exposition) {
         self.counts.write_metrics(out);
     }
-}
-
-/// Returns the current time in Unix milliseconds.
-pub fn unix_millis() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
 }

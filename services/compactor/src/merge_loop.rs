@@ -1,6 +1,5 @@
 //! Merges objects repeatedly, concurrently with other compactors: each merge needs a lease on its inputs.
 
-use crate::compactor::unix_millis;
 use crate::counters::CompactorCounters;
 use crate::error::CompactorError;
 use crate::lease::{self, HeldLease, LeaseResult};
@@ -9,6 +8,7 @@ use crate::merger::BlockMerger;
 use crate::peer_merges::PeerMerges;
 use catalog::Catalog;
 use model::TenantId;
+use model::clock::unix_millis;
 use node::StopSignal;
 use std::collections::HashSet;
 use std::sync::Arc;

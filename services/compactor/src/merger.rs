@@ -1,6 +1,5 @@
 //! Merges the inputs of a job tenant by tenant. All blocks are uploaded before the catalog is changed.
 
-use crate::compactor::unix_millis;
 use crate::control_group::ControlGroup;
 use crate::due_deletes::DueDeletes;
 use crate::error::CompactorError;
@@ -13,6 +12,7 @@ use bytes::Bytes;
 use catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, ObjectName, RowPlace};
 use delete_filter::HiddenRows;
 use deletes::DeleteRequest;
+use model::clock::unix_millis;
 use model::{Signal, TenantId, TimeRange};
 use node::{ComputePools, WorkKind};
 use objects::ObjectStorage;

@@ -1,6 +1,5 @@
 //! Verifies merged blocks before their inputs are deleted, and rebuilds those that are damaged or missing.
 
-use crate::compactor::unix_millis;
 use crate::error::CompactorError;
 use crate::lease::{self, LeaseResult};
 use crate::merge_planner::MergeJob;
@@ -8,6 +7,7 @@ use crate::merger::BlockMerger;
 use catalog::{Catalog, MergeInputs, MergeRecord};
 use integrity::LoadedObject;
 use model::TenantId;
+use model::clock::unix_millis;
 use node::WorkKind;
 
 /// The result of verifying the blocks of one merge.

@@ -5,7 +5,7 @@
 //! else goes after `compactor.delete_delay` ([`crate::tenant_removal`]).
 
 use crate::api::json_response;
-use crate::compactor::{Compactor, unix_millis};
+use crate::compactor::Compactor;
 use crate::error::CompactorError;
 use crate::shard_heads::known_shards;
 use crate::tenant_removal::delete_documents;
@@ -17,6 +17,7 @@ use catalog::Catalog;
 use catalog::object_name::LINK_FOLDER;
 use deletes::{DeleteCommand, DeleteProgress, DeleteReply};
 use model::TenantId;
+use model::clock::unix_millis;
 use serde::Serialize;
 use tenancy::RequestCaller;
 

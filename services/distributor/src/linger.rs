@@ -7,8 +7,9 @@
 //! one is answered would be slowed down. The two differ in when their pushes arrive: those of agents at any time of a
 //! window, those of waiting clients only at its beginning, after the answers.
 
+use model::clock::unix_time;
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// The decision is made again after this many pushes, if they span enough windows to show when in one they arrive.
@@ -40,8 +41,7 @@ struct LingerState {
 impl LingerSchedule {
     /// Returns `None` for a window of zero.
     pub fn aligned_with_wall_clock(window: Duration) -> Option<LingerSchedule> {
-        let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let elapsed = Duration::from_nanos(since_epoch.as_nanos().checked_rem(window.as_nanos())? as u64);
+        let elapsed = Duration::from_nanos(unix_time().as_nanos().checked_rem(window.as_nanos())? as u64);
         Some(LingerSchedule::new(window, Instant::now() + (window - elapsed)))
     }
 

@@ -5,10 +5,11 @@
 //! would be a recent time in another unit: rows that are really that old are very rare.
 
 use crate::discard::DiscardReason;
+use model::clock::unix_time;
 use model::{Signal, TimeRange};
 use std::fmt;
 use std::ops::RangeInclusive;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use tenancy::TenantLimits;
 
 const DAY_NANOS: i128 = 86_400_000_000_000;
@@ -75,7 +76,7 @@ pub struct TimeRules {
 
 impl TimeRules {
     pub fn new(limits: &TenantLimits, signal: Signal, sent: TimeUnit) -> TimeRules {
-        TimeRules::at_time(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default(), limits, signal, sent)
+        TimeRules::at_time(unix_time(), limits, signal, sent)
     }
 
     /// `now` is the time since 1970.

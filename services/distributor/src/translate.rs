@@ -6,7 +6,7 @@ use crate::discard::DiscardReason;
 use crate::error::PushError;
 use crate::time_rules::TimeUnit;
 use bytes::Bytes;
-use std::time::{SystemTime, UNIX_EPOCH};
+use model::clock::unix_nanos;
 use tenancy::{TenantAccess, WriteAccess};
 use wire::batch::BodyFormat;
 use wire::error::DecodeError;
@@ -137,12 +137,6 @@ fn translate_lines(body: &[u8], admitted: &TenantAccess<WriteAccess>) -> Result<
         None => discover_fields(body, admitted)?,
     };
     Ok(TranslatedPush::new(PushKind::Loki, body, RefusalSummary::default()))
-}
-
-/// Unix nanoseconds.
-fn unix_nanos() -> i64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
-    i64::try_from(now).unwrap_or(i64::MAX)
 }
 
 /// Adds to a push of Loki's API what the tenant's settings ask for: parsed CRI lines and discovered fields. `None` if

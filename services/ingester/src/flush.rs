@@ -16,12 +16,13 @@ use crate::shard_snapshot::FlushPosition;
 use block::SegmentMeta;
 use bytes::Bytes;
 use catalog::{CatalogCommand, CatalogReply, SegmentEntry};
+use model::clock::unix_millis;
 use node::{ComputePools, ProcessFault, ProcessHealth, StopSignal, WorkKind};
 use objects::{ObjectStorage, ObjectStorageError};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use tokio::time::{Instant, timeout};
 use wire::batch::ShardLogEntry;
 
@@ -127,7 +128,7 @@ impl HeadFlusher {
         cut: Arc<FrozenRows<H>>,
         term: u64,
     ) -> Result<(SegmentEntry, Bytes), IngesterError> {
-        let created = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_millis() as i64);
+        let created = unix_millis();
         let after = cut.after;
         let through = cut.through;
         let meta = SegmentMeta { shard: shard.id, level: 0, after, through, term, created };

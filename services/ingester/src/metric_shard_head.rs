@@ -13,8 +13,9 @@ use metrics::{
     AdmissionLimits, AdmittedSamples, HeadSeriesIter, LabelFilter, SampleRefusal, SeriesPageWriter, SeriesProjection,
 };
 use model::TenantId;
+use model::clock::unix_time;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use transport::{rows, v1};
 use wire::batch::{BodyFormat, ShardBatch};
 use wire::prometheus::{self, RemoteWriteVersion};
@@ -110,7 +111,7 @@ impl ShardHead for MetricShardHead {
 
     /// A series that returns after this time counts as new: only its order check is forgotten.
     fn drop_idle_series(&self) {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let now = unix_time();
         self.0.remove_idle_series(now.saturating_sub(IDLE_SERIES_TTL).as_millis() as i64);
     }
 

@@ -28,6 +28,7 @@ use crate::rows::tenant_rows::TenantRows;
 use delete_filter::HiddenRows;
 use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SourceError};
 use logql::{LogEntry, LogqlExpr, LogqlOptions, StreamEntries};
+use model::clock::unix_nanos;
 use model::{Labels, LogPage, Matcher, QueryMemory, ShardId, Signal, TimeRange};
 use seen_rows::SeenRows;
 use std::collections::BTreeMap;
@@ -293,8 +294,7 @@ fn query_options(
     shared: Arc<QueryMemory>,
     is_cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
 ) -> LogqlOptions {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
-    let now = now.map_or(0, |since| since.as_nanos() as i64);
+    let now = unix_nanos();
     LogqlOptions { max_memory, shared_memory: Some(shared), is_cancelled, now, ..LogqlOptions::default() }
 }
 

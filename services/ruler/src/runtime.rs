@@ -1,17 +1,13 @@
-//! The clock, locks, and work that can take long.
+//! Durations, locks, and work that can take long.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Semaphore;
 
 /// How long a loop keeps its thread.
 const SLICE_DURATION: Duration = Duration::from_millis(20);
-
-pub fn unix_millis() -> i64 {
-    millis(UNIX_EPOCH.elapsed().unwrap_or_default())
-}
 
 pub fn millis(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)

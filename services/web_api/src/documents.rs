@@ -4,12 +4,12 @@ use crate::error::WebError;
 use axum::body::Bytes;
 use catalog::object_name::document_folder;
 use futures::{StreamExt, TryStreamExt, stream};
+use model::clock::since_epoch;
 use model::{QueryMemory, TenantId};
 use objects::{ObjectStorage, ObjectStorageError};
 use serde::de::DeserializeOwned;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
-use std::time::UNIX_EPOCH;
 
 /// A listing reads all documents.
 const MAX_DOCUMENTS: usize = 200;
@@ -122,7 +122,7 @@ impl TenantDocuments {
             let id = object.name.rsplit('/').next().and_then(|name| name.strip_suffix(".json"));
             let Some(id) = id.filter(|id| is_valid_id(id)) else { return Ok(None) };
             let content = decode(&self.read(id).await?.unwrap_or_default()).ok().map(|content| summarize(id, content));
-            let updated = object.modified.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+            let updated = since_epoch(object.modified).as_secs();
             Ok::<_, WebError>(content.map(|content| ListedDocument { id: id.to_owned(), updated, content }))
         });
         Ok(reads.buffered(MAX_CONCURRENT_READS).try_collect::<Vec<_>>().await?.into_iter().flatten().collect())

@@ -11,7 +11,7 @@ use axum::extract::Path;
 use axum::http::StatusCode;
 use catalog::object_name::LINK_FOLDER;
 use credentials::SecretHash;
-use gate::unix_seconds;
+use model::clock::unix_seconds;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};

@@ -4,6 +4,7 @@
 use crate::{REPORT_FOLDER, new_cluster};
 use identity::CertificateAuthority;
 use model::Role;
+use model::clock::unix_time;
 use ouro_tests::client::wait_until;
 use ouro_tests::cluster_load::ClusterLoad;
 use ouro_tests::ledger::{PushGenerator, RowLedger};
@@ -11,7 +12,7 @@ use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster, RunningMembers};
 use rcgen::string::Ia5String;
 use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, Issuer, KeyPair, SanType};
 use std::path::Path;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 const ONE_OF_EACH: &[(Role, usize)] = &[(Role::Ingester, 1), (Role::Distributor, 1), (Role::Querier, 1)];
 
@@ -36,7 +37,7 @@ fn issue_short_certificate(cluster: &ProcessCluster, name: &str, lasts: Duration
     params.subject_alt_names = vec![SanType::URI(Ia5String::try_from(uri).expect("ASCII"))];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let epoch = rcgen::date_time_ymd(1970, 1, 1);
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("a time");
+    let now = unix_time();
     (params.not_before, params.not_after) = (epoch + now - Duration::from_secs(3600), epoch + now + lasts);
     let key = KeyPair::generate().expect("a key");
     let certificate = params.signed_by(&key, &issuer).expect("a certificate");

@@ -1,7 +1,8 @@
 //! Creates and revokes credentials.
 
 use credentials::{AccessScope, CredentialCommand, CredentialKind, CredentialRecord, SecretToken, SingleUseProof};
-use gate::{AccessError, AccessGate, unix_seconds};
+use gate::{AccessError, AccessGate};
+use model::clock::unix_seconds;
 use std::time::Duration;
 
 const LINK_LIFETIME: Duration = Duration::from_hours(1);

@@ -2,11 +2,12 @@
 
 use crate::configured::ConfiguredAccess;
 use crate::control_client::{ControlGroupClient, RETRY_PAUSE};
-use crate::credential_table::{CredentialTable, unix_seconds};
+use crate::credential_table::CredentialTable;
 use crate::error::AccessError;
 use crate::settings::AccessSettings;
 use arc_swap::ArcSwap;
 use credentials::{CredentialCommand, CredentialState};
+use model::clock::unix_seconds;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

@@ -5,15 +5,11 @@ use credentials::{CredentialKind, CredentialRecord, CredentialState, GroupMappin
 use model::TenantId;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 use tenancy::{AccessGrants, VerifiedCredential};
 
 /// A credential's use is recorded once in each period of this length, so that pushes cause almost no commits.
 const LAST_USE_SECONDS: u64 = 600;
-
-pub fn unix_seconds() -> u64 {
-    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
-}
 
 pub struct CredentialTable {
     pub stored: Arc<CredentialState>,

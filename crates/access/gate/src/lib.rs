@@ -28,7 +28,7 @@ mod route_policy;
 mod settings;
 
 pub use credential_store::CredentialStore;
-pub use credential_table::{CredentialTable, KnownCredential, unix_seconds};
+pub use credential_table::{CredentialTable, KnownCredential};
 pub use error::AccessError;
 pub use middleware::{AccessGate, trust_callers};
 pub use providers::{IdentityProviders, SignedIdentity};

@@ -2,7 +2,7 @@
 
 use crate::cost::{CostGuard, drain_body};
 use crate::credential_store::CredentialStore;
-use crate::credential_table::{KnownCredential, unix_seconds};
+use crate::credential_table::KnownCredential;
 use crate::error::AccessError;
 use crate::failures::{FailureTracker, client_address};
 use crate::file_watcher::AccessFileWatcher;
@@ -18,6 +18,7 @@ use credentials::{CredentialKind, SecretToken};
 use http::request::Parts;
 use http_server::ClientConnection;
 use ipnet::IpNet;
+use model::clock::unix_seconds;
 use node::ProcessNode;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;

@@ -1,7 +1,8 @@
 //! The data model that every crate shares: tenants, series, matchers, rows, ids, sizes and error reasons.
 //!
-//! This crate does no I/O, and it does not define how rows are sent or stored.
+//! Apart from reading the [`clock`], this crate does no I/O. It does not define how rows are sent or stored.
 
+pub mod clock;
 pub mod go_regex;
 pub mod histogram;
 pub mod id;

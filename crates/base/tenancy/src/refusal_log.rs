@@ -2,6 +2,7 @@
 
 use crate::admit::{ReadAccess, TenantAccess};
 use model::TenantId;
+use model::clock::since_epoch;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Mutex, PoisonError};
@@ -49,7 +50,7 @@ impl RefusalLog {
             }
         }
         let history = tenants.entry(tenant.clone()).or_default().entry(reason).or_default();
-        history.last_seen = unix_seconds(now);
+        history.last_seen = since_epoch(now).as_secs();
         example[..example.floor_char_boundary(MAX_EXAMPLE_BYTES)].clone_into(&mut history.example);
         history.hours.retain(|hour, _| *hour >= first_hour(now));
         let counts = history.hours.entry(history.last_seen / 3600).or_default();
@@ -70,12 +71,8 @@ impl RefusalLog {
     }
 }
 
-fn unix_seconds(time: SystemTime) -> u64 {
-    time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs()
-}
-
 fn first_hour(now: SystemTime) -> u64 {
-    (unix_seconds(now) / 3600).saturating_sub(REFUSAL_HOURS)
+    (since_epoch(now).as_secs() / 3600).saturating_sub(REFUSAL_HOURS)
 }
 
 #[cfg(test)]

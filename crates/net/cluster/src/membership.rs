@@ -14,8 +14,9 @@ use crate::member_list::MemberList;
 use crate::settings::ClusterSettings;
 use bytes::Bytes;
 use driver::DriverCommand;
+use model::clock::unix_time;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
@@ -45,8 +46,7 @@ impl Membership {
         settings: &ClusterSettings,
         seed: u64,
     ) -> Result<(Membership, MembershipDriver, OutgoingPackets), MembershipError> {
-        let epoch = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or(Duration::ZERO);
-        Membership::new_at(me, settings, seed, epoch)
+        Membership::new_at(me, settings, seed, unix_time())
     }
 
     /// Like `new`, with the given wall clock time.

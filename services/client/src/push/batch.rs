@@ -1,7 +1,7 @@
 //! Builds push requests from lines. A retry sends the same body, so that the server recognizes it.
 
+use model::clock::unix_nanos;
 use model::labels::batch_id;
-use std::time::{SystemTime, UNIX_EPOCH};
 use wire::lines::{EntryBatch, LineDecoder, LineEntry, LineNotices, RepeatWindow};
 use wire::loki::{LokiPushBuilder, PushEntry, streams};
 use wire::snappy;
@@ -163,11 +163,6 @@ fn count_joined<'a>(entries: impl Iterator<Item = &'a str>) -> u64 {
 /// Identifies a file by its name.
 pub fn input_id(name: &[u8]) -> u64 {
     batch_id("", name).0 as u64
-}
-
-pub fn unix_nanos() -> i64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
-    i64::try_from(now).unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]

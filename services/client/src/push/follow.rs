@@ -1,12 +1,13 @@
 //! Follows a log file as it grows and is rotated. A restart continues at the last position.
 
-use super::batch::{BatchReader, PushBatch, unix_nanos};
+use super::batch::{BatchReader, PushBatch};
 use super::delivery::{BatchDelivery, DeliveryAbandoned, PushDeadline};
 use super::log_file::{FileIdentity, HEAD_BYTES, LogFile, identify, read_head};
 use super::position::{FollowPosition, PositionFile, SendingBatch};
 use super::report::{NoticeReport, OngoingProblem, PushReporter};
 use super::rotation::{PreviousFile, RotatedLogs, find_rotated};
 use anyhow::{Context, bail};
+use model::clock::unix_nanos;
 use std::fs::File;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};

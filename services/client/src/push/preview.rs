@@ -1,9 +1,9 @@
 //! `ouro push --dry-run`: prints how lines are read.
 
 use super::args::PushArgs;
-use super::batch::unix_nanos;
 use super::log_file::LogFile;
 use jiff::Timestamp;
+use model::clock::unix_nanos;
 use std::fs::File;
 use std::io::{BufWriter, Write, stdout};
 use wire::lines::{LineDecoder, LineEntry};

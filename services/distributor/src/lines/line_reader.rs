@@ -6,7 +6,7 @@ use super::recent_lines::{BodyProgress, RecentLines};
 use crate::error::PushError;
 use axum::body::Bytes;
 use model::TenantId;
-use std::time::{SystemTime, UNIX_EPOCH};
+use model::clock::unix_nanos;
 use tenancy::{TenantAccess, WriteAccess};
 use wire::error::DecodeError;
 use wire::lines::{
@@ -138,9 +138,4 @@ impl LineReader {
         recent.separate_entries(&self.tenant, progress, &mut batch.entries);
         ReadStep::Part { rows: batch.entries.len() as u64, body: batch.encode_push(&self.labels, None).into() }
     }
-}
-
-fn unix_nanos() -> i64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
-    i64::try_from(now).unwrap_or(i64::MAX)
 }

@@ -7,7 +7,6 @@ use http_body_util::BodyExt;
 use ouro_distributor::{Distributor, DistributorSettings, router};
 use serde_json::{Value, json};
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 use tenancy::{LimitOverrides, LimitTable};
 use tower::ServiceExt;
 use wire::loki::LokiPushBuilder;
@@ -108,11 +107,6 @@ impl AgentResponse {
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.get(name).and_then(|value| value.to_str().ok())
     }
-}
-
-/// Unix nanoseconds.
-pub fn unix_nanos() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_nanos() as i64
 }
 
 /// Builds an uncompressed Loki push.

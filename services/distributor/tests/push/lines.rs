@@ -1,9 +1,10 @@
 //! Pushes of plain lines.
 
-use crate::agent::{TestAgent, decode_lines, unix_nanos};
+use crate::agent::{TestAgent, decode_lines};
 use crate::shards::RecordingShards;
 use axum::body::Body;
 use axum::http::Request;
+use model::clock::unix_nanos;
 use ouro_distributor::DistributorSettings;
 use proptest::prelude::*;
 use wire::gzip;

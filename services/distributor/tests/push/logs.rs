@@ -1,8 +1,9 @@
 //! Tests pushes of logs.
 
-use crate::agent::{JSON_HEADER, LOKI_PATH, PROTOBUF_HEADER, TestAgent, decode_lines, encode_logs, unix_nanos};
+use crate::agent::{JSON_HEADER, LOKI_PATH, PROTOBUF_HEADER, TestAgent, decode_lines, encode_logs};
 use crate::shards::RecordingShards;
 use axum::body::{Body, Bytes};
+use model::clock::unix_nanos;
 use model::{ByteSize, Reason, Signal, TimeRange};
 use ouro_distributor::{AppendError, AppendOutcome, DistributorSettings, RefusedRows};
 use std::time::Duration;

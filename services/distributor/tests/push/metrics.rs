@@ -2,8 +2,9 @@
 
 use crate::agent::{
     AgentResponse, PROTOBUF_HEADER, REMOTE_WRITE_PATH, SNAPPY_HEADER, TestAgent, V1_HEADER, V2_HEADER, encode_v1,
-    encode_v2, unix_nanos,
+    encode_v2,
 };
+use model::clock::unix_nanos;
 use model::{Signal, TimeRange};
 use ouro_distributor::{AppendOutcome, RefusedRows};
 use wire::batch::{BodyFormat, ShardBatch};

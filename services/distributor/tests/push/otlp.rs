@@ -1,10 +1,11 @@
 //! Tests pushes of OTLP senders.
 
-use crate::agent::{JSON_HEADER, LOKI_PATH, PROTOBUF_HEADER, TestAgent, decode_lines, encode_logs, unix_nanos};
+use crate::agent::{JSON_HEADER, LOKI_PATH, PROTOBUF_HEADER, TestAgent, decode_lines, encode_logs};
 use axum::body::Body;
 use axum::http::{HeaderMap, Request, StatusCode};
 use http_body_util::BodyExt;
 use model::Reason;
+use model::clock::unix_nanos;
 use ouro_distributor::{AppendError, router};
 use serde_json::{Value, json};
 use std::io::Write;

@@ -1,8 +1,9 @@
 //! Tests pushes with unusual parts.
 
 use crate::agent::{
-    JSON_HEADER, LOKI_PATH, PROTOBUF_HEADER, TestAgent, V1_HEADER, decode_lines, encode_logs, encode_v1, unix_nanos,
+    JSON_HEADER, LOKI_PATH, PROTOBUF_HEADER, TestAgent, V1_HEADER, decode_lines, encode_logs, encode_v1,
 };
+use model::clock::unix_nanos;
 use serde_json::json;
 use wire::batch::ShardBatch;
 use wire::loki::LokiPushBuilder;

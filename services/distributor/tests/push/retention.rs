@@ -2,8 +2,8 @@
 
 use crate::agent::{
     JSON_HEADER, LOKI_PATH, TestAgent, V1_HEADER, V2_HEADER, decode_lines, encode_logs, encode_v1, encode_v2,
-    unix_nanos,
 };
+use model::clock::unix_nanos;
 use serde_json::json;
 
 const HOUR_NANOS: i64 = 3_600_000_000_000;

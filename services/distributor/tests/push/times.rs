@@ -1,8 +1,7 @@
 //! Tests times in a unit other than the protocol's.
 
-use crate::agent::{
-    JSON_HEADER, LOKI_PATH, TestAgent, V1_HEADER, V2_HEADER, encode_logs, encode_v1, encode_v2, unix_nanos,
-};
+use crate::agent::{JSON_HEADER, LOKI_PATH, TestAgent, V1_HEADER, V2_HEADER, encode_logs, encode_v1, encode_v2};
+use model::clock::unix_nanos;
 use serde_json::json;
 use wire::protobuf::{put_bytes, put_uint};
 

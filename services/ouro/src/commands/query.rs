@@ -12,8 +12,9 @@ use crate::commands::time_range::format_seconds;
 use anyhow::{Context, bail};
 use client::http::ApiClient;
 use client::language::{QueryLanguage, choose_language, is_plain_text, with_double_quotes};
+use model::clock::unix_time;
 use std::io::Write;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 /// Maximum number of points in a range query.
 const MAX_POINTS: u64 = 120;
@@ -32,7 +33,7 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
     }
     let language = choose_language(&args.query, args.logs, args.metrics);
     let since = args.since.as_deref().map(settings::duration::parse).transpose().context("--since")?;
-    let now = SystemTime::now().duration_since(UNIX_EPOCH)?;
+    let now = unix_time();
     let text = send_query(&client, &args, language, since, now).await?;
     let mut out = std::io::stdout().lock();
     if args.json {

@@ -6,11 +6,12 @@ use crate::commands::terminal::printable;
 use anyhow::{Context, bail};
 use client::http::ApiClient;
 use client::language::with_double_quotes;
+use model::clock::unix_nanos;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::Write;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 const TAIL_PATH: &str = "/loki/api/v1/tail";
 /// Initial and maximum pause before reconnecting. The pause doubles while that fails.
@@ -55,8 +56,10 @@ pub async fn tail_lines(args: TailArgs) -> anyhow::Result<()> {
     let since = i64::try_from(since.as_nanos()).unwrap_or(i64::MAX);
     let json = args.json;
     let query = with_double_quotes(&args.query).unwrap_or(args.query);
-    follow_lines(&client, &query, now_ns().saturating_sub(since), RECONNECT_PAUSES, |shown| print_event(&shown, json))
-        .await
+    follow_lines(&client, &query, unix_nanos().saturating_sub(since), RECONNECT_PAUSES, |shown| {
+        print_event(&shown, json)
+    })
+    .await
 }
 
 /// Passes events to `show` until an error that a retry cannot help.
@@ -214,10 +217,6 @@ fn print_event(shown: &TailEvent, json: bool) -> anyhow::Result<()> {
     }
     out.flush()?;
     Ok(())
-}
-
-fn now_ns() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos() as i64
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! The time range of commands with `--since`.
 
 use anyhow::Context;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use model::clock::{unix_seconds, unix_time};
+use std::time::Duration;
 
 /// A range that ends now.
 pub struct LookbackRange {
@@ -13,7 +14,7 @@ impl LookbackRange {
     /// `since` is text such as `30m` or `7d`.
     pub fn until_now(since: &str) -> anyhow::Result<LookbackRange> {
         let since = settings::duration::parse(since).context("--since")?;
-        let end = SystemTime::now().duration_since(UNIX_EPOCH)?;
+        let end = unix_time();
         Ok(LookbackRange { start: end.saturating_sub(since), end })
     }
 
@@ -30,7 +31,7 @@ pub fn format_seconds(time: Duration) -> String {
 
 /// Formats Unix seconds as `5m ago` or `in 90d`.
 pub fn format_relative(seconds: u64) -> String {
-    let now = gate::unix_seconds();
+    let now = unix_seconds();
     let distance = now.abs_diff(seconds);
     let (unit, length) = [("d", 86_400), ("h", 3600), ("m", 60)]
         .into_iter()

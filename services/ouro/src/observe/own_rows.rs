@@ -3,9 +3,10 @@
 use crate::observe::destination::PushDestination;
 use http::HeaderMap;
 use http::header::{CONTENT_ENCODING, HeaderValue};
+use model::clock::unix_millis;
 use model::tenant::OURO_TENANT;
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 use telemetry::{CapturedLine, CapturedLog, ExposedKind, ExposedMetric, Exposition};
 use wire::loki::LokiPushBuilder;
 use wire::protobuf::{put_bytes, put_double, put_uint};
@@ -61,7 +62,7 @@ impl SelfObserver {
 
     /// Returns whether they were stored.
     async fn push_metrics(&mut self, with_metadata: bool) -> bool {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64;
+        let now = unix_millis();
         let exposition = (self.exposition)();
         let mut body = metrics_body(exposition.metrics(), self.instance.as_deref(), now);
         if with_metadata {

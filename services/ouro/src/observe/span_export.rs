@@ -1,8 +1,9 @@
 //! Exports spans by OTLP over HTTP, or as log lines. Field numbers are those of `opentelemetry.proto.trace.v1`.
 
 use crate::observe::destination::PushDestination;
+use model::clock::since_epoch;
 use node::StopSignal;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 use telemetry::traces::SPAN_TARGET;
 use telemetry::{CapturedSpan, CapturedSpans};
 use wire::protobuf::{put_bytes, put_double, put_uint};
@@ -82,7 +83,7 @@ fn put_span(out: &mut Vec<u8>, span: &CapturedSpan) {
     }
     put_bytes(out, 5, span.name.as_bytes());
     put_uint(out, 6, if span.is_server { KIND_SERVER } else { KIND_INTERNAL });
-    let start = span.start.duration_since(UNIX_EPOCH).unwrap_or_default();
+    let start = since_epoch(span.start);
     for (field, time) in [(7, start), (8, start + span.duration)] {
         // `fixed64` has the wire format of `double`.
         put_double(out, field, f64::from_bits(time.as_nanos() as u64));

@@ -2,7 +2,7 @@
 
 use crate::api::api_request::{ApiRequest, GET, endpoint};
 use crate::api::loki;
-use crate::api::request_params::{RequestParams, now_ms, parse_loki_time, parse_prometheus_time};
+use crate::api::request_params::{RequestParams, parse_loki_time, parse_prometheus_time};
 use crate::api::{json, loki_json, prometheus_json};
 use crate::error::QueryError;
 use crate::querier::Querier;
@@ -11,6 +11,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
+use model::clock::unix_millis;
 use model::{Reason, Signal, TenantId};
 use tenancy::RequestCaller;
 
@@ -57,7 +58,7 @@ fn admit_deletion(querier: &Querier, caller: &RequestCaller) -> Result<TenantId,
 async fn create_requests(ApiRequest { querier, caller, params, .. }: ApiRequest, signal: Signal) -> Response {
     let result = async {
         let tenant = admit_deletion(&querier, &caller)?;
-        let now = now_ms();
+        let now = unix_millis();
         let (start, end) = parse_range(&params, signal, now)?;
         for query in parse_selectors(&params, signal)? {
             // Before the commit, so that a client cannot avoid the line by disconnecting.

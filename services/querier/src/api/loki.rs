@@ -16,7 +16,7 @@ use self::request::{
 use crate::api::api_request::{GET, GET_OR_POST, endpoint};
 use crate::api::json;
 use crate::api::loki_json::{self, LokiStats};
-use crate::api::request_params::{self, now_ns, parse_loki_time};
+use crate::api::request_params::{self, parse_loki_time};
 use crate::error::QueryError;
 use crate::execution::answer_size;
 use crate::log_rows::detected_levels;
@@ -27,6 +27,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use logql::LogqlOptions;
+use model::clock::unix_nanos;
 use model::{Matcher, Signal, TimeRange};
 use std::time::Instant;
 
@@ -57,7 +58,7 @@ async fn query(request: LokiRequest) -> Response {
 }
 
 async fn answer_instant(request: &LokiRequest) -> Result<DataWithWarnings, QueryError> {
-    let time = request.params.get_parsed("time", parse_loki_time)?.unwrap_or_else(now_ns);
+    let time = request.params.get_parsed("time", parse_loki_time)?.unwrap_or_else(unix_nanos);
     let expr = parse_logql(request.params.get("query").unwrap_or(""))?;
     if !expr.is_metric() {
         return Err(QueryError::bad_input(

@@ -11,7 +11,7 @@ use self::request::{PrometheusRequest, parse_limit, parse_promql, respond};
 use crate::api::api_request::{GET, GET_OR_POST, endpoint};
 use crate::api::prometheus_json::PrometheusStats;
 use crate::api::request_params::{
-    self, RequestParams, parse_metadata_range, parse_prometheus_duration, parse_prometheus_time,
+    RequestParams, parse_metadata_range, parse_prometheus_duration, parse_prometheus_time,
 };
 use crate::api::response_data::ResponseData;
 use crate::api::{json, prometheus_json, query_result};
@@ -23,6 +23,7 @@ use axum::Router;
 use axum::response::Response;
 use axum::routing::{MethodFilter, get};
 use eval::value::{QueryAnnotations, QueryAnswer};
+use model::clock::unix_millis;
 use model::{Matcher, Reason};
 use promql::SampleStats;
 use std::sync::Arc;
@@ -100,7 +101,7 @@ impl InstantQuery {
     fn from_params(params: &RequestParams) -> Result<InstantQuery, QueryError> {
         let text = params.get("query").unwrap_or("").to_owned();
         Ok(InstantQuery {
-            time: params.get_parsed("time", parse_prometheus_time)?.unwrap_or_else(request_params::now_ms),
+            time: params.get_parsed("time", parse_prometheus_time)?.unwrap_or_else(unix_millis),
             lookback: params.get_parsed("lookback_delta", parse_prometheus_duration)?,
             expr: parse_promql(&text)?,
             text,
@@ -207,7 +208,7 @@ async fn answer_range(request: request::PrometheusRequest) -> Result<(ResponseDa
             options.max_steps = MAX_STEPS as u64 + 1;
             options.sample_stats = stats.as_ref().map(PrometheusStats::tally);
             let tenants = context.rows.tenant_names();
-            let now = request_params::now_ms();
+            let now = unix_millis();
             let range =
                 RangeQuery { expr: &expr, query_text: &text, tenants, start, end, step, options: &options, now };
             let RangeAnswer { mut answer, cached_steps } = match &results {

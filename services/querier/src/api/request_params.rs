@@ -6,7 +6,7 @@ use axum::body::Bytes;
 use axum::http::{HeaderMap, header};
 use model::{Labels, Matcher, TimeRange};
 use std::collections::HashSet;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 /// Each `match[]` can cause a search of its own.
 const MAX_PARAMS: usize = 2000;
@@ -63,18 +63,6 @@ impl RequestParams {
     pub fn get_required(&self, name: &str) -> Result<&str, QueryError> {
         self.get(name).ok_or_else(|| QueryError::bad_input(format!("invalid parameter \"{name}\": missing")))
     }
-}
-
-pub fn unix_time() -> Duration {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
-}
-
-pub fn now_ms() -> i64 {
-    unix_time().as_millis() as i64
-}
-
-pub fn now_ns() -> i64 {
-    unix_time().as_nanos() as i64
 }
 
 /// Parses Prometheus' times: Unix seconds with decimals, or RFC 3339. Returns milliseconds.

@@ -1,9 +1,9 @@
 //! Removes rows that have passed their tenant's retention, wherever they still are.
 
 use deletes::DeleteRequest;
+use model::clock::unix_millis;
 use model::{Signal, TimeRange};
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 use tenancy::RetentionSettings;
 
 /// The oldest rows that a tenant can see, in each signal's time unit.
@@ -18,10 +18,7 @@ pub struct RetentionFilter {
 impl RetentionFilter {
     /// Uses the current time.
     pub fn new(retention: &RetentionSettings) -> RetentionFilter {
-        RetentionFilter::at_time(
-            retention,
-            SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64),
-        )
+        RetentionFilter::at_time(retention, unix_millis())
     }
 
     /// Uses a time in Unix milliseconds.

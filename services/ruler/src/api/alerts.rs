@@ -5,9 +5,10 @@ mod posted;
 use super::request::{RulerRequest, RulerResponse, json_response};
 use crate::dispatcher::DispatchReport;
 use crate::error::RulerError;
-use crate::runtime::{TimeSlice, unix_millis};
+use crate::runtime::TimeSlice;
 use crate::sources::saved::SavedAlerting;
 use axum::response::IntoResponse;
+use model::clock::unix_millis;
 use model::{MatchOp, Matcher};
 use notifications::{
     AlertRoute, MatchCost, MatcherSet, NotificationConfig, PostedAlert, TrackedAlert, filter_budget, format_time,

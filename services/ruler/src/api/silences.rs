@@ -2,12 +2,12 @@
 
 use super::request::{RulerRequest, RulerResponse, json_response};
 use crate::error::RulerError;
-use crate::runtime::unix_millis;
 use crate::sources::saved::{ParsedDocument, SavedAlerting};
 use crate::sources::tenant_copy::PreparedDocuments;
 use alerting_store::{DocumentChange, DocumentKey};
 use axum::response::IntoResponse;
 use model::ByteSize;
+use model::clock::unix_millis;
 use notifications::SilenceState::Expired;
 use notifications::{MatcherSet, Silence};
 use serde_json::{Value, json};

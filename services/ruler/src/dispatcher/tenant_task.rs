@@ -3,10 +3,11 @@
 use super::shared::DispatchServices;
 use crate::counters::increment;
 use crate::error::RulerError;
-use crate::runtime::{ThreadQuota, millis, run_blocking, unix_millis};
+use crate::runtime::{ThreadQuota, millis, run_blocking};
 use crate::slot_lease::SlotLease;
 use crate::sources::saved::SavedAlerting;
 use model::TenantId;
+use model::clock::unix_millis;
 use notifications::{DispatchState, MatchCost, PlannedNotification, PostedAlert, TrackedAlert};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -2,7 +2,7 @@
 
 use crate::api::api_request::ApiRequest;
 use crate::api::loki_json;
-use crate::api::request_params::{self, now_ns, parse_loki_time};
+use crate::api::request_params::{self, parse_loki_time};
 use crate::error::QueryError;
 use crate::execution::request_scope::parse_in_scope;
 use crate::execution::{self, QueryContext, QueryOptions};
@@ -11,6 +11,7 @@ use crate::rows::federation::FederatedRows;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use eval::source::LogDirection;
+use model::clock::unix_nanos;
 use model::{Matcher, Reason};
 use std::ops::Deref;
 use tenancy::TenantLimits;
@@ -55,12 +56,12 @@ impl LokiRequest {
     /// hour by default.
     pub fn time_range(&self) -> Result<(i64, i64), QueryError> {
         let params = &self.params;
-        let end = params.get_parsed("end", parse_loki_time)?.unwrap_or_else(now_ns);
+        let end = params.get_parsed("end", parse_loki_time)?.unwrap_or_else(unix_nanos);
         let since = params
             .get_parsed("since", request_params::parse_prometheus_duration)?
             .map_or(HOUR_NS, |ms| ms.saturating_mul(1_000_000));
         let start =
-            params.get_parsed("start", parse_loki_time)?.unwrap_or_else(|| end.min(now_ns()).saturating_sub(since));
+            params.get_parsed("start", parse_loki_time)?.unwrap_or_else(|| end.min(unix_nanos()).saturating_sub(since));
         if end < start {
             return Err(QueryError::bad_input("end timestamp must not be before or equal to start time"));
         }
@@ -173,7 +174,7 @@ pub fn query_options(context: &QueryContext) -> logql::LogqlOptions {
         shared_memory: Some(context.memory.clone()),
         is_cancelled: context.cancelled.clone(),
         spare_threads: context.spare_threads.clone(),
-        now: now_ns(),
+        now: unix_nanos(),
         ..logql::LogqlOptions::default()
     }
 }

@@ -2,7 +2,7 @@
 
 use super::request::{LokiRequest, check_query_range, failure, parse_logql};
 use crate::api::api_request::ApiRequest;
-use crate::api::request_params::{now_ns, parse_loki_time};
+use crate::api::request_params::parse_loki_time;
 use crate::api::{json, loki_json};
 use crate::error::QueryError;
 use crate::tail::{LogTail, TailBatch, TailRequest};
@@ -14,6 +14,7 @@ use axum::response::{IntoResponse, Response};
 use eval::source::LogDirection;
 use futures::{SinkExt, StreamExt, stream};
 use model::TenantId;
+use model::clock::unix_nanos;
 use node::StopSignal;
 use std::fmt::Write;
 use std::time::Duration;
@@ -81,7 +82,7 @@ async fn begin_session(request: &LokiRequest) -> Result<TailSession, QueryError>
         return Err(QueryError::bad_input("tail supports only one tenant per request (X-Scope-OrgID)"));
     };
     let limits = admitted.limits();
-    let now = now_ns();
+    let now = unix_nanos();
     let longest = limits
         .max_query_range
         .map_or(HOUR_NS, |most| i64::try_from(most.as_nanos()).map_or(HOUR_NS, |most| most.min(HOUR_NS)));

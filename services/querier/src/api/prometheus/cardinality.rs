@@ -3,11 +3,12 @@
 use crate::api::json;
 use crate::api::prometheus::request::PrometheusRequest;
 use crate::api::prometheus_json;
-use crate::api::request_params::{self, RequestParams};
+use crate::api::request_params::RequestParams;
 use crate::error::QueryError;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use eval::value::QueryAnnotations;
+use model::clock::unix_millis;
 use model::{Labels, Matcher, Signal, TimeRange};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
@@ -62,7 +63,7 @@ async fn answer_from_recent_series(
     matchers: Vec<Matcher>,
     write: impl FnOnce(&HashSet<Labels>) -> String + Clone + Send + 'static,
 ) -> Result<(String, QueryAnnotations), QueryError> {
-    let now = request_params::now_ms();
+    let now = unix_millis();
     request
         .run_query(move |context| {
             let range = TimeRange::new(now.saturating_sub(ACTIVE_WINDOW_MS), i64::MAX);

@@ -2,13 +2,14 @@
 
 use crate::api::api_request::ApiRequest;
 use crate::api::prometheus::request::{PrometheusRequest, parse_limit, respond};
-use crate::api::request_params::{self, parse_metadata_range};
+use crate::api::request_params::parse_metadata_range;
 use crate::api::{json, prometheus_json};
 use crate::error::QueryError;
 use crate::rows::federation::combine_limits;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use eval::value::QueryAnnotations;
+use model::clock::unix_millis;
 use model::{Signal, TimeRange};
 use serde_json::json;
 use std::cmp::Reverse;
@@ -61,7 +62,7 @@ pub async fn tsdb(request: PrometheusRequest) -> Response {
         }
         let mut range = parse_metadata_range(&request.params)?;
         if request.params.get("start").is_none() {
-            range = TimeRange::new(range.max.min(request_params::now_ms()).saturating_sub(RECENT_WINDOW_MS), range.max);
+            range = TimeRange::new(range.max.min(unix_millis()).saturating_sub(RECENT_WINDOW_MS), range.max);
         }
         request.run_query(move |context| {
             let found = context.rows.matching_series(Signal::Metrics, &[], range)?;
@@ -83,7 +84,7 @@ pub async fn tsdb(request: PrometheusRequest) -> Response {
             let series = found.len();
             let label_pairs = pairs.len();
             let min = range.min;
-            let max = range.max.min(request_params::now_ms());
+            let max = range.max.min(unix_millis());
             let mut out = format!(
                 "{{\"headStats\":{{\"numSeries\":{series},\"numLabelPairs\":{label_pairs},\"minTime\":{min},\"maxTime\":{max}}}"
             );
