@@ -1,6 +1,7 @@
 //! Encodes bodies of Prometheus remote write, versions 1.0 and 2.0.
 
-use wire::protobuf::{put_bytes, put_double, put_uint, put_varint};
+use wire::protobuf::{put_bytes, put_double, put_uint};
+use wire::varint::{put_varint, zigzag};
 
 /// Label names and values, in the order in which they are sent.
 pub type LabelPairs = Vec<(String, String)>;
@@ -141,7 +142,6 @@ impl WriteHistogram {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let zigzag = |value: i64| ((value << 1) ^ (value >> 63)) as u64;
         let mut out = Vec::new();
         let mut span = Vec::new();
         let mut differences = Vec::new();

@@ -4,10 +4,11 @@
 //! - [`otlp`] and [`lines`] convert OTLP and plain lines to such bodies. [`discover`] detects services and levels of
 //!   log lines.
 //! - [`batch`] has the entries of a shard's log, and [`payload`] compresses the bodies in them.
-//! - [`snappy`], [`gzip`], [`zstd`] and [`lz4`] decompress within a limit. [`json`] and [`protobuf`] are low-level
-//!   readers.
+//! - [`snappy`], [`gzip`], [`zstd`] and [`lz4`] decompress within a limit.
+//! - [`protobuf`], [`varint`] and [`cursor`] are low-level readers and writers. The stored formats use the last two.
 
 pub mod batch;
+pub mod cursor;
 pub mod discover;
 pub mod error;
 pub mod gzip;
@@ -20,4 +21,5 @@ pub mod payload;
 pub mod prometheus;
 pub mod protobuf;
 pub mod snappy;
+pub mod varint;
 pub mod zstd;

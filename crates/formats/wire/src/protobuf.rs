@@ -4,6 +4,7 @@
 //! that they do not know.
 
 use crate::error::DecodeError;
+use crate::varint::{VarintError, put_varint, take_varint, unzigzag, zigzag};
 
 /// Reads the fields of a message one after another.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -101,7 +102,7 @@ impl<'a> ProtobufField<'a> {
 
     /// Reads a `sint32`.
     pub fn sint32(&self) -> Result<i32, DecodeError> {
-        self.varint().map(|value| decode_zigzag(u64::from(value as u32)) as i32)
+        self.varint().map(|value| unzigzag(u64::from(value as u32)) as i32)
     }
 
     #[inline]
@@ -195,32 +196,10 @@ pub fn for_each_field<'a>(message: &'a [u8], mut each: impl FnMut(ProtobufField<
 /// Reads a varint of at most ten bytes and 64 bits.
 #[inline]
 pub fn read_varint(rest: &mut &[u8]) -> Result<u64, DecodeError> {
-    match *rest {
-        [byte, tail @ ..] if *byte < 0x80 => {
-            *rest = tail;
-            Ok(u64::from(*byte))
-        }
-        [low, high, tail @ ..] if *high < 0x80 => {
-            *rest = tail;
-            Ok(u64::from(*low & 0x7f) | u64::from(*high) << 7)
-        }
-        _ => read_long_varint(rest),
-    }
-}
-
-fn read_long_varint(rest: &mut &[u8]) -> Result<u64, DecodeError> {
-    let mut value = 0u64;
-    for (at, byte) in rest.iter().take(10).enumerate() {
-        if at == 9 && *byte > 1 {
-            return Err(DecodeError::Protobuf { why: "a varint has more than 64 bits" });
-        }
-        value |= u64::from(byte & 0x7f) << (7 * at);
-        if *byte < 0x80 {
-            *rest = &rest[at + 1..];
-            return Ok(value);
-        }
-    }
-    Err(DecodeError::Truncated)
+    take_varint(rest).map_err(|error| match error {
+        VarintError::Truncated => DecodeError::Truncated,
+        VarintError::Overflow => DecodeError::Protobuf { why: "a varint has more than 64 bits" },
+    })
 }
 
 #[inline]
@@ -238,25 +217,6 @@ fn read_array<const N: usize>(rest: &mut &[u8]) -> Result<[u8; N], DecodeError> 
     Ok(*bytes)
 }
 
-/// Decodes the zigzag encoding of `sint32` and `sint64`.
-#[inline]
-pub fn decode_zigzag(value: u64) -> i64 {
-    (value >> 1) as i64 ^ -((value & 1) as i64)
-}
-
-/// Encodes a `sint32` or `sint64` in zigzag.
-pub fn encode_zigzag(value: i64) -> u64 {
-    ((value << 1) ^ (value >> 63)) as u64
-}
-
-pub fn put_varint(out: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-}
-
 /// Writes a varint field, even if it is zero.
 pub fn put_uint(out: &mut Vec<u8>, number: u32, value: u64) {
     put_varint(out, u64::from(number) << 3);
@@ -265,7 +225,7 @@ pub fn put_uint(out: &mut Vec<u8>, number: u32, value: u64) {
 
 /// Writes a `sint32` or `sint64` field, even if it is zero.
 pub fn put_sint(out: &mut Vec<u8>, number: u32, value: i64) {
-    put_uint(out, number, encode_zigzag(value));
+    put_uint(out, number, zigzag(value));
 }
 
 /// Writes a double field, even if it is zero.
@@ -335,11 +295,6 @@ mod tests {
         #[test]
         fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>) {
             prop_assert!(ProtobufFields::new(&bytes).count() <= bytes.len());
-        }
-
-        #[test]
-        fn zigzag_is_decoded(value: i64) {
-            prop_assert_eq!(decode_zigzag(((value << 1) ^ (value >> 63)) as u64), value);
         }
     }
 }

@@ -10,11 +10,11 @@ pub mod text_list;
 
 use crate::error::LogStoreError;
 use crate::frame::FrameCompressor;
-use crate::varint;
 use dictionary::TextDictionary;
 use form::ValueForm;
 use id_pool::IdPool;
 use relation::NumberRelation;
+use wire::varint;
 
 /// Start and end of a value in the text of the row group.
 pub type TextSpan = (u32, u32);

@@ -1,6 +1,7 @@
 //! Errors of storing and reading log rows.
 
 use model::Reason;
+use wire::cursor::CursorError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum LogStoreError {
@@ -24,6 +25,13 @@ pub enum LogStoreError {
     Encode { what: &'static str, why: String },
     #[error("an encoded row group does not decode to its original rows (first difference in row {row})")]
     VerificationFailed { row: u64 },
+}
+
+impl From<CursorError> for LogStoreError {
+    #[cold]
+    fn from(error: CursorError) -> LogStoreError {
+        LogStoreError::Corrupt { why: error.message() }
+    }
 }
 
 impl LogStoreError {

@@ -1,6 +1,8 @@
 //! Frames: bytes followed by their CRC-32C, so that a range read from the middle of a section can be checked.
 
 use crate::error::LogStoreError;
+use wire::cursor::ByteCursor;
+use wire::varint;
 
 /// Length of the checksum at the end of a frame.
 pub const CHECKSUM_BYTES: usize = 4;
@@ -44,7 +46,7 @@ impl FrameCompressor {
     /// Appends `varint length, 0, bytes` or `varint length, 1, zstd bytes`, whichever is smaller. The reader must know
     /// where the frame ends.
     pub fn pack(&mut self, out: &mut Vec<u8>, data: &[u8]) -> Result<(), LogStoreError> {
-        crate::varint::put_varint(out, data.len() as u64);
+        varint::put_varint(out, data.len() as u64);
         if data.len() > 48 {
             self.scratch.clear();
             self.scratch.reserve(zstd::zstd_safe::compress_bound(data.len()));
@@ -65,24 +67,24 @@ impl FrameCompressor {
 
 /// Returns the length that `unpack` would return, as the frame states it.
 pub fn unpacked_len(data: &[u8]) -> usize {
-    crate::varint::VarintCursor(data).read_count(MAX_FRAME_BYTES).unwrap_or(0)
+    ByteCursor::new(data).read_at_most(MAX_FRAME_BYTES).unwrap_or(0)
 }
 
 /// Reads what `pack` wrote. All of `data` must belong to it.
 pub fn unpack(data: &[u8]) -> Result<Vec<u8>, LogStoreError> {
-    let mut cursor = crate::varint::VarintCursor(data);
-    let len = cursor.read_count(MAX_FRAME_BYTES)?;
-    let kind = cursor.read_byte()?;
+    let mut cursor = ByteCursor::new(data);
+    let len = cursor.read_at_most(MAX_FRAME_BYTES)?;
+    let kind = cursor.read_u8()?;
     match kind {
-        0 if cursor.0.len() == len => Ok(cursor.0.to_vec()),
+        0 if cursor.len() == len => Ok(cursor.rest().to_vec()),
         1 => {
             // zstd needs at least one byte for 128 KiB and states how much a frame holds. Checking both bounds the
             // memory.
-            let stated = zstd::zstd_safe::get_frame_content_size(cursor.0).ok().flatten();
-            if stated != Some(len as u64) || len as u64 / (1 << 15) > cursor.0.len() as u64 {
+            let stated = zstd::zstd_safe::get_frame_content_size(cursor.rest()).ok().flatten();
+            if stated != Some(len as u64) || len as u64 / (1 << 15) > cursor.len() as u64 {
                 return Err(LogStoreError::corrupt("a compressed frame states the wrong length"));
             }
-            let inflated = block::decompress(cursor.0, len)
+            let inflated = block::decompress(cursor.rest(), len)
                 .map_err(|_| LogStoreError::corrupt("a compressed frame cannot be inflated"))?;
             if inflated.len() != len {
                 return Err(LogStoreError::corrupt("a compressed frame does not have its stated length"));

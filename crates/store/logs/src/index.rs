@@ -4,10 +4,11 @@ use crate::error::LogStoreError;
 use crate::frame::{self, FrameCompressor};
 use crate::group_rows::GroupRun;
 use crate::row_counts::CountInterval;
-use crate::varint::{self, VarintCursor};
 use model::{LabelSets, PackedLabels, TimeRange};
 use std::ops::Range;
 use std::sync::Arc;
+use wire::cursor::ByteCursor;
+use wire::varint;
 
 /// Section kinds of a part.
 pub const INDEX_SECTION: u8 = 1;
@@ -133,13 +134,13 @@ impl LogPartIndex {
         }
         let packed = frame::open(data)?.get(1..).ok_or(LogStoreError::Corrupt { why: "the index is empty" })?;
         let body = frame::unpack(packed)?;
-        let mut cursor = VarintCursor(&body);
+        let mut cursor = ByteCursor::new(&body);
         let page_rows = u32::try_from(cursor.read_varint()?).ok().filter(|rows| *rows > 0);
         let page_rows = page_rows.ok_or(LogStoreError::Corrupt { why: "pages have no rows" })?;
         let mut index = LogPartIndex { version, page_rows, ..LogPartIndex::default() };
         // A vector that grows by doubling is briefly held twice. Reserved pages that are never touched cost nothing.
-        let count = cursor.read_item_count()?;
-        let mut streams = LabelSets::with_capacity(count, cursor.0.len());
+        let count = cursor.read_count(1)?;
+        let mut streams = LabelSets::with_capacity(count, cursor.len());
         for _ in 0..count {
             let labels = PackedLabels::parse(cursor.read_bytes()?);
             let labels = labels.ok_or(LogStoreError::Corrupt { why: "a label set is malformed" })?;
@@ -150,7 +151,7 @@ impl LogPartIndex {
         streams.shrink_to_fit();
         index.streams = Arc::new(streams);
         let mut at = PerSection::default();
-        for _ in 0..cursor.read_item_count()? {
+        for _ in 0..cursor.read_count(1)? {
             let group = RowGroupEntry::decode(&mut cursor, &mut at, &index)?;
             index.groups.push(group);
         }
@@ -159,7 +160,7 @@ impl LogPartIndex {
 }
 
 /// Reads a length and returns the next range of that length. `at` is the end of the range before.
-fn take_range(at: &mut u64, cursor: &mut VarintCursor<'_>) -> Result<Range<u64>, LogStoreError> {
+fn take_range(at: &mut u64, cursor: &mut ByteCursor<'_>) -> Result<Range<u64>, LogStoreError> {
     let start = *at;
     *at = start.checked_add(cursor.read_varint()?).ok_or(LogStoreError::Corrupt { why: "a range is too long" })?;
     Ok(start..*at)
@@ -188,7 +189,7 @@ impl RowGroupEntry {
 
     /// Reads the next row group. `at` has the ends of the row group before in each section.
     fn decode(
-        cursor: &mut VarintCursor<'_>,
+        cursor: &mut ByteCursor<'_>,
         at: &mut PerSection<u64>,
         index: &LogPartIndex,
     ) -> Result<RowGroupEntry, LogStoreError> {
@@ -200,7 +201,7 @@ impl RowGroupEntry {
         let base = cursor.read_signed()?;
         let mut last = 0u64;
         let mut counted = 0u64;
-        let runs = cursor.read_item_count()?;
+        let runs = cursor.read_count(1)?;
         group.runs.reserve_exact(runs);
         for position in 0..runs {
             let step = cursor.read_varint()?;
@@ -222,7 +223,7 @@ impl RowGroupEntry {
         group.dictionaries = take_range(at.get_mut(DATA_SECTION), cursor)?;
         group.filter = take_range(at.get_mut(FILTERS_SECTION), cursor)?;
         let pages = rows.div_ceil(page_rows) as usize;
-        if pages > cursor.0.len() {
+        if pages > cursor.len() {
             return Err(LogStoreError::corrupt("a row group has more pages than the index can hold"));
         }
         group.pages = (0..pages).map(|_| take_range(at.get_mut(DATA_SECTION), cursor)).collect::<Result<_, _>>()?;

@@ -24,7 +24,6 @@ mod selection;
 mod settings;
 mod sorted_streams;
 mod summary_section;
-mod varint;
 mod view;
 
 pub use encoder::release_idle_buffers;

@@ -6,8 +6,9 @@
 
 use crate::error::LogStoreError;
 use crate::group_rows::GroupRun;
-use crate::varint::{self, VarintCursor};
 use model::{TimeGrid, TimeRange};
+use wire::cursor::ByteCursor;
+use wire::varint;
 
 /// The interval that one count covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,7 +81,7 @@ pub fn decode(
     mut is_wanted: impl FnMut(&GroupRun) -> bool,
     mut take: impl FnMut(&GroupRun, Vec<(i64, u32)>),
 ) -> Result<(), LogStoreError> {
-    let mut cursor = VarintCursor(encoded);
+    let mut cursor = ByteCursor::new(encoded);
     for run in runs {
         if !is_wanted(run) {
             for_each_count(&mut cursor, run, interval, |_, _| {})?;
@@ -104,7 +105,7 @@ pub fn tick_ends(
     interval: CountInterval,
     grid: TimeGrid,
 ) -> Result<Vec<(u32, i64)>, LogStoreError> {
-    let mut cursor = VarintCursor(encoded);
+    let mut cursor = ByteCursor::new(encoded);
     let mut all = Vec::<(u32, i64)>::new();
     let mut rows = 0u32;
     for run in runs {
@@ -123,7 +124,7 @@ pub fn tick_ends(
 /// Decodes the counts of one run: calls `take` with the end of each interval that has rows, and how many.
 #[inline]
 fn for_each_count(
-    cursor: &mut VarintCursor<'_>,
+    cursor: &mut ByteCursor<'_>,
     run: &GroupRun,
     interval: CountInterval,
     mut take: impl FnMut(i64, u32),
@@ -144,7 +145,7 @@ fn for_each_count(
     Ok(())
 }
 
-fn expect_end(cursor: VarintCursor<'_>) -> Result<(), LogStoreError> {
+fn expect_end(cursor: ByteCursor<'_>) -> Result<(), LogStoreError> {
     if cursor.is_empty() { Ok(()) } else { Err(LogStoreError::corrupt("a row group has too many row counts")) }
 }
 

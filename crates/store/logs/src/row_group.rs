@@ -13,9 +13,9 @@ use crate::index::{
 };
 use crate::line_splitter::LineSplitter;
 use crate::row_counts::{self, CountInterval};
-use crate::varint;
 use std::collections::HashMap;
 use std::ops::Range;
+use wire::varint;
 
 /// Buffers that are reused for every row group.
 pub struct EncoderBuffers {

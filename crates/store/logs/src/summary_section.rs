@@ -3,9 +3,10 @@
 
 use crate::error::LogStoreError;
 use crate::frame::{self, CHECKSUM_BYTES, FrameCompressor};
-use crate::varint::{self, VarintCursor};
 use block::{PartSections, TenantPart};
 use std::ops::Range;
+use wire::cursor::ByteCursor;
+use wire::varint;
 
 const SUMMARIES_SECTION: u8 = 7;
 const OFFSET_BYTES: usize = size_of::<u32>();
@@ -69,7 +70,7 @@ pub fn read_summary(
 ) -> Result<Option<Vec<Vec<u8>>>, LogStoreError> {
     let Some(range) = find_frame(sections, group, group_count, version)? else { return Ok(None) };
     let summary = sections.read(SUMMARIES_SECTION, range)?;
-    let mut cursor = VarintCursor(frame::open(&summary)?);
+    let mut cursor = ByteCursor::new(frame::open(&summary)?);
     let mut columns = Vec::new();
     while !cursor.is_empty() {
         columns.push(frame::unpack(cursor.read_bytes()?)?);

@@ -13,7 +13,8 @@
 //! - 9..=44: the XOR with the last value's bits, without the zero bytes at both ends.
 //! - 45: a histogram, as a varint length and its bytes.
 
-use crate::bytes_io::{as_int, put_signed, put_varint, take_varint, unzigzag, zigzag};
+use crate::whole_numbers::as_int;
+use wire::varint::{put_signed, put_varint, take_varint, unzigzag, zigzag};
 
 const BLOCK_BYTES: usize = 64;
 const PAYLOAD_BYTES: usize = BLOCK_BYTES - 4;
@@ -406,7 +407,7 @@ impl<'a> RecordCursor<'a> {
 
     #[inline]
     fn read_varint(&mut self) -> Option<u64> {
-        take_varint(&mut self.0)
+        take_varint(&mut self.0).ok()
     }
 
     #[inline]

@@ -1,6 +1,7 @@
 //! Errors of storing and reading metric samples.
 
 use model::{Labels, Reason};
+use wire::cursor::CursorError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum MetricStoreError {
@@ -20,6 +21,13 @@ pub enum MetricStoreError {
     OutOfOrder { labels: Labels, before: Labels },
     #[error("cannot compress: {why}")]
     Compress { why: String },
+}
+
+impl From<CursorError> for MetricStoreError {
+    #[cold]
+    fn from(error: CursorError) -> MetricStoreError {
+        MetricStoreError::Corrupt { why: error.message() }
+    }
 }
 
 impl MetricStoreError {

@@ -1,9 +1,11 @@
 //! Encodes native histograms. Counts are varints if all are integers, otherwise floats.
 
-use crate::bytes_io::{ByteCursor, as_int, put_signed, put_varint};
 use crate::error::{MetricStoreError, corrupt};
+use crate::whole_numbers::as_int;
 use model::Histogram;
 use model::histogram::{BucketSpan, ResetHint};
+use wire::cursor::ByteCursor;
+use wire::varint::{put_signed, put_varint};
 
 /// 2^-128, the zero threshold of nearly all histograms.
 const DEFAULT_ZERO_THRESHOLD_BITS: u64 = (1023 - 128) << 52;

@@ -6,7 +6,6 @@
 //! [`MetricPartReader`] reads such a part. [`SeriesMerge`] merges sorted series of several sources, and [`MetricMerge`]
 //! merges several parts into one. FORMAT.md beside this crate describes the format of a part byte by byte.
 
-mod bytes_io;
 mod chunk;
 mod error;
 mod frozen;
@@ -22,6 +21,7 @@ mod series_page;
 mod settings;
 mod symbols;
 mod view;
+mod whole_numbers;
 
 pub use error::MetricStoreError;
 pub use frozen::{FrozenMetrics, MetricPartIter};

@@ -2,13 +2,13 @@
 //!
 //! All tenants share these maps. A series costs its entry, its packed symbol numbers and a few bytes in four tables.
 
-use crate::bytes_io::{put_varint, take_varint};
 use crate::part::label_columns::series_identity;
 use crate::symbols::SymbolTable;
 use hashbrown::{HashMap, HashTable};
 use model::labels::METRIC_NAME;
 use model::{Labels, TenantId};
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use wire::varint::{put_varint, take_varint};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The tenant of a free entry.
@@ -372,7 +372,7 @@ impl Iterator for SymbolNumbers<'_> {
 
     #[inline]
     fn next(&mut self) -> Option<(u32, u32)> {
-        Some((take_varint(&mut self.0)? as u32, take_varint(&mut self.0)? as u32))
+        Some((take_varint(&mut self.0).ok()? as u32, take_varint(&mut self.0).ok()? as u32))
     }
 }
 

@@ -9,13 +9,14 @@
 //! - varint: 0, or the number of floats; then as many signed differences of start timestamps.
 //! - varint: number of histograms; for each its signed time, its signed start timestamp, and the histogram.
 
-use crate::bytes_io::{ByteCursor, put_bytes, put_signed, put_varint};
 use crate::error::{MetricStoreError, corrupt};
 use crate::histogram;
 use hashbrown::HashMap;
 use model::rows::HistogramSample;
 use model::{Labels, SeriesSamples, SharedTimes};
 use std::sync::Arc;
+use wire::cursor::ByteCursor;
+use wire::varint::{put_bytes, put_signed, put_varint};
 
 /// A series that may lack labels, and the [`series_identity`](crate::series_identity) of all its labels.
 #[derive(Debug, Clone, PartialEq, Default)]

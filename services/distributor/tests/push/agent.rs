@@ -10,7 +10,8 @@ use std::sync::Arc;
 use tenancy::{LimitOverrides, LimitTable};
 use tower::ServiceExt;
 use wire::loki::LokiPushBuilder;
-use wire::protobuf::{put_bytes, put_double, put_uint, put_varint};
+use wire::protobuf::{put_bytes, put_double, put_uint};
+use wire::varint::put_varint;
 
 pub const LOKI_PATH: &str = "/loki/api/v1/push";
 pub const REMOTE_WRITE_PATH: &str = "/api/v1/write";

@@ -142,8 +142,8 @@ impl LokiPushBuilder {
         self.entry.clear();
         put_bytes(&mut self.entry, LABELS, self.labels.as_bytes());
         let len = self.entry.len() + self.entries.len();
-        crate::protobuf::put_varint(&mut self.body, u64::from(STREAMS) << 3 | 2);
-        crate::protobuf::put_varint(&mut self.body, len as u64);
+        crate::varint::put_varint(&mut self.body, u64::from(STREAMS) << 3 | 2);
+        crate::varint::put_varint(&mut self.body, len as u64);
         self.body.extend_from_slice(&self.entry);
         self.body.extend_from_slice(&self.entries);
         self.labels.clear();

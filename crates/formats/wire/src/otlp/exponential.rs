@@ -5,7 +5,8 @@
 
 use super::metrics::{DataPoint, STALE_MARKER};
 use crate::error::DecodeError;
-use crate::protobuf::{ProtobufField, encode_zigzag, put_bytes, put_double, put_sint, put_uint, put_varint};
+use crate::protobuf::{ProtobufField, put_bytes, put_double, put_sint, put_uint};
+use crate::varint::{put_varint, zigzag};
 use model::histogram::ResetHint;
 
 const MAX_SCALE: i32 = 8;
@@ -116,7 +117,7 @@ impl SparseBuckets {
         let mut packed = Vec::new();
         let mut before = 0i64;
         let mut put = |count: u64| {
-            put_varint(&mut packed, encode_zigzag(i64::try_from(count).unwrap_or(i64::MAX) - before));
+            put_varint(&mut packed, zigzag(i64::try_from(count).unwrap_or(i64::MAX) - before));
             before = i64::try_from(count).unwrap_or(i64::MAX);
         };
         // A span's offset is the distance from the end of the previous span. That of the first span is its index.

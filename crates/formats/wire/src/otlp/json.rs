@@ -8,7 +8,8 @@
 use super::schema::{FieldKind, LOGS, METRICS, MessageSchema};
 use super::value::decode_base64;
 use crate::json::{JsonReader, JsonSyntaxError};
-use crate::protobuf::{put_bytes, put_double, put_sint, put_uint, put_varint};
+use crate::protobuf::{put_bytes, put_double, put_sint, put_uint};
+use crate::varint::put_varint;
 
 /// The reason for which a whole JSON request is refused. The text has the position.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

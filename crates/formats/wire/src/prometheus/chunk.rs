@@ -50,7 +50,7 @@ fn decode_floats(data: &[u8]) -> Result<Vec<(i64, f64)>, DecodeError> {
     for number in 0..count {
         match number {
             0 => {
-                time = crate::protobuf::decode_zigzag(bits.read_varint()?);
+                time = crate::varint::unzigzag(bits.read_varint()?);
                 value.bits = bits.read_bits(64)?;
             }
             1 => step = bits.read_varint()? as i64,

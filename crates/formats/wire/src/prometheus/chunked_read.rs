@@ -69,7 +69,7 @@ fn read_one_series(fields: ProtobufFields<'_>) -> Result<ChunkedSeries<'_>, Deco
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protobuf::put_varint;
+    use crate::varint::put_varint;
 
     fn framed(message: &[u8]) -> Vec<u8> {
         let mut out = Vec::new();

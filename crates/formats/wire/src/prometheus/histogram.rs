@@ -1,7 +1,8 @@
 //! Reads the native histograms of remote write. Their message is the same in both versions, except for the start time.
 
 use crate::error::DecodeError;
-use crate::protobuf::{ProtobufField, ProtobufFields, decode_zigzag};
+use crate::protobuf::{ProtobufField, ProtobufFields};
+use crate::varint::unzigzag;
 use model::Histogram;
 use model::histogram::{BucketSpan, CUSTOM_BUCKETS, ResetHint};
 use std::ops::RangeInclusive;
@@ -126,7 +127,7 @@ impl BucketSide {
         field.varints(|difference| {
             self.last_count = self
                 .last_count
-                .checked_add(decode_zigzag(difference))
+                .checked_add(unzigzag(difference))
                 .ok_or(invalid_histogram("a bucket's count overflows"))?;
             self.integers.push(self.last_count as f64);
             Ok(())

@@ -4,7 +4,8 @@ use super::series::{LABELS, read_label};
 use super::symbols::SYMBOLS;
 use super::{RemoteWriteVersion, read_symbols, series};
 use crate::error::DecodeError;
-use crate::protobuf::{ProtobufFields, for_each_field, put_bytes, put_varint, read_varint};
+use crate::protobuf::{ProtobufFields, for_each_field, put_bytes, read_varint};
+use crate::varint::put_varint;
 use std::collections::{BTreeMap, HashMap};
 
 /// Returns the values of two labels from the first series that has both.

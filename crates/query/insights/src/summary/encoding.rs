@@ -7,7 +7,8 @@ use crate::severity::LineSeverity;
 use crate::statistics::DURATION_BUCKETS;
 use crate::steps::{SECOND_NS, to_seconds};
 use model::{Labels, TimeRange};
-use wire::protobuf::{put_varint, read_varint};
+use wire::protobuf::read_varint;
+use wire::varint::put_varint;
 
 /// Stored summaries of other versions are ignored. Raise it when the encoding changes, or when a line gets another
 /// pattern or duration: otherwise the old and the new pattern of the same lines would be reported as a change.

@@ -4,11 +4,12 @@
 //! one description of the numbers. See FORMAT.md.
 
 use crate::error::LogStoreError;
-use crate::varint::{self, VarintCursor};
 use pco::wrapped::{ChunkDecompressor, FileCompressor, FileDecompressor};
 use pco::{ChunkConfig, DecompressorScratch, DeltaSpec, FULL_BATCH_N, ModeSpec, PagingSpec};
 use std::cell::RefCell;
 use std::sync::OnceLock;
+use wire::cursor::ByteCursor;
+use wire::varint;
 
 /// An encoded column. The descriptor goes into the header of the row group, the pages beside those of other columns.
 #[derive(Debug, Default)]
@@ -224,11 +225,11 @@ thread_local! {
 
 impl IntDecoder {
     pub fn new(descriptor: &[u8]) -> Result<IntDecoder, LogStoreError> {
-        let mut cursor = VarintCursor(descriptor);
-        match cursor.read_byte()? {
+        let mut cursor = ByteCursor::new(descriptor);
+        match cursor.read_u8()? {
             KIND_CONSTANT => Ok(IntDecoder::Constant(cursor.read_signed()?)),
             KIND_PACKED => Ok(IntDecoder::Packed),
-            KIND_PCO => Ok(IntDecoder::Pco(cursor.0.to_vec(), OnceLock::new())),
+            KIND_PCO => Ok(IntDecoder::Pco(cursor.rest().to_vec(), OnceLock::new())),
             _ => Err(LogStoreError::corrupt("a column of numbers has an unknown encoding")),
         }
     }
@@ -310,13 +311,13 @@ fn read_description(description: &[u8]) -> Result<Box<ChunkDecompressor<i64>>, L
 
 /// Appends at least the first `count` of the `stored` numbers that `pack_page` wrote. `out` must be empty.
 pub fn unpack_page(page: &[u8], (stored, count): (usize, usize), out: &mut Vec<i64>) -> Result<(), LogStoreError> {
-    let mut cursor = VarintCursor(page);
-    match cursor.read_byte()? {
+    let mut cursor = ByteCursor::new(page);
+    match cursor.read_u8()? {
         PAGE_CONSTANT => out.resize(count, cursor.read_signed()?),
         PAGE_RUNS => {
             let min = cursor.read_signed()?;
             while !cursor.is_empty() {
-                let len = cursor.read_count(stored - out.len())?;
+                let len = cursor.read_at_most(stored - out.len())?;
                 let value = min.wrapping_add(cursor.read_varint()? as i64);
                 out.resize(out.len() + len, value);
             }
@@ -325,9 +326,9 @@ pub fn unpack_page(page: &[u8], (stored, count): (usize, usize), out: &mut Vec<i
             }
         }
         PAGE_BITS => {
-            let width = usize::from(cursor.read_byte()?);
+            let width = usize::from(cursor.read_u8()?);
             let min = cursor.read_signed()?;
-            unpack_bits(cursor.0, (min, width), (stored, count), out)?;
+            unpack_bits(cursor.rest(), (min, width), (stored, count), out)?;
         }
         _ => return Err(LogStoreError::corrupt("a page of numbers has an unknown encoding")),
     }

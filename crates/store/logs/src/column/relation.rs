@@ -5,7 +5,8 @@
 //! A term is never derived itself.
 
 use crate::error::LogStoreError;
-use crate::varint::{self, VarintCursor};
+use wire::cursor::ByteCursor;
+use wire::varint;
 
 /// What a number is derived from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -204,10 +205,10 @@ pub fn put_terms(terms: &[RelationTerm], out: &mut Vec<u8>) {
     }
 }
 
-pub fn read_terms(cursor: &mut VarintCursor<'_>) -> Result<Vec<RelationTerm>, LogStoreError> {
-    let count = cursor.read_count(2)?;
+pub fn read_terms(cursor: &mut ByteCursor<'_>) -> Result<Vec<RelationTerm>, LogStoreError> {
+    let count = cursor.read_at_most(2)?;
     let terms = (0..count).map(|_| {
-        let code = cursor.read_count(u32::MAX as usize)? as u32;
+        let code = cursor.read_at_most(u32::MAX as usize)? as u32;
         let source = match (code >> 1).checked_sub(TIME_UNITS.len() as u32) {
             None => TermSource::Time((code >> 1) as u8),
             Some(number) => TermSource::Number(number),
@@ -267,7 +268,7 @@ mod tests {
         ];
         let mut out = Vec::new();
         put_terms(&terms, &mut out);
-        assert_eq!(read_terms(&mut VarintCursor(&out)).ok(), Some(terms));
-        assert!(read_terms(&mut VarintCursor(&[3, 0, 0, 0])).is_err());
+        assert_eq!(read_terms(&mut ByteCursor::new(&out)).ok(), Some(terms));
+        assert!(read_terms(&mut ByteCursor::new(&[3, 0, 0, 0])).is_err());
     }
 }

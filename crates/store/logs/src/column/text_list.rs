@@ -4,9 +4,10 @@ use super::dictionary::TextDictionary;
 use super::ints;
 use crate::error::LogStoreError;
 use crate::frame::{self, FrameCompressor};
-use crate::varint::{self, VarintCursor};
 use memchr::memmem::Finder;
 use std::sync::OnceLock;
+use wire::cursor::ByteCursor;
+use wire::varint;
 
 /// Each value ends with a newline. Used if no value contains one.
 const LAYOUT_NEWLINES: u8 = 0;
@@ -77,17 +78,17 @@ impl TextList {
     /// otherwise it is empty.
     pub fn unpack_page(data: &[u8], count: usize, numbers: &mut Vec<i64>) -> Result<TextList, LogStoreError> {
         numbers.clear();
-        let mut cursor = VarintCursor(data);
-        if cursor.read_byte()? != LAYOUT_REPEATED {
+        let mut cursor = ByteCursor::new(data);
+        if cursor.read_u8()? != LAYOUT_REPEATED {
             return TextList::unpack(data, count);
         }
-        let texts = cursor.read_count(count)?;
+        let texts = cursor.read_at_most(count)?;
         ints::unpack_page(cursor.read_bytes()?, (count, count), numbers)?;
         // One of the terms is negative for a number out of range. Unlike comparisons, this is vectorized on any CPU.
         if numbers.iter().fold(0, |all, number| all | number | (texts as i64 - 1).wrapping_sub(*number)) < 0 {
             return Err(LogStoreError::corrupt("a value refers to an unknown text"));
         }
-        TextList::unpack(cursor.0, texts)
+        TextList::unpack(cursor.rest(), texts)
     }
 
     /// Returns the memory that a list of `count` values takes, by its stated length.
@@ -179,10 +180,10 @@ fn count_newlines(text: &[u8]) -> usize {
 
 /// Returns the start and end of each value of a list that begins with their lengths.
 fn read_spans(text: &[u8], count: usize) -> Result<Vec<(u32, u32)>, LogStoreError> {
-    let mut cursor = VarintCursor(text);
+    let mut cursor = ByteCursor::new(text);
     let lengths = (0..count).map(|_| cursor.read_varint()).collect::<Result<Vec<_>, _>>()?;
     let mut spans = Vec::with_capacity(count);
-    let mut start = (text.len() - cursor.0.len()) as u64;
+    let mut start = (text.len() - cursor.len()) as u64;
     for len in lengths {
         let end = start.saturating_add(len);
         if end > text.len() as u64 {

@@ -8,9 +8,9 @@ use crate::column::text_list::TextList;
 use crate::column::{KIND_CONSTANT, KIND_DICTIONARY, KIND_TEXTS, KIND_TYPED, ints};
 use crate::error::LogStoreError;
 use crate::frame;
-use crate::varint::VarintCursor;
 use bytes::Bytes;
 use std::sync::{Arc, OnceLock};
+use wire::cursor::ByteCursor;
 
 pub struct ColumnReader {
     pub(super) kind: Arc<ColumnKind>,
@@ -67,15 +67,15 @@ pub(super) struct PageValues {
 impl ColumnKind {
     /// Reads the descriptor of a column, with its dictionary if it has one.
     pub fn read(descriptor: &[u8], dictionary: &[u8]) -> Result<ColumnKind, LogStoreError> {
-        let mut cursor = VarintCursor(descriptor);
-        Ok(match cursor.read_byte()? {
+        let mut cursor = ByteCursor::new(descriptor);
+        Ok(match cursor.read_u8()? {
             KIND_CONSTANT => ColumnKind::Constant(cursor.read_bytes()?.to_vec()),
             KIND_TYPED => {
                 let code = cursor.read_slice(5)?.first_chunk().copied().and_then(ValueForm::from_code);
                 let form = code.ok_or(LogStoreError::Corrupt { why: "a column has an unknown form" })?;
                 let prefix = cursor.read_bytes()?.to_vec();
                 let suffix = cursor.read_bytes()?.to_vec();
-                let has_exceptions = cursor.read_byte()? != 0;
+                let has_exceptions = cursor.read_u8()? != 0;
                 let numbers = (0..form.arity()).map(|_| {
                     let terms = relation::read_terms(&mut cursor)?;
                     Ok((terms, ints::IntDecoder::new(cursor.read_bytes()?)?))
@@ -85,7 +85,7 @@ impl ColumnKind {
             }
             KIND_DICTIONARY => {
                 // Every entry takes at least one byte once it is inflated.
-                let count = cursor.read_count(1 << 30)?;
+                let count = cursor.read_at_most(1 << 30)?;
                 let codes = ints::IntDecoder::new(cursor.read_bytes()?)?;
                 ColumnKind::Dictionary(DictionaryReader {
                     packed: dictionary.to_vec(),
@@ -279,7 +279,7 @@ impl TypedColumn {
         numbers: &mut [Vec<i64>; 2],
         exceptions: &mut Vec<(u32, std::ops::Range<u32>)>,
     ) -> Result<(), LogStoreError> {
-        let mut cursor = VarintCursor(data);
+        let mut cursor = ByteCursor::new(data);
         let base = if self.form.is_pooled() { cursor.read_varint()? } else { 0 };
         for ((_, decoder), numbers) in self.numbers.iter().zip(numbers.iter_mut()) {
             let page = if decoder.has_pages() { cursor.read_bytes()? } else { &[] };
@@ -295,13 +295,13 @@ impl TypedColumn {
         exceptions.clear();
         if self.has_exceptions {
             let mut at = 0u64;
-            for _ in 0..cursor.read_item_count()? {
+            for _ in 0..cursor.read_count(1)? {
                 at = at.saturating_add(cursor.read_varint()?);
                 let text = cursor.read_bytes()?;
                 if at >= count as u64 {
                     break;
                 }
-                let end = (data.len() - cursor.0.len()) as u32;
+                let end = (data.len() - cursor.len()) as u32;
                 exceptions.push((at.min(u64::from(u32::MAX)) as u32, end - text.len() as u32..end));
             }
         }

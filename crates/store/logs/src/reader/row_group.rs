@@ -11,11 +11,11 @@ use crate::error::LogStoreError;
 use crate::frame;
 use crate::index::{DATA_SECTION, IDS_SECTION, LogPartIndex, RowGroupEntry};
 use crate::row_counts;
-use crate::varint::VarintCursor;
 use bytes::Bytes;
 use model::TimeGrid;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
+use wire::cursor::ByteCursor;
 
 /// Page directories are rarely longer than this.
 const DIRECTORY_READ_BYTES: u64 = 2048;
@@ -72,10 +72,10 @@ impl RowGroupLayout {
     pub fn read(inner: &LogPartState, meta: &RowGroupEntry) -> Result<RowGroupLayout, LogStoreError> {
         let frame = inner.read(DATA_SECTION, meta.header.clone())?;
         let header = frame::unpack(frame::open(&frame)?)?;
-        let mut cursor = VarintCursor(&header);
+        let mut cursor = ByteCursor::new(&header);
         let times = ints::IntDecoder::new(cursor.read_bytes()?)?;
-        let ids = cursor.read_count(usize::MAX)?;
-        let packing = if inner.index.version >= 5 { Some(IdPacking::from_code(cursor.read_byte()?)?) } else { None };
+        let ids = cursor.read_at_most(usize::MAX)?;
+        let packing = if inner.index.version >= 5 { Some(IdPacking::from_code(cursor.read_u8()?)?) } else { None };
         let (legacy_ids, start) = match inner.index.version {
             ..4 => {
                 let end = meta.dictionaries.start.saturating_add(cursor.read_varint()?).min(meta.dictionaries.end);
@@ -96,15 +96,15 @@ impl RowGroupLayout {
             frame::open(frame)
         };
         let mut channels = Vec::new();
-        for _ in 0..cursor.read_byte()? {
+        for _ in 0..cursor.read_u8()? {
             let mut columns = Vec::new();
-            for _ in 0..cursor.read_item_count()? {
+            for _ in 0..cursor.read_count(1)? {
                 let descriptor = cursor.read_bytes()?;
-                let dictionary = take(cursor.read_count(usize::MAX)?)?;
+                let dictionary = take(cursor.read_at_most(usize::MAX)?)?;
                 columns.push(Arc::new(ColumnKind::read(descriptor, dictionary)?));
             }
             let row_templates = ints::IntDecoder::new(cursor.read_bytes()?)?;
-            let templates = (0..cursor.read_item_count()?).map(|_| StoredTemplate::read(&mut cursor, columns.len()));
+            let templates = (0..cursor.read_count(1)?).map(|_| StoredTemplate::read(&mut cursor, columns.len()));
             let templates = templates.collect::<Result<_, _>>()?;
             channels.push(ChannelLayout { row_templates, templates, columns });
         }
@@ -250,7 +250,7 @@ impl RowGroupReader {
         let count = self.row_count(page);
         let region = PageRegion::open(inner, self.meta().pages[page].clone(), separately)?;
         let (head, body) = region.directory()?;
-        let mut directory = PageDirectory { lengths: VarintCursor(head), rest: body..region.range.end };
+        let mut directory = PageDirectory { lengths: ByteCursor::new(head), rest: body..region.range.end };
         // Rows with metadata, the second channel, never have rounded times.
         let frame = self.meta().times[page].clone();
         let mut exact = rounded.then_some(ExactTimes { inner, frame, decoder: &self.layout.times });
@@ -371,7 +371,7 @@ pub struct PageRegion<'a> {
 
 /// The lengths of the frames of a page.
 struct PageDirectory<'d> {
-    lengths: VarintCursor<'d>,
+    lengths: ByteCursor<'d>,
     /// Where the frames are whose lengths are not read yet.
     rest: Range<u64>,
 }
@@ -411,9 +411,9 @@ impl<'a> PageRegion<'a> {
 
     /// Returns the lengths of all frames, and the position of the first one.
     fn directory(&self) -> Result<(&[u8], u64), LogStoreError> {
-        let mut cursor = VarintCursor(&self.bytes);
+        let mut cursor = ByteCursor::new(&self.bytes);
         let directory = cursor.read_bytes()?;
-        let end = self.bytes.len() - cursor.0.len() + frame::CHECKSUM_BYTES;
+        let end = self.bytes.len() - cursor.len() + frame::CHECKSUM_BYTES;
         frame::open(self.bytes.get(..end).ok_or(LogStoreError::Corrupt { why: "a page has no directory" })?)?;
         Ok((directory, self.range.start + end as u64))
     }
@@ -432,8 +432,8 @@ impl<'a> PageRegion<'a> {
 }
 
 impl StoredTemplate {
-    fn read(cursor: &mut VarintCursor<'_>, columns: usize) -> Result<StoredTemplate, LogStoreError> {
-        let count = cursor.read_item_count()?;
+    fn read(cursor: &mut ByteCursor<'_>, columns: usize) -> Result<StoredTemplate, LogStoreError> {
+        let count = cursor.read_count(1)?;
         let columns = (0..count).map(|_| match cursor.read_varint()? {
             column if column < columns as u64 => Ok(column as u32),
             _ => Err(LogStoreError::corrupt("a template refers to an unknown column")),
@@ -491,9 +491,9 @@ impl RowGroupReader {
         sizes.push(("ids".to_owned(), self.ids.range.end - self.ids.range.start));
         for page in &self.meta().pages {
             let region = inner.read(DATA_SECTION, page.clone())?;
-            let mut cursor = VarintCursor(&region);
-            let mut directory = VarintCursor(cursor.read_bytes()?);
-            let head = region.len() - cursor.0.len() + frame::CHECKSUM_BYTES;
+            let mut cursor = ByteCursor::new(&region);
+            let mut directory = ByteCursor::new(cursor.read_bytes()?);
+            let head = region.len() - cursor.len() + frame::CHECKSUM_BYTES;
             sizes.push(("directories of pages".to_owned(), head as u64));
             let mut len =
                 || directory.read_varint().map(|len| if len == 0 { 0 } else { len + frame::CHECKSUM_BYTES as u64 });

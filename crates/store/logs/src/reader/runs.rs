@@ -8,10 +8,10 @@ use crate::frame;
 use crate::head::stream_key;
 use crate::index::{DATA_SECTION, RowGroupEntry};
 use crate::selection::LineSelection;
-use crate::varint::VarintCursor;
 use model::TimeRange;
 use std::ops::Range;
 use std::sync::Arc;
+use wire::cursor::ByteCursor;
 
 /// The rows of one stream in a row group.
 #[derive(Debug, Clone)]
@@ -120,7 +120,7 @@ impl LogPartReader {
             .get(group)
             .ok_or(LogStoreError::Corrupt { why: "the part has no row group with this number" })?;
         let header = frame::unpack(frame::open(&self.0.read(DATA_SECTION, meta.header.clone())?)?)?;
-        let decoder = ints::IntDecoder::new(VarintCursor(&header).read_bytes()?)?;
+        let decoder = ints::IntDecoder::new(ByteCursor::new(&header).read_bytes()?)?;
         Ok(GroupTimes { inner: self.0.clone(), group, decoder, page: None, times: Vec::new() })
     }
 }

@@ -5,9 +5,10 @@ use super::frame::{self, FrameWriter};
 use super::label_columns::{ColumnEntry, FrameEntry};
 use super::page_writer::PageEntry;
 use super::time_vectors::TimesPageEntry;
-use crate::bytes_io::{ByteCursor, put_bytes, put_signed, put_varint};
 use crate::error::{MetricStoreError, corrupt};
 use model::TimeRange;
+use wire::cursor::ByteCursor;
+use wire::varint::{put_bytes, put_signed, put_varint};
 
 /// Length of the version and checksum before the body.
 const HEADER_BYTES: usize = 5;
@@ -75,7 +76,7 @@ impl PartDirectory {
             return corrupt("the format version is 0");
         }
         let crc = cursor.read_u32_le()?;
-        let packed = cursor.read_slice(cursor.len())?;
+        let packed = cursor.rest();
         frame::verify_checksum(packed, crc)?;
         let body = frame::open(packed)?;
         let mut body = ByteCursor::new(&body);

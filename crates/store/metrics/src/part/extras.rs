@@ -1,9 +1,10 @@
 //! The data of a part beside samples: metadata of metric families, and exemplars.
 
 use super::frame::{self, FrameWriter};
-use crate::bytes_io::{ByteCursor, put_bytes, put_signed, put_varint};
 use crate::error::{MetricStoreError, corrupt};
 use model::{Exemplar, Labels, MetricMetadata};
+use wire::cursor::ByteCursor;
+use wire::varint::{put_bytes, put_signed, put_varint};
 
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct PartExtras {
@@ -49,7 +50,7 @@ impl PartExtras {
     pub fn decode(data: &[u8]) -> Result<PartExtras, MetricStoreError> {
         let mut cursor = ByteCursor::new(data);
         let crc = cursor.read_u32_le()?;
-        let packed = cursor.read_slice(cursor.len())?;
+        let packed = cursor.rest();
         frame::verify_checksum(packed, crc)?;
         let body = frame::open(packed)?;
         let mut body = ByteCursor::new(&body);

@@ -1,8 +1,9 @@
 //! Frames: bytes that are compressed by zstd if that makes them smaller.
 
-use crate::bytes_io::{ByteCursor, put_varint};
 use crate::error::{MetricStoreError, corrupt};
 use std::borrow::Cow;
+use wire::cursor::ByteCursor;
+use wire::varint::put_varint;
 
 const METHOD_RAW: u8 = 0;
 const METHOD_ZSTD: u8 = 1;
@@ -50,10 +51,10 @@ impl FrameWriter {
 pub fn open(frame: &[u8]) -> Result<Cow<'_, [u8]>, MetricStoreError> {
     let mut cursor = ByteCursor::new(frame);
     match cursor.read_u8()? {
-        METHOD_RAW => Ok(Cow::Borrowed(cursor.read_slice(cursor.len())?)),
+        METHOD_RAW => Ok(Cow::Borrowed(cursor.rest())),
         METHOD_ZSTD => {
             let len = cursor.read_varint()? as usize;
-            let packed = cursor.read_slice(cursor.len())?;
+            let packed = cursor.rest();
             if len > MAX_FRAME_BYTES || len > packed.len().saturating_mul(MAX_RATIO) {
                 return corrupt("a frame states an impossible length");
             }

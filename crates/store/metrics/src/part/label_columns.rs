@@ -1,13 +1,14 @@
 //! Stored labels. Each label name has its sorted values, and a column with the value of each series.
 
 use super::frame::{self, FrameWriter};
-use crate::bytes_io::{ByteCursor, put_varint};
 use crate::error::{MetricStoreError, corrupt};
 use hashbrown::HashMap;
 use model::Labels;
 use std::cmp::Ordering;
 use std::ops::Range;
 use std::sync::Arc;
+use wire::cursor::ByteCursor;
+use wire::varint::put_varint;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 
 /// Columns are added to a frame until it has this many bytes.

@@ -6,7 +6,6 @@ use super::page_writer::flag;
 use super::series_iter::SeriesProjection;
 use super::time_vectors::MAX_TIMES;
 use super::values::{EncodedValues, ValueKind};
-use crate::bytes_io::ByteCursor;
 use crate::error::{MetricStoreError, corrupt};
 use crate::histogram;
 use bytes::Bytes;
@@ -14,6 +13,7 @@ use model::rows::HistogramSample;
 use model::{SeriesSamples, SharedTimes, TimeRange};
 use std::ops::Range;
 use std::sync::Arc;
+use wire::cursor::ByteCursor;
 
 /// Maximum number of values in one stream of a page. Pages end once they are full, so only the last series can exceed
 /// the page size.
@@ -188,7 +188,7 @@ impl PageReader {
                 stream.last_series = at;
             }
         }
-        let packed = data.slice_ref(cursor.read_slice(cursor.len())?);
+        let packed = data.slice_ref(cursor.rest());
         let histograms = PageHistograms { packed, unpacked: None, next_series: 0, offset: 0 };
         // The first series has no previous one.
         buffers.wholes.clear();

@@ -3,10 +3,10 @@
 use super::frame::FrameWriter;
 use super::numbers::NumberEncoder;
 use super::values::{EncodedValues, ValueEncoder, estimate_bits};
-use crate::bytes_io::{put_bytes, put_signed, put_varint};
 use crate::error::MetricStoreError;
 use crate::histogram;
 use model::{SeriesSamples, TimeRange};
+use wire::varint::{put_bytes, put_signed, put_varint};
 
 /// Flags of a series in a page.
 pub mod flag {

@@ -4,10 +4,11 @@
 use super::frame::{self, FrameWriter};
 use super::numbers::{self, NumberEncoder};
 use super::values::estimate_bits;
-use crate::bytes_io::{ByteCursor, put_bytes, put_signed, put_varint};
 use crate::error::{MetricStoreError, corrupt};
 use hashbrown::HashMap;
 use std::sync::Arc;
+use wire::cursor::ByteCursor;
+use wire::varint::{put_bytes, put_signed, put_varint};
 use xxhash_rust::xxh3::xxh3_128;
 
 /// Approximate number of times per page.

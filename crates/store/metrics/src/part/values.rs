@@ -1,8 +1,10 @@
 //! Converts the floats of one series to small integers, and back bit for bit.
 
-use crate::bytes_io::{ByteCursor, as_int, put_signed, put_varint, zigzag};
 use crate::error::{MetricStoreError, corrupt};
+use crate::whole_numbers::as_int;
 use std::ops::Range;
+use wire::cursor::ByteCursor;
+use wire::varint::{put_signed, put_varint, zigzag};
 
 /// How the values of a series are stored. The codes are part of the format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -16,7 +16,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Mutex;
 use wire::prometheus::write::put_labels;
-use wire::protobuf::{ProtobufFields, put_varint};
+use wire::protobuf::ProtobufFields;
+use wire::varint::put_varint;
 
 const MINUTE: i64 = 60_000;
 

@@ -6,7 +6,8 @@ use super::{MetricContext, MetricTranslation, ReusedBuffers, STALE_MARKER};
 use crate::error::DecodeError;
 use crate::otlp::symbols::SymbolInterner;
 use crate::otlp::value::read_attribute;
-use crate::protobuf::{ProtobufField, ProtobufFields, put_bytes, put_double, put_uint, put_varint};
+use crate::protobuf::{ProtobufField, ProtobufFields, put_bytes, put_double, put_uint};
+use crate::varint::put_varint;
 
 impl MetricTranslation<'_> {
     /// Writes a series with one float sample. `extra` is the name of an additional label, whose value is in the buffer

@@ -2,6 +2,7 @@
 
 use model::{Exemplar, Histogram, Labels, MetricMetadata};
 use wire::batch::BodyFormat;
+use wire::varint::{put_varint, zigzag};
 
 #[derive(Debug, Clone)]
 pub enum SentValue {
@@ -30,10 +31,6 @@ impl SentSeries {
     }
 }
 
-fn put_varint(out: &mut Vec<u8>, n: u64) {
-    crate::bytes_io::put_varint(out, n);
-}
-
 fn put_tag(out: &mut Vec<u8>, number: u32, kind: u32) {
     put_varint(out, u64::from(number << 3 | kind));
 }
@@ -59,13 +56,13 @@ fn encode_histogram(time: i64, start: i64, h: &Histogram) -> Vec<u8> {
     put_double(&mut out, 2, h.count);
     put_double(&mut out, 3, h.sum);
     put_tag(&mut out, 4, 0);
-    put_varint(&mut out, crate::bytes_io::zigzag(i64::from(h.schema)));
+    put_varint(&mut out, zigzag(i64::from(h.schema)));
     put_double(&mut out, 5, h.zero_threshold);
     put_double(&mut out, 7, h.zero_count);
     for span in &h.positive_spans {
         let mut one = Vec::new();
         put_tag(&mut one, 1, 0);
-        put_varint(&mut one, crate::bytes_io::zigzag(i64::from(span.offset)));
+        put_varint(&mut one, zigzag(i64::from(span.offset)));
         put_int(&mut one, 2, i64::from(span.length));
         put_bytes(&mut out, 11, &one);
     }

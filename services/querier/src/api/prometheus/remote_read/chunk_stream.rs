@@ -19,7 +19,8 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc::{self, error::SendTimeoutError};
 pub use wire::prometheus::chunked_read::CHUNKED_READ_TYPE;
 use wire::prometheus::write::put_labels;
-use wire::protobuf::{put_bytes, put_uint, put_varint};
+use wire::protobuf::{put_bytes, put_uint};
+use wire::varint::put_varint;
 
 /// The maximum size of a frame, as in Prometheus.
 const MAX_FRAME_BYTES: usize = 1 << 20;
