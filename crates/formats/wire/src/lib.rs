@@ -12,7 +12,6 @@ pub mod cursor;
 pub mod discover;
 pub mod error;
 pub mod gzip;
-pub mod json;
 pub mod lines;
 pub mod loki;
 pub mod lz4;

@@ -221,13 +221,8 @@ fn split_value(text: &str, is_end: impl Fn(u8) -> bool) -> (&str, &str) {
 
 /// Splits a text at the first quote that is not escaped.
 fn split_quoted(text: &str) -> (&str, &str) {
-    let mut at = 0;
-    while let Some(found) = text.as_bytes().get(at..).and_then(|rest| memchr::memchr2(b'"', b'\\', rest)) {
-        at += found;
-        if text.as_bytes()[at] == b'"' {
-            return (&text[..at], &text[at + 1..]);
-        }
-        at += 2;
+    match json_scanner::find_closing_quote(text.as_bytes(), 0) {
+        Some(end) => (&text[..end], &text[end + 1..]),
+        None => (text, &text[text.len()..]),
     }
-    (text, &text[text.len()..])
 }

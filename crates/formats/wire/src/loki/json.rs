@@ -7,7 +7,7 @@
 
 use super::LokiPushBuilder;
 use super::labels::label_text;
-use crate::json::{JsonReader, JsonSyntaxError};
+use json_scanner::{JsonScanner, JsonSyntaxError};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -36,18 +36,18 @@ pub struct LokiJsonBody {
 pub fn from_json(json: &[u8]) -> Result<LokiJsonBody, LokiJsonError> {
     let mut push =
         JsonPushReader { builder: LokiPushBuilder::new(), refused: 0, first_error: None, metadata: Vec::new() };
-    let mut reader = JsonReader::new(json);
+    let mut scanner = JsonScanner::new(json);
     let mut streams = Ok(());
-    reader.read_object(|reader, name| match name.as_ref() {
-        "streams" if reader.peek() == Some(b'[') => push.read_streams(reader),
-        "streams" if !reader.take_null() => {
+    scanner.read_object(|scanner, name| match name.as_ref() {
+        "streams" if scanner.peek() == Some(b'[') => push.read_streams(scanner),
+        "streams" if !scanner.take_null() => {
             streams = Err(LokiJsonError::Structure("\"streams\" is not an array"));
-            reader.skip_value().map(drop)
+            scanner.skip_value().map(drop)
         }
         "streams" => Ok(()),
-        _ => reader.skip_value().map(drop),
+        _ => scanner.skip_value().map(drop),
     })?;
-    reader.expect_end()?;
+    scanner.expect_end()?;
     streams.map(|()| LokiJsonBody { body: push.builder.finish(), refused: push.refused, first_error: push.first_error })
 }
 
@@ -70,33 +70,33 @@ struct EntryParts<'a> {
 }
 
 impl<'a> JsonPushReader<'a> {
-    fn read_streams(&mut self, reader: &mut JsonReader<'a>) -> Result<(), JsonSyntaxError> {
+    fn read_streams(&mut self, scanner: &mut JsonScanner<'a>) -> Result<(), JsonSyntaxError> {
         let mut at = 0;
-        reader.read_array(|reader| {
+        scanner.read_array(|scanner| {
             let place = format!("streams[{at}]");
             at += 1;
-            match reader.peek() {
-                Some(b'{') => self.read_stream(reader, &place),
-                _ => self.refuse_value(reader, || format!("{place} is not an object")),
+            match scanner.peek() {
+                Some(b'{') => self.read_stream(scanner, &place),
+                _ => self.refuse_value(scanner, || format!("{place} is not an object")),
             }
         })
     }
 
     /// Converts a stream. If the labels are missing, the stream gets empty ones, which a later check refuses.
-    fn read_stream(&mut self, reader: &mut JsonReader<'a>, place: &str) -> Result<(), JsonSyntaxError> {
+    fn read_stream(&mut self, scanner: &mut JsonScanner<'a>, place: &str) -> Result<(), JsonSyntaxError> {
         let mut labels = String::from("{}");
         self.builder.begin_stream("");
-        reader.read_object(|reader, name| {
-            match (name.as_ref(), reader.peek()) {
-                ("stream" | "labels", Some(b'{')) => labels = read_labels(reader)?,
-                ("stream" | "labels", _) if !reader.take_null() => labels = reader.read_text()?.into_owned(),
-                ("values" | "entries", Some(b'[')) => self.read_entries(reader, place, &name)?,
-                ("values" | "entries", _) if !reader.take_null() => {
-                    self.refuse_value(reader, || format!("{place}.{name} is not an array"))?;
+        scanner.read_object(|scanner, name| {
+            match (name.as_ref(), scanner.peek()) {
+                ("stream" | "labels", Some(b'{')) => labels = read_labels(scanner)?,
+                ("stream" | "labels", _) if !scanner.take_null() => labels = scanner.read_text()?.into_owned(),
+                ("values" | "entries", Some(b'[')) => self.read_entries(scanner, place, &name)?,
+                ("values" | "entries", _) if !scanner.take_null() => {
+                    self.refuse_value(scanner, || format!("{place}.{name} is not an array"))?;
                 }
                 ("stream" | "labels" | "values" | "entries", _) => {}
                 _ => {
-                    reader.skip_value()?;
+                    scanner.skip_value()?;
                 }
             }
             Ok(())
@@ -105,14 +105,14 @@ impl<'a> JsonPushReader<'a> {
         Ok(())
     }
 
-    fn read_entries(&mut self, reader: &mut JsonReader<'a>, place: &str, list: &str) -> Result<(), JsonSyntaxError> {
+    fn read_entries(&mut self, scanner: &mut JsonScanner<'a>, place: &str, list: &str) -> Result<(), JsonSyntaxError> {
         let mut at = 0;
-        reader.read_array(|reader| {
-            let parts = match reader.peek() {
-                Some(b'[') => self.read_entry_array(reader)?,
-                Some(b'{') => self.read_entry_object(reader)?,
+        scanner.read_array(|scanner| {
+            let parts = match scanner.peek() {
+                Some(b'[') => self.read_entry_array(scanner)?,
+                Some(b'{') => self.read_entry_object(scanner)?,
                 _ => {
-                    reader.skip_value()?;
+                    scanner.skip_value()?;
                     EntryParts { has_unexpected: true, ..EntryParts::default() }
                 }
             };
@@ -126,20 +126,20 @@ impl<'a> JsonPushReader<'a> {
     }
 
     /// Reads an entry of the form `["<unix ns>", "line", {metadata}]`.
-    fn read_entry_array(&mut self, reader: &mut JsonReader<'a>) -> Result<EntryParts<'a>, JsonSyntaxError> {
+    fn read_entry_array(&mut self, scanner: &mut JsonScanner<'a>) -> Result<EntryParts<'a>, JsonSyntaxError> {
         let mut parts = EntryParts::default();
         let mut at = 0;
         self.metadata.clear();
-        reader.read_array(|reader| {
+        scanner.read_array(|scanner| {
             at += 1;
             match at {
-                _ if reader.take_null() => {}
-                1 => parts.time = Some(reader.read_text()?),
-                2 => parts.line = Some(reader.read_text()?),
-                3 if reader.peek() == Some(b'{') => self.metadata(reader)?,
+                _ if scanner.take_null() => {}
+                1 => parts.time = Some(scanner.read_text()?),
+                2 => parts.line = Some(scanner.read_text()?),
+                3 if scanner.peek() == Some(b'{') => self.metadata(scanner)?,
                 _ => {
                     parts.has_unexpected = true;
-                    reader.skip_value()?;
+                    scanner.skip_value()?;
                 }
             }
             Ok(())
@@ -148,17 +148,17 @@ impl<'a> JsonPushReader<'a> {
     }
 
     /// Reads an entry of the form `{"ts": "<RFC 3339>", "line": "line"}`.
-    fn read_entry_object(&mut self, reader: &mut JsonReader<'a>) -> Result<EntryParts<'a>, JsonSyntaxError> {
+    fn read_entry_object(&mut self, scanner: &mut JsonScanner<'a>) -> Result<EntryParts<'a>, JsonSyntaxError> {
         let mut parts = EntryParts::default();
         self.metadata.clear();
-        reader.read_object(|reader, name| {
+        scanner.read_object(|scanner, name| {
             match name.as_ref() {
-                _ if reader.take_null() => {}
-                "ts" | "timestamp" => parts.time = Some(reader.read_text()?),
-                "line" => parts.line = Some(reader.read_text()?),
-                "structuredMetadata" if reader.peek() == Some(b'{') => self.metadata(reader)?,
+                _ if scanner.take_null() => {}
+                "ts" | "timestamp" => parts.time = Some(scanner.read_text()?),
+                "line" => parts.line = Some(scanner.read_text()?),
+                "structuredMetadata" if scanner.peek() == Some(b'{') => self.metadata(scanner)?,
                 _ => {
-                    reader.skip_value()?;
+                    scanner.skip_value()?;
                 }
             }
             Ok(())
@@ -166,10 +166,10 @@ impl<'a> JsonPushReader<'a> {
         Ok(parts)
     }
 
-    fn metadata(&mut self, reader: &mut JsonReader<'a>) -> Result<(), JsonSyntaxError> {
-        reader.read_object(|reader, name| {
-            if !reader.take_null() {
-                let value = reader.read_text()?;
+    fn metadata(&mut self, scanner: &mut JsonScanner<'a>) -> Result<(), JsonSyntaxError> {
+        scanner.read_object(|scanner, name| {
+            if !scanner.take_null() {
+                let value = scanner.read_text()?;
                 self.metadata.push((name, value));
             }
             Ok(())
@@ -192,20 +192,20 @@ impl<'a> JsonPushReader<'a> {
     /// Skips a value of the wrong type and reports it.
     fn refuse_value(
         &mut self,
-        reader: &mut JsonReader<'a>,
+        scanner: &mut JsonScanner<'a>,
         why: impl FnOnce() -> String,
     ) -> Result<(), JsonSyntaxError> {
         self.refused += 1;
         self.first_error.get_or_insert_with(why);
-        reader.skip_value().map(drop)
+        scanner.skip_value().map(drop)
     }
 }
 
-fn read_labels(reader: &mut JsonReader<'_>) -> Result<String, JsonSyntaxError> {
+fn read_labels(scanner: &mut JsonScanner<'_>) -> Result<String, JsonSyntaxError> {
     let mut pairs = BTreeMap::new();
-    reader.read_object(|reader, name| {
-        if !reader.take_null() {
-            pairs.insert(name, reader.read_text()?);
+    scanner.read_object(|scanner, name| {
+        if !scanner.take_null() {
+            pairs.insert(name, scanner.read_text()?);
         }
         Ok(())
     })?;

@@ -7,9 +7,9 @@
 
 use super::schema::{FieldKind, LOGS, METRICS, MessageSchema};
 use super::value::decode_base64;
-use crate::json::{JsonReader, JsonSyntaxError};
 use crate::protobuf::{put_bytes, put_double, put_sint, put_uint};
 use crate::varint::put_varint;
+use json_scanner::{JsonScanner, JsonSyntaxError};
 
 /// The reason for which a whole JSON request is refused. The text has the position.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -50,9 +50,9 @@ pub fn from_json(json: &[u8], request: OtlpSignal) -> Result<OtlpJsonBody, OtlpJ
     let error = |error: JsonSyntaxError| OtlpJsonError { why: error.to_string() };
     let mut writer = JsonTranscoder { error: None, result: OtlpJsonBody::default() };
     writer.result.body.reserve(json.len() / 2);
-    let mut reader = JsonReader::new(json);
-    writer.write_fields(&mut reader, request.schema()).map_err(error)?;
-    reader.expect_end().map_err(error)?;
+    let mut scanner = JsonScanner::new(json);
+    writer.write_fields(&mut scanner, request.schema()).map_err(error)?;
+    scanner.expect_end().map_err(error)?;
     match writer.error {
         Some(why) => Err(OtlpJsonError { why }),
         None => Ok(writer.result),
@@ -72,15 +72,15 @@ const LENGTH_BYTES: usize = 5;
 impl JsonTranscoder {
     fn write_fields(
         &mut self,
-        reader: &mut JsonReader<'_>,
+        scanner: &mut JsonScanner<'_>,
         message: &'static MessageSchema,
     ) -> Result<(), JsonSyntaxError> {
-        reader.read_object(|reader, name| match message.field(&name) {
-            None => reader.skip_value().map(drop),
-            Some(_) if reader.take_null() => Ok(()),
-            Some((name, number, kind)) => match reader.peek() {
-                Some(b'[') => reader.read_array(|reader| self.write_value(reader, name, *number, *kind)),
-                _ => self.write_value(reader, name, *number, *kind),
+        scanner.read_object(|scanner, name| match message.field(&name) {
+            None => scanner.skip_value().map(drop),
+            Some(_) if scanner.take_null() => Ok(()),
+            Some((name, number, kind)) => match scanner.peek() {
+                Some(b'[') => scanner.read_array(|scanner| self.write_value(scanner, name, *number, *kind)),
+                _ => self.write_value(scanner, name, *number, *kind),
             },
         })
     }
@@ -88,17 +88,17 @@ impl JsonTranscoder {
     /// Writes a field's value, or one element of a repeated field.
     fn write_value(
         &mut self,
-        reader: &mut JsonReader<'_>,
+        scanner: &mut JsonScanner<'_>,
         name: &'static str,
         number: u32,
         kind: FieldKind,
     ) -> Result<(), JsonSyntaxError> {
-        let is_object = reader.peek() == Some(b'{');
+        let is_object = scanner.peek() == Some(b'{');
         match kind {
-            FieldKind::Nested(message) if is_object => self.write_message(reader, number, message),
-            FieldKind::NestedRow(message) if is_object => self.write_row(reader, number, message),
+            FieldKind::Nested(message) if is_object => self.write_message(scanner, number, message),
+            FieldKind::NestedRow(message) if is_object => self.write_row(scanner, number, message),
             _ => {
-                let text = reader.read_text()?;
+                let text = scanner.read_text()?;
                 if put_scalar(&mut self.result.body, number, kind, &text).is_none() {
                     let short: String = text.chars().take(50).collect();
                     self.error.get_or_insert_with(|| format!("{name}: {short:?} is not {}", kind.expected()));
@@ -110,14 +110,14 @@ impl JsonTranscoder {
 
     fn write_message(
         &mut self,
-        reader: &mut JsonReader<'_>,
+        scanner: &mut JsonScanner<'_>,
         number: u32,
         message: &'static MessageSchema,
     ) -> Result<(), JsonSyntaxError> {
         put_varint(&mut self.result.body, u64::from(number) << 3 | 2);
         let start = self.result.body.len();
         self.result.body.extend_from_slice(&[0; LENGTH_BYTES]);
-        self.write_fields(reader, message)?;
+        self.write_fields(scanner, message)?;
         let len = self.result.body.len() - start - LENGTH_BYTES;
         let room = self.result.body.get_mut(start..start + LENGTH_BYTES).unwrap_or_default();
         for (at, byte) in room.iter_mut().enumerate() {
@@ -129,13 +129,13 @@ impl JsonTranscoder {
     /// Writes a log record or a data point, and removes it again if it is invalid.
     fn write_row(
         &mut self,
-        reader: &mut JsonReader<'_>,
+        scanner: &mut JsonScanner<'_>,
         number: u32,
         message: &'static MessageSchema,
     ) -> Result<(), JsonSyntaxError> {
         let start = self.result.body.len();
         let around = self.error.take();
-        self.write_message(reader, number, message)?;
+        self.write_message(scanner, number, message)?;
         if let Some(why) = std::mem::replace(&mut self.error, around) {
             self.result.body.truncate(start);
             self.result.refused += 1;

@@ -1,6 +1,7 @@
-//! The `json` and `unpack` stages: a JSON scanner that allocates only for keys and values that it returns.
+//! The `json` and `unpack` stages. They allocate only for keys and values that they return.
 
 use crate::row::sanitize_label_name;
+use json_scanner::{JsonExpected, JsonResult, JsonScanner, JsonSyntaxError, RawString, decode_escape};
 use std::borrow::Cow;
 
 type FieldSink<'l, 's> = dyn FnMut(Cow<'l, str>, Cow<'l, str>) + 's;
@@ -21,6 +22,38 @@ enum RawJsonValue<'l> {
 }
 
 impl<'l> RawJsonValue<'l> {
+    #[inline]
+    fn from_string(line: &'l str, string: RawString) -> RawJsonValue<'l> {
+        RawJsonValue::Text(&line[string.range], string.has_escapes)
+    }
+
+    /// Reads the next value of `line`. The contents of objects and arrays are not checked.
+    fn read(scanner: &mut JsonScanner<'_>, line: &'l str) -> JsonResult<RawJsonValue<'l>> {
+        Ok(match scanner.peek() {
+            Some(b'"') => RawJsonValue::from_string(line, scanner.read_raw_string()?),
+            Some(b'{') => RawJsonValue::Object(&line[scanner.skip_nested()?]),
+            Some(b'[') => RawJsonValue::Array(&line[scanner.skip_nested()?]),
+            _ => match &line[scanner.read_word()] {
+                "null" => RawJsonValue::Null,
+                word @ ("true" | "false") => RawJsonValue::Plain(word),
+                word if word.parse::<f64>().is_ok() && !word.starts_with(char::is_alphabetic) => {
+                    RawJsonValue::Plain(word)
+                }
+                _ => return Err(scanner.error(JsonExpected::Value)),
+            },
+        })
+    }
+
+    /// Like `read`, but fails for a number at the end of the line, because digits may be missing.
+    fn read_complete(scanner: &mut JsonScanner<'_>, line: &'l str) -> JsonResult<RawJsonValue<'l>> {
+        match RawJsonValue::read(scanner, line)? {
+            RawJsonValue::Plain(_) | RawJsonValue::Null if scanner.offset() == line.len() => {
+                Err(scanner.error(JsonExpected::Delimiter))
+            }
+            value => Ok(value),
+        }
+    }
+
     /// Returns the value as a label value.
     fn label(self) -> Cow<'l, str> {
         match self {
@@ -40,13 +73,22 @@ impl<'l> RawJsonValue<'l> {
 /// # Errors
 /// Returns the message of the parser that Loki uses. Fields before the fault have been passed to `found`.
 pub(crate) fn parse_fields<'l>(line: &'l str, found: &mut FieldSink<'l, '_>) -> Result<usize, String> {
-    let mut scan = JsonScanner { text: line, at: 0 };
-    scan.skip_blanks();
-    if scan.byte() != Some(b'{') {
-        return Err("Value looks like object, but can't find closing '}' symbol".into());
-    }
-    flatten_object(&mut scan, &mut String::new(), 0, found)?;
-    Ok(scan.at)
+    let mut scanner = JsonScanner::new(line.as_bytes());
+    flatten_object(&mut scanner, line, &mut String::new(), 0, found).map_err(loki_message)?;
+    Ok(scanner.offset())
+}
+
+/// Returns the text that Loki puts in `__error_details__` for an error.
+fn loki_message(error: JsonSyntaxError) -> String {
+    let message = match error.expected {
+        JsonExpected::Colon => "Malformed JSON error",
+        JsonExpected::ArrayEnd => "Value is array, but can't find closing ']' symbol",
+        JsonExpected::ClosingQuote => "Value is string, but can't find closing '\"' symbol",
+        JsonExpected::Delimiter => "Value looks like Number/Boolean/None, but can't find its end: ',' or '}' symbol",
+        JsonExpected::Value => "Unknown value type",
+        _ => "Value looks like object, but can't find closing '}' symbol",
+    };
+    message.to_owned()
 }
 
 /// A value without quotes.
@@ -61,32 +103,36 @@ pub(crate) enum UnquotedValue {
 
 /// Returns the kind of an unquoted value; `None` if `text` is not exactly one such value.
 pub(crate) fn classify_unquoted(text: &str) -> Option<UnquotedValue> {
-    let mut scan = JsonScanner { text, at: 0 };
-    let bare = match scan.value().ok()? {
+    if text.as_bytes().first()?.is_ascii_whitespace() {
+        return None;
+    }
+    let mut scanner = JsonScanner::new(text.as_bytes());
+    let bare = match RawJsonValue::read(&mut scanner, text).ok()? {
         RawJsonValue::Text(..) => return None,
         RawJsonValue::Plain(_) => UnquotedValue::Plain,
         RawJsonValue::Null => UnquotedValue::Null,
         RawJsonValue::Object(_) | RawJsonValue::Array(_) => UnquotedValue::Nested,
     };
-    (scan.at == text.len()).then_some(bare)
+    (scanner.offset() == text.len()).then_some(bare)
 }
 
 fn flatten_object<'l>(
-    scan: &mut JsonScanner<'l>,
+    scanner: &mut JsonScanner<'_>,
+    line: &'l str,
     prefix: &mut String,
     depth: usize,
     found: &mut FieldSink<'l, '_>,
-) -> Result<(), String> {
-    scan.object(&mut |scan, key| {
-        let key_text = key.label();
-        if scan.byte() == Some(b'{') && depth < MAX_DEPTH {
+) -> JsonResult<()> {
+    scanner.read_raw_object(|scanner, key| {
+        let key_text = RawJsonValue::from_string(line, key).label();
+        if scanner.peek() == Some(b'{') && depth < MAX_DEPTH {
             let length = prefix.len();
             push_key(prefix, &key_text);
-            let result = flatten_object(scan, prefix, depth + 1, found);
+            let result = flatten_object(scanner, line, prefix, depth + 1, found);
             prefix.truncate(length);
             return result;
         }
-        let value = scan.complete_value()?;
+        let value = RawJsonValue::read_complete(scanner, line)?;
         if matches!(value, RawJsonValue::Array(_) | RawJsonValue::Object(_) | RawJsonValue::Null) {
             return Ok(());
         }
@@ -123,24 +169,25 @@ pub(crate) type UnpackedLine<'l> = Option<(Cow<'l, str>, Vec<(Cow<'l, str>, Cow<
 
 /// Parses a packed line: an object of strings, of which `_entry` is the original line.
 pub(crate) fn unpack(line: &str) -> Result<UnpackedLine<'_>, String> {
-    let mut scan = JsonScanner { text: line, at: 0 };
-    scan.skip_blanks();
-    if scan.byte() != Some(b'{') {
+    let mut scanner = JsonScanner::new(line.as_bytes());
+    if scanner.peek() != Some(b'{') {
         return Err("expecting json object(6), but it is not".into());
     }
     let mut entry = None;
     let mut labels = Vec::new();
-    scan.object(&mut |scan, key| {
-        let value = scan.value()?;
-        if let RawJsonValue::Text(..) = value {
-            match key.label() {
-                key if key == "_entry" => entry = Some(value.label()),
-                Cow::Borrowed(key) => labels.push((sanitize_label_name(key), value.label())),
-                Cow::Owned(key) => labels.push((Cow::Owned(sanitize_label_name(&key).into_owned()), value.label())),
+    scanner
+        .read_raw_object(|scanner, key| {
+            let value = RawJsonValue::read(scanner, line)?;
+            if let RawJsonValue::Text(..) = value {
+                match RawJsonValue::from_string(line, key).label() {
+                    key if key == "_entry" => entry = Some(value.label()),
+                    Cow::Borrowed(key) => labels.push((sanitize_label_name(key), value.label())),
+                    Cow::Owned(key) => labels.push((Cow::Owned(sanitize_label_name(&key).into_owned()), value.label())),
+                }
             }
-        }
-        Ok(())
-    })?;
+            Ok(())
+        })
+        .map_err(loki_message)?;
     Ok(entry.map(|entry| (entry, labels)))
 }
 
@@ -201,14 +248,13 @@ pub(crate) struct PathLookup<'l> {
 /// Fails if the line does not start like a JSON document.
 pub(crate) fn lookup_paths<'l>(line: &'l str, paths: &[Vec<JsonPathStep>]) -> Result<PathLookup<'l>, String> {
     let mut found = PathValues { values: vec![None; paths.len()], fault: None };
-    let mut scan = JsonScanner { text: line, at: 0 };
-    scan.skip_blanks();
-    if !matches!(scan.byte(), Some(b'{' | b'[' | b'"')) {
-        return Err("Value looks like object, but can't find closing '}' symbol".into());
+    let mut scanner = JsonScanner::new(line.as_bytes());
+    if !matches!(scanner.peek(), Some(b'{' | b'[' | b'"')) {
+        return Err(loki_message(scanner.error(JsonExpected::Object)));
     }
     let active: Vec<(usize, &[JsonPathStep])> = paths.iter().map(Vec::as_slice).enumerate().collect();
     // Ignore the error: values that were found before it are valid.
-    let _ = descend_paths(&mut scan, &active, &mut found, 0);
+    let _ = descend_paths(&mut scanner, line, &active, &mut found, 0);
     let values = found.values.into_iter().map(|value| value.map_or(Cow::Borrowed(""), RawJsonValue::label));
     Ok(PathLookup { values: values.collect(), fault: found.fault })
 }
@@ -220,28 +266,29 @@ struct PathValues<'l> {
 
 /// Reads the value at the current position once for all paths that lead into it.
 fn descend_paths<'l>(
-    scan: &mut JsonScanner<'l>,
+    scanner: &mut JsonScanner<'_>,
+    line: &'l str,
     active: &[(usize, &[JsonPathStep])],
     found: &mut PathValues<'l>,
     depth: usize,
-) -> Result<(), String> {
+) -> JsonResult<()> {
     let whole = active.iter().any(|(_, steps)| steps.is_empty());
     let inner = active.iter().any(|(_, steps)| !steps.is_empty());
     if whole || !inner || depth >= MAX_DEPTH {
-        let start = scan.at;
-        match scan.complete_value() {
+        let start = scanner.offset();
+        match RawJsonValue::read_complete(scanner, line) {
             Ok(value) => {
                 for (at, _) in active.iter().filter(|(_, steps)| steps.is_empty()) {
                     found.values[*at].get_or_insert(value);
                 }
             }
-            Err(why) if whole => drop(found.fault.get_or_insert(why)),
-            Err(why) => return Err(why),
+            Err(error) if whole => drop(found.fault.get_or_insert_with(|| loki_message(error))),
+            Err(error) => return Err(error),
         }
         if !inner || depth >= MAX_DEPTH {
             return Ok(());
         }
-        scan.at = start;
+        scanner.seek(start);
     }
     let below = |matches: &dyn Fn(&JsonPathStep) -> bool| -> Vec<(usize, &[JsonPathStep])> {
         active
@@ -251,229 +298,49 @@ fn descend_paths<'l>(
             })
             .collect()
     };
-    match scan.byte() {
-        Some(b'{') => scan.object(&mut |scan, key| {
-            let key = key.label();
+    match scanner.peek() {
+        Some(b'{') => scanner.read_raw_object(|scanner, key| {
+            let key = RawJsonValue::from_string(line, key).label();
             let wanted = below(&|step| matches!(step, JsonPathStep::Key(k) if *k == key));
-            if wanted.is_empty() { scan.value().map(drop) } else { descend_paths(scan, &wanted, found, depth + 1) }
+            if wanted.is_empty() {
+                RawJsonValue::read(scanner, line).map(drop)
+            } else {
+                descend_paths(scanner, line, &wanted, found, depth + 1)
+            }
         }),
         Some(b'[') => {
             let mut index = 0;
-            scan.array(&mut |scan| {
+            scanner.read_array(|scanner| {
                 let wanted = below(&|step| *step == JsonPathStep::Index(index));
                 index += 1;
-                if wanted.is_empty() { scan.value().map(drop) } else { descend_paths(scan, &wanted, found, depth + 1) }
+                if wanted.is_empty() {
+                    RawJsonValue::read(scanner, line).map(drop)
+                } else {
+                    descend_paths(scanner, line, &wanted, found, depth + 1)
+                }
             })
         }
-        _ => scan.value().map(drop),
+        _ => RawJsonValue::read(scanner, line).map(drop),
     }
 }
 
-struct JsonScanner<'l> {
-    text: &'l str,
-    at: usize,
-}
-
-impl<'l> JsonScanner<'l> {
-    fn byte(&self) -> Option<u8> {
-        self.text.as_bytes().get(self.at).copied()
-    }
-
-    fn skip_blanks(&mut self) {
-        while matches!(self.byte(), Some(b' ' | b'\t' | b'\n' | b'\r')) {
-            self.at += 1;
-        }
-    }
-
-    fn fail<T>(&self, text: &str) -> Result<T, String> {
-        Err(text.to_owned())
-    }
-
-    /// Reads an object. `field` is called at the start of each value and must step over it.
-    fn object(
-        &mut self,
-        field: &mut dyn FnMut(&mut JsonScanner<'l>, RawJsonValue<'l>) -> Result<(), String>,
-    ) -> Result<(), String> {
-        const UNCLOSED: &str = "Value looks like object, but can't find closing '}' symbol";
-        self.at += 1;
-        self.skip_blanks();
-        if self.byte() == Some(b'}') {
-            self.at += 1;
-            return Ok(());
-        }
-        loop {
-            self.skip_blanks();
-            if self.byte() != Some(b'"') {
-                return self.fail(UNCLOSED);
-            }
-            let key = self.string()?;
-            self.skip_blanks();
-            if self.byte() != Some(b':') {
-                return self.fail("Malformed JSON error");
-            }
-            self.at += 1;
-            self.skip_blanks();
-            field(self, key)?;
-            self.skip_blanks();
-            match self.byte() {
-                Some(b',') => self.at += 1,
-                Some(b'}') => {
-                    self.at += 1;
-                    return Ok(());
-                }
-                _ => return self.fail(UNCLOSED),
-            }
-        }
-    }
-
-    fn array(&mut self, item: &mut dyn FnMut(&mut JsonScanner<'l>) -> Result<(), String>) -> Result<(), String> {
-        self.at += 1;
-        self.skip_blanks();
-        if self.byte() == Some(b']') {
-            self.at += 1;
-            return Ok(());
-        }
-        loop {
-            self.skip_blanks();
-            item(self)?;
-            self.skip_blanks();
-            match self.byte() {
-                Some(b',') => self.at += 1,
-                Some(b']') => {
-                    self.at += 1;
-                    return Ok(());
-                }
-                _ => return self.fail("Value is array, but can't find closing ']' symbol"),
-            }
-        }
-    }
-
-    fn string(&mut self) -> Result<RawJsonValue<'l>, String> {
-        let start = self.at + 1;
-        let bytes = self.text.as_bytes();
-        let mut at = start;
-        let mut escaped = false;
-        loop {
-            at += memchr::memchr2(b'"', b'\\', bytes.get(at..).unwrap_or_default())
-                .ok_or("Value is string, but can't find closing '\"' symbol")?;
-            if bytes[at] == b'"' {
-                break;
-            }
-            escaped = true;
-            at += 2;
-        }
-        self.at = at + 1;
-        Ok(RawJsonValue::Text(&self.text[start..at], escaped))
-    }
-
-    /// Steps over a value. Fails for a number at the end of the text, because digits may be missing.
-    fn complete_value(&mut self) -> Result<RawJsonValue<'l>, String> {
-        match self.value()? {
-            RawJsonValue::Plain(_) | RawJsonValue::Null if self.at == self.text.len() => {
-                self.fail("Value looks like Number/Boolean/None, but can't find its end: ',' or '}' symbol")
-            }
-            value => Ok(value),
-        }
-    }
-
-    /// Steps over a value and returns it.
-    fn value(&mut self) -> Result<RawJsonValue<'l>, String> {
-        let start = self.at;
-        match self.byte() {
-            Some(b'"') => self.string(),
-            Some(open @ (b'{' | b'[')) => {
-                self.skip_nested()?;
-                let text = &self.text[start..self.at];
-                Ok(if open == b'{' { RawJsonValue::Object(text) } else { RawJsonValue::Array(text) })
-            }
-            _ => {
-                while self.byte().is_some_and(|b| b.is_ascii_alphanumeric() || matches!(b, b'+' | b'-' | b'.')) {
-                    self.at += 1;
-                }
-                let text = &self.text[start..self.at];
-                match text {
-                    "null" => Ok(RawJsonValue::Null),
-                    "true" | "false" => Ok(RawJsonValue::Plain(text)),
-                    _ if text.parse::<f64>().is_ok() && !text.starts_with(|c: char| c.is_alphabetic()) => {
-                        Ok(RawJsonValue::Plain(text))
-                    }
-                    _ => self.fail("Unknown value type"),
-                }
-            }
-        }
-    }
-
-    /// Steps over an object or array without checking its contents.
-    fn skip_nested(&mut self) -> Result<(), String> {
-        let object = self.byte() == Some(b'{');
-        let mut depth = 0usize;
-        loop {
-            match self.byte() {
-                Some(b'{' | b'[') => depth += 1,
-                Some(b'}' | b']') => depth -= 1,
-                Some(b'"') => {
-                    self.string()?;
-                    continue;
-                }
-                Some(_) => {}
-                None if object => return self.fail("Value looks like object, but can't find closing '}' symbol"),
-                None => return self.fail("Value is array, but can't find closing ']' symbol"),
-            }
-            self.at += 1;
-            if depth == 0 {
-                return Ok(());
-            }
-        }
-    }
-}
-
-/// Resolves the escapes of a JSON string. Returns `None` if one of them is invalid.
+/// Resolves the escapes of a JSON string, and `\'` as Loki does. Returns `None` if one of them is invalid.
 pub(crate) fn unescape(text: &str) -> Option<Cow<'_, str>> {
-    let Some(first) = memchr::memchr(b'\\', text.as_bytes()) else {
+    if memchr::memchr(b'\\', text.as_bytes()).is_none() {
         return Some(Cow::Borrowed(text));
-    };
+    }
     let mut out = String::with_capacity(text.len());
-    out.push_str(&text[..first]);
-    let mut chars = text[first..].chars();
-    while let Some(c) = chars.next() {
-        if c != '\\' {
-            out.push(c);
-            continue;
-        }
-        match chars.next()? {
-            c @ ('"' | '\\' | '/' | '\'') => out.push(c),
-            'b' => out.push('\x08'),
-            'f' => out.push('\x0c'),
-            'n' => out.push('\n'),
-            'r' => out.push('\r'),
-            't' => out.push('\t'),
-            'u' => {
-                let high = hex4(&mut chars)?;
-                let mut ahead = chars.clone();
-                let low = if (0xd800..0xdc00).contains(&high) && ahead.next() == Some('\\') && ahead.next() == Some('u')
-                {
-                    hex4(&mut ahead).filter(|low| (0xdc00..0xe000).contains(low))
-                } else {
-                    None
-                };
-                let code = low.map_or(high, |low| 0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00));
-                if low.is_some() {
-                    chars = ahead;
-                }
-                out.push(char::from_u32(code).unwrap_or(char::REPLACEMENT_CHARACTER));
-            }
-            _ => return None,
-        }
+    let mut rest = text;
+    while let Some(backslash) = rest.bytes().position(|byte| byte == b'\\') {
+        let (plain, escape) = rest.split_at(backslash);
+        let (decoded, len) =
+            if escape.starts_with("\\'") { ('\'', 2) } else { decode_escape(escape.as_bytes()).ok()? };
+        out.push_str(plain);
+        out.push(decoded);
+        rest = &escape[len..];
     }
+    out.push_str(rest);
     Some(Cow::Owned(out))
-}
-
-fn hex4(chars: &mut std::str::Chars<'_>) -> Option<u32> {
-    let mut value = 0;
-    for _ in 0..4 {
-        value = value * 16 + chars.next()?.to_digit(16)?;
-    }
-    Some(value)
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Line templates: literal texts with slots between them. Where a slot ends depends on the line.
 
 use crate::column::TextSpan;
+use json_scanner::{JsonScanner, find_closing_quote};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// How the end of a slot is found. Any end preserves the line, because a slot holds the text between two literals
@@ -149,7 +150,7 @@ impl SlotKind {
     #[inline]
     pub fn find_end(self, line: &[u8], at: usize) -> Option<usize> {
         match self {
-            SlotKind::Quoted => quoted_end(line, at),
+            SlotKind::Quoted => find_closing_quote(line, at),
             SlotKind::Bare => {
                 // A string or an array in this position belongs to another template.
                 if matches!(line.get(at), Some(b'"' | b'[' | b'{')) {
@@ -172,53 +173,10 @@ impl SlotKind {
     }
 }
 
-const LOW_BITS: u64 = 0x0101_0101_0101_0101;
-const HIGH_BITS: u64 = 0x8080_8080_8080_8080;
-
-/// Returns the position of the next quote without a backslash before it.
-#[inline]
-pub fn quoted_end(line: &[u8], mut at: usize) -> Option<usize> {
-    loop {
-        // Eight bytes at a time: the lowest set bit marks the first quote or backslash.
-        while let Some(chunk) = line.get(at..).and_then(|rest| rest.first_chunk::<8>()) {
-            let word = u64::from_le_bytes(*chunk);
-            let quote = word ^ (LOW_BITS * b'"' as u64);
-            let escape = word ^ (LOW_BITS * b'\\' as u64);
-            let found = (quote.wrapping_sub(LOW_BITS) & !quote | escape.wrapping_sub(LOW_BITS) & !escape) & HIGH_BITS;
-            if found != 0 {
-                at += found.trailing_zeros() as usize / 8;
-                break;
-            }
-            at += 8;
-        }
-        match line.get(at)? {
-            b'"' => return Some(at),
-            b'\\' => at += 2,
-            _ => at += 1,
-        }
-    }
-}
-
 /// Returns the position after the bracket that closes the array at `at`.
-pub fn array_end(line: &[u8], mut at: usize) -> Option<usize> {
-    if line.get(at) != Some(&b'[') {
-        return None;
-    }
-    let mut depth = 0usize;
-    loop {
-        match line.get(at)? {
-            b'"' => at = quoted_end(line, at + 1)?,
-            b'[' | b'{' => depth += 1,
-            b']' | b'}' => {
-                depth -= 1;
-                if depth == 0 {
-                    return Some(at + 1);
-                }
-            }
-            _ => {}
-        }
-        at += 1;
-    }
+fn array_end(line: &[u8], at: usize) -> Option<usize> {
+    let rest = line.get(at..).filter(|rest| rest.starts_with(b"["))?;
+    Some(at + JsonScanner::new(rest).skip_nested().ok()?.end)
 }
 
 const fn byte_set(bytes: &[u8]) -> [bool; 256] {
