@@ -5,8 +5,8 @@ tests:
   - name: an object store that is away is told after a quarter of an hour, and does not count as a stalled flush
     interval: 1m
     input_series:
-      - {series: 'ouro_object_store_away{job="ouro", instance="i-0"}', values: '0x9 1x120'}
-      - {series: 'ouro_object_store_away{job="ouro", instance="i-1"}', values: '0x129'}
+      - {series: 'ouro_object_store_unreachable{job="ouro", instance="i-0"}', values: '0x9 1x120'}
+      - {series: 'ouro_object_store_unreachable{job="ouro", instance="i-1"}', values: '0x129'}
       - {series: 'ouro_head_rows{job="ouro", instance="i-0", signal="logs"}', values: '5x129'}
       - {series: 'ouro_flush_segments_total{job="ouro", instance="i-0"}', values: '7x129'}
     alert_rule_test:
@@ -26,11 +26,11 @@ tests:
   - name: a head that is not flushed is told, one that is flushed every 15 minutes is not
     interval: 1m
     input_series:
-      - {series: 'ouro_object_store_away{job="ouro", instance="i-0"}', values: '0x180'}
+      - {series: 'ouro_object_store_unreachable{job="ouro", instance="i-0"}', values: '0x180'}
       - {series: 'ouro_head_rows{job="ouro", instance="i-0", signal="logs"}', values: '5x180'}
       - {series: 'ouro_head_rows{job="ouro", instance="i-0", signal="metrics"}', values: '0x180'}
       - {series: 'ouro_flush_segments_total{job="ouro", instance="i-0"}', values: '7x180'}
-      - {series: 'ouro_object_store_away{job="ouro", instance="i-1"}', values: '0x180'}
+      - {series: 'ouro_object_store_unreachable{job="ouro", instance="i-1"}', values: '0x180'}
       - {series: 'ouro_head_rows{job="ouro", instance="i-1", signal="logs"}', values: '5x180'}
       - {series: 'ouro_flush_segments_total{job="ouro", instance="i-1"}', values: '0x14 1x14 2x14 3x14 4x14 5x14 6x14 7x14 8x14 9x14 10x14 11x20'}
     alert_rule_test:
@@ -86,8 +86,8 @@ tests:
     interval: 5m
     input_series:
       # Both begin with 15 days left, and one is renewed after 20 hours.
-      - {series: 'ouro_tls_left_seconds{job="ouro", instance="i-0"}', values: '1296000-300x600'}
-      - {series: 'ouro_tls_left_seconds{job="ouro", instance="i-1"}', values: '1296000-300x240 7776000-300x360'}
+      - {series: 'ouro_tls_remaining_seconds{job="ouro", instance="i-0"}', values: '1296000-300x600'}
+      - {series: 'ouro_tls_remaining_seconds{job="ouro", instance="i-1"}', values: '1296000-300x240 7776000-300x360'}
     promql_expr_test:
       - expr: ALERTS{alertstate="firing", alertname=~"OuroCertificate.*"}
         eval_time: 24h
@@ -156,8 +156,8 @@ tests:
   - name: a compactor that hands its lease over is no news, one that is lost, fails or lags is
     interval: 5m
     input_series:
-      - {series: 'ouro_compactor_leads{job="ouro", instance="c-0"}', values: '1x100 0x200'}
-      - {series: 'ouro_compactor_leads{job="ouro", instance="c-1"}', values: '0x102 1x100 0x98'}
+      - {series: 'ouro_compactor_janitor_lease_held{job="ouro", instance="c-0"}', values: '1x100 0x200'}
+      - {series: 'ouro_compactor_janitor_lease_held{job="ouro", instance="c-1"}', values: '0x102 1x100 0x98'}
       - {series: 'ouro_compactor_failures_total{job="ouro", instance="c-0"}', values: '0x100 1x200'}
       - {series: 'ouro_compactor_failures_total{job="ouro", instance="c-1"}', values: '0x202 1+1x97'}
       - {series: 'ouro_compactor_damaged_merges{job="ouro", instance="c-0"}', values: '0x300'}
@@ -186,7 +186,7 @@ tests:
       - {series: 'ouro_fault{instance="a", fault="invalid_limits"}', values: '0x20 1x130'}
       - {series: 'ouro_fault{instance="a", fault="no_members"}', values: '0x20 1x130'}
       - {series: 'ouro_fault{instance="a", fault="control_lost"}', values: '0x20 1x130'}
-      - {series: 'ouro_object_store_away{instance="a"}', values: '0x150'}
+      - {series: 'ouro_object_store_unreachable{instance="a"}', values: '0x150'}
       - {series: 'ouro_ingester_draining{instance="a"}', values: '1x150'}
       - {series: 'ouro_members{role="compactor"}', values: '0x150'}
       - {series: 'ouro_journal_bytes{instance="a"}', values: '10x20 80x130'}
@@ -270,13 +270,13 @@ tests:
       - {series: 'ouro_notification_file_fault', values: '0x30 1x60'}
       - {series: 'ouro_rule_failures_total', values: '0x30 1+1x60'}
       - {series: 'ouro_tls_refused_total{reason="timeout"}', values: '0+1x90'}
-      - {series: 'ouro_object_store_away', values: '0x90'}
+      - {series: 'ouro_object_store_unreachable', values: '0x90'}
       - {series: 'ouro_queries_total', values: '0+2x90'}
       - {series: 'ouro_access_copy_age_seconds', values: '1x30 60+60x60'}
       - {series: 'ouro_members{role="querier"}', values: '1x30 0x60'}
       - {series: 'ouro_members{role="ruler", instance="a"}', values: '1x90'}
       - {series: 'ouro_members{role="ruler", instance="b"}', values: '1x30 0x60'}
-      - {series: 'ouro_tls_left_seconds', values: '9e6x50 9000x40'}
+      - {series: 'ouro_tls_remaining_seconds', values: '9e6x50 9000x40'}
       - {series: 'ouro_build_info{version="1"}', values: '1x200'}
       - {series: 'ouro_build_info{version="2"}', values: '1x200'}
     promql_expr_test:

@@ -30,7 +30,7 @@ groups:
           runbook: docs/runbook.md#ouropushesslow
 
       - alert: OuroObjectStoreAway
-        expr: max without (fault) (ouro_object_store_away or ouro_fault{fault="object_store"}) == 1
+        expr: max without (fault) (ouro_object_store_unreachable or ouro_fault{fault="object_store"}) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -55,7 +55,7 @@ groups:
         expr: |
           sum by (namespace, job, instance) (ouro_head_rows) > 0
             and sum by (namespace, job, instance) (increase(ouro_flush_segments_total[1h])) == 0
-            and max by (namespace, job, instance) (ouro_object_store_away) == 0
+            and max by (namespace, job, instance) (ouro_object_store_unreachable) == 0
         for: 45m
         labels: {severity: warning}
         annotations:
@@ -66,7 +66,7 @@ groups:
           runbook: docs/runbook.md#ouroflushstalled
 
       - alert: OuroFlushesFailing
-        expr: increase(ouro_flush_failures_total[30m]) > 5 and on (namespace, job, instance) ouro_object_store_away == 0
+        expr: increase(ouro_flush_failures_total[30m]) > 5 and on (namespace, job, instance) ouro_object_store_unreachable == 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -133,7 +133,7 @@ groups:
     rules:
       - alert: OuroCompactorMissing
         expr: |
-          sum by (namespace, job) (ouro_compactor_leads) != 1
+          sum by (namespace, job) (ouro_compactor_janitor_lease_held) != 1
             or max by (namespace, job) (ouro_members{role="compactor"}) == 0
         for: 30m
         labels: {severity: warning}
@@ -262,7 +262,7 @@ groups:
   - name: ouro-certificates
     rules:
       - alert: OuroCertificateEnds
-        expr: ouro_tls_left_seconds < 14 * 24 * 3600
+        expr: ouro_tls_remaining_seconds < 14 * 24 * 3600
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -272,7 +272,7 @@ groups:
           runbook: docs/runbook.md#ourocertificateends
 
       - alert: OuroCertificateEndsNow
-        expr: ouro_tls_left_seconds < 2 * 24 * 3600
+        expr: ouro_tls_remaining_seconds < 2 * 24 * 3600
         labels: {severity: critical}
         annotations:
           summary: 'the certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}'

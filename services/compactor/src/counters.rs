@@ -130,7 +130,7 @@ impl CompactorCounters {
         }
         let load = |count: &AtomicU64| count.load(Ordering::Relaxed);
         out.gauge(
-            "ouro_compactor_leads",
+            "ouro_compactor_janitor_lease_held",
             "1 while this compactor holds the janitor lease.",
             &[],
             load(&self.leads) as f64,
@@ -154,14 +154,14 @@ impl CompactorCounters {
             ),
             ("ouro_compactor_bytes_total", "Bytes of blocks written by merges.", &self.bytes),
             ("ouro_compactor_failures_total", "Merges and maintenance runs that failed.", &self.failures),
-            ("ouro_compactor_mended_blocks_total", "Blocks rebuilt because they were damaged.", &self.rebuilt_blocks),
+            ("ouro_compactor_repaired_blocks_total", "Blocks rebuilt because they were damaged.", &self.rebuilt_blocks),
             (
                 "ouro_compactor_expired_objects_total",
                 "Segments and blocks removed because of retention.",
                 &self.expired,
             ),
-            ("ouro_compactor_swept_objects_total", "Unreferenced objects deleted.", &self.swept),
-            ("ouro_compactor_swept_bytes_total", "Bytes of unreferenced objects deleted.", &self.swept_bytes),
+            ("ouro_compactor_deleted_orphans_total", "Unreferenced objects deleted.", &self.swept),
+            ("ouro_compactor_deleted_orphan_bytes_total", "Bytes of unreferenced objects deleted.", &self.swept_bytes),
         ] {
             out.counter(name, help, &[], load(count));
         }

@@ -61,7 +61,7 @@ impl DistributorCounters {
             ("ouro_rows_refused_total", "Lines and samples refused.", &self.rows_refused),
             ("ouro_lines_truncated_total", "Lines truncated (limits.line_truncate).", &self.lines_truncated),
             ("ouro_push_received_bytes_total", "Bytes of pushes as received.", &self.bytes_received),
-            ("ouro_push_inflated_bytes_total", "Bytes of pushes after decompression.", &self.bytes_inflated),
+            ("ouro_push_decompressed_bytes_total", "Bytes of pushes after decompression.", &self.bytes_inflated),
             (
                 "ouro_rate_reports_failed_total",
                 "Reports of used ingestion rates that another distributor did not get.",

@@ -22,7 +22,7 @@ pub fn write_counters(
     out.counter("ouro_flush_bytes_total", "Bytes of segments.", &[], load(&counts.bytes));
     out.counter("ouro_flush_failures_total", "Failed flush attempts; their rows stay in the log.", &[], failures);
     let away = f64::from(u8::from(away));
-    out.gauge("ouro_object_store_away", "1 while flushes cannot reach the object store.", &[], away);
+    out.gauge("ouro_object_store_unreachable", "1 while flushes cannot reach the object store.", &[], away);
     out.gauge("ouro_ingester_in_flight_bytes", "Batches being logged and applied.", &[], in_flight as f64);
     out.counter("ouro_journal_rounds_total", "Rounds written to the log.", &[], log.rounds);
     out.counter("ouro_journal_syncs_total", "Syncs of the log.", &[], log.syncs);

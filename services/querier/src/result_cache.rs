@@ -226,7 +226,7 @@ impl ResultCache {
             asked,
         );
         out.counter(
-            "ouro_querier_result_days_found_total",
+            "ouro_querier_result_day_hits_total",
             "Days of range queries answered from the result cache.",
             &[],
             found,
@@ -238,7 +238,7 @@ impl ResultCache {
             self.row_group_lookups.load(Relaxed),
         );
         out.counter(
-            "ouro_querier_result_row_groups_found_total",
+            "ouro_querier_result_row_group_hits_total",
             "Row groups of LogQL metric queries answered from the result cache.",
             &[],
             self.row_group_hits.load(Relaxed),

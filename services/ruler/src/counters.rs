@@ -34,7 +34,11 @@ impl RulerCounters {
             ("ouro_rule_groups_evaluated_total", "Groups that were evaluated.", &self.groups),
             ("ouro_rule_groups_missed_total", "Evaluations of groups that did not begin in time.", &self.missed_groups),
             ("ouro_rule_groups_backfilled_total", "Missed evaluations that were made up.", &self.backfilled_groups),
-            ("ouro_rule_notes_failed_total", "Groups whose alerts could not be noted.", &self.unsaved_notes),
+            (
+                "ouro_rule_state_save_failures_total",
+                "Evaluations of groups whose alert state could not be saved.",
+                &self.unsaved_notes,
+            ),
         ] {
             out.counter(name, help, &[], count.load(Ordering::Relaxed));
         }

@@ -382,7 +382,7 @@ async fn damaged_blocks_are_rebuilt() {
     }
     let mended = 1 + rest.len().div_ceil(2);
     wait_until("they are rebuilt", async || {
-        client.read_metric("ouro_compactor_mended_blocks_total").await as usize == mended
+        client.read_metric("ouro_compactor_repaired_blocks_total").await as usize == mended
     })
     .await;
     wait_all_merged(&client, &objects).await;

@@ -32,7 +32,8 @@ async fn the_disk_cache_survives_a_crash() {
     let mut ledger = RowLedger::default();
     let process = home.start();
     let client = process.client();
-    wait_until("the disk cache is ready", async || client.read_metric("ouro_querier_disk_cache_on").await == 1.0).await;
+    wait_until("the disk cache is ready", async || client.read_metric("ouro_querier_disk_cache_enabled").await == 1.0)
+        .await;
     // Queriers may read a new segment before the first query does, but not always.
     wait_until("queries report what they read from the object store", async || {
         ledger.send_many(&client, &generator, 6).await;
@@ -51,7 +52,8 @@ async fn the_disk_cache_survives_a_crash() {
     process.kill();
     let process = home.start();
     let client = process.client();
-    wait_until("the disk cache is ready", async || client.read_metric("ouro_querier_disk_cache_on").await == 1.0).await;
+    wait_until("the disk cache is ready", async || client.read_metric("ouro_querier_disk_cache_enabled").await == 1.0)
+        .await;
     let second = read_object_stats(&client, &generator).await;
     assert!(second.iter().any(|[_, _, cached]| *cached > 0), "{second:?}");
     assert!(client.read_metric("ouro_querier_disk_cache_hits_total").await > 0.0);
@@ -72,5 +74,5 @@ async fn queries_succeed_without_a_usable_cache_folder() {
     process.kill();
     let process = home.start();
     ledger.check_rows(&process.client(), "without the disk").await;
-    assert_eq!(process.client().read_metric("ouro_querier_disk_cache_on").await, 0.0);
+    assert_eq!(process.client().read_metric("ouro_querier_disk_cache_enabled").await, 0.0);
 }

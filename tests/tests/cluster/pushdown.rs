@@ -100,11 +100,11 @@ async fn leaders_and_queriers_share_aggregations() {
         query_values(&first, "topk(2, present)", None).await,
         ["4999", "4998"].map(str::to_owned).iter().rev().cloned().collect::<Vec<_>>()
     );
-    assert_eq!(first.read_metric("ouro_querier_folded_total").await, 2.0, "the leaders aggregated");
+    assert_eq!(first.read_metric("ouro_querier_head_pushdowns_total").await, 2.0, "the leaders aggregated");
     push_lines(&cluster.distributor_client(), "few", 1_000, now - 60_000).await;
     let counts = |all: [&str; 2]| all.map(str::to_owned).to_vec();
     assert_eq!(count_by_status(&first, "few").await, (counts(["750", "250"]), Some(1_000)));
-    assert_eq!(first.read_metric("ouro_querier_folded_total").await, 3.0, "also for logs");
+    assert_eq!(first.read_metric("ouro_querier_head_pushdowns_total").await, 3.0, "also for logs");
     let leader = cluster.count_leads().await.into_iter().max_by_key(|(_, led)| *led).expect("one leads").0;
     running.remove(&leader).expect("it runs").kill();
     assert_eq!(query_values(&first, "sum by (half) (present)", None).await, by_half, "with another leader");
@@ -122,16 +122,16 @@ async fn leaders_and_queriers_share_aggregations() {
     let halves = [LINE_COUNT * 3 / 4, LINE_COUNT / 4].map(|lines| lines.to_string()).to_vec();
     wait_until("querier-1 counts a part of the lines", async || {
         assert_eq!(count_by_status(&first, "many").await, (halves.clone(), Some(LINE_COUNT as u64)));
-        second.read_metric("ouro_querier_slices_given_total").await > 0.0
+        second.read_metric("ouro_querier_peer_tasks_served_total").await > 0.0
     })
     .await;
-    let given = second.read_metric("ouro_querier_slices_given_total").await;
+    let given = second.read_metric("ouro_querier_peer_tasks_served_total").await;
     let closed = Some((today - 2 * DAY_MS, today - DAY_MS - 3_600_000));
     wait_until("querier-1 computes a part", async || {
         // The query differs each time, so the result cache has no answer.
-        let asked = first.read_metric("ouro_querier_slices_asked_total").await;
+        let asked = first.read_metric("ouro_querier_peer_tasks_sent_total").await;
         assert_eq!(query_values(&first, &format!("sum by (half) (past) + 0 * {asked}"), closed).await, by_half);
-        second.read_metric("ouro_querier_slices_given_total").await > given
+        second.read_metric("ouro_querier_peer_tasks_served_total").await > given
     })
     .await;
     running.remove("querier-1").expect("it runs").kill();

@@ -72,6 +72,6 @@ async fn past_days_are_cached_until_their_samples_change() {
     check(72, "deleted and cached").await;
     let (after, _) = run_range_query(&client, &range, &[]).await;
     assert!(before != after && before.to_string().contains("\"101\"") && !after.to_string().contains("\"101\""));
-    let opened = client.read_metric("ouro_querier_result_days_found_total").await;
+    let opened = client.read_metric("ouro_querier_result_day_hits_total").await;
     assert!(opened >= 9.0, "{opened}");
 }

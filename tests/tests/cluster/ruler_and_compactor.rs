@@ -141,7 +141,7 @@ async fn another_compactor_takes_over_after_a_crash() {
     cluster.write_settings(at, "", "[querier]\ncatalog_age = \"200ms\"\n");
     let mut running = cluster.start_all().await;
     let mut load = ClusterLoad::start(REPORT_FOLDER, "compactors-die", &cluster).await;
-    let leads = async |name: &str| cluster.client(name).read_metric("ouro_compactor_leads").await == 1.0;
+    let leads = async |name: &str| cluster.client(name).read_metric("ouro_compactor_janitor_lease_held").await == 1.0;
     let blocks = || crate::compaction::object_files(&cluster.objects_folder().join("blocks")).len();
     for _ in 0..3 {
         let mut leader = String::new();

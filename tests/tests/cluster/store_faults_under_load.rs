@@ -75,7 +75,7 @@ fn count_segments(s3: &S3Server) -> usize {
 async fn count_reported_away(cluster: &ProcessCluster) -> f64 {
     let mut sum = 0.0;
     for name in cluster.ingesters() {
-        sum += cluster.client(&name).read_metric("ouro_object_store_away").await;
+        sum += cluster.client(&name).read_metric("ouro_object_store_unreachable").await;
     }
     sum
 }

@@ -22,15 +22,19 @@ fn count_segments(s3: &S3Server) -> usize {
 
 /// Waits until the process reports its store as away, in a metric and under `/ready`.
 async fn wait_reported_away(client: &TestClient) {
-    wait_until("the store is reported as away", async || client.read_metric("ouro_object_store_away").await == 1.0)
-        .await;
+    wait_until("the store is reported as away", async || {
+        client.read_metric("ouro_object_store_unreachable").await == 1.0
+    })
+    .await;
     let ready = client.get_text("/ready").await;
     assert!(ready.contains("ready") && ready.contains("flushes cannot write to the object store"), "{ready}");
 }
 
 async fn wait_reported_back(client: &TestClient) {
-    wait_until("the store is reported as back", async || client.read_metric("ouro_object_store_away").await == 0.0)
-        .await;
+    wait_until("the store is reported as back", async || {
+        client.read_metric("ouro_object_store_unreachable").await == 0.0
+    })
+    .await;
     client.wait_readiness(200, "ready\n").await;
 }
 

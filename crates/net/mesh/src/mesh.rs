@@ -211,7 +211,7 @@ impl Mesh {
         let expires = identity.expires_at().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
         out.gauge("ouro_tls_expires_seconds", "Expiry of the certificate in Unix time.", &[], expires);
         let left = identity.expires_at().duration_since(SystemTime::now()).unwrap_or_default().as_secs_f64();
-        out.gauge("ouro_tls_left_seconds", "Remaining validity of the certificate.", &[], left);
+        out.gauge("ouro_tls_remaining_seconds", "Remaining validity of the certificate.", &[], left);
     }
 }
 

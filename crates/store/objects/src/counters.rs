@@ -100,9 +100,9 @@ impl StorageCounters {
             out.counter("ouro_object_store_bytes_total", help, &[("operation", name)], bytes);
         }
         for (name, help, count) in [
-            ("ouro_object_store_repeats_total", "Requests retried after a failure.", &self.retries),
+            ("ouro_object_store_retries_total", "Requests retried after a failure.", &self.retries),
             (
-                "ouro_object_store_not_repeated_total",
+                "ouro_object_store_retries_skipped_total",
                 "Failures without a retry, because too many requests fail.",
                 &self.refused_retries,
             ),

@@ -275,7 +275,7 @@ impl SubrangeCache {
             ("ouro_querier_store_read_bytes_total", "Bytes read from the object store for queries.", store_bytes),
             ("ouro_querier_peer_reads_total", "Byte ranges read from other queriers.", peer_reads),
             ("ouro_querier_peer_failures_total", "Reads from other queriers that failed.", peer_failures),
-            ("ouro_querier_ranges_given_total", "Byte ranges served to other queriers.", served_to_peers),
+            ("ouro_querier_ranges_served_total", "Byte ranges served to other queriers.", served_to_peers),
         ] {
             out.counter(name, help, &[], count.load(Relaxed));
         }

@@ -38,18 +38,22 @@ pub struct PeerTaskCounters {
 impl PeerTaskCounters {
     pub fn write_metrics(&self, out: &mut Exposition) {
         for (name, help, count) in [
-            ("ouro_querier_slices_asked_total", "Parts of queries that were sent to other queriers.", &self.sent),
+            ("ouro_querier_peer_tasks_sent_total", "Parts of queries that were sent to other queriers.", &self.sent),
             (
-                "ouro_querier_slices_failed_total",
+                "ouro_querier_peer_tasks_failed_total",
                 "Parts of queries that other queriers did not evaluate.",
                 &self.failed,
             ),
             (
-                "ouro_querier_slices_given_total",
+                "ouro_querier_peer_tasks_served_total",
                 "Parts of queries that were evaluated for other queriers.",
                 &self.answered,
             ),
-            ("ouro_querier_folded_total", "Parts of queries that shard leaders evaluated.", &self.folded_in_heads),
+            (
+                "ouro_querier_head_pushdowns_total",
+                "Parts of queries that shard leaders evaluated.",
+                &self.folded_in_heads,
+            ),
         ] {
             out.counter(name, help, &[], count.load(Relaxed));
         }

@@ -145,7 +145,7 @@ impl SubrangeDiskCache {
             bytes as f64,
         );
         let help = "1 while the disk cache is in use (querier.disk_cache).";
-        out.gauge("ouro_querier_disk_cache_on", help, &[], f64::from(u8::from(is_on)));
+        out.gauge("ouro_querier_disk_cache_enabled", help, &[], f64::from(u8::from(is_on)));
         let help = "Subranges read from the disk cache.";
         let found = hits.load(Relaxed);
         out.counter("ouro_querier_disk_cache_hits_total", help, &[], found);

@@ -29,7 +29,7 @@ export const ouro = dashboard(
     stat({
       title: "Object store",
       description: "While it is unreachable, rows wait in the journal. Check `objects.url` and the credentials.",
-      queries: { away: "max(ouro_object_store_away)" },
+      queries: { unreachable: "max(ouro_object_store_unreachable)" },
       mappings: [{ type: "value", options: { 0: { text: "Reachable" }, 1: { text: "Unreachable" } } }],
       thresholds: redFrom(1),
     }),
