@@ -46,6 +46,7 @@ pub const PURE_CRATES: [&str; 11] = [
 const OTHER_PACKAGES: &str = "all other packages";
 // Split in two, so that this file does not break the rule.
 const UNFINISHED_MACROS: [&str; 3] = [concat!("todo", "!("), concat!("unimplemented", "!("), concat!("dbg", "!(")];
+const CFG_MACRO: &str = concat!("cfg", "!(");
 
 impl SourceFile {
     fn violation(&self, line: usize, rule: impl Into<String>) -> RuleViolation {
@@ -61,7 +62,8 @@ impl SourceFile {
     }
 }
 
-/// Checks what holds for every Rust file: its length, its `//!` line, its name, no unfinished code, and one binding a line.
+/// Checks what holds for every Rust file: its length, its `//!` line, its name, no unfinished code, one binding a line,
+/// and no values that differ in tests.
 pub fn check_source(file: &SourceFile) -> Vec<RuleViolation> {
     let mut found = Vec::new();
     let lines = file.text.lines().count();
@@ -89,11 +91,21 @@ pub fn check_source(file: &SourceFile) -> Vec<RuleViolation> {
                 found.push(file.violation(number, format!("remove `{word}…)`")));
             }
         }
+        if depends_on_tests(code) {
+            found.push(file.violation(number, "tests must run the same code as releases: pass a parameter"));
+        }
         if binds_several_values(code) {
             found.push(file.violation(number, "bind one value a line"));
         }
     }
     found
+}
+
+/// Whether a line asks at run time, or in a constant, if it was compiled for tests.
+fn depends_on_tests(code: &str) -> bool {
+    let Some((_, condition)) = code.split_once(CFG_MACRO) else { return false };
+    let condition = condition.split(['{', ';']).next().unwrap_or(condition);
+    condition.split(|c: char| !c.is_alphanumeric() && c != '_').any(|word| word == "test")
 }
 
 /// Whether a line builds a tuple only to take it apart.

@@ -29,6 +29,7 @@ mod rows;
 mod settings;
 #[doc(hidden)]
 pub mod simulation;
+mod split_thresholds;
 mod tail;
 
 pub use api::insight_api::insight_router;

@@ -14,6 +14,7 @@ use crate::pushdown::peer_tasks;
 use crate::result_cache::ResultCache;
 use crate::rows::shard_heads::ShardHeads;
 use crate::settings::QuerierSettings;
+use crate::split_thresholds::SplitThresholds;
 use crate::tail::OpenTails;
 use catalog::Catalog;
 use mesh::{Mesh, ShardDirectory};
@@ -44,6 +45,7 @@ pub struct QueryBackends {
     pub peer_task_counters: peer_tasks::PeerTaskCounters,
     /// `None` if `querier.results` is 0.
     pub results: Option<Arc<ResultCache>>,
+    pub splits: SplitThresholds,
 }
 
 impl QueryBackends {
@@ -52,6 +54,7 @@ impl QueryBackends {
         ranges: SubrangeCache,
         peers: Arc<PeerQueriers>,
         settings: &QuerierSettings,
+        splits: SplitThresholds,
     ) -> QueryBackends {
         let catalog = Arc::new(CatalogCopy::new(directory.clone(), settings.catalog_age));
         QueryBackends {
@@ -68,6 +71,7 @@ impl QueryBackends {
             peers,
             peer_task_counters: peer_tasks::PeerTaskCounters::default(),
             results: ResultCache::new(settings),
+            splits,
         }
     }
 }
@@ -104,9 +108,21 @@ impl Querier {
         settings: &QuerierSettings,
         node: &ProcessNode,
     ) -> Querier {
+        Querier::with_splits(directory, mesh, store, limits, settings, node, SplitThresholds::default())
+    }
+
+    pub(crate) fn with_splits(
+        directory: ShardDirectory,
+        mesh: Option<Mesh>,
+        store: ObjectStorage,
+        limits: Arc<LimitTable>,
+        settings: &QuerierSettings,
+        node: &ProcessNode,
+        splits: SplitThresholds,
+    ) -> Querier {
         let peers = PeerQueriers::new(mesh);
         let subranges = SubrangeCache::new(store, settings, peers.clone());
-        let backends = Arc::new(QueryBackends::new(directory, subranges.clone(), peers, settings));
+        let backends = Arc::new(QueryBackends::new(directory, subranges.clone(), peers, settings, splits));
         if !subranges.is_local() {
             let ends = prefetch::prefetch_object_ends(
                 backends.catalog.clone(),

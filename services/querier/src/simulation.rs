@@ -10,6 +10,7 @@ use crate::querier::QueryBackends;
 use crate::rows::shard_heads::HeadQuery;
 use crate::rows::tenant_rows::{RowSnapshot, SNAPSHOT_ATTEMPTS, SNAPSHOT_RETRY_PAUSE, TenantRows};
 use crate::settings::QuerierSettings;
+use crate::split_thresholds::SplitThresholds;
 use mesh::ShardDirectory;
 use model::{ByteSize, LogPage, Reason, ShardId, Signal, TenantId, TimeRange};
 use objects::ObjectStorage;
@@ -32,7 +33,9 @@ impl SimulatedQuerier {
     pub fn new(directory: ShardDirectory, store: ObjectStorage, settings: &QuerierSettings) -> SimulatedQuerier {
         let peers = Arc::default();
         let ranges = SubrangeCache::new(store, settings, Arc::default());
-        SimulatedQuerier { backends: Arc::new(QueryBackends::new(directory, ranges, peers, settings)) }
+        SimulatedQuerier {
+            backends: Arc::new(QueryBackends::new(directory, ranges, peers, settings, SplitThresholds::default())),
+        }
     }
 
     pub async fn read_logs(&self, tenant: &TenantId) -> Result<SimulatedRead, QueryError> {

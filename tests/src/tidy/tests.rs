@@ -32,6 +32,10 @@ fn checks_source_files() {
     for (value, want) in [("(1, f(2));", &[2][..]), ("(", &[2]), ("(0..9).unzip();", &[]), ("pair();", &[])] {
         check("a/src/lib.rs", &format!("//! Good.\n    let (a, b) = {value}\n"), "one value a line", want);
     }
+    for (condition, want) in [("test", &[2][..]), ("not(test)", &[2]), ("unix", &[]), ("test_peers", &[])] {
+        let text = format!("//! Good.\nconst N: u8 = if {CFG_MACRO}{condition}) {{ 1 }} else {{ test() }};\n");
+        check("a/src/lib.rs", &text, "pass a parameter", want);
+    }
     for word in UNFINISHED_MACROS {
         check("a/src/lib.rs", &format!("//! Good.\nfn f() {{ {word}) }}\n"), word, &[2]);
         check("a/src/lib.rs", &format!("//! Good.\n// {word}) was here\n"), "", &[]);

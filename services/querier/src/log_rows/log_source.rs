@@ -29,9 +29,6 @@ use transport::v1::slices_client::SlicesClient;
 use transport::v1::{self, LogTaskRequest, PartUse, PeerTaskReply, SelectKind, select_reply::Reply};
 use transport::{ServiceLink, link::MAX_MESSAGE_BYTES, rows};
 
-/// Another querier gets a task only for at least this many rows.
-const MIN_ROWS_PER_PEER: u64 = if cfg!(test) { 8 } else { 1 << 18 };
-
 impl QueryBackends {
     /// Returns the row groups of some objects that may have rows of a selection.
     pub(super) fn select_row_groups(
@@ -142,6 +139,7 @@ impl TenantRows {
             time_grid: ticks,
             level_limits: self.add_levels.then(|| self.limits.clone()),
             partials: None,
+            rows_per_thread: self.backends.splits.rows_per_thread,
         }
     }
 
@@ -164,7 +162,7 @@ impl TenantRows {
         let is_stored = |piece: &RowGroupRange| HeadPartName::parse(&piece.name).is_none();
         let total: u64 = pieces.iter().filter(|piece| is_stored(piece)).map(RowGroupRange::row_count).sum();
         let mut peers = self.backends.peers.available();
-        peers.truncate((total / MIN_ROWS_PER_PEER).saturating_sub(1) as usize);
+        peers.truncate((total / self.backends.splits.rows_per_peer).saturating_sub(1) as usize);
         if peers.is_empty() {
             return (pieces, others);
         }
@@ -392,6 +390,7 @@ impl LogSource for PeerLogSource<'_> {
             time_grid: selection.time_grid,
             level_limits: None,
             partials: None,
+            rows_per_thread: self.backends.splits.rows_per_thread,
         };
         let view = view.with_partial_cache(self.backends.results.as_ref(), &self.tenant, selection.partials.as_ref());
         let runs = split_into_producers(pieces, ways, &view).into_iter();

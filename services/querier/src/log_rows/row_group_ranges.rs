@@ -18,9 +18,6 @@ use std::sync::Arc;
 use stored_logs::templated_rows;
 use tenancy::TenantLimits;
 
-/// With fewer rows, another thread costs more than it saves.
-const MIN_ROWS_PER_THREAD: u64 = if cfg!(test) { 4 } else { 1 << 15 };
-
 /// Merging this many bytes of a partial result takes about as long as reading a row.
 const PARTIAL_BYTES_PER_ROW: u64 = 16;
 
@@ -51,6 +48,8 @@ pub struct RowGroupView {
     /// The limits with the settings for level detection, if each line needs a level.
     pub level_limits: Option<Arc<TenantLimits>>,
     pub partials: Option<PartialCache>,
+    /// With fewer rows for each, no further thread is used.
+    pub rows_per_thread: u64,
 }
 
 /// The selected rows of some row groups within a time range.
@@ -195,7 +194,7 @@ impl<I: Iterator<Item = (Arc<str>, logs::LogPageIter)>> Iterator for PrefetchedR
 
 /// Divides ranges between up to `ways` threads.
 pub fn split_into_producers<'a>(pieces: Vec<RowGroupRange>, ways: usize, view: &RowGroupView) -> Vec<RowProducer<'a>> {
-    let useful_ways = |rows: u64| (ways as u64).min(rows / MIN_ROWS_PER_THREAD).max(1);
+    let useful_ways = |rows: u64| (ways as u64).min(rows / view.rows_per_thread).max(1);
     let total: u64 = pieces.iter().map(RowGroupRange::row_count).sum();
     let ways = useful_ways(total);
     let Some(partials) = &view.partials else {

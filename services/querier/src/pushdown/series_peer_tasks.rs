@@ -11,6 +11,7 @@ use crate::pushdown::peer_tasks::{PeerTasks, ReplySender, collect_partial_result
 use crate::querier::{Querier, QueryBackends};
 use crate::rows::series_partitions::{self, MatchedObject, MatchedObjects};
 use crate::rows::tenant_rows::TenantRows;
+use crate::split_thresholds::SplitThresholds;
 use bytes::Bytes;
 use catalog::ObjectName;
 use eval::source::{PushdownPlan, RemoteResults, SelectHints, SeriesIter, SeriesSource, SourceError};
@@ -40,7 +41,8 @@ impl TenantRows {
             return Ok(None);
         };
         let mut rest = find_matched_objects(&self.backends, &self.tenant, &objects, matchers, &self.budget)?;
-        let bounds = series_partitions::partition_bounds(&rest, 1 + peers.len())?;
+        let splits = self.backends.splits;
+        let bounds = series_partitions::partition_bounds(&rest, 1 + peers.len(), splits)?;
         let Some(first) = bounds.first() else { return Ok(None) };
         let own = series_partitions::split_off_before(&mut rest, first)?;
         let mut tasks = PeerTasks::new();
@@ -70,7 +72,14 @@ impl TenantRows {
             });
         }
         let read = move |partition, ways| {
-            series_partitions::partition_series(partition, Vec::new(), range, ways, &SeriesProjection::default())
+            series_partitions::partition_series(
+                partition,
+                Vec::new(),
+                range,
+                ways,
+                splits,
+                &SeriesProjection::default(),
+            )
         };
         let wait = move || {
             let (results, unfinished) = tasks.join_all(self)?;
@@ -115,6 +124,7 @@ pub fn find_matched_objects(
 struct PeerSeriesSource {
     found: Mutex<MatchedObjects>,
     range: TimeRange,
+    splits: SplitThresholds,
 }
 
 impl SeriesSource for PeerSeriesSource {
@@ -144,6 +154,7 @@ impl SeriesSource for PeerSeriesSource {
             Vec::new(),
             range.intersect(self.range),
             ways,
+            self.splits,
             &series_partitions::columns_to_read(interest),
         )?)
     }
@@ -182,8 +193,11 @@ impl Querier {
             spare_threads: self.state.compute.spare_core_fn(),
             ..PromqlOptions::default()
         };
-        let slice =
-            PeerSeriesSource { found: Mutex::new(found), range: TimeRange::new(request.min_time, request.max_time) };
+        let slice = PeerSeriesSource {
+            found: Mutex::new(found),
+            range: TimeRange::new(request.min_time, request.max_time),
+            splits: self.state.backends.splits,
+        };
         promql::evaluate_task(&slice, &request.task, &options, &mut |message| replies.send_partial(message))?;
         Ok(replies.send(read_cost(&reading))?)
     }

@@ -8,13 +8,12 @@ use crate::execution::read_budget::{MemoryCharge, ReadBudget};
 use crate::object_cache::object_readers::in_object;
 use crate::rows::identity_index::IdentityIndex;
 use crate::rows::merged_series::MergedSeries;
+use crate::split_thresholds::SplitThresholds;
 use eval::source::{SelectHints, SeriesIter, SourceError};
 use metrics::{FoundSeries, IdentifiedSeries, LabelFilter, MetricPartReader, PartSeriesIter, SeriesProjection};
 use model::{Labels, Matcher, SeriesSamples, TimeRange};
 use std::sync::Arc;
 
-/// The minimum number of samples for another partition. Tests have fewer samples and need several partitions too.
-const MIN_PARTITION_SAMPLES: u64 = if cfg!(test) { 20 } else { 200_000 };
 /// The minimum number of series for another partition.
 const MIN_PARTITION_SERIES: usize = 2_000;
 /// The bytes that a series' identity and its index entry take.
@@ -161,9 +160,10 @@ pub fn partition_series<'a>(
     heads: Vec<IdentifiedSeries>,
     range: TimeRange,
     ways: usize,
+    splits: SplitThresholds,
     projection: &SeriesProjection,
 ) -> Result<Vec<SeriesIter<'a>>, QueryError> {
-    let count = partition_count(&found, &heads, ways);
+    let count = partition_count(&found, &heads, ways, splits);
     let follows_heads = is_in_order(projection) && heads.len() >= largest_object(&found).map_or(1, |o| o.found.len());
     let bounds = if follows_heads { head_bounds(&heads, count) } else { object_bounds(&found, count)? };
     let mut objects = bounds.iter().map(|bound| split_off_before(&mut found, bound)).collect::<Result<Vec<_>, _>>()?;
@@ -224,15 +224,20 @@ pub fn split_off_before(found: &mut MatchedObjects, bound: &Labels) -> Result<Ma
 }
 
 /// Returns the labels with which each partition but the first begins, for up to `ways` partitions.
-pub fn partition_bounds(found: &[MatchedObject], ways: usize) -> Result<Vec<Labels>, QueryError> {
-    object_bounds(found, partition_count(found, &[], ways))
+pub fn partition_bounds(
+    found: &[MatchedObject],
+    ways: usize,
+    splits: SplitThresholds,
+) -> Result<Vec<Labels>, QueryError> {
+    object_bounds(found, partition_count(found, &[], ways, splits))
 }
 
-fn partition_count(found: &[MatchedObject], heads: &[IdentifiedSeries], ways: usize) -> usize {
+fn partition_count(found: &[MatchedObject], heads: &[IdentifiedSeries], ways: usize, splits: SplitThresholds) -> usize {
     let samples: u64 = found.iter().map(|object| object.found.estimated_samples()).sum();
     let in_heads: usize = heads.iter().map(|head| head.series.values.len() + head.series.histograms.len()).sum();
     let series = largest_object(found).map_or(0, |object| object.found.len()).max(heads.len());
-    let worth = ((samples + in_heads as u64) / MIN_PARTITION_SAMPLES).max((series / MIN_PARTITION_SERIES) as u64);
+    let worth =
+        ((samples + in_heads as u64) / splits.samples_per_partition).max((series / MIN_PARTITION_SERIES) as u64);
     ways.min(series).min(worth.try_into().unwrap_or(ways)).max(1)
 }
 

@@ -478,7 +478,9 @@ impl SeriesSource for TenantRows {
         let charge = Arc::new(charge);
         let charged = |run| Box::new(charge.clone().hold_during(run)) as SeriesIter<'_>;
         let look = series_partitions::columns_to_read(&hints);
-        let runs = series_partitions::partition_series(found, heads, range, ways, &look)?.into_iter().map(charged);
+        let runs = series_partitions::partition_series(found, heads, range, ways, self.backends.splits, &look)?
+            .into_iter()
+            .map(charged);
         Ok(runs.map(|run| hidden_rows::filter_series(snapshot.hidden.clone(), run)).collect())
     }
 

@@ -7,6 +7,7 @@ use crate::object_cache::subrange_cache::SubrangeCache;
 use crate::querier::{Querier, QueryBackends};
 use crate::rows::tenant_rows::TenantRows;
 use crate::settings::QuerierSettings;
+use crate::split_thresholds::SplitThresholds;
 use block::{BlockMeta, HeadPartPool, SegmentMeta, SegmentReader, TenantPart};
 use bytes::Bytes;
 use catalog::{
@@ -34,6 +35,9 @@ use transport::v1::read_server::{Read, ReadServer};
 use transport::v1::select_reply::Reply as Rows;
 use transport::{ServiceLink, link, rows, status, v1};
 use wire::batch::BatchHeader;
+
+const SMALL_SPLITS: SplitThresholds =
+    SplitThresholds { rows_per_peer: 8, rows_per_thread: 4, samples_per_partition: 20 };
 
 pub static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("a runtime"));
 
@@ -138,14 +142,15 @@ impl TestWorld {
         let settings = QuerierSettings { catalog_age: Duration::ZERO, ..QuerierSettings::default() };
         let _within = RUNTIME.enter();
         let ranges = SubrangeCache::new(store.clone(), &settings, Arc::default());
-        let parts = QueryBackends::new(directory.clone(), ranges, Arc::default(), &settings);
+        let parts = QueryBackends::new(directory.clone(), ranges, Arc::default(), &settings, SMALL_SPLITS);
         TestWorld { signal, ingesters, store, directory, backends: Arc::new(parts), _folder: folder }
     }
 
     /// Returns a complete querier.
     pub fn querier(&self, limits: Arc<LimitTable>) -> Querier {
         let settings = QuerierSettings { catalog_age: Duration::ZERO, ..QuerierSettings::default() };
-        Querier::new(self.directory.clone(), None, self.store.clone(), limits, &settings, &ProcessNode::new(2))
+        let node = ProcessNode::new(2);
+        Querier::with_splits(self.directory.clone(), None, self.store.clone(), limits, &settings, &node, SMALL_SPLITS)
     }
 
     /// Adds peers. Those with `false` fail every task.

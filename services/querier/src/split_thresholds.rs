@@ -1,0 +1,16 @@
+//! How much work a query must have before it is divided.
+
+/// With less work than this for each, another thread or querier costs more than it saves. Tests lower the thresholds,
+/// so that their few rows are divided too.
+#[derive(Debug, Clone, Copy)]
+pub struct SplitThresholds {
+    pub rows_per_peer: u64,
+    pub rows_per_thread: u64,
+    pub samples_per_partition: u64,
+}
+
+impl Default for SplitThresholds {
+    fn default() -> SplitThresholds {
+        SplitThresholds { rows_per_peer: 1 << 18, rows_per_thread: 1 << 15, samples_per_partition: 200_000 }
+    }
+}
