@@ -138,7 +138,7 @@ impl BucketJanitor {
         for (tenant, request) in due.requests() {
             // This check is cheap, so it comes before asking the heads.
             if !due_deletes::has_rows_left(&catalog, tenant, request)
-                && shard_heads::no_head_has_rows(&self.directory, tenant, request).await?
+                && shard_heads::no_head_has_rows(&merger.signals, &self.directory, tenant, request).await?
             {
                 clear.push((tenant.clone(), request.clone()));
             }

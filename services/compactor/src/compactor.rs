@@ -13,6 +13,7 @@ use mesh::ShardDirectory;
 use model::TenantId;
 use node::{ComputePools, StopSignal};
 use objects::ObjectStorage;
+use signals::SignalRegistry;
 use std::path::PathBuf;
 use std::sync::Arc;
 use telemetry::Exposition;
@@ -30,6 +31,7 @@ impl Compactor {
     /// `scratch` is a folder for temporary copies of merged objects, used if the object store is remote.
     pub fn new(
         settings: CompactorSettings,
+        signals: SignalRegistry,
         directory: ShardDirectory,
         (store, scratch): (ObjectStorage, PathBuf),
         limits: Arc<LimitTable>,
@@ -37,7 +39,8 @@ impl Compactor {
     ) -> Compactor {
         let settings = Arc::new(settings);
         let control = ControlGroup::new(directory.control_link());
-        let merger = BlockMerger { settings, control, store, scratch, limits, compute, progress: Default::default() };
+        let merger =
+            BlockMerger { settings, signals, control, store, scratch, limits, compute, progress: Default::default() };
         Compactor { merger: Arc::new(merger), directory, counts: Arc::default() }
     }
 

@@ -1,6 +1,7 @@
 //! The error type of the compactor.
 
-use model::Reason;
+use model::{Reason, Signal, TenantId};
+use signals::SignalError;
 use std::time::Duration;
 
 #[derive(Debug, thiserror::Error)]
@@ -28,13 +29,11 @@ pub enum CompactorError {
     #[error("a delete request was cancelled while a merge removed its rows")]
     Withdrawn,
     #[error("invalid delete request of tenant {tenant}: {source}")]
-    Delete { tenant: model::TenantId, source: delete_filter::SelectorError },
-    #[error("merging logs of tenant {tenant} failed: {source}")]
-    Logs { tenant: model::TenantId, source: logs::LogStoreError },
-    #[error("merging metrics of tenant {tenant} failed: {source}")]
-    Metrics { tenant: model::TenantId, source: metrics::MetricStoreError },
-    #[error("merging logs of tenant {tenant} returned {found} of {rows} rows, so the inputs are kept")]
-    RowCountMismatch { tenant: model::TenantId, rows: u64, found: u64 },
+    Delete { tenant: TenantId, source: SignalError },
+    #[error("merging {signal} of tenant {tenant} failed: {source}")]
+    Merge { signal: Signal, tenant: TenantId, source: SignalError },
+    #[error(transparent)]
+    UnknownSignal(SignalError),
 }
 
 impl CompactorError {
@@ -52,14 +51,12 @@ impl CompactorError {
                 Reason::Unavailable
             }
             CompactorError::Block(error) => error.reason(),
-            CompactorError::Logs { source, .. } => source.reason(),
-            CompactorError::Metrics { source, .. } => source.reason(),
+            CompactorError::Merge { source, .. } | CompactorError::UnknownSignal(source) => source.reason(),
             CompactorError::Delete { .. }
             | CompactorError::CatalogBackup(_)
             | CompactorError::Catalog(_)
             | CompactorError::Refused(_)
-            | CompactorError::LeaseLost { .. }
-            | CompactorError::RowCountMismatch { .. } => Reason::Internal,
+            | CompactorError::LeaseLost { .. } => Reason::Internal,
         }
     }
 }

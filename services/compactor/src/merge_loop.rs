@@ -58,11 +58,11 @@ impl MergeLoop {
     /// Merges until there is nothing left to merge, or the process stops.
     async fn merge_all(&mut self, stopping: &mut StopSignal) -> Result<(), CompactorError> {
         loop {
-            let taken = tokio::select! {
+            let leased_job = tokio::select! {
                 () = stopping.wait() => return Ok(()),
-                taken = self.take_job() => taken?,
+                leased_job = self.take_job() => leased_job?,
             };
-            let Some((job, lease)) = taken else { return Ok(()) };
+            let Some((job, lease)) = leased_job else { return Ok(()) };
             // A merge can be interrupted anywhere: it leaves only unreferenced objects.
             let done = tokio::select! {
                 () = stopping.wait() => {
@@ -109,8 +109,18 @@ impl MergeLoop {
         let kept = |tenant: &TenantId, signal| limits.tenant_limits(tenant).retention.period(signal);
         let unmergeable = &self.unmergeable;
         let leased = &self.peer_merges.inputs();
-        MergePlanner { catalog, settings, now: unix_millis(), unmergeable, leased, due: &due, retention: &kept }
-            .next_job()
+        let signals: &Vec<_> = &self.merger.signals.signals().collect();
+        MergePlanner {
+            catalog,
+            settings,
+            signals,
+            now: unix_millis(),
+            unmergeable,
+            leased,
+            due: &due,
+            retention: &kept,
+        }
+        .next_job()
     }
 
     /// Runs a job. If its inputs cannot be read, it is not tried again.

@@ -48,6 +48,8 @@ impl MergeJob {
 pub struct MergePlanner<'a> {
     pub catalog: &'a Catalog,
     pub settings: &'a CompactorSettings,
+    /// The signals that this compactor implements. Objects of others are left to newer compactors.
+    pub signals: &'a [Signal],
     /// In Unix milliseconds.
     pub now: i64,
     /// Objects that could not be merged before. They are skipped.
@@ -64,11 +66,10 @@ impl MergePlanner<'_> {
     /// Returns the next job: first objects with rows to delete, then segments, which slow down queries most, then
     /// blocks.
     pub fn next_job(&self) -> Option<MergeJob> {
-        let signals = [Signal::Logs, Signal::Metrics];
-        if let Some(job) = signals.into_iter().find_map(|signal| self.delete_job(signal)) {
+        if let Some(job) = self.signals.iter().find_map(|signal| self.delete_job(*signal)) {
             return Some(job);
         }
-        signals.into_iter().find_map(|signal| self.segment_job(signal)).or_else(|| self.block_job())
+        self.signals.iter().find_map(|signal| self.segment_job(*signal)).or_else(|| self.block_job())
     }
 
     /// Returns adjacent segments, the first of which has rows to delete, or one block that has some.
@@ -132,7 +133,7 @@ impl MergePlanner<'_> {
 
     fn block_job(&self) -> Option<MergeJob> {
         let mut by_tenant: BTreeMap<(Signal, &TenantId), Vec<&Arc<BlockEntry>>> = BTreeMap::new();
-        for block in self.catalog.blocks() {
+        for block in self.catalog.blocks().filter(|block| self.signals.contains(&block.signal)) {
             by_tenant.entry((block.signal, &block.tenant)).or_default().push(block);
         }
         // Skip tenants with running merges: the blocks that these create will be adjacent.

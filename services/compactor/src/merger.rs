@@ -10,15 +10,14 @@ use crate::settings::CompactorSettings;
 use block::{BlockMeta, SegmentReader, TenantPart};
 use bytes::Bytes;
 use catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, ObjectName, RowPlace};
-use delete_filter::HiddenRows;
 use deletes::DeleteRequest;
 use model::clock::unix_millis;
-use model::{Signal, TenantId, TimeRange};
+use model::{TenantId, TimeRange};
 use node::{ComputePools, WorkKind};
 use objects::ObjectStorage;
+use signals::{MergeRequest, MergedParts, RegisteredSignal, SignalRegistry};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use stored_logs::summaries::add_summaries;
 use tenancy::LimitTable;
 
 /// Parts up to this size are read completely.
@@ -27,6 +26,7 @@ const MAX_WHOLE_READ_BYTES: u64 = 4 << 20;
 /// What merging needs.
 pub struct BlockMerger {
     pub settings: Arc<CompactorSettings>,
+    pub signals: SignalRegistry,
     pub control: ControlGroup,
     pub store: ObjectStorage,
     /// A folder for temporary copies of inputs, used if the object store is remote.
@@ -60,15 +60,15 @@ impl BlockMerger {
     /// Runs a job. If it fails, it leaves only unreferenced objects, which are deleted later. `now` is in Unix
     /// milliseconds.
     pub async fn run_job(&self, job: &MergeJob, now: i64, lease: &HeldLease) -> Result<MergeSummary, CompactorError> {
-        let begun = self.progress.begin(job, lease.epoch);
+        let progress = self.progress.begin(job, lease.epoch);
         let inputs = Arc::new(self.open_inputs(job).await?);
         let mut added = Vec::new();
         let mut without = Vec::new();
         for tenant in job.inputs.tenants() {
             let oldest = self.limits.tenant_limits(tenant).retention.oldest_time(job.signal, now);
-            begun.set_tenant(tenant);
+            progress.set_tenant(tenant);
             if !job.due.deletes_everything(&job.inputs, job.signal, tenant) {
-                self.merge_tenant(job, &inputs, tenant, oldest, (lease, &begun), &mut added).await?;
+                self.merge_tenant(job, &inputs, tenant, oldest, (lease, &progress), &mut added).await?;
             }
             let left_out = job.due.requests_for(&job.inputs, job.signal, tenant);
             without.extend(left_out.iter().map(|request| (tenant.clone(), request.version)));
@@ -118,39 +118,37 @@ impl BlockMerger {
         inputs: &Arc<Vec<SegmentReader>>,
         tenant: &TenantId,
         oldest: i64,
-        (lease, begun): (&HeldLease, &ProgressGuard<'_>),
+        (lease, progress): (&HeldLease, &ProgressGuard<'_>),
         added: &mut Vec<BlockEntry>,
     ) -> Result<(), CompactorError> {
         let without = job.due.requests_for(&job.inputs, job.signal, tenant);
         let passed = job.due.expired_for(&job.inputs, job.signal, tenant);
-        let begin = {
-            let inputs = inputs.clone();
-            let settings = self.settings.clone();
-            let tenant = tenant.clone();
-            let signal = job.signal;
-            let scratch = self.scratch.clone();
-            let without: Vec<Arc<DeleteRequest>> = without.iter().chain(&passed).cloned().collect();
-            move || TenantMerge::new(&inputs, signal, &tenant, oldest, &without, (&settings, &scratch))
+        let signal = self.signals.get(job.signal).map_err(CompactorError::UnknownSignal)?.clone();
+        let merge = TenantMerge {
+            signal,
+            inputs: inputs.clone(),
+            tenant: tenant.clone(),
+            range: TimeRange::new(oldest, i64::MAX),
+            deletes: without.iter().chain(&passed).cloned().collect(),
+            block_bytes: self.settings.block_bytes.0,
         };
-        let mut parts = Some(self.compute.run(WorkKind::Compactions, begin).await?);
+        let scratch = self.scratch.clone();
+        let mut parts = self.compute.run(WorkKind::Compactions, move || merge.begin(&scratch)).await?;
+        let failed = |source| CompactorError::Merge { signal: job.signal, tenant: tenant.clone(), source };
         let mut found = 0;
         let first = added.len();
-        while let Some(mut rest) = parts.take() {
-            let next = move || (rest.next_part(), rest);
-            let (part, rest) = self.compute.run(WorkKind::Compactions, next).await;
-            let Some(part) = part.transpose()? else {
-                rest.check_row_count(found)?;
-                break;
-            };
+        loop {
+            let (part, rest) = self.compute.run(WorkKind::Compactions, move || (parts.next(), parts)).await;
+            parts = rest;
+            let Some(part) = part.transpose().map_err(failed)? else { break };
             found += part.rows;
             let (entry, data) = self.build_block(job, part, (&without, &passed), (lease.epoch, added.len() as u32));
             fail::fail_point!("compact::before_upload");
             lease.check_valid()?;
             self.store.put(&entry.name, data).await?;
             fail::fail_point!("compact::after_upload");
-            begun.add_merged_bytes(entry.raw_bytes);
+            progress.add_merged_bytes(entry.raw_bytes);
             added.push(entry);
-            parts = Some(rest);
         }
         tracing::debug!(%tenant, signal = %job.signal, rows = found, blocks = added.len() - first, "tenant merged");
         Ok(())
@@ -212,95 +210,32 @@ impl BlockMerger {
     }
 }
 
-/// Merges one tenant's rows into parts, each on demand. Blocks.
+/// The merge of one tenant's rows.
 struct TenantMerge {
+    signal: Arc<dyn RegisteredSignal>,
+    inputs: Arc<Vec<SegmentReader>>,
     tenant: TenantId,
-    merge: SignalMerge,
-    /// The expected number of rows including duplicates, if it is known: for logs without dropped rows.
-    expected_rows: Option<u64>,
-}
-
-enum SignalMerge {
-    Logs(Box<logs::LogMerge>),
-    Metrics(Box<metrics::MetricMerge>),
+    /// The times within the tenant's retention.
+    range: TimeRange,
+    deletes: Vec<Arc<DeleteRequest>>,
+    block_bytes: u64,
 }
 
 impl TenantMerge {
-    fn new(
-        inputs: &[SegmentReader],
-        signal: Signal,
-        tenant: &TenantId,
-        oldest: i64,
-        without: &[Arc<DeleteRequest>],
-        (settings, scratch): (&CompactorSettings, &Path),
-    ) -> Result<TenantMerge, CompactorError> {
-        let range = TimeRange::new(oldest, i64::MAX);
-        let entries: Vec<_> = inputs.iter().filter_map(|input| input.directory().part(tenant)).collect();
+    /// Opens the tenant's parts of the inputs. Blocks.
+    fn begin(self, scratch: &Path) -> Result<MergedParts, CompactorError> {
+        let TenantMerge { signal, inputs, tenant, range, deletes, block_bytes } = self;
+        let entries: Vec<_> = inputs.iter().filter_map(|input| input.directory().part(&tenant)).collect();
         // Create blocks of similar size, rather than full ones and a small rest.
-        let raw: u64 = entries.iter().map(|part| part.raw_bytes).sum();
-        let most = settings.block_bytes.0.max(1);
-        let part_bytes = raw.div_ceil(raw.div_ceil(most).max(1)).max(1);
-        let is_whole = entries.iter().all(|part| oldest <= part.times.min);
-        let expected_rows = (signal == Signal::Logs && is_whole && without.is_empty())
-            .then(|| entries.iter().map(|part| part.rows).sum());
-        let sections = inputs.iter().map(|input| input.load_sections(tenant, MAX_WHOLE_READ_BYTES, scratch));
-        let sections: Vec<_> = sections.filter_map(Result::transpose).collect::<Result<_, _>>()?;
-        let hidden = HiddenRows::from_requests(without.iter().map(|request| &**request));
-        let hidden = hidden.map_err(|source| CompactorError::Delete { tenant: tenant.clone(), source })?;
-        let merge = match signal {
-            Signal::Logs => {
-                let failed = |source| CompactorError::Logs { tenant: tenant.clone(), source };
-                let readers = sections.into_iter().map(logs::LogPartReader::open).collect::<Result<Vec<_>, _>>();
-                let readers = readers.map_err(failed)?;
-                let merge = logs::LogMerge::new(tenant.clone(), &readers, range, part_bytes, &settings.logs);
-                let mut merge = merge.map_err(failed)?;
-                if !hidden.is_empty() {
-                    merge = merge.with_filter(Box::new(move |page| hidden.remove_hidden(page)));
-                }
-                SignalMerge::Logs(Box::new(merge))
-            }
-            _ => {
-                let failed = |source| CompactorError::Metrics { tenant: tenant.clone(), source };
-                let open = |sections| metrics::MetricPartReader::open(sections).map(Arc::new);
-                let readers = sections.into_iter().map(open).collect::<Result<Vec<_>, _>>().map_err(failed)?;
-                let merge = metrics::MetricMerge::new(tenant.clone(), &readers, range, part_bytes, &settings.metrics);
-                let mut merge = merge.map_err(failed)?;
-                if !hidden.is_empty() {
-                    merge = merge.with_filter(Box::new(move |series, exemplars| {
-                        hidden.remove_exemplars(&series.labels(), exemplars);
-                        hidden.remove_from_series(series);
-                    }));
-                }
-                SignalMerge::Metrics(Box::new(merge))
-            }
-        };
-        Ok(TenantMerge { tenant: tenant.clone(), merge, expected_rows })
-    }
-
-    fn next_part(&mut self) -> Option<Result<TenantPart, CompactorError>> {
-        let tenant = &self.tenant;
-        match &mut self.merge {
-            SignalMerge::Logs(merge) => {
-                let part = merge.next()?.map(add_summaries);
-                Some(part.map_err(|source| CompactorError::Logs { tenant: tenant.clone(), source }))
-            }
-            SignalMerge::Metrics(merge) => {
-                Some(merge.next()?.map_err(|source| CompactorError::Metrics { tenant: tenant.clone(), source }))
-            }
-        }
-    }
-
-    /// Compares the number of merged rows with the number of input rows.
-    fn check_row_count(&self, found: u64) -> Result<(), CompactorError> {
-        let repeats = match &self.merge {
-            SignalMerge::Logs(merge) => merge.duplicates(),
-            SignalMerge::Metrics(_) => 0,
-        };
-        match self.expected_rows {
-            Some(rows) if rows != found + repeats => {
-                Err(CompactorError::RowCountMismatch { tenant: self.tenant.clone(), rows, found })
-            }
-            _ => Ok(()),
-        }
+        let raw_bytes: u64 = entries.iter().map(|part| part.raw_bytes).sum();
+        let blocks = raw_bytes.div_ceil(block_bytes.max(1)).max(1);
+        let part_bytes = raw_bytes.div_ceil(blocks).max(1);
+        let keeps_all = deletes.is_empty() && entries.iter().all(|part| range.min <= part.times.min);
+        let expected_rows = keeps_all.then(|| entries.iter().map(|part| part.rows).sum());
+        let sections = inputs.iter().map(|input| input.load_sections(&tenant, MAX_WHOLE_READ_BYTES, scratch));
+        let sections = sections.filter_map(Result::transpose).collect::<Result<_, _>>()?;
+        let request = MergeRequest { tenant: &tenant, range, deletes: &deletes, part_bytes, expected_rows };
+        let parts = signal.merge(sections, &request);
+        parts.map_err(|source| CompactorError::Merge { signal: signal.profile().signal, tenant, source })
     }
 }

@@ -5,7 +5,7 @@ use crate::lease::{self, LeaseResult};
 use crate::merge_planner::MergeJob;
 use crate::merger::BlockMerger;
 use catalog::{Catalog, MergeInputs, MergeRecord};
-use integrity::LoadedObject;
+use integrity::{IntegrityError, LoadedObject};
 use model::TenantId;
 use model::clock::unix_millis;
 use node::WorkKind;
@@ -46,11 +46,13 @@ impl BlockMerger {
             let why = match self.store.get(name).await {
                 Ok(data) => {
                     let object = LoadedObject { name: name.clone(), data };
-                    let verify = {
-                        let name = name.clone();
-                        move || integrity::verify_object(object, Some(&name))
-                    };
-                    self.compute.run(WorkKind::Compactions, verify).await.err().map(|error| error.to_string())
+                    let name = name.clone();
+                    let signals = self.signals.clone();
+                    let verify = move || integrity::verify_object(object, Some(&name), &signals);
+                    match self.compute.run(WorkKind::Compactions, verify).await {
+                        Err(IntegrityError::UnknownSignal(error)) => return Err(CompactorError::UnknownSignal(error)),
+                        verified => verified.err().map(|error| error.to_string()),
+                    }
                 }
                 Err(error @ objects::ObjectStorageError::NotFound { .. }) => Some(error.to_string()),
                 Err(error) => return Err(error.into()),

@@ -4,6 +4,7 @@ use crate::error::CompactorError;
 use deletes::DeleteRequest;
 use mesh::ShardDirectory;
 use model::{Matcher, ShardCounts, ShardId, TenantId};
+use signals::SignalRegistry;
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Status;
@@ -27,12 +28,14 @@ pub fn known_shards(directory: &ShardDirectory) -> Result<ShardCounts, Compactor
 /// # Errors
 /// A shard cannot be reached, so the answer is not known.
 pub async fn no_head_has_rows(
+    signals: &SignalRegistry,
     directory: &ShardDirectory,
     tenant: &TenantId,
     request: &DeleteRequest,
 ) -> Result<bool, CompactorError> {
     let failed = |source| CompactorError::Delete { tenant: tenant.clone(), source };
-    let matchers = delete_filter::parse_matchers(request.signal, &request.query).map_err(failed)?;
+    let signal = signals.get(request.signal).map_err(CompactorError::UnknownSignal)?;
+    let matchers = signal.parse_selector(&request.query).map_err(failed)?;
     for shard in known_shards(directory)?.shards(request.signal) {
         if !head_has_no_rows(directory, shard, tenant, &matchers, request).await? {
             return Ok(false);
@@ -48,7 +51,7 @@ async fn head_has_no_rows(
     matchers: &[Matcher],
     request: &DeleteRequest,
 ) -> Result<bool, CompactorError> {
-    let question = SelectRequest {
+    let select = SelectRequest {
         tenant: tenant.to_string(),
         shard: Some(rows::encode_shard(shard)),
         kind: SelectKind::Series.into(),
@@ -59,10 +62,10 @@ async fn head_has_no_rows(
         ..SelectRequest::default()
     };
     let call = |link: ServiceLink| {
-        let question = question.clone();
+        let select = select.clone();
         async move {
             let mut messages =
-                ReadClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES).select(question).await?;
+                ReadClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES).select(select).await?;
             let mut is_clear = true;
             while let Some(message) = messages.get_mut().message().await? {
                 match message.reply {

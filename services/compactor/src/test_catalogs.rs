@@ -85,7 +85,16 @@ pub fn test_planner<'a>(
     due: &'a Arc<DueDeletes>,
 ) -> MergePlanner<'a> {
     static NONE: LazyLock<HashSet<String>> = LazyLock::new(HashSet::new);
-    MergePlanner { catalog, settings, now, unmergeable: &NONE, leased: &NONE, due, retention: &|_, _| None }
+    MergePlanner {
+        catalog,
+        settings,
+        signals: &Signal::INITIAL,
+        now,
+        unmergeable: &NONE,
+        leased: &NONE,
+        due,
+        retention: &|_, _| None,
+    }
 }
 
 fn apply_command(catalog: &mut Catalog, command: &CatalogCommand) {

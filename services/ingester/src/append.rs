@@ -2,16 +2,16 @@
 
 use crate::error::IngesterError;
 use crate::shard::LocalShard;
-use crate::shard_head::{AdmittedBatch, ShardHead};
 use crate::zstd_readers::ZstdReaders;
 use bytes::Bytes;
-use metrics::AdmissionLimits;
-use model::{BatchId, ByteSize, Signal, TenantId};
+use model::{BatchId, ByteSize};
 use node::{ComputePools, WorkKind};
 use prost::Message;
+use signals::{AdmittedBatch, DecodedBatch, ShardHead, SignalError};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use tenancy::LimitTable;
 use tracing::Instrument;
 use transport::v1;
 use wire::batch::{ShardBatch, ShardLogEntry};
@@ -55,11 +55,13 @@ impl Drop for InFlightCharge<'_> {
     }
 }
 
-/// Appends the batches of one log entry. The reply has one outcome for each batch, in order.
-pub async fn append_entry<H: ShardHead>(
-    shard: &Arc<LocalShard<H>>,
+/// Appends the batches of one log entry. The reply has one outcome for each batch, in order. `total_shards` is the
+/// number of writable shards of the signal.
+pub async fn append_entry(
+    shard: &Arc<LocalShard>,
     entry: Bytes,
-    bounds: impl Fn(&TenantId) -> AdmissionLimits + Send + 'static,
+    limits: Arc<LimitTable>,
+    total_shards: u32,
     compute: &ComputePools,
     zstd_readers: &ZstdReaders,
 ) -> Result<v1::AppendReply, IngesterError> {
@@ -70,21 +72,17 @@ pub async fn append_entry<H: ShardHead>(
         return Err(IngesterError::ZstdNotReadable { shard: shard.id });
     }
     let head = shard.head();
-    let admit = move || admit_batches(&*head, batches, bounds);
-    let admitted = match shard.id.signal {
-        // Lines are admitted unread, which takes less time than waking a thread.
-        Signal::Logs => admit()?,
-        _ => compute.run(WorkKind::Writes, admit).await?,
-    };
+    let admit = move || admit_batches(&*head, batches, &limits, total_shards);
+    let admitted = if shard.profile().admits_inline { admit()? } else { compute.run(WorkKind::Writes, admit).await? };
     let untouched = admitted.iter().all(|a| a.refused.is_empty() && a.batch.is_some());
     let mut outcomes: Vec<v1::Outcome> = Vec::with_capacity(admitted.len());
     let mut kept = Vec::new();
     let mut places = Vec::new();
-    let mut seen = Vec::new();
+    let mut decoded = Vec::new();
     for (at, admission) in admitted.into_iter().enumerate() {
         outcomes.push(v1::Outcome { refused: admission.refused, repeated_batch: false });
         let Some(batch) = admission.batch else { continue };
-        seen.extend(admission.decoded.map(|seen| (batch.header.id, seen)));
+        decoded.extend(admission.decoded.map(|decoded| (batch.header.id, decoded)));
         places.push(at);
         kept.push(batch);
     }
@@ -92,14 +90,14 @@ pub async fn append_entry<H: ShardHead>(
         return Ok(v1::AppendReply { outcomes });
     }
     let data = if untouched { entry } else { ShardLogEntry::encode_batches(&kept) };
-    for (place, outcome) in places.into_iter().zip(propose_batches(shard, data, seen).await?.outcomes) {
+    for (place, outcome) in places.into_iter().zip(propose_batches(shard, data, decoded).await?.outcomes) {
         outcomes[place].repeated_batch = outcome.repeated_batch;
         outcomes[place].refused.extend(outcome.refused);
     }
     Ok(v1::AppendReply { outcomes })
 }
 
-fn decode_batches<H: ShardHead>(shard: &LocalShard<H>, entry: Bytes) -> Result<Vec<ShardBatch>, IngesterError> {
+fn decode_batches(shard: &LocalShard, entry: Bytes) -> Result<Vec<ShardBatch>, IngesterError> {
     let ShardLogEntry::Batches(batches) = ShardLogEntry::decode(entry)? else {
         return Err(IngesterError::MalformedEntry(wire::error::DecodeError::Protobuf {
             why: "not an entry of batches",
@@ -111,25 +109,26 @@ fn decode_batches<H: ShardHead>(shard: &LocalShard<H>, entry: Bytes) -> Result<V
     }
 }
 
-fn admit_batches<H: ShardHead>(
-    head: &H,
+fn admit_batches(
+    head: &dyn ShardHead,
     batches: Vec<ShardBatch>,
-    bounds: impl Fn(&TenantId) -> AdmissionLimits,
-) -> Result<Vec<AdmittedBatch<H::Decoded>>, IngesterError> {
+    limits: &LimitTable,
+    total_shards: u32,
+) -> Result<Vec<AdmittedBatch<DecodedBatch>>, SignalError> {
     let admit = |batch: ShardBatch| {
-        let bounds = bounds(&batch.header.tenant);
-        head.admit(batch, &bounds)
+        let limits = limits.tenant_limits(&batch.header.tenant);
+        head.admit(batch, &limits, limits.shards.min(total_shards))
     };
     batches.into_iter().map(admit).collect()
 }
 
-async fn propose_batches<H: ShardHead>(
-    shard: &Arc<LocalShard<H>>,
+async fn propose_batches(
+    shard: &Arc<LocalShard>,
     data: Bytes,
-    seen: Vec<(BatchId, H::Decoded)>,
+    decoded: Vec<(BatchId, DecodedBatch)>,
 ) -> Result<v1::AppendReply, IngesterError> {
-    let ids: Vec<BatchId> = seen.iter().map(|(id, _)| *id).collect();
-    shard.store_decoded(seen);
+    let ids: Vec<BatchId> = decoded.iter().map(|(id, _)| *id).collect();
+    shard.store_decoded(decoded);
     let span = telemetry::child_span!("replicate and apply", shard = %shard.id);
     let proposed = shard.group()?.propose(data).instrument(span).await;
     shard.drop_decoded(&ids);

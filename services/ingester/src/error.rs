@@ -53,13 +53,7 @@ pub enum IngesterError {
     #[error("an entry of {found} was sent to shard {shard}")]
     WrongSignal { shard: ShardId, found: model::Signal },
     #[error(transparent)]
-    Logs(#[from] logs::LogStoreError),
-    #[error(transparent)]
-    Metrics(#[from] metrics::MetricStoreError),
-    #[error(transparent)]
-    Eval(#[from] eval::EvalError),
-    #[error(transparent)]
-    LogQl(#[from] logql::LogqlError),
+    Signal(#[from] signals::SignalError),
     #[error(transparent)]
     Store(#[from] objects::ObjectStorageError),
     #[error(transparent)]
@@ -124,10 +118,7 @@ impl IngesterError {
             }
             IngesterError::MalformedEntry(error) => error.reason(),
             IngesterError::WrongSignal { .. } | IngesterError::ZstdNotReadable { .. } => Reason::BadInput,
-            IngesterError::Logs(error) => error.reason(),
-            IngesterError::Metrics(error) => error.reason(),
-            IngesterError::Eval(error) => error.reason(),
-            IngesterError::LogQl(error) => error.reason(),
+            IngesterError::Signal(error) => error.reason(),
             IngesterError::Store(error) => error.reason(),
             IngesterError::Catalog(_)
             | IngesterError::CommandRefused { .. }

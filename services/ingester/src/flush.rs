@@ -11,7 +11,6 @@ use crate::error::IngesterError;
 use crate::select::CONFIRM_TIMEOUT;
 use crate::settings::FlushSettings;
 use crate::shard::{FrozenRows, LocalShard};
-use crate::shard_head::ShardHead;
 use crate::shard_snapshot::FlushPosition;
 use block::SegmentMeta;
 use bytes::Bytes;
@@ -56,7 +55,7 @@ pub struct FlushCounters {
 
 impl HeadFlusher {
     /// Flushes a shard whenever it is due and this node leads it, until the shard is closed or the process stops.
-    pub async fn run<H: ShardHead>(self, shard: Arc<LocalShard<H>>, mut stopping: StopSignal) {
+    pub async fn run(self, shard: Arc<LocalShard>, mut stopping: StopSignal) {
         let mut closed = shard.is_closed.subscribe();
         loop {
             let wanted = tokio::select! {
@@ -84,7 +83,7 @@ impl HeadFlusher {
     }
 
     /// Whether the rows that are not frozen must be flushed.
-    fn is_due<H: ShardHead>(&self, shard: &LocalShard<H>) -> bool {
+    fn is_due(&self, shard: &LocalShard) -> bool {
         let stats = shard.stats();
         let limits = &self.settings;
         let is_old = || shard.oldest_arrival().is_some_and(|since| Instant::now() - since >= limits.age);
@@ -93,7 +92,7 @@ impl HeadFlusher {
 
     /// Flushes until everything up to a log index is in the object store. One flush may not reach it, because rows that
     /// were frozen earlier go first.
-    async fn flush_through<H: ShardHead>(&self, shard: &Arc<LocalShard<H>>, through: u64) -> Result<(), IngesterError> {
+    async fn flush_through(&self, shard: &Arc<LocalShard>, through: u64) -> Result<(), IngesterError> {
         loop {
             let before = *shard.flushed_through.borrow();
             self.flush_next(shard).await?;
@@ -105,16 +104,16 @@ impl HeadFlusher {
     }
 
     /// Flushes the oldest frozen rows, or everything applied so far. Waits for the object store as long as it takes.
-    pub async fn flush_next<H: ShardHead>(&self, shard: &Arc<LocalShard<H>>) -> Result<(), IngesterError> {
+    pub async fn flush_next(&self, shard: &Arc<LocalShard>) -> Result<(), IngesterError> {
         let Some(term) = *shard.leading_term.borrow() else { return Ok(()) };
-        let Some(cut) = shard.next_to_flush()? else { return Ok(()) };
+        let Some(frozen) = shard.next_to_flush()? else { return Ok(()) };
         fail::fail_point!("flush::after_cut");
         let known = self.control.catalog().shard(shard.id);
-        if known.through >= cut.through {
+        if known.through >= frozen.through {
             // An earlier attempt already added the segment to the catalog.
             return self.log_flushed(shard, known.through, known.version).await;
         }
-        let (entry, data) = self.encode_segment(shard, cut, term).await?;
+        let (entry, data) = self.encode_segment(shard, frozen, term).await?;
         fail::fail_point!("flush::after_encode");
         self.upload(&entry.name, data).await;
         fail::fail_point!("flush::after_upload");
@@ -122,19 +121,19 @@ impl HeadFlusher {
     }
 
     /// Encodes on the pool that allows one flush at a time, to bound memory.
-    async fn encode_segment<H: ShardHead>(
+    async fn encode_segment(
         &self,
-        shard: &LocalShard<H>,
-        cut: Arc<FrozenRows<H>>,
+        shard: &LocalShard,
+        frozen: Arc<FrozenRows>,
         term: u64,
     ) -> Result<(SegmentEntry, Bytes), IngesterError> {
         let created = unix_millis();
-        let after = cut.after;
-        let through = cut.through;
+        let after = frozen.after;
+        let through = frozen.through;
         let meta = SegmentMeta { shard: shard.id, level: 0, after, through, term, created };
         self.compute
             .run(WorkKind::Flushes, move || {
-                let parts = H::encode(&cut.rows)?;
+                let parts = frozen.rows.encode()?;
                 let series: HashMap<_, _> = parts.iter().map(|part| (part.tenant.clone(), part.series)).collect();
                 let (data, directory) = block::write_segment(meta, parts);
                 let mut entry = integrity::segment_entry(&meta, &directory, data.len() as u64);
@@ -157,11 +156,7 @@ impl HeadFlusher {
     }
 
     /// Adds the segment to the catalog, and logs that the shard is flushed.
-    async fn commit_segment<H: ShardHead>(
-        &self,
-        shard: &LocalShard<H>,
-        entry: SegmentEntry,
-    ) -> Result<(), IngesterError> {
+    async fn commit_segment(&self, shard: &LocalShard, entry: SegmentEntry) -> Result<(), IngesterError> {
         let counted = (entry.rows, entry.raw_bytes, entry.bytes);
         let name = entry.name.clone();
         let own = entry.through;
@@ -188,12 +183,7 @@ impl HeadFlusher {
     }
 
     /// Logs how far the shard is flushed, with a snapshot by which every replica truncates its log.
-    async fn log_flushed<H: ShardHead>(
-        &self,
-        shard: &LocalShard<H>,
-        through: u64,
-        version: u64,
-    ) -> Result<(), IngesterError> {
+    async fn log_flushed(&self, shard: &LocalShard, through: u64, version: u64) -> Result<(), IngesterError> {
         let snapshot = shard.snapshot(FlushPosition { through, version });
         let entry = ShardLogEntry::Flushed { through, version }.encode();
         let logged = shard.group()?.propose_truncation(entry, through, snapshot).await;
@@ -206,11 +196,7 @@ impl HeadFlusher {
 
 /// Flushes a shard that this node leads. With `wait`, returns once all rows that were acknowledged before are in the
 /// catalog, or fails early if the object store stays unavailable or is not this installation's.
-pub async fn request_flush<H: ShardHead>(
-    shard: &Arc<LocalShard<H>>,
-    wait: bool,
-    store: &ObjectStorage,
-) -> Result<(), IngesterError> {
+pub async fn request_flush(shard: &Arc<LocalShard>, wait: bool, store: &ObjectStorage) -> Result<(), IngesterError> {
     shard.wait_until_serving(REPLAY_TIMEOUT).await?;
     // Confirm leadership: a newer leader may have acknowledged rows that are missing here.
     let confirmed = shard.group()?.read_index(Instant::now() + CONFIRM_TIMEOUT).await;

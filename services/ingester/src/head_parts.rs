@@ -1,10 +1,10 @@
-//! Encodes the rows of log heads as parts while they arrive, and keeps the memory of these parts within its limit.
+//! Encodes the rows of heads as parts while they arrive, and keeps the memory of these parts within its limit.
 
-use crate::log_shard_head::LogShardHead;
 use crate::open_shards::OpenShards;
+use crate::shard::LocalShard;
 use block::{HEAD_PART_LEASE, HeadPartPool};
-use logs::PartTask;
 use node::{ComputePools, WorkKind};
+use signals::{PartTask, SignalError, SignalRegistry};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -16,16 +16,21 @@ const TICK_INTERVAL: Duration = Duration::from_millis(500);
 const MIN_FLUSHED_FRACTION: u64 = 16;
 
 pub struct PartWorker {
-    pub shards: Arc<OpenShards<LogShardHead>>,
+    pub signals: SignalRegistry,
+    pub shards: Arc<OpenShards>,
     pub pool: Arc<HeadPartPool>,
     pub compute: ComputePools,
-    /// Notified when a row group is full.
-    pub full_groups: Arc<Notify>,
+    /// Notified by a head that has a part to encode.
+    pub wakeups: Arc<Notify>,
 }
 
 impl PartWorker {
     pub async fn run(self) {
         tokio::join!(self.encode_parts(), self.release_memory());
+    }
+
+    fn shards_with_parts(&self) -> impl Iterator<Item = Arc<LocalShard>> + use<> {
+        self.shards.all().into_iter().filter(|shard| shard.profile().encodes_parts)
     }
 
     async fn encode_parts(&self) {
@@ -34,14 +39,14 @@ impl PartWorker {
         loop {
             tokio::select! {
                 biased;
-                _ = ticks.tick() => self.shards.all().iter().for_each(|shard| shard.head().rows().tick()),
-                () = self.full_groups.notified() => {}
+                _ = ticks.tick() => self.shards_with_parts().for_each(|shard| shard.head().tick()),
+                () = self.wakeups.notified() => {}
             }
-            for shard in self.shards.all().into_iter().filter(|_| self.pool.has_room()) {
-                let tasks = shard.head().rows().part_tasks();
+            for shard in self.shards_with_parts().filter(|_| self.pool.has_room()) {
+                let tasks = shard.head().part_tasks();
                 for task in tasks {
                     if let Err(error) = self.run_task(task).await {
-                        tracing::warn!(shard = %shard.id, %error, "cannot encode recent lines; queries are slower");
+                        tracing::warn!(shard = %shard.id, %error, "cannot encode recent rows; queries are slower");
                     }
                 }
             }
@@ -49,9 +54,9 @@ impl PartWorker {
     }
 
     /// Takes turns with flushes, so that only one row group is in memory.
-    async fn run_task(&self, mut task: PartTask) -> Result<(), logs::LogStoreError> {
+    async fn run_task(&self, mut task: PartTask) -> Result<(), SignalError> {
         loop {
-            let step = move || task.run_step().map(|has_more| has_more.then_some(task));
+            let step = move || task().map(|has_more| has_more.then_some(task));
             match self.compute.run(WorkKind::Flushes, step).await? {
                 Some(rest) => task = rest,
                 None => return Ok(()),
@@ -63,7 +68,7 @@ impl PartWorker {
         loop {
             sleep(HEAD_PART_LEASE).await;
             self.pool.expire_leases();
-            logs::release_idle_buffers();
+            self.signals.iter().for_each(|signal| signal.release_idle_buffers());
             if !self.pool.has_room() {
                 self.flush_largest_head();
             }
@@ -71,7 +76,7 @@ impl PartWorker {
     }
 
     fn flush_largest_head(&self) {
-        let sizes = self.shards.all().into_iter().map(|shard| (shard.head().rows().part_bytes(), shard));
+        let sizes = self.shards_with_parts().map(|shard| (shard.head().part_bytes(), shard));
         if let Some((bytes, shard)) = sizes.max_by_key(|(bytes, _)| *bytes)
             && bytes > self.pool.limit().0 / MIN_FLUSHED_FRACTION
         {

@@ -8,15 +8,12 @@ use crate::error::IngesterError;
 use crate::flush::{self, FlushCounters, HeadFlusher};
 use crate::head_parts::PartWorker;
 use crate::journal_watcher::watch_journal;
-use crate::log_shard_head::{LogHeadSettings, LogShardHead};
-use crate::metric_shard_head::MetricShardHead;
 use crate::node_id::WAITING_FOR_STORE;
 use crate::open_shards::OpenShards;
 use crate::peers::IngesterPeers;
 use crate::select::{self, SelectMessages};
 use crate::settings::{HeadMemorySettings, IngesterSettings};
 use crate::shard::LocalShard;
-use crate::shard_head::{ShardHead, ShardHeadStats, ShardQuery};
 use crate::shard_supervisor::ShardSupervisor;
 use crate::zstd_readers::ZstdReaders;
 use block::HeadPartPool;
@@ -24,16 +21,17 @@ use bytes::Bytes;
 use consensus::{NoPeers, RaftGroup, RaftHost};
 use control_state::{ClusterCommand, ControlPart, FeatureVersion};
 use integrity::ownership::HeartbeatWatch;
-use model::{ByteSize, GroupId, ShardCounts, ShardId, Signal, TenantId, TimeRange};
+use model::{ByteSize, GroupId, ShardCounts, ShardId, TenantId, TimeRange};
 use node::{ComputePools, ProcessFault, ProcessHealth, ProcessNode};
 use objects::ObjectStorage;
+use signals::{HeadContext, ShardQuery, SignalRegistry};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use telemetry::Exposition;
-use tenancy::{LimitTable, TenantLimits};
-use tokio::sync::Semaphore;
+use tenancy::LimitTable;
+use tokio::sync::{Notify, Semaphore};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use transport::{rows, status, v1};
@@ -58,8 +56,8 @@ struct IngesterShared {
     me: consensus::NodeId,
     peers: IngesterPeers,
     control: ControlReplica,
-    logs: Arc<OpenShards<LogShardHead>>,
-    metrics: Arc<OpenShards<MetricShardHead>>,
+    signals: SignalRegistry,
+    shards: Arc<OpenShards>,
     head_parts: Arc<HeadPartPool>,
     limits: Arc<LimitTable>,
     compute: ComputePools,
@@ -91,19 +89,21 @@ impl Ingester {
     pub async fn open(
         data: &Path,
         settings: &IngesterSettings,
+        signals: SignalRegistry,
         shards: ShardCounts,
         limits: Arc<LimitTable>,
         store: ObjectStorage,
         node: &ProcessNode,
     ) -> Result<Ingester, IngesterError> {
         let folder = data.join("raft");
-        let opened = Ingester::open_log(&folder, settings, shards, limits, store, node).await;
+        let opened = Ingester::open_log(&folder, settings, signals, shards, limits, store, node).await;
         opened.map_err(|error| IngesterError::OpenLog { folder, cause: Box::new(error) })
     }
 
     async fn open_log(
         folder: &Path,
         settings: &IngesterSettings,
+        signals: SignalRegistry,
         shards: ShardCounts,
         limits: Arc<LimitTable>,
         store: ObjectStorage,
@@ -125,10 +125,10 @@ impl Ingester {
             control.commit_to_cluster(&ClusterCommand::RaiseVersion { version: FeatureVersion::SUPPORTED }).await?;
         }
         let opened = OpenedLog { host, me: SINGLE_NODE_ID, control, peers: IngesterPeers::none() };
-        let (keeper, ingester) = Ingester::assemble(opened, settings, limits, claims, node);
-        let table = keeper.place_all(shards).await?;
-        keeper.open_placed(&table)?;
-        keeper.wait_for_leadership().await?;
+        let (supervisor, ingester) = Ingester::assemble(opened, settings, signals, limits, claims, node);
+        let table = supervisor.place_all(shards).await?;
+        supervisor.open_placed(&table)?;
+        supervisor.wait_for_leadership().await?;
         node.spawn("ingester: log pressure", ingester.clone().watch_pressure(node.clone()));
         Ok(ingester)
     }
@@ -136,6 +136,7 @@ impl Ingester {
     pub(crate) fn assemble(
         opened: OpenedLog,
         settings: &IngesterSettings,
+        signals: SignalRegistry,
         limits: Arc<LimitTable>,
         claims: BucketClaims,
         node: &ProcessNode,
@@ -153,25 +154,32 @@ impl Ingester {
             counters: Arc::default(),
             health: node.health().clone(),
         };
+        let shards = Arc::new(OpenShards::default());
+        let pool = Arc::new(HeadPartPool::new(settings.memory.parts));
+        let wakeups = Arc::new(Notify::new());
+        let worker = PartWorker {
+            signals: signals.clone(),
+            shards: shards.clone(),
+            pool: pool.clone(),
+            compute: node.compute().clone(),
+            wakeups: wakeups.clone(),
+        };
+        let wake_part_worker = Arc::new(move || wakeups.notify_one());
         let supervisor = ShardSupervisor {
             host: host.clone(),
             me,
             flusher,
             node: node.clone(),
-            logs: Arc::default(),
-            metrics: Arc::default(),
-            logs_settings: LogHeadSettings::new(settings, limits.clone()),
-            metrics_settings: settings.metrics,
+            signals: signals.clone(),
+            head_context: HeadContext { limits: limits.clone(), pool: pool.clone(), wake_part_worker },
+            shards: shards.clone(),
         };
-        let LogHeadSettings { pool, full_groups, .. } = supervisor.logs_settings.clone();
-        let shards = supervisor.logs.clone();
-        let worker = PartWorker { shards, pool: pool.clone(), compute: node.compute().clone(), full_groups };
         node.spawn_until_stop("ingester: parts of heads", worker.run());
         let inner = IngesterShared {
             head_parts: pool,
             control,
-            logs: supervisor.logs.clone(),
-            metrics: supervisor.metrics.clone(),
+            signals,
+            shards,
             limits,
             compute: node.compute().clone(),
             memory: settings.memory.clone(),
@@ -222,10 +230,7 @@ impl Ingester {
     }
 
     fn has_unflushed_zstd(&self, shard: ShardId) -> bool {
-        match shard.signal {
-            Signal::Logs => self.inner.logs.find(shard).is_ok_and(|shard| shard.has_unflushed_zstd()),
-            _ => self.inner.metrics.find(shard).is_ok_and(|shard| shard.has_unflushed_zstd()),
-        }
+        self.inner.shards.find(shard).is_ok_and(|shard| shard.has_unflushed_zstd())
     }
 
     pub(crate) fn zstd_readers(&self) -> Arc<ZstdReaders> {
@@ -248,9 +253,8 @@ impl Ingester {
     }
 
     fn notify_flush(&self, shard: ShardId) {
-        match shard.signal {
-            Signal::Logs => self.inner.logs.find(shard).iter().for_each(|shard| notify_flush(shard)),
-            _ => self.inner.metrics.find(shard).iter().for_each(|shard| notify_flush(shard)),
+        if let Ok(shard) = self.inner.shards.find(shard) {
+            shard.flush_requested.notify_one();
         }
     }
 
@@ -267,23 +271,17 @@ impl Ingester {
         match ShardId::from_group(id) {
             None if id == GroupId::CONTROL => self.inner.control.group().cloned(),
             None => Err(IngesterError::UnknownGroup { group: id }),
-            Some(shard) => match shard.signal {
-                Signal::Logs => self.inner.logs.find(shard)?.group().cloned(),
-                _ => self.inner.metrics.find(shard)?.group().cloned(),
-            },
+            Some(shard) => self.inner.shards.find(shard)?.group().cloned(),
         }
     }
 
     /// All groups that are open on this node. The flag is true if this node leads the group and has replayed its log.
     pub(crate) fn groups(&self) -> Vec<(RaftGroup, bool)> {
-        fn of<H: ShardHead>(shards: &OpenShards<H>) -> Vec<(RaftGroup, bool)> {
-            let group =
-                |shard: &Arc<LocalShard<H>>| Some((shard.group().ok()?.clone(), shard.leading_term.borrow().is_some()));
-            shards.all().iter().filter_map(group).collect()
-        }
+        let group_of =
+            |shard: Arc<LocalShard>| Some((shard.group().ok()?.clone(), shard.leading_term.borrow().is_some()));
         let control =
             self.inner.control.group().ok().map(|group| (group.clone(), self.inner.control.leading_term().is_some()));
-        let shards = of(&self.inner.logs).into_iter().chain(of(&self.inner.metrics));
+        let shards = self.inner.shards.all().into_iter().filter_map(group_of);
         control.into_iter().chain(shards).collect()
     }
 
@@ -313,31 +311,20 @@ impl Ingester {
         self.inner.host.clone().shutdown().await;
     }
 
-    fn head_memory_bytes(&self) -> u64 {
-        self.inner.logs.memory_bytes() + self.inner.metrics.memory_bytes()
-    }
-
     async fn append(&self, request: v1::AppendRequest) -> Result<v1::AppendReply, IngesterError> {
         let inner = &self.inner;
         let shard = rows::decode_shard(request.shard)
             .map_err(|_| IngesterError::MalformedEntry(wire::error::DecodeError::Truncated))?;
-        let used = self.head_memory_bytes();
+        let used = inner.shards.memory_bytes();
         if used > inner.memory.heads.0 {
-            inner.logs.all().iter().for_each(|shard| notify_flush(shard));
-            inner.metrics.all().iter().for_each(|shard| notify_flush(shard));
+            inner.shards.all().iter().for_each(|shard| shard.flush_requested.notify_one());
             return Err(IngesterError::HeadsFull { used: ByteSize(used), limit: inner.memory.heads });
         }
         let _charge = inner.in_flight.charge(request.entry.len() as u64)?;
         let limits = inner.limits.clone();
         let total = inner.control.table().borrow().writable().count(shard.signal);
-        let bounds = move |tenant: &TenantId| sample_bounds(&limits.tenant_limits(tenant), total);
         let IngesterShared { compute, zstd_readers, .. } = &**inner;
-        match shard.signal {
-            Signal::Logs => {
-                append::append_entry(&inner.logs.find(shard)?, request.entry, bounds, compute, zstd_readers).await
-            }
-            _ => append::append_entry(&inner.metrics.find(shard)?, request.entry, bounds, compute, zstd_readers).await,
-        }
+        append::append_entry(&inner.shards.find(shard)?, request.entry, limits, total, compute, zstd_readers).await
     }
 
     async fn select(&self, request: v1::SelectRequest) -> Result<SelectMessages, Status> {
@@ -349,7 +336,7 @@ impl Ingester {
         let decoding = async move { rows::decode_matchers(request.matchers) };
         let matchers =
             if has_regex { self.inner.compute.poll_fairly(&request.tenant, decoding).await } else { decoding.await };
-        let question = ShardQuery {
+        let query = ShardQuery {
             tenant: TenantId::new(&request.tenant)
                 .map_err(|e| status::grpc_status(model::Reason::BadInput, e.to_string()))?,
             kind,
@@ -367,17 +354,9 @@ impl Ingester {
             times_only: request.times_only,
         };
         let inner = &self.inner;
-        let reads = &self.inner.read_permits;
-        let messages = match shard.signal {
-            Signal::Logs => match inner.logs.find(shard) {
-                Ok(shard) => select::select_from_head(&shard, question, reads, &inner.compute, &inner.control).await,
-                Err(error) => Err(error),
-            },
-            _ => match inner.metrics.find(shard) {
-                Ok(shard) => select::select_from_head(&shard, question, reads, &inner.compute, &inner.control).await,
-                Err(error) => Err(error),
-            },
-        };
+        let shard = inner.shards.find(shard).map_err(|e| e.status())?;
+        let messages =
+            select::select_from_head(&shard, query, &inner.read_permits, &inner.compute, &inner.control).await;
         messages.map_err(|e| e.status())
     }
 
@@ -385,10 +364,7 @@ impl Ingester {
     /// the catalog.
     pub(crate) async fn flush_shard(&self, shard: ShardId, wait: bool) -> Result<(), IngesterError> {
         let inner = &self.inner;
-        match shard.signal {
-            Signal::Logs => flush::request_flush(&inner.logs.find(shard)?, wait, &inner.store).await,
-            _ => flush::request_flush(&inner.metrics.find(shard)?, wait, &inner.store).await,
-        }
+        flush::request_flush(&inner.shards.find(shard)?, wait, &inner.store).await
     }
 
     /// Writes this node's own metrics.
@@ -408,30 +384,11 @@ impl Ingester {
         let version = inner.control.feature_version().0;
         out.gauge("ouro_feature_version", "The feature version that all ingesters support.", &[], version.into());
         out.gauge("ouro_ingester_draining", "1 after `ouro drain`.", &[], self.evicts_replicas().into());
-        self.write_head_metrics(out, Signal::Logs, &inner.logs.all().iter().map(|s| s.stats()).collect::<Vec<_>>());
-        self.write_head_metrics(
-            out,
-            Signal::Metrics,
-            &inner.metrics.all().iter().map(|s| s.stats()).collect::<Vec<_>>(),
-        );
-    }
-
-    fn write_head_metrics(&self, out: &mut Exposition, signal: Signal, stats: &[ShardHeadStats]) {
-        crate::own_metrics::write_heads(out, signal, stats);
-    }
-}
-
-fn notify_flush<H: ShardHead>(shard: &LocalShard<H>) {
-    shard.flush_requested.notify_one();
-}
-
-/// The limits for a tenant's samples in one of `total` shards.
-fn sample_bounds(limits: &TenantLimits, total: u32) -> metrics::AdmissionLimits {
-    metrics::AdmissionLimits {
-        out_of_order_window: limits.out_of_order_window,
-        series: limits.max_series,
-        series_per_metric: limits.max_series_per_metric,
-        shards: limits.shards.min(total),
+        let shards = inner.shards.all();
+        for signal in inner.signals.signals() {
+            let own = shards.iter().filter(|shard| shard.id.signal == signal);
+            crate::own_metrics::write_heads(out, signal, &own.map(|shard| shard.stats()).collect::<Vec<_>>());
+        }
     }
 }
 

@@ -18,6 +18,7 @@ use mesh::Mesh;
 use model::{Role, ShardCounts};
 use node::ProcessNode;
 use objects::ObjectStorage;
+use signals::SignalRegistry;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,6 +40,7 @@ const REDIRECT_TIME: Duration = Duration::from_millis(500);
 pub struct ClusterJoinOptions<'a> {
     pub data: &'a Path,
     pub settings: &'a IngesterSettings,
+    pub signals: SignalRegistry,
     /// The minimum number of shards.
     pub shards: ShardCounts,
     pub cluster: &'a cluster::ClusterSettings,
@@ -51,6 +53,7 @@ pub(crate) struct JoiningNode<'a> {
     pub me: consensus::NodeId,
     pub mesh: Mesh,
     pub settings: &'a IngesterSettings,
+    pub signals: SignalRegistry,
     /// The minimum number of shards.
     pub shards: ShardCounts,
 }
@@ -58,13 +61,13 @@ pub(crate) struct JoiningNode<'a> {
 impl Ingester {
     /// Opens the log under `data`, joins the cluster and starts to keep the shards that are placed on this node.
     pub async fn join(
-        place: ClusterJoinOptions<'_>,
+        options: ClusterJoinOptions<'_>,
         limits: Arc<LimitTable>,
         store: ObjectStorage,
         node: &ProcessNode,
     ) -> Result<(Ingester, Mesh), IngesterError> {
-        let folder = place.data.join("raft");
-        let ClusterJoinOptions { settings, shards, cluster, tls, .. } = place;
+        let folder = options.data.join("raft");
+        let ClusterJoinOptions { settings, signals, shards, cluster, tls, .. } = options;
         let member = cluster.member_name().map_err(mesh::MeshError::from)?;
         let names = &settings.placement.control;
         node.health().set_unready_reason(Some(node_id::WAITING_FOR_STORE.to_owned()));
@@ -81,8 +84,8 @@ impl Ingester {
             "ingester: peers not reached",
             mesh_transport::report_unreached(host.clone(), unreached, node.stop_signal()),
         );
-        let seat = JoiningNode { host, me, mesh, settings, shards };
-        let (ingester, services) = Ingester::start(seat, limits, store, node).map_err(open_failed)?;
+        let joining_node = JoiningNode { host, me, mesh, settings, signals, shards };
+        let (ingester, services) = Ingester::start(joining_node, limits, store, node).map_err(open_failed)?;
         let mesh = joining.serve(services, Router::new(), node);
         catch_up::stay_unready_until_caught_up(mesh.clone(), ingester.control().table(), node);
         Ok((ingester, mesh))
@@ -91,12 +94,12 @@ impl Ingester {
     /// Opens the groups on this node's disk and starts to follow the placement. Returns the gRPC services for other
     /// members: the groups are open before the node announces itself.
     pub(crate) fn start(
-        seat: JoiningNode<'_>,
+        joining_node: JoiningNode<'_>,
         limits: Arc<LimitTable>,
         store: ObjectStorage,
         node: &ProcessNode,
     ) -> Result<(Ingester, Routes), IngesterError> {
-        let JoiningNode { host, me, mesh, settings, shards } = seat;
+        let JoiningNode { host, me, mesh, settings, signals, shards } = joining_node;
         let names = settings.placement.control.iter();
         let first: Vec<consensus::NodeId> = names.map(|name| node_id::initial_id(mesh.cluster(), name)).collect();
         let voters = if first.contains(&me) { first } else { Vec::new() };
@@ -104,11 +107,12 @@ impl Ingester {
         let control = ControlReplica::open(&host, &voters, peers.clone())?;
         let claims = BucketClaims::start(store, &control, peers.clone(), node);
         let opened = OpenedLog { host, me, control: control.clone(), peers };
-        let (keeper, ingester) = Ingester::assemble(opened, settings, limits, claims.clone(), node);
-        keeper.open_placed(&control.table().borrow().clone())?;
-        node.spawn("ingester: placement", keeper.run(control.table(), node.stop_signal()));
-        let steer = PlacementLoop::new(control, claims, mesh.clone(), settings.placement.clone(), shards);
-        node.spawn_until_stop("ingester: steering", steer.run());
+        let (supervisor, ingester) =
+            Ingester::assemble(opened, settings, signals.clone(), limits, claims.clone(), node);
+        supervisor.open_placed(&control.table().borrow().clone())?;
+        node.spawn("ingester: placement", supervisor.run(control.table(), node.stop_signal()));
+        let placement = PlacementLoop::new(control, claims, mesh.clone(), settings.placement.clone(), signals, shards);
+        node.spawn_until_stop("ingester: steering", placement.run());
         node.spawn("ingester: log pressure", ingester.clone().watch_pressure(node.clone()));
         let services = member_services(&ingester, &mesh, settings);
         Ok((ingester, services))

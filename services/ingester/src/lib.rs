@@ -1,9 +1,9 @@
 //! Keeps shards: their logs, their recent rows, and their flushes to the object store.
 //!
 //! The path of a row: `append` takes a distributor's batches and logs them; `shard_state_machine` applies committed
-//! entries to the shard's head; `head_parts` encodes lines there; `flush` writes heads as segments and adds them to the
-//! catalog in the `control` group; `select` reads heads for queriers, and `pushdown` evaluates parts of queries on them.
-//! `shard_head` is the interface that logs and metrics implement.
+//! entries to the shard's head; `head_parts` encodes rows there; `flush` writes heads as segments and adds them to the
+//! catalog in the `control` group; `select` reads heads for queriers. The heads themselves come from a
+//! `signals::SignalRegistry`.
 //!
 //! In a cluster, `join` enters and leaves it; `mesh_transport` carries Raft messages; `shard_supervisor` opens and closes
 //! shards as the placement assigns them; on the leader of the control group, `placement_loop` changes the placement,
@@ -32,19 +32,15 @@ mod ingester;
 mod join;
 mod journal_watcher;
 mod leadership;
-mod log_shard_head;
 mod mesh_transport;
-mod metric_shard_head;
 mod node_id;
 mod open_shards;
 mod own_metrics;
 mod peers;
 mod placement_loop;
-mod pushdown;
 mod select;
 mod settings;
 mod shard;
-mod shard_head;
 mod shard_snapshot;
 mod shard_state_machine;
 mod shard_supervisor;

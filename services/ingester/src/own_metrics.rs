@@ -2,8 +2,8 @@
 
 use crate::flush::FlushCounters;
 use crate::settings::HeadMemorySettings;
-use crate::shard_head::ShardHeadStats;
 use model::{ByteSize, Signal};
+use signals::ShardHeadStats;
 use std::sync::atomic::Ordering;
 use telemetry::Exposition;
 

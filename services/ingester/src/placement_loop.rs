@@ -14,6 +14,7 @@ use placement::{
     GroupReplicas, MemberProgress, PlacementCommand, PlacementIngester, PlacementReply, PlacementRules, PlacementStep,
     PlacementTable,
 };
+use signals::SignalRegistry;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,6 +31,7 @@ pub struct PlacementLoop {
     owner_watch: HeartbeatWatch,
     mesh: Mesh,
     settings: PlacementSettings,
+    signals: SignalRegistry,
     /// The minimum number of shards.
     shards: ShardCounts,
     /// The term for which this node leads, and since when.
@@ -48,6 +50,7 @@ impl PlacementLoop {
         claims: BucketClaims,
         mesh: Mesh,
         settings: PlacementSettings,
+        signals: SignalRegistry,
         shards: ShardCounts,
     ) -> PlacementLoop {
         PlacementLoop {
@@ -56,6 +59,7 @@ impl PlacementLoop {
             owner_watch: HeartbeatWatch::default(),
             mesh,
             settings,
+            signals,
             shards,
             leading_since: None,
             away_since: HashMap::new(),
@@ -124,6 +128,11 @@ impl PlacementLoop {
         self.control.table().borrow().clone()
     }
 
+    /// The configured shards, without those of signals that an ingester may not implement yet.
+    fn wanted_shards(&self) -> ShardCounts {
+        self.signals.supported_shards(self.shards, self.control.feature_version())
+    }
+
     /// Records live ingesters in the placement, so that a later leader notices if one of them is missing.
     async fn record_ingesters(&self, live: &[Arc<ClusterMember>]) -> Result<(), IngesterError> {
         for member in live {
@@ -179,7 +188,7 @@ impl PlacementLoop {
     /// Begins shards that no group keeps yet, once there are enough ingesters or after the waiting time.
     async fn begin_shards(&self, ingesters: &[PlacementIngester], led: Duration) -> Result<(), IngesterError> {
         let table = self.table();
-        let shards = table.readable().max_each(self.shards);
+        let shards = table.readable().max_each(self.wanted_shards());
         let alive: Vec<PlacementIngester> = ingesters.iter().filter(|i| i.alive && !i.draining).cloned().collect();
         let enough = alive.len() >= self.settings.replicas || led >= self.settings.settle;
         let unplaced: Vec<GroupId> = table.missing_shards(shards).into_iter().map(|shard| shard.group()).collect();
@@ -194,7 +203,7 @@ impl PlacementLoop {
     /// Makes new shards readable once all of them have a leader. Queries would wait for a shard without one.
     async fn open_for_reads(&self, found: &BTreeMap<GroupId, GroupReplicas>) -> Result<(), IngesterError> {
         let table = self.table();
-        let shards = table.readable().max_each(self.shards);
+        let shards = table.readable().max_each(self.wanted_shards());
         // One increase at a time: the first shards become writable without a grace period, and a reader that knows only
         // them must not miss shards that were added meanwhile.
         let is_settled = table.writable() == table.readable();

@@ -7,11 +7,11 @@
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::shard::LocalShard;
-use crate::shard_head::{HeadReply, QueryResources, ShardHead, ShardQuery};
 use block::HeadPart;
 use bytes::Bytes;
 use model::ByteSize;
 use node::ComputePools;
+use signals::{HeadReply, HeadView, QueryResources, ShardQuery};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc};
@@ -28,9 +28,9 @@ const MIN_MESSAGE_BYTES: usize = 64 << 10;
 
 pub type SelectMessages = mpsc::Receiver<Result<v1::SelectReply, Status>>;
 
-/// Answers a query: first a `View` that says where the head begins and lists its parts, then the other rows.
-pub async fn select_from_head<H: ShardHead>(
-    shard: &Arc<LocalShard<H>>,
+/// Answers a query: first a `HeadPosition` that says where the head begins and lists its parts, then the other rows.
+pub async fn select_from_head(
+    shard: &Arc<LocalShard>,
     query: ShardQuery,
     reads: &Arc<Semaphore>,
     compute: &ComputePools,
@@ -46,14 +46,14 @@ pub async fn select_from_head<H: ShardHead>(
     let version = flushed.version.max(control.catalog().deletes().changed_version());
     let start = v1::HeadPosition { flushed: flushed.through, version, applied, parts: Vec::new() };
     // A tenant has rows in few shards, and waking a thread costs more than the answers of the others.
-    let is_empty = query.kind != v1::SelectKind::Tenants && !H::may_have_tenant(&view, &query.tenant);
+    let is_empty = query.kind != v1::SelectKind::Tenants && !view.may_have_tenant(&query.tenant);
     if is_empty && query.kind == v1::SelectKind::Pushdown {
         let replies = [HeadReply::Position(start), HeadReply::PushdownEnd(v1::PushdownEnd::default())];
         return Ok(queue_all(replies.map(|reply| Ok(v1::SelectReply { reply: Some(reply) })).into()));
     }
     if is_empty || compute.is_inline() {
         let mut all = Vec::new();
-        send_answer::<H>(start, view, query, &query_resources(|| false, compute), |message| {
+        send_answer(start, view, query, &query_resources(|| false, compute), |message| {
             all.push(message);
             true
         });
@@ -65,8 +65,8 @@ pub async fn select_from_head<H: ShardHead>(
         let _permit = permit;
         // A closed channel means that the reader is gone.
         let channel = sender.clone();
-        let means = query_resources(move || channel.is_closed(), &compute);
-        send_answer::<H>(start, view, query, &means, |message| sender.blocking_send(message).is_ok());
+        let resources = query_resources(move || channel.is_closed(), &compute);
+        send_answer(start, view, query, &resources, |message| sender.blocking_send(message).is_ok());
     });
     Ok(receiver)
 }
@@ -88,20 +88,20 @@ fn query_resources(gone: impl Fn() -> bool + Send + Sync + 'static, compute: &Co
     }
 }
 
-fn send_answer<H: ShardHead>(
+fn send_answer(
     start: v1::HeadPosition,
-    view: H::View,
-    mut question: ShardQuery,
-    means: &QueryResources,
+    view: Box<dyn HeadView>,
+    mut query: ShardQuery,
+    resources: &QueryResources,
     mut send: impl FnMut(Result<v1::SelectReply, Status>) -> bool,
 ) {
-    let (parts, view) = H::split_parts(view, &question);
+    let (parts, view) = view.split_parts(&query);
     // Like an object, a part can have a line that was sent again later.
-    let part_times = parts.iter().map(|part| part.times()).filter(|times| times.overlaps(question.range));
-    question.stored_until = question.stored_until.max(part_times.map(|times| times.max).max());
+    let part_times = parts.iter().map(|part| part.times()).filter(|times| times.overlaps(query.range));
+    query.stored_until = query.stored_until.max(part_times.map(|times| times.max).max());
     let start = v1::HeadPosition { parts: parts.into_iter().map(|part| describe_part(&part)).collect(), ..start };
     if send(Ok(v1::SelectReply { reply: Some(HeadReply::Position(start)) })) {
-        send_rows::<H>(&view, &question, means, send);
+        send_rows(&*view, &query, resources, send);
     }
 }
 
@@ -110,25 +110,25 @@ fn describe_part(part: &HeadPart) -> v1::HeadPart {
     v1::HeadPart { id, size: part.size(), min_time: part.times().min, max_time: part.times().max }
 }
 
-fn send_rows<H: ShardHead>(
-    view: &H::View,
-    question: &ShardQuery,
-    means: &QueryResources,
+fn send_rows(
+    view: &dyn HeadView,
+    query: &ShardQuery,
+    resources: &QueryResources,
     send: impl FnMut(Result<v1::SelectReply, Status>) -> bool,
 ) {
     let mut sent = 0u64;
     let mut over = false;
-    let mut messages = ReplyPacker { send, sends_batches: question.accepts_batches, replies: Vec::new(), bytes: 0 };
+    let mut messages = ReplyPacker { send, sends_batches: query.accepts_batches, replies: Vec::new(), bytes: 0 };
     let mut emit = |reply: HeadReply, bytes: usize| {
         sent += bytes as u64;
-        over = sent > question.max_bytes;
+        over = sent > query.max_bytes;
         !over && messages.add(reply, bytes)
     };
-    let result = H::select(view, question, means, &mut emit);
+    let result = view.select(query, resources, &mut emit);
     let status = match result {
         _ if over => limit_exceeded(
-            question,
-            if question.kind == v1::SelectKind::Rows { H::ROWS_LIMIT } else { "limits.query_memory" },
+            query,
+            if query.kind == v1::SelectKind::Rows { view.profile().rows_limit } else { "limits.query_memory" },
         ),
         Err(error) => status::grpc_status(error.reason(), error.to_string()),
         Ok(()) => {
@@ -171,10 +171,10 @@ impl<S: FnMut(Result<v1::SelectReply, Status>) -> bool> ReplyPacker<S> {
     }
 }
 
-fn limit_exceeded(question: &ShardQuery, limit: &str) -> Status {
+fn limit_exceeded(query: &ShardQuery, limit: &str) -> Status {
     let text = format!(
         "the query reads more than {} of recent rows ({limit}): narrow its labels or its time range",
-        ByteSize(question.max_bytes)
+        ByteSize(query.max_bytes)
     );
     status::grpc_status(model::Reason::Unprocessable, text)
 }

@@ -1,8 +1,8 @@
 //! The settings of an ingester.
 
-use crate::shard_head::ShardHeadStats;
 use model::ByteSize;
 use serde::{Deserialize, Serialize};
+use signals::ShardHeadStats;
 use std::time::Duration;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -2,11 +2,14 @@
 
 use crate::error::IngesterError;
 use crate::settings::FlushSettings;
-use crate::shard_head::{PayloadLocation, ShardHead, ShardHeadStats};
 use crate::shard_snapshot::{self, FlushPosition, RecentBatches};
 use bytes::Bytes;
 use consensus::RaftGroup;
 use model::{BatchId, ShardId};
+use signals::{
+    DecodedBatch, FrozenHead, HeadContext, HeadView, PayloadLocation, RegisteredSignal, ShardHead, ShardHeadStats,
+    SignalProfile,
+};
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -16,16 +19,17 @@ use tokio::time::{Instant, timeout};
 use transport::v1;
 use wire::batch::{ShardBatch, ShardLogEntry};
 
-pub struct LocalShard<H: ShardHead> {
+pub struct LocalShard {
     pub id: ShardId,
     /// This node's id.
     me: consensus::NodeId,
-    settings: H::Settings,
+    signal: Arc<dyn RegisteredSignal>,
+    head_context: HeadContext,
     flush: FlushSettings,
-    state: Mutex<ShardState<H>>,
+    state: Mutex<ShardState>,
     group: OnceLock<RaftGroup>,
     /// Decoded batches that are being logged, so that they need not be decoded again when they are applied.
-    decoded: Mutex<HashMap<BatchId, H::Decoded>>,
+    decoded: Mutex<HashMap<BatchId, DecodedBatch>>,
     /// The term for which this node leads the shard and has replayed its log.
     pub leading_term: watch::Sender<Option<u64>>,
     /// Notified to request a flush now.
@@ -39,8 +43,8 @@ pub struct LocalShard<H: ShardHead> {
 }
 
 /// Changes only under the lock, so that a view is consistent.
-struct ShardState<H: ShardHead> {
-    head: Arc<H>,
+struct ShardState {
+    head: Arc<dyn ShardHead>,
     applied: u64,
     flushed: FlushPosition,
     recent_batches: RecentBatches,
@@ -54,7 +58,7 @@ struct ShardState<H: ShardHead> {
     /// The last entry with a payload in Zstandard.
     zstd_through: u64,
     /// Frozen rows that wait to be flushed, oldest first.
-    frozen: VecDeque<Arc<FrozenRows<H>>>,
+    frozen: VecDeque<Arc<FrozenRows>>,
     /// This node leads the shard, and its head has all rows since the last flush.
     is_serving: bool,
     /// The error after which the shard cannot serve.
@@ -62,16 +66,16 @@ struct ShardState<H: ShardHead> {
 }
 
 /// The frozen rows of one flush.
-pub struct FrozenRows<H: ShardHead> {
-    pub rows: H::Frozen,
+pub struct FrozenRows {
+    pub rows: Box<dyn FrozenHead>,
     pub after: u64,
     pub through: u64,
 }
 
-impl<H: ShardHead> ShardState<H> {
-    fn empty(settings: &H::Settings) -> ShardState<H> {
+impl ShardState {
+    fn empty(head: Arc<dyn ShardHead>) -> ShardState {
         ShardState {
-            head: Arc::new(H::new(settings)),
+            head,
             applied: 0,
             flushed: FlushPosition::default(),
             recent_batches: RecentBatches::default(),
@@ -87,25 +91,27 @@ impl<H: ShardHead> ShardState<H> {
 
     /// Freezes the rows up to `through`, the last entry in the head.
     fn freeze(&mut self, through: u64) {
-        let after = self.frozen.back().map_or(self.flushed.through, |cut| cut.through);
+        let after = self.frozen.back().map_or(self.flushed.through, |frozen| frozen.through);
         self.oldest_arrival = None;
         self.frozen.push_back(Arc::new(FrozenRows { rows: self.head.freeze(through), after, through }));
     }
 }
 
-impl<H: ShardHead> LocalShard<H> {
+impl LocalShard {
     /// Creates a shard as a follower.
     pub fn new(
         id: ShardId,
         me: consensus::NodeId,
-        settings: &H::Settings,
+        signal: Arc<dyn RegisteredSignal>,
+        head_context: &HeadContext,
         flush: &FlushSettings,
-    ) -> Arc<LocalShard<H>> {
-        let state = ShardState::empty(settings);
+    ) -> Arc<LocalShard> {
+        let state = ShardState::empty(signal.new_head(head_context));
         Arc::new(LocalShard {
             id,
             me,
-            settings: settings.clone(),
+            signal,
+            head_context: head_context.clone(),
             flush: flush.clone(),
             state: Mutex::new(state),
             group: OnceLock::new(),
@@ -154,13 +160,21 @@ impl<H: ShardHead> LocalShard<H> {
     }
 
     /// A view of the head, the position where it begins, and the index of the last entry in it.
-    pub fn view(&self) -> Result<(FlushPosition, u64, H::View), IngesterError> {
+    pub fn view(&self) -> Result<(FlushPosition, u64, Box<dyn HeadView>), IngesterError> {
         let state = self.lock();
         self.check_serving(&state)?;
         Ok((state.flushed, state.applied, state.head.view()))
     }
 
-    pub fn head(&self) -> Arc<H> {
+    pub fn profile(&self) -> SignalProfile {
+        self.signal.profile()
+    }
+
+    fn new_head(&self) -> Arc<dyn ShardHead> {
+        self.signal.new_head(&self.head_context)
+    }
+
+    pub fn head(&self) -> Arc<dyn ShardHead> {
         self.lock().head.clone()
     }
 
@@ -175,7 +189,7 @@ impl<H: ShardHead> LocalShard<H> {
 
     /// The last entry of the frozen rows that wait to be flushed, if there are any.
     pub fn frozen_through(&self) -> Option<u64> {
-        self.lock().frozen.back().map(|cut| cut.through)
+        self.lock().frozen.back().map(|frozen| frozen.through)
     }
 
     pub fn oldest_arrival(&self) -> Option<Instant> {
@@ -209,7 +223,7 @@ impl<H: ShardHead> LocalShard<H> {
 
     /// Returns the rows to flush next: the oldest frozen ones, or else everything applied so far, which is frozen now.
     /// None if there are no rows.
-    pub fn next_to_flush(&self) -> Result<Option<Arc<FrozenRows<H>>>, IngesterError> {
+    pub fn next_to_flush(&self) -> Result<Option<Arc<FrozenRows>>, IngesterError> {
         let mut state = self.lock();
         self.check_serving(&state)?;
         if state.frozen.is_empty() && state.head.stats().active_rows > 0 {
@@ -225,20 +239,20 @@ impl<H: ShardHead> LocalShard<H> {
     }
 
     /// Stores decoded batches until they are applied.
-    pub fn store_decoded(&self, seen: Vec<(BatchId, H::Decoded)>) {
-        self.decoded.lock().unwrap_or_else(PoisonError::into_inner).extend(seen);
+    pub fn store_decoded(&self, decoded: Vec<(BatchId, DecodedBatch)>) {
+        self.decoded.lock().unwrap_or_else(PoisonError::into_inner).extend(decoded);
     }
 
     pub fn drop_decoded(&self, ids: &[BatchId]) {
-        let mut seen = self.decoded.lock().unwrap_or_else(PoisonError::into_inner);
-        ids.iter().for_each(|id| drop(seen.remove(id)));
+        let mut decoded = self.decoded.lock().unwrap_or_else(PoisonError::into_inner);
+        ids.iter().for_each(|id| drop(decoded.remove(id)));
     }
 
     /// Applies one log entry. The reply has the outcome of each batch.
-    pub fn apply(&self, index: u64, data: Bytes, slice: Option<journal::EntryHandle>) -> v1::AppendReply {
+    pub fn apply(&self, index: u64, data: Bytes, handle: Option<journal::EntryHandle>) -> v1::AppendReply {
         let mut state = self.lock();
         let reply = match ShardLogEntry::decode(data.clone()) {
-            Ok(ShardLogEntry::Batches(batches)) => self.apply_batches(&mut state, index, &data, &batches, slice),
+            Ok(ShardLogEntry::Batches(batches)) => self.apply_batches(&mut state, index, &data, &batches, handle),
             Ok(ShardLogEntry::Flushed { through, version }) => {
                 self.apply_flushed(&mut state, FlushPosition { through, version });
                 v1::AppendReply::default()
@@ -258,7 +272,7 @@ impl<H: ShardHead> LocalShard<H> {
 
     /// Updates the memory count after entry `index` was applied, and freezes the head if it has enough rows for a
     /// segment.
-    fn freeze_if_full(&self, state: &mut ShardState<H>, index: u64) {
+    fn freeze_if_full(&self, state: &mut ShardState, index: u64) {
         let stats = state.head.stats();
         self.memory.store(stats.memory_bytes, Ordering::Relaxed);
         if self.flush.fills_segment(&stats) {
@@ -268,11 +282,11 @@ impl<H: ShardHead> LocalShard<H> {
 
     fn apply_batches(
         &self,
-        state: &mut ShardState<H>,
+        state: &mut ShardState,
         index: u64,
         entry: &Bytes,
         batches: &[ShardBatch],
-        slice: Option<journal::EntryHandle>,
+        handle: Option<journal::EntryHandle>,
     ) -> v1::AppendReply {
         let mut outcomes = Vec::with_capacity(batches.len());
         for (n, batch) in batches.iter().enumerate() {
@@ -282,11 +296,11 @@ impl<H: ShardHead> LocalShard<H> {
                 state.repeated_batches.insert((index, n));
             } else if index > state.flushed.through {
                 let start = batch.payload.as_ptr() as usize - entry.as_ptr() as usize;
-                let rest = PayloadLocation { entry: slice.clone(), range: start..start + batch.payload.len() };
-                let seen = self.decoded.lock().unwrap_or_else(PoisonError::into_inner).remove(&batch.header.id);
+                let location = PayloadLocation { entry: handle.clone(), range: start..start + batch.payload.len() };
+                let decoded = self.decoded.lock().unwrap_or_else(PoisonError::into_inner).remove(&batch.header.id);
                 state.oldest_arrival.get_or_insert_with(Instant::now);
                 state.rows_through = index;
-                if let Err(error) = state.head.apply(index, batch, seen, rest) {
+                if let Err(error) = state.head.apply(index, batch, decoded, location) {
                     // The distributor has checked the batch, so this is a bug. Report it and keep the other batches.
                     tracing::error!(shard = %self.id, index, %error, "cannot apply a logged batch");
                     let text = error.to_string();
@@ -298,15 +312,15 @@ impl<H: ShardHead> LocalShard<H> {
         v1::AppendReply { outcomes }
     }
 
-    fn apply_flushed(&self, state: &mut ShardState<H>, flushed: FlushPosition) {
+    fn apply_flushed(&self, state: &mut ShardState, flushed: FlushPosition) {
         if flushed.through <= state.flushed.through {
             return;
         }
         state.flushed = flushed;
         state.repeated_batches = state.repeated_batches.split_off(&(flushed.through + 1, 0));
         self.flushed_through.send_replace(flushed.through);
-        let gone = state.frozen.partition_point(|cut| cut.through <= flushed.through);
-        if state.frozen.drain(..gone).next_back().is_some_and(|cut| cut.through == flushed.through) {
+        let gone = state.frozen.partition_point(|frozen| frozen.through <= flushed.through);
+        if state.frozen.drain(..gone).next_back().is_some_and(|frozen| frozen.through == flushed.through) {
             state.head.drop_frozen(flushed.through);
         } else if let Err(error) = self.rebuild_head(state) {
             tracing::error!(shard = %self.id, %error, "cannot rebuild the head from the log");
@@ -316,15 +330,15 @@ impl<H: ShardHead> LocalShard<H> {
 
     /// Rebuilds the head from the log, because another leader's flush ended at a different index than this node's
     /// frozen rows. Batches that were repeats when they were applied are skipped.
-    fn rebuild_head(&self, state: &mut ShardState<H>) -> Result<(), IngesterError> {
-        state.head = Arc::new(H::new(&self.settings));
+    fn rebuild_head(&self, state: &mut ShardState) -> Result<(), IngesterError> {
+        state.head = self.new_head();
         state.frozen.clear();
         state.oldest_arrival = None;
         let group = self.group()?;
         for index in state.flushed.through + 1..=state.applied {
-            let Some(slice) = group.locate_entry(index) else { continue };
+            let Some(handle) = group.locate_entry(index) else { continue };
             let unreadable = |why: String| IngesterError::LogEntry { shard: self.id, index, why };
-            let data = slice.read().map_err(|e| unreadable(e.to_string()))?;
+            let data = handle.read().map_err(|e| unreadable(e.to_string()))?;
             // Raft's own entries have no data.
             if data.is_empty() {
                 continue;
@@ -335,9 +349,10 @@ impl<H: ShardHead> LocalShard<H> {
                     continue;
                 }
                 let start = batch.payload.as_ptr() as usize - data.as_ptr() as usize;
-                let rest = PayloadLocation { entry: Some(slice.clone()), range: start..start + batch.payload.len() };
+                let location =
+                    PayloadLocation { entry: Some(handle.clone()), range: start..start + batch.payload.len() };
                 state.oldest_arrival.get_or_insert_with(Instant::now);
-                state.head.apply(index, batch, None, rest)?;
+                state.head.apply(index, batch, None, location)?;
             }
             self.freeze_if_full(state, index);
         }
@@ -347,7 +362,7 @@ impl<H: ShardHead> LocalShard<H> {
     /// Starts from a snapshot of the log at `index`. `known` is the shard's position in the catalog.
     pub fn restore(&self, index: u64, data: Bytes, known: FlushPosition) {
         let mut state = self.lock();
-        *state = ShardState::empty(&self.settings);
+        *state = ShardState::empty(self.new_head());
         match shard_snapshot::decode_snapshot(data) {
             None => state.failure = Some(IngesterError::Snapshot(self.id).to_string()),
             Some((flushed, recent)) => {
@@ -364,13 +379,13 @@ impl<H: ShardHead> LocalShard<H> {
         let mut state = self.lock();
         match term {
             Some(_) => state.is_serving = true,
-            None => *state = ShardState::empty(&self.settings),
+            None => *state = ShardState::empty(self.new_head()),
         }
         self.memory.store(state.head.stats().memory_bytes, Ordering::Relaxed);
         self.leading_term.send_replace(term);
     }
 
-    fn check_serving(&self, state: &ShardState<H>) -> Result<(), IngesterError> {
+    fn check_serving(&self, state: &ShardState) -> Result<(), IngesterError> {
         match &state.failure {
             None if state.is_serving => Ok(()),
             None => Err(IngesterError::NotLeading { shard: self.id, leader: self.leader() }),
@@ -378,7 +393,7 @@ impl<H: ShardHead> LocalShard<H> {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, ShardState<H>> {
+    fn lock(&self) -> MutexGuard<'_, ShardState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -2,19 +2,18 @@
 
 use crate::control::ControlReplica;
 use crate::shard::LocalShard;
-use crate::shard_head::ShardHead;
 use crate::shard_snapshot::FlushPosition;
 use bytes::Bytes;
 use consensus::{CommittedEntry, FollowerMode, RaftGroup, StateMachine};
 use prost::Message;
 use std::sync::Arc;
 
-pub struct ShardStateMachine<H: ShardHead> {
-    pub shard: Arc<LocalShard<H>>,
+pub struct ShardStateMachine {
+    pub shard: Arc<LocalShard>,
     pub control: ControlReplica,
 }
 
-impl<H: ShardHead> StateMachine for ShardStateMachine<H> {
+impl StateMachine for ShardStateMachine {
     /// Followers keep the log and have no head.
     fn follower_mode(&self) -> FollowerMode {
         FollowerMode::KeepLog

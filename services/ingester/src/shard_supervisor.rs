@@ -3,16 +3,14 @@
 use crate::error::IngesterError;
 use crate::flush::HeadFlusher;
 use crate::leadership;
-use crate::log_shard_head::{self, LogShardHead};
-use crate::metric_shard_head::MetricShardHead;
 use crate::open_shards::OpenShards;
 use crate::shard::LocalShard;
-use crate::shard_head::ShardHead;
 use crate::shard_state_machine::ShardStateMachine;
 use consensus::RaftHost;
-use model::{ShardCounts, ShardId, Signal};
+use model::{ShardCounts, ShardId};
 use node::{ProcessNode, StopSignal};
 use placement::{GroupPlacement, PlacementCommand, PlacementTable};
+use signals::{HeadContext, SignalRegistry};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -27,10 +25,9 @@ pub struct ShardSupervisor {
     pub me: consensus::NodeId,
     pub flusher: HeadFlusher,
     pub node: ProcessNode,
-    pub logs: Arc<OpenShards<LogShardHead>>,
-    pub metrics: Arc<OpenShards<MetricShardHead>>,
-    pub logs_settings: log_shard_head::LogHeadSettings,
-    pub metrics_settings: metrics::MetricStoreSettings,
+    pub signals: SignalRegistry,
+    pub head_context: HeadContext,
+    pub shards: Arc<OpenShards>,
 }
 
 impl ShardSupervisor {
@@ -41,8 +38,7 @@ impl ShardSupervisor {
             if let Err(error) = self.open_placed(&now) {
                 tracing::error!(%error, "cannot open a shard that is placed here; will retry");
             }
-            self.close_removed(&self.logs, &now).await;
-            self.close_removed(&self.metrics, &now).await;
+            self.close_removed(&now).await;
             tokio::select! {
                 () = stopping.wait() => return,
                 () = tokio::time::sleep(PLACEMENT_CHECK_INTERVAL) => {}
@@ -52,7 +48,8 @@ impl ShardSupervisor {
     }
 
     /// Closes shards that are no longer placed on this node. The group has removed this node before the placement did.
-    async fn close_removed<H: ShardHead>(&self, shards: &OpenShards<H>, table: &PlacementTable) {
+    async fn close_removed(&self, table: &PlacementTable) {
+        let shards = &self.shards;
         let is_here =
             |id, table: &PlacementTable| table.shard(id).is_some_and(|placed| placed.nodes.contains(&self.me.0));
         if shards.all().iter().all(|shard| is_here(shard.id, table)) {
@@ -79,25 +76,17 @@ impl ShardSupervisor {
             ShardId::from_group(group).filter(|_| here).map(|shard| (shard, placed.clone()))
         };
         for (shard, placed) in table.groups().filter_map(placed) {
-            match shard.signal {
-                Signal::Logs => self.open_shard(&self.logs, shard, &placed, &self.logs_settings)?,
-                _ => self.open_shard(&self.metrics, shard, &placed, &self.metrics_settings)?,
-            }
+            self.open_shard(shard, &placed)?;
         }
         Ok(())
     }
 
-    fn open_shard<H: ShardHead>(
-        &self,
-        shards: &OpenShards<H>,
-        id: ShardId,
-        placed: &GroupPlacement,
-        settings: &H::Settings,
-    ) -> Result<(), IngesterError> {
-        if shards.find(id).is_ok() {
+    fn open_shard(&self, id: ShardId, placed: &GroupPlacement) -> Result<(), IngesterError> {
+        if self.shards.find(id).is_ok() {
             return Ok(());
         }
-        let shard = LocalShard::<H>::new(id, self.me, settings, &self.flusher.settings);
+        let signal = self.signals.get(id.signal)?.clone();
+        let shard = LocalShard::new(id, self.me, signal, &self.head_context, &self.flusher.settings);
         // Nodes that joined the group later start without voters and receive the log from the others.
         let began = placed.first.contains(&self.me.0);
         let voters: Vec<_> = placed.first.iter().filter(|_| began).map(|node| consensus::NodeId(*node)).collect();
@@ -108,15 +97,16 @@ impl ShardSupervisor {
             opened => opened,
         };
         opened.map_err(|source| IngesterError::Consensus { shard: id, source })?;
-        let keep = self.flusher.clone().run(shard.clone(), self.node.stop_signal());
-        self.node.spawn(format!("ingester: flushes of {id}"), keep);
-        shards.add(shard);
+        let flushes = self.flusher.clone().run(shard.clone(), self.node.stop_signal());
+        self.node.spawn(format!("ingester: flushes of {id}"), flushes);
+        self.shards.add(shard);
         Ok(())
     }
 
     /// Places every shard on this node, with at least `shards` shards. For a node without peers.
     pub async fn place_all(&self, shards: ShardCounts) -> Result<Arc<PlacementTable>, IngesterError> {
         let control = &self.flusher.control;
+        let shards = self.signals.supported_shards(shards, control.feature_version());
         let now = || control.table().borrow().clone();
         if now().readable().max_each(shards) != now().readable() || now().writable() != now().readable() {
             let shards = now().readable().max_each(shards);
@@ -133,15 +123,10 @@ impl ShardSupervisor {
 
     /// Waits until this node leads all its shards. For a node without peers.
     pub async fn wait_for_leadership(&self) -> Result<(), IngesterError> {
-        wait_for_each(&self.logs.all()).await?;
-        wait_for_each(&self.metrics.all()).await
+        for shard in self.shards.all() {
+            let led = leadership::wait_for_leadership(shard.group()?, &shard.leading_term).await;
+            led.map_err(|source| IngesterError::Consensus { shard: shard.id, source })?;
+        }
+        Ok(())
     }
-}
-
-async fn wait_for_each<H: ShardHead>(shards: &[Arc<LocalShard<H>>]) -> Result<(), IngesterError> {
-    for shard in shards {
-        let led = leadership::wait_for_leadership(shard.group()?, &shard.leading_term).await;
-        led.map_err(|source| IngesterError::Consensus { shard: shard.id, source })?;
-    }
-    Ok(())
 }

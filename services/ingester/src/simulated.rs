@@ -11,6 +11,7 @@ use mesh::Mesh;
 use model::{ShardCounts, ShardId};
 use node::ProcessNode;
 use objects::ObjectStorage;
+use signals::SignalRegistry;
 use std::path::Path;
 use std::sync::Arc;
 use tenancy::LimitTable;
@@ -34,12 +35,13 @@ pub fn join(
     (host, me): (RaftHost, consensus::NodeId),
     mesh: &Mesh,
     settings: &IngesterSettings,
+    signals: SignalRegistry,
     shards: ShardCounts,
     store: ObjectStorage,
     node: &ProcessNode,
 ) -> Result<(Ingester, Routes), IngesterError> {
-    let seat = JoiningNode { host, me, mesh: mesh.clone(), settings, shards };
-    Ingester::start(seat, Arc::new(LimitTable::default()), store, node)
+    let joining_node = JoiningNode { host, me, mesh: mesh.clone(), settings, signals, shards };
+    Ingester::start(joining_node, Arc::new(LimitTable::default()), store, node)
 }
 
 /// Flushes all shards that this node leads. Ignores those that have another leader by now.

@@ -117,6 +117,7 @@ impl MemberServer {
         let options = ClusterJoinOptions {
             data: &settings.data,
             settings: &settings.ingester,
+            signals: settings.ingester_signals(),
             shards: settings.shards,
             cluster: &settings.cluster,
             tls: &settings.tls,
@@ -173,7 +174,9 @@ impl MemberServer {
         let mesh = joining.serve(Routes::default(), Router::new(), node);
         let compute = node.compute().clone();
         let scratch = (store.clone(), settings.data.join("scratch"));
-        let compactor = Compactor::new(settings.compactor.clone(), directory.clone(), scratch, limits, compute);
+        let signals = settings.compactor_signals();
+        let compactor =
+            Compactor::new(settings.compactor.clone(), signals, directory.clone(), scratch, limits, compute);
         node.spawn("compactor", compactor.clone().run(node.stop_signal()));
         let routes = compactor::router(compactor.clone());
         let write_metrics = with_store_metrics(store, move |out| compactor.write_metrics(out));

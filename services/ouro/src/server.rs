@@ -70,7 +70,9 @@ impl ServiceRoles {
         let store = status::open_watched_store(settings, node)?;
         let shards = settings.shards;
         let compute = node.compute().clone();
-        let ingester = Ingester::open(&settings.data, &settings.ingester, shards, limits.clone(), store, node).await?;
+        let signals = settings.ingester_signals();
+        let ingester =
+            Ingester::open(&settings.data, &settings.ingester, signals, shards, limits.clone(), store, node).await?;
         let store = ingester.bucket_claims().store();
         let directory =
             ShardDirectory::for_ingester(ingester.in_process_link(), ingester.control().table().borrow().clone());
@@ -85,7 +87,9 @@ impl ServiceRoles {
         let querier = Querier::new(directory.clone(), None, store.clone(), limits.clone(), &own, node);
         querier.read_heads_directly(ingester.head_parts());
         let scratch = (store.clone(), settings.data.join("scratch"));
-        let compactor = Compactor::new(settings.compactor.clone(), directory.clone(), scratch, limits.clone(), compute);
+        let signals = settings.compactor_signals();
+        let compactor =
+            Compactor::new(settings.compactor.clone(), signals, directory.clone(), scratch, limits.clone(), compute);
         node.spawn("compactor", compactor.clone().run(node.stop_signal()));
         let routes = distributor::router(distributor.clone()).merge(querier::router(querier.clone()));
         let ruler = Ruler::open(

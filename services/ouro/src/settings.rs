@@ -12,6 +12,7 @@ use objects::{ObjectStorage, ObjectStorageError};
 use own_telemetry::{ObserveSettings, TraceSettings};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
+use signals::SignalRegistry;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -116,6 +117,7 @@ impl OuroSettings {
         if role == Some(Role::Ingester) {
             self.ingester.placement.check()?;
         }
+        builtin_signals::default_registry().check_shards(self.shards)?;
         for (signal, count) in self.shards.by_signal.iter() {
             if !(1..=1024).contains(count) {
                 return Err(format!("shards.{signal} is {count}, it must be 1 to 1024"));
@@ -132,7 +134,7 @@ impl OuroSettings {
         self.web.check()?;
         self.observe.check()?;
         self.traces.check()?;
-        self.overrides()?.check(delete_filter::check_retention_selectors)
+        self.overrides()?.check(builtin_signals::check_limits)
     }
 
     fn overrides(&self) -> Result<LimitOverrides, String> {
@@ -140,6 +142,16 @@ impl OuroSettings {
             self.limit_templates.clone(),
             self.access.groups.values().flat_map(|group| group.assignments()).collect(),
         )
+    }
+
+    /// The signals with the encoding of segments.
+    pub fn ingester_signals(&self) -> SignalRegistry {
+        builtin_signals::registry(&self.ingester.logs, &self.ingester.metrics)
+    }
+
+    /// The signals with the encoding of blocks.
+    pub fn compactor_signals(&self) -> SignalRegistry {
+        builtin_signals::registry(&self.compactor.logs, &self.compactor.metrics)
     }
 
     /// Whether other machines can act as any tenant.
@@ -161,7 +173,7 @@ impl OuroSettings {
     /// Returns the limits of all tenants. They follow the settings file.
     pub fn watch_limits(&self, node: &ProcessNode) -> anyhow::Result<Arc<LimitTable>> {
         let overrides = self.overrides().map_err(anyhow::Error::msg)?;
-        Ok(node.watch_limits(overrides, delete_filter::check_retention_selectors))
+        Ok(node.watch_limits(overrides, builtin_signals::check_limits))
     }
 
     /// Opens the object store: `objects.url`, or a folder within the data folder.

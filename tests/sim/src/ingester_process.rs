@@ -83,7 +83,8 @@ async fn open_ingester(sim: &Simulation, name: &str, operations: Option<i64>) ->
     let node = ProcessNode::simulated(gate.clone());
     let shards = sim.lock().shards;
     let seat = (host.clone(), id);
-    let (ingester, routes) = simulated::join(seat, &mesh, &settings, shards, sim.bucket.open_store(), &node)?;
+    let signals = builtin_signals::registry(&settings.logs, &settings.metrics);
+    let (ingester, routes) = simulated::join(seat, &mesh, &settings, signals, shards, sim.bucket.open_store(), &node)?;
     let (gone, watched) = watch::channel(false);
     let process = SimulatedIngester {
         name: name.to_owned(),

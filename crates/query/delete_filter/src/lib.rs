@@ -10,5 +10,5 @@ mod selector;
 
 pub use error::SelectorError;
 pub use hidden_rows::HiddenRows;
-pub use retention::{check_retention_selectors, expired_requests};
+pub use retention::expired_requests;
 pub use selector::{DeleteSelector, check_new_selector, parse_matchers};

@@ -12,6 +12,15 @@ pub enum ContainerMeta {
     Block(BlockMeta),
 }
 
+impl ContainerMeta {
+    pub fn signal(&self) -> Signal {
+        match self {
+            ContainerMeta::Segment(meta) => meta.shard.signal,
+            ContainerMeta::Block(meta) => meta.signal,
+        }
+    }
+}
+
 /// The origin of a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SegmentMeta {

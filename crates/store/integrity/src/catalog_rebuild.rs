@@ -28,7 +28,7 @@ pub struct RebuiltCatalog {
 pub async fn rebuild_catalog(store: &ObjectStorage) -> Result<RebuiltCatalog, IntegrityError> {
     let mut faults = Vec::new();
     let copy = catalog_copies::read_newest_copy(store, |fault| faults.push(fault)).await?;
-    let mut anew =
+    let mut rebuilt =
         RebuiltCatalog { copy_version: copy.as_ref().map(Catalog::version), faults, ..RebuiltCatalog::default() };
     let mut catalog = copy.unwrap_or_default();
     let mut listed: Vec<ListedObject> = Vec::new();
@@ -38,26 +38,26 @@ pub async fn rebuild_catalog(store: &ObjectStorage) -> Result<RebuiltCatalog, In
     let there: HashSet<&str> = listed.iter().map(|object| object.name.as_str()).collect();
     let named = catalog.segments().map(|segment| &segment.name).chain(catalog.blocks().map(|block| &block.name));
     let missing = named.filter(|name| !there.contains(name.as_str()));
-    anew.faults.extend(missing.map(|name| format!("{name} is missing")));
-    if anew.copy_version.is_none() && listed.iter().any(|object| object.name.starts_with("blocks/")) {
-        anew.faults.push("there are blocks, but no copy of a catalog that names them".to_owned());
+    rebuilt.faults.extend(missing.map(|name| format!("{name} is missing")));
+    if rebuilt.copy_version.is_none() && listed.iter().any(|object| object.name.starts_with("blocks/")) {
+        rebuilt.faults.push("there are blocks, but no copy of a catalog that names them".to_owned());
     }
 
     let names: Vec<ObjectName> = listed.iter().filter_map(|object| ObjectName::parse(&object.name)).collect();
     for name in continuing_segments(&catalog, &names) {
         match read_segment_entry(store, name.to_string()).await {
             Ok(segment) => match catalog.apply(&CatalogCommand::Add { segment }.encode()) {
-                CatalogReply::Done { .. } => anew.added_segments += 1,
+                CatalogReply::Done { .. } => rebuilt.added_segments += 1,
                 // Happens if an earlier segment is damaged.
-                other => anew.faults.push(format!("{name} was not added: {other:?}")),
+                other => rebuilt.faults.push(format!("{name} was not added: {other:?}")),
             },
-            Err(error) => anew.faults.push(format!("{name}: {error}")),
+            Err(error) => rebuilt.faults.push(format!("{name}: {error}")),
         }
     }
     let (epoch, logs) = highest_used(&names);
     catalog.resume(epoch, &logs);
-    anew.catalog = catalog;
-    Ok(anew)
+    rebuilt.catalog = catalog;
+    Ok(rebuilt)
 }
 
 /// Reads the directory of a segment or block. Also returns the size of the object.

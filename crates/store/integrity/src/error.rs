@@ -1,6 +1,7 @@
 //! The errors of reading and checking objects.
 
-use model::TenantId;
+use model::{Signal, TenantId};
+use signals::SignalError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum IntegrityError {
@@ -12,10 +13,11 @@ pub enum IntegrityError {
     Pack(#[from] std::io::Error),
     #[error("reading an object failed: {why}")]
     Ended { why: String },
-    #[error("logs of tenant {tenant}: {source}")]
-    Logs { tenant: TenantId, source: logs::LogStoreError },
-    #[error("metrics of tenant {tenant}: {source}")]
-    Metrics { tenant: TenantId, source: metrics::MetricStoreError },
+    /// The signal is not implemented, so nothing is known about the rows.
+    #[error(transparent)]
+    UnknownSignal(SignalError),
+    #[error("{signal} of tenant {tenant}: {source}")]
+    Part { signal: Signal, tenant: TenantId, source: SignalError },
     #[error("tenant {tenant} has {found} rows, its directory says {rows}")]
     Rows { tenant: TenantId, rows: u64, found: u64 },
     #[error("the object is named {name}, but contains {is}")]

@@ -2,8 +2,9 @@
 
 use crate::error::IntegrityError;
 use block::{ContainerMeta, ObjectSource, PartEntry, PartSections, SegmentReader};
-use model::{Signal, TenantId, TimeRange};
+use model::{TenantId, TimeRange};
 use serde::Serialize;
+use signals::{PartContents, RegisteredSignal, SignalRegistry};
 use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
@@ -41,7 +42,7 @@ pub struct PartInspection {
     pub rows: u64,
     pub raw_bytes: u64,
     pub bytes: u64,
-    /// The first and last time, in nanoseconds for logs and milliseconds for metrics. None without rows.
+    /// The first and last time, in the signal's unit. None without rows.
     pub times: Option<(i64, i64)>,
     /// The number of streams or series.
     pub series: u64,
@@ -59,25 +60,29 @@ pub struct ContentSize {
 ///
 /// # Errors
 /// The object cannot be read, has an unknown format, or is damaged in the parts that were read.
-pub fn inspect_object(object: impl ObjectSource + 'static) -> Result<ObjectInspection, IntegrityError> {
+pub fn inspect_object(
+    object: impl ObjectSource + 'static,
+    signals: &SignalRegistry,
+) -> Result<ObjectInspection, IntegrityError> {
     let name = object.name().to_owned();
     let bytes = object.size().map_err(block::BlockError::from)?;
     let segment = SegmentReader::open(object)?;
     let directory = segment.directory();
-    let (signal, created) = match &directory.meta {
-        ContainerMeta::Segment(meta) => (meta.shard.signal, meta.created),
-        ContainerMeta::Block(meta) => (meta.signal, meta.created),
+    let signal = signals.get(directory.meta.signal()).map_err(IntegrityError::UnknownSignal)?;
+    let created = match &directory.meta {
+        ContainerMeta::Segment(meta) => meta.created,
+        ContainerMeta::Block(meta) => meta.created,
     };
     let mut parts = Vec::with_capacity(directory.parts.len());
     for entry in &directory.parts {
         if let Some(sections) = segment.tenant_sections(&entry.tenant) {
-            parts.push(inspect_part(signal, entry, sections)?);
+            parts.push(inspect_part(&**signal, entry, sections)?);
         }
     }
     Ok(ObjectInspection {
         name,
         bytes,
-        signal: signal.name(),
+        signal: directory.meta.signal().name(),
         origin: ObjectOrigin::from_meta(&directory.meta),
         created,
         rows: directory.parts.iter().map(|part| part.rows).sum(),
@@ -87,25 +92,13 @@ pub fn inspect_object(object: impl ObjectSource + 'static) -> Result<ObjectInspe
 }
 
 fn inspect_part(
-    signal: Signal,
+    signal: &dyn RegisteredSignal,
     entry: &PartEntry,
     sections: Arc<dyn PartSections>,
 ) -> Result<PartInspection, IntegrityError> {
     let tenant = entry.tenant.clone();
-    let (series, sizes) = match signal {
-        Signal::Logs => {
-            let read = || {
-                let reader = logs::LogPartReader::open(sections)?;
-                Ok((reader.streams().len() as u64, reader.sizes()?))
-            };
-            read().map_err(|source| IntegrityError::Logs { tenant: tenant.clone(), source })?
-        }
-        _ => {
-            let reader = metrics::MetricPartReader::open(sections);
-            let reader = reader.map_err(|source| IntegrityError::Metrics { tenant: tenant.clone(), source })?;
-            (reader.series_count(), reader.sizes())
-        }
-    };
+    let failed = |source| IntegrityError::Part { signal: signal.profile().signal, tenant: tenant.clone(), source };
+    let PartContents { series, sizes } = signal.describe(sections).map_err(failed)?;
     let TimeRange { min, max } = entry.times;
     Ok(PartInspection {
         tenant,

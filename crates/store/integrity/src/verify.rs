@@ -4,7 +4,8 @@ use crate::error::IntegrityError;
 use crate::inspect::ObjectOrigin;
 use block::{ContainerMeta, ObjectSource, PartEntry, SegmentReader};
 use catalog::ObjectName;
-use model::{Signal, TenantId};
+use model::TenantId;
+use signals::{RegisteredSignal, SignalRegistry};
 
 /// The counts of an object that is undamaged.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,6 +23,7 @@ pub struct VerifiedObject {
 pub fn verify_object(
     object: impl ObjectSource + 'static,
     name: Option<&str>,
+    signals: &SignalRegistry,
 ) -> Result<VerifiedObject, IntegrityError> {
     let bytes = object.size().map_err(block::BlockError::from)?;
     let segment = SegmentReader::open(object)?;
@@ -29,12 +31,9 @@ pub fn verify_object(
     if let Some(name) = name {
         check_name(name, &directory.meta)?;
     }
-    let signal = match &directory.meta {
-        ContainerMeta::Segment(meta) => meta.shard.signal,
-        ContainerMeta::Block(meta) => meta.signal,
-    };
+    let signal = signals.get(directory.meta.signal()).map_err(IntegrityError::UnknownSignal)?;
     for entry in &directory.parts {
-        check_part(&segment, signal, entry)?;
+        check_part(&segment, &**signal, entry)?;
     }
     let rows = directory.parts.iter().map(|part| part.rows).sum();
     Ok(VerifiedObject { bytes, rows, tenants: directory.parts.len() })
@@ -48,27 +47,11 @@ pub fn count_tenant_rows(
     Ok(SegmentReader::open(object)?.directory().part(tenant).map(|part| part.rows))
 }
 
-fn check_part(segment: &SegmentReader, signal: Signal, entry: &PartEntry) -> Result<(), IntegrityError> {
+fn check_part(segment: &SegmentReader, signal: &dyn RegisteredSignal, entry: &PartEntry) -> Result<(), IntegrityError> {
     let tenant = &entry.tenant;
     let Some(sections) = segment.tenant_sections(tenant) else { return Ok(()) };
-    let found = match signal {
-        Signal::Logs => {
-            let check = || {
-                let reader = logs::LogPartReader::open(sections)?;
-                reader.verify()?;
-                Ok(reader.rows())
-            };
-            check().map_err(|source| IntegrityError::Logs { tenant: tenant.clone(), source })?
-        }
-        _ => {
-            let check = || {
-                let reader = metrics::MetricPartReader::open(sections)?;
-                reader.verify()?;
-                Ok(reader.rows())
-            };
-            check().map_err(|source| IntegrityError::Metrics { tenant: tenant.clone(), source })?
-        }
-    };
+    let failed = |source| IntegrityError::Part { signal: signal.profile().signal, tenant: tenant.clone(), source };
+    let found = signal.verify(sections).map_err(failed)?;
     if found == entry.rows {
         Ok(())
     } else {

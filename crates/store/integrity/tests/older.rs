@@ -41,7 +41,7 @@ fn logs_of_version_4_are_read() {
 }
 
 fn check(data: &'static [u8]) {
-    assert_eq!(verify_object(test_object(data), None).expect("whole").rows, 400);
+    assert_eq!(verify_object(test_object(data), None, &builtin_signals::default_registry()).expect("whole").rows, 400);
     let sections =
         SegmentReader::open(test_object(data)).expect("opens").tenant_sections(&TenantId::anonymous()).expect("there");
     let reader = LogPartReader::open(sections).expect("opens");

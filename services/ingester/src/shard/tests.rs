@@ -1,8 +1,6 @@
 //! A shard on a single-node log, with flushes by another leader.
 
 use super::*;
-use crate::log_shard_head::{LogHeadSettings, LogShardHead};
-use crate::settings::IngesterSettings;
 use consensus::{CommittedEntry, FollowerMode, NoPeers, NodeId, RaftHost, StateMachine};
 use model::{Signal, TenantId, TimeRange};
 use prost::Message;
@@ -10,7 +8,7 @@ use std::path::Path;
 use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
 use wire::loki::LokiPushBuilder;
 
-struct TestShardMachine(Arc<LocalShard<LogShardHead>>);
+struct TestShardMachine(Arc<LocalShard>);
 
 impl StateMachine for TestShardMachine {
     fn follower_mode(&self) -> FollowerMode {
@@ -34,15 +32,21 @@ impl StateMachine for TestShardMachine {
     }
 }
 
-async fn open_shard(dir: &Path, flush: &FlushSettings) -> (RaftHost, Arc<LocalShard<LogShardHead>>) {
+async fn open_shard(dir: &Path, flush: &FlushSettings) -> (RaftHost, Arc<LocalShard>) {
     let id = ShardId::new(Signal::Logs, 0);
     let me = NodeId(1);
     let host = RaftHost::open(dir, me, consensus::ConsensusSettings::default(), Arc::new(NoPeers)).expect("opens");
-    let settings = LogHeadSettings::new(&IngesterSettings::default(), Arc::default());
-    let shard = LocalShard::new(id, me, &settings, flush);
+    let signal = builtin_signals::default_registry().get(id.signal).expect("built in").clone();
+    let pool = Arc::new(block::HeadPartPool::new(model::ByteSize::mib(64)));
+    let context = HeadContext { limits: Arc::default(), pool, wake_part_worker: Arc::new(|| ()) };
+    let shard = LocalShard::new(id, me, signal, &context, flush);
     host.open_group(id.group(), &[me], Box::new(TestShardMachine(shard.clone()))).expect("a group");
     crate::leadership::wait_for_leadership(shard.group().expect("attached"), &shard.leading_term).await.expect("leads");
     (host, shard)
+}
+
+fn count_rows(frozen: &FrozenRows) -> u64 {
+    frozen.rows.encode().expect("encodes").iter().map(|part| part.rows).sum()
 }
 
 /// A batch with one line.
@@ -98,18 +102,18 @@ async fn a_head_is_frozen_when_it_has_enough_rows_for_a_segment() {
         let group = shard.group().expect("attached");
         group.propose(ShardLogEntry::encode_batches(&[one_line_batch(n)])).await.expect("logged");
     }
-    let counts = |shard: &LocalShard<LogShardHead>| (shard.stats().rows, shard.stats().active_rows);
+    let counts = |shard: &LocalShard| (shard.stats().rows, shard.stats().active_rows);
     assert_eq!(counts(&shard), (5, 1));
     host.shutdown().await;
     let (host, shard) = open_shard(dir.path(), &flush).await;
     assert_eq!(counts(&shard), (5, 1));
     let mut flushed = FlushPosition::default();
     for rows in [2, 2, 1] {
-        let cut = shard.next_to_flush().expect("sound").expect("there are rows");
-        assert_eq!((cut.rows.counts().rows, cut.after), (rows, flushed.through));
+        let frozen = shard.next_to_flush().expect("sound").expect("there are rows");
+        assert_eq!((count_rows(&frozen), frozen.after), (rows, flushed.through));
         // It stays the next one until it is flushed.
-        assert_eq!(shard.next_to_flush().expect("sound").expect("there are rows").through, cut.through);
-        flushed = FlushPosition { through: cut.through, version: flushed.version + 1 };
+        assert_eq!(shard.next_to_flush().expect("sound").expect("there are rows").through, frozen.through);
+        flushed = FlushPosition { through: frozen.through, version: flushed.version + 1 };
         let entry = ShardLogEntry::Flushed { through: flushed.through, version: flushed.version }.encode();
         let group = shard.group().expect("attached");
         group.propose_truncation(entry, flushed.through, shard.snapshot(flushed)).await.expect("logged");
@@ -132,8 +136,7 @@ async fn batches_in_zstd_are_replayed_and_flushed() {
     let (host, shard) = open_shard(dir.path(), &FlushSettings::default()).await;
     assert!(shard.has_unflushed_zstd());
     let frozen = shard.next_to_flush().expect("sound").expect("there are rows");
-    let parts = LogShardHead::encode(&frozen.rows).expect("encodes");
-    assert_eq!(parts.iter().map(|part| part.rows).sum::<u64>(), 2);
+    assert_eq!(count_rows(&frozen), 2);
     let flushed = FlushPosition { through: frozen.through, version: 1 };
     let entry = ShardLogEntry::Flushed { through: flushed.through, version: 1 }.encode();
     let group = shard.group().expect("attached");

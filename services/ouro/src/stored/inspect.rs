@@ -13,7 +13,8 @@ const MAX_CONTENT_LINES: usize = 20;
 pub async fn inspect_object(args: InspectArgs) -> anyhow::Result<()> {
     let found = object_location::locate_object(&args.object, &args.store)?;
     let object = found.object;
-    let inspection = tokio::task::spawn_blocking(move || integrity::inspect_object(object)).await?;
+    let signals = builtin_signals::default_registry();
+    let inspection = tokio::task::spawn_blocking(move || integrity::inspect_object(object, &signals)).await?;
     let inspection = inspection.with_context(|| args.object.clone())?;
     if args.json {
         println!("{}", serde_json::to_string_pretty(&inspection)?);

@@ -102,7 +102,8 @@ async fn read_objects(all: Vec<(String, LocatedObject)>) -> anyhow::Result<usize
     let mut damaged = 0;
     let count = all.len();
     for (text, LocatedObject { object, name }) in all {
-        match tokio::task::spawn_blocking(move || integrity::verify_object(object, name.as_deref())).await? {
+        let signals = builtin_signals::default_registry();
+        match tokio::task::spawn_blocking(move || integrity::verify_object(object, name.as_deref(), &signals)).await? {
             Ok(whole) => {
                 bytes += whole.bytes;
                 rows += whole.rows;

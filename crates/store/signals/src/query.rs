@@ -1,104 +1,11 @@
-//! The interface of a head: what a shard needs from it, for logs and metrics alike.
+//! A querier's request to a head, and the replies that all signals share.
 
-use crate::error::IngesterError;
-use block::{HeadPart, TenantPart};
 use bytes::Bytes;
-use metrics::AdmissionLimits;
 use model::{Labels, Matcher, PackedLabels, TenantId, TimeRange};
 use std::borrow::Cow;
 use std::collections::HashSet;
 use std::sync::Arc;
 use transport::v1;
-use wire::batch::ShardBatch;
-
-/// The recent rows of one shard.
-pub trait ShardHead: Send + Sync + Sized + 'static {
-    type Settings: Clone + Send + Sync + 'static;
-    type Frozen: Send + Sync + 'static;
-    type View: Send + Sync + 'static;
-    /// The result of decoding a batch in `admit`, reused in `apply`.
-    type Decoded: Send + 'static;
-
-    fn new(settings: &Self::Settings) -> Self;
-
-    /// Checks a batch before it is logged, and removes rows that may not be stored, with a message for the sender.
-    /// Lines have no bounds.
-    fn admit(&self, batch: ShardBatch, bounds: &AdmissionLimits)
-    -> Result<AdmittedBatch<Self::Decoded>, IngesterError>;
-
-    /// Adds a committed batch of log entry `index`. `seen` is the result of `admit`, if this node still has it.
-    fn apply(
-        &self,
-        index: u64,
-        batch: &ShardBatch,
-        seen: Option<Self::Decoded>,
-        rest: PayloadLocation,
-    ) -> Result<(), IngesterError>;
-
-    /// Freezes the rows up to `through`, which must be the last applied entry.
-    fn freeze(&self, through: u64) -> Self::Frozen;
-
-    fn encode(frozen: &Self::Frozen) -> Result<Vec<TenantPart>, IngesterError>;
-
-    /// Drops rows that were frozen at or before `through`.
-    fn drop_frozen(&self, through: u64);
-
-    /// Drops state of series without recent rows. Called after a flush.
-    fn drop_idle_series(&self);
-
-    fn view(&self) -> Self::View;
-
-    fn stats(&self) -> ShardHeadStats;
-
-    /// The name of the setting that limits the bytes of rows in a query's answer.
-    const ROWS_LIMIT: &str;
-
-    /// False only if the view has nothing of the tenant. Returns at once.
-    fn may_have_tenant(view: &Self::View, tenant: &TenantId) -> bool;
-
-    /// Returns the encoded parts that the querier reads by itself, and a view of the other rows. May block.
-    fn split_parts(view: Self::View, _: &ShardQuery) -> (Vec<Arc<HeadPart>>, Self::View) {
-        (Vec::new(), view)
-    }
-
-    /// Emits the answer message by message, until `emit` returns false.
-    fn select(
-        view: &Self::View,
-        question: &ShardQuery,
-        means: &QueryResources,
-        emit: EmitReply<'_>,
-    ) -> Result<(), IngesterError>;
-}
-
-/// The result of checking a batch before it is logged.
-pub struct AdmittedBatch<S> {
-    /// Without the refused rows. None if no row is left.
-    pub batch: Option<ShardBatch>,
-    pub decoded: Option<S>,
-    pub refused: Vec<v1::Refusal>,
-}
-
-/// The location of an applied batch's payload in the log.
-#[derive(Clone)]
-pub struct PayloadLocation {
-    pub entry: Option<journal::EntryHandle>,
-    /// The payload's range within the entry.
-    pub range: std::ops::Range<usize>,
-}
-
-/// The contents of a head, including frozen rows.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct ShardHeadStats {
-    pub rows: u64,
-    pub raw_bytes: u64,
-    pub memory_bytes: u64,
-    /// The part of `memory_bytes` that flushes free. Labels of active series stay.
-    pub flushed_bytes: u64,
-    pub series: u64,
-    /// The part of `rows` that is not frozen.
-    pub active_rows: u64,
-    pub active_raw_bytes: u64,
-}
 
 /// A querier's request to a head.
 pub struct ShardQuery {
@@ -126,12 +33,15 @@ pub struct ShardQuery {
     pub times_only: bool,
 }
 
+/// Reserves one more thread if one is idle, until the returned value is dropped.
+type ReserveThread = dyn Fn() -> Option<Box<dyn Send>> + Send + Sync;
+
 /// The resources of a running query.
 pub struct QueryResources {
     /// Returns true once the reader is gone.
     pub is_cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
     /// Lends idle threads.
-    pub idle_threads: Arc<eval::threads::SpareThreads>,
+    pub idle_threads: Arc<ReserveThread>,
     /// The query's share of the memory pool.
     pub memory: Arc<model::QueryMemory>,
 }
@@ -156,9 +66,9 @@ pub struct ValueEmitter<'e> {
 }
 
 impl<'e> ValueEmitter<'e> {
-    pub fn new(question: &'e ShardQuery, emit: EmitReply<'e>) -> ValueEmitter<'e> {
+    pub fn new(query: &'e ShardQuery, emit: EmitReply<'e>) -> ValueEmitter<'e> {
         ValueEmitter {
-            label: String::from_utf8_lossy(&question.argument),
+            label: String::from_utf8_lossy(&query.argument),
             emit,
             emitted: HashSet::new(),
             pending: Vec::new(),

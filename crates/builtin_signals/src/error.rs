@@ -1,0 +1,37 @@
+//! The errors of logs and metrics.
+
+use model::Reason;
+use signals::SignalError;
+
+#[derive(Debug, thiserror::Error)]
+pub enum BuiltinSignalError {
+    #[error("the entry cannot be read: {0}")]
+    MalformedBatch(#[from] wire::error::DecodeError),
+    #[error(transparent)]
+    Logs(#[from] logs::LogStoreError),
+    #[error(transparent)]
+    Metrics(#[from] metrics::MetricStoreError),
+    #[error(transparent)]
+    Eval(#[from] eval::EvalError),
+    #[error(transparent)]
+    LogQl(#[from] logql::LogqlError),
+    #[error(transparent)]
+    Selector(#[from] delete_filter::SelectorError),
+    #[error("the result has {found} of {rows} rows, so the inputs are kept")]
+    RowCountMismatch { rows: u64, found: u64 },
+}
+
+impl From<BuiltinSignalError> for SignalError {
+    fn from(error: BuiltinSignalError) -> SignalError {
+        let reason = match &error {
+            BuiltinSignalError::MalformedBatch(error) => error.reason(),
+            BuiltinSignalError::Logs(error) => error.reason(),
+            BuiltinSignalError::Metrics(error) => error.reason(),
+            BuiltinSignalError::Eval(error) => error.reason(),
+            BuiltinSignalError::LogQl(error) => error.reason(),
+            BuiltinSignalError::Selector(_) => Reason::BadInput,
+            BuiltinSignalError::RowCountMismatch { .. } => Reason::Internal,
+        };
+        SignalError::new(reason, error)
+    }
+}

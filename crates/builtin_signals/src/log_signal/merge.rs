@@ -1,0 +1,50 @@
+//! Merges a tenant's lines, adds their summaries, and checks that none is lost.
+
+use crate::error::BuiltinSignalError;
+use block::TenantPart;
+use delete_filter::HiddenRows;
+use logs::{LogMerge, LogPartReader, LogStoreSettings};
+use signals::MergeRequest;
+use stored_logs::summaries::add_summaries;
+
+pub struct CheckedLogMerge {
+    merge: LogMerge,
+    /// Including duplicates. `None` if it is unknown, or was checked.
+    expected_rows: Option<u64>,
+    merged_rows: u64,
+}
+
+impl CheckedLogMerge {
+    pub fn new(
+        inputs: &[LogPartReader],
+        request: &MergeRequest<'_>,
+        settings: &LogStoreSettings,
+    ) -> Result<CheckedLogMerge, BuiltinSignalError> {
+        let hidden = HiddenRows::from_requests(request.deletes.iter().map(|request| &**request))?;
+        let mut merge = LogMerge::new(request.tenant.clone(), inputs, request.range, request.part_bytes, settings)?;
+        if !hidden.is_empty() {
+            merge = merge.with_filter(Box::new(move |page| hidden.remove_hidden(page)));
+        }
+        Ok(CheckedLogMerge { merge, expected_rows: request.expected_rows, merged_rows: 0 })
+    }
+}
+
+impl Iterator for CheckedLogMerge {
+    type Item = Result<TenantPart, BuiltinSignalError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        match self.merge.next() {
+            Some(Ok(part)) => {
+                self.merged_rows += part.rows;
+                Some(Ok(add_summaries(part)))
+            }
+            Some(Err(error)) => Some(Err(error.into())),
+            None => {
+                let rows = self.expected_rows.take()?;
+                let found = self.merged_rows;
+                (rows != found + self.merge.duplicates())
+                    .then_some(Err(BuiltinSignalError::RowCountMismatch { rows, found }))
+            }
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Evaluates a part of a LogQL query on the lines of a head, so that only the partial result is sent.
+
+use crate::error::BuiltinSignalError;
+use eval::EvalError;
+use eval::source::{LogSelection, LogSource, PageIter, SourceError};
+use model::{LogPage, TenantId, TimeRange};
+use signals::{EmitReply, HeadReply, QueryResources, ShardQuery};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use transport::rows;
+use transport::v1::PushdownEnd;
+
+/// A tenant's lines in a head. Counts what was read.
+struct PushdownLines<'v> {
+    view: &'v logs::LogHeadView,
+    tenant: &'v TenantId,
+    /// Limited to the tenant's retention.
+    range: TimeRange,
+    /// Pages, lines and bytes.
+    counts: [AtomicU64; 3],
+}
+
+impl PushdownLines<'_> {
+    fn count_page(&self, page: &LogPage) {
+        let metadata: usize = page.metadata.iter().map(|labels| labels.packed().len()).sum();
+        let more = [1, page.len(), page.text.len() + metadata];
+        for (count, more) in self.counts.iter().zip(more) {
+            count.fetch_add(more as u64, Relaxed);
+        }
+    }
+}
+
+impl LogSource for PushdownLines<'_> {
+    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
+        let LogSelection { matchers, range, contains, needs_lines, .. } = selection.clone();
+        let selection = logs::LineSelection { matchers, range: range.intersect(self.range), contains, needs_lines };
+        let pages = self.view.pages(self.tenant, &selection);
+        let failed = |error: logs::LogStoreError| SourceError { reason: error.reason(), text: error.to_string() };
+        Ok(Box::new(pages.map(move |page| page.inspect(|page| self.count_page(page)).map_err(failed))))
+    }
+}
+
+/// Emits the partial results for the lines of a head, and then their number. Lines that objects may contain too are
+/// sent as they are.
+pub fn evaluate_logs(
+    view: &logs::LogHeadView,
+    query: &ShardQuery,
+    resources: &QueryResources,
+    emit: EmitReply<'_>,
+) -> Result<(), BuiltinSignalError> {
+    let ShardQuery { tenant, matchers, stored_until, .. } = query;
+    let mut range = query.range;
+    if let Some(after) = *stored_until {
+        let matchers = matchers.clone();
+        let contains = Vec::new();
+        let stored = TimeRange::new(range.min, range.max.min(after));
+        for page in view.pages(tenant, &logs::LineSelection { matchers, range: stored, contains, needs_lines: true }) {
+            let page = page?;
+            let size = page.memory_bytes();
+            if !emit(HeadReply::Logs(rows::encode_log_page(page)), size) {
+                return Ok(());
+            }
+        }
+        range.min = range.min.max(after.saturating_add(1));
+    }
+    let source = PushdownLines { view, tenant, range, counts: Default::default() };
+    let max_memory = usize::try_from(query.max_bytes).unwrap_or(usize::MAX);
+    let is_cancelled = resources.is_cancelled.clone();
+    let shared_memory = Some(resources.memory.clone());
+    let options = logql::LogqlOptions { max_memory, shared_memory, is_cancelled, ..logql::LogqlOptions::default() };
+    logql::evaluate_task(&source, &query.argument, &options, &mut |message| {
+        let size = message.len();
+        if emit(HeadReply::Encoded(message.into()), size) { Ok(()) } else { Err(EvalError::Cancelled) }
+    })?;
+    let [pages, lines, bytes] = source.counts.map(AtomicU64::into_inner);
+    emit(HeadReply::PushdownEnd(PushdownEnd { series: Vec::new(), pages, lines, bytes }), 0);
+    Ok(())
+}

@@ -1,0 +1,222 @@
+//! Metrics. Samples are decoded once, when they are admitted, and kept compressed in the head.
+
+mod pushdown;
+mod select;
+
+use crate::error::BuiltinSignalError;
+use block::{PartSections, TenantPart};
+use bytes::Bytes;
+use control_state::FeatureVersion;
+use delete_filter::HiddenRows;
+use metrics::{
+    AdmissionLimits, AdmittedSamples, FrozenMetrics, MetricHead, MetricHeadView, MetricMerge, MetricPartReader,
+    MetricStoreSettings, SampleRefusal,
+};
+use model::clock::unix_time;
+use model::{Matcher, Signal, TenantId};
+use signals::{
+    AdmittedBatch, EmitReply, HeadContext, MergeRequest, PartContents, PayloadLocation, QueryResources, ShardHeadStats,
+    ShardQuery, SignalProfile, SignalStore,
+};
+use std::sync::Arc;
+use std::time::Duration;
+use tenancy::TenantLimits;
+use transport::v1;
+use wire::batch::ShardBatch;
+use wire::prometheus::{self, RemoteWriteVersion};
+
+/// How long a head remembers a series without samples.
+const IDLE_SERIES_TTL: Duration = Duration::from_secs(2 * 3600);
+
+pub struct MetricSignal(pub MetricStoreSettings);
+
+/// The result of decoding a batch, reused when the batch is applied.
+pub enum DecodedWrite {
+    /// All samples; the batch contains nothing else.
+    Samples(AdmittedSamples),
+    /// The uncompressed body, if it contains more than samples.
+    Body(Bytes),
+}
+
+impl SignalStore for MetricSignal {
+    const PROFILE: SignalProfile = SignalProfile {
+        signal: Signal::Metrics,
+        min_version: FeatureVersion::INITIAL,
+        admits_inline: false,
+        encodes_parts: false,
+        // Samples are held in memory by the querier.
+        rows_limit: "limits.query_memory",
+    };
+
+    type Head = MetricHead;
+    type Decoded = DecodedWrite;
+    type Frozen = FrozenMetrics;
+    type View = MetricHeadView;
+    type Reader = Arc<MetricPartReader>;
+    type Merge = Box<dyn Iterator<Item = Result<TenantPart, Self::Error>> + Send>;
+    type Error = BuiltinSignalError;
+
+    fn new_head(&self, _: &HeadContext) -> MetricHead {
+        MetricHead::new(self.0)
+    }
+
+    /// Removes samples that are too old for their series, contradict a stored one, or belong to series beyond the
+    /// limits.
+    fn admit(
+        head: &MetricHead,
+        batch: ShardBatch,
+        limits: &TenantLimits,
+        shards: u32,
+    ) -> Result<AdmittedBatch<DecodedWrite>, Self::Error> {
+        let body = batch.body()?;
+        let admission =
+            head.admit(&batch.header.tenant, batch.header.format, &body, &admission_limits(limits, shards))?;
+        if admission.refused.is_empty() {
+            let decoded = admission.samples.map_or_else(|| DecodedWrite::Body(body.into()), DecodedWrite::Samples);
+            return Ok(AdmittedBatch { batch: Some(batch), decoded: Some(decoded), refused: Vec::new() });
+        }
+        let rows: u32 = admission.refusals.iter().map(|refusal| refusal.rows).sum();
+        let refused = admission.refusals.into_iter().map(encode_refusal).collect();
+        if rows >= batch.header.rows {
+            return Ok(AdmittedBatch { batch: None, decoded: None, refused });
+        }
+        let version = RemoteWriteVersion::from_format(batch.header.format).unwrap_or(RemoteWriteVersion::V1);
+        let rest = prometheus::remove_samples(&body, version, &admission.refused);
+        let mut header = batch.header;
+        header.rows -= rows;
+        header.body_len = rest.len() as u32;
+        let batch = ShardBatch { header, payload: wire::snappy::compress(&rest).into() };
+        Ok(AdmittedBatch { batch: Some(batch), decoded: Some(DecodedWrite::Body(rest.into())), refused })
+    }
+
+    fn apply(
+        head: &MetricHead,
+        index: u64,
+        batch: &ShardBatch,
+        decoded: Option<DecodedWrite>,
+        _: PayloadLocation,
+    ) -> Result<(), Self::Error> {
+        let body = match decoded {
+            Some(DecodedWrite::Samples(samples)) if head.apply_samples(&batch.header, &samples).is_some() => {
+                return Ok(());
+            }
+            Some(DecodedWrite::Body(body)) => body,
+            _ => batch.body()?.into(),
+        };
+        head.apply(index, &batch.header, &body)?;
+        Ok(())
+    }
+
+    fn stats(head: &MetricHead) -> ShardHeadStats {
+        shard_stats(head.stats())
+    }
+
+    fn freeze(head: &MetricHead, through: u64) -> FrozenMetrics {
+        head.freeze(through)
+    }
+
+    fn encode(frozen: &FrozenMetrics) -> Result<Vec<TenantPart>, Self::Error> {
+        Ok(frozen.encode().collect::<Result<_, _>>()?)
+    }
+
+    fn drop_frozen(head: &MetricHead, through: u64) {
+        head.drop_frozen(through);
+    }
+
+    /// A series that returns after this time counts as new: only its order check is forgotten.
+    fn drop_idle_series(head: &MetricHead) {
+        head.remove_idle_series(unix_time().saturating_sub(IDLE_SERIES_TTL).as_millis() as i64);
+    }
+
+    fn view(head: &MetricHead) -> MetricHeadView {
+        head.view()
+    }
+
+    fn may_have_tenant(view: &MetricHeadView, tenant: &TenantId) -> bool {
+        view.may_have_tenant(tenant)
+    }
+
+    fn select(
+        view: &MetricHeadView,
+        query: &ShardQuery,
+        resources: &QueryResources,
+        emit: EmitReply<'_>,
+    ) -> Result<(), Self::Error> {
+        select::answer_query(view, query, resources, emit)
+    }
+
+    fn open_part(sections: Arc<dyn PartSections>) -> Result<Self::Reader, Self::Error> {
+        Ok(Arc::new(MetricPartReader::open(sections)?))
+    }
+
+    fn verify(reader: &Self::Reader) -> Result<u64, Self::Error> {
+        reader.verify()?;
+        Ok(reader.rows())
+    }
+
+    fn describe(reader: &Self::Reader) -> Result<PartContents, Self::Error> {
+        Ok(PartContents { series: reader.series_count(), sizes: reader.sizes() })
+    }
+
+    fn merge(&self, inputs: &[Self::Reader], request: &MergeRequest<'_>) -> Result<Self::Merge, Self::Error> {
+        let hidden = HiddenRows::from_requests(request.deletes.iter().map(|request| &**request))?;
+        let mut merge = MetricMerge::new(request.tenant.clone(), inputs, request.range, request.part_bytes, &self.0)?;
+        if !hidden.is_empty() {
+            merge = merge.with_filter(Box::new(move |series, exemplars| {
+                hidden.remove_exemplars(&series.labels(), exemplars);
+                hidden.remove_from_series(series);
+            }));
+        }
+        Ok(Box::new(merge.map(|part| part.map_err(BuiltinSignalError::Metrics))))
+    }
+
+    fn parse_selector(selector: &str) -> Result<Vec<Matcher>, Self::Error> {
+        Ok(delete_filter::parse_matchers(Signal::Metrics, selector)?)
+    }
+}
+
+fn admission_limits(limits: &TenantLimits, shards: u32) -> AdmissionLimits {
+    AdmissionLimits {
+        out_of_order_window: limits.out_of_order_window,
+        series: limits.max_series,
+        series_per_metric: limits.max_series_per_metric,
+        shards,
+    }
+}
+
+fn encode_refusal(SampleRefusal { reason, rows, text }: SampleRefusal) -> v1::Refusal {
+    v1::Refusal { text, rows, reason: reason.name().to_owned() }
+}
+
+/// The numbers that trigger flushes. Samples count with their size in segments, without labels.
+fn shard_stats(head: metrics::MetricHeadStats) -> ShardHeadStats {
+    ShardHeadStats {
+        rows: head.rows,
+        raw_bytes: head.rows * metrics::RAW_SAMPLE_BYTES,
+        memory_bytes: head.memory_bytes,
+        flushed_bytes: head.samples_bytes,
+        series: head.series,
+        active_rows: head.active_rows,
+        active_raw_bytes: head.active_rows * metrics::RAW_SAMPLE_BYTES,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn active_series_do_not_count_towards_a_flush() {
+        let stats = shard_stats(metrics::MetricHeadStats {
+            series: 1_000_000,
+            symbols: 1_000_000,
+            rows: 3000,
+            active_rows: 2000,
+            memory_bytes: 1 << 30,
+            samples_bytes: 4000,
+            active_times: model::TimeRange::EMPTY,
+            frozen_generations: 1,
+        });
+        assert_eq!((stats.flushed_bytes, stats.active_raw_bytes), (4000, 2000 * metrics::RAW_SAMPLE_BYTES));
+    }
+}

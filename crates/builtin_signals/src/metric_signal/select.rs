@@ -1,0 +1,187 @@
+//! Answers a querier from the series of a head.
+
+use super::pushdown::{self, series_projection};
+use crate::error::BuiltinSignalError;
+use eval::source::SelectHints;
+use metrics::{HeadSeriesIter, SeriesPageWriter, SeriesProjection};
+use signals::{EmitReply, HeadReply, QueryResources, ShardQuery, emit_labels, emit_tenants};
+use transport::{rows, v1};
+
+/// The target size of a message with series.
+const MAX_PAGE_BYTES: usize = 256 << 10;
+/// The most label values in a message.
+const VALUES_PER_MESSAGE: usize = 4 << 10;
+
+pub fn answer_query(
+    view: &metrics::MetricHeadView,
+    query: &ShardQuery,
+    resources: &QueryResources,
+    emit: EmitReply<'_>,
+) -> Result<(), BuiltinSignalError> {
+    let ShardQuery { tenant, kind, matchers, range, .. } = query;
+    match kind {
+        v1::SelectKind::Series => emit_labels(view.series(tenant, matchers, *range), emit),
+        v1::SelectKind::Tenants => emit_tenants(&view.tenants(), emit),
+        v1::SelectKind::LabelValues => {
+            let name = String::from_utf8_lossy(&query.argument);
+            emit_values(view.label_values(tenant, &name, matchers, *range), emit);
+        }
+        v1::SelectKind::Rows => match SelectHints::decode(&query.argument) {
+            Some(hints) => {
+                emit_projected(view.select_projected(tenant, matchers, *range, &series_projection(&hints)), emit);
+            }
+            None => {
+                let projection = SeriesProjection { newest_only: query.newest, ..SeriesProjection::default() };
+                let series = view.select_projected(tenant, matchers, *range, &projection);
+                emit_whole_series(series, query.accepts_batches, emit);
+            }
+        },
+        v1::SelectKind::Metadata => {
+            for metadata in view.metadata(tenant) {
+                let size = metadata.help.len() + metadata.family.len() + 32;
+                if !emit(HeadReply::Metadata(rows::encode_metadata(&metadata)), size) {
+                    return Ok(());
+                }
+            }
+        }
+        v1::SelectKind::Exemplars => {
+            for (labels, exemplars) in view.exemplars(tenant, matchers, *range) {
+                let size = labels.packed().len() + 64 * exemplars.len();
+                if !emit(HeadReply::Exemplars(rows::encode_exemplars(&labels, &exemplars)), size) {
+                    return Ok(());
+                }
+            }
+        }
+        v1::SelectKind::OldestTime => {
+            emit(HeadReply::OldestTime(v1::OldestTime { time: view.oldest_time(tenant, *range) }), 8);
+        }
+        v1::SelectKind::Pushdown => pushdown::evaluate_metrics(view, query, resources, emit)?,
+        v1::SelectKind::NewRows | v1::SelectKind::Unspecified => {}
+    }
+    Ok(())
+}
+
+/// Emits at least one message, by which the querier knows that the request was understood.
+fn emit_values(all: Vec<String>, emit: EmitReply<'_>) {
+    let mut rest = all.into_iter();
+    loop {
+        let values: Vec<String> = rest.by_ref().take(VALUES_PER_MESSAGE).collect();
+        let size = values.iter().map(|value| value.len() + size_of::<String>()).sum();
+        if !emit(HeadReply::Values(v1::ValueList { values }), size) || rest.len() == 0 {
+            return;
+        }
+    }
+}
+
+/// Emits series for a querier that has sent hints.
+fn emit_projected(mut all: HeadSeriesIter<'_>, emit: EmitReply<'_>) {
+    let mut page = SeriesPageWriter::default();
+    loop {
+        while page.bytes() < MAX_PAGE_BYTES
+            && let Some(series) = all.next_identified()
+        {
+            page.push(series);
+        }
+        let size = page.bytes();
+        if size == 0 || !emit(HeadReply::Encoded(page.take().into()), size) {
+            return;
+        }
+    }
+}
+
+/// Emits series for a querier of a version that sends no hints.
+fn emit_whole_series(all: HeadSeriesIter<'_>, accepts_pages: bool, emit: EmitReply<'_>) {
+    let mut pages = rows::SeriesPageBuilder::default();
+    for series in all {
+        let is_wanted = if !accepts_pages || !pages.try_add(&series) {
+            let size = series.memory_bytes();
+            emit(HeadReply::Series(rows::encode_series(series)), size)
+        } else if pages.bytes() < MAX_PAGE_BYTES {
+            true
+        } else {
+            let size = pages.bytes();
+            emit(HeadReply::Page(pages.take()), size)
+        };
+        if !is_wanted {
+            return;
+        }
+    }
+    let size = pages.bytes();
+    emit(HeadReply::Page(pages.take()), size);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::{Labels, TenantId, TimeRange};
+    use wire::batch::BodyFormat;
+    use wire::prometheus;
+
+    /// A head with more series than fit into a message.
+    fn large_head() -> metrics::MetricHead {
+        let mut body = Vec::new();
+        for pod in 0..=VALUES_PER_MESSAGE {
+            let mut series = Vec::new();
+            prometheus::write::put_labels(&mut series, &Labels::from_pairs([("pod", format!("{pod:0100}"))]));
+            (1..=2).for_each(|time| prometheus::write::put_sample(&mut series, time, 1.0));
+            wire::protobuf::put_bytes(&mut body, 1, &series);
+        }
+        let header = wire::batch::BatchHeader {
+            id: model::BatchId(0),
+            tenant: TenantId::anonymous(),
+            format: BodyFormat::PromV1,
+            rows: 0,
+            body_len: body.len() as u32,
+            times: TimeRange::EMPTY,
+            streams: Vec::new(),
+        };
+        let head = metrics::MetricHead::new(Default::default());
+        head.apply(1, &header, &body).expect("applies");
+        head
+    }
+
+    fn replies(send: impl FnOnce(EmitReply<'_>)) -> Vec<HeadReply> {
+        let mut all = Vec::new();
+        send(&mut |reply, _| {
+            all.push(reply);
+            true
+        });
+        all
+    }
+
+    #[test]
+    fn queriers_with_and_without_hints_get_the_same_series() {
+        let view = large_head().view();
+        let select = || view.select(&TenantId::anonymous(), &[], TimeRange::ALL);
+        let want: Vec<metrics::IdentifiedSeries> = select().map(Into::into).collect();
+        let answers = [
+            replies(|emit| emit_projected(select(), emit)),
+            replies(|emit| emit_whole_series(select(), true, emit)),
+            replies(|emit| emit_whole_series(select(), false, emit)),
+        ];
+        for answer in answers {
+            assert!(answer.len() > 1);
+            let mut got = Vec::new();
+            for reply in answer {
+                match reply {
+                    HeadReply::Encoded(page) => metrics::read_series_page(&page, &mut got).expect("a page"),
+                    HeadReply::Page(page) => {
+                        got.extend(rows::decode_series_page(page).expect("a page").into_iter().map(Into::into));
+                    }
+                    HeadReply::Series(series) => got.push(rows::decode_series(series).expect("a series").into()),
+                    other => panic!("{other:?}"),
+                }
+            }
+            assert!(got == want);
+        }
+    }
+
+    #[test]
+    fn label_values_come_in_at_least_one_message() {
+        for (count, want) in [(0, &[0][..]), (VALUES_PER_MESSAGE + 1, &[VALUES_PER_MESSAGE, 1])] {
+            let len = |reply| if let HeadReply::Values(message) = reply { message.values.len() } else { usize::MAX };
+            let answer = replies(|emit| emit_values(vec![String::new(); count], emit));
+            assert_eq!(answer.into_iter().map(len).collect::<Vec<_>>(), want);
+        }
+    }
+}

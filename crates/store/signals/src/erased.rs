@@ -1,0 +1,189 @@
+//! Trait objects for any [`SignalStore`], so that services are not generic over signals.
+//!
+//! Signals do not implement these traits. Each method calls the one of [`SignalStore`] that documents it.
+
+use crate::error::SignalError;
+use crate::head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};
+use crate::query::{EmitReply, QueryResources, ShardQuery};
+use crate::store::{SignalProfile, SignalStore};
+use crate::stored_parts::{MergeRequest, PartContents};
+use block::{HeadPart, PartSections, TenantPart};
+use model::{Matcher, TenantId};
+use std::any::Any;
+use std::sync::Arc;
+use tenancy::TenantLimits;
+use wire::batch::ShardBatch;
+
+pub type DecodedBatch = Box<dyn Any + Send>;
+pub type MergedParts = Box<dyn Iterator<Item = Result<TenantPart, SignalError>> + Send>;
+
+/// A signal in a registry.
+pub trait RegisteredSignal: Send + Sync {
+    fn profile(&self) -> SignalProfile;
+    fn new_head(&self, context: &HeadContext) -> Arc<dyn ShardHead>;
+    fn release_idle_buffers(&self);
+    fn verify(&self, sections: Arc<dyn PartSections>) -> Result<u64, SignalError>;
+    fn describe(&self, sections: Arc<dyn PartSections>) -> Result<PartContents, SignalError>;
+    fn merge(&self, inputs: Vec<Arc<dyn PartSections>>, request: &MergeRequest<'_>)
+    -> Result<MergedParts, SignalError>;
+    fn parse_selector(&self, selector: &str) -> Result<Vec<Matcher>, SignalError>;
+}
+
+/// The recent rows of one shard.
+pub trait ShardHead: Send + Sync {
+    fn admit(
+        &self,
+        batch: ShardBatch,
+        limits: &TenantLimits,
+        shards: u32,
+    ) -> Result<AdmittedBatch<DecodedBatch>, SignalError>;
+    fn apply(
+        &self,
+        index: u64,
+        batch: &ShardBatch,
+        decoded: Option<DecodedBatch>,
+        location: PayloadLocation,
+    ) -> Result<(), SignalError>;
+    fn stats(&self) -> ShardHeadStats;
+    fn freeze(&self, through: u64) -> Box<dyn FrozenHead>;
+    fn drop_frozen(&self, through: u64);
+    fn drop_idle_series(&self);
+    fn view(&self) -> Box<dyn HeadView>;
+    fn tick(&self);
+    fn part_tasks(&self) -> Vec<PartTask>;
+    fn part_bytes(&self) -> u64;
+}
+
+/// The rows of one flush.
+pub trait FrozenHead: Send + Sync {
+    fn encode(&self) -> Result<Vec<TenantPart>, SignalError>;
+}
+
+/// The rows of a head at one moment.
+pub trait HeadView: Send + Sync {
+    fn profile(&self) -> SignalProfile;
+    fn may_have_tenant(&self, tenant: &TenantId) -> bool;
+    fn split_parts(self: Box<Self>, query: &ShardQuery) -> (Vec<Arc<HeadPart>>, Box<dyn HeadView>);
+    fn select(&self, query: &ShardQuery, resources: &QueryResources, emit: EmitReply<'_>) -> Result<(), SignalError>;
+}
+
+pub(crate) struct ErasedSignal<S>(pub S);
+struct ErasedHead<S: SignalStore>(S::Head);
+struct ErasedFrozen<S: SignalStore>(S::Frozen);
+struct ErasedView<S: SignalStore>(S::View);
+
+impl<S: SignalStore> RegisteredSignal for ErasedSignal<S> {
+    fn profile(&self) -> SignalProfile {
+        S::PROFILE
+    }
+
+    fn new_head(&self, context: &HeadContext) -> Arc<dyn ShardHead> {
+        Arc::new(ErasedHead::<S>(self.0.new_head(context)))
+    }
+
+    fn release_idle_buffers(&self) {
+        S::release_idle_buffers();
+    }
+
+    fn verify(&self, sections: Arc<dyn PartSections>) -> Result<u64, SignalError> {
+        S::open_part(sections).and_then(|reader| S::verify(&reader)).map_err(Into::into)
+    }
+
+    fn describe(&self, sections: Arc<dyn PartSections>) -> Result<PartContents, SignalError> {
+        S::open_part(sections).and_then(|reader| S::describe(&reader)).map_err(Into::into)
+    }
+
+    fn merge(
+        &self,
+        inputs: Vec<Arc<dyn PartSections>>,
+        request: &MergeRequest<'_>,
+    ) -> Result<MergedParts, SignalError> {
+        let readers = inputs.into_iter().map(S::open_part).collect::<Result<Vec<_>, _>>().map_err(Into::into)?;
+        let parts = self.0.merge(&readers, request).map_err(Into::into)?;
+        Ok(Box::new(parts.map(|part| part.map_err(Into::into))))
+    }
+
+    fn parse_selector(&self, selector: &str) -> Result<Vec<Matcher>, SignalError> {
+        S::parse_selector(selector).map_err(Into::into)
+    }
+}
+
+impl<S: SignalStore> ShardHead for ErasedHead<S> {
+    fn admit(
+        &self,
+        batch: ShardBatch,
+        limits: &TenantLimits,
+        shards: u32,
+    ) -> Result<AdmittedBatch<DecodedBatch>, SignalError> {
+        let AdmittedBatch { batch, decoded, refused } = S::admit(&self.0, batch, limits, shards).map_err(Into::into)?;
+        Ok(AdmittedBatch { batch, decoded: decoded.map(|decoded| Box::new(decoded) as DecodedBatch), refused })
+    }
+
+    fn apply(
+        &self,
+        index: u64,
+        batch: &ShardBatch,
+        decoded: Option<DecodedBatch>,
+        location: PayloadLocation,
+    ) -> Result<(), SignalError> {
+        let decoded = decoded.and_then(|decoded| decoded.downcast::<S::Decoded>().ok()).map(|decoded| *decoded);
+        S::apply(&self.0, index, batch, decoded, location).map_err(Into::into)
+    }
+
+    fn stats(&self) -> ShardHeadStats {
+        S::stats(&self.0)
+    }
+
+    fn freeze(&self, through: u64) -> Box<dyn FrozenHead> {
+        Box::new(ErasedFrozen::<S>(S::freeze(&self.0, through)))
+    }
+
+    fn drop_frozen(&self, through: u64) {
+        S::drop_frozen(&self.0, through);
+    }
+
+    fn drop_idle_series(&self) {
+        S::drop_idle_series(&self.0);
+    }
+
+    fn view(&self) -> Box<dyn HeadView> {
+        Box::new(ErasedView::<S>(S::view(&self.0)))
+    }
+
+    fn tick(&self) {
+        S::tick(&self.0);
+    }
+
+    fn part_tasks(&self) -> Vec<PartTask> {
+        S::part_tasks(&self.0)
+    }
+
+    fn part_bytes(&self) -> u64 {
+        S::part_bytes(&self.0)
+    }
+}
+
+impl<S: SignalStore> FrozenHead for ErasedFrozen<S> {
+    fn encode(&self) -> Result<Vec<TenantPart>, SignalError> {
+        S::encode(&self.0).map_err(Into::into)
+    }
+}
+
+impl<S: SignalStore> HeadView for ErasedView<S> {
+    fn profile(&self) -> SignalProfile {
+        S::PROFILE
+    }
+
+    fn may_have_tenant(&self, tenant: &TenantId) -> bool {
+        S::may_have_tenant(&self.0, tenant)
+    }
+
+    fn split_parts(self: Box<Self>, query: &ShardQuery) -> (Vec<Arc<HeadPart>>, Box<dyn HeadView>) {
+        let (parts, rest) = S::split_parts(self.0, query);
+        (parts, Box::new(ErasedView::<S>(rest)))
+    }
+
+    fn select(&self, query: &ShardQuery, resources: &QueryResources, emit: EmitReply<'_>) -> Result<(), SignalError> {
+        S::select(&self.0, query, resources, emit).map_err(Into::into)
+    }
+}

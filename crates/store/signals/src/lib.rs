@@ -1,0 +1,25 @@
+//! The interface between the services and a kind of data, such as logs or metrics.
+//!
+//! A signal implements one trait, [`SignalStore`]. The program adds its signals to a [`SignalRegistry`] and hands that
+//! to the ingester, the compactor and the checks of objects, which name no signal themselves.
+//!
+//! - `store` has the trait; `head`, `query` and `stored_parts` have the types in its methods.
+//! - `erased` wraps an implementation in trait objects. They are called once for a batch, a query or a tenant's part of
+//!   an object, never for a row.
+//! - `registry` finds them by `model::Signal`, and checks settings against them.
+
+mod erased;
+mod error;
+mod head;
+mod query;
+mod registry;
+mod store;
+mod stored_parts;
+
+pub use erased::{DecodedBatch, FrozenHead, HeadView, MergedParts, RegisteredSignal, ShardHead};
+pub use error::SignalError;
+pub use head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};
+pub use query::{EmitReply, HeadReply, QueryResources, ShardQuery, ValueEmitter, emit_labels, emit_tenants};
+pub use registry::SignalRegistry;
+pub use store::{SignalProfile, SignalStore};
+pub use stored_parts::{MergeRequest, PartContents};

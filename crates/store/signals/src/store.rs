@@ -1,0 +1,144 @@
+//! The trait that a signal implements.
+
+use crate::error::SignalError;
+use crate::head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};
+use crate::query::{EmitReply, QueryResources, ShardQuery};
+use crate::stored_parts::{MergeRequest, PartContents};
+use block::{HeadPart, PartSections, TenantPart};
+use control_state::FeatureVersion;
+use model::{Matcher, Signal, TenantId};
+use std::sync::Arc;
+use tenancy::TenantLimits;
+use wire::batch::ShardBatch;
+
+/// The constant properties of a signal.
+#[derive(Debug, Clone, Copy)]
+pub struct SignalProfile {
+    pub signal: Signal,
+    /// The signal gets shards once the cluster has this version, so that every ingester can hold them.
+    pub min_version: FeatureVersion,
+    /// Whether [`SignalStore::admit`] takes less time than waking a thread.
+    pub admits_inline: bool,
+    /// Whether heads encode parts before they are flushed; see [`SignalStore::part_tasks`].
+    pub encodes_parts: bool,
+    /// The name of the setting that limits the bytes of rows in a head's answer.
+    pub rows_limit: &'static str,
+}
+
+/// How a signal keeps recent rows, and how it encodes, reads and merges stored ones.
+///
+/// Replication, the order of a flush, the catalog, compaction plans, retention, backups and the deletion of tenants
+/// are the same for all signals. They rely on the rows, sizes and times in each [`TenantPart`], which are also the
+/// tenant's usage.
+pub trait SignalStore: Send + Sync + 'static {
+    const PROFILE: SignalProfile;
+
+    /// The recent rows of one shard, of all tenants.
+    type Head: Send + Sync + 'static;
+    /// The result of decoding a batch in `admit`, reused in `apply`.
+    type Decoded: Send + 'static;
+    /// The rows of one flush.
+    type Frozen: Send + Sync + 'static;
+    /// The rows of a head at one moment, including frozen ones.
+    type View: Send + Sync + 'static;
+    /// Reads one tenant's part of a segment or block.
+    type Reader;
+    /// Encodes each merged part when it is requested. Blocks.
+    type Merge: Iterator<Item = Result<TenantPart, Self::Error>> + Send + 'static;
+    type Error: Into<SignalError> + 'static;
+
+    // Writing. `apply`, `freeze`, `drop_frozen` and `view` are called under the shard's lock.
+
+    fn new_head(&self, context: &HeadContext) -> Self::Head;
+
+    /// Checks a batch before it is logged, and removes rows that may not be stored, with a message for the sender.
+    /// `shards` is the number of shards that share the tenant's limits.
+    fn admit(
+        head: &Self::Head,
+        batch: ShardBatch,
+        limits: &TenantLimits,
+        shards: u32,
+    ) -> Result<AdmittedBatch<Self::Decoded>, Self::Error>;
+
+    /// Adds a committed batch of log entry `index`. `decoded` is the result of `admit`, if this node still has it.
+    fn apply(
+        head: &Self::Head,
+        index: u64,
+        batch: &ShardBatch,
+        decoded: Option<Self::Decoded>,
+        location: PayloadLocation,
+    ) -> Result<(), Self::Error>;
+
+    fn stats(head: &Self::Head) -> ShardHeadStats;
+
+    // Flushing.
+
+    /// Freezes the rows up to `through`, which must be the last applied entry.
+    fn freeze(head: &Self::Head, through: u64) -> Self::Frozen;
+
+    /// Returns one part for each tenant. Blocks.
+    fn encode(frozen: &Self::Frozen) -> Result<Vec<TenantPart>, Self::Error>;
+
+    /// Drops rows that were frozen at or before `through`.
+    fn drop_frozen(head: &Self::Head, through: u64);
+
+    /// Drops state of series without recent rows. Called after a flush.
+    fn drop_idle_series(_head: &Self::Head) {}
+
+    // Reading recent rows.
+
+    fn view(head: &Self::Head) -> Self::View;
+
+    /// False only if the view has nothing of the tenant. Returns at once.
+    fn may_have_tenant(view: &Self::View, tenant: &TenantId) -> bool;
+
+    /// Emits the answer message by message, until `emit` returns false.
+    ///
+    /// Every signal must answer `SelectKind::Series`, with no message unless it has matching rows. That is how the
+    /// compactor learns that a delete request is done.
+    fn select(
+        view: &Self::View,
+        query: &ShardQuery,
+        resources: &QueryResources,
+        emit: EmitReply<'_>,
+    ) -> Result<(), Self::Error>;
+
+    // Head parts, if the profile has `encodes_parts`.
+
+    /// Called twice a second, as the clock by which a head decides that pending rows are due.
+    fn tick(_head: &Self::Head) {}
+
+    /// Returns the parts that are due. Called after each tick and wake-up, while the pool has room.
+    fn part_tasks(_head: &Self::Head) -> Vec<PartTask> {
+        Vec::new()
+    }
+
+    /// The memory of the head's parts. When the pool is full, the head with the most is flushed.
+    fn part_bytes(_head: &Self::Head) -> u64 {
+        0
+    }
+
+    /// Returns the encoded parts that the querier reads by itself, and a view of the other rows. May block.
+    fn split_parts(view: Self::View, _query: &ShardQuery) -> (Vec<Arc<HeadPart>>, Self::View) {
+        (Vec::new(), view)
+    }
+
+    /// Frees memory that encoders have not used for a while. Called every few seconds.
+    fn release_idle_buffers() {}
+
+    // Stored rows. All of these may block.
+
+    fn open_part(sections: Arc<dyn PartSections>) -> Result<Self::Reader, Self::Error>;
+
+    /// Decodes the whole part and checks its checksums. Returns the number of its rows.
+    fn verify(reader: &Self::Reader) -> Result<u64, Self::Error>;
+
+    fn describe(reader: &Self::Reader) -> Result<PartContents, Self::Error>;
+
+    /// Merges a tenant's parts, which are ordered oldest first, without expired and deleted rows.
+    fn merge(&self, inputs: &[Self::Reader], request: &MergeRequest<'_>) -> Result<Self::Merge, Self::Error>;
+
+    /// Checks the selector of a delete request or a shorter retention. Returns matchers that all its rows satisfy. An
+    /// empty selector selects all rows.
+    fn parse_selector(selector: &str) -> Result<Vec<Matcher>, Self::Error>;
+}

@@ -1,0 +1,26 @@
+//! The types for merging and describing a tenant's parts of segments and blocks.
+
+use deletes::DeleteRequest;
+use model::{TenantId, TimeRange};
+use std::sync::Arc;
+
+/// Which of a tenant's rows a merge keeps, and how it divides them.
+pub struct MergeRequest<'a> {
+    pub tenant: &'a TenantId,
+    /// Rows outside of it have expired.
+    pub range: TimeRange,
+    /// The rows that these select are left out. An empty selector selects all rows in the request's range.
+    pub deletes: &'a [Arc<DeleteRequest>],
+    /// The size of one part before encoding.
+    pub part_bytes: u64,
+    /// The number of rows in the inputs, if `range` and `deletes` remove none of them.
+    pub expected_rows: Option<u64>,
+}
+
+/// What `ouro inspect` shows of a part.
+pub struct PartContents {
+    /// The number of streams or series.
+    pub series: u64,
+    /// Bytes by kind of content. A kind may be listed several times.
+    pub sizes: Vec<(String, u64)>,
+}
