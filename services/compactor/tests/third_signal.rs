@@ -1,0 +1,141 @@
+//! A signal that no service knows by name goes through the real ingester, compactor, catalog and backup.
+
+mod third_signal {
+    pub mod process;
+    pub mod toy;
+}
+
+use axum::http::Method;
+use backup::BackupRepository;
+use catalog::usage::{DayUsage, SignalUsage};
+use control_state::FeatureVersion;
+use deletes::DeleteCommand;
+use model::Signal;
+use model::clock::unix_millis;
+use signals::SignalRegistry;
+use third_signal::process::{TestProcess, call, open_store, tenant, wait_until};
+use third_signal::toy::{TOY, ToySignal};
+
+fn three_signals() -> SignalRegistry {
+    builtin_signals::default_registry().with::<ToySignal>(ToySignal)
+}
+
+/// Starts a process with two segments of the tenants `a` and `b`.
+async fn start_with_segments(folder: &std::path::Path) -> TestProcess {
+    let process = TestProcess::start(folder, three_signals()).await;
+    for (word, age_hours) in [("old", 5), ("new", 1)] {
+        process.push("a", word, age_hours).await;
+        process.push("b", word, age_hours).await;
+        process.flush().await;
+    }
+    assert_eq!(process.catalog().segments().count(), 2);
+    process
+}
+
+async fn wait_for_blocks(process: &TestProcess, count: usize) {
+    wait_until("segments are merged", async || process.catalog().segments().count() == 0).await;
+    wait_until("blocks are final", async || process.catalog().blocks().count() == count).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rows_are_replayed_flushed_and_counted() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let process = start_with_segments(folder.path()).await;
+    process.push("a", "logged", 0).await;
+    process.stop().await;
+
+    let process = TestProcess::start(folder.path(), three_signals()).await;
+    process.flush().await;
+    assert_eq!(process.stored_words(), ["a/logged", "a/new", "a/old", "b/new", "b/old"]);
+    let catalog = process.catalog();
+    let mut sent = (0, 0);
+    for day in catalog.recent_usage_days() {
+        let mut report = DayUsage::new();
+        catalog.update_usage(&mut report, day, day);
+        let usage = &report[&tenant("a")];
+        assert!(usage.get(TOY).stored_bytes > 0);
+        assert_eq!(Signal::INITIAL.map(|signal| usage.get(signal)), [SignalUsage::default(); 2]);
+        sent = (sent.0 + usage.get(TOY).rows, sent.1 + usage.get(TOY).raw_bytes);
+    }
+    assert_eq!(sent, (3, 12));
+    process.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn segments_are_merged_and_rows_expire() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let process = start_with_segments(folder.path()).await;
+    process.set_limits(r#"{"tenants": {"b": {"retention": {"signal8": "3h"}}}}"#);
+    process.start_compactor();
+    wait_for_blocks(&process, 2).await;
+    assert_eq!(process.stored_words(), ["a/new", "a/old", "b/new"]);
+    let has_no_segments = async || process.store.list("segments").await.expect("listed").is_empty();
+    wait_until("the blocks are verified and their inputs deleted", has_no_segments).await;
+
+    process.set_limits(r#"{"tenants": {"b": {"retention": {"signal8": "30m"}}}}"#);
+    wait_for_blocks(&process, 1).await;
+    assert_eq!(process.stored_words(), ["a/new", "a/old"]);
+
+    process.set_limits(r#"{"tenants": {"a": {"retention": {"shorter": [{"signal8": "old", "keep": "30m"}]}}}}"#);
+    wait_until("the block is rewritten", async || process.catalog().blocks().all(|block| block.rows == 1)).await;
+    assert_eq!(process.stored_words(), ["a/new"]);
+    process.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rows_and_tenants_are_deleted() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let process = start_with_segments(folder.path()).await;
+    process.set_limits(r#"{"defaults": {"deletion": true}}"#);
+    let compactor = process.start_compactor();
+    wait_for_blocks(&process, 2).await;
+    let open_signals = || process.catalog().deletes().open_requests().map(|(_, open)| open.signal).collect::<Vec<_>>();
+
+    let query = "old".to_owned();
+    let request =
+        DeleteCommand::Ask { tenant: tenant("a"), signal: TOY, query, start: 0, end: i64::MAX, created: unix_millis() };
+    compactor.commit_delete(request).await.expect("accepted");
+    wait_until("the request is processed", async || open_signals().is_empty()).await;
+    assert_eq!(process.stored_words(), ["a/new", "b/new", "b/old"]);
+
+    process.push("b", "unflushed", 1).await;
+    call(ouro_compactor::router(compactor), Method::POST, "/compactor/delete_tenant", "b").await;
+    wait_for_blocks(&process, 1).await;
+    assert!(open_signals().contains(&TOY), "the head still has a row");
+    process.flush().await;
+    wait_until("the tenant is deleted", async || open_signals().is_empty()).await;
+    assert_eq!(process.stored_words(), ["a/new"]);
+    process.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_is_restored_and_continued() {
+    let [source, backups, target] = [(); 3].map(|()| tempfile::tempdir().expect("a folder"));
+    let process = start_with_segments(source.path()).await;
+    process.start_compactor();
+    wait_for_blocks(&process, 2).await;
+    process.push("a", "segment", 0).await;
+    process.flush().await;
+    let snapshot = call(process.ingester.control().snapshot_router(), Method::GET, "/snapshot", "anonymous").await;
+    let snapshot = serde_json::from_slice(&snapshot).expect("a snapshot");
+    let repository = BackupRepository::new(open_store(backups.path()));
+    let manifest = backup::copy_snapshot(snapshot, &process.store, &repository, &|_| {}).await.expect("copied");
+    process.stop().await;
+
+    backup::restore_backup(&manifest, &repository, &open_store(target.path()), &|_| {}).await.expect("restored");
+    let process = TestProcess::start(target.path(), three_signals()).await;
+    process.push("b", "later", 0).await;
+    process.flush().await;
+    assert_eq!(process.stored_words(), ["a/new", "a/old", "a/segment", "b/later", "b/new", "b/old"]);
+    process.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_signal_gets_no_shards_before_its_feature_version() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let signals = builtin_signals::default_registry().with(ToySignal::<{ FeatureVersion::SUPPORTED.0 + 1 }>);
+    let process = TestProcess::start(folder.path(), signals).await;
+    let shards = process.ingester.control().table().borrow().readable();
+    assert!(shards.signals().eq(Signal::INITIAL), "{shards:?}");
+    process.stop().await;
+}

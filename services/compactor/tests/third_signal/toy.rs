@@ -1,0 +1,176 @@
+//! A third signal, as one implementation of one trait. A row is a time and a word, and a selector is such a word.
+
+use block::{PartSections, TenantPart};
+use control_state::FeatureVersion;
+use model::{Labels, Matcher, Reason, Signal, TenantId, TimeRange};
+use signals::{
+    AdmittedBatch, EmitReply, HeadContext, MergeRequest, PartContents, PayloadLocation, QueryResources, ShardHeadStats,
+    ShardQuery, SignalError, SignalProfile, SignalStore,
+};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+use tenancy::TenantLimits;
+use wire::batch::ShardBatch;
+
+pub const TOY: Signal = Signal::from_code(8).expect("a valid code");
+const ROWS_SECTION: u8 = 1;
+
+/// Bodies and sections are JSON arrays of these.
+pub type ToyRow = (i64, String);
+type TenantRows = BTreeMap<TenantId, Vec<ToyRow>>;
+
+pub struct ToySignal<const MIN_VERSION: u32 = { FeatureVersion::SUPPORTED.0 }>;
+
+#[derive(Default)]
+pub struct ToyHead(Mutex<HeadRows>);
+
+#[derive(Default)]
+struct HeadRows {
+    /// With the index of their log entry.
+    rows: Vec<(u64, TenantId, ToyRow)>,
+    frozen_through: u64,
+}
+
+impl ToyHead {
+    fn lock(&self) -> MutexGuard<'_, HeadRows> {
+        self.0.lock().expect("not poisoned")
+    }
+}
+
+impl HeadRows {
+    fn rows_after(&self, after: u64) -> TenantRows {
+        let mut tenants = TenantRows::new();
+        for (_, tenant, row) in self.rows.iter().filter(|(index, ..)| *index > after) {
+            tenants.entry(tenant.clone()).or_default().push(row.clone());
+        }
+        tenants
+    }
+}
+
+impl<const MIN_VERSION: u32> SignalStore for ToySignal<MIN_VERSION> {
+    const PROFILE: SignalProfile = SignalProfile {
+        signal: TOY,
+        min_version: FeatureVersion(MIN_VERSION),
+        admits_inline: false,
+        encodes_parts: false,
+        rows_limit: "limits.query_memory",
+    };
+
+    type Head = ToyHead;
+    type Decoded = Vec<ToyRow>;
+    type Frozen = TenantRows;
+    type View = TenantRows;
+    type Reader = Vec<ToyRow>;
+    type Merge = std::option::IntoIter<Result<TenantPart, SignalError>>;
+    type Error = SignalError;
+
+    fn new_head(&self, _: &HeadContext) -> ToyHead {
+        ToyHead::default()
+    }
+
+    fn admit(
+        _: &ToyHead,
+        batch: ShardBatch,
+        _: &TenantLimits,
+        _: u32,
+    ) -> Result<AdmittedBatch<Vec<ToyRow>>, SignalError> {
+        Ok(AdmittedBatch { decoded: Some(decode_batch(&batch)?), ..AdmittedBatch::unchanged(batch) })
+    }
+
+    fn apply(
+        head: &ToyHead,
+        index: u64,
+        batch: &ShardBatch,
+        decoded: Option<Vec<ToyRow>>,
+        _: PayloadLocation,
+    ) -> Result<(), SignalError> {
+        let rows = decoded.map_or_else(|| decode_batch(batch), Ok)?;
+        head.lock().rows.extend(rows.into_iter().map(|row| (index, batch.header.tenant.clone(), row)));
+        Ok(())
+    }
+
+    fn stats(head: &ToyHead) -> ShardHeadStats {
+        let head = head.lock();
+        let active_rows = head.rows.iter().filter(|(index, ..)| *index > head.frozen_through).count() as u64;
+        ShardHeadStats { rows: head.rows.len() as u64, active_rows, ..ShardHeadStats::default() }
+    }
+
+    fn freeze(head: &ToyHead, through: u64) -> TenantRows {
+        let mut head = head.lock();
+        let after = std::mem::replace(&mut head.frozen_through, through);
+        head.rows_after(after)
+    }
+
+    fn encode(frozen: &TenantRows) -> Result<Vec<TenantPart>, SignalError> {
+        frozen.iter().map(|(tenant, rows)| encode_part(tenant, rows)).collect()
+    }
+
+    fn drop_frozen(head: &ToyHead, through: u64) {
+        head.lock().rows.retain(|(index, ..)| *index > through);
+    }
+
+    fn view(head: &ToyHead) -> TenantRows {
+        head.lock().rows_after(0)
+    }
+
+    fn may_have_tenant(view: &TenantRows, tenant: &TenantId) -> bool {
+        view.contains_key(tenant)
+    }
+
+    fn select(
+        view: &TenantRows,
+        query: &ShardQuery,
+        _: &QueryResources,
+        emit: EmitReply<'_>,
+    ) -> Result<(), SignalError> {
+        let rows = view.get(&query.tenant).into_iter().flatten().filter(|(time, _)| query.range.contains(*time));
+        signals::emit_labels(rows.map(|(_, word)| Labels::from_pairs([("word", word)])).collect(), emit);
+        Ok(())
+    }
+
+    fn open_part(sections: Arc<dyn PartSections>) -> Result<Vec<ToyRow>, SignalError> {
+        let len = sections.len(ROWS_SECTION).unwrap_or(0);
+        serde_json::from_slice(&sections.read(ROWS_SECTION, 0..len).map_err(internal)?).map_err(internal)
+    }
+
+    fn verify(rows: &Vec<ToyRow>) -> Result<u64, SignalError> {
+        Ok(rows.len() as u64)
+    }
+
+    fn describe(_: &Vec<ToyRow>) -> Result<PartContents, SignalError> {
+        Ok(PartContents { series: 0, sizes: Vec::new() })
+    }
+
+    fn merge(&self, inputs: &[Vec<ToyRow>], request: &MergeRequest<'_>) -> Result<Self::Merge, SignalError> {
+        let is_deleted = |(time, word): &ToyRow| {
+            let mut deletes = request.deletes.iter();
+            deletes.any(|delete| delete.range().contains(*time) && (delete.query.is_empty() || delete.query == *word))
+        };
+        let mut rows = inputs.concat();
+        rows.retain(|row| request.range.contains(row.0) && !is_deleted(row));
+        Ok((!rows.is_empty()).then(|| encode_part(request.tenant, &rows)).into_iter())
+    }
+
+    fn parse_selector(_: &str) -> Result<Vec<Matcher>, SignalError> {
+        Ok(Vec::new())
+    }
+}
+
+fn decode_batch(batch: &ShardBatch) -> Result<Vec<ToyRow>, SignalError> {
+    serde_json::from_slice(&batch.body().map_err(internal)?).map_err(internal)
+}
+
+fn encode_part(tenant: &TenantId, rows: &[ToyRow]) -> Result<TenantPart, SignalError> {
+    Ok(TenantPart {
+        tenant: tenant.clone(),
+        rows: rows.len() as u64,
+        raw_bytes: rows.iter().map(|(_, word)| word.len() as u64).sum(),
+        series: 0,
+        times: rows.iter().map(|(time, _)| TimeRange::new(*time, *time)).fold(TimeRange::EMPTY, TimeRange::union),
+        sections: vec![(ROWS_SECTION, serde_json::to_vec(rows).map_err(internal)?.into())],
+    })
+}
+
+fn internal(error: impl std::error::Error + Send + Sync + 'static) -> SignalError {
+    SignalError::new(Reason::Internal, error)
+}
