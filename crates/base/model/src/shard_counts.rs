@@ -2,13 +2,14 @@
 
 use crate::{PerSignal, ShardId, Signal};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::fmt;
 
 const DEFAULT_COUNT: u32 = 4;
 
 /// The number of shards of each signal, serialized as `{"logs": 4, "metrics": 4}`.
 ///
 /// A later signal is listed only if it has shards, because the first releases refuse its name.
-#[derive(Debug, Clone, Copy, Eq)]
+#[derive(Clone, Copy, Eq)]
 pub struct ShardCounts {
     /// Number of shards of the signal. It can be raised, never lowered.
     pub by_signal: PerSignal<u32>,
@@ -54,6 +55,12 @@ impl ShardCounts {
     pub fn all_shards(self) -> impl Iterator<Item = ShardId> {
         self.signals().flat_map(move |signal| self.shards(signal))
     }
+
+    /// The names and counts that are written, which are the same for equal values.
+    fn listed(self) -> impl Iterator<Item = (&'static str, u32)> {
+        let signals = Signal::all().filter(move |signal| signal.is_initial() || self.count(*signal) > 0);
+        signals.map(move |signal| (signal.name(), self.count(signal)))
+    }
 }
 
 impl Default for ShardCounts {
@@ -75,10 +82,19 @@ impl PartialEq for ShardCounts {
     }
 }
 
+impl fmt::Debug for ShardCounts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut fields = f.debug_struct("ShardCounts");
+        for (name, count) in self.listed() {
+            fields.field(name, &count);
+        }
+        fields.finish()
+    }
+}
+
 impl Serialize for ShardCounts {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let listed = Signal::all().filter(|signal| signal.is_initial() || self.count(*signal) > 0);
-        serializer.collect_map(listed.map(|signal| (signal.name(), self.count(signal))))
+        serializer.collect_map(self.listed())
     }
 }
 

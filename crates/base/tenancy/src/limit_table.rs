@@ -341,7 +341,7 @@ mod tests {
         check(r#"{"tenants": {"a": {"shard": 8}}}"#, &["tenant a", "shard"]);
         check(r#"{"tenants": {"a": {"shards": "many"}}}"#, &["tenant a", "shards", "many"]);
         check(r#"{"tenants": {"a": {"max_line_size": "big"}}}"#, &["tenant a", "max_line_size"]);
-        check(r#"{"tenants": {"a": {"retention": {"traces": "1d"}}}}"#, &["tenant a", "retention", "traces"]);
+        check(r#"{"tenants": {"a": {"retention": {"spans": "1d"}}}}"#, &["tenant a", "retention", "spans"]);
         check(r#"{"tenants": {"a": {"retention": {"logs": "long"}}}}"#, &["tenant a", "retention", "long"]);
         check(r#"{"tenants": {"a/b": {}}}"#, &["'/'"]);
         check(r#"{"defaults": {"shard": 8}}"#, &["shard"]);

@@ -36,7 +36,7 @@ pub struct TestProcess {
 }
 
 pub fn open_store(folder: &Path) -> ObjectStorage {
-    ObjectStorage::open(&ObjectStorageSettings::default(), folder).expect("the store opens")
+    ObjectStorage::open(&ObjectStorageSettings::default(), &folder.join("objects")).expect("the store opens")
 }
 
 pub fn tenant(name: &str) -> TenantId {
