@@ -42,6 +42,14 @@ pub const PURE_CRATES: [&str; 11] = [
     "promql",
     "logql",
 ];
+const SIGNAL_NEUTRAL_FOLDERS: [&str; 6] = [
+    "crates/store/signals/src",
+    "crates/store/integrity/src",
+    "crates/store/backup/src",
+    "services/distributor/src",
+    "services/ingester/src",
+    "services/compactor/src",
+];
 /// Stands for the packages that a profile does not name.
 const OTHER_PACKAGES: &str = "all other packages";
 // Split in two, so that this file does not break the rule.
@@ -159,6 +167,21 @@ pub fn check_settings_docs(file: &SourceFile) -> Vec<RuleViolation> {
         }
     }
     found
+}
+
+/// Checks that code which serves all signals names none of them, except in its tests.
+pub fn check_signal_names(file: &SourceFile) -> Vec<RuleViolation> {
+    let is_test = file.name() == "tests.rs" || file.name().starts_with("test_") || file.path.contains("/tests/");
+    if is_test || !SIGNAL_NEUTRAL_FOLDERS.iter().any(|folder| file.path.starts_with(folder)) {
+        return Vec::new();
+    }
+    let names_signal = |line: &str| {
+        let mut paths = line.split(|c: char| !c.is_ascii_alphanumeric() && c != ':');
+        paths.any(|path| matches!(path.trim_start_matches("model::"), "Signal::Logs" | "Signal::Metrics"))
+    };
+    let code = file.lines().take_while(|(_, line)| *line != "mod tests {");
+    let rule = "this code serves all signals: put what differs into `signals::SignalStore`";
+    code.filter(|(_, line)| names_signal(line)).map(|(number, _)| file.violation(number, rule)).collect()
 }
 
 /// A member of the workspace.

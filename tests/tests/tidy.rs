@@ -73,6 +73,11 @@ fn settings_are_documented() {
 }
 
 #[test]
+fn shared_code_names_no_signal() {
+    assert_no_violations(read_sources().iter().flat_map(tidy::check_signal_names).collect());
+}
+
+#[test]
 fn crates_use_only_crates_listed_above() {
     assert_no_violations(tidy::check_crate_order(&read_manifests()));
 }

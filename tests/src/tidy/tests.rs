@@ -173,3 +173,16 @@ fn lower_optimization_levels_are_found() {
         assert_eq!(lines(&found, words), want, "{profile}");
     }
 }
+
+#[test]
+fn signals_are_named_only_in_their_own_code() {
+    let text = "OtlpSignal::Logs\nfind(model::Signal::Metrics)\nmod tests {\nSignal::Logs\n";
+    for (path, lines) in [
+        ("services/ingester/src/a.rs", &[2][..]),
+        ("services/ingester/src/a/tests.rs", &[]),
+        ("crates/store/logs/src/a.rs", &[]),
+    ] {
+        let found = check_signal_names(&SourceFile { path: path.into(), text: text.into() });
+        assert_eq!(found.iter().map(|violation| violation.line).collect::<Vec<_>>(), lines, "{path}");
+    }
+}
