@@ -52,7 +52,8 @@ pub struct CompactorTotals {
     swept: u64,
     swept_bytes: u64,
     failures: u64,
-    mended: u64,
+    #[serde(rename = "mended")]
+    rebuilt_blocks: u64,
 }
 
 impl CompactorCounters {
@@ -112,7 +113,7 @@ impl CompactorCounters {
             swept: load(&self.swept),
             swept_bytes: load(&self.swept_bytes),
             failures: load(&self.failures),
-            mended: load(&self.rebuilt_blocks),
+            rebuilt_blocks: load(&self.rebuilt_blocks),
         }
     }
 

@@ -76,9 +76,9 @@ impl Ingester {
         node.health().set_unready_reason(None);
         let joining = Mesh::open(cluster, tls, Role::Ingester, me.0).await?;
         let mesh = joining.mesh().clone();
-        let (carrier, unreached) = MeshTransport::new(me, mesh.clone());
+        let (transport, unreached) = MeshTransport::new(me, mesh.clone());
         let open_failed = |cause| IngesterError::OpenLog { folder: folder.clone(), cause: Box::new(cause) };
-        let host = RaftHost::open(&folder, me, settings.consensus.clone(), Arc::new(carrier));
+        let host = RaftHost::open(&folder, me, settings.consensus.clone(), Arc::new(transport));
         let host = host.map_err(|error| open_failed(IngesterError::RaftHost(error)))?;
         node.spawn(
             "ingester: peers not reached",
@@ -163,8 +163,8 @@ async fn transfer_leadership(ingester: &Ingester, group: RaftGroup, mesh: &Mesh)
     let stays = |node: consensus::NodeId| members.by_id(node.0).is_some_and(|member| !member.draining);
     let followers = group.progress().into_iter().filter(|p| p.is_voter && p.is_active && stays(p.node));
     let followers = followers.filter(|progress| ingester.can_replay(group.id(), progress.node));
-    let Some(heir) = followers.max_by_key(|progress| progress.matched) else { return };
-    if let Err(error) = group.transfer_leadership(heir.node).await {
+    let Some(successor) = followers.max_by_key(|progress| progress.matched) else { return };
+    if let Err(error) = group.transfer_leadership(successor.node).await {
         tracing::debug!(group = %group.id(), %error, "leadership transfer failed");
     }
 }

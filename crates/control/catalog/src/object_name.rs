@@ -100,8 +100,7 @@ mod tests {
         for name in [segment, block, long] {
             assert_eq!(ObjectName::parse(&name.to_string()), Some(name));
         }
-        for foreign in ["", "segments", "segments/logs-0/readme", "segments/spans-0/1-2-3.seg", "blocks/a/logs/1.blk"]
-        {
+        for foreign in ["", "segments", "segments/logs-0/readme", "segments/spans-0/1-2-3.seg", "blocks/a/logs/1.blk"] {
             assert_eq!(ObjectName::parse(foreign), None, "{foreign}");
         }
     }
