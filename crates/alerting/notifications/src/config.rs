@@ -1,18 +1,15 @@
 //! Reads Alertmanager's configuration file. Fields that Ouro does not have are refused by name.
 
-pub(crate) mod fields;
-
 use crate::alert::PostedAlert;
 use crate::error::{NotificationError, invalid};
 use crate::inhibition::{InhibitRule, InhibitRuleText};
 use crate::integration::{ReceiverIntegration, ReceiverText};
 use crate::matchers::{MatcherSet, document_budget};
 use crate::route::{AlertRoute, RouteText};
-use fields::{ConfigContext, GlobalConfig};
+use crate::shared_fields::{ConfigContext, ConfigSource, GlobalConfig};
 use model::ByteSize;
 use serde::Deserialize;
 use std::collections::BTreeMap;
-use std::path::Path;
 use templates::TemplateLibrary;
 
 const DEFAULT_TEMPLATES: &str = include_str!("config/default.tmpl");
@@ -23,16 +20,6 @@ const NOBODY: &str = "nobody";
 const MAX_INHERITED_SIZE: ByteSize = ByteSize::mib(16);
 /// Earlier releases saved configurations without that limit.
 const MAX_SAVED_INHERITED_SIZE: ByteSize = ByteSize::mib(256);
-
-/// Who wrote a configuration.
-#[derive(Clone, Copy)]
-pub enum ConfigSource<'a> {
-    /// It may name any file and address. Relative paths begin in `folder`.
-    Operator { folder: &'a Path },
-    /// It may name neither files nor private addresses, and brings its template files.
-    /// `max_regex_size` is `None` for a configuration that was accepted earlier.
-    Tenant { template_files: &'a BTreeMap<String, String>, max_regex_size: Option<ByteSize> },
-}
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]

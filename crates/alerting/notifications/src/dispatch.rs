@@ -9,6 +9,7 @@ mod log_keys;
 use crate::alert::{LabelMap, PostedAlert, TrackedAlert};
 use crate::config::NotificationConfig;
 use crate::match_cost::MatchCost;
+use crate::planned::{AlertsByFingerprint, PlannedNotification};
 use crate::route::AlertRoute;
 use crate::silence::Silence;
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -71,26 +72,6 @@ struct NotificationLogEntry {
     #[serde(skip)]
     sending_bytes: Option<usize>,
 }
-
-/// A notification to send. Report its outcome with [`DispatchState::finish`].
-#[derive(Debug, Clone)]
-pub struct PlannedNotification {
-    pub receiver: String,
-    pub kind: &'static str,
-    /// The position among the receiver's integrations.
-    pub(crate) integration: usize,
-    /// Equal for all attempts to send the same notification.
-    pub(crate) id: u64,
-    pub(crate) group_key: String,
-    pub(crate) group_labels: LabelMap,
-    pub(crate) firing: AlertsByFingerprint,
-    pub(crate) resolved: AlertsByFingerprint,
-    entry: u64,
-    planned_at: i64,
-    next_due_at: i64,
-}
-
-type AlertsByFingerprint = BTreeMap<u64, Arc<TrackedAlert>>;
 
 /// The alerts that the configuration assigns to a log entry.
 struct RoutedGroup<'c> {

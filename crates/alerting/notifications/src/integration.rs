@@ -7,20 +7,14 @@ mod slack;
 mod smtp_stream;
 mod webhook;
 
-pub(crate) use http_endpoint::HttpClientConfig;
-
-use crate::config::NotificationConfig;
-use crate::config::fields::ConfigContext;
-use crate::dispatch::PlannedNotification;
 use crate::error::{NotificationError, invalid};
 use crate::message::NotificationMessage;
 use crate::network::AddressPolicy;
+use crate::shared_fields::ConfigContext;
 use email::{EmailConfig, EmailIntegration};
-use ipnet::IpNet;
 use pagerduty::{PagerDutyConfig, PagerDutyIntegration};
 use serde::Deserialize;
 use slack::{SlackConfig, SlackIntegration};
-use std::time::Duration;
 use webhook::{WebhookConfig, WebhookIntegration};
 
 pub const INTEGRATION_KINDS: [&str; 4] = ["webhook", "email", "slack", "pagerduty"];
@@ -89,7 +83,7 @@ impl ReceiverIntegration {
         }
     }
 
-    async fn send(
+    pub async fn send(
         &self,
         message: &NotificationMessage<'_>,
         policy: AddressPolicy<'_>,
@@ -101,34 +95,6 @@ impl ReceiverIntegration {
             Self::PagerDuty(pagerduty) => pagerduty.send(message, policy).await,
         }
     }
-}
-
-pub struct SendOptions<'a> {
-    pub tenant: &'a str,
-    /// The URL at which users reach Ouro, or empty.
-    pub external_url: &'a str,
-    /// The private networks that configurations of tenants may reach.
-    pub allowed_networks: &'a [IpNet],
-    pub timeout: Duration,
-}
-
-/// Makes one attempt. Templates can take long, so do not call this on a thread that serves requests.
-///
-/// # Panics
-/// The notification was planned with another configuration.
-pub async fn send_notification(
-    config: &NotificationConfig,
-    planned: &PlannedNotification,
-    options: SendOptions<'_>,
-) -> Result<(), NotificationError> {
-    crypto::install();
-    let SendOptions { tenant, external_url, allowed_networks, timeout } = options;
-    let policy = if config.is_from_operator { AddressPolicy::Any } else { AddressPolicy::PublicAnd(allowed_networks) };
-    let message = NotificationMessage::new(planned, &config.templates, tenant, external_url.trim_end_matches('/'));
-    let sent = config.integrations(&planned.receiver)[planned.integration].send(&message, policy);
-    let late =
-        |_| NotificationError::Undelivered(format!("no answer within {timeout:?} (ruler.notifications.timeout)"));
-    tokio::time::timeout(timeout, sent).await.map_err(late)?
 }
 
 #[cfg(test)]

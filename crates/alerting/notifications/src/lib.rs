@@ -1,16 +1,23 @@
 //! Decides who is notified of which alerts, and sends the notifications. Configuration and behavior are those of
 //! Prometheus's Alertmanager.
 //!
-//! In reading order:
-//! - `alert`, `matchers` and `silence` are the data of Alertmanager's API.
-//! - `config` reads `alertmanager.yml` into a `route` tree, `inhibition` rules and receivers.
+//! The modules are layers, listed here from the top. Each uses only those below it; a test checks that.
+//!
+//! - `delivery` sends a planned notification.
 //! - `dispatch` has the alerts and the notification log of one tenant, and plans notifications. It does no I/O and has
 //!   no clock, so that its caller can save it and continue on another machine.
 //! - `match_cost` bounds the work of applying all matchers of a tenant to an alert.
-//! - `integration` sends a `message` by webhook, mail, Slack or PagerDuty, to the addresses that `network` allows.
+//! - `config` reads Alertmanager's configuration file.
+//! - `integration` has the clients for webhooks, mail, Slack and PagerDuty.
+//! - `message` renders a `planned` notification.
+//! - `shared_fields` has the parts of a configuration that all integrations use.
+//! - `network` decides which addresses receivers may have.
+//! - `route`, `inhibition` and `silence` decide who is notified of an alert.
+//! - `matchers`, `alert` and `error` are used by all.
 
 mod alert;
 mod config;
+mod delivery;
 mod dispatch;
 mod error;
 mod inhibition;
@@ -19,15 +26,20 @@ mod match_cost;
 mod matchers;
 mod message;
 mod network;
+mod planned;
 mod route;
+mod shared_fields;
 mod silence;
 
 pub use alert::{LabelMap, PostedAlert, TrackedAlert, format_time};
-pub use config::{ConfigSource, NotificationConfig};
-pub use dispatch::{DispatchState, PlannedNotification};
+pub use config::NotificationConfig;
+pub use delivery::{SendOptions, send_notification};
+pub use dispatch::DispatchState;
 pub use error::NotificationError;
-pub use integration::{INTEGRATION_KINDS, SendOptions, send_notification};
+pub use integration::INTEGRATION_KINDS;
 pub use match_cost::MatchCost;
 pub use matchers::{MAX_FILTER_MATCHERS, MatcherSet, filter_budget};
+pub use planned::PlannedNotification;
 pub use route::AlertRoute;
+pub use shared_fields::ConfigSource;
 pub use silence::{Silence, SilenceState};

@@ -1,9 +1,9 @@
 //! The content of a notification, as JSON for webhooks and as data for templates.
 
 use crate::alert::{LabelMap, PostedAlert, format_time};
-use crate::config::fields::TemplateField;
-use crate::dispatch::PlannedNotification;
 use crate::error::NotificationError;
+use crate::planned::PlannedNotification;
+use crate::shared_fields::TemplateField;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,10 +1,10 @@
 //! Mail over SMTP, with STARTTLS or, on port 465, with TLS from the start.
 
 use super::smtp_stream::BoundedSmtpStream;
-use crate::config::fields::{ConfigContext, ReceiverTlsConfig, SecretField, TemplateField, required};
 use crate::error::{NotificationError, invalid};
 use crate::message::{NotificationMessage, truncate};
 use crate::network::AddressPolicy;
+use crate::shared_fields::{ConfigContext, ReceiverTlsConfig, SecretField, TemplateField, required};
 use lettre::Message;
 use lettre::message::header::{ContentType, HeaderName, HeaderValue, To};
 use lettre::message::{Mailbox, Mailboxes, MultiPart};

@@ -1,55 +1,13 @@
 //! Posts JSON to the URL of a receiver.
 
-use crate::config::fields::{ConfigContext, ReceiverTlsConfig, SecretField, text_bytes};
 use crate::error::{NotificationError, invalid};
 use crate::network::AddressPolicy;
+use crate::shared_fields::{BasicAuthConfig, ConfigContext, HttpClientConfig, SecretField};
 use reqwest::redirect::Policy;
 use reqwest::{Certificate, Client, StatusCode, Url};
-use serde::Deserialize;
 use serde_json::Value;
-use std::path::PathBuf;
 
 const MAX_ERROR_CHARS: usize = 200;
-
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct HttpClientConfig {
-    basic_auth: Option<BasicAuthConfig>,
-    authorization: AuthorizationConfig,
-    bearer_token: Option<String>,
-    bearer_token_file: Option<PathBuf>,
-    tls_config: ReceiverTlsConfig,
-    /// Ignored, like the next. Generated files have them everywhere.
-    #[serde(rename = "follow_redirects")]
-    _redirects: bool,
-    #[serde(rename = "enable_http2")]
-    _http2: bool,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct BasicAuthConfig {
-    username: String,
-    password: Option<String>,
-    password_file: Option<PathBuf>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct AuthorizationConfig {
-    r#type: Option<String>,
-    credentials: Option<String>,
-    credentials_file: Option<PathBuf>,
-}
-
-impl HttpClientConfig {
-    /// The size of the values that an endpoint copies.
-    pub fn text_bytes(&self) -> usize {
-        let HttpClientConfig { basic_auth, authorization, bearer_token, tls_config, .. } = self;
-        let login_bytes = basic_auth.as_ref().map_or(0, |auth| auth.username.len() + text_bytes(&[&auth.password]));
-        login_bytes + text_bytes(&[&authorization.r#type, &authorization.credentials, bearer_token, &tls_config.ca])
-    }
-}
 
 pub struct HttpEndpoint {
     url: SecretField,

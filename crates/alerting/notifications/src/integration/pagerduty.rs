@@ -1,11 +1,11 @@
 //! Events for PagerDuty's Events API v2.
 
-use super::http_endpoint::{HttpClientConfig, HttpEndpoint, without_empty};
+use super::http_endpoint::{HttpEndpoint, without_empty};
 use crate::alert::LabelMap;
-use crate::config::fields::{ConfigContext, SecretField, TemplateField, required};
 use crate::error::NotificationError;
 use crate::message::{NotificationMessage, truncate};
 use crate::network::AddressPolicy;
+use crate::shared_fields::{ConfigContext, HttpClientConfig, SecretField, TemplateField, required};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

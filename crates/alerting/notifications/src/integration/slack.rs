@@ -1,10 +1,10 @@
 //! Messages for Slack, and for services that accept its incoming webhooks: Mattermost, Rocket.Chat, Discord.
 
-use super::http_endpoint::{HttpClientConfig, HttpEndpoint, without_empty};
-use crate::config::fields::{ConfigContext, TemplateField, required};
+use super::http_endpoint::{HttpEndpoint, without_empty};
 use crate::error::NotificationError;
 use crate::message::{NotificationMessage, truncate};
 use crate::network::AddressPolicy;
+use crate::shared_fields::{ConfigContext, HttpClientConfig, TemplateField, required};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

@@ -1,9 +1,13 @@
 //! Sends to a receiver on a local port. `tests/real` compares the bodies with those of Alertmanager.
 
 use super::*;
-use crate::{ConfigSource, DispatchState, PostedAlert};
+use crate::{
+    ConfigSource, DispatchState, NotificationConfig, PlannedNotification, PostedAlert, SendOptions, send_notification,
+};
 use axum::http::{HeaderMap, StatusCode, Uri};
+use ipnet::IpNet;
 use std::sync::mpsc;
+use std::time::Duration;
 
 /// Starts a receiver that answers with the status in the path. Returns its port, and each request as a text.
 async fn start_receiver() -> (u16, mpsc::Receiver<String>) {

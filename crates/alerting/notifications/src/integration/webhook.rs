@@ -1,10 +1,10 @@
 //! Webhooks with Alertmanager's payload.
 
-use super::http_endpoint::{HttpClientConfig, HttpEndpoint};
-use crate::config::fields::{ConfigContext, required};
+use super::http_endpoint::HttpEndpoint;
 use crate::error::NotificationError;
 use crate::message::NotificationMessage;
 use crate::network::AddressPolicy;
+use crate::shared_fields::{ConfigContext, HttpClientConfig, required};
 use serde::Deserialize;
 use std::path::PathBuf;
 

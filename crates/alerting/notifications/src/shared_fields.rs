@@ -1,16 +1,26 @@
-//! The parts of a configuration that all integrations share: global defaults, secrets, templates and TLS.
+//! The parts of a configuration that all integrations share: global defaults, secrets, templates, HTTP and TLS.
 
-use super::ConfigSource;
 use crate::error::{NotificationError, invalid};
-use crate::integration::HttpClientConfig;
 use crate::route::ConfigDuration;
+use model::ByteSize;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use templates::{NotificationTemplate, TemplateLibrary};
 
 /// Parsing a byte of an address or a template costs about as much as copying this many.
 const PARSED_BYTE_WEIGHT: usize = 64;
+
+/// Who wrote a configuration.
+#[derive(Clone, Copy)]
+pub enum ConfigSource<'a> {
+    /// It may name any file and address. Relative paths begin in `folder`.
+    Operator { folder: &'a Path },
+    /// It may name neither files nor private addresses, and brings its template files.
+    /// `max_regex_size` is `None` for a configuration that was accepted earlier.
+    Tenant { template_files: &'a BTreeMap<String, String>, max_regex_size: Option<ByteSize> },
+}
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -48,6 +58,46 @@ pub struct ReceiverTlsConfig {
     pub ca: Option<String>,
     pub ca_file: Option<PathBuf>,
     pub insecure_skip_verify: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct HttpClientConfig {
+    pub basic_auth: Option<BasicAuthConfig>,
+    pub authorization: AuthorizationConfig,
+    pub bearer_token: Option<String>,
+    pub bearer_token_file: Option<PathBuf>,
+    pub tls_config: ReceiverTlsConfig,
+    /// Ignored, like the next. Generated files have them everywhere.
+    #[serde(rename = "follow_redirects")]
+    _redirects: bool,
+    #[serde(rename = "enable_http2")]
+    _http2: bool,
+}
+
+impl HttpClientConfig {
+    /// The size of the values that an endpoint copies.
+    pub fn text_bytes(&self) -> usize {
+        let HttpClientConfig { basic_auth, authorization, bearer_token, tls_config, .. } = self;
+        let login_bytes = basic_auth.as_ref().map_or(0, |auth| auth.username.len() + text_bytes(&[&auth.password]));
+        login_bytes + text_bytes(&[&authorization.r#type, &authorization.credentials, bearer_token, &tls_config.ca])
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct BasicAuthConfig {
+    pub username: String,
+    pub password: Option<String>,
+    pub password_file: Option<PathBuf>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct AuthorizationConfig {
+    pub r#type: Option<String>,
+    pub credentials: Option<String>,
+    pub credentials_file: Option<PathBuf>,
 }
 
 /// A field that is a template.
