@@ -30,7 +30,7 @@ pub fn check_resources(settings: &OuroSettings, role: Option<Role>) -> Preflight
         findings.check_rules(&settings.ruler);
     }
     findings.problems.extend(settings.http.tls.check_files().err());
-    findings.problems.extend(settings.access.check_files());
+    findings.problems.extend(gate::check_access_files(&settings.access));
     if let Some(role) = role {
         findings.check_certificate(settings, role);
     }

@@ -11,12 +11,14 @@
 
 mod bodies;
 mod error;
+mod share_holder;
 mod shares;
 
 pub use bodies::drain_body;
 
+use crate::cost::share_holder::ShareHolder;
 use crate::error::ErrorFormat;
-use crate::middleware::{find_client_address, matched_route};
+use crate::request_origin::{find_client_address, matched_route};
 use crate::route_policy::{AccessPolicy, CostPolicy, RoutePolicy, RouteWork};
 use axum::Router;
 use axum::body::{Body, HttpBody};
@@ -51,23 +53,6 @@ pub(crate) struct CostGuard {
     shares: Arc<RequestShares>,
     /// The number of refused requests, by the name of the limit.
     refused: Arc<Mutex<BTreeMap<&'static str, u64>>>,
-}
-
-/// Whose share a request uses.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-enum ShareHolder {
-    Tenant(TenantId),
-    /// A credential without tenants, or the address of a client without a credential.
-    Other(String),
-}
-
-impl std::fmt::Display for ShareHolder {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            ShareHolder::Tenant(tenant) => write!(f, "tenant {tenant}"),
-            ShareHolder::Other(name) => f.write_str(name),
-        }
-    }
 }
 
 impl CostGuard {

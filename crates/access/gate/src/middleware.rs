@@ -4,23 +4,23 @@ use crate::cost::{CostGuard, drain_body};
 use crate::credential_store::CredentialStore;
 use crate::credential_table::KnownCredential;
 use crate::error::AccessError;
-use crate::failures::{FailureTracker, client_address};
+use crate::failures::FailureTracker;
 use crate::file_watcher::AccessFileWatcher;
 use crate::presented::{CookiePolicy, PresentedCredential};
 use crate::providers::{IdentityProviders, SignedIdentity};
+use crate::request_origin::{find_client_address, matched_route};
 use crate::route_policy::{AccessPolicy, RoutePolicy};
 use crate::settings::{AccessMode, AccessSettings};
 use axum::Router;
-use axum::extract::{MatchedPath, Request, State};
+use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use credentials::{CredentialKind, SecretToken};
 use http::request::Parts;
 use http_server::ClientConnection;
-use ipnet::IpNet;
 use model::clock::unix_seconds;
 use node::ProcessNode;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::SystemTime;
 use telemetry::Exposition;
@@ -219,16 +219,6 @@ impl AccessGate {
             self.refusals.record(tenant, "access_denied", 0, &error.to_string(), SystemTime::now());
         }
     }
-}
-
-pub(crate) fn find_client_address(request: &Parts, trusted_proxies: &[IpNet]) -> IpAddr {
-    let peer =
-        request.extensions.get::<ClientConnection>().map_or(Ipv4Addr::UNSPECIFIED.into(), |client| client.address);
-    client_address(peer, &request.headers, trusted_proxies)
-}
-
-pub(crate) fn matched_route(request: &Parts) -> &str {
-    request.extensions.get::<MatchedPath>().map_or("", MatchedPath::as_str)
 }
 
 async fn check_request(State(gate): State<Arc<AccessGate>>, request: Request, next: Next) -> Response {

@@ -1,6 +1,5 @@
 //! The section `access` of the settings.
 
-use crate::providers::IdentityProviders;
 use credentials::{AccessScope, GroupMapping, SecretHash, SecretToken, check_name};
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
@@ -161,12 +160,6 @@ impl AccessSettings {
             return Err("access.oidc.issuer and access.platform.issuer must differ");
         }
         Ok(())
-    }
-
-    /// Reads the files that the settings name, and returns their problems.
-    pub fn check_files(&self) -> Vec<String> {
-        let tokens = self.tokens.iter().filter_map(|(name, token)| token.read_hash(name).err());
-        tokens.chain(self.oidc.read_client_secret().err()).chain(IdentityProviders::new(self).err()).collect()
     }
 
     /// `public_url` without a final slash.

@@ -197,8 +197,8 @@ pub(crate) fn read_index(segment: &JournalFile) -> Result<Option<Vec<RecordedGro
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::record::RecordOp;
     use crate::record::RecordTag;
-    use crate::round::RecordOp;
     use proptest::prelude::*;
 
     const SEGMENT: u32 = 3;

@@ -5,8 +5,7 @@ use crate::file_index::{self, TRAILER_BYTES};
 use crate::group_log::RecordLocation;
 use crate::index::JournalIndex;
 use crate::journal_file::{FILE_HEADER_BYTES, JournalFile};
-use crate::record::{HEADER_BYTES, JournalRecordHeader, RecordTag, u64_at};
-use crate::round::RecordOp;
+use crate::record::{HEADER_BYTES, JournalRecordHeader, RecordOp, RecordTag, u64_at};
 use bytes::Bytes;
 use std::ops::Range;
 

@@ -1,6 +1,6 @@
 //! The format of a record: a header of 56 bytes, the payload, and zeros up to a multiple of eight.
 
-use crate::round::RecordOp;
+use bytes::Bytes;
 use model::GroupId;
 
 /// The length of a record's header.
@@ -144,6 +144,27 @@ pub(crate) fn u32_at(bytes: &[u8], at: usize) -> u32 {
 /// `at + 8` must be within `bytes`; callers pass arrays of a fixed length.
 pub(crate) fn u64_at(bytes: &[u8], at: usize) -> u64 {
     bytes[at..].first_chunk().map_or(0, |chunk| u64::from_le_bytes(*chunk))
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct RecordOp {
+    pub tag: RecordTag,
+    pub kind: u8,
+    pub group: GroupId,
+    pub index: u64,
+    pub term: u64,
+    pub payload: Bytes,
+}
+
+impl RecordOp {
+    pub(crate) fn without_payload(tag: RecordTag, group: GroupId, index: u64) -> RecordOp {
+        RecordOp { tag, kind: 0, group, index, term: 0, payload: Bytes::new() }
+    }
+
+    /// Size on disk in bytes.
+    pub(crate) fn size(&self) -> u64 {
+        HEADER_BYTES as u64 + padded(self.payload.len() as u64)
+    }
 }
 
 #[cfg(test)]

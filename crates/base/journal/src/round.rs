@@ -1,6 +1,6 @@
 //! A round: records of any groups that one sync makes durable together.
 
-use crate::record::{HEADER_BYTES, RecordTag, padded};
+use crate::record::{RecordOp, RecordTag};
 use bytes::Bytes;
 use model::GroupId;
 
@@ -9,27 +9,6 @@ use model::GroupId;
 pub struct JournalRound {
     pub(crate) ops: Vec<RecordOp>,
     pub(crate) urgent: bool,
-}
-
-#[derive(Debug, Clone)]
-pub(crate) struct RecordOp {
-    pub tag: RecordTag,
-    pub kind: u8,
-    pub group: GroupId,
-    pub index: u64,
-    pub term: u64,
-    pub payload: Bytes,
-}
-
-impl RecordOp {
-    pub(crate) fn without_payload(tag: RecordTag, group: GroupId, index: u64) -> RecordOp {
-        RecordOp { tag, kind: 0, group, index, term: 0, payload: Bytes::new() }
-    }
-
-    /// Size on disk in bytes.
-    pub(crate) fn size(&self) -> u64 {
-        HEADER_BYTES as u64 + padded(self.payload.len() as u64)
-    }
 }
 
 impl JournalRound {

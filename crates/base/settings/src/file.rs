@@ -2,7 +2,7 @@
 
 mod repeated_key;
 
-use crate::load::SettingsError;
+use crate::error::SettingsError;
 use figment::value::{Dict, Value};
 use std::path::Path;
 

@@ -7,6 +7,7 @@
 
 pub mod duration;
 mod env_variables;
+mod error;
 mod file;
 mod file_pattern;
 mod load;
@@ -15,7 +16,8 @@ mod nearest_key;
 mod secrets;
 mod value_deserializer;
 
+pub use error::SettingsError;
 pub use file_pattern::matching_files;
-pub use load::{SettingsError, SettingsSources};
+pub use load::SettingsSources;
 pub use memory_limit::{MemoryLimit, MemorySettings};
 pub use secrets::{redact_key, redact_text, redact_url, render_toml};

@@ -1,10 +1,11 @@
 //! Merges the settings sources. Errors name the source and the key.
 
 use crate::env_variables::{self, EnvVariable, variable_name};
+use crate::error::SettingsError;
 use crate::file;
 use crate::memory_limit;
 use crate::nearest_key::{find_nearest, list_keys};
-use crate::secrets::{may_quote, redact_text};
+use crate::secrets::may_quote;
 use crate::value_deserializer::ValueDeserializer;
 use figment::error::{Actual, Kind};
 use figment::providers::Serialized;
@@ -25,17 +26,6 @@ pub struct SettingsSources {
     single_service: bool,
     /// Warnings of all loads, without duplicates.
     warnings: Arc<Mutex<BTreeSet<String>>>,
-}
-
-/// Invalid settings. The text names the source, the key and the reason.
-#[derive(Debug, thiserror::Error)]
-pub enum SettingsError {
-    #[error("cannot read the settings file {}: {why}", path.display())]
-    File { path: PathBuf, why: String },
-    #[error("settings file {}: write it as .toml, .yaml or .yml", path.display())]
-    FileFormat { path: PathBuf },
-    #[error("{}", redact_text(why))]
-    Invalid { why: String },
 }
 
 /// The settings of one source.

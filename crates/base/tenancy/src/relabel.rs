@@ -4,7 +4,7 @@
 
 mod rule;
 
-pub use rule::{RelabelAction, RelabelSettings};
+pub use rule::{LabelPair, RelabelAction, RelabelSettings};
 
 use rule::RelabelRule;
 use serde::{Deserialize, Serialize};
@@ -23,9 +23,6 @@ struct CompiledRules {
     rules: Vec<RelabelRule>,
     fingerprint: u64,
 }
-
-/// The name and value of a label.
-pub type LabelPair<'a> = (Cow<'a, str>, Cow<'a, str>);
 
 /// The effect of the rules on a series.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,20 +2,16 @@
 
 use crate::own_identity::OwnIdentity;
 use crate::peer::{ExpectedPeer, PeerIdentity};
-use crate::peer_rejection::PeerRejection;
+use crate::peer_rejection::{HANDSHAKE_TIMEOUT, PeerRejection};
 use crate::tls_configs::ALPN;
 use rustls::CommonState;
 use rustls::pki_types::ServerName;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
-use std::time::Duration;
 use tokio::io::BufReader;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
-
-/// Timeout of a handshake. Between members a handshake takes milliseconds.
-pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// rustls asks for 4 KiB at a time, which would be as many system calls.
 const READ_BUFFER_BYTES: usize = 32 << 10;

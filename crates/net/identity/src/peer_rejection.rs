@@ -1,9 +1,12 @@
 //! Reasons why a connection to another member is rejected.
 
-use crate::handshake::HANDSHAKE_TIMEOUT;
 use model::Role;
 use rustls::CertificateError;
 use std::fmt;
+use std::time::Duration;
+
+/// Timeout of a handshake. Between members a handshake takes milliseconds.
+pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why the member at the other end was rejected. The texts refer to its certificate.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -237,7 +237,7 @@ impl JoiningMember {
         node.spawn("mesh: door", door);
         node.spawn("mesh: gossip out", gossip_transport::send_packets(mesh.links.clone(), outgoing));
         node.spawn("mesh: gossip", driver.run());
-        node.spawn_until_stop("mesh: seeds", seeds.watch_isolation(mesh.clone(), node.health().clone()));
+        node.spawn_until_stop("mesh: seeds", seeds.watch_isolation(mesh.members(), node.health().clone()));
         node.spawn_until_stop("mesh: control group", watch_control_group(mesh.clone(), node.health().clone()));
         let mut closed = mesh.closed.subscribe();
         node.spawn(

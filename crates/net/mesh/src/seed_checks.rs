@@ -2,13 +2,15 @@
 
 use crate::error::MeshError;
 use crate::link_pool::{self, LinkTarget};
-use crate::mesh::Mesh;
 use cluster::ClusterSettings;
+use cluster::MemberList;
 use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt};
 use identity::{ExpectedPeer, PeerConnector};
 use node::{ProcessFault, ProcessHealth};
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio::time::timeout;
 use transport::v1::gossip_client::GossipClient;
 use transport::v1::{FindMemberReply, FindMemberRequest};
@@ -55,8 +57,7 @@ impl SeedChecks {
     }
 
     /// Reports a fault whenever this member stays alone.
-    pub async fn watch_isolation(self, mesh: Mesh, health: ProcessHealth) {
-        let mut members = mesh.members();
+    pub async fn watch_isolation(self, mut members: watch::Receiver<Arc<MemberList>>, health: ProcessHealth) {
         let grace = self.settings.gossip.announce * MAX_UNANSWERED_ANNOUNCEMENTS;
         while members.wait_for(|members| members.len() <= 1).await.is_ok() && members.has_changed().is_ok() {
             while timeout(grace, members.wait_for(|members| members.len() > 1)).await.is_err() {

@@ -8,11 +8,13 @@ mod memory_watcher;
 mod node;
 pub mod process;
 mod read_permits;
+mod stop_signal;
 mod task_gate;
 
 pub use compute_pools::{ComputePools, WorkKind};
 pub use health::{ProcessFault, ProcessHealth};
-pub use node::{ProcessNode, StopSignal};
+pub use node::ProcessNode;
 pub use read_permits::{ReadCounts, ReadPermit, ReadPermits};
+pub use stop_signal::StopSignal;
 #[doc(hidden)]
 pub use task_gate::TaskGate;

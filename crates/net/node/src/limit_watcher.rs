@@ -1,7 +1,8 @@
 //! Applies changes of tenant limits in the settings file while the process runs.
 
 use crate::health::{ProcessFault, ProcessHealth};
-use crate::node::{ProcessNode, StopSignal};
+use crate::node::ProcessNode;
+use crate::stop_signal::StopSignal;
 use model::TenantId;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};

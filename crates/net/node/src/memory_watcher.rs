@@ -1,6 +1,6 @@
 //! Adjusts the memory limit of queries to what the rest of the process uses.
 
-use crate::node::StopSignal;
+use crate::stop_signal::StopSignal;
 use model::{ByteSize, MemoryPool};
 use serde::{Deserialize, Serialize};
 use settings::{MemorySettings, SettingsSources};

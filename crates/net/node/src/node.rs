@@ -3,6 +3,7 @@
 use crate::compute_pools::ComputePools;
 use crate::health::ProcessHealth;
 use crate::memory_watcher;
+use crate::stop_signal::StopSignal;
 use crate::task_gate::TaskGate;
 use settings::SettingsSources;
 use std::pin::Pin;
@@ -24,22 +25,6 @@ struct ProcessNodeState {
     health: ProcessHealth,
     sources: SettingsSources,
     gate: Option<TaskGate>,
-}
-
-/// The stop signal of the process. Cheap to clone.
-#[derive(Debug, Clone)]
-pub struct StopSignal(watch::Receiver<bool>);
-
-impl StopSignal {
-    /// Waits until the process should end.
-    pub async fn wait(&mut self) {
-        // An error means that the node was dropped, which has the same meaning.
-        let _ = self.0.wait_for(|stop| *stop).await;
-    }
-
-    pub fn is_set(&self) -> bool {
-        *self.0.borrow()
-    }
 }
 
 impl ProcessNode {

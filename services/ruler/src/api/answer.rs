@@ -1,9 +1,9 @@
 //! Answers in JSON whose size depends on a tenant's alerts. They are written piece by piece, up to a limit.
 
-use super::request::RulerResponse;
 use crate::error::RulerError;
 use axum::body::Bytes;
 use axum::response::IntoResponse;
+use axum::response::Response;
 use http::header;
 use model::{ByteSize, QueryMemory};
 use serde::Serialize;
@@ -55,7 +55,7 @@ impl JsonAnswer {
     }
 
     /// The memory stays charged until the body is sent.
-    pub fn finish(self) -> RulerResponse {
+    pub fn finish(self) -> Result<Response, RulerError> {
         Ok(([(header::CONTENT_TYPE, "application/json")], Bytes::from_owner(self)).into_response())
     }
 }

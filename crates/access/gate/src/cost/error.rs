@@ -1,6 +1,6 @@
 //! Why a request costs too much.
 
-use super::ShareHolder;
+use super::share_holder::ShareHolder;
 use crate::error::ErrorFormat;
 use crate::route_policy::RouteWork;
 use axum::response::Response;

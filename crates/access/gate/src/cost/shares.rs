@@ -3,8 +3,8 @@
 //! Requests are counted by their kind of work, so that a tenant's slow dashboards block neither its pushes nor its
 //! silences. Some requests of a kind run, and the others wait with their bodies unread.
 
-use super::ShareHolder;
 use super::error::CostError;
+use super::share_holder::ShareHolder;
 use crate::route_policy::RouteWork;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,10 +1,12 @@
 //! One relabeling rule: its settings, their validation, and its effect.
 
-use super::LabelPair;
 use md5::{Digest, Md5};
 use model::{GoRegex, RegexCaptures};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
+
+/// The name and value of a label.
+pub type LabelPair<'a> = (Cow<'a, str>, Cow<'a, str>);
 
 const DEFAULT_REGEX: &str = "(.*)";
 const DEFAULT_REPLACEMENT: &str = "$1";

@@ -1,6 +1,6 @@
 //! The runtime that `foca` uses: it collects packets, timers and member changes.
 
-use super::{GossipOutput, MembershipChange};
+use super::output::{GossipOutput, MembershipChange};
 use crate::member_identity::{MemberIdentity, NameHash};
 use crate::packet::PacketFrame;
 use foca::{Notification, Timer};
