@@ -249,6 +249,34 @@ pub fn check_crate_order(members: &[WorkspaceMember]) -> Vec<RuleViolation> {
     found
 }
 
+/// Checks that the modules of a crate use only modules that the `//!` lines of its `lib.rs` mention later.
+pub fn check_module_layers(lib: &SourceFile, sources: &[SourceFile]) -> Vec<RuleViolation> {
+    let folder = lib.path.trim_end_matches("lib.rs");
+    let introduction = lib.text.lines().take_while(|line| line.starts_with("//!"));
+    let layers: Vec<&str> = introduction.flat_map(|line| line.split('`').skip(1).step_by(2)).collect();
+    let mut found = Vec::new();
+    for file in sources.iter().filter(|file| file.path != lib.path) {
+        let Some(path) = file.path.strip_prefix(folder) else { continue };
+        if path.split(['/', '.']).any(|part| part == "tests") {
+            continue;
+        }
+        let module = path.split(['/', '.']).next().unwrap_or(path);
+        let Some(layer) = layers.iter().position(|name| *name == module) else {
+            found.push(file.violation(1, format!("list the module {module} in {}", lib.path)));
+            continue;
+        };
+        for (number, line) in file.lines() {
+            let code = line.split("//").next().unwrap_or_default();
+            for used in code.split("crate::").skip(1).filter_map(|path| path.split([':', ';']).next()) {
+                if !layers[layer..].contains(&used) {
+                    found.push(file.violation(number, format!("{used} is not listed below {module} in {}", lib.path)));
+                }
+            }
+        }
+    }
+    found
+}
+
 /// Checks that the crates without I/O do not depend on tokio, so that their tests need no runtime.
 pub fn check_pure_crates(members: &[WorkspaceMember]) -> Vec<RuleViolation> {
     let mut found = Vec::new();

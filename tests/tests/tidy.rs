@@ -83,6 +83,14 @@ fn crates_use_only_crates_listed_above() {
 }
 
 #[test]
+fn modules_use_only_modules_listed_below() {
+    let sources = read_sources();
+    for lib in ["services/querier/src/lib.rs", "crates/alerting/notifications/src/lib.rs"] {
+        assert_no_violations(tidy::check_module_layers(&read_file(lib), &sources));
+    }
+}
+
+#[test]
 fn pure_crates_have_no_runtime() {
     let members = read_manifests();
     for pure in tidy::PURE_CRATES {

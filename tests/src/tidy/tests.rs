@@ -186,3 +186,22 @@ fn signals_are_named_only_in_their_own_code() {
         assert_eq!(found.iter().map(|violation| violation.line).collect::<Vec<_>>(), lines, "{path}");
     }
 }
+
+#[test]
+fn checks_the_layers_of_modules() {
+    let lib = file("a/src/lib.rs", "//! - `api` uses `rows`.\n//! - `error`.\n\nmod api;\n");
+    let check = |path: &str, text: &str, words: &str, want: &[usize]| {
+        assert_eq!(lines(&check_module_layers(&lib, &[file(path, text)]), words), want, "{path}: {text}");
+    };
+    check("a/src/rows/head.rs", "use crate::error::E;\nuse crate::rows::{A, B};\n// crate::api\n", "", &[]);
+    check(
+        "a/src/rows/head.rs",
+        "use crate::error;\nfn f() { crate::api::g() }\n",
+        "api is not listed below rows",
+        &[2],
+    );
+    check("a/src/error.rs", "use crate::{api, rows};\nuse crate::Exported;\n", "not listed below error", &[1, 2]);
+    check("a/src/cache.rs", "", "list the module cache", &[1]);
+    check("a/src/rows/tests.rs", "use crate::api;\n", "", &[]);
+    check("b/src/rows.rs", "use crate::api;\n", "", &[]);
+}
