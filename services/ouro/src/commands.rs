@@ -1,36 +1,11 @@
-//! The commands that use the HTTP API of a running server. They print tables, or JSON for scripts.
+//! The commands, in the groups of `ouro --help`.
 
-mod access;
-mod compactor;
-mod drain;
-mod empty_result;
-mod json_output;
-mod labels;
-mod log_insights;
-mod metrics;
-mod query;
-mod query_response;
-mod refusals;
-mod ring;
-mod rules;
-mod table;
-mod tail;
-mod terminal;
-mod time_range;
+pub mod access;
+pub mod cluster;
+pub mod rows;
+pub mod stored;
 
-pub use access::{run_groups_command, run_sessions_command, run_tokens_command};
-pub use compactor::run_compactor_command;
-pub use drain::{DrainArgs, drain_members};
-pub use labels::show_labels;
-pub use log_insights::{show_changes, show_errors};
-pub use metrics::show_metrics;
-pub use query::run_query;
-pub use refusals::show_refusals;
-pub use ring::{show_ring, show_shards};
-pub use rules::{RulesSubcommand, run_rules_command};
-pub use table::format_table;
-pub use tail::tail_lines;
-
+use crate::output::terminal;
 use std::pin::Pin;
 use std::process::ExitCode;
 

@@ -1,7 +1,8 @@
 //! The arguments of the commands for tokens, groups and sessions.
 
-use super::{ConnectionArgs, ShowArgs, StoreArgs};
+use super::shared::{ShowArgs, StoreArgs};
 use clap::Subcommand;
+use client::ConnectionArgs;
 use std::time::Duration;
 use tenancy::TenantRight;
 

@@ -1,6 +1,7 @@
 //! The arguments of `ouro backup` and `ouro restore`.
 
-use super::{ConnectionArgs, StoreArgs};
+use super::shared::StoreArgs;
+use client::ConnectionArgs;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 

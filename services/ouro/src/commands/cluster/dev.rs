@@ -4,17 +4,16 @@
 mod member;
 mod monitoring;
 
+use super::certs;
 use crate::args::DevArgs;
-use crate::certs;
 use anyhow::{Context, bail};
-use member::{ClusterPlan, MemberProcess};
+use member::{CLUSTER_NAME, ClusterPlan, MemberProcess};
 use model::Role;
 use serde_json::json;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
 
-const CLUSTER_NAME: &str = "dev";
 /// Maximum time until the cluster accepts pushes and queries.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum time for members to exit.

@@ -1,9 +1,9 @@
 //! `ouro why`: shows why rows of a tenant were not stored.
 
-use super::json_output::fetch_or_print;
-use super::terminal::printable;
-use super::time_range::format_relative;
 use crate::args::ShowArgs;
+use crate::output::json_output::fetch_or_print;
+use crate::output::terminal::printable;
+use crate::output::time_range::format_relative;
 use accounts::RefusalReport;
 use std::io::Write;
 use tenancy::{REFUSAL_HOURS, RefusalEntry};

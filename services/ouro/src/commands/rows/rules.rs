@@ -1,9 +1,9 @@
 //! `ouro rules`: checks and tests rule files, and brings a server's saved rules in line with them.
 
-use super::json_output::fetch_or_print;
-use super::table::format_table;
-use super::terminal::printable;
 use crate::args::{ConnectionArgs, ShowArgs};
+use crate::output::json_output::fetch_or_print;
+use crate::output::table::format_table;
+use crate::output::terminal::printable;
 use anyhow::ensure;
 use client::http::ApiClient;
 use model::RuleLanguage;

@@ -1,10 +1,10 @@
 //! `ouro errors` and `ouro changed`: the home page and "What changed?" of the web interface, in a terminal.
 
 use crate::args::InsightArgs;
-use crate::commands::query_response::format_local_time;
-use crate::commands::table::format_table;
-use crate::commands::terminal::printable;
-use crate::commands::time_range::LookbackRange;
+use crate::commands::rows::query_response::format_local_time;
+use crate::output::table::format_table;
+use crate::output::terminal::printable;
+use crate::output::time_range::LookbackRange;
 use anyhow::Context;
 use client::http::ApiClient;
 use insights::{ChangeKind, ChangeReport, ErrorReport, FieldChange, PatternChange, PatternReport};

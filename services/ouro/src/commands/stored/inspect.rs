@@ -2,7 +2,7 @@
 
 use super::object_location;
 use crate::args::InspectArgs;
-use crate::commands::format_table;
+use crate::output::table::format_table;
 use anyhow::Context;
 use integrity::{ObjectInspection, PartInspection};
 use model::ByteSize;

@@ -3,7 +3,7 @@
 use model::tenant::OURO_TENANT;
 use std::time::Duration;
 
-const DASHBOARD: &str = include_str!("../../../../deploy/dashboards/ouro.json");
+const DASHBOARD: &str = include_str!("../../../../../../deploy/dashboards/ouro.json");
 const SAVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns tables for a member's settings file.

@@ -1,7 +1,7 @@
 //! `ouro login`: gets the administrator's access from the server on this machine.
 
 use crate::args::LoginArgs;
-use crate::stored::data_folder;
+use crate::commands::stored::data_folder;
 use accounts::login_socket::{LoginRequest, request_login};
 use anyhow::anyhow;
 use std::io::ErrorKind;

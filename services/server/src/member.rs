@@ -2,8 +2,8 @@
 
 use crate::api_port::{ApiPort, start_gate, web_router};
 use crate::observe::{self, ObservedProcess};
+use crate::readiness::{open_watched_store, readiness_page};
 use crate::settings::OuroSettings;
-use crate::status::{open_watched_store, readiness_page};
 use axum::Router;
 use compactor::Compactor;
 use distributor::{Distributor, LeaderAppender};

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+pub const CLUSTER_NAME: &str = "dev";
 /// Offset between a member's API port and its port for other members. Also the maximum number of members.
 const MEMBER_PORT_OFFSET: u16 = 100;
 const MAX_ZONES: usize = 26;
@@ -148,7 +149,7 @@ impl PlannedMember {
              certificate = {certificate:?}\n\
              key = {key:?}\n",
             api = self.api_port,
-            cluster = super::CLUSTER_NAME,
+            cluster = CLUSTER_NAME,
             members = self.member_port,
             ca = certs.join("ca.crt"),
             certificate = certs.join(format!("{name}.crt")),

@@ -2,7 +2,7 @@
 
 use super::object_location::{create_store, data_folder, open_repository, open_store};
 use crate::args::{BackupArgs, RestoreArgs};
-use crate::commands::format_table;
+use crate::output::table::format_table;
 use anyhow::{Context, bail, ensure};
 use backup::{BackupManifest, BackupRepository};
 use client::http::ApiClient;

@@ -1,7 +1,7 @@
 //! The HTTP port of a single process or of a member. Every route on it is behind the access gate.
 
+use crate::readiness::readiness_page;
 use crate::settings::OuroSettings;
-use crate::status::readiness_page;
 use anyhow::Context;
 use axum::Router;
 use axum::http::{Uri, header};

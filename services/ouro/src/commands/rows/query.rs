@@ -1,14 +1,14 @@
 //! `ouro query`: runs a PromQL or LogQL query and prints the result as a table.
 
 use crate::args::QueryArgs;
-use crate::commands::empty_result::{EmptyResult, search_advice};
-use crate::commands::query_response::{
+use crate::commands::rows::empty_result::{EmptyResult, search_advice};
+use crate::commands::rows::query_response::{
     HistogramSummary, MatrixSeries, QueryData, QueryResponse, VectorElement, format_local_time, lines_by_time,
     series_name,
 };
-use crate::commands::table::{format_sparkline, format_table};
-use crate::commands::terminal::printable;
-use crate::commands::time_range::format_seconds;
+use crate::output::table::{format_sparkline, format_table};
+use crate::output::terminal::printable;
+use crate::output::time_range::format_seconds;
 use anyhow::{Context, bail};
 use client::http::ApiClient;
 use client::language::{QueryLanguage, choose_language, is_plain_text, with_double_quotes};

@@ -1,8 +1,8 @@
 //! `ouro tail`: prints new lines as they arrive, and reconnects if the connection is lost.
 
 use crate::args::TailArgs;
-use crate::commands::query_response::{LabelStrings, format_local_time, series_name};
-use crate::commands::terminal::printable;
+use crate::commands::rows::query_response::{LabelStrings, format_local_time, series_name};
+use crate::output::terminal::printable;
 use anyhow::{Context, bail};
 use client::http::ApiClient;
 use client::language::with_double_quotes;

@@ -1,9 +1,9 @@
 //! `ouro compactor`: shows the work of the compactor and expired objects, and deletes tenants.
 
-use super::json_output::fetch_or_print;
-use super::ring::{array_items, format_value};
-use super::table::format_table;
 use crate::args::{CompactorSubcommand, ConnectionArgs, DeleteTenantArgs, ExpiredArgs, ShowArgs};
+use crate::commands::cluster::ring::{array_items, format_value};
+use crate::output::json_output::fetch_or_print;
+use crate::output::table::format_table;
 use client::http::ApiClient;
 use model::ByteSize;
 use reqwest::Method;

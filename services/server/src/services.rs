@@ -1,15 +1,13 @@
-//! Opens all services in one process, connects them in memory, and serves their APIs.
+//! Opens all services in one process, and connects them in memory.
 
-use crate::api_port::{ApiPort, start_gate, web_router};
-use crate::banner;
-use crate::observe::{self, ObservedProcess};
+use crate::api_port::{start_gate, web_router};
+use crate::readiness::open_watched_store;
 use crate::settings::OuroSettings;
-use crate::status::{self, ProcessStatus};
 use anyhow::Context;
 use axum::Router;
 use compactor::Compactor;
 use distributor::{Distributor, LeaderAppender};
-use gate::{AccessGate, trust_callers};
+use gate::AccessGate;
 use ingester::Ingester;
 use mesh::ShardDirectory;
 use node::ProcessNode;
@@ -17,36 +15,6 @@ use objects::ObjectStorage;
 use querier::Querier;
 use ruler::{Ruler, RulerBackend};
 use std::sync::Arc;
-use std::time::Instant;
-use telemetry::CapturedLog;
-
-/// Runs the server until Ctrl-C or SIGTERM.
-pub async fn serve(settings: OuroSettings, node: ProcessNode, captured: CapturedLog) -> anyhow::Result<()> {
-    let start = Instant::now();
-    let port = ApiPort::bind(&settings).await?;
-    let opening = ServiceRoles::open(&settings, &node);
-    let Some(roles) = port.answer_while_starting(&settings, &node, opening).await? else { return Ok(()) };
-    port.accept_local_logins(&roles.gate, &settings.data, &node);
-    let write_port_metrics = port.metrics_writer(roles.gate.clone());
-    let process = ProcessStatus {
-        roles: roles.clone(),
-        node: node.clone(),
-        settings: Arc::new(settings.clone()),
-        write_port_metrics,
-    };
-    let app = roles.router(&settings).merge(status::router(process.clone()));
-    let distributor = Some(trust_callers(distributor::router(roles.distributor.clone())));
-    let exposition = Box::new(move || process.exposition());
-    observe::start(&settings, &node, ObservedProcess { role: None, captured, exposition, distributor })?;
-    tracing::info!(version = env!("CARGO_PKG_VERSION"), listen = %port.url, data = %settings.data.display(), "ready");
-    banner::print_banner(&settings, &port.local_url(), &roles.gate, start.elapsed()).await;
-    port.serve(app, &roles.gate, &node).await;
-    tracing::info!("stopping");
-    roles.ruler.wait_until_left().await;
-    roles.ingester.shutdown().await;
-    tracing::info!("stopped");
-    Ok(())
-}
 
 /// All services of the process.
 #[derive(Clone)]
@@ -63,11 +31,11 @@ pub struct ServiceRoles {
 }
 
 impl ServiceRoles {
-    async fn open(settings: &OuroSettings, node: &ProcessNode) -> anyhow::Result<ServiceRoles> {
+    pub async fn open(settings: &OuroSettings, node: &ProcessNode) -> anyhow::Result<ServiceRoles> {
         std::fs::create_dir_all(&settings.data)
             .with_context(|| format!("cannot create the data folder {}", settings.data.display()))?;
         let limits = settings.watch_limits(node)?;
-        let store = status::open_watched_store(settings, node)?;
+        let store = open_watched_store(settings, node)?;
         let shards = settings.shards;
         let compute = node.compute().clone();
         let signals = settings.ingester_signals();
@@ -102,7 +70,7 @@ impl ServiceRoles {
         Ok(ServiceRoles { distributor, ingester, querier, compactor, ruler, store, gate, directory })
     }
 
-    fn router(&self, settings: &OuroSettings) -> Router {
+    pub fn router(&self, settings: &OuroSettings) -> Router {
         distributor::router(self.distributor.clone())
             .merge(querier::router(self.querier.clone()))
             .merge(web_router(settings, &self.querier, &self.store, &self.gate))

@@ -1,9 +1,9 @@
 //! `ouro labels`: lists the labels of a tenant's lines, and their values.
 
 use crate::args::LabelsArgs;
-use crate::commands::table::format_table;
-use crate::commands::terminal::printable;
-use crate::commands::time_range::LookbackRange;
+use crate::output::table::format_table;
+use crate::output::terminal::printable;
+use crate::output::time_range::LookbackRange;
 use anyhow::Context;
 use client::http::ApiClient;
 use serde::Deserialize;

@@ -5,7 +5,7 @@ mod estimate;
 
 pub use args::PlanArgs;
 
-use crate::commands::format_table;
+use crate::output::table::format_table;
 use estimate::{CapacityPlan, ServiceSize};
 use model::ByteSize;
 

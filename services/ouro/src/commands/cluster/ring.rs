@@ -1,7 +1,7 @@
 //! `ouro ring` and `ouro shards`: list the members and the shards of a cluster.
 
-use super::table::format_table;
 use crate::args::ShowArgs;
+use crate::output::table::format_table;
 use client::http::ApiClient;
 use serde_json::Value;
 

@@ -1,0 +1,86 @@
+//! The arguments of the commands that show a tenant's rows.
+
+use client::ConnectionArgs;
+
+/// The server, the tenant and the time range.
+#[derive(Debug, clap::Args)]
+pub struct LookbackArgs {
+    /// How far back: 30m, 1h, 7d.
+    #[arg(long, default_value = "1h")]
+    pub since: String,
+    #[command(flatten)]
+    pub server: ConnectionArgs,
+}
+
+impl LookbackArgs {
+    pub fn no_rows_message(&self, what: &str) -> String {
+        let tenant = self.server.describe_tenant();
+        let is_own_or_unknown = self.server.tenant_name().is_none_or(|name| name == model::tenant::OURO_TENANT);
+        let own = if is_own_or_unknown { "" } else { "; use --tenant ouro for those of Ouro itself" };
+        format!("{tenant} has no {what} in the last {}; use --since for a longer range{own}", self.since)
+    }
+}
+
+#[derive(Debug, clap::Args)]
+pub struct InsightArgs {
+    /// Only show messages of this service.
+    pub service: Option<String>,
+    /// Maximum number of messages.
+    #[arg(long, default_value_t = 20)]
+    pub limit: usize,
+    #[command(flatten)]
+    pub look: LookbackArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct LabelsArgs {
+    /// Show all values of this label.
+    pub name: Option<String>,
+    #[command(flatten)]
+    pub look: LookbackArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct MetricsArgs {
+    /// Only list metrics with this word in their name.
+    pub word: Option<String>,
+    #[command(flatten)]
+    pub look: LookbackArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct QueryArgs {
+    /// The query, such as `rate(http_requests_total[5m])` or `{service="ouro"} |= "flushed"`.
+    pub query: String,
+    /// How far back: 30m, 1h, 2d [default: 1h for logs, the current value for metrics].
+    #[arg(long)]
+    pub since: Option<String>,
+    /// Maximum number of lines.
+    #[arg(long, default_value_t = 100)]
+    pub limit: u32,
+    /// Print the server's JSON response.
+    #[arg(long)]
+    pub json: bool,
+    /// Treat the query as LogQL.
+    #[arg(long, conflicts_with = "metrics")]
+    pub logs: bool,
+    /// Treat the query as PromQL.
+    #[arg(long)]
+    pub metrics: bool,
+    #[command(flatten)]
+    pub server: ConnectionArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct TailArgs {
+    /// The query, such as `{service="ouro"}`.
+    pub query: String,
+    /// How far back to start.
+    #[arg(long, default_value = "1m")]
+    pub since: String,
+    /// Print each line as a JSON object.
+    #[arg(long)]
+    pub json: bool,
+    #[command(flatten)]
+    pub server: ConnectionArgs,
+}

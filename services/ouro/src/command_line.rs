@@ -1,0 +1,188 @@
+//! Parses the command line, and lists the commands in the help.
+
+use crate::args::{
+    BackupArgs, CatalogSubcommand, CertsSubcommand, CompactorSubcommand, DevArgs, GroupsSubcommand, InsightArgs,
+    InspectArgs, LabelsArgs, LoginArgs, MetricsArgs, QueryArgs, RestoreArgs, RunArgs, ServeArgs, SessionsSubcommand,
+    ShowArgs, TailArgs, TokensSubcommand, VerifyArgs,
+};
+use crate::commands::cluster::{DrainArgs, PlanArgs, RolloutArgs};
+use crate::commands::rows::RulesSubcommand;
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use client::{ExportArgs, PushArgs};
+use model::Role;
+use std::ffi::OsString;
+use std::path::Path;
+
+/// A multi-tenant store for logs and metrics.
+///
+/// Without a command, starts a server with all roles in one process. It needs no configuration.
+#[derive(Debug, Parser)]
+#[command(version, args_conflicts_with_subcommands = true)]
+pub struct OuroArgs {
+    #[command(subcommand)]
+    pub command: Option<OuroCommand>,
+    #[command(flatten)]
+    pub serve: ServeArgs,
+}
+
+/// Commands by topic.
+const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
+    ("Commands", &["push", "errors", "changed", "query", "tail", "labels", "metrics", "export", "why", "rules"]),
+    ("Access", &["login", "tokens", "groups", "sessions"]),
+    ("Clusters", &["plan", "dev", "run", "certs", "ring", "shards", "drain", "rollout", "compactor"]),
+    ("Stored data", &["backup", "restore", "inspect", "verify", "catalog"]),
+];
+
+impl OuroArgs {
+    pub fn parse_command_line() -> OuroArgs {
+        let matches = group_commands(OuroArgs::command()).get_matches_from(with_role_of_name(std::env::args_os()));
+        OuroArgs::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
+    }
+}
+
+/// Makes a link with a name such as `ouro-ingester` act as `ouro run ingester`.
+fn with_role_of_name(args: impl Iterator<Item = OsString>) -> Vec<OsString> {
+    let mut args: Vec<OsString> = args.collect();
+    let name = args.first().and_then(|program| Path::new(program).file_name()?.to_str()?.strip_prefix("ouro-"));
+    let asks_version = args.get(1).is_some_and(|first| first == "--version" || first == "-V");
+    if !asks_version && let Some(role) = name.and_then(|name| name.parse::<Role>().ok()) {
+        args.splice(..1, ["ouro".into(), "run".into(), role.to_string().into()]);
+    }
+    args
+}
+
+/// Lists the commands in groups. The list has no empty lines, because programs read it up to the first one.
+fn group_commands(command: clap::Command) -> clap::Command {
+    let mut list = String::new();
+    for (title, names) in COMMAND_GROUPS {
+        list += &format!("{title}:\n");
+        for name in names {
+            let about = command.find_subcommand(name).and_then(clap::Command::get_about).unwrap_or_default();
+            list += &format!("  {name:<10} {about}\n");
+        }
+    }
+    command.help_template(format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{list}\nOptions of the server:\n{{options}}"
+    ))
+}
+
+#[derive(Debug, Subcommand)]
+pub enum OuroCommand {
+    /// Send lines from a file or standard input.
+    Push(PushArgs),
+    /// Count recent errors by service and message.
+    Errors(InsightArgs),
+    /// Show which log messages are new or unusual, and since when.
+    Changed(InsightArgs),
+    /// Run a LogQL or PromQL query.
+    Query(QueryArgs),
+    /// Show new lines of a LogQL query as they arrive.
+    Tail(TailArgs),
+    /// List the labels of log lines, and their values.
+    Labels(LabelsArgs),
+    /// List metrics with their type and description.
+    Metrics(MetricsArgs),
+    /// Export the lines or samples of a time range to a Parquet file.
+    Export(ExportArgs),
+    /// Show why lines or samples of the last hours were not stored.
+    Why(ShowArgs),
+    /// Check, test, upload and list recording and alerting rules.
+    #[command(subcommand)]
+    Rules(RulesSubcommand),
+    /// On the server's machine: print a link or a token for the administrator.
+    Login(LoginArgs),
+    /// Create, list and revoke tokens for programs.
+    #[command(subcommand)]
+    Tokens(TokensSubcommand),
+    /// Give groups of people rights for tenants.
+    #[command(subcommand)]
+    Groups(GroupsSubcommand),
+    /// List and end the sessions of people.
+    #[command(subcommand)]
+    Sessions(SessionsSubcommand),
+    /// List the members of a cluster.
+    Ring(ShowArgs),
+    /// List the shards of a cluster with leader, replicas and lag.
+    Shards(ShowArgs),
+    /// Move all replicas away from ingesters, so that they can be removed.
+    Drain(DrainArgs),
+    /// In Kubernetes: enlarge volumes, and restart outdated ingesters one by one.
+    Rollout(RolloutArgs),
+    /// Estimate the replicas, resources and monthly cost of a cluster.
+    Plan(PlanArgs),
+    /// Show the work of the compactor, or delete a tenant.
+    #[command(subcommand)]
+    Compactor(CompactorSubcommand),
+    /// Copy all rows, tokens and dashboards of a running server or cluster to a repository.
+    Backup(BackupArgs),
+    /// Fill an empty object store from a backup, or list and check backups.
+    Restore(RestoreArgs),
+    /// Show the contents of a segment or block, and the size of each part.
+    Inspect(InspectArgs),
+    /// Read whole segments and blocks, and report damaged ones.
+    Verify(VerifyArgs),
+    /// Check or rebuild the catalog, the list of all segments and blocks.
+    #[command(subcommand)]
+    Catalog(CatalogSubcommand),
+    /// Run a cluster on this machine, with one process for each member and mutual TLS.
+    Dev(DevArgs),
+    /// Create a certificate authority and certificates for cluster members.
+    #[command(subcommand)]
+    Certs(CertsSubcommand),
+    /// Run one service as a member of a cluster.
+    Run(RunArgs),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use settings::SettingsSources;
+
+    fn env_variables(command: &clap::Command) -> Vec<String> {
+        let own =
+            command.get_arguments().filter_map(|arg| arg.get_env()).map(|name| name.to_string_lossy().into_owned());
+        own.chain(command.get_subcommands().flat_map(env_variables)).collect()
+    }
+
+    #[test]
+    fn a_link_with_the_name_of_a_role_runs_it() {
+        for (program, expected) in [
+            ("/usr/bin/ouro-ingester", "ouro run ingester --check"),
+            ("ouro-ruler", "ouro run ruler --check"),
+            ("ouro-0.1.0", "ouro-0.1.0 --check"),
+            ("ouro-querier/ouro", "ouro-querier/ouro --check"),
+        ] {
+            let args = with_role_of_name([program, "--check"].map(OsString::from).into_iter());
+            assert_eq!(args.join(std::ffi::OsStr::new(" ")), expected);
+        }
+        let version = ["ouro-ingester", "--version"];
+        assert_eq!(with_role_of_name(version.map(OsString::from).into_iter()), version);
+    }
+
+    #[test]
+    fn each_command_is_in_one_group() {
+        let mut grouped: Vec<&str> = COMMAND_GROUPS.iter().flat_map(|(_, names)| *names).copied().collect();
+        grouped.sort_unstable();
+        let command = OuroArgs::command();
+        let mut all: Vec<&str> = command.get_subcommands().map(clap::Command::get_name).collect();
+        all.sort_unstable();
+        assert_eq!(grouped, all);
+        let help = group_commands(command).render_help().to_string();
+        assert!(help.contains("\n  errors     Count recent errors by service and message\n"), "{help}");
+        assert!(help.contains("--config"), "{help}");
+    }
+
+    #[test]
+    fn client_variables_are_not_server_settings() {
+        for name in env_variables(&OuroArgs::command()) {
+            let sources =
+                SettingsSources::default().with_variables([(name.clone(), "http://127.0.0.1:3100".to_owned())]);
+            sources.load::<crate::OuroSettings>().expect("loads");
+            assert_eq!(
+                sources.warnings(),
+                Vec::<String>::new(),
+                "add {name} to the client's variables of crates/base/settings"
+            );
+        }
+    }
+}

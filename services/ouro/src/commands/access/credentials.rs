@@ -1,0 +1,130 @@
+//! `ouro tokens`, `ouro groups` and `ouro sessions`.
+
+use crate::args::{ConnectionArgs, GroupsSubcommand, ScopeArgs, SessionsSubcommand, ShowArgs, TokensSubcommand};
+use crate::output::json_output::fetch_or_print;
+use crate::output::table::format_table;
+use crate::output::terminal::printable;
+use crate::output::time_range::format_relative;
+use accounts::{CredentialSummary, GroupSummary, TokenRequest};
+use anyhow::Context;
+use client::http::ApiClient;
+use credentials::{AccessScope, GroupMapping, SecretToken};
+use model::TenantId;
+use reqwest::Method;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use std::io::Write;
+
+const API_PATH: &str = "/api/v1/ouro";
+
+/// Prints only the token to standard output, so that it can be redirected into a file.
+pub async fn run_tokens_command(command: TokensSubcommand) -> anyhow::Result<()> {
+    match command {
+        TokensSubcommand::Create { name, expires_in, scope } => {
+            create_token(&scope.server, TokenRequest { name, scope: parse_scope(&scope)?, expires_in }).await
+        }
+        TokensSubcommand::List(show) => list_credentials(&show, "tokens").await,
+        TokensSubcommand::Revoke { id, server } => {
+            // A whole token must not end in a URL.
+            let id = SecretToken::parse(&id).map_or(id, |token| token.id().to_owned());
+            remove_item(&server, "tokens", &id).await.map(|()| eprintln!("token {id} is revoked"))
+        }
+        TokensSubcommand::Generate => {
+            let token = SecretToken::generate();
+            println!("{}", token.expose());
+            eprintln!("sha256: \"{}\"", String::from(token.hash()));
+            Ok(())
+        }
+    }
+}
+
+pub async fn run_sessions_command(command: SessionsSubcommand) -> anyhow::Result<()> {
+    match command {
+        SessionsSubcommand::List(show) => list_credentials(&show, "sessions").await,
+        SessionsSubcommand::Revoke { id, server } => {
+            remove_item(&server, "sessions", &id).await.map(|()| eprintln!("session {id} has ended"))
+        }
+    }
+}
+
+pub async fn run_groups_command(command: GroupsSubcommand) -> anyhow::Result<()> {
+    match command {
+        GroupsSubcommand::Set { name, template, scope } => {
+            let mapping = GroupMapping { scope: parse_scope(&scope)?, template };
+            ApiClient::new(&scope.server)?
+                .change(Method::PUT, &item_path("groups", &name), serde_json::to_string(&mapping)?)
+                .await?;
+            eprintln!("group {name}: {mapping}");
+            Ok(())
+        }
+        GroupsSubcommand::List(show) => {
+            print_list(&show, "groups", &["group", "rights", "template", "defined by"], group_row).await
+        }
+        GroupsSubcommand::Remove { name, server } => {
+            remove_item(&server, "groups", &name).await.map(|()| eprintln!("group {name} is removed"))
+        }
+    }
+}
+
+fn parse_scope(args: &ScopeArgs) -> anyhow::Result<AccessScope> {
+    let names = args.server.tenant.iter().flat_map(|names| names.split([',', '|']));
+    let tenants = names.map(|name| TenantId::new(name.trim())).collect::<Result<_, _>>().context("--tenant")?;
+    Ok(AccessScope {
+        tenants,
+        all_tenants: args.all_tenants,
+        rights: args.rights.iter().copied().collect(),
+        admin: args.admin,
+    })
+}
+
+async fn create_token(server: &ConnectionArgs, request: TokenRequest) -> anyhow::Result<()> {
+    let text = ApiClient::new(server)?
+        .change(Method::POST, &format!("{API_PATH}/tokens"), serde_json::to_string(&request)?)
+        .await?;
+    let token = serde_json::from_str::<Value>(&text)?["token"]
+        .as_str()
+        .and_then(SecretToken::parse)
+        .context("the response has no token")?;
+    eprintln!("token {} ({}): {}. It is not shown again.", request.name, token.id(), request.scope);
+    println!("{}", token.expose());
+    Ok(())
+}
+
+async fn list_credentials(show: &ShowArgs, list: &str) -> anyhow::Result<()> {
+    print_list(show, list, &["id", "name", "rights", "expires", "last used", "created by"], credential_row).await
+}
+
+fn credential_row(summary: CredentialSummary) -> Vec<String> {
+    let CredentialSummary { id, name, scope, groups, created_by, expires, last_used } = summary;
+    let rights = if groups.is_empty() { scope.to_string() } else { format!("groups {}", groups.join(", ")) };
+    let last_used = last_used.map_or(if id.is_some() { "never" } else { "-" }.into(), format_relative);
+    vec![id.unwrap_or("-".into()), name, rights, expires.map_or("never".into(), format_relative), last_used, created_by]
+}
+
+fn group_row(group: GroupSummary) -> Vec<String> {
+    let source = if group.from_settings { "access.groups" } else { "API" };
+    vec![group.name, group.scope.to_string(), group.template.unwrap_or("-".into()), source.into()]
+}
+
+async fn print_list<T: DeserializeOwned>(
+    show: &ShowArgs,
+    list: &str,
+    header: &[&str],
+    row: fn(T) -> Vec<String>,
+) -> anyhow::Result<()> {
+    let Some(items) = fetch_or_print::<Vec<T>>(show, &format!("{API_PATH}/{list}")).await? else { return Ok(()) };
+    let rows: Vec<_> = items.into_iter().map(row).collect();
+    let text =
+        if rows.is_empty() { format!("there are no {list} that you manage\n") } else { format_table(header, &rows) };
+    Ok(write!(std::io::stdout(), "{}", printable(&text))?)
+}
+
+async fn remove_item(server: &ConnectionArgs, list: &str, name: &str) -> anyhow::Result<()> {
+    ApiClient::new(server)?.change(Method::DELETE, &item_path(list, name), String::new()).await.map(drop)
+}
+
+/// Names of groups can contain slashes and spaces.
+fn item_path(list: &str, name: &str) -> String {
+    let encoded: String = url::form_urlencoded::byte_serialize(name.as_bytes()).collect();
+    format!("{API_PATH}/{list}/{}", encoded.replace('+', "%20"))
+}

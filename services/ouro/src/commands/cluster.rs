@@ -1,0 +1,17 @@
+//! Commands that size, set up, inspect and upgrade a cluster.
+
+mod certs;
+mod compactor;
+mod dev;
+mod drain;
+mod plan;
+mod ring;
+mod rollout;
+
+pub use self::compactor::run_compactor_command;
+pub use certs::run_certs_command;
+pub use dev::run_cluster;
+pub use drain::{DrainArgs, drain_members};
+pub use plan::{PlanArgs, print_plan};
+pub use ring::{show_ring, show_shards};
+pub use rollout::{RolloutArgs, roll_out};

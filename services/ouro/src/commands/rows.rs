@@ -1,0 +1,19 @@
+//! Commands for a tenant's lines, metrics and rules. The crate `client` has `ouro push` and `ouro export`.
+
+mod empty_result;
+mod labels;
+mod log_insights;
+mod metrics;
+mod query;
+mod query_response;
+mod refusals;
+mod rules;
+mod tail;
+
+pub use labels::show_labels;
+pub use log_insights::{show_changes, show_errors};
+pub use metrics::show_metrics;
+pub use query::run_query;
+pub use refusals::show_refusals;
+pub use rules::{RulesSubcommand, run_rules_command};
+pub use tail::tail_lines;
