@@ -1,22 +1,17 @@
 //! Runs queries on the read pool, within the tenant's limits, and stops them when the client disconnects.
 
 pub mod answer_size;
-pub mod parallel_reads;
-pub mod partial_response;
 pub mod query_log;
-pub mod read_budget;
-pub mod read_counters;
 pub mod request_scope;
-pub mod retention_filter;
 
 use crate::error::QueryError;
-use crate::execution::partial_response::PartialResponse;
-use crate::execution::read_budget::ReadBudget;
 use crate::execution::request_scope::RequestKind;
-use crate::execution::retention_filter::RetentionFilter;
+use crate::federation::{FederatedRows, combine_limits};
 use crate::object_cache::head_parts::HeadPartName;
 use crate::querier::Querier;
-use crate::rows::federation::{FederatedRows, combine_limits};
+use crate::read_control::partial_response::PartialResponse;
+use crate::read_control::read_budget::ReadBudget;
+use crate::rows::retention_filter::RetentionFilter;
 use crate::rows::tenant_rows::TenantRows;
 use model::{QueryMemory, Reason};
 use node::ReadPermit;

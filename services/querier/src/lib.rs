@@ -16,21 +16,26 @@
 //! - `tail` follows new lines.
 
 mod api;
+mod backends;
 mod cache_sweeper;
 mod error;
 mod execution;
+mod federation;
 mod log_rows;
+mod metric_rows;
 mod object_cache;
 mod promql_range_query;
 mod pushdown;
 mod querier;
+mod read_control;
 mod result_cache;
 mod rows;
 mod settings;
 #[doc(hidden)]
 pub mod simulation;
-mod split_thresholds;
 mod tail;
+#[cfg(test)]
+mod tests;
 
 pub use api::insight_api::insight_router;
 pub use api::router;

@@ -2,9 +2,12 @@
 
 pub mod detected_levels;
 pub mod duplicate_rows;
-pub mod log_source;
+pub mod log_reader;
 pub mod ordered_pages;
 pub mod partial_cache;
 pub mod row_group_ranges;
+pub mod seen_rows;
 mod stream_index;
 pub mod summaries;
+pub mod tail_start;
+pub mod visible_rows;

@@ -4,8 +4,6 @@
 //! are the same as when the day was cached, the answer is the same. Days are cut between steps, so steps keep their
 //! times.
 
-pub mod closed_range;
-
 use crate::error::QueryError;
 use crate::result_cache::{CachedDay, DayKey, QueryKey, ResultCache, SourceObjects};
 use eval::EvalError;

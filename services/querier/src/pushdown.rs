@@ -2,4 +2,3 @@
 
 pub mod head_pushdown;
 pub mod peer_tasks;
-pub mod series_peer_tasks;

@@ -1,5 +1,7 @@
 //! The querier and the components that it consists of.
 
+use crate::backends::shard_heads::ShardHeads;
+use crate::backends::split_thresholds::SplitThresholds;
 use crate::cache_sweeper::sweep_caches;
 use crate::error::QueryError;
 use crate::execution::query_log::QueryLog;
@@ -12,9 +14,7 @@ use crate::object_cache::prefetch;
 use crate::object_cache::subrange_cache::SubrangeCache;
 use crate::pushdown::peer_tasks;
 use crate::result_cache::ResultCache;
-use crate::rows::shard_heads::ShardHeads;
 use crate::settings::QuerierSettings;
-use crate::split_thresholds::SplitThresholds;
 use crate::tail::OpenTails;
 use catalog::Catalog;
 use mesh::{Mesh, ShardDirectory};

@@ -1,16 +1,16 @@
 //! Reads rows in simulations, on a thread that must not block, with the same rules for heads and objects as queries.
 //! The store must be a folder.
 
+use crate::backends::shard_heads::HeadQuery;
+use crate::backends::split_thresholds::SplitThresholds;
 use crate::error::QueryError;
-use crate::execution::partial_response::PartialResponse;
-use crate::execution::read_budget::ReadBudget;
-use crate::execution::retention_filter::RetentionFilter;
 use crate::object_cache::subrange_cache::SubrangeCache;
 use crate::querier::QueryBackends;
-use crate::rows::shard_heads::HeadQuery;
+use crate::read_control::partial_response::PartialResponse;
+use crate::read_control::read_budget::ReadBudget;
+use crate::rows::retention_filter::RetentionFilter;
 use crate::rows::tenant_rows::{RowSnapshot, SNAPSHOT_ATTEMPTS, SNAPSHOT_RETRY_PAUSE, TenantRows};
 use crate::settings::QuerierSettings;
-use crate::split_thresholds::SplitThresholds;
 use mesh::ShardDirectory;
 use model::{ByteSize, LogPage, Reason, ShardId, Signal, TenantId, TimeRange};
 use objects::ObjectStorage;

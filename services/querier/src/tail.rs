@@ -9,28 +9,26 @@
 
 mod flushed_gap;
 mod open_tails;
-mod seen_rows;
-mod tail_start;
 
+pub use crate::log_rows::tail_start::TailStart;
 pub use open_tails::{OpenTails, TailPermit};
-pub use tail_start::TailStart;
 
+use crate::backends::shard_heads::{HeadQuery, HeadStream};
 use crate::error::QueryError;
 use crate::execution::answer_size;
-use crate::execution::partial_response::PartialResponse;
-use crate::execution::read_budget::ReadBudget;
-use crate::execution::retention_filter::RetentionFilter;
 use crate::execution::{self, QueryOptions};
-use crate::log_rows::log_source::decode_head_page;
+use crate::log_rows::log_reader::decode_head_page;
+use crate::log_rows::seen_rows::SeenRows;
 use crate::querier::Querier;
-use crate::rows::shard_heads::{HeadQuery, HeadStream};
+use crate::read_control::partial_response::PartialResponse;
+use crate::read_control::read_budget::ReadBudget;
+use crate::rows::retention_filter::RetentionFilter;
 use crate::rows::tenant_rows::TenantRows;
 use delete_filter::HiddenRows;
 use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SourceError};
 use logql::{LogEntry, LogqlExpr, LogqlOptions, StreamEntries};
 use model::clock::unix_nanos;
 use model::{Labels, LogPage, Matcher, QueryMemory, ShardId, Signal, TimeRange};
-use seen_rows::SeenRows;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

@@ -1,7 +1,7 @@
 //! Responses in Loki's JSON format.
 
 use crate::api::json;
-use crate::rows::federation::FederatedRows;
+use crate::federation::FederatedRows;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use eval::source::LogDirection;

@@ -3,7 +3,7 @@
 use crate::api::json;
 use crate::api::response_data::ResponseData;
 use crate::error::QueryError;
-use crate::rows::federation::FederatedRows;
+use crate::federation::FederatedRows;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use eval::value::{QueryAnnotations, QueryValue};

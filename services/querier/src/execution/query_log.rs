@@ -1,8 +1,8 @@
 //! What each query cost and for whom: metrics by tenant, a span, and a log line if the query was slow.
 
-use crate::execution::read_budget::ReadBudget;
 use crate::execution::request_scope::{self, RequestOrigin};
-use crate::rows::federation::FederatedRows;
+use crate::federation::FederatedRows;
+use crate::read_control::read_budget::ReadBudget;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};

@@ -7,10 +7,10 @@
 //! whole objects show; only the others are indexed by row group.
 
 use crate::error::QueryError;
-use crate::execution::read_budget::{MemoryCharge, ReadBudget};
 use crate::log_rows::row_group_ranges::RowGroupRange;
 use crate::log_rows::stream_index::StreamIndex;
 use crate::object_cache::object_readers::{ObjectReaders, in_object};
+use crate::read_control::read_budget::{MemoryCharge, ReadBudget};
 use eval::source::{PageIter, SourceError};
 use hashbrown::HashMap;
 use logs::{GroupTimes, StreamRun};

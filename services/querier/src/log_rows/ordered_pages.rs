@@ -2,9 +2,9 @@
 //! have wanted lines.
 
 use crate::error::QueryError;
-use crate::execution::parallel_reads::map_in_parallel;
 use crate::log_rows::row_group_ranges::name_object_in_errors;
 use crate::object_cache::object_readers::in_object;
+use crate::read_control::parallel_reads::map_in_parallel;
 use crate::rows::tenant_rows::TenantRows;
 use eval::source::{LogDirection, PageIter, SourceError};
 use logs::{LineSelection, LogPageIter, LogPartReader};

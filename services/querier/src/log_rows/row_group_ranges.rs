@@ -5,9 +5,9 @@ use crate::error::QueryError;
 use crate::log_rows::detected_levels;
 use crate::log_rows::duplicate_rows::{self, RangeWithDuplicates};
 use crate::log_rows::partial_cache::{PartialCache, PartialSlot};
+use crate::log_rows::visible_rows::{self, VisibleRows};
 use crate::object_cache::object_readers::in_object;
 use crate::result_cache::CachedPartial;
-use crate::rows::hidden_rows::{self, VisibleRows};
 use delete_filter::HiddenRows;
 use eval::source::{PageIter, PartialEvent, RowBatch, RowProducer, RowSink, SourceError};
 use logs::{LineSelection, LogPartReader};
@@ -218,7 +218,7 @@ pub fn split_into_producers<'a>(pieces: Vec<RowGroupRange>, ways: usize, view: &
 impl RowGroupView {
     /// Removes hidden rows from pages and adds levels.
     pub fn filter_pages<'a>(&self, pages: PageIter<'a>) -> PageIter<'a> {
-        let shown = hidden_rows::filter_pages(self.hidden.clone(), pages);
+        let shown = visible_rows::filter_pages(self.hidden.clone(), pages);
         match &self.level_limits {
             Some(limits) => detected_levels::add_to_pages(shown, limits.clone()),
             None => shown,

@@ -5,12 +5,11 @@
 //! stored in the objects; the others are computed. A row group with rows that a delete request or the retention hides
 //! is summarized anew for each request.
 
-mod cache;
 mod heads;
 
-pub use self::cache::{SummaryCache, new_summary_cache};
+pub use crate::backends::summary_cache::{SummaryCache, new_summary_cache};
 
-use self::cache::SummaryKey;
+use crate::backends::summary_cache::SummaryKey;
 use crate::error::QueryError;
 use crate::log_rows::row_group_ranges::{RowGroupRange, RowGroupView};
 use crate::rows::tenant_rows::TenantRows;

@@ -4,7 +4,7 @@
 //! changed, the query runs again.
 
 use crate::error::QueryError;
-use crate::execution::read_budget::ReadBudget;
+use crate::read_control::read_budget::ReadBudget;
 use block::{HEAD_PART_LEASE, HeadPartPool, ObjectSource};
 use bytes::Bytes;
 use mesh::ShardDirectory;

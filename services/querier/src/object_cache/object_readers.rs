@@ -1,11 +1,11 @@
 //! Opens segments, blocks and parts of heads, and caches their indexes for the next query.
 
 use crate::error::QueryError;
-use crate::execution::parallel_reads::map_in_parallel;
-use crate::execution::read_budget::ReadBudget;
 use crate::object_cache::catalog_copy::CatalogCopy;
 use crate::object_cache::head_parts::{HeadPartClient, HeadPartName, ListedPart};
 use crate::object_cache::subrange_cache::SubrangeCache;
+use crate::read_control::parallel_reads::map_in_parallel;
+use crate::read_control::read_budget::ReadBudget;
 use block::SegmentReader;
 use model::{ByteSize, ShardId, Signal, TenantId};
 use quick_cache::sync::{Cache, DefaultLifecycle};

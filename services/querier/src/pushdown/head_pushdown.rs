@@ -8,9 +8,9 @@
 //! series is in only one shard. It can be in two: the shard depends on the bytes that were sent, and two senders may
 //! encode the same labels differently. If rows may be hidden, they are read instead.
 
+use crate::backends::shard_heads::{HeadQuery, HeadStream};
 use crate::error::QueryError;
-use crate::log_rows::log_source::decode_head_page;
-use crate::rows::shard_heads::{HeadQuery, HeadStream};
+use crate::log_rows::log_reader::decode_head_page;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use eval::source::{LogSelection, PartialResult};
 use model::{LogPage, Matcher, Reason, ShardId, Signal, TimeRange};

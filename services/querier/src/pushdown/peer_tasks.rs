@@ -2,8 +2,8 @@
 //! evaluates the part itself.
 
 use crate::error::QueryError;
-use crate::execution::read_budget::ReadBudget;
 use crate::querier::Querier;
+use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::TenantRows;
 use eval::EvalError;
 use eval::source::PartialResult;

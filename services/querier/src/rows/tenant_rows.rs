@@ -4,23 +4,23 @@
 //! the segments before that. With a catalog of at least that version, the rows that a head does not have are exactly
 //! those in blocks and in the shard's segments that start before `flushed`. A block that has rows of a head means that
 //! the head was asked before a flush that has been merged since; then all heads are asked again. The same catalog lists
-//! the delete requests that hide rows ([`crate::rows::hidden_rows`]).
+//! the delete requests that hide rows ([`crate::log_rows::visible_rows`]).
 //!
 //! A head may list some of its rows as encoded parts. These are read like objects, after all segments and blocks.
 
+use crate::backends::shard_heads::{HeadQuery, HeadStream};
 use crate::error::QueryError;
-use crate::execution::partial_response::PartialResponse;
-use crate::execution::read_budget::ReadBudget;
-use crate::execution::retention_filter::RetentionFilter;
+use crate::log_rows::visible_rows;
+use crate::metric_rows::closed_range::ClosedRange;
+use crate::metric_rows::head_series;
+use crate::metric_rows::series_partitions;
+use crate::metric_rows::series_pushdown;
 use crate::object_cache::head_parts::ListedPart;
 use crate::object_cache::object_readers::in_object;
-use crate::promql_range_query::closed_range::ClosedRange;
-use crate::pushdown::series_peer_tasks;
 use crate::querier::QueryBackends;
-use crate::rows::head_series;
-use crate::rows::hidden_rows;
-use crate::rows::series_partitions;
-use crate::rows::shard_heads::{HeadQuery, HeadStream};
+use crate::read_control::partial_response::PartialResponse;
+use crate::read_control::read_budget::ReadBudget;
+use crate::rows::retention_filter::RetentionFilter;
 use crate::tail::TailStart;
 use catalog::{Catalog, StaleHead};
 use delete_filter::HiddenRows;
@@ -467,7 +467,7 @@ impl SeriesSource for TenantRows {
     ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
         let range = self.retention.clip(Signal::Metrics, range);
         let (snapshot, hints) = self.series_snapshot(matchers, range, interest)?;
-        let found = series_peer_tasks::find_matched_objects(
+        let found = series_pushdown::find_matched_objects(
             &self.backends,
             &self.tenant,
             &snapshot.objects,
@@ -481,7 +481,7 @@ impl SeriesSource for TenantRows {
         let runs = series_partitions::partition_series(found, heads, range, ways, self.backends.splits, &look)?
             .into_iter()
             .map(charged);
-        Ok(runs.map(|run| hidden_rows::filter_series(snapshot.hidden.clone(), run)).collect())
+        Ok(runs.map(|run| visible_rows::filter_series(snapshot.hidden.clone(), run)).collect())
     }
 
     fn push_down(
@@ -509,6 +509,3 @@ impl SeriesSource for TenantRows {
         (newest < range.max && !self.has_few_samples_after(newest, matchers, range)).then(|| newest + 1)
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -1,8 +1,8 @@
 //! Reads rows that were flushed before a tail polled them. They are in objects, together with rows that the tail may
 //! have returned already.
 
-use super::SeenRows;
 use crate::error::QueryError;
+use crate::log_rows::seen_rows::SeenRows;
 use crate::object_cache::object_readers::in_object;
 use crate::querier::Querier;
 use crate::rows::tenant_rows::TenantRows;

@@ -8,8 +8,8 @@ use crate::api::loki::request::{
 use crate::api::loki_json;
 use crate::error::QueryError;
 use crate::execution::QueryContext;
+use crate::federation::combine_limits;
 use crate::log_rows::detected_levels;
-use crate::rows::federation::combine_limits;
 use axum::response::Response;
 use eval::source::LogDirection;
 use logql::detected_fields::{self, DetectedField};

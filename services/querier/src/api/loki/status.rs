@@ -4,7 +4,7 @@ use crate::api::api_request::ApiRequest;
 use crate::api::loki::request::failure;
 use crate::api::loki_json;
 use crate::error::QueryError;
-use crate::rows::federation::combine_limits;
+use crate::federation::combine_limits;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value, json};

@@ -5,7 +5,7 @@ use crate::api::prometheus::request::{PrometheusRequest, parse_limit, respond};
 use crate::api::request_params::parse_metadata_range;
 use crate::api::{json, prometheus_json};
 use crate::error::QueryError;
-use crate::rows::federation::combine_limits;
+use crate::federation::combine_limits;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use eval::value::QueryAnnotations;

@@ -1,9 +1,9 @@
 //! The summary of the lines that heads have not encoded. These are few, so it is made anew for each request.
 
+use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
-use crate::log_rows::log_source::head_pages;
-use crate::rows::hidden_rows::filter_pages;
-use crate::rows::shard_heads::HeadQuery;
+use crate::log_rows::log_reader::head_pages;
+use crate::log_rows::visible_rows::filter_pages;
 use crate::rows::tenant_rows::TenantRows;
 use delete_filter::HiddenRows;
 use eval::source::produce_pages;

@@ -1,8 +1,8 @@
 //! Memory for data of objects is charged while it is held; bytes that are read stay counted.
 
 use super::{RUNTIME, Row, SECOND, TestWorld, append_lines, append_samples};
-use crate::execution::read_budget::ReadBudget;
-use crate::rows::federation::FederatedRows;
+use crate::federation::FederatedRows;
+use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::TenantRows;
 use eval::source::{SeriesSource, SourceError};
 use logql::LogqlOptions;

@@ -1,11 +1,11 @@
 //! The series of heads: how they are requested, received, and held while they are merged with those of objects.
 
+use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
-use crate::execution::read_budget::{MemoryCharge, ReadBudget};
-use crate::pushdown::series_peer_tasks::find_matched_objects;
-use crate::rows::identity_index::IdentityIndex;
-use crate::rows::series_partitions::milliseconds;
-use crate::rows::shard_heads::HeadQuery;
+use crate::metric_rows::identity_index::IdentityIndex;
+use crate::metric_rows::series_partitions::milliseconds;
+use crate::metric_rows::series_pushdown::find_matched_objects;
+use crate::read_control::read_budget::{MemoryCharge, ReadBudget};
 use crate::rows::tenant_rows::{HeadReplies, RowSnapshot, TenantRows};
 use eval::source::SelectHints;
 use metrics::IdentifiedSeries;

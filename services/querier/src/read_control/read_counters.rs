@@ -1,6 +1,6 @@
 //! Counts the rows that a query reads, for the statistics of its answer.
 
-use crate::execution::read_budget::ReadBudget;
+use crate::read_control::read_budget::ReadBudget;
 use eval::source::{PartialResult, RowBatch, RowProducer, SourceError};
 use model::{LogPage, SeriesSamples};
 use std::ops::ControlFlow;

@@ -2,7 +2,7 @@
 //! the request was processed.
 
 use super::*;
-use crate::execution::retention_filter::RetentionFilter;
+use crate::rows::retention_filter::RetentionFilter;
 use std::collections::HashSet;
 use std::time::Duration;
 use tenancy::{RetentionSettings, ShorterRetention};

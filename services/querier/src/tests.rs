@@ -6,11 +6,11 @@ mod cached;
 mod deleted;
 mod head_parts;
 mod held;
-#[path = "../../../../../crates/query/logql/tests/source/memory.rs"]
+#[path = "../../../crates/query/logql/tests/source/memory.rs"]
 mod memory;
-#[path = "../../../../../crates/query/logql/tests/agreement/random.rs"]
+#[path = "../../../crates/query/logql/tests/agreement/random.rs"]
 mod random_logs;
-#[path = "../../../../../crates/query/promql/tests/agreement/random.rs"]
+#[path = "../../../crates/query/promql/tests/agreement/random.rs"]
 mod random_metrics;
 mod received;
 mod world;

@@ -3,12 +3,12 @@
 //! All objects have their series in the same order, so a partition consists of the series between two label sets, and
 //! its pages are adjacent. A series of a head may lack labels, so it joins the partition that has its identity.
 
+use crate::backends::split_thresholds::SplitThresholds;
 use crate::error::QueryError;
-use crate::execution::read_budget::{MemoryCharge, ReadBudget};
+use crate::metric_rows::identity_index::IdentityIndex;
+use crate::metric_rows::merged_series::MergedSeries;
 use crate::object_cache::object_readers::in_object;
-use crate::rows::identity_index::IdentityIndex;
-use crate::rows::merged_series::MergedSeries;
-use crate::split_thresholds::SplitThresholds;
+use crate::read_control::read_budget::{MemoryCharge, ReadBudget};
 use eval::source::{SelectHints, SeriesIter, SourceError};
 use metrics::{FoundSeries, IdentifiedSeries, LabelFilter, MetricPartReader, PartSeriesIter, SeriesProjection};
 use model::{Labels, Matcher, SeriesSamples, TimeRange};

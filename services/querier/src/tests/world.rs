@@ -1,13 +1,13 @@
 //! Shards of one tenant, as ingesters and the compactor would keep them, and a querier over them, in one process.
 
-use crate::execution::partial_response::PartialResponse;
-use crate::execution::read_budget::ReadBudget;
-use crate::execution::retention_filter::RetentionFilter;
+use crate::backends::split_thresholds::SplitThresholds;
 use crate::object_cache::subrange_cache::SubrangeCache;
 use crate::querier::{Querier, QueryBackends};
+use crate::read_control::partial_response::PartialResponse;
+use crate::read_control::read_budget::ReadBudget;
+use crate::rows::retention_filter::RetentionFilter;
 use crate::rows::tenant_rows::TenantRows;
 use crate::settings::QuerierSettings;
-use crate::split_thresholds::SplitThresholds;
 use block::{BlockMeta, HeadPartPool, SegmentMeta, SegmentReader, TenantPart};
 use bytes::Bytes;
 use catalog::{
@@ -499,7 +499,7 @@ impl TestShard {
             }
             TestHead::Metrics(head) if self.id.index != OUTDATED_SHARD && !request.argument.is_empty() => {
                 let hints = eval::source::SelectHints::decode(&request.argument).expect("hints");
-                let projection = crate::rows::series_partitions::columns_to_read(&hints);
+                let projection = crate::metric_rows::series_partitions::columns_to_read(&hints);
                 let view = head.view();
                 let mut series = view.select_projected(&tenant, &matchers, range, &projection);
                 let mut page = metrics::SeriesPageWriter::default();

@@ -3,8 +3,8 @@
 use super::random_logs::{self, Row, SECOND};
 use super::{PointMap, RUNTIME, TestWorld, any_choices, append_lines, collect_points, find_difference};
 use super::{single_log_source, spread_lines};
-use crate::execution::retention_filter::RetentionFilter;
-use crate::rows::federation::FederatedRows;
+use crate::federation::FederatedRows;
+use crate::rows::retention_filter::RetentionFilter;
 use crate::rows::tenant_rows::TenantRows;
 use axum::body::{Body, to_bytes};
 use eval::source::LogSource;

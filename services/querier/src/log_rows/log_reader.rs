@@ -2,10 +2,8 @@
 //! lines in their heads, and other queriers evaluate row groups of objects. Each querier preferably gets the objects
 //! that the ring assigns to it, because it may have them in its cache.
 
+use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
-use crate::execution::parallel_reads::map_in_parallel;
-use crate::execution::read_budget::ReadBudget;
-use crate::execution::read_counters::ReadCounters;
 use crate::log_rows::duplicate_rows::{self, StoredStreams};
 use crate::log_rows::ordered_pages::{OrderedPages, PageSelection, PendingObject};
 use crate::log_rows::row_group_ranges::{RowGroupRange, RowGroupView, assign_row_groups, split_into_producers};
@@ -13,7 +11,9 @@ use crate::object_cache::head_parts::HeadPartName;
 use crate::pushdown::head_pushdown::LogHeadPartials;
 use crate::pushdown::peer_tasks::{PeerTasks, ReplySender, collect_partial_result, read_cost};
 use crate::querier::{Querier, QueryBackends};
-use crate::rows::shard_heads::HeadQuery;
+use crate::read_control::parallel_reads::map_in_parallel;
+use crate::read_control::read_budget::ReadBudget;
+use crate::read_control::read_counters::ReadCounters;
 use crate::rows::tenant_rows::{HeadReplies, RowSnapshot, TenantRows};
 use bytes::Bytes;
 use catalog::ObjectName;

@@ -2,9 +2,9 @@
 //! their labels (identities), so labels are decoded only for series that are returned.
 
 use crate::error::QueryError;
-use crate::rows::head_series::HeadSeries;
-use crate::rows::identity_index::IdentityIndex;
-use crate::rows::series_partitions::ObjectSeries;
+use crate::metric_rows::head_series::HeadSeries;
+use crate::metric_rows::identity_index::IdentityIndex;
+use crate::metric_rows::series_partitions::ObjectSeries;
 use eval::source::SourceError;
 use metrics::{IdentifiedSeries, compare_labels};
 use model::shared_times::TimesJoiner;

@@ -1,8 +1,8 @@
 //! Records the end of the query with which a tail starts: the log positions, and the rows that it read. Merges can
 //! later put these rows into objects together with new ones.
 
-use super::SeenRows;
-use crate::execution::retention_filter::RetentionFilter;
+use crate::log_rows::seen_rows::SeenRows;
+use crate::rows::retention_filter::RetentionFilter;
 use eval::source::PageIter;
 use model::{LogPage, ShardId, Signal, TimeRange};
 use std::collections::BTreeMap;

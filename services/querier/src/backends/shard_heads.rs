@@ -1,8 +1,8 @@
 //! Queries the leaders of all shards that may have a tenant's rows, concurrently.
 
 use crate::error::QueryError;
-use crate::execution::partial_response::PartialResponse;
 use crate::object_cache::head_parts::ListedPart;
+use crate::read_control::partial_response::PartialResponse;
 use bytes::Bytes;
 use mesh::ShardDirectory;
 use model::{Matcher, Reason, ShardId, Signal, TenantId, TimeRange};

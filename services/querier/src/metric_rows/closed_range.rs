@@ -5,9 +5,9 @@
 //! As long as the objects and delete requests are the same, the rows are the same too, unless retention removes some.
 
 use crate::error::QueryError;
+use crate::federation::FederatedRows;
 use crate::promql_range_query::ClosedSource;
 use crate::result_cache::SourceObjects;
-use crate::rows::federation::FederatedRows;
 use crate::rows::tenant_rows::TenantRows;
 use catalog::Catalog;
 use deletes::DeleteRequest;

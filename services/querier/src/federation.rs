@@ -5,11 +5,11 @@
 //! queried, and only if the matchers allow them.
 
 use crate::error::QueryError;
-use crate::execution::parallel_reads::{ItemSender, MAX_PARALLEL_SOURCES, ParallelReads};
-use crate::execution::read_budget::ReadBudget;
-use crate::execution::read_counters::ReadCounters;
-use crate::promql_range_query::closed_range::ClosedRange;
-use crate::rows::series_partitions::MinSizeIter;
+use crate::metric_rows::closed_range::ClosedRange;
+use crate::metric_rows::series_partitions::MinSizeIter;
+use crate::read_control::parallel_reads::{ItemSender, MAX_PARALLEL_SOURCES, ParallelReads};
+use crate::read_control::read_budget::ReadBudget;
+use crate::read_control::read_counters::ReadCounters;
 use crate::rows::tenant_rows::TenantRows;
 use eval::source::{
     LocalRows, LogSelection, LogSource, PageIter, PageScans, PushdownPlan, RemoteResults, RemoteTasks, RowProducer,

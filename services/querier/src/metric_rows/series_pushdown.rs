@@ -3,15 +3,15 @@
 //!
 //! If a querier is busy, fails or runs another version, the caller evaluates its partition itself.
 
+use crate::backends::split_thresholds::SplitThresholds;
 use crate::error::QueryError;
-use crate::execution::parallel_reads::map_in_parallel;
-use crate::execution::read_budget::ReadBudget;
-use crate::promql_range_query::closed_range::ClosedRange;
+use crate::metric_rows::closed_range::ClosedRange;
+use crate::metric_rows::series_partitions::{self, MatchedObject, MatchedObjects};
 use crate::pushdown::peer_tasks::{PeerTasks, ReplySender, collect_partial_result, read_cost};
 use crate::querier::{Querier, QueryBackends};
-use crate::rows::series_partitions::{self, MatchedObject, MatchedObjects};
+use crate::read_control::parallel_reads::map_in_parallel;
+use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::TenantRows;
-use crate::split_thresholds::SplitThresholds;
 use bytes::Bytes;
 use catalog::ObjectName;
 use eval::source::{PushdownPlan, RemoteResults, SelectHints, SeriesIter, SeriesSource, SourceError};
