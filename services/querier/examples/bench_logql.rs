@@ -82,7 +82,7 @@ fn log_selection(selection: &LogSelection) -> LineSelection {
 }
 
 fn source_error(error: logs::LogStoreError) -> SourceError {
-    SourceError { reason: error.reason(), text: error.to_string() }
+    SourceError::new(error.reason(), error.to_string())
 }
 
 impl LogSource for SegmentSource {

@@ -34,7 +34,7 @@ impl LogSource for PushdownLines<'_> {
         let LogSelection { matchers, range, contains, needs_lines, .. } = selection.clone();
         let selection = logs::LineSelection { matchers, range: range.intersect(self.range), contains, needs_lines };
         let pages = self.view.pages(self.tenant, &selection);
-        let failed = |error: logs::LogStoreError| SourceError { reason: error.reason(), text: error.to_string() };
+        let failed = |error: logs::LogStoreError| SourceError::new(error.reason(), error.to_string());
         Ok(Box::new(pages.map(move |page| page.inspect(|page| self.count_page(page)).map_err(failed))))
     }
 }

@@ -232,7 +232,7 @@ impl Drop for EvalBudget<'_> {
 }
 
 fn shared_memory_error(error: MemoryError) -> EvalError {
-    EvalError::Source(SourceError { reason: error.reason(), text: error.to_string() })
+    EvalError::Source(SourceError::new(error.reason(), error.to_string()))
 }
 
 #[cfg(test)]

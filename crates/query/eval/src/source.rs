@@ -16,6 +16,14 @@ use std::sync::Arc;
 pub struct SourceError {
     pub reason: Reason,
     pub text: String,
+    /// The stored object that could not be read, if that is the cause.
+    pub object: Option<Arc<str>>,
+}
+
+impl SourceError {
+    pub fn new(reason: Reason, text: impl Into<String>) -> SourceError {
+        SourceError { reason, text: text.into(), object: None }
+    }
 }
 
 /// The metric samples of one tenant.
@@ -353,8 +361,7 @@ mod tests {
             chain_producers(runs().into())(&mut take).expect("rows");
             assert_eq!(taken, most.min(6));
         }
-        let failing =
-            produce_pages(Box::new([Err(SourceError { reason: Reason::Internal, text: "no".into() })].into_iter()));
+        let failing = produce_pages(Box::new([Err(SourceError::new(Reason::Internal, "no"))].into_iter()));
         let [first, ..] = runs();
         assert!(chain_producers(vec![first, failing])(&mut |_| ControlFlow::Continue(())).is_err());
     }

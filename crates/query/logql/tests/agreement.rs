@@ -122,7 +122,7 @@ fn run_task(rows: &Memory, task: &[u8]) -> Result<PartialResult, LogqlError> {
 
 impl LogSource for SplitPageSource {
     fn select(&self, _: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        Err(SourceError { reason: Reason::Internal, text: "this source must not be read directly".into() })
+        Err(SourceError::new(Reason::Internal, "this source must not be read directly"))
     }
 
     fn push_down(
@@ -131,7 +131,7 @@ impl LogSource for SplitPageSource {
         templated: bool,
         work: &[u8],
     ) -> Result<Option<PushdownPlan<'_, RowProducer<'_>>>, SourceError> {
-        let failed = |error: LogqlError| SourceError { reason: error.reason(), text: error.to_string() };
+        let failed = |error: LogqlError| SourceError::new(error.reason(), error.to_string());
         let [first, second] = &self.remote;
         let results = vec![run_task(first, work).map_err(failed)?];
         let remote = RemoteResults { results, declined: vec![produce_pages(LogSource::select(second, selection)?)] };

@@ -30,7 +30,7 @@ struct TemplatedPart<'p, 'l> {
 }
 
 pub(crate) fn source_error(error: logs::LogStoreError) -> SourceError {
-    SourceError { reason: error.reason(), text: error.to_string() }
+    SourceError { reason: error.reason(), text: error.to_string(), object: error.object().map(Into::into) }
 }
 
 impl TemplatedRows for TemplatedPart<'_, '_> {

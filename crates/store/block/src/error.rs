@@ -18,6 +18,17 @@ pub enum BlockError {
 }
 
 impl BlockError {
+    /// Returns the object that the text names.
+    pub fn object(&self) -> Option<&str> {
+        match self {
+            BlockError::Store(error) => error.object(),
+            BlockError::Copy { name, .. } | BlockError::Corrupt { name, .. } | BlockError::Newer { name, .. } => {
+                Some(name)
+            }
+            BlockError::Range { .. } => None,
+        }
+    }
+
     pub fn reason(&self) -> Reason {
         match self {
             BlockError::Store(error) => error.reason(),

@@ -35,6 +35,14 @@ impl From<CursorError> for LogStoreError {
 }
 
 impl LogStoreError {
+    /// Returns the object that the text names.
+    pub fn object(&self) -> Option<&str> {
+        match self {
+            LogStoreError::Block(error) => error.object(),
+            _ => None,
+        }
+    }
+
     pub fn reason(&self) -> Reason {
         match self {
             LogStoreError::Block(error) => error.reason(),

@@ -31,6 +31,14 @@ impl From<CursorError> for MetricStoreError {
 }
 
 impl MetricStoreError {
+    /// Returns the object that the text names.
+    pub fn object(&self) -> Option<&str> {
+        match self {
+            MetricStoreError::Block(error) => error.object(),
+            _ => None,
+        }
+    }
+
     pub fn reason(&self) -> Reason {
         match self {
             MetricStoreError::Decode(error) => error.reason(),

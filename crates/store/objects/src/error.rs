@@ -18,6 +18,16 @@ pub enum ObjectStorageError {
 }
 
 impl ObjectStorageError {
+    /// Returns the object that the text names.
+    pub fn object(&self) -> Option<&str> {
+        match self {
+            ObjectStorageError::NotFound { name }
+            | ObjectStorageError::Failed { name, .. }
+            | ObjectStorageError::Timeout { name, .. } => Some(name),
+            ObjectStorageError::Url { .. } | ObjectStorageError::NotOwned { .. } => None,
+        }
+    }
+
     pub fn reason(&self) -> Reason {
         match self {
             ObjectStorageError::Url { .. } => Reason::BadInput,

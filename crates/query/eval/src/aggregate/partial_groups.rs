@@ -100,5 +100,5 @@ impl SeriesAggregator<'_> {
 /// Parts come from members of the same cluster, so an invalid one is an internal error and not the user's mistake.
 fn invalid_part(why: impl std::fmt::Display) -> EvalError {
     let text = format!("invalid partial aggregation from a peer: {why}");
-    EvalError::Source(crate::source::SourceError { reason: Reason::Internal, text })
+    EvalError::Source(crate::source::SourceError::new(Reason::Internal, text))
 }

@@ -296,5 +296,5 @@ impl PartialPlan {
 /// Partial results never leave the process, so the client is not at fault.
 fn invalid_partial(why: impl std::fmt::Display) -> LogqlError {
     let text = format!("cannot use a partial result of a range aggregation: {why}");
-    EvalError::Source(SourceError { reason: Reason::Internal, text }).into()
+    EvalError::Source(SourceError::new(Reason::Internal, text)).into()
 }

@@ -108,5 +108,5 @@ pub fn evaluate_task(
 /// is not at fault.
 fn invalid_message(why: impl std::fmt::Display) -> LogqlError {
     let text = format!("cannot decode the pushdown of a range aggregation: {why}");
-    EvalError::Source(SourceError { reason: Reason::Internal, text }).into()
+    EvalError::Source(SourceError::new(Reason::Internal, text)).into()
 }

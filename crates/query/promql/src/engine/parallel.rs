@@ -125,7 +125,7 @@ impl PromqlEngine<'_> {
         let bytes = series.saturating_mul(8 * grid.steps + 160);
         // Some series may have ended right before the first step. They have no values, and only their stale marker is
         // read.
-        let refused = |error: EvalError| SourceError { reason: error.reason(), text: error.to_string() };
+        let refused = |error: EvalError| SourceError::new(error.reason(), error.to_string());
         self.budget.check_available(bytes - bytes / 8).map_err(refused)
     }
 

@@ -234,5 +234,5 @@ fn expr_at(root: &PromqlExpr, place: usize) -> Option<&PromqlExpr> {
 /// mistake.
 fn invalid_task(why: impl std::fmt::Display) -> EvalError {
     let text = format!("invalid pushdown task or message: {why}");
-    EvalError::Source(SourceError { reason: Reason::Internal, text })
+    EvalError::Source(SourceError::new(Reason::Internal, text))
 }

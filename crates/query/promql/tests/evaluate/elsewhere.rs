@@ -49,7 +49,7 @@ impl SeriesSource for PushdownSource<'_> {
         let [first, second, declined] = parts;
         let run = |series| match run_peer_task(series, task) {
             Ok(messages) => Ok(PartialResult { messages, ..PartialResult::default() }),
-            Err(error) => Err(SourceError { reason: error.reason(), text: error.to_string() }),
+            Err(error) => Err(SourceError::new(error.reason(), error.to_string())),
         };
         let declined: SeriesIter<'_> = Box::new(declined.into_iter().map(Ok));
         let remote = RemoteResults { results: vec![run(second)?], declined: vec![declined] };
