@@ -2,6 +2,7 @@
 
 mod api_request;
 mod delete_requests;
+mod dialect;
 pub mod insight_api;
 mod json;
 mod loki;

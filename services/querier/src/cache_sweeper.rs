@@ -3,8 +3,7 @@
 //! A busy tenant's rows are in several parts, a segment and a block within minutes. Without this, a dashboard would fill
 //! every cache with entries that cannot be used again.
 
-use crate::querier::QueryBackends;
-use catalog::Catalog;
+use crate::backends::QueryBackends;
 use node::StopSignal;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,16 +27,5 @@ pub async fn sweep_caches(backends: Arc<QueryBackends>, mut stopping: StopSignal
     tokio::select! {
         () = stopping.wait() => {}
         () = sweep => {}
-    }
-}
-
-impl QueryBackends {
-    /// Keeps the entries of objects in `catalog`, and of the parts that leaders listed last.
-    pub(crate) fn forget_replaced_objects(&self, catalog: &Catalog) {
-        let parts = self.object_readers.head_parts.listed_names();
-        let exists = |name: &str| parts.contains(name) || catalog.contains(name);
-        self.object_readers.retain_objects(exists);
-        self.summaries.retain(|key, _| exists(&key.object));
-        self.results.iter().for_each(|results| results.retain_partials(exists));
     }
 }

@@ -1,8 +1,10 @@
 //! The error type of queries.
 
-use crate::object_cache::head_parts::HeadPartName;
-use catalog::ObjectName;
+use eval::EvalError;
+use eval::source::SourceError;
+use logql::LogqlError;
 use model::Reason;
+use std::sync::Arc;
 
 /// A reason, which determines the HTTP or gRPC status, and a text for the user.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -10,35 +12,36 @@ use model::Reason;
 pub struct QueryError {
     pub reason: Reason,
     pub text: String,
+    /// The object or head part that this process was reading. The text names it too. Other members do not send it.
+    object: Option<Arc<str>>,
 }
 
 impl QueryError {
     pub fn new(reason: Reason, text: impl Into<String>) -> QueryError {
-        QueryError { reason, text: text.into() }
+        QueryError { reason, text: text.into(), object: None }
     }
 
-    /// Adds the name of the object that caused the error, unless the text has it.
-    pub fn in_object(self, segment: &str) -> QueryError {
-        match self.text.contains(segment) {
-            true => self,
-            false => QueryError { text: format!("segment {segment}: {}", self.text), ..self },
-        }
+    pub fn bad_input(text: impl Into<String>) -> QueryError {
+        QueryError::new(Reason::BadInput, text)
     }
 
     /// Returns the object or head part that is damaged or missing, if that is the cause.
     pub fn unreadable_object(&self) -> Option<&str> {
-        let is_ours = |word: &&str| ObjectName::parse(word).is_some() || HeadPartName::parse(word).is_some();
-        let mut words = self.text.split([' ', ':']);
-        matches!(self.reason, Reason::Internal | Reason::NotFound).then(|| words.find(is_ours)).flatten()
+        self.object.as_deref().filter(|_| matches!(self.reason, Reason::Internal | Reason::NotFound))
     }
 
     /// Whether a retry may succeed, because something is temporarily unavailable.
     pub fn is_transient(&self) -> bool {
         matches!(self.reason, Reason::Unavailable | Reason::Timeout)
     }
+}
 
-    pub fn bad_input(text: impl Into<String>) -> QueryError {
-        QueryError::new(Reason::BadInput, text)
+/// Returns a function that attributes an error to an object.
+pub fn in_object<E: Into<QueryError>>(name: &str) -> impl Fn(E) -> QueryError {
+    move |error| {
+        let QueryError { reason, text, object } = error.into();
+        let text = if object.is_some() { text } else { format!("segment {name}: {text}") };
+        QueryError { reason, text, object: Some(name.into()) }
     }
 }
 
@@ -48,49 +51,60 @@ impl From<tonic::Status> for QueryError {
     }
 }
 
+impl From<SourceError> for QueryError {
+    fn from(SourceError { reason, text, object }: SourceError) -> QueryError {
+        QueryError { reason, text, object }
+    }
+}
+
+impl From<QueryError> for SourceError {
+    fn from(QueryError { reason, text, object }: QueryError) -> SourceError {
+        SourceError { reason, text, object }
+    }
+}
+
+impl From<EvalError> for QueryError {
+    fn from(error: EvalError) -> QueryError {
+        match error {
+            EvalError::Source(error) => error.into(),
+            error => QueryError::new(error.reason(), error.to_string()),
+        }
+    }
+}
+
+impl From<LogqlError> for QueryError {
+    fn from(error: LogqlError) -> QueryError {
+        match error {
+            LogqlError::Eval(error) => error.into(),
+            error => QueryError::new(error.reason(), error.to_string()),
+        }
+    }
+}
+
+/// Converts errors that have the methods `reason` and `object`.
+macro_rules! from_store_errors {
+    ($($error:ty),*) => { $(
+        impl From<$error> for QueryError {
+            fn from(error: $error) -> QueryError {
+                QueryError { reason: error.reason(), text: error.to_string(), object: error.object().map(Arc::from) }
+            }
+        }
+    )* };
+}
+
+from_store_errors!(block::BlockError, objects::ObjectStorageError, logs::LogStoreError, metrics::MetricStoreError);
+
 impl From<model::MemoryError> for QueryError {
     fn from(error: model::MemoryError) -> QueryError {
         QueryError::new(error.reason(), error.to_string())
     }
 }
 
-impl From<eval::EvalError> for QueryError {
-    fn from(error: eval::EvalError) -> QueryError {
+impl From<tenancy::TenancyError> for QueryError {
+    fn from(error: tenancy::TenancyError) -> QueryError {
         QueryError::new(error.reason(), error.to_string())
     }
 }
-
-impl From<eval::source::SourceError> for QueryError {
-    fn from(error: eval::source::SourceError) -> QueryError {
-        eval::EvalError::Source(error).into()
-    }
-}
-
-impl From<QueryError> for eval::source::SourceError {
-    fn from(error: QueryError) -> eval::source::SourceError {
-        eval::source::SourceError { reason: error.reason, text: error.text }
-    }
-}
-
-/// Converts errors that have a `reason` method.
-macro_rules! from_reasoned {
-    ($($error:ty),*) => { $(
-        impl From<$error> for QueryError {
-            fn from(error: $error) -> QueryError {
-                QueryError::new(error.reason(), error.to_string())
-            }
-        }
-    )* };
-}
-
-from_reasoned!(
-    tenancy::TenancyError,
-    block::BlockError,
-    objects::ObjectStorageError,
-    logs::LogStoreError,
-    metrics::MetricStoreError,
-    logql::LogqlError
-);
 
 impl From<delete_filter::SelectorError> for QueryError {
     fn from(error: delete_filter::SelectorError) -> QueryError {
@@ -107,17 +121,27 @@ impl From<transport::rows::MalformedMessage> for QueryError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use block::BlockError;
+    use logs::LogStoreError;
+    use objects::ObjectStorageError;
+
+    const NAME: &str = "segments/logs-0/0000000000000000-0000000000000005-1.seg";
 
     #[test]
-    fn the_unreadable_object_is_named() {
-        let name = "segments/logs-0/0000000000000000-0000000000000005-1.seg";
-        let check = |reason, text: &str, want: Option<&str>| {
-            assert_eq!(QueryError::new(reason, text).in_object(name).unreadable_object(), want, "{text}");
-        };
-        check(Reason::Internal, "a page has another checksum", Some(name));
-        check(Reason::NotFound, &format!("{name} is not there"), Some(name));
-        check(Reason::Unavailable, "the store is away", None);
-        check(Reason::BadInput, "no such function", None);
-        assert_eq!(QueryError::new(Reason::Internal, "a defect").unreadable_object(), None);
+    fn the_unreadable_object_is_known_after_an_engine_has_passed_the_error_on() {
+        let missing = || LogStoreError::Block(BlockError::Store(ObjectStorageError::NotFound { name: NAME.into() }));
+        let outage = ObjectStorageError::Failed { operation: "get", name: NAME.into(), why: "503".into() };
+        for (error, expected) in [
+            (QueryError::from(missing()), Some(NAME)),
+            (in_object(NAME)(missing()), Some(NAME)),
+            (in_object(NAME)(LogStoreError::Corrupt { why: "wrong checksum" }), Some(NAME)),
+            (in_object(NAME)(outage), None),
+            // A text may quote a query or a row.
+            (QueryError::new(Reason::Internal, format!("cannot format {NAME}")), None),
+        ] {
+            let error = QueryError::from(LogqlError::from(SourceError::from(error)));
+            assert_eq!(error.unreadable_object(), expected, "{error}");
+            assert_eq!(error.text.matches(NAME).count(), 1, "{error}");
+        }
     }
 }

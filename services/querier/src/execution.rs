@@ -1,20 +1,25 @@
 //! Runs queries on the read pool, within the tenant's limits, and stops them when the client disconnects.
 
 pub mod answer_size;
+pub mod query_context;
 pub mod query_log;
 pub mod request_scope;
 
+use crate::backends::QueryBackends;
 use crate::error::QueryError;
+use crate::execution::query_context::QueryContext;
+use crate::execution::query_log::QueryLog;
 use crate::execution::request_scope::RequestKind;
-use crate::federation::{FederatedRows, combine_limits};
+use crate::federation::FederatedRows;
+use crate::federation::combined_limits::combine_limits;
 use crate::object_cache::head_parts::HeadPartName;
-use crate::querier::Querier;
 use crate::read_control::partial_response::PartialResponse;
 use crate::read_control::read_budget::ReadBudget;
-use crate::rows::retention_filter::RetentionFilter;
-use crate::rows::tenant_rows::TenantRows;
-use model::{QueryMemory, Reason};
-use node::ReadPermit;
+use crate::read_control::read_counters::ReadCounters;
+use crate::rows::tenant_rows::TenantScope;
+use model::Reason;
+use model::clock::unix_millis;
+use node::{ComputePools, ReadPermit};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -24,17 +29,6 @@ use tenancy::{ReadAccess, TenantAccess, TenantLimits};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 use tracing::Instrument;
-
-/// What a query can use: its tenants' rows and limits, and a check for cancellation.
-pub struct QueryContext {
-    pub rows: FederatedRows,
-    pub limits: Arc<TenantLimits>,
-    pub cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
-    /// Lends another thread if one is idle.
-    pub spare_threads: Arc<eval::threads::SpareThreads>,
-    /// The query's share of the memory that all queries share.
-    pub memory: Arc<QueryMemory>,
-}
 
 /// Options of one request.
 #[derive(Debug, Default)]
@@ -86,116 +80,181 @@ const CANCEL_GRACE: Duration = Duration::from_millis(500);
 /// A query without the type of its result, so that the code around it is compiled only once.
 type QueryWork = Box<dyn FnOnce(&QueryContext) -> Result<(), QueryError> + Send>;
 
-/// Waits for a read permit of the tenant, then runs `work`. Returns its result, and warnings about missing rows. If an
-/// object cannot be read, `work` runs again without it.
-pub async fn run_query<T: Send + 'static>(
-    querier: &Querier,
-    admitted: Vec<TenantAccess<ReadAccess>>,
-    options: QueryOptions,
-    work: impl FnOnce(&QueryContext) -> Result<T, QueryError> + Clone + Send + 'static,
-) -> Result<(T, Vec<String>), QueryError> {
-    let answer = Arc::new(Mutex::new(None));
-    let slot = answer.clone();
-    let repeatable = move || -> QueryWork {
-        let work = work.clone();
-        let slot = slot.clone();
-        Box::new(move |context| {
-            let answer = work(context)?;
-            *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(answer);
-            Ok(())
-        })
-    };
-    let warnings = run_query_work(querier, admitted, options, Box::new(repeatable)).await?;
-    let answer = answer.lock().unwrap_or_else(PoisonError::into_inner).take();
-    answer
-        .map(|answer| (answer, warnings))
-        .ok_or_else(|| QueryError::new(Reason::Internal, "the query returned no result"))
+/// Runs the queries of one querier.
+pub struct QueryExecutor {
+    pub backends: Arc<QueryBackends>,
+    pub compute: ComputePools,
+    pub query_log: QueryLog,
 }
 
-/// `work` creates the closure for each attempt.
-async fn run_query_work(
-    querier: &Querier,
-    admitted: Vec<TenantAccess<ReadAccess>>,
-    options: QueryOptions,
-    mut work: Box<dyn FnMut() -> QueryWork + Send>,
-) -> Result<Vec<String>, QueryError> {
-    let inner = &querier.state;
-    let limits = combine_limits(&admitted);
-    let timeout = limits.query_timeout.min(options.timeout.unwrap_or(Duration::MAX));
-    let timeout_name = if timeout < limits.query_timeout { "timeout" } else { "limits.query_timeout" };
-    let begun = Instant::now();
-    let ending = QueryDeadline::new(timeout);
-    let ended = ending.ended.clone();
-    // This is called for each series, so it must not read a clock.
-    let cancelled: Arc<dyn Fn() -> bool + Send + Sync> = Arc::new(move || ended.load(Ordering::Relaxed));
-    let memory = inner.compute.memory().new_query();
-    let reading = ReadBudget::with_shared_memory(
-        Some(memory.clone()),
-        limits.query_memory,
-        limits.query_bytes,
-        cancelled.clone(),
-    );
-    let partials: Vec<Arc<PartialResponse>> =
-        admitted.iter().map(|_| Arc::new(PartialResponse::new(options.require_complete))).collect();
-    let rows = admitted.iter().zip(&partials).map(|(admitted, partial)| TenantRows {
-        backends: inner.backends.clone(),
-        tenant: admitted.tenant().clone(),
-        retention: RetentionFilter::new(&admitted.limits().retention),
-        budget: reading.clone(),
-        partial: partial.clone(),
-        runtime: Handle::current(),
-        closed: None,
-        tail_start: None,
-        limits: admitted.limits().clone(),
-        add_levels: false,
-    });
-    let rows = FederatedRows::new(rows.collect(), reading.clone());
-    let context = Arc::new(QueryContext {
-        rows,
-        limits,
-        cancelled,
-        spare_threads: inner.compute.spare_core_fn(),
-        memory: memory.clone(),
-    });
-    let holder = permit_holder(&admitted);
-    let mut query = inner.query_log.start(&context.rows, &reading);
-    let mut attempt = async || {
-        let left = timeout.saturating_sub(begun.elapsed());
-        let Ok(place) = tokio::time::timeout(left, inner.compute.read_permits().acquire(&holder)).await else {
-            return Err(QueryError::new(Reason::Timeout, "timeout while waiting for a read permit"));
+impl QueryExecutor {
+    /// Waits for a read permit of the tenant, then runs `work`. Returns its result, and warnings about missing rows. If an
+    /// object cannot be read, `work` runs again without it.
+    pub async fn run_query<T: Send + 'static>(
+        &self,
+        admitted: Vec<TenantAccess<ReadAccess>>,
+        options: QueryOptions,
+        work: impl FnOnce(&QueryContext) -> Result<T, QueryError> + Clone + Send + 'static,
+    ) -> Result<(T, Vec<String>), QueryError> {
+        let answer = Arc::new(Mutex::new(None));
+        let slot = answer.clone();
+        let repeatable = move || -> QueryWork {
+            let work = work.clone();
+            let slot = slot.clone();
+            Box::new(move |context| {
+                let answer = work(context)?;
+                *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(answer);
+                Ok(())
+            })
         };
-        query.waited.get_or_insert(begun.elapsed());
-        run_with_permit(querier, place, timeout.saturating_sub(begun.elapsed()), work(), context.clone())
-            .instrument(query.span.clone())
-            .await
-    };
-    let mut result = attempt().await;
-    for _ in 0..if options.no_retry { 0 } else { MAX_UNREADABLE_OBJECTS } {
-        let Err(error) = &result else { break };
-        if !skip_unreadable_object(querier, error, &partials).await {
-            break;
-        }
-        result = attempt().await;
+        let warnings = self.run_query_work(admitted, options, Box::new(repeatable)).await?;
+        let answer = answer.lock().unwrap_or_else(PoisonError::into_inner).take();
+        answer
+            .map(|answer| (answer, warnings))
+            .ok_or_else(|| QueryError::new(Reason::Internal, "the query returned no result"))
     }
-    let result = match result {
-        // After the deadline, other errors are only consequences of the cancellation.
-        Err(error) if error.reason == Reason::Timeout || ending.has_ended() => {
-            let mut text = format!("the query took longer than {timeout:?} ({timeout_name})");
-            if query.waited.is_none() {
-                text += ": it waited all that time, because other queries of its tenant are running";
+
+    /// `work` creates the closure for each attempt.
+    async fn run_query_work(
+        &self,
+        admitted: Vec<TenantAccess<ReadAccess>>,
+        options: QueryOptions,
+        mut work: Box<dyn FnMut() -> QueryWork + Send>,
+    ) -> Result<Vec<String>, QueryError> {
+        let started = Instant::now();
+        let limits = combine_limits(&admitted);
+        let timeout = limits.query_timeout.min(options.timeout.unwrap_or(Duration::MAX));
+        let timeout_name = if timeout < limits.query_timeout { "timeout" } else { "limits.query_timeout" };
+        let deadline = QueryDeadline::new(timeout);
+        let partials: Vec<Arc<PartialResponse>> =
+            admitted.iter().map(|_| Arc::new(PartialResponse::new(options.require_complete))).collect();
+        let context = Arc::new(self.new_context(&admitted, &partials, limits, &deadline));
+        let holder = permit_holder(&admitted);
+        let mut query = self.query_log.start(&context);
+        let mut attempt = async || {
+            let left = timeout.saturating_sub(started.elapsed());
+            let Ok(permit) = tokio::time::timeout(left, self.compute.read_permits().acquire(&holder)).await else {
+                return Err(QueryError::new(Reason::Timeout, "timeout while waiting for a read permit"));
+            };
+            query.waited.get_or_insert(started.elapsed());
+            self.run_with_permit(permit, timeout.saturating_sub(started.elapsed()), work(), context.clone())
+                .instrument(query.span.clone())
+                .await
+        };
+        let mut result = attempt().await;
+        for _ in 0..if options.no_retry { 0 } else { MAX_UNREADABLE_OBJECTS } {
+            let Err(error) = &result else { break };
+            if !self.skip_unreadable_object(error, &partials).await {
+                break;
             }
-            Err(QueryError::new(Reason::Timeout, text))
+            result = attempt().await;
         }
-        Err(error) => Err(error),
-        Ok(()) => {
-            request_scope::hold_answer_memory(memory);
-            Ok(collect_warnings(&partials))
+        let result = match result {
+            // After the deadline, other errors are only consequences of the cancellation.
+            Err(error) if error.reason == Reason::Timeout || deadline.has_ended() => {
+                let mut text = format!("the query took longer than {timeout:?} ({timeout_name})");
+                if query.waited.is_none() {
+                    text += ": it waited all that time, because other queries of its tenant are running";
+                }
+                Err(QueryError::new(Reason::Timeout, text))
+            }
+            Err(error) => Err(error),
+            Ok(()) => {
+                request_scope::hold_answer_memory(context.memory.clone());
+                Ok(collect_warnings(&partials))
+            }
+        };
+        // The text of an error can quote rows, which must not reach the tenant `ouro`.
+        query.outcome =
+            Some(result.as_ref().map(drop).map_err(|error| transport::status::http_status(error.reason).to_string()));
+        result
+    }
+
+    fn new_context(
+        &self,
+        admitted: &[TenantAccess<ReadAccess>],
+        partials: &[Arc<PartialResponse>],
+        limits: Arc<TenantLimits>,
+        deadline: &QueryDeadline,
+    ) -> QueryContext {
+        let ended = deadline.ended.clone();
+        // This is called for each series, so it must not read a clock.
+        let cancelled: Arc<dyn Fn() -> bool + Send + Sync> = Arc::new(move || ended.load(Ordering::Relaxed));
+        let memory = self.compute.memory().new_query();
+        let budget = ReadBudget::with_shared_memory(
+            Some(memory.clone()),
+            limits.query_memory,
+            limits.query_bytes,
+            cancelled.clone(),
+        );
+        let scope = |(admitted, partial): (_, &Arc<PartialResponse>)| {
+            self.tenant_scope(admitted, budget.clone(), partial.clone())
+        };
+        let scopes: Vec<TenantScope> = admitted.iter().zip(partials).map(scope).collect();
+        let counters = Arc::new(ReadCounters::default());
+        QueryContext {
+            logs: FederatedRows::new(&scopes, budget.clone(), counters.clone()),
+            metrics: FederatedRows::new(&scopes, budget.clone(), counters.clone()),
+            tenants: scopes.into_iter().map(|scope| scope.tenant).collect(),
+            budget,
+            counters,
+            limits,
+            cancelled,
+            spare_threads: self.compute.spare_core_fn(),
+            memory,
         }
-    };
-    // The text of an error can quote rows, which must not reach the tenant `ouro`.
-    query.outcome =
-        Some(result.as_ref().map(drop).map_err(|error| transport::status::http_status(error.reason).to_string()));
-    result
+    }
+
+    /// Must be called within the Tokio runtime.
+    pub fn tenant_scope(
+        &self,
+        admitted: &TenantAccess<ReadAccess>,
+        budget: Arc<ReadBudget>,
+        partial: Arc<PartialResponse>,
+    ) -> TenantScope {
+        TenantScope {
+            backends: self.backends.clone(),
+            tenant: admitted.tenant().clone(),
+            limits: admitted.limits().clone(),
+            now_ms: unix_millis(),
+            budget,
+            partial,
+            runtime: Handle::current(),
+        }
+    }
+
+    /// Runs `work` with a permit. Waits for it no longer than `left` and [`CANCEL_GRACE`].
+    async fn run_with_permit(
+        &self,
+        permit: ReadPermit,
+        left: Duration,
+        work: QueryWork,
+        context: Arc<QueryContext>,
+    ) -> Result<(), QueryError> {
+        let span = child_span!("evaluate");
+        let running = self.compute.read(permit, move || span.in_scope(|| work(&context)));
+        let late = |_| QueryError::new(Reason::Timeout, "the query did not stop after its deadline");
+        tokio::time::timeout(left.saturating_add(CANCEL_GRACE), running).await.map_err(late)?
+    }
+
+    /// Whether a failed query can succeed without an object. It can if the object was merged while the query ran, or was a
+    /// part of a head, because its rows are then elsewhere. If the object is damaged or lost, it can if the client accepts
+    /// partial answers.
+    async fn skip_unreadable_object(&self, error: &QueryError, partials: &[Arc<PartialResponse>]) -> bool {
+        let Some(object) = error.unreadable_object() else { return false };
+        if HeadPartName::parse(object).is_some() {
+            return true;
+        }
+        match self.backends.catalog.newest().await {
+            Ok(catalog) if !catalog.contains(object) => true,
+            _ if partials.iter().any(|partial| partial.require_complete || partial.is_skipped(object)) => false,
+            _ => {
+                tracing::error!(object, why = error.text, "unreadable object skipped, the answer is partial");
+                partials.iter().for_each(|partial| partial.skip_object(object, &error.text));
+                true
+            }
+        }
+    }
 }
 
 /// Returns the name under which read permits are shared. A query of several tenants counts for the first one by name,
@@ -206,39 +265,6 @@ fn permit_holder(admitted: &[TenantAccess<ReadAccess>]) -> String {
         RequestKind::Query => tenant.to_owned(),
         // Tenant names have no line breaks.
         kind => format!("{tenant}\n{kind:?}"),
-    }
-}
-
-/// Runs `work` with a permit. Waits for it no longer than `left` and [`CANCEL_GRACE`].
-async fn run_with_permit(
-    querier: &Querier,
-    place: ReadPermit,
-    left: Duration,
-    work: QueryWork,
-    context: Arc<QueryContext>,
-) -> Result<(), QueryError> {
-    let span = child_span!("evaluate");
-    let running = querier.state.compute.read(place, move || span.in_scope(|| work(&context)));
-    let late = |_| QueryError::new(Reason::Timeout, "the query did not stop after its deadline");
-    tokio::time::timeout(left.saturating_add(CANCEL_GRACE), running).await.map_err(late)?
-}
-
-/// Whether a failed query can succeed without an object. It can if the object was merged while the query ran, or was a
-/// part of a head, because its rows are then elsewhere. If the object is damaged or lost, it can if the client accepts
-/// partial answers.
-async fn skip_unreadable_object(querier: &Querier, error: &QueryError, partials: &[Arc<PartialResponse>]) -> bool {
-    let Some(object) = error.unreadable_object() else { return false };
-    if HeadPartName::parse(object).is_some() {
-        return true;
-    }
-    match querier.state.backends.catalog.newest().await {
-        Ok(catalog) if !catalog.contains(object) => true,
-        _ if partials.iter().any(|partial| partial.require_complete || partial.is_skipped(object)) => false,
-        _ => {
-            tracing::error!(object, why = error.text, "unreadable object skipped, the answer is partial");
-            partials.iter().for_each(|partial| partial.skip_object(object, &error.text));
-            true
-        }
     }
 }
 

@@ -1,19 +1,25 @@
 //! Answers queries from the heads of shard leaders and from the segments and blocks that the catalog names.
 //!
-//! The parts, in the order in which a query passes them:
+//! The modules are layers, listed here from the top. Each uses only those below it; a test checks that.
 //!
-//! - `api` parses requests and writes responses in the formats of Loki and Prometheus. `request_scope` holds the memory
-//!   of an answer until it is sent.
-//! - `execution` runs a query on the read pool, within its memory budget and deadline. Its modules count what a query
-//!   reads, apply retention, and collect warnings about missing rows.
-//! - `range_query` evaluates PromQL range queries day by day, and caches the results of past days.
-//!   `result_cache` holds them, and partial results of LogQL metric queries.
-//! - `rows` combines heads with segments and blocks so that each row appears exactly once, also for several tenants.
-//!   `log_rows` reads lines, newest or oldest first or all of them.
-//! - `pushdown` evaluates parts of a query on shard leaders and on other queriers.
-//! - `object_cache` holds a copy of the catalog, opened objects, and subranges, which queriers share.
-//!   `cache_sweeper` removes replaced objects from all caches.
+//! - `api` parses requests and writes responses in the formats of Loki and Prometheus.
+//! - `simulation` reads rows in simulated clusters.
+//! - `querier` assembles the components.
+//! - `peer_service` runs tasks for other queriers.
 //! - `tail` follows new lines.
+//! - `execution` runs a query on the read pool, within its memory budget and deadline, and logs what it cost.
+//! - `federation` combines the rows of several tenants.
+//! - `promql_range_query` evaluates range queries day by day, and reuses the results of past days.
+//! - `log_rows` reads one tenant's lines for the LogQL engine.
+//! - `metric_rows` reads one tenant's series for the PromQL engine.
+//! - `pushdown` exchanges tasks and partial results with shard leaders and other queriers.
+//! - `rows` finds the heads and objects that have each row of a tenant exactly once, and defines the reader of a signal.
+//! - `cache_sweeper` removes replaced objects from all caches.
+//! - `backends` has what all queries share: the connections to heads, and the caches.
+//! - `result_cache` holds results of past days, and partial results of LogQL metric queries.
+//! - `object_cache` holds a copy of the catalog, opened objects, and subranges, which queriers share.
+//! - `read_control` bounds, counts and parallelizes the reads of one query.
+//! - `settings` and `error` are used by all.
 
 mod api;
 mod backends;
@@ -24,6 +30,7 @@ mod federation;
 mod log_rows;
 mod metric_rows;
 mod object_cache;
+mod peer_service;
 mod promql_range_query;
 mod pushdown;
 mod querier;

@@ -1,13 +1,17 @@
 //! Log lines of heads and objects: in the order of a query, or all of them by row group.
 
 pub mod detected_levels;
-pub mod duplicate_rows;
+mod duplicate_rows;
+mod head_pages;
+mod log_pushdown;
 pub mod log_reader;
-pub mod ordered_pages;
-pub mod partial_cache;
-pub mod row_group_ranges;
+pub mod log_task;
+mod ordered_pages;
+mod partial_cache;
+mod row_group_ranges;
+mod row_group_view;
 pub mod seen_rows;
 mod stream_index;
 pub mod summaries;
 pub mod tail_start;
-pub mod visible_rows;
+mod visible_rows;

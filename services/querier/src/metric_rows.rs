@@ -1,8 +1,11 @@
 //! Series of heads and objects, merged and divided into partitions.
 
 pub mod closed_range;
-pub mod head_series;
-pub mod identity_index;
-pub mod merged_series;
+mod head_series;
+mod identity_index;
+mod merged_series;
+mod object_series;
 pub mod series_partitions;
-pub mod series_pushdown;
+mod series_pushdown;
+pub mod series_reader;
+pub mod series_task;

@@ -1,4 +1,5 @@
-//! Parts of queries that run on the members that have the rows.
+//! Parts of queries that run on the members that have the rows. The readers of the signals decide what is pushed down.
 
 pub mod head_pushdown;
 pub mod peer_tasks;
+pub mod served_task;

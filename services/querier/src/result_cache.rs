@@ -2,7 +2,7 @@
 //!
 //! - Answers of PromQL range queries for past days, with the names of the objects that they were computed from. The
 //!   caller ([`crate::promql_range_query`]) uses an entry only if these are still the current objects.
-//! - Partial results of LogQL metric queries for row groups, which never change ([`crate::log_rows::partial_cache`]).
+//! - Partial results of LogQL metric queries for row groups, which never change (`log_rows::partial_cache`).
 
 use crate::settings::QuerierSettings;
 use eval::value::{QueryAnnotations, SeriesPoints};

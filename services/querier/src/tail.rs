@@ -8,33 +8,32 @@
 //! lines, and the others are counted as dropped.
 
 mod flushed_gap;
-mod open_tails;
+pub mod open_tails;
 
-pub use crate::log_rows::tail_start::TailStart;
-pub use open_tails::{OpenTails, TailPermit};
-
-use crate::backends::shard_heads::{HeadQuery, HeadStream};
+use crate::backends::shard_heads::{HeadQuery, HeadStream, decode_head_page};
 use crate::error::QueryError;
-use crate::execution::answer_size;
-use crate::execution::{self, QueryOptions};
-use crate::log_rows::log_reader::decode_head_page;
+use crate::execution::query_context::QueryContext;
+use crate::execution::{QueryExecutor, QueryOptions, answer_size};
+use crate::log_rows::detected_levels;
+use crate::log_rows::log_reader::LogReader;
 use crate::log_rows::seen_rows::SeenRows;
-use crate::querier::Querier;
+use crate::log_rows::tail_start::TailStart;
 use crate::read_control::partial_response::PartialResponse;
 use crate::read_control::read_budget::ReadBudget;
-use crate::rows::retention_filter::RetentionFilter;
+use crate::rows::signal_reader::SignalReader;
 use crate::rows::tenant_rows::TenantRows;
-use delete_filter::HiddenRows;
+use crate::tail::open_tails::{OpenTails, TailPermit};
 use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SourceError};
 use logql::{LogEntry, LogqlExpr, LogqlOptions, StreamEntries};
 use model::clock::unix_nanos;
-use model::{Labels, LogPage, Matcher, QueryMemory, ShardId, Signal, TimeRange};
+use model::{Labels, LogPage, Matcher, QueryMemory, ShardId, TimeRange};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use tenancy::{ReadAccess, TenantAccess};
-use tokio::runtime::Handle;
-use transport::v1::{SelectKind, select_reply::Reply};
+use transport::v1::SelectKind;
+use transport::v1::select_reply::Reply;
 
 /// The maximum number of lines in a batch, and their bytes. Older lines are dropped.
 pub const MAX_BATCH_LINES: usize = 10_000;
@@ -66,7 +65,7 @@ pub struct TailBatch {
 }
 
 pub struct LogTail {
-    querier: Querier,
+    executor: Arc<QueryExecutor>,
     admitted: TenantAccess<ReadAccess>,
     expr: Arc<LogqlExpr>,
     matchers: Vec<Matcher>,
@@ -100,7 +99,8 @@ impl LogTail {
     /// # Errors
     /// The query cannot be answered now, it is a metric query, or the tenant has too many open tails.
     pub async fn begin(
-        querier: &Querier,
+        executor: Arc<QueryExecutor>,
+        open_tails: &Arc<OpenTails>,
         admitted: TenantAccess<ReadAccess>,
         wanted: TailRequest,
     ) -> Result<(LogTail, TailBatch), QueryError> {
@@ -108,24 +108,24 @@ impl LogTail {
         let LogqlExpr::Log(log) = &expr else { return Err(QueryError::bad_input("only log selector is supported")) };
         let matchers = log.matchers.clone();
         let contains = logql::entries::required_texts(&expr)?;
-        let place = querier.state.tails.acquire(admitted.tenant(), admitted.limits().max_tails)?;
-        let add_levels =
-            (levels || crate::log_rows::detected_levels::query_uses_levels(&expr)) && admitted.limits().discover.levels;
+        let permit = open_tails.acquire(admitted.tenant(), admitted.limits().max_tails)?;
+        let add_levels = (levels || detected_levels::query_uses_levels(&expr)) && admitted.limits().discover.levels;
         let expr = Arc::new(expr);
-        let begun = Arc::new(TailStart::default());
+        let tail_start = Arc::new(TailStart::default());
         let query = expr.clone();
-        let noted = begun.clone();
-        let work = move |context: &execution::QueryContext| {
+        let recorder = tail_start.clone();
+        let work = move |context: &QueryContext| {
             let mut found = Vec::new();
-            for rows in context.rows.tenants() {
-                let rows = TenantRows { tail_start: Some(noted.clone()), add_levels, ..rows.clone() };
+            for reader in context.logs.tenants() {
+                let reader = reader.clone().with_tail_start(recorder.clone());
+                let reader = if add_levels { reader.with_levels() } else { reader };
                 let options = query_options(
                     context.limits.query_memory.as_usize(),
                     context.memory.clone(),
                     context.cancelled.clone(),
                 );
                 found.extend(logql::select_entries(
-                    &rows,
+                    &reader,
                     &query,
                     start,
                     i64::MAX,
@@ -139,12 +139,12 @@ impl LogTail {
             Ok(found)
         };
         let options = QueryOptions { require_complete: true, ..QueryOptions::default() };
-        let (found, _) = execution::run_query(querier, vec![admitted.clone()], options, work).await?;
-        let (log_positions, seen_rows) = begun.finish(start, RetentionFilter::new(&admitted.limits().retention));
-        let querier = querier.clone();
+        let (found, _) = executor.run_query(vec![admitted.clone()], options, work).await?;
         let is_closed = Arc::default();
+        let reader = new_reader(&executor, &admitted, &is_closed);
+        let (log_positions, seen_rows) = tail_start.finish(start, &reader.rows().retention);
         let tail = LogTail {
-            querier,
+            executor,
             admitted,
             expr,
             matchers,
@@ -153,34 +153,32 @@ impl LogTail {
             seen_rows,
             levels: add_levels,
             is_closed,
-            _permit: place,
+            _permit: permit,
         };
-        let mut gathered = BatchBuilder::default();
-        gathered.add(found);
-        Ok((tail, gathered.finish()))
+        let mut batch = BatchBuilder::default();
+        batch.add(found);
+        Ok((tail, batch.finish()))
     }
 
     /// Returns the lines since the last call, which may be none. Rows of a shard whose leader cannot be reached are
     /// returned later. The future must not be dropped before it completes: rows that it has read are not read again.
     pub async fn next_batch(&mut self) -> Result<TailBatch, QueryError> {
-        let mut gathered = BatchBuilder::default();
+        let mut batch = BatchBuilder::default();
         for _ in 0..MAX_POLL_ROUNDS {
             let PollRound { mut pages, dropped, has_more } = self.poll_shards().await?;
-            gathered.add_dropped(dropped);
+            batch.add_dropped(dropped);
             if !pages.is_empty() {
                 let expr = self.expr.clone();
-                let gone = self.is_closed.clone();
+                let is_closed = self.is_closed.clone();
                 let limits = self.admitted.limits().clone();
                 let levels = self.levels;
                 let memory = limits.query_memory.as_usize();
-                let shared = self.querier.state.compute.memory().new_query();
+                let shared = self.executor.compute.memory().new_query();
                 let work = move || {
                     if levels {
-                        pages
-                            .iter_mut()
-                            .for_each(|page| crate::log_rows::detected_levels::add_to_page(page, &limits.discover));
+                        pages.iter_mut().for_each(|page| detected_levels::add_to_page(page, &limits.discover));
                     }
-                    let options = query_options(memory, shared, Arc::new(move || gone.load(Relaxed)));
+                    let options = query_options(memory, shared, Arc::new(move || is_closed.load(Relaxed)));
                     logql::select_entries(
                         &MemoryPages(pages),
                         &expr,
@@ -191,34 +189,35 @@ impl LogTail {
                         &options,
                     )
                 };
-                let compute = &self.querier.state.compute;
-                let place = compute.read_permits().acquire(self.admitted.tenant().as_str()).await;
-                gathered.add(compute.read(place, work).await?);
+                let compute = &self.executor.compute;
+                let permit = compute.read_permits().acquire(self.admitted.tenant().as_str()).await;
+                batch.add(compute.read(permit, work).await?);
             }
             if !has_more {
                 break;
             }
         }
-        Ok(gathered.finish())
+        Ok(batch.finish())
     }
 
     /// Polls each shard once.
     async fn poll_shards(&mut self) -> Result<PollRound, QueryError> {
-        let rows = self.tenant_rows();
-        let range = rows.retention.clip(Signal::Logs, TimeRange::ALL);
+        let reader = new_reader(&self.executor, &self.admitted, &self.is_closed);
+        let rows = reader.rows();
+        let range = rows.retention.clip(TimeRange::ALL);
         let query = rows.head_query(SelectKind::NewRows, &self.matchers, range);
-        let query = HeadQuery { signal: Signal::Logs, contains: &self.contains, ..query };
+        let query = HeadQuery { contains: &self.contains, ..query };
         let heads = rows.backends.heads.query_arrived(&query, &self.log_positions).await?;
-        let mut turn = PollRound::default();
+        let mut round = PollRound::default();
         for head in heads {
-            match self.take_shard_answer(&rows, head, &mut turn).await {
+            match self.take_shard_answer(rows, head, &mut round).await {
                 Ok(()) => self.seen_rows.commit(),
                 Err(error) if !error.is_transient() => return Err(error),
                 // The shard is polled again from the same position, so its rows are still new.
                 Err(_) => self.seen_rows.rollback(),
             }
         }
-        Ok(turn)
+        Ok(round)
     }
 
     /// Adds the answer of one shard, completely or not at all.
@@ -226,65 +225,53 @@ impl LogTail {
         &mut self,
         rows: &TenantRows,
         mut head: HeadStream,
-        turn: &mut PollRound,
+        round: &mut PollRound,
     ) -> Result<(), QueryError> {
         let mut through = head.applied;
-        let mut is_more = false;
+        let mut has_more = false;
         let mut pages = Vec::new();
         while let Some(reply) = head.next_reply().await? {
             match reply {
                 // An agent may send rows again in other batches.
                 Reply::Logs(message) => pages.push(self.seen_rows.remove_seen(decode_head_page(head.shard, message)?)),
-                Reply::Through(index) => (through, is_more) = (index, true),
+                Reply::Through(index) => (through, has_more) = (index, true),
                 _ => {}
             }
         }
-        let place = self.log_positions.get(&head.shard).copied().unwrap_or(0);
+        let position = self.log_positions.get(&head.shard).copied().unwrap_or(0);
         pages.iter().for_each(|page| self.seen_rows.record(page));
-        if head.flushed > place {
+        if head.flushed > position {
             let gap = flushed_gap::FlushedGap {
                 shard: head.shard,
-                after: place,
+                after: position,
                 through: head.flushed,
                 version: head.catalog_version,
             };
-            let mut found =
-                gap.read_new_rows(rows, &self.matchers, &self.contains, &mut self.seen_rows, &self.querier).await?;
-            turn.dropped.append(&mut found.dropped);
-            turn.pages.append(&mut found.pages);
+            let mut found = gap
+                .read_new_rows(rows, &self.matchers, &self.contains, &mut self.seen_rows, &self.executor.compute)
+                .await?;
+            round.dropped.append(&mut found.dropped);
+            round.pages.append(&mut found.pages);
         }
-        turn.pages.append(&mut pages);
+        round.pages.append(&mut pages);
         // Hide deleted rows like a query. The head's version includes the last delete request that it knows.
         let catalog = rows.backends.catalog.at_least(head.catalog_version).await?;
-        let signal = Signal::Logs;
-        let all = TimeRange::ALL;
-        let requests = catalog.deletes().hiding_requests(&rows.tenant, signal, all, head.catalog_version);
-        let requests = requests.chain(rows.retention.delete_requests(signal, all));
-        let hidden = HiddenRows::from_requests(requests.map(|request| &**request))?;
+        let hidden = rows.hidden_rows(&catalog, TimeRange::ALL, head.catalog_version)?;
         if !hidden.is_empty() {
-            turn.pages = std::mem::take(&mut turn.pages).into_iter().map(|page| hidden.remove_hidden(page)).collect();
+            round.pages = std::mem::take(&mut round.pages).into_iter().map(|page| hidden.remove_hidden(page)).collect();
         }
-        turn.has_more |= is_more;
-        self.log_positions.insert(head.shard, through.max(place));
+        round.has_more |= has_more;
+        self.log_positions.insert(head.shard, through.max(position));
         Ok(())
     }
+}
 
-    fn tenant_rows(&self) -> TenantRows {
-        let limits = self.admitted.limits();
-        let gone = self.is_closed.clone();
-        TenantRows {
-            backends: self.querier.state.backends.clone(),
-            tenant: self.admitted.tenant().clone(),
-            retention: RetentionFilter::new(&limits.retention),
-            budget: ReadBudget::new(limits.query_memory, limits.query_bytes, Arc::new(move || gone.load(Relaxed))),
-            partial: Arc::new(PartialResponse::new(true)),
-            runtime: Handle::current(),
-            closed: None,
-            tail_start: None,
-            limits: limits.clone(),
-            add_levels: false,
-        }
-    }
+/// Returns a reader with a new budget, and with the retention as of now.
+fn new_reader(executor: &QueryExecutor, admitted: &TenantAccess<ReadAccess>, is_closed: &Arc<AtomicBool>) -> LogReader {
+    let limits = admitted.limits();
+    let is_closed = is_closed.clone();
+    let budget = ReadBudget::new(limits.query_memory, limits.query_bytes, Arc::new(move || is_closed.load(Relaxed)));
+    LogReader::new(executor.tenant_scope(admitted, budget, Arc::new(PartialResponse::new(true))))
 }
 
 fn query_options(

@@ -1,9 +1,9 @@
 //! Delete requests: Loki's API for logs, and Prometheus' admin API for series. Both also list and cancel requests here.
 
 use crate::api::api_request::{ApiRequest, GET, endpoint};
-use crate::api::loki;
-use crate::api::request_params::{RequestParams, parse_loki_time, parse_prometheus_time};
-use crate::api::{json, loki_json, prometheus_json};
+use crate::api::dialect::{ApiDialect, LOKI_API, PROMETHEUS_API};
+use crate::api::request_params::RequestParams;
+use crate::api::{json, loki_json};
 use crate::error::QueryError;
 use crate::querier::Querier;
 use axum::Router;
@@ -12,7 +12,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
 use model::clock::unix_millis;
-use model::{Reason, Signal, TenantId};
+use model::{Reason, TenantId};
 use tenancy::RequestCaller;
 
 /// The maximum number of selectors in one call.
@@ -20,26 +20,19 @@ const MAX_SELECTORS: usize = 20;
 
 pub fn routes() -> Router<Querier> {
     let create = MethodFilter::POST.or(MethodFilter::PUT);
-    let logs = endpoint(GET, |request| list_requests(request, Signal::Logs))
-        .merge(endpoint(create, |request| create_requests(request, Signal::Logs)))
-        .merge(endpoint(MethodFilter::DELETE, |request| cancel_request(request, Signal::Logs)));
-    let series = endpoint(GET, |request| list_requests(request, Signal::Metrics))
-        .merge(endpoint(create, |request| create_requests(request, Signal::Metrics)))
-        .merge(endpoint(MethodFilter::DELETE, |request| cancel_request(request, Signal::Metrics)));
+    let logs = endpoint(GET, |request| list_requests(request, &LOKI_API))
+        .merge(endpoint(create, |request| create_requests(request, &LOKI_API)))
+        .merge(endpoint(MethodFilter::DELETE, |request| cancel_request(request, &LOKI_API)));
+    let series = endpoint(GET, |request| list_requests(request, &PROMETHEUS_API))
+        .merge(endpoint(create, |request| create_requests(request, &PROMETHEUS_API)))
+        .merge(endpoint(MethodFilter::DELETE, |request| cancel_request(request, &PROMETHEUS_API)));
     Router::new().route("/loki/api/v1/delete", logs).route("/prometheus/api/v1/admin/tsdb/delete_series", series)
 }
 
-fn failure(signal: Signal, error: &QueryError) -> Response {
-    match signal {
-        Signal::Logs => loki::failure(error),
-        _ => prometheus_json::failure(error),
-    }
-}
-
-fn empty_response(signal: Signal, result: Result<(), QueryError>) -> Response {
+fn empty_response(api: &ApiDialect, result: Result<(), QueryError>) -> Response {
     match result {
         Ok(()) => StatusCode::NO_CONTENT.into_response(),
-        Err(error) => failure(signal, &error),
+        Err(error) => (api.failure)(&error),
     }
 }
 
@@ -55,12 +48,13 @@ fn admit_deletion(querier: &Querier, caller: &RequestCaller) -> Result<TenantId,
     }
 }
 
-async fn create_requests(ApiRequest { querier, caller, params, .. }: ApiRequest, signal: Signal) -> Response {
+async fn create_requests(ApiRequest { querier, caller, params, .. }: ApiRequest, api: &ApiDialect) -> Response {
+    let signal = api.signal;
     let result = async {
         let tenant = admit_deletion(&querier, &caller)?;
         let now = unix_millis();
-        let (start, end) = parse_range(&params, signal, now)?;
-        for query in parse_selectors(&params, signal)? {
+        let (start, end) = parse_range(&params, api, now)?;
+        for query in parse_selectors(&params, api)? {
             // Before the commit, so that a client cannot avoid the line by disconnecting.
             telemetry::audit(
                 "deletion requested",
@@ -68,19 +62,16 @@ async fn create_requests(ApiRequest { querier, caller, params, .. }: ApiRequest,
                 format_args!("{signal} of {tenant} from {start} to {end}: {query}"),
             );
             let command = DeleteCommand::Ask { tenant: tenant.clone(), signal, query, start, end, created: now };
-            check_reply(querier.state.backends.commit_delete(&command, &caller).await?)?;
+            check_reply(querier.backends().commit_delete(&command, &caller).await?)?;
         }
         Ok(())
     };
-    empty_response(signal, result.await)
+    empty_response(api, result.await)
 }
 
 /// Returns the selectors after checking that each can be parsed.
-fn parse_selectors(params: &RequestParams, signal: Signal) -> Result<Vec<String>, QueryError> {
-    let name = match signal {
-        Signal::Logs => "query",
-        _ => "match[]",
-    };
+fn parse_selectors(params: &RequestParams, api: &ApiDialect) -> Result<Vec<String>, QueryError> {
+    let name = api.selector_param;
     let all: Vec<String> = params.get_all(name).filter(|text| !text.is_empty()).map(str::to_owned).collect();
     match all.len() {
         0 => return Err(QueryError::bad_input(format!("{name} is not set"))),
@@ -90,22 +81,19 @@ fn parse_selectors(params: &RequestParams, signal: Signal) -> Result<Vec<String>
         }
         _ => {}
     }
-    all.iter().try_for_each(|text| delete_filter::check_new_selector(signal, text))?;
+    all.iter().try_for_each(|text| delete_filter::check_new_selector(api.signal, text))?;
     Ok(all)
 }
 
 /// Returns start and end in the signal's time unit, both inclusive.
-fn parse_range(params: &RequestParams, signal: Signal, now: i64) -> Result<(i64, i64), QueryError> {
-    let (time, now): (fn(&str) -> _, i64) = match signal {
-        Signal::Logs => (parse_loki_time, now.saturating_mul(Signal::Logs.units_per_milli())),
-        _ => (parse_prometheus_time, now),
-    };
-    let start = params.get_parsed("start", time)?;
-    if start.is_none() && signal == Signal::Logs {
+fn parse_range(params: &RequestParams, api: &ApiDialect, now: i64) -> Result<(i64, i64), QueryError> {
+    let now = now.saturating_mul(api.signal.units_per_milli());
+    let start = params.get_parsed("start", api.parse_time)?;
+    if start.is_none() && api.requires_start {
         return Err(QueryError::bad_input("start time not set"));
     }
     let start = start.unwrap_or(i64::MIN);
-    let end = params.get_parsed("end", time)?.unwrap_or(now);
+    let end = params.get_parsed("end", api.parse_time)?.unwrap_or(now);
     if end > now {
         return Err(QueryError::bad_input("deletes in the future are not allowed"));
     }
@@ -115,7 +103,8 @@ fn parse_range(params: &RequestParams, signal: Signal, now: i64) -> Result<(i64,
     Ok((start, end))
 }
 
-async fn cancel_request(ApiRequest { querier, caller, params, .. }: ApiRequest, signal: Signal) -> Response {
+async fn cancel_request(ApiRequest { querier, caller, params, .. }: ApiRequest, api: &ApiDialect) -> Response {
+    let signal = api.signal;
     let result = async {
         let tenant = admit_deletion(&querier, &caller)?;
         let id = params.get("request_id").ok_or_else(|| QueryError::bad_input("request_id is not set"))?;
@@ -127,9 +116,9 @@ async fn cancel_request(ApiRequest { querier, caller, params, .. }: ApiRequest, 
             format_args!("{signal} of {tenant}: {id}"),
         );
         let command = DeleteCommand::Cancel { tenant, signal, request, force };
-        check_reply(querier.state.backends.commit_delete(&command, &caller).await?)
+        check_reply(querier.backends().commit_delete(&command, &caller).await?)
     };
-    empty_response(signal, result.await)
+    empty_response(api, result.await)
 }
 
 fn unknown_request() -> QueryError {
@@ -154,10 +143,11 @@ fn check_reply(reply: DeleteReply) -> Result<(), QueryError> {
     }
 }
 
-async fn list_requests(ApiRequest { querier, caller, .. }: ApiRequest, signal: Signal) -> Response {
+async fn list_requests(ApiRequest { querier, caller, .. }: ApiRequest, api: &ApiDialect) -> Response {
+    let signal = api.signal;
     let result = async {
         let tenant = admit_deletion(&querier, &caller)?;
-        let catalog = querier.state.backends.catalog.newest().await?;
+        let catalog = querier.backends().catalog.newest().await?;
         let mut out = String::new();
         let own = catalog.deletes().tenant_requests(&tenant).iter().filter(|request| request.signal == signal);
         json::write_list(&mut out, own, |out, request| write_request(out, request));
@@ -165,7 +155,7 @@ async fn list_requests(ApiRequest { querier, caller, .. }: ApiRequest, signal: S
     };
     match result.await {
         Ok(out) => loki_json::json_response(out),
-        Err(error) => failure(signal, &error),
+        Err(error) => (api.failure)(&error),
     }
 }
 

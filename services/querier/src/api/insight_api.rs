@@ -6,8 +6,9 @@ use crate::api::loki_json::json_response;
 use crate::api::request_metrics::measure_requests;
 use crate::api::request_params::parse_loki_time;
 use crate::error::QueryError;
-use crate::execution::{self, QueryContext, QueryOptions, request_scope};
-use crate::log_rows::summaries::SummaryRequest;
+use crate::execution::query_context::QueryContext;
+use crate::execution::{QueryOptions, request_scope};
+use crate::log_rows::summaries::{SummaryRequest, summarize_logs};
 use crate::querier::Querier;
 use axum::Router;
 use axum::middleware::from_fn;
@@ -59,7 +60,7 @@ async fn run_handler(insight: Arc<InsightRequest>, handler: InsightHandler) -> R
     let querier = insight.request.querier.clone();
     let admitted = insight.request.admit_tenants()?;
     let work = move |context: &QueryContext| handler(&insight, context);
-    let (mut answer, missing_rows) = execution::run_query(&querier, admitted, QueryOptions::default(), work).await?;
+    let (mut answer, missing_rows) = querier.executor().run_query(admitted, QueryOptions::default(), work).await?;
     if let Some(Value::Array(warnings)) = answer.get_mut("warnings") {
         warnings.extend(missing_rows.into_iter().map(Value::String));
     }
@@ -129,8 +130,8 @@ impl InsightRequest {
         let request = SummaryRequest { matchers: matchers.to_vec(), interval, history_start };
         let mut summaries = Vec::new();
         let mut complete_since = history_start;
-        for tenant in context.rows.tenants() {
-            let (own, since) = tenant.log_summaries(&request, &*context.spare_threads)?;
+        for reader in context.logs.tenants() {
+            let (own, since) = summarize_logs(reader, &request, &*context.spare_threads)?;
             summaries.extend(own);
             complete_since = complete_since.max(since);
         }
@@ -165,7 +166,7 @@ fn read_event(
     let expr = LogqlExpr::Log(LogExpr { matchers, stages: Vec::new() });
     let options = query_options(context);
     let read = |start, end, direction| {
-        logql::select_entries(&context.rows, &expr, start, end, MAX_EVENT_LINES, direction, &options)
+        logql::select_entries(&context.logs, &expr, start, end, MAX_EVENT_LINES, direction, &options)
     };
     let before = read(time_ns.saturating_sub(EVENT_SPAN_NS), time_ns, LogDirection::Backward)?;
     let after = read(time_ns, time_ns.saturating_add(EVENT_SPAN_NS), LogDirection::Forward)?;

@@ -8,7 +8,6 @@ pub mod request;
 mod status;
 mod tail;
 
-pub use self::request::failure;
 use self::request::{
     DataWithWarnings, LokiRequest, check_query_range, parse_logql, parse_selector, query_options, respond, rows_for,
     rows_for_entries,
@@ -19,7 +18,7 @@ use crate::api::loki_json::{self, LokiStats};
 use crate::api::request_params::{self, parse_loki_time};
 use crate::error::QueryError;
 use crate::execution::answer_size;
-use crate::federation::combine_limits;
+use crate::federation::combined_limits::combine_limits;
 use crate::log_rows::detected_levels;
 use crate::querier::Querier;
 use axum::Router;
@@ -28,7 +27,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use logql::LogqlOptions;
 use model::clock::unix_nanos;
-use model::{Matcher, Signal, TimeRange};
+use model::{Matcher, TimeRange};
 use std::time::Instant;
 
 pub fn routes() -> Router<Querier> {
@@ -72,7 +71,7 @@ async fn answer_instant(request: &LokiRequest) -> Result<DataWithWarnings, Query
             let options = LogqlOptions { caches_partials, ..query_options(context) };
             let answer = logql::evaluate_instant(&rows_for(context, &expr), &expr, time, &options)?;
             context.reserve_answer(answer_size::value_bytes(&answer))?;
-            Ok(loki_json::metric_data(&answer, LokiStats::new(&context.rows, start, 0)))
+            Ok(loki_json::metric_data(&answer, LokiStats::new(context, start, 0)))
         })
         .await
 }
@@ -94,7 +93,7 @@ async fn answer_range(request: &LokiRequest) -> Result<DataWithWarnings, QueryEr
                 let options = LogqlOptions { caches_partials, ..query_options(context) };
                 let answer = logql::evaluate_range(&rows_for(context, &expr), &expr, first, last, step, &options)?;
                 context.reserve_answer(answer_size::value_bytes(&answer))?;
-                Ok(loki_json::metric_data(&answer, LokiStats::new(&context.rows, begun, 0)))
+                Ok(loki_json::metric_data(&answer, LokiStats::new(context, begun, 0)))
             })
             .await;
     }
@@ -121,7 +120,7 @@ async fn answer_range(request: &LokiRequest) -> Result<DataWithWarnings, QueryEr
                 detected_levels::add_to_entries(&mut found, &context.limits.discover);
             }
             let entries = found.iter().map(|stream| stream.entries.len() as u64).sum();
-            let stats = LokiStats::new(&context.rows, begun, entries);
+            let stats = LokiStats::new(context, begun, entries);
             let found = if categorize { loki_json::group_by_stream(found, order) } else { found };
             context.reserve_answer(answer_size::streams_bytes(&found))?;
             Ok(loki_json::stream_data(&found, categorize, stats))
@@ -136,7 +135,7 @@ async fn answer_label_values(request: LokiRequest, name: String) -> Result<DataW
         request.params.get("query").map(parse_selector).transpose()?.into_iter().collect();
     request
         .run_query(move |context| {
-            let values = context.rows.label_values(Signal::Logs, &name, &selectors, TimeRange::new(start, end))?;
+            let values = context.logs.label_values(&name, &selectors, TimeRange::new(start, end))?;
             context.reserve_answer(values.iter().map(|value| answer_size::text_bytes(value)).sum())?;
             let mut out = String::new();
             json::write_strings(&mut out, values.iter().map(|value| &**value));
@@ -162,7 +161,7 @@ async fn series(request: LokiRequest) -> Response {
         let selectors = given.map(parse_selector).collect::<Result<Vec<_>, _>>()?;
         request
             .run_query(move |context| {
-                let found = context.rows.matching_series(Signal::Logs, &selectors, TimeRange::new(start, end))?;
+                let found = context.logs.matching_series(&selectors, TimeRange::new(start, end))?;
                 context.reserve_answer(found.iter().map(answer_size::labels_bytes).sum())?;
                 let mut out = String::new();
                 json::write_list(&mut out, &request_params::sort_label_sets(found), json::write_labels);

@@ -1,7 +1,7 @@
 //! Responses in Loki's JSON format.
 
 use crate::api::json;
-use crate::federation::FederatedRows;
+use crate::execution::query_context::QueryContext;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use eval::source::LogDirection;
@@ -26,11 +26,11 @@ pub struct LokiStats {
 
 impl LokiStats {
     /// `begun` is when the query started, `entries` the number of entries in its response.
-    pub fn new(rows: &FederatedRows, begun: Instant, entries: u64) -> LokiStats {
-        let lines = rows.counters.lines();
-        let bytes = rows.counters.bytes();
-        let pages = rows.counters.pages();
-        let objects = rows.object_read_counts();
+    pub fn new(context: &QueryContext, begun: Instant, entries: u64) -> LokiStats {
+        let lines = context.counters.lines();
+        let bytes = context.counters.bytes();
+        let pages = context.counters.pages();
+        let objects = context.object_read_counts();
         LokiStats { seconds: begun.elapsed().as_secs_f64(), entries, lines, bytes, pages, objects }
     }
 }

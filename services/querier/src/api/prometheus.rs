@@ -9,14 +9,15 @@ mod status;
 
 use self::request::{PrometheusRequest, parse_limit, parse_promql, respond};
 use crate::api::api_request::{GET, GET_OR_POST, endpoint};
-use crate::api::prometheus_json::PrometheusStats;
+use crate::api::json;
+use crate::api::prometheus_json::{self, PrometheusStats};
+use crate::api::query_result;
 use crate::api::request_params::{
     RequestParams, parse_metadata_range, parse_prometheus_duration, parse_prometheus_time,
 };
 use crate::api::response_data::ResponseData;
-use crate::api::{json, prometheus_json, query_result};
 use crate::error::QueryError;
-use crate::execution::QueryContext;
+use crate::execution::query_context::QueryContext;
 use crate::promql_range_query::{RangeAnswer, RangeQuery};
 use crate::querier::Querier;
 use axum::Router;
@@ -115,7 +116,7 @@ impl InstantQuery {
         sample_stats: Option<Arc<SampleStats>>,
     ) -> Result<QueryAnswer, QueryError> {
         let options = promql::PromqlOptions { sample_stats, ..query_options(context, &self.text, self.lookback) };
-        let mut answer = promql::evaluate_instant(&context.rows, &self.expr, self.time, &options)?;
+        let mut answer = promql::evaluate_instant(&context.metrics, &self.expr, self.time, &options)?;
         truncate_series(&mut answer, self.limit);
         Ok(answer)
     }
@@ -136,7 +137,7 @@ async fn answer_instant(request: request::PrometheusRequest) -> Result<(Response
             );
             let answer = instant_query.evaluate(context, stats.as_ref().map(PrometheusStats::tally))?;
             let mut data = prometheus_json::answer_data(answer.value);
-            stats.iter().for_each(|stats| stats.write_to(&mut data, &context.rows, 0));
+            stats.iter().for_each(|stats| stats.write_to(&mut data, context, 0));
             Ok((data, answer.annotations))
         })
         .await
@@ -199,7 +200,7 @@ async fn answer_range(request: request::PrometheusRequest) -> Result<(ResponseDa
     let expr = parse_promql(&text)?;
     let stats = params.get("stats").map(str::to_owned);
     let ready = Instant::now();
-    let results = request.querier.state.backends.results.clone().filter(|_| !request.forbids_cached_results());
+    let results = request.querier.backends().results.clone().filter(|_| !request.forbids_cached_results());
     request
         .run_query(move |context| {
             check_query_range(context, start, end)?;
@@ -207,19 +208,18 @@ async fn answer_range(request: request::PrometheusRequest) -> Result<(ResponseDa
             let mut options = query_options(context, &text, lookback);
             options.max_steps = MAX_STEPS as u64 + 1;
             options.sample_stats = stats.as_ref().map(PrometheusStats::tally);
-            let tenants = context.rows.tenant_names();
+            let tenants = context.tenant_names();
             let now = unix_millis();
             let range =
                 RangeQuery { expr: &expr, query_text: &text, tenants, start, end, step, options: &options, now };
             let RangeAnswer { mut answer, cached_steps } = match &results {
-                Some(results) => {
-                    range.evaluate_by_day(&context.rows, results, |range| context.rows.restrict_to_closed(range))?
-                }
-                None => range.evaluate_uncached(&context.rows)?,
+                Some(results) => range
+                    .evaluate_by_day(&context.metrics, results, |range| context.metrics.restrict_to_closed(range))?,
+                None => range.evaluate_uncached(&context.metrics)?,
             };
             truncate_series(&mut answer, limit);
             let mut data = prometheus_json::answer_data(answer.value);
-            stats.iter().for_each(|stats| stats.write_to(&mut data, &context.rows, cached_steps));
+            stats.iter().for_each(|stats| stats.write_to(&mut data, context, cached_steps));
             Ok((data, answer.annotations))
         })
         .await
@@ -263,7 +263,7 @@ async fn metadata(request: PrometheusRequest) -> Response {
         let each = request.params.get_parsed("limit_per_metric", parse_limit)?.filter(|l| *l > 0).unwrap_or(usize::MAX);
         request
             .run_query(move |context| {
-                let all = context.rows.metadata()?;
+                let all = context.metrics.metadata()?;
                 let named = all.iter().filter(|(family, _)| wanted.as_ref().is_none_or(|wanted| wanted == *family));
                 let mut out = String::from("{");
                 for (at, (family, entries)) in named.take(limit).enumerate() {
@@ -300,7 +300,7 @@ async fn exemplars(request: PrometheusRequest) -> Response {
                 let mut out = String::new();
                 let mut all = std::collections::BTreeMap::new();
                 for matchers in &selectors {
-                    all.extend(context.rows.exemplars(matchers, range)?);
+                    all.extend(context.metrics.exemplars(matchers, range)?);
                 }
                 json::write_list(&mut out, &all, |out, (labels, exemplars)| {
                     out.push_str("{\"seriesLabels\":");

@@ -3,7 +3,7 @@
 use crate::api::json;
 use crate::api::response_data::ResponseData;
 use crate::error::QueryError;
-use crate::federation::FederatedRows;
+use crate::execution::query_context::QueryContext;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use eval::value::{QueryAnnotations, QueryValue};
@@ -111,7 +111,7 @@ impl PrometheusStats {
 
     /// Adds the statistics to the `data` of a response, under Prometheus' names. Sorting is part of the evaluation
     /// here. `cached_steps` steps came from the result cache and read no samples.
-    pub fn write_to(&self, data: &mut ResponseData, rows: &FederatedRows, kept: u64) {
+    pub fn write_to(&self, data: &mut ResponseData, context: &QueryContext, kept: u64) {
         let data = data.end_mut();
         let seconds = |from: Instant, to: Instant| to.saturating_duration_since(from).as_secs_f64();
         let now = Instant::now();
@@ -137,13 +137,13 @@ impl PrometheusStats {
         }
         let total = tally.total();
         let peak = tally.peak();
-        let series = rows.counters.series();
-        let read = rows.counters.samples();
+        let series = context.counters.series();
+        let read = context.counters.samples();
         data.push_str(&format!(
             "\"totalQueryableSamples\":{total},\"peakSamples\":{peak},\"samplesRead\":{read},\"seriesRead\":{series}}},\
              \"results\":{{\"stepsKept\":{kept}}}"
         ));
-        json::write_object_stats(data, rows.object_read_counts());
+        json::write_object_stats(data, context.object_read_counts());
         data.push_str("}}");
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::api::prometheus::query_options;
 use crate::error::QueryError;
-use crate::execution::QueryContext;
+use crate::execution::query_context::QueryContext;
 use eval::value::{QueryValue, SampleValue};
 use insights::{RequestFigures, SecondsInterval};
 use std::collections::BTreeMap;
@@ -47,7 +47,7 @@ pub fn measure_requests(
 
 fn evaluate_by_job(context: &QueryContext, query: &str, time_ms: i64) -> Result<BTreeMap<String, f64>, QueryError> {
     let expr = promql::parse(query).map_err(|error| QueryError::bad_input(error.to_string()))?;
-    let answer = promql::evaluate_instant(&context.rows, &expr, time_ms, &query_options(context, query, None))?;
+    let answer = promql::evaluate_instant(&context.metrics, &expr, time_ms, &query_options(context, query, None))?;
     let QueryValue::Vector(samples) = answer.value else { return Ok(BTreeMap::new()) };
     let by_job = samples.iter().filter_map(|sample| match sample.value {
         SampleValue::Float(value) if value.is_finite() => Some((sample.labels.get("job")?.to_owned(), value)),

@@ -5,17 +5,18 @@ use crate::object_cache::head_parts::ListedPart;
 use crate::read_control::partial_response::PartialResponse;
 use bytes::Bytes;
 use mesh::ShardDirectory;
-use model::{Matcher, Reason, ShardId, Signal, TenantId, TimeRange};
+use model::{LogPage, Matcher, Reason, ShardId, Signal, TenantId, TimeRange};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use std::vec;
 use tokio::time::Instant;
 use tonic::Streaming;
 use tracing::Instrument;
-use transport::v1::{
-    HeadPosition, PartUse, SelectKind, SelectReply, SelectRequest, read_client::ReadClient, select_reply::Reply,
-};
-use transport::{ServiceLink, link::MAX_MESSAGE_BYTES, rows};
+use transport::link::MAX_MESSAGE_BYTES;
+use transport::v1::read_client::ReadClient;
+use transport::v1::select_reply::Reply;
+use transport::v1::{self, HeadPosition, PartUse, SelectKind, SelectReply, SelectRequest};
+use transport::{ServiceLink, rows};
 
 /// How long to look for a shard's leader. An election takes less.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(8);
@@ -234,4 +235,14 @@ impl ShardHeads {
         let buffered = Vec::new().into_iter();
         Ok(HeadStream { shard, flushed, catalog_version, applied, parts, messages, buffered, arrived: None })
     }
+}
+
+/// The ordinal of the first head. Heads come after all objects, because these have older rows of each shard.
+const FIRST_HEAD_ORDINAL: u64 = 1 << 32;
+
+/// Decodes a page of a shard's head, which was received after all rows in objects.
+pub fn decode_head_page(shard: ShardId, message: v1::LogRows) -> Result<LogPage, QueryError> {
+    let mut page = rows::decode_log_page(message)?;
+    page.receive_order.0 = FIRST_HEAD_ORDINAL + u64::from(shard.index);
+    Ok(page)
 }

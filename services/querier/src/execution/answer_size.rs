@@ -1,21 +1,12 @@
 //! Estimates the JSON of an answer, so that its memory is charged before it is written. Escapes can make it six times as
 //! long as its rows.
 
-use super::QueryContext;
-use crate::error::QueryError;
 use eval::value::{QueryValue, SeriesPoints};
 use logql::{LogEntry, StreamEntries};
 use model::Labels;
 
 /// A time with a number, or the punctuation around an entry or a label set.
 const ITEM_BYTES: usize = 40;
-
-impl QueryContext {
-    /// Charges memory for the answer. It is released when the answer has been sent.
-    pub fn reserve_answer(&self, bytes: usize) -> Result<(), QueryError> {
-        Ok(self.memory.charge(bytes as u64)?)
-    }
-}
 
 pub fn text_bytes(text: &str) -> usize {
     let added = |byte: &u8| 5 * u16::from(*byte < 0x20) + u16::from(*byte == b'"' || *byte == b'\\');

@@ -1,10 +1,10 @@
 //! What each query cost and for whom: metrics by tenant, a span, and a log line if the query was slow.
 
+use crate::execution::query_context::QueryContext;
 use crate::execution::request_scope::{self, RequestOrigin};
-use crate::federation::FederatedRows;
-use crate::read_control::read_budget::ReadBudget;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 use telemetry::{Exposition, TenantMetrics, child_span};
 use tracing::field::Empty;
@@ -30,8 +30,7 @@ struct TenantQueryCounters {
 /// Is recorded when it is dropped, because the slowest queries end when their client gives up.
 pub struct RunningQuery<'a> {
     log: &'a QueryLog,
-    rows: &'a FederatedRows,
-    budget: &'a ReadBudget,
+    context: &'a QueryContext,
     origin: Arc<RequestOrigin>,
     started: Instant,
     /// The time until the query got its first read permit.
@@ -47,12 +46,17 @@ impl QueryLog {
         QueryLog { slow_after, queries, failures, by_tenant }
     }
 
-    pub fn start<'a>(&'a self, rows: &'a FederatedRows, budget: &'a ReadBudget) -> RunningQuery<'a> {
+    pub fn start<'a>(&'a self, context: &'a QueryContext) -> RunningQuery<'a> {
         self.queries.fetch_add(1, Relaxed);
         let origin = request_scope::request_origin();
-        let span =
-            child_span!("query", tenant = rows.tenant_names(), query = origin.query, read_bytes = Empty, error = Empty);
-        RunningQuery { log: self, rows, budget, origin, started: Instant::now(), waited: None, outcome: None, span }
+        let span = child_span!(
+            "query",
+            tenant = context.tenant_names(),
+            query = origin.query,
+            read_bytes = Empty,
+            error = Empty
+        );
+        RunningQuery { log: self, context, origin, started: Instant::now(), waited: None, outcome: None, span }
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {
@@ -79,12 +83,12 @@ impl RunningQuery<'_> {
     fn count(&self, took: Duration, waited: Duration, is_slow: bool) {
         let failures = u64::from(matches!(self.outcome, Some(Err(_))));
         self.log.failures.fetch_add(failures, Relaxed);
-        let Some(first) = self.rows.tenants().next() else { return };
-        self.log.by_tenant.update(first.tenant.as_str(), |counters| {
+        let Some(first) = self.context.tenants.first() else { return };
+        self.log.by_tenant.update(first.as_str(), |counters| {
             counters.queries += 1;
             counters.failures += failures;
             counters.slow += u64::from(is_slow);
-            counters.read_bytes += self.budget.read();
+            counters.read_bytes += self.context.budget.read();
             counters.running += took - waited;
             counters.waiting += waited;
         });
@@ -101,14 +105,14 @@ impl Drop for RunningQuery<'_> {
             Some(result) => result.as_ref().err().map(String::as_str),
             None => Some("the client left"),
         };
-        self.span.record("read_bytes", self.budget.read()).record("error", error);
+        self.span.record("read_bytes", self.context.budget.read()).record("error", error);
         // The level of an event must be a constant.
         macro_rules! log_query {
             ($level:expr, $message:literal) => {
                 tracing::event!(
                     parent: None,
                     $level,
-                    tenant = self.rows.tenant_names(),
+                    tenant = self.context.tenant_names(),
                     caller = self.origin.caller,
                     request_id = self.origin.request_id,
                     dashboard = self.origin.dashboard,
@@ -117,12 +121,12 @@ impl Drop for RunningQuery<'_> {
                     range = self.origin.range,
                     ?took,
                     ?waited,
-                    read_bytes = self.budget.read(),
-                    lines = self.rows.counters.lines(),
-                    samples = self.rows.counters.samples(),
-                    store_requests = self.budget.tally().requests(),
-                    store_bytes = self.budget.tally().bytes(),
-                    cached_bytes = self.budget.tally().cached_bytes(),
+                    read_bytes = self.context.budget.read(),
+                    lines = self.context.counters.lines(),
+                    samples = self.context.counters.samples(),
+                    store_requests = self.context.budget.tally().requests(),
+                    store_bytes = self.context.budget.tally().bytes(),
+                    cached_bytes = self.context.budget.tally().cached_bytes(),
                     error,
                     $message
                 )

@@ -6,10 +6,10 @@
 //! groups never change, so pairs without common rows are remembered. Most streams arrive in order, which their spans in
 //! whole objects show; only the others are indexed by row group.
 
-use crate::error::QueryError;
+use crate::error::{QueryError, in_object};
 use crate::log_rows::row_group_ranges::RowGroupRange;
 use crate::log_rows::stream_index::StreamIndex;
-use crate::object_cache::object_readers::{ObjectReaders, in_object};
+use crate::object_cache::object_readers::ObjectReaders;
 use crate::read_control::read_budget::{MemoryCharge, ReadBudget};
 use eval::source::{PageIter, SourceError};
 use hashbrown::HashMap;
@@ -68,21 +68,23 @@ fn row_fingerprint(stream: u128, page: &LogPage, row: usize) -> RowFingerprint {
 }
 
 impl<'s> StoredStreams<'s> {
-    /// Indexes all rows of `pieces` within a range.
+    /// Indexes all rows of `group_ranges` within a range.
     pub fn new(
         tenant: &TenantId,
         object_readers: &'s ObjectReaders,
-        reading: &Arc<ReadBudget>,
+        budget: &Arc<ReadBudget>,
         row_groups: Vec<RowGroupRange>,
         range: TimeRange,
     ) -> Result<StoredStreams<'s>, QueryError> {
         let mut spans = StreamIndex::new();
         let mut unordered: BTreeMap<usize, HashMap<u32, u64>> = BTreeMap::new();
         let mut newest = i64::MIN;
-        let mut charge = reading.charge();
-        for (range_index, piece) in row_groups.iter().enumerate() {
-            for (stream, span) in piece.reader.stream_spans(&piece.selected_streams, range, piece.groups()) {
-                let key = piece.reader.stream_key(stream);
+        let mut charge = budget.charge();
+        for (range_index, group_range) in row_groups.iter().enumerate() {
+            for (stream, span) in
+                group_range.reader.stream_spans(&group_range.selected_streams, range, group_range.groups())
+            {
+                let key = group_range.reader.stream_key(stream);
                 let own = StoredStream { range_index, stream };
                 let others: Vec<StoredStream> = spans.overlapping(key, span.times).copied().collect();
                 if !span.is_ordered || !others.is_empty() {
@@ -94,12 +96,12 @@ impl<'s> StoredStreams<'s> {
                 newest = newest.max(span.times.max);
             }
             charge.resize(spans.memory_bytes())?;
-            reading.check()?;
+            budget.check()?;
         }
         Ok(StoredStreams {
             tenant: tenant.clone(),
             object_readers,
-            budget: reading.clone(),
+            budget: budget.clone(),
             row_groups,
             range,
             spans,
@@ -116,10 +118,10 @@ impl<'s> StoredStreams<'s> {
         let mut runs = StreamIndex::new();
         let mut charge = self.budget.charge();
         for (range_index, keys) in std::mem::take(&mut self.unordered) {
-            let piece = self.row_groups[range_index].clone();
-            let mut wanted = vec![false; piece.selected_streams.len()];
+            let group_range = self.row_groups[range_index].clone();
+            let mut wanted = vec![false; group_range.selected_streams.len()];
             keys.keys().for_each(|stream| wanted[*stream as usize] = true);
-            for run in piece.reader.runs(&wanted, self.range, piece.groups()) {
+            for run in group_range.reader.runs(&wanted, self.range, group_range.groups()) {
                 let key = keys[&run.stream];
                 let own = StoredRun { range_index, run };
                 for other in runs.overlapping(key, own.run.times) {
@@ -141,17 +143,17 @@ impl<'s> StoredStreams<'s> {
         let repeats = self.find_duplicates()?;
         let mut clean = Vec::with_capacity(self.row_groups.len());
         let mut others = Vec::new();
-        for (number, piece) in self.row_groups.iter().enumerate() {
-            let mut from = piece.groups().start;
+        for (number, group_range) in self.row_groups.iter().enumerate() {
+            let mut from = group_range.groups().start;
             for ((_, group), rows) in repeats.range((number, 0)..(number + 1, 0)) {
-                clean.extend(piece.intersect_groups(from..*group));
-                let own = piece.intersect_groups(*group..group + 1);
+                clean.extend(group_range.intersect_groups(from..*group));
+                let own = group_range.intersect_groups(*group..group + 1);
                 others.extend(
                     own.map(|row_groups| RangeWithDuplicates { row_groups, duplicates: Arc::new(rows.clone()) }),
                 );
                 from = group + 1;
             }
-            clean.extend(piece.intersect_groups(from..piece.groups().end));
+            clean.extend(group_range.intersect_groups(from..group_range.groups().end));
         }
         Ok((clean, others))
     }
@@ -213,9 +215,12 @@ impl<'s> StoredStreams<'s> {
     fn overlapping_runs(&self, key: u64, times: TimeRange) -> Vec<StoredRun> {
         let mut all = Vec::new();
         for &StoredStream { range_index, stream } in self.spans.overlapping(key, times) {
-            let piece = &self.row_groups[range_index];
+            let group_range = &self.row_groups[range_index];
             all.extend(
-                piece.reader.runs_of_stream(stream, times, piece.groups()).map(|run| StoredRun { range_index, run }),
+                group_range
+                    .reader
+                    .runs_of_stream(stream, times, group_range.groups())
+                    .map(|run| StoredRun { range_index, run }),
             );
         }
         all

@@ -1,9 +1,8 @@
 //! Reads pages of log objects in the order that a query wants. An object is opened only when it is next and can still
 //! have wanted lines.
 
-use crate::error::QueryError;
+use crate::error::{QueryError, in_object};
 use crate::log_rows::row_group_ranges::name_object_in_errors;
-use crate::object_cache::object_readers::in_object;
 use crate::read_control::parallel_reads::map_in_parallel;
 use crate::rows::tenant_rows::TenantRows;
 use eval::source::{LogDirection, PageIter, SourceError};
@@ -58,7 +57,7 @@ struct OpenedObject {
 
 impl PageSelection {
     fn may_match(&self, times: TimeRange) -> bool {
-        self.cutoff.as_ref().is_none_or(|horizon| horizon.clip(self.selection.range).overlaps(times))
+        self.cutoff.as_ref().is_none_or(|cutoff| cutoff.clip(self.selection.range).overlaps(times))
     }
 
     fn pages(&self, reader: &LogPartReader) -> LogPageIter {
@@ -106,9 +105,9 @@ impl<'r> OrderedPages<'r> {
         if self.open_count > 1 {
             self.open_count = OPEN_CONCURRENCY[1];
         }
-        let is_far = |object: &PendingObject| !rows.backends.object_readers.has_logs(&object.name, &rows.tenant);
+        let needs_io = |object: &PendingObject| !rows.backends.object_readers.has_logs(&object.name, &rows.tenant);
         let open = |object: &PendingObject| rows.backends.object_readers.logs(&object.name, &rows.tenant, &rows.budget);
-        let readers = map_in_parallel(&next, is_far, open)?;
+        let readers = map_in_parallel(&next, needs_io, open)?;
         let opened = |(object, reader): (_, Option<LogPartReader>)| {
             Some(OpenedObject { object, pages: wanted.pages(&reader?), is_begun: false })
         };

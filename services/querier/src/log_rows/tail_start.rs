@@ -4,9 +4,9 @@
 use crate::log_rows::seen_rows::SeenRows;
 use crate::rows::retention_filter::RetentionFilter;
 use eval::source::PageIter;
-use model::{LogPage, ShardId, Signal, TimeRange};
+use model::{LogPage, ShardId, TimeRange};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 #[derive(Default)]
 pub struct TailStart(Mutex<TailStartState>);
@@ -20,38 +20,34 @@ struct TailStartState {
 
 impl TailStart {
     /// Sets the log positions up to which the heads have answered.
-    pub fn set_positions(&self, places: impl Iterator<Item = (ShardId, u64)>) {
-        self.lock().log_positions = places.collect();
+    pub fn set_positions(&self, positions: impl Iterator<Item = (ShardId, u64)>) {
+        self.lock().log_positions = positions.collect();
     }
 
     /// Records all rows of `pages`. The query needs only the newest `limit` rows of each head and object.
-    pub fn record_pages<'a>(
-        self: &std::sync::Arc<TailStart>,
-        pages: PageIter<'a>,
-        limit: Option<usize>,
-    ) -> PageIter<'a> {
-        let begun = self.clone();
-        begun.lock().limit = limit;
+    pub fn record_pages<'a>(self: &Arc<TailStart>, pages: PageIter<'a>, limit: Option<usize>) -> PageIter<'a> {
+        let start = self.clone();
+        start.lock().limit = limit;
         Box::new(pages.inspect(move |page| {
             if let Ok(page) = page {
-                begun.record_page(page);
+                start.record_page(page);
             }
         }))
     }
 
     fn record_page(&self, page: &LogPage) {
-        let mut noted = self.lock();
-        noted.seen_rows.record(page);
-        noted.seen_rows.commit();
+        let mut state = self.lock();
+        state.seen_rows.record(page);
+        state.seen_rows.commit();
     }
 
     /// Returns what a query for the newest rows since `start` recorded.
-    pub fn finish(&self, start: i64, kept: RetentionFilter) -> (BTreeMap<ShardId, u64>, SeenRows) {
+    pub fn finish(&self, start: i64, retention: &RetentionFilter) -> (BTreeMap<ShardId, u64>, SeenRows) {
         let TailStartState { log_positions, seen_rows: mut seen, limit } = std::mem::take(&mut *self.lock());
         if let Some(limit) = limit {
             seen.keep_newest(limit);
         }
-        seen.forget_before(kept.clip(Signal::Logs, TimeRange::new(start, i64::MAX)).min);
+        seen.forget_before(retention.clip(TimeRange::new(start, i64::MAX)).min);
         (log_positions, seen)
     }
 

@@ -1,64 +1,10 @@
-//! Hides rows of delete requests as soon as the catalog lists the request, wherever the rows still are.
-//!
-//! Every head reports the minimum catalog version that a reader must know, and that includes delete requests. So all
-//! queries hide the rows once the ingesters have applied the request.
+//! Removes the lines that delete requests and short retentions hide.
 
-use crate::error::QueryError;
-use crate::querier::QueryBackends;
-use crate::rows::tenant_rows::TenantRows;
 use delete_filter::HiddenRows;
-use deletes::{DeleteCommand, DeleteReply};
-use eval::source::{
-    LogDirection, LogSelection, LogSource, PageIter, RowBatch, RowSink, SeriesIter, SeriesSource, SourceError,
-};
-use model::{Labels, Matcher, Reason, Signal, TimeRange};
-use std::collections::HashSet;
+use eval::source::{PageIter, RowBatch, RowSink, SourceError};
+use model::TimeRange;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::time::Duration;
-use tenancy::RequestCaller;
-use tokio::time::timeout;
-use transport::v1::{DeleteRequest, control_client::ControlClient};
-
-/// How long the control group may take to commit a delete request.
-const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
-
-impl QueryBackends {
-    /// Commits a command in the control group. When this returns, queries of this querier respect it.
-    pub async fn commit_delete(
-        &self,
-        command: &DeleteCommand,
-        caller: &RequestCaller,
-    ) -> Result<DeleteReply, QueryError> {
-        let internal = |e: serde_json::Error| QueryError::new(Reason::Internal, e.to_string());
-        let command = serde_json::to_vec(command).map_err(internal)?.into();
-        let by_tenant = caller.credential().is_some_and(|credential| !credential.grants.admin);
-        let mut control = ControlClient::new(self.control.clone());
-        let reply = timeout(COMMIT_TIMEOUT, control.delete(DeleteRequest { command, by_tenant })).await.map_err(|_| {
-            let text = format!(
-                "the control group did not commit the delete request within {COMMIT_TIMEOUT:?}; it may still be committed later"
-            );
-            QueryError::new(Reason::Unavailable, text)
-        })??;
-        let reply = reply.into_inner();
-        self.catalog.at_least(reply.version).await?;
-        serde_json::from_slice(&reply.reply).map_err(internal)
-    }
-}
-
-/// Removes hidden samples from series.
-pub fn filter_series<'a>(hidden: Arc<HiddenRows>, all: SeriesIter<'a>) -> SeriesIter<'a> {
-    if hidden.is_empty() {
-        return all;
-    }
-    Box::new(all.filter_map(move |series| match series {
-        Ok(mut series) => {
-            hidden.remove_from_series(&mut series);
-            (!series.is_empty()).then_some(Ok(series))
-        }
-        Err(error) => Some(Err(error)),
-    }))
-}
 
 /// Removes hidden rows from pages.
 pub fn filter_pages<'a>(hidden: Arc<HiddenRows>, all: PageIter<'a>) -> PageIter<'a> {
@@ -112,56 +58,5 @@ impl<'t> VisibleRows<'t> {
     /// Returns the error that ended reading, if there was one.
     pub fn ended(self) -> Result<(), SourceError> {
         self.result
-    }
-}
-
-impl TenantRows {
-    /// Returns the label sets that have visible rows. Reads the rows of those that a delete request may affect.
-    pub(crate) fn without_hidden(
-        &self,
-        signal: Signal,
-        matchers: &[Matcher],
-        range: TimeRange,
-        hidden: &HiddenRows,
-        all: HashSet<Labels>,
-    ) -> Result<HashSet<Labels>, QueryError> {
-        let (touched, mut shown): (HashSet<Labels>, HashSet<Labels>) =
-            all.into_iter().partition(|labels| hidden.may_hide(labels, range));
-        if touched.is_empty() {
-            return Ok(shown);
-        }
-        let failed = |e: SourceError| QueryError::new(e.reason, e.text);
-        let mut see = |labels: &Labels| {
-            if touched.contains(labels) && !shown.contains(labels) {
-                shown.insert(labels.clone());
-            }
-        };
-        match signal {
-            Signal::Metrics => {
-                for series in SeriesSource::select(self, matchers, range).map_err(failed)? {
-                    see(&series.map_err(failed)?.labels());
-                }
-            }
-            _ => {
-                let matchers = matchers.to_vec();
-                let contains = Vec::new();
-                let needs_lines = false;
-                let selection = LogSelection {
-                    matchers,
-                    range,
-                    contains,
-                    needs_lines,
-                    direction: LogDirection::Forward,
-                    limit: None,
-                    cutoff: None,
-                    time_grid: model::TimeGrid::ALL,
-                    partials: None,
-                };
-                for page in LogSource::select(self, &selection).map_err(failed)? {
-                    see(&page.map_err(failed)?.labels);
-                }
-            }
-        }
-        Ok(shown)
     }
 }

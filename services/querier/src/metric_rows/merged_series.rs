@@ -4,7 +4,7 @@
 use crate::error::QueryError;
 use crate::metric_rows::head_series::HeadSeries;
 use crate::metric_rows::identity_index::IdentityIndex;
-use crate::metric_rows::series_partitions::ObjectSeries;
+use crate::metric_rows::object_series::ObjectSeries;
 use eval::source::SourceError;
 use metrics::{IdentifiedSeries, compare_labels};
 use model::shared_times::TimesJoiner;

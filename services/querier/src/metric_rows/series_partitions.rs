@@ -4,36 +4,22 @@
 //! its pages are adjacent. A series of a head may lack labels, so it joins the partition that has its identity.
 
 use crate::backends::split_thresholds::SplitThresholds;
-use crate::error::QueryError;
+use crate::error::{QueryError, in_object};
 use crate::metric_rows::identity_index::IdentityIndex;
 use crate::metric_rows::merged_series::MergedSeries;
-use crate::object_cache::object_readers::in_object;
-use crate::read_control::read_budget::{MemoryCharge, ReadBudget};
-use eval::source::{SelectHints, SeriesIter, SourceError};
-use metrics::{FoundSeries, IdentifiedSeries, LabelFilter, MetricPartReader, PartSeriesIter, SeriesProjection};
-use model::{Labels, Matcher, SeriesSamples, TimeRange};
+use crate::metric_rows::object_series::{MatchedObject, MatchedObjects};
+use eval::source::{SelectHints, SeriesIter};
+use metrics::{IdentifiedSeries, LabelFilter, SeriesProjection};
+use model::{Labels, TimeRange};
 use std::sync::Arc;
 
 /// The minimum number of series for another partition.
 const MIN_PARTITION_SERIES: usize = 2_000;
-/// The bytes that a series' identity and its index entry take.
-const IDENTITY_BYTES: usize = 32;
 /// The number of series in heads whose labels are compared to find the partition bounds.
 const MAX_COMPARED_LABELS: usize = 1_000;
 
 /// With fewer series in heads, [`MinSizeIter`] does not count them, because their answer is small.
 const MIN_COUNTED_SERIES: usize = 500;
-
-/// The matching series of an object, and the memory charged for them.
-pub struct MatchedObject {
-    found: FoundSeries,
-    /// The identities of the series, if they were needed to divide the series of heads.
-    identities: Option<Vec<u128>>,
-    /// The time range of the object's samples.
-    times: TimeRange,
-    name: String,
-    charge: MemoryCharge,
-}
 
 /// Translates what the query needs into what readers must decode.
 pub fn columns_to_read(hints: &SelectHints) -> SeriesProjection {
@@ -41,120 +27,8 @@ pub fn columns_to_read(hints: &SelectHints) -> SeriesProjection {
     SeriesProjection { labels, newest_only: hints.newest_only, presence_only: hints.presence_only }
 }
 
-/// Returns the length of a range, and at least 1.
-pub fn milliseconds(range: TimeRange) -> f64 {
-    (range.max as f64 - range.min as f64).max(0.0) + 1.0
-}
-
-/// Ordered from oldest to newest.
-pub type MatchedObjects = Vec<MatchedObject>;
-
-impl MatchedObject {
-    /// Finds the series that match all matchers, and charges the list to `reading`.
-    pub fn find_series(
-        reader: &Arc<MetricPartReader>,
-        name: &str,
-        times: TimeRange,
-        matchers: &[Matcher],
-        reading: &Arc<ReadBudget>,
-    ) -> Result<MatchedObject, QueryError> {
-        let mut charge = reading.charge();
-        charge.resize(reader.find_memory_bytes())?;
-        let found = reader.find_series(matchers).map_err(in_object(name))?;
-        charge.resize(found.memory_bytes())?;
-        Ok(MatchedObject { found, identities: None, times, name: name.to_owned(), charge })
-    }
-
-    /// Estimates the number of samples within a range, as if they were spread evenly over the object's times.
-    pub fn estimated_samples(&self, range: TimeRange) -> f64 {
-        self.found.estimated_samples() as f64 * milliseconds(self.times.intersect(range)) / milliseconds(self.times)
-    }
-
-    fn split_off_before(&mut self, bound: &Labels) -> Result<MatchedObject, QueryError> {
-        let found = self.found.split_before(bound).map_err(in_object(&self.name))?;
-        let mut charge = self.charge.new_charge();
-        charge.resize(found.memory_bytes())?;
-        self.charge.resize(self.found.memory_bytes())?;
-        Ok(MatchedObject { found, identities: None, times: self.times, name: self.name.clone(), charge })
-    }
-
-    /// Returns the identities of the series. They are computed unless `self.identities` has them.
-    fn take_identities(&mut self) -> Result<Vec<u128>, QueryError> {
-        self.identities.take().map_or_else(|| self.found.identities().map_err(in_object(&self.name)), Ok)
-    }
-
-    fn into_series(self, range: TimeRange, look: &SeriesProjection) -> ObjectSeries {
-        let MatchedObject { found, name, charge, .. } = self;
-        ObjectSeries {
-            list_bytes: found.memory_bytes(),
-            series: found.read(range, look.clone()),
-            counted_bytes: 0,
-            name,
-            charge,
-        }
-    }
-}
-
-/// The series of an object while they are read.
-pub struct ObjectSeries {
-    series: PartSeriesIter<Arc<MetricPartReader>>,
-    /// The bytes of the list of series, and the bytes read that were counted.
-    list_bytes: usize,
-    counted_bytes: u64,
-    name: String,
-    charge: MemoryCharge,
-}
-
-impl ObjectSeries {
-    /// Returns the next series without labels: `None` after the last one, `Some(None)` if the series has no samples in
-    /// the range.
-    pub fn next_samples(&mut self) -> Result<Option<Option<SeriesSamples>>, QueryError> {
-        let next = self.series.next_unlabelled().map_err(in_object(&self.name));
-        let read = self.series.bytes_read();
-        if read > self.counted_bytes {
-            self.charge.reading().count_read(read - self.counted_bytes);
-            self.counted_bytes = read;
-        }
-        self.charge.resize(self.list_bytes + self.series.memory_bytes())?;
-        next
-    }
-
-    /// Skips the next series if it has no samples since `time`. Returns whether it did.
-    pub fn skip_if_older(&mut self, time: i64) -> Result<bool, QueryError> {
-        self.series.skip_older(time).map_err(in_object(&self.name))
-    }
-
-    /// Returns all labels of the next series.
-    pub fn peek_labels(&mut self) -> Result<Option<Labels>, QueryError> {
-        self.series.peek_labels().map_err(in_object(&self.name))
-    }
-
-    /// Returns the labels of the last returned series, as far as the query needs them.
-    pub fn labels(&mut self) -> Result<Labels, QueryError> {
-        self.series.last_labels().map_err(in_object(&self.name))
-    }
-
-    fn next_series(&mut self) -> Result<Option<SeriesSamples>, QueryError> {
-        while let Some(series) = self.next_samples()? {
-            if let Some(mut series) = series {
-                series.labels = Some(self.labels()?);
-                return Ok(Some(series));
-            }
-        }
-        Ok(None)
-    }
-}
-
-impl Iterator for ObjectSeries {
-    type Item = Result<SeriesSamples, SourceError>;
-
-    fn next(&mut self) -> Option<Result<SeriesSamples, SourceError>> {
-        ObjectSeries::next_series(self).map_err(SourceError::from).transpose()
-    }
-}
-
 /// Returns up to `ways` partitions of the series in objects and heads. Heads may be in any order. Of objects, only what
-/// `look` names is decoded.
+/// `projection` names is decoded.
 pub fn partition_series<'a>(
     mut found: MatchedObjects,
     heads: Vec<IdentifiedSeries>,
@@ -200,10 +74,8 @@ fn partitions_by_identity(
     let mut numbers: Vec<usize> = (0..heads.len()).map(|at| at * partitions.len() / heads.len()).collect();
     for (number, objects) in partitions.iter_mut().enumerate() {
         for object in objects {
-            let own = object.take_identities()?;
-            object.charge.add(size_of_val(&own[..]))?;
+            let own = object.load_identities()?;
             own.iter().filter_map(|identity| index.find(&identities, *identity)).for_each(|at| numbers[at] = number);
-            object.identities = Some(own);
         }
     }
     // Two heads may have the same series. The index finds the first.
@@ -310,38 +182,28 @@ fn partition_iter<'a>(
     found: MatchedObjects,
     heads: Vec<IdentifiedSeries>,
     range: TimeRange,
-    look: &SeriesProjection,
+    projection: &SeriesProjection,
 ) -> SeriesIter<'a> {
     // Only an answer with all labels is checked against the number.
-    let min_size = if look.labels.is_none() { min_series_count(&found, &heads, range) } else { 0 };
-    Box::new(MinSizeIter::new(min_size, merge_sources(found, heads, range, look)))
+    let min_size = if projection.labels.is_none() { min_series_count(&found, &heads, range) } else { 0 };
+    Box::new(MinSizeIter::new(min_size, merge_sources(found, heads, range, projection)))
 }
 
 fn merge_sources<'a>(
     found: MatchedObjects,
     heads: Vec<IdentifiedSeries>,
     range: TimeRange,
-    look: &SeriesProjection,
+    projection: &SeriesProjection,
 ) -> SeriesIter<'a> {
     let mut found: Vec<MatchedObject> = found.into_iter().filter(|object| !object.found.is_empty()).collect();
     if heads.is_empty() && found.len() < 2 {
         return match found.pop() {
-            Some(only) => Box::new(only.into_series(range, look)),
+            Some(only) => Box::new(only.into_series(range, projection)),
             None => Box::new(std::iter::empty()),
         };
     }
-    let look = look.clone();
-    Box::new(MergedSeries::new(heads, look.newest_only, is_in_order(&look), move || {
-        let part = |mut object: MatchedObject| {
-            let identities = object.take_identities()?;
-            let mut part = object.into_series(range, &look);
-            part.list_bytes += IDENTITY_BYTES * identities.len();
-            // If only the newest samples count, the newest object may be enough, so the others are not prefetched.
-            if !look.newest_only {
-                part.series.start_prefetch();
-            }
-            Ok((identities, part))
-        };
-        found.into_iter().map(part).collect()
+    let projection = projection.clone();
+    Box::new(MergedSeries::new(heads, projection.newest_only, is_in_order(&projection), move || {
+        found.into_iter().map(|object| object.open_for_merge(range, &projection)).collect()
     }))
 }

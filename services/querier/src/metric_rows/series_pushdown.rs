@@ -1,223 +1,140 @@
-//! Distributes aggregations over closed time ranges among the queriers. Each evaluates one partition of the series in
-//! all objects. Closed ranges do not change, so the names of the objects define what to read.
+//! Evaluates PromQL aggregations on shard leaders and on other queriers.
 //!
-//! If a querier is busy, fails or runs another version, the caller evaluates its partition itself.
+//! A series must be evaluated as a whole. A leader can do that if no object has samples of the same time range, and if
+//! the series is in only one shard. It can be in two: the shard depends on the bytes that were sent, and two senders may
+//! encode the same labels differently. If rows may be hidden, they are read instead.
+//!
+//! Closed ranges do not change, so the names of the objects define what to read. Each querier evaluates one partition
+//! of the series in all these objects.
 
-use crate::backends::split_thresholds::SplitThresholds;
+use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
 use crate::metric_rows::closed_range::ClosedRange;
-use crate::metric_rows::series_partitions::{self, MatchedObject, MatchedObjects};
-use crate::pushdown::peer_tasks::{PeerTasks, ReplySender, collect_partial_result, read_cost};
-use crate::querier::{Querier, QueryBackends};
-use crate::read_control::parallel_reads::map_in_parallel;
-use crate::read_control::read_budget::ReadBudget;
-use crate::rows::tenant_rows::TenantRows;
+use crate::metric_rows::object_series::{find_matched_objects, milliseconds};
+use crate::metric_rows::series_partitions;
+use crate::pushdown::head_pushdown::collect_head_answers;
+use crate::pushdown::peer_tasks::{PeerTasks, collect_partial_result};
+use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use bytes::Bytes;
-use catalog::ObjectName;
-use eval::source::{PushdownPlan, RemoteResults, SelectHints, SeriesIter, SeriesSource, SourceError};
+use eval::source::{PartialResult, PushdownPlan, RemoteResults};
 use metrics::SeriesProjection;
-use model::{ByteSize, Labels, Matcher, TenantId, TimeRange};
-use promql::PromqlOptions;
-use std::sync::{Arc, Mutex, PoisonError};
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Response, Status};
+use model::{Labels, Matcher, TimeRange};
+use std::collections::HashSet;
+use std::sync::atomic::Ordering::Relaxed;
+use transport::link::MAX_MESSAGE_BYTES;
+use transport::rows::encode_matchers;
 use transport::v1::slices_client::SlicesClient;
-use transport::v1::slices_server::{Slices, SlicesServer};
-use transport::v1::{LogTaskRequest, PeerTaskReply, SeriesTaskRequest};
-use transport::{link::MAX_MESSAGE_BYTES, rows};
+use transport::v1::{SelectKind, SeriesTaskRequest};
 
-impl TenantRows {
-    /// Sends partitions to other queriers. Returns `None` if there are no others, or the query is too small.
-    pub(crate) fn share_series_with_peers(
-        &self,
-        closed: &ClosedRange,
-        matchers: &[Matcher],
-        range: TimeRange,
-        task: &[u8],
-    ) -> Result<Option<PushdownPlan<'_>>, QueryError> {
-        let peers = self.backends.peers.available();
-        let hides = closed.delete_requests(&self.tenant, range).next().is_some();
-        let Some(objects) = closed.objects(&self.tenant, range).filter(|_| !peers.is_empty() && !hides) else {
-            return Ok(None);
-        };
-        let mut rest = find_matched_objects(&self.backends, &self.tenant, &objects, matchers, &self.budget)?;
-        let splits = self.backends.splits;
-        let bounds = series_partitions::partition_bounds(&rest, 1 + peers.len(), splits)?;
-        let Some(first) = bounds.first() else { return Ok(None) };
-        let own = series_partitions::split_off_before(&mut rest, first)?;
-        let mut tasks = PeerTasks::new();
-        for (number, (from, (name, link))) in bounds.iter().zip(peers).enumerate() {
-            let before = bounds.get(number + 1);
-            let partition = match before {
-                Some(before) => series_partitions::split_off_before(&mut rest, before)?,
-                None => std::mem::take(&mut rest),
-            };
-            let packed = |labels: &Labels| Bytes::copy_from_slice(labels.packed());
-            let request = SeriesTaskRequest {
-                tenant: self.tenant.to_string(),
-                objects: objects.clone(),
-                matchers: rows::encode_matchers(matchers),
-                min_time: range.min,
-                max_time: range.max,
-                start: Some(packed(from)),
-                end: before.map(packed),
-                task: Bytes::copy_from_slice(task),
-                max_bytes: self.budget.limit(),
-                max_read: self.budget.remaining_read(),
-            };
-            let reading = self.budget.clone();
-            tasks.spawn(self, name, partition, async move {
-                let mut client = SlicesClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
-                collect_partial_result(client.fold(request).await?.into_inner(), &reading).await
-            });
-        }
-        let read = move |partition, ways| {
-            series_partitions::partition_series(
-                partition,
-                Vec::new(),
-                range,
-                ways,
-                splits,
-                &SeriesProjection::default(),
-            )
-        };
-        let wait = move || {
-            let (results, unfinished) = tasks.join_all(self)?;
-            let mut declined = Vec::new();
-            for partition in unfinished {
-                declined.extend(read(partition, 1)?);
-            }
-            Ok(RemoteResults { results, declined })
-        };
-        Ok(Some(PushdownPlan {
-            local: Some(Box::new(move |ways| Ok(read(own, ways)?))),
-            finished: Vec::new(),
-            remote: Some(Box::new(wait)),
-        }))
-    }
-}
+/// The steps that read only heads can be pushed down separately. That visits each series twice, so it is done only if
+/// their samples would take more memory than this, or more than one part in this many of the query's limit.
+const MAX_FETCHED_BYTES: u64 = 32 << 20;
+const MEMORY_LIMIT_DIVISOR: u64 = 16;
 
-/// Returns the tenant's series in some objects that match all matchers.
-pub fn find_matched_objects(
-    backends: &QueryBackends,
-    tenant: &TenantId,
-    objects: &[String],
+/// Returns the partial results of all leaders that have matching series, or `None` if the series must be read.
+pub async fn evaluate_in_heads(
+    rows: &TenantRows,
     matchers: &[Matcher],
-    reading: &Arc<ReadBudget>,
-) -> Result<MatchedObjects, QueryError> {
-    let is_far = |name: &String| !backends.object_readers.has_metrics(name, tenant);
-    let catalog = backends.catalog.last_fetched();
-    let times = |name: &str| {
-        let segment = catalog.segment(name).and_then(|segment| segment.tenant(tenant));
-        let block = || catalog.block(name).map(|block| TimeRange::new(block.min, block.max));
-        segment.map(|entry| TimeRange::new(entry.min, entry.max)).or_else(block).unwrap_or(TimeRange::ALL)
-    };
-    let found = map_in_parallel(objects, is_far, |name| {
-        reading.check()?;
-        let reader = backends.object_readers.metrics(name, tenant, reading)?;
-        reader.map(|reader| MatchedObject::find_series(&reader, name, times(name), matchers, reading)).transpose()
-    })?;
-    Ok(found.into_iter().flatten().collect())
-}
-
-/// The partition that another querier wants to have evaluated. It can be read once.
-struct PeerSeriesSource {
-    found: Mutex<MatchedObjects>,
     range: TimeRange,
-    splits: SplitThresholds,
+    task: &[u8],
+) -> Result<Option<Vec<PartialResult>>, QueryError> {
+    if rows.newest_known_time(range).is_some() {
+        return Ok(None);
+    }
+    let query = HeadQuery { argument: task, ..rows.head_query(SelectKind::Pushdown, matchers, range) };
+    let Ok(RowSnapshot { heads, objects, hidden, .. }) = rows.try_snapshot(&query).await? else { return Ok(None) };
+    if !objects.is_empty() || !hidden.is_empty() {
+        return Ok(None);
+    }
+    let Some(all) = collect_head_answers(rows, heads.heads).await? else { return Ok(None) };
+    let with_series = all.iter().filter(|answer| !answer.series.is_empty());
+    let mut seen = HashSet::new();
+    if with_series.count() > 1 && !all.iter().flat_map(|answer| &answer.series).all(|id| seen.insert(*id)) {
+        return Ok(None);
+    }
+    rows.backends.pushdown_counters.evaluated_in_heads.fetch_add(1, Relaxed);
+    Ok(Some(all.into_iter().map(|answer| answer.partial).collect()))
 }
 
-impl SeriesSource for PeerSeriesSource {
-    fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
-        Ok(self.select_runs(matchers, range, 1)?.pop().unwrap_or_else(|| Box::new(std::iter::empty())))
-    }
-
-    fn select_runs(
-        &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        ways: usize,
-    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
-        self.select_runs_with_hints(matchers, range, ways, &SelectHints::default())
-    }
-
-    fn select_runs_with_hints(
-        &self,
-        _: &[Matcher],
-        range: TimeRange,
-        ways: usize,
-        interest: &SelectHints,
-    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
-        let found = std::mem::take(&mut *self.found.lock().unwrap_or_else(PoisonError::into_inner));
-        Ok(series_partitions::partition_series(
-            found,
-            Vec::new(),
-            range.intersect(self.range),
-            ways,
-            self.splits,
-            &series_partitions::columns_to_read(interest),
-        )?)
-    }
+/// Returns the time from which on only heads have samples, if it pays to evaluate these steps there.
+pub fn find_head_pushdown_start(rows: &TenantRows, matchers: &[Matcher], range: TimeRange) -> Option<i64> {
+    let Some(newest) = rows.newest_known_time(range) else { return Some(range.min) };
+    (newest < range.max && !has_few_samples_after(rows, newest, matchers, range)).then(|| newest + 1)
 }
 
-impl Querier {
-    /// Returns the gRPC service with which other queriers start tasks.
-    pub(crate) fn peer_task_service(&self) -> SlicesServer<Querier> {
-        SlicesServer::new(self.clone())
-    }
+/// Whether the samples after `newest`, the last time in objects, are expected to be few enough to be fetched. The
+/// expectation comes from the same length of time before it. Without samples there, nothing is known.
+fn has_few_samples_after(rows: &TenantRows, newest: i64, matchers: &[Matcher], range: TimeRange) -> bool {
+    let length = range.max.saturating_sub(newest);
+    let before = TimeRange::new(newest.saturating_sub(length), newest).intersect(range);
+    let catalog = rows.backends.catalog.last_fetched();
+    let flushed: Vec<_> = catalog.segments().map(|segment| (segment.shard, u64::MAX)).collect();
+    let objects = catalog.objects(rows.signal, &rows.tenant, before, &flushed).unwrap_or_default();
+    // The query reads these objects too, and reports their errors.
+    let found = find_matched_objects(&rows.backends, &rows.tenant, &objects, matchers, &rows.budget);
+    let samples: f64 = found.iter().flatten().map(|object| object.estimated_samples(before)).sum();
+    let bytes = samples * (length as f64 / milliseconds(before)) * metrics::RAW_SAMPLE_BYTES as f64;
+    samples > 0.0 && bytes <= MAX_FETCHED_BYTES.min(rows.budget.limit() / MEMORY_LIMIT_DIVISOR) as f64
+}
 
-    fn answer_fold_series(&self, request: SeriesTaskRequest, replies: &ReplySender) -> Result<(), QueryError> {
-        let bad = |why: &dyn std::fmt::Display| QueryError::bad_input(why.to_string());
-        let tenant = TenantId::new(&request.tenant).map_err(|e| bad(&e))?;
-        if let Some(strange) = request.objects.iter().find(|name| ObjectName::parse(name).is_none()) {
-            return Err(QueryError::bad_input(format!("{strange:?} is not the name of a segment or block")));
-        }
-        let matchers = rows::decode_matchers(request.matchers)?;
-        let channel = replies.clone();
-        let is_cancelled: Arc<dyn Fn() -> bool + Send + Sync> = Arc::new(move || channel.is_closed());
-        let shared_memory = Some(self.state.compute.memory().new_query());
-        let most = ByteSize(request.max_bytes);
-        let most_read = ByteSize(request.max_read);
-        let reading = ReadBudget::with_shared_memory(shared_memory.clone(), most, most_read, is_cancelled.clone());
-        let mut found = find_matched_objects(&self.state.backends, &tenant, &request.objects, &matchers, &reading)?;
-        if let Some(from) = request.start {
-            series_partitions::split_off_before(&mut found, &rows::decode_labels(&from)?)?;
-        }
-        if let Some(before) = request.end {
-            found = series_partitions::split_off_before(&mut found, &rows::decode_labels(&before)?)?;
-        }
-        let options = PromqlOptions {
-            max_memory: usize::try_from(request.max_bytes).unwrap_or(usize::MAX),
-            shared_memory,
-            is_cancelled,
-            spare_threads: self.state.compute.spare_core_fn(),
-            ..PromqlOptions::default()
+/// Sends partitions to other queriers. Returns `None` if there are no others, or the query is too small.
+pub fn share_with_peers<'r>(
+    rows: &'r TenantRows,
+    closed: &ClosedRange,
+    matchers: &[Matcher],
+    range: TimeRange,
+    task: &[u8],
+) -> Result<Option<PushdownPlan<'r>>, QueryError> {
+    let peers = rows.backends.peers.available();
+    let hides = closed.has_delete_requests(rows, range);
+    let Some(objects) = closed.objects(rows, range).filter(|_| !peers.is_empty() && !hides) else {
+        return Ok(None);
+    };
+    let mut rest = find_matched_objects(&rows.backends, &rows.tenant, &objects, matchers, &rows.budget)?;
+    let splits = rows.backends.splits;
+    let bounds = series_partitions::partition_bounds(&rest, 1 + peers.len(), splits)?;
+    let Some(first) = bounds.first() else { return Ok(None) };
+    let own = series_partitions::split_off_before(&mut rest, first)?;
+    let mut tasks = PeerTasks::new();
+    for (number, (from, (name, link))) in bounds.iter().zip(peers).enumerate() {
+        let before = bounds.get(number + 1);
+        let partition = match before {
+            Some(before) => series_partitions::split_off_before(&mut rest, before)?,
+            None => std::mem::take(&mut rest),
         };
-        let slice = PeerSeriesSource {
-            found: Mutex::new(found),
-            range: TimeRange::new(request.min_time, request.max_time),
-            splits: self.state.backends.splits,
+        let packed = |labels: &Labels| Bytes::copy_from_slice(labels.packed());
+        let request = SeriesTaskRequest {
+            tenant: rows.tenant.to_string(),
+            objects: objects.clone(),
+            matchers: encode_matchers(matchers),
+            min_time: range.min,
+            max_time: range.max,
+            start: Some(packed(from)),
+            end: before.map(packed),
+            task: Bytes::copy_from_slice(task),
+            max_bytes: rows.budget.limit(),
+            max_read: rows.budget.remaining_read(),
         };
-        promql::evaluate_task(&slice, &request.task, &options, &mut |message| replies.send_partial(message))?;
-        Ok(replies.send(read_cost(&reading))?)
+        let budget = rows.budget.clone();
+        tasks.spawn(rows, name, partition, async move {
+            let mut client = SlicesClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
+            collect_partial_result(client.fold(request).await?.into_inner(), &budget).await
+        });
     }
-}
-
-#[tonic::async_trait]
-impl Slices for Querier {
-    type FoldStream = ReceiverStream<Result<PeerTaskReply, Status>>;
-
-    async fn fold(&self, request: Request<SeriesTaskRequest>) -> Result<Response<Self::FoldStream>, Status> {
-        let request = request.into_inner();
-        self.run_peer_task(&request.tenant.clone(), move |querier, replies| {
-            querier.answer_fold_series(request, replies)
-        })
-    }
-
-    type FoldLinesStream = Self::FoldStream;
-
-    async fn fold_lines(&self, request: Request<LogTaskRequest>) -> Result<Response<Self::FoldStream>, Status> {
-        let request = request.into_inner();
-        self.run_peer_task(&request.tenant.clone(), move |querier, replies| querier.answer_fold_lines(request, replies))
-    }
+    let read = move |partition, ways| {
+        series_partitions::partition_series(partition, Vec::new(), range, ways, splits, &SeriesProjection::default())
+    };
+    let wait = move || {
+        let (results, unfinished) = tasks.join_all(rows)?;
+        let mut declined = Vec::new();
+        for partition in unfinished {
+            declined.extend(read(partition, 1)?);
+        }
+        Ok(RemoteResults { results, declined })
+    };
+    Ok(Some(PushdownPlan {
+        local: Some(Box::new(move |ways| Ok(read(own, ways)?))),
+        finished: Vec::new(),
+        remote: Some(Box::new(wait)),
+    }))
 }

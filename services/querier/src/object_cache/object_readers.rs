@@ -1,13 +1,13 @@
 //! Opens segments, blocks and parts of heads, and caches their indexes for the next query.
 
-use crate::error::QueryError;
+use crate::error::{QueryError, in_object};
 use crate::object_cache::catalog_copy::CatalogCopy;
 use crate::object_cache::head_parts::{HeadPartClient, HeadPartName, ListedPart};
 use crate::object_cache::subrange_cache::SubrangeCache;
-use crate::read_control::parallel_reads::map_in_parallel;
+use crate::object_cache::subrange_cache::cached_object::CachedObject;
 use crate::read_control::read_budget::ReadBudget;
 use block::SegmentReader;
-use model::{ByteSize, ShardId, Signal, TenantId};
+use model::{ByteSize, ShardId, TenantId};
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{OptionsBuilder, Weighter};
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub struct ObjectReaders {
     /// The encodings of log row groups.
     layouts: Arc<logs::LayoutCache>,
     metrics: ReaderCache<metrics::MetricPartReader>,
-    /// Pairs of runs of log streams without common rows; see [`crate::log_rows::duplicate_rows`].
+    /// Pairs of runs of log streams without common rows; see `log_rows::duplicate_rows`.
     pub disjoint_runs: Cache<u64, ()>,
 }
 
@@ -84,25 +84,25 @@ impl ObjectReaders {
     }
 
     /// Returns a reader for a tenant's logs in an object, or `None` if the object has none. Reads count against
-    /// `reading`. Blocks.
+    /// `budget`. Blocks.
     pub fn logs(
         &self,
         name: &str,
         tenant: &TenantId,
-        reading: &Arc<ReadBudget>,
+        budget: &Arc<ReadBudget>,
     ) -> Result<Option<logs::LogPartReader>, QueryError> {
         let key = (name.to_owned(), tenant.clone());
         let reader = match self.logs.get(&key) {
             Some(reader) => reader,
             None => {
-                let Some(part) = self.open_directory(name, reading)?.tenant_sections(tenant) else { return Ok(None) };
-                let reader = logs::LogPartReader::open(part.with_costs(reading.tally())).map_err(in_object(name))?;
+                let Some(part) = self.open_directory(name, budget)?.tenant_sections(tenant) else { return Ok(None) };
+                let reader = logs::LogPartReader::open(part.with_costs(budget.tally())).map_err(in_object(name))?;
                 let reader = Arc::new(reader.with_layout_cache(&self.layouts));
                 self.logs.insert(key, reader.clone());
                 reader
             }
         };
-        Ok(Some(reader.with_sections(|sections| reading.track_reads(sections))))
+        Ok(Some(reader.with_sections(|sections| budget.track_reads(sections))))
     }
 
     /// Drops the readers of parts that a leader no longer lists. They would fill the cache, since parts live briefly.
@@ -140,79 +140,49 @@ impl ObjectReaders {
         self.metrics.peek(&(name.to_owned(), tenant.clone())).is_some()
     }
 
-    /// Opens objects concurrently, for a caller that then reads one after the other. Blocks.
-    pub fn open_all(
-        &self,
-        signal: Signal,
-        names: &[String],
-        tenant: &TenantId,
-        reading: &Arc<ReadBudget>,
-    ) -> Result<(), QueryError> {
-        let opened = match signal {
-            Signal::Logs => map_in_parallel(
-                names,
-                |name| !self.has_logs(name, tenant),
-                |name| {
-                    reading.check()?;
-                    self.logs(name, tenant, reading).map(drop)
-                },
-            ),
-            _ => map_in_parallel(
-                names,
-                |name| !self.has_metrics(name, tenant),
-                |name| {
-                    reading.check()?;
-                    self.metrics(name, tenant, reading).map(drop)
-                },
-            ),
-        };
-        opened.map(drop)
-    }
-
     /// Returns a reader for a tenant's metrics in an object, or `None` if the object has none. Blocks.
     pub fn metrics(
         &self,
         name: &str,
         tenant: &TenantId,
-        reading: &Arc<ReadBudget>,
+        budget: &Arc<ReadBudget>,
     ) -> Result<Option<Arc<metrics::MetricPartReader>>, QueryError> {
         let key = (name.to_owned(), tenant.clone());
         let reader = match self.metrics.get(&key) {
             Some(reader) => reader,
             None => {
-                let Some(part) = self.open_directory(name, reading)?.tenant_sections(tenant) else { return Ok(None) };
+                let Some(part) = self.open_directory(name, budget)?.tenant_sections(tenant) else { return Ok(None) };
                 let reader = Arc::new(
-                    metrics::MetricPartReader::open(part.with_costs(reading.tally())).map_err(in_object(name))?,
+                    metrics::MetricPartReader::open(part.with_costs(budget.tally())).map_err(in_object(name))?,
                 );
                 self.metrics.insert(key, reader.clone());
                 reader
             }
         };
-        Ok(Some(Arc::new(reader.with_sections(|sections| sections.with_costs(reading.tally())))))
+        Ok(Some(Arc::new(reader.with_sections(|sections| sections.with_costs(budget.tally())))))
     }
 
-    fn open_directory(&self, name: &str, reading: &ReadBudget) -> Result<Arc<SegmentReader>, QueryError> {
+    fn open_directory(&self, name: &str, budget: &ReadBudget) -> Result<Arc<SegmentReader>, QueryError> {
         if let Some(part) = HeadPartName::parse(name) {
             let opened = match self.head_parts.open_local(&part) {
                 Some(local) => SegmentReader::open(local),
-                None => SegmentReader::open(self.subranges.open_head_part(&self.head_parts, part)),
+                None => SegmentReader::open(CachedObject::open_head_part(&self.subranges, &self.head_parts, part)),
             };
             return opened.map(Arc::new).map_err(in_object(name));
         }
         if let Some(segment) = self.directories.get(name) {
             return Ok(segment);
         }
-        let object =
-            self.subranges.open_object(name, self.catalog.last_fetched().object_bytes(name), reading.tally().clone());
+        let object = CachedObject::open(
+            &self.subranges,
+            name,
+            self.catalog.last_fetched().object_bytes(name),
+            budget.tally().clone(),
+        );
         let segment = Arc::new(SegmentReader::open(object).map_err(in_object(name))?);
         self.directories.insert(name.to_owned(), segment.clone());
         Ok(segment)
     }
-}
-
-/// Returns a function that adds the object's name to an error.
-pub fn in_object<E: Into<QueryError>>(name: &str) -> impl Fn(E) -> QueryError {
-    move |error| error.into().in_object(name)
 }
 
 #[cfg(test)]

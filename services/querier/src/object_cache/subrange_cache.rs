@@ -8,9 +8,10 @@
 //! request them there, so each is read from the object store only once. If that querier does not answer, or queriers
 //! disagree about the ring, the object store is read directly, at the cost of a request.
 
-mod cached_object;
+pub mod cached_object;
 mod disk_cache;
 mod readahead;
+mod subrange_key;
 
 use crate::error::QueryError;
 use crate::object_cache::head_parts::{HeadPartClient, HeadPartName};
@@ -28,6 +29,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
+use subrange_key::{SUBRANGE_BYTES, SubrangeKey};
 use telemetry::{Exposition, child_span};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
@@ -38,8 +40,6 @@ use transport::v1::ranges_client::RangesClient;
 use transport::v1::{RangeReply, RangeRequest};
 use transport::{ServiceLink, status};
 
-/// The size of a subrange. Objects are cut at multiples of it.
-const SUBRANGE_BYTES: u64 = 128 << 10;
 /// Longer ranges are read directly from the object store and not cached.
 const MAX_CACHED_READ_BYTES: u64 = 8 << 20;
 /// The bytes that a message has besides the data.
@@ -48,32 +48,6 @@ const MESSAGE_OVERHEAD_BYTES: usize = 1 << 10;
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The number of concurrent reads for other queriers.
 const MAX_PEER_READS: usize = 64;
-
-/// A subrange of an object, which is the unit of caching.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-struct SubrangeKey {
-    object: Arc<str>,
-    start: u64,
-    end: u64,
-}
-
-impl SubrangeKey {
-    fn range(&self) -> Range<u64> {
-        self.start..self.end
-    }
-
-    /// Returns the subranges that cover a range.
-    fn covering(object: &Arc<str>, range: Range<u64>) -> Vec<SubrangeKey> {
-        let starts =
-            std::iter::successors(Some(range.start), |start| Some((start / SUBRANGE_BYTES + 1) * SUBRANGE_BYTES));
-        let tile = |start: u64| SubrangeKey {
-            object: object.clone(),
-            start,
-            end: ((start / SUBRANGE_BYTES + 1) * SUBRANGE_BYTES).min(range.end),
-        };
-        starts.take_while(|start| *start < range.end).map(tile).collect()
-    }
-}
 
 /// Where subranges that are not cached come from.
 #[derive(Clone)]
@@ -104,8 +78,8 @@ struct SubrangeCacheState {
 struct SubrangeWeighter;
 
 impl Weighter<SubrangeKey, Bytes> for SubrangeWeighter {
-    fn weight(&self, tile: &SubrangeKey, data: &Bytes) -> u64 {
-        (tile.object.len() + data.len() + 64) as u64
+    fn weight(&self, key: &SubrangeKey, data: &Bytes) -> u64 {
+        (key.object.len() + data.len() + 64) as u64
     }
 }
 
@@ -154,11 +128,11 @@ impl SubrangeCache {
     ) -> Result<Vec<Bytes>, objects::ObjectStorageError> {
         let inner = &self.state;
         inner.counters.requested.fetch_add(1, Relaxed);
-        let tiles = SubrangeKey::covering(object, range);
-        let mut all: Vec<Option<Bytes>> = vec![None; tiles.len()];
+        let keys = SubrangeKey::covering(object, range);
+        let mut all: Vec<Option<Bytes>> = vec![None; keys.len()];
         let mut wanted = Vec::new();
-        for (at, tile) in tiles.iter().enumerate() {
-            match inner.cache.get_value_or_guard(tile, Some(Duration::ZERO)) {
+        for (at, key) in keys.iter().enumerate() {
+            match inner.cache.get_value_or_guard(key, Some(Duration::ZERO)) {
                 GuardResult::Value(data) => all[at] = Some(data),
                 GuardResult::Guard(guard) => wanted.push((at, guard)),
                 // Another task reads it now.
@@ -168,7 +142,7 @@ impl SubrangeCache {
         // Parts of heads do not live long enough for the disk.
         let disk = inner.disk.as_ref().filter(|_| !matches!(origin, RangeOrigin::Head(..)));
         if let Some(disk) = disk.filter(|_| !wanted.is_empty()) {
-            let found = disk.get_all(wanted.iter().map(|(at, _)| tiles[*at].clone()).collect()).await;
+            let found = disk.get_all(wanted.iter().map(|(at, _)| keys[*at].clone()).collect()).await;
             let mut rest = Vec::with_capacity(wanted.len());
             for ((at, guard), found) in wanted.into_iter().zip(found) {
                 match found {
@@ -185,27 +159,27 @@ impl SubrangeCache {
         // Adjacent missing subranges are read with one request.
         let runs = wanted.chunk_by(|(at, _), (next, _)| at + 1 == *next).map(|run| run[0].0..run[run.len() - 1].0 + 1);
         let read = async |run: Range<usize>| {
-            let range = tiles[run.start].start..tiles[run.end - 1].end;
+            let range = keys[run.start].start..keys[run.end - 1].end;
             let data = self.read_missing(object, range.clone(), origin, tally).await?;
             Ok::<_, objects::ObjectStorageError>((run, range.start, data))
         };
         let runs = try_join_all(runs.map(read)).await?;
         for (at, guard) in wanted {
             let Some((_, start, data)) = runs.iter().find(|(run, ..)| run.contains(&at)) else { continue };
-            let within = (tiles[at].start - start) as usize..(tiles[at].end - start) as usize;
+            let within = (keys[at].start - start) as usize..(keys[at].end - start) as usize;
             // Copy the subrange, because a slice would keep the whole buffer in memory.
             let data = if within.len() == data.len() { data.clone() } else { Bytes::copy_from_slice(&data[within]) };
             let _ = guard.insert(data.clone());
             all[at] = Some(data);
         }
-        let each = all.into_iter().zip(&tiles).map(async |(data, tile)| match data {
+        let each = all.into_iter().zip(&keys).map(async |(data, key)| match data {
             Some(data) => Ok(data),
-            None => inner.cache.get_or_insert_async(tile, self.read_missing(object, tile.range(), origin, tally)).await,
+            None => inner.cache.get_or_insert_async(key, self.read_missing(object, key.range(), origin, tally)).await,
         });
         let all = try_join_all(each).await?;
         if let Some(disk) = disk.filter(|_| matches!(origin, RangeOrigin::Store) || inner.peers.owner(object).is_none())
         {
-            tiles.iter().zip(&all).for_each(|(tile, data)| disk.record_access(tile, data));
+            keys.iter().zip(&all).for_each(|(key, data)| disk.record_access(key, data));
         }
         Ok(all)
     }

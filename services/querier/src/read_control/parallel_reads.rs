@@ -57,10 +57,10 @@ impl<S: Send + Sync + 'static, T: Send + 'static> ParallelReads<S, T> {
         let of = source.clone();
         let span = Span::current();
         self.runtime.spawn_blocking(move || {
-            let taker = ItemSender(sender);
-            span.in_scope(|| read(&of, &taker));
+            let sender = ItemSender(sender);
+            span.in_scope(|| read(&of, &sender));
             // The receiver may have been dropped.
-            let _ = taker.0.send(None);
+            let _ = sender.0.send(None);
         });
         (source, receiver)
     }
@@ -149,12 +149,12 @@ mod tests {
         let now = AtomicUsize::new(0);
         let most = Arc::new(AtomicUsize::new(0));
         let seen = most.clone();
-        let all = ParallelReads::new(runtime, 0..2 * MAX_PARALLEL_SOURCES, move |source, taker| {
+        let all = ParallelReads::new(runtime, 0..2 * MAX_PARALLEL_SOURCES, move |source, sender| {
             seen.fetch_max(now.fetch_add(1, SeqCst) + 1, SeqCst);
             // This blocks until `WIDTH` sources are read at once; read one by one, they would never finish.
             at_once.wait();
             now.fetch_sub(1, SeqCst);
-            assert!((0..100).all(|item| taker.send(Ok(1000 * source + item))));
+            assert!((0..100).all(|item| sender.send(Ok(1000 * source + item))));
         });
         let found = tokio::task::spawn_blocking(|| all.map(|item| item.expect("an item").1).collect::<Vec<_>>());
         let want: Vec<usize> =
@@ -168,11 +168,11 @@ mod tests {
         let runtime = Handle::current();
         let given = Arc::new(AtomicUsize::new(0));
         let count = given.clone();
-        let mut all = ParallelReads::new(runtime.clone(), 0..3usize, move |source, taker| match source {
-            0 => assert!(taker.send(Ok(7))),
+        let mut all = ParallelReads::new(runtime.clone(), 0..3usize, move |source, sender| match source {
+            0 => assert!(sender.send(Ok(7))),
             1 => panic!("on purpose"),
             _ => {
-                while taker.send(Ok(8)) {
+                while sender.send(Ok(8)) {
                     count.fetch_add(1, SeqCst);
                 }
             }

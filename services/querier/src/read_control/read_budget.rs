@@ -210,7 +210,7 @@ impl MemoryCharge {
         Ok(())
     }
 
-    pub fn reading(&self) -> &ReadBudget {
+    pub fn budget(&self) -> &ReadBudget {
         &self.budget
     }
 
@@ -257,25 +257,25 @@ mod tests {
 
     #[test]
     fn held_bytes_are_limited_and_released() {
-        let reading = ReadBudget::new(ByteSize(100), ByteSize(u64::MAX), Arc::new(|| false));
-        reading.hold(30).expect("there is room");
-        let mut charge = reading.charge();
+        let budget = ReadBudget::new(ByteSize(100), ByteSize(u64::MAX), Arc::new(|| false));
+        budget.hold(30).expect("there is room");
+        let mut charge = budget.charge();
         charge.add(70).expect("there is room");
         let error = charge.add(1).expect_err("too much");
         assert_eq!(error.reason, Reason::Unprocessable);
         assert!(error.text.contains("limits.query_memory") && error.text.contains("narrow"), "{}", error.text);
         let mut items = Arc::new(charge).hold_during([1, 2].into_iter());
         assert_eq!(items.next(), Some(1));
-        assert!(reading.hold(1).is_err());
+        assert!(budget.hold(1).is_err());
         drop(items);
-        reading.hold(70).expect("given back");
+        budget.hold(70).expect("given back");
     }
 
     #[test]
     fn a_charge_can_be_resized() {
-        let reading = ReadBudget::new(ByteSize(100), ByteSize(u64::MAX), Arc::new(|| false));
-        let mut one = reading.charge();
-        let mut other = reading.charge();
+        let budget = ReadBudget::new(ByteSize(100), ByteSize(u64::MAX), Arc::new(|| false));
+        let mut one = budget.charge();
+        let mut other = budget.charge();
         one.resize(60).expect("there is room");
         assert!(other.resize(41).is_err());
         one.resize(10).expect("less");
@@ -283,19 +283,19 @@ mod tests {
         assert!(one.resize(11).is_err());
         other.release();
         drop(one);
-        assert_eq!(reading.used(), 0);
+        assert_eq!(budget.used(), 0);
     }
 
     #[test]
     fn read_bytes_are_limited() {
-        let reading = ReadBudget::new(ByteSize(100), ByteSize(1000), Arc::new(|| false));
-        let counted = reading.track_reads(Arc::new(block::MemorySections(vec![(7, Bytes::from(vec![0; 2000]))])));
+        let budget = ReadBudget::new(ByteSize(100), ByteSize(1000), Arc::new(|| false));
+        let counted = budget.track_reads(Arc::new(block::MemorySections(vec![(7, Bytes::from(vec![0; 2000]))])));
         assert_eq!((counted.len(7), counted.len(8)), (Some(2000), None));
         counted.read(7, 0..900).expect("bytes");
-        assert_eq!((reading.read(), reading.remaining_read(), reading.check()), (900, 100, Ok(())));
+        assert_eq!((budget.read(), budget.remaining_read(), budget.check()), (900, 100, Ok(())));
         counted.read(7, 900..1001).expect("bytes");
-        let error = reading.check().expect_err("too much");
-        assert_eq!((error.reason, reading.remaining_read()), (Reason::Unprocessable, 0));
+        let error = budget.check().expect_err("too much");
+        assert_eq!((error.reason, budget.remaining_read()), (Reason::Unprocessable, 0));
         assert!(error.text.contains("more than 1000 B") && error.text.contains("limits.query_bytes"), "{}", error.text);
     }
 
@@ -303,9 +303,9 @@ mod tests {
     fn nothing_is_read_after_cancellation() {
         let gone = Arc::new(AtomicBool::new(false));
         let flag = gone.clone();
-        let reading = ReadBudget::new(ByteSize(100), ByteSize(u64::MAX), Arc::new(move || flag.load(Relaxed)));
+        let budget = ReadBudget::new(ByteSize(100), ByteSize(u64::MAX), Arc::new(move || flag.load(Relaxed)));
         let read = Cell::new(0);
-        let mut items = reading.check_each((0..1000).map(|item| {
+        let mut items = budget.check_each((0..1000).map(|item| {
             read.set(read.get() + 1);
             Ok::<_, QueryError>(item)
         }));

@@ -40,11 +40,11 @@ impl ReadCounters {
     }
 
     /// Returns a producer that counts its rows and stops when the query is cancelled.
-    pub fn wrap_producer<'a>(&'a self, visit: RowProducer<'a>, reading: &'a ReadBudget) -> RowProducer<'a> {
+    pub fn wrap_producer<'a>(&'a self, visit: RowProducer<'a>, budget: &'a ReadBudget) -> RowProducer<'a> {
         Box::new(move |take| {
             let mut ended = Ok(());
             visit(&mut |rows| {
-                ended = reading.check();
+                ended = budget.check();
                 if ended.is_err() {
                     return ControlFlow::Break(());
                 }
@@ -56,8 +56,8 @@ impl ReadCounters {
     }
 
     /// Adds the counts of a partial result from another member.
-    pub fn add_partial_result(&self, said: &PartialResult) {
-        for (count, more) in [(&self.pages, said.pages), (&self.lines, said.lines), (&self.bytes, said.bytes)] {
+    pub fn add_partial_result(&self, result: &PartialResult) {
+        for (count, more) in [(&self.pages, result.pages), (&self.lines, result.lines), (&self.bytes, result.bytes)] {
             count.fetch_add(more, Relaxed);
         }
     }

@@ -1,13 +1,12 @@
 //! Reads rows that were flushed before a tail polled them. They are in objects, together with rows that the tail may
 //! have returned already.
 
-use crate::error::QueryError;
+use crate::error::{QueryError, in_object};
 use crate::log_rows::seen_rows::SeenRows;
-use crate::object_cache::object_readers::in_object;
-use crate::querier::Querier;
 use crate::rows::tenant_rows::TenantRows;
 use catalog::Catalog;
-use model::{Labels, LogPage, Matcher, ShardId, Signal, TimeRange};
+use model::{Labels, LogPage, Matcher, ShardId, TimeRange};
+use node::ComputePools;
 
 /// The maximum bytes of rows that are read for one gap. For further rows, only labels and times are kept.
 const MAX_GAP_BYTES: usize = 32 << 20;
@@ -34,24 +33,23 @@ impl FlushedGap {
         matchers: &[Matcher],
         contains: &[String],
         seen: &mut SeenRows,
-        querier: &Querier,
+        compute: &ComputePools,
     ) -> Result<GapRows, QueryError> {
-        let range = rows.retention.clip(Signal::Logs, TimeRange::new(seen.floor(), i64::MAX));
+        let range = rows.retention.clip(TimeRange::new(seen.floor(), i64::MAX));
         let catalog = rows.backends.catalog.at_least(self.version).await?;
         let objects = self.overlapping_objects(&catalog, rows, range);
         let matchers = matchers.to_vec();
         let contains = contains.to_vec();
         let selection = logs::LineSelection { matchers, range, contains, needs_lines: true };
         let reader = rows.clone();
-        let mut noted = std::mem::take(seen);
+        let mut taken = std::mem::take(seen);
         let work = move || {
-            let found = read_unseen_rows(&reader, &objects, &selection, &mut noted);
-            (found, noted)
+            let found = read_unseen_rows(&reader, &objects, &selection, &mut taken);
+            (found, taken)
         };
-        let compute = &querier.state.compute;
-        let place = compute.read_permits().acquire(rows.tenant.as_str()).await;
-        let (found, noted) = compute.read(place, work).await;
-        *seen = noted;
+        let permit = compute.read_permits().acquire(rows.tenant.as_str()).await;
+        let (found, taken) = compute.read(permit, work).await;
+        *seen = taken;
         found
     }
 
@@ -63,7 +61,7 @@ impl FlushedGap {
         });
         let blocks = catalog.blocks().filter(|block| {
             let is_of_gap = block.flushed.iter().any(|(shard, through)| *shard == self.shard && *through > self.after);
-            block.signal == Signal::Logs && is_of_gap && block.has_rows(tenant, range)
+            block.signal == rows.signal && is_of_gap && block.has_rows(tenant, range)
         });
         segments.map(|segment| segment.name.clone()).chain(blocks.map(|block| block.name.clone())).collect()
     }
@@ -78,13 +76,13 @@ fn read_unseen_rows(
 ) -> Result<GapRows, QueryError> {
     let mut found = GapRows::default();
     let mut bytes = 0;
-    for (place, name) in (0..).zip(objects) {
+    for (ordinal, name) in (0..).zip(objects) {
         let Some(reader) = rows.backends.object_readers.logs(name, &rows.tenant, &rows.budget)? else { continue };
         for page in reader.pages(selection) {
             rows.budget.check()?;
             let page = page.map_err(in_object(name))?;
             let mut new = page.select_rows((0..page.len()).filter(|row| seen.is_new(&page, *row)));
-            new.receive_order.0 = place;
+            new.receive_order.0 = ordinal;
             if new.is_empty() {
                 continue;
             }

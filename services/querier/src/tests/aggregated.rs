@@ -2,14 +2,14 @@
 //! ranges, and the querier itself for the rest.
 
 use super::{PointMap, RUNTIME, TestWorld, append_samples, collect_points};
-use crate::rows::tenant_rows::TenantRows;
+use crate::metric_rows::series_reader::SeriesReader;
+use crate::rows::signal_reader::SignalReader;
 use eval::source::{PushdownPlan, SeriesIter, SeriesSource, SourceError};
 use model::{ByteSize, Labels, Matcher, Signal, TimeRange};
 use std::cell::Cell;
-use std::sync::Arc;
 
 /// Counts how often series are read.
-struct ReadCounter(TenantRows, Cell<usize>);
+struct ReadCounter(SeriesReader, Cell<usize>);
 
 impl SeriesSource for ReadCounter {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
@@ -33,7 +33,7 @@ fn leaders_aggregate_samples_that_are_only_in_heads() {
     (0..6).for_each(|i| send(i % 3, i, 1_000));
     let _within = RUNTIME.enter();
     let check = |text: &str, time: i64, want: &[f64], reads: usize| {
-        let source = ReadCounter(world.tenant_rows(), Cell::new(0));
+        let source = ReadCounter(world.series_reader(), Cell::new(0));
         let options = promql::PromqlOptions {
             query_text: Some(text.into()),
             experimental: true,
@@ -95,7 +95,14 @@ fn leaders_aggregate_the_steps_after_flushed_samples_if_these_are_many() {
         // The heads have about 5 kB of samples. Whether that is much depends on the limit.
         for (limit, folds) in [(ByteSize(32 << 10), folds), (ByteSize(1 << 20), 0)] {
             let before = world.head_pushdown_count();
-            let answer = promql::range(&world.tenant_rows_with_limit(limit), &expr, 20_000, 100_000, 1_000, &options);
+            let answer = promql::range(
+                &SeriesReader::new(world.scope_with_limit(limit)),
+                &expr,
+                20_000,
+                100_000,
+                1_000,
+                &options,
+            );
             assert_eq!(collect_points(answer.expect("answers").value), want, "{text}");
             assert_eq!(world.head_pushdown_count() - before, folds, "{text} within {limit}");
         }
@@ -123,9 +130,7 @@ fn peers_aggregate_partitions_of_closed_ranges() {
     }
     let _within = RUNTIME.enter();
     let ask = |text: &str| {
-        let rows = world.tenant_rows();
-        let closed = RUNTIME.block_on(rows.find_closed_range(TimeRange::new(-1 << 40, 1 << 40))).expect("answers");
-        let rows = TenantRows { closed: closed.map(Arc::new), ..rows };
+        let rows = world.closed_series_reader();
         let options = promql::PromqlOptions { query_text: Some(text.into()), ..promql::PromqlOptions::default() };
         let answer = promql::range(&rows, &promql::parse(text).expect("a query"), 3_000, 4_000, 500, &options);
         collect_points(answer.expect("answers").value).into_values().collect::<Vec<f64>>()

@@ -4,8 +4,9 @@ use super::random_logs::{self, Row, SECOND};
 use super::{PointMap, RUNTIME, TestWorld, any_choices, append_lines, collect_points, find_difference};
 use super::{single_log_source, spread_lines};
 use crate::federation::FederatedRows;
-use crate::rows::retention_filter::RetentionFilter;
-use crate::rows::tenant_rows::TenantRows;
+use crate::log_rows::log_reader::LogReader;
+use crate::read_control::read_counters::ReadCounters;
+use crate::rows::tenant_rows::TenantScope;
 use axum::body::{Body, to_bytes};
 use eval::source::LogSource;
 use http::{Request, header::CACHE_CONTROL};
@@ -66,12 +67,18 @@ fn flushed_world() -> TestWorld {
 
 /// Compares the answer with that of a query without the cache. Returns the number of lines that it read.
 #[track_caller]
-fn lines_read(rows: TenantRows, text: &str, times: QueryTimes, options: &LogqlOptions) -> u64 {
+fn lines_read(scope: TenantScope, text: &str, times: QueryTimes, options: &LogqlOptions) -> u64 {
+    let counters = Arc::new(ReadCounters::default());
     let _within = RUNTIME.enter();
-    let want = evaluate(&rows, text, times, &LogqlOptions { caches_partials: false, ..options.clone() });
-    let source = FederatedRows::new(vec![rows.clone()], rows.budget);
+    let rows = |counters| {
+        let rows = FederatedRows::<LogReader>::new(std::slice::from_ref(&scope), scope.budget.clone(), counters);
+        if text.contains("detected_level") { rows.with_levels() } else { rows }
+    };
+    let want =
+        evaluate(&rows(Arc::default()), text, times, &LogqlOptions { caches_partials: false, ..options.clone() });
+    let source = rows(counters.clone());
     assert_eq!(find_difference(evaluate(&source, text, times, options), want, 1e-9), None, "{text} at {times:?}");
-    source.counters.lines()
+    counters.lines()
 }
 
 #[test]
@@ -84,7 +91,7 @@ fn a_moved_range_reads_only_new_row_groups() {
         r#"quantile_over_time(0.9, {app="api"} | json | unwrap size [10s]) by (level)"#,
         r#"last_over_time({app="api"} | json | unwrap size [10s]) by (level)"#,
     ] {
-        let read = |second| lines_read(world.tenant_rows(), text, steps_from(second), &caching());
+        let read = |second| lines_read(world.scope(), text, steps_from(second), &caching());
         assert!(read(110) >= 300, "{text}");
         assert_eq!([read(110), read(120), read(150)], [0; 3], "{text}");
         assert!((1..=400).contains(&read(90)), "{text}");
@@ -95,7 +102,7 @@ fn a_moved_range_reads_only_new_row_groups() {
 fn a_moved_instant_query_reads_only_the_ends_of_its_window() {
     let world = flushed_world();
     let text = r#"topk(2, sum by (level) (count_over_time({app="api"} | json [150s])))"#;
-    let read = |time| lines_read(world.tenant_rows(), text, QueryTimes::Instant(time), &caching());
+    let read = |time| lines_read(world.scope(), text, QueryTimes::Instant(time), &caching());
     assert_eq!(read(200 * SECOND), 1_500);
     for time in [201 * SECOND + 7, 217 * SECOND + SECOND / 3, 301 * SECOND - 1] {
         assert!(read(time) <= 50, "{time}");
@@ -106,12 +113,12 @@ fn a_moved_instant_query_reads_only_the_ends_of_its_window() {
 fn partial_results_are_not_used_where_they_may_differ() {
     let world = flushed_world();
     let read = |rows, text, options: &LogqlOptions| lines_read(rows, text, steps_from(110), options);
-    assert_eq!(read(world.tenant_rows(), BY_LEVEL, &caching()), 1_000);
-    assert_eq!(read(world.tenant_rows(), BY_LEVEL, &LogqlOptions::default()), 1_000);
+    assert_eq!(read(world.scope(), BY_LEVEL, &caching()), 1_000);
+    assert_eq!(read(world.scope(), BY_LEVEL, &LogqlOptions::default()), 1_000);
 
     let clock = r#"sum by (at) (count_over_time({app="api"} | label_format at=`{{ now.Unix }}` [10s]))"#;
     for now in [SECOND, 2 * SECOND] {
-        assert_eq!(read(world.tenant_rows(), clock, &LogqlOptions { now, ..caching() }), 1_000);
+        assert_eq!(read(world.scope(), clock, &LogqlOptions { now, ..caching() }), 1_000);
     }
 
     let levels = r#"sum by (detected_level) (count_over_time({app="api"}[10s]))"#;
@@ -119,17 +126,17 @@ fn partial_results_are_not_used_where_they_may_differ() {
         let mut limits = TenantLimits::default();
         limits.discover.levels = true;
         limits.discover.level_fields = vec![field.to_owned()];
-        let rows = TenantRows { limits: Arc::new(limits), add_levels: true, ..world.tenant_rows() };
+        let rows = TenantScope { limits: Arc::new(limits), ..world.scope() };
         assert_eq!(read(rows, levels, &caching()), want, "{field}");
     }
 
     // The retention ends within an interval, whose remaining rows are read.
     let settings = RetentionSettings::default().with_period(Signal::Logs, Duration::from_secs(1));
-    let rows = TenantRows { retention: RetentionFilter::at_time(&settings, 134_000), ..world.tenant_rows() };
+    let rows = world.scope_with_retention(settings, 134_000);
     assert_eq!(read(rows, BY_LEVEL, &caching()), 70);
 
     world.request_delete(r#"{app="api"} |= "l1""#, TimeRange::ALL);
-    assert!(read(world.tenant_rows(), BY_LEVEL, &caching()) > 600);
+    assert!(read(world.scope(), BY_LEVEL, &caching()) > 600);
 }
 
 #[test]
@@ -137,7 +144,7 @@ fn limits_apply_to_cached_series() {
     let world = flushed_world();
     let _within = RUNTIME.enter();
     let text = r#"sum by (size) (count_over_time({app="api"} | json [10s]))"#;
-    let ask = |second, options| evaluate(&world.tenant_rows(), text, steps_from(second), &options).map(|all| all.len());
+    let ask = |second, options| evaluate(&world.log_reader(), text, steps_from(second), &options).map(|all| all.len());
     assert_eq!(ask(110, caching()), Ok(1_000));
     assert_eq!(ask(110, LogqlOptions { max_series: 999, ..caching() }), Err(LogqlError::TooManySeries { limit: 999 }));
     assert!(ask(110, LogqlOptions { max_memory: 100_000, ..caching() }).is_err());
@@ -149,7 +156,7 @@ fn limits_apply_to_cached_series() {
 fn a_query_with_little_memory_caches_nothing() {
     let world = flushed_world();
     let options = LogqlOptions { max_memory: 4_000, ..caching() };
-    let read = || lines_read(world.tenant_rows(), BY_LEVEL, steps_from(110), &options);
+    let read = || lines_read(world.scope(), BY_LEVEL, steps_from(110), &options);
     assert_eq!([read(), read()], [1_000; 2]);
 }
 
@@ -158,7 +165,7 @@ fn peers_cache_their_row_groups_if_the_query_allows_it() {
     let world = flushed_world();
     let _within = RUNTIME.enter();
     world.add_queriers(&[true, true]);
-    let read = |options| lines_read(world.tenant_rows(), BY_LEVEL, steps_from(110), &options);
+    let read = |options| lines_read(world.scope(), BY_LEVEL, steps_from(110), &options);
     assert_eq!([read(caching()), read(caching()), read(LogqlOptions::default())], [1_000, 0, 1_000]);
     assert!(world.peer_task_counts().0 > 0);
 }
@@ -169,7 +176,7 @@ fn peers_send_the_packed_values_of_quantiles() {
     let _within = RUNTIME.enter();
     world.add_queriers(&[true, true]);
     let text = r#"quantile_over_time(0.9, {app="api"} | json | unwrap size [30s]) by (app)"#;
-    let read = || lines_read(world.tenant_rows(), text, steps_from(110), &caching());
+    let read = || lines_read(world.scope(), text, steps_from(110), &caching());
     assert_eq!([read(), read()], [1_200, 0]);
     assert!(world.peer_task_counts().0 > 0);
 }
@@ -178,13 +185,13 @@ fn peers_send_the_packed_values_of_quantiles() {
 fn caches_forget_only_replaced_objects() {
     let world = flushed_world();
     let _within = RUNTIME.enter();
-    let rows = world.tenant_rows();
+    let rows = world.scope();
     let sweep = || {
         let catalog = RUNTIME.block_on(rows.backends.catalog.newest()).expect("a catalog");
         rows.backends.forget_replaced_objects(&catalog);
         (rows.backends.object_readers.is_empty(), rows.backends.results.as_ref().expect("not off").bytes())
     };
-    let read = || lines_read(world.tenant_rows(), BY_LEVEL, steps_from(110), &caching());
+    let read = || lines_read(world.scope(), BY_LEVEL, steps_from(110), &caching());
     assert_eq!(read(), 1_000);
     assert!(matches!(sweep(), (false, 1..)));
     assert_eq!(read(), 0);
@@ -237,7 +244,7 @@ proptest! {
             let options = LogqlOptions { spare_threads: Arc::new(move || has_threads.then(|| Box::new(()) as _)), ..caching() };
             for times in [QueryTimes::Range { start: steps * step, step }, QueryTimes::Instant((steps + 4) * step + nanos)] {
                 for text in &texts {
-                    let got = evaluate(&world.tenant_rows(), text, times, &options);
+                    let got = evaluate(&world.log_reader(), text, times, &options);
                     let want = evaluate(&one_place, text, times, &options);
                     prop_assert_eq!(find_difference(got, want, 1e-9), None, "{} at {:?}", text, times);
                 }

@@ -2,7 +2,6 @@
 //! the request was processed.
 
 use super::*;
-use crate::rows::retention_filter::RetentionFilter;
 use std::collections::HashSet;
 use std::time::Duration;
 use tenancy::{RetentionSettings, ShorterRetention};
@@ -62,7 +61,7 @@ proptest! {
                 }
                 _ => requests.iter().for_each(|request| world.finish_delete(*request)),
             }
-            let everywhere = world.tenant_rows();
+            let everywhere = world.log_reader();
             let start = 0;
             let end = 110 * SECOND;
             let step = 10 * SECOND;
@@ -76,9 +75,9 @@ proptest! {
                 let ask = |source: &dyn LogSource| logql::select_entries(source, &expr, start, end, limit, order, &options);
                 prop_assert_eq!(ask(&everywhere), ask(&one_place), "{}: {}", state, text);
             }
-            let series = everywhere.series(Signal::Logs, &[], TimeRange::ALL).expect("answers");
+            let series = everywhere.series(&[], TimeRange::ALL).expect("answers");
             prop_assert_eq!(&series, &streams, "{}", state);
-            check_label_values(&everywhere, Signal::Logs, &["", "app"])?;
+            check_label_values(&everywhere, &["", "app"])?;
         }
     }
 
@@ -98,7 +97,7 @@ proptest! {
             ShorterRetention::new(Signal::Logs, LINE_SELECTORS[*at].0, Duration::from_secs(*keep))
         };
         let retention = RetentionSettings { shorter: shorter.iter().map(of).collect(), ..RetentionSettings::default() };
-        let everywhere = TenantRows { retention: RetentionFilter::at_time(&retention, 110_000), ..world.tenant_rows() };
+        let everywhere = LogReader::new(world.scope_with_retention(retention, 110_000));
         let has_passed = |row: &Row| {
             shorter.iter().any(|(at, keep)| row.time < (110 - *keep as i64) * SECOND && LINE_SELECTORS[*at].1(row))
         };
@@ -119,7 +118,7 @@ proptest! {
             let ask = |source: &dyn LogSource| logql::select_entries(source, &expr, start, end, limit, order, &options);
             prop_assert_eq!(ask(&everywhere), ask(&one_place), "{}", text);
         }
-        check_label_values(&everywhere, Signal::Logs, &["", "app"])?;
+        check_label_values(&everywhere, &["", "app"])?;
     }
 
     #[test]
@@ -165,7 +164,7 @@ proptest! {
                 }
                 _ => requests.iter().for_each(|request| world.finish_delete(*request)),
             }
-            let everywhere = world.tenant_rows();
+            let everywhere = world.series_reader();
             for text in &texts {
                 let expr = promql::parse(text).expect("a query");
                 let ask = |source: &dyn SeriesSource| {
@@ -173,9 +172,9 @@ proptest! {
                 };
                 prop_assert_eq!(find_difference(ask(&everywhere), ask(&one_place), 1e-9), None, "{}: {}", state, text);
             }
-            let series = everywhere.series(Signal::Metrics, &[], TimeRange::ALL).expect("answers");
+            let series = everywhere.series(&[], TimeRange::ALL).expect("answers");
             prop_assert_eq!(&series, &names, "{}", state);
-            check_label_values(&everywhere, Signal::Metrics, &["", "__name__", "a", "b"])?;
+            check_label_values(&everywhere, &["", "__name__", "a", "b"])?;
         }
     }
 }
@@ -186,7 +185,7 @@ fn label_values_of_hidden_series_are_not_returned() {
     let job = |job: &str| Labels::from_pairs([("__name__", "m"), ("job", job)]);
     append_samples(&world, 0, &[(&job("a"), 1_000, 1.0), (&job("b"), 1_000, 1.0)]);
     let _within = RUNTIME.enter();
-    let values = || world.tenant_rows().label_values(Signal::Metrics, "job", &[], TimeRange::ALL).expect("values");
+    let values = || world.series_reader().label_values("job", &[], TimeRange::ALL).expect("values");
     assert_eq!(values(), ["a", "b"].map(Box::from));
     world.request_delete(r#"{job="a"}"#, TimeRange::ALL);
     assert_eq!(values(), ["b"].map(Box::from));

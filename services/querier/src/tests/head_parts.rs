@@ -1,7 +1,8 @@
 //! Encoded parts of heads are read like objects, and each line counts once.
 
 use super::*;
-use crate::execution::{QueryContext, QueryOptions, run_query};
+use crate::execution::QueryOptions;
+use crate::execution::query_context::QueryContext;
 use std::sync::atomic::AtomicBool;
 
 const LINES: i64 = 600;
@@ -42,7 +43,7 @@ fn count_lines(pages: PageIter<'_>) -> Result<i64, SourceError> {
 fn lines_that_parts_and_pending_batches_repeat_count_once() {
     let world = world_with_parts();
     let _within = RUNTIME.enter();
-    let rows = world.tenant_rows();
+    let rows = world.log_reader();
     assert_eq!(count_lines(LogSource::select(&rows, &all_lines()).expect("pages")).expect("lines"), LINES);
     let expr = logql::parse(r#"sum(count_over_time({app=~".+"} | json | size > 0 [1h]))"#).expect("a query");
     let counted = logql::evaluate_range(&rows, &expr, LINES * SECOND, LINES * SECOND, SECOND, &Default::default());
@@ -53,7 +54,7 @@ fn lines_that_parts_and_pending_batches_repeat_count_once() {
 fn a_part_that_is_flushed_during_a_query_is_still_read() {
     let world = world_with_parts();
     let _within = RUNTIME.enter();
-    let rows = world.tenant_rows();
+    let rows = world.log_reader();
     let newest = LogSelection { limit: Some(usize::MAX - 1), ..all_lines() };
     let pages = LogSource::select(&rows, &newest).expect("pages");
     world.write_segment(0);
@@ -71,7 +72,7 @@ fn a_query_runs_again_if_a_part_is_gone() {
     let is_second = Arc::new(AtomicBool::new(false));
     let count = move |context: &QueryContext| {
         let was_second = is_second.swap(true, Relaxed);
-        let pages = LogSource::select(&context.rows, &LogSelection { limit: Some(usize::MAX - 1), ..all_lines() })?;
+        let pages = LogSource::select(&context.logs, &LogSelection { limit: Some(usize::MAX - 1), ..all_lines() })?;
         if !was_second {
             world.write_segment(0);
             world.drop_flushed(0);
@@ -80,5 +81,8 @@ fn a_query_runs_again_if_a_part_is_gone() {
         Ok((count_lines(pages)? >= LINES, was_second))
     };
     let options = QueryOptions { require_complete: true, ..QueryOptions::default() };
-    assert_eq!(RUNTIME.block_on(run_query(&querier, admitted, options, count)), Ok(((true, true), Vec::new())));
+    assert_eq!(
+        RUNTIME.block_on(querier.executor().run_query(admitted, options, count)),
+        Ok(((true, true), Vec::new()))
+    );
 }

@@ -2,8 +2,11 @@
 
 use super::{RUNTIME, Row, SECOND, TestWorld, append_lines, append_samples};
 use crate::federation::FederatedRows;
+use crate::log_rows::log_reader::LogReader;
+use crate::metric_rows::series_reader::SeriesReader;
 use crate::read_control::read_budget::ReadBudget;
-use crate::rows::tenant_rows::TenantRows;
+use crate::rows::signal_reader::SignalReader;
+use crate::rows::tenant_rows::TenantScope;
 use eval::source::{SeriesSource, SourceError};
 use logql::LogqlOptions;
 use model::{ByteSize, Labels, Matcher, Reason, Signal, TimeRange};
@@ -24,13 +27,13 @@ fn world_with_one_object() -> TestWorld {
 }
 
 /// Returns the number of series and the maximum number of bytes held.
-fn read_all_series(rows: &TenantRows, matchers: &[Matcher]) -> Result<(usize, u64), SourceError> {
+fn read_all_series(reader: &SeriesReader, matchers: &[Matcher]) -> Result<(usize, u64), SourceError> {
     let mut count = 0;
     let mut most = 0;
-    for series in SeriesSource::select(rows, matchers, TimeRange::ALL)? {
+    for series in SeriesSource::select(reader, matchers, TimeRange::ALL)? {
         series?;
         count += 1;
-        most = most.max(rows.budget.used());
+        most = most.max(reader.rows().budget.used());
     }
     Ok((count, most))
 }
@@ -40,9 +43,9 @@ fn a_query_that_holds_too_much_fails_and_releases_its_memory() {
     let _within = RUNTIME.enter();
     let world = world_with_one_object();
     let check = |limit: u64, matchers: &[Matcher]| {
-        let rows = world.tenant_rows_with_limit(ByteSize(limit));
-        let found = read_all_series(&rows, matchers);
-        assert_eq!(rows.budget.used(), 0, "within {limit} bytes");
+        let reader = SeriesReader::new(world.scope_with_limit(ByteSize(limit)));
+        let found = read_all_series(&reader, matchers);
+        assert_eq!(reader.rows().budget.used(), 0, "within {limit} bytes");
         found
     };
     let (count, most) = check(u64::MAX, &[]).expect("within no limit");
@@ -61,9 +64,9 @@ fn a_query_that_holds_too_much_fails_and_releases_its_memory() {
 }
 
 /// Returns the rows of a world for a query that may read at most `most` bytes.
-fn rows_with_read_limit(world: &TestWorld, most: u64) -> FederatedRows {
-    let reading = ReadBudget::new(ByteSize(u64::MAX), ByteSize(most), Arc::new(|| false));
-    FederatedRows::new(vec![TenantRows { budget: reading.clone(), ..world.tenant_rows() }], reading)
+fn rows_with_read_limit<R: SignalReader>(world: &TestWorld, most: u64) -> FederatedRows<R> {
+    let budget = ReadBudget::new(ByteSize(u64::MAX), ByteSize(most), Arc::new(|| false));
+    FederatedRows::new(&[TenantScope { budget: budget.clone(), ..world.scope() }], budget, Arc::default())
 }
 
 fn check_read_limit_error(error: &impl std::fmt::Display, most: u64) {
@@ -76,7 +79,7 @@ fn a_metric_query_respects_the_read_limit() {
     let _within = RUNTIME.enter();
     let world = world_with_one_object();
     let ask = |most: u64| -> Result<usize, SourceError> {
-        let rows = rows_with_read_limit(&world, most);
+        let rows = rows_with_read_limit::<SeriesReader>(&world, most);
         let series = SeriesSource::select(&rows, &[], TimeRange::ALL)?;
         series.map(|series| series.map(|_| 1)).sum()
     };
@@ -101,10 +104,20 @@ fn a_log_query_respects_the_read_limit() {
     let numbers = logql::parse(r#"sum(bytes_over_time({app="api"}[1h]))"#).expect("a query");
     let lines = logql::parse(r#"{app="api"} |~ "l.ne""#).expect("a query");
     let options = LogqlOptions::default();
-    let count = |most| logql::evaluate_instant(&rows_with_read_limit(&world, most), &numbers, 3_600 * SECOND, &options);
+    let count = |most| {
+        logql::evaluate_instant(&rows_with_read_limit::<LogReader>(&world, most), &numbers, 3_600 * SECOND, &options)
+    };
     let list = |most| {
         let order = eval::source::LogDirection::Forward;
-        logql::select_entries(&rows_with_read_limit(&world, most), &lines, 0, i64::MAX, 1_000, order, &options)
+        logql::select_entries(
+            &rows_with_read_limit::<LogReader>(&world, most),
+            &lines,
+            0,
+            i64::MAX,
+            1_000,
+            order,
+            &options,
+        )
     };
     assert!(count(u64::MAX).is_ok());
     assert_eq!(list(u64::MAX).expect("lines").iter().map(|stream| stream.entries.len()).sum::<usize>(), 400);

@@ -1,12 +1,17 @@
 //! Shards of one tenant, as ingesters and the compactor would keep them, and a querier over them, in one process.
 
+use super::shard::{OUTDATED_SHARD, TestHead, TestShard};
+use crate::backends::QueryBackends;
 use crate::backends::split_thresholds::SplitThresholds;
+use crate::log_rows::log_reader::LogReader;
+use crate::metric_rows::series_reader::SeriesReader;
 use crate::object_cache::subrange_cache::SubrangeCache;
-use crate::querier::{Querier, QueryBackends};
+use crate::peer_service::PeerTaskService;
+use crate::querier::Querier;
 use crate::read_control::partial_response::PartialResponse;
 use crate::read_control::read_budget::ReadBudget;
-use crate::rows::retention_filter::RetentionFilter;
-use crate::rows::tenant_rows::TenantRows;
+use crate::rows::signal_reader::SignalReader;
+use crate::rows::tenant_rows::TenantScope;
 use crate::settings::QuerierSettings;
 use block::{BlockMeta, HeadPartPool, SegmentMeta, SegmentReader, TenantPart};
 use bytes::Bytes;
@@ -15,10 +20,9 @@ use catalog::{
     SegmentEntry, TenantEntry,
 };
 use delete_filter::HiddenRows;
-use eval::source::{LogSelection, LogSource, PageIter, SourceError};
 use futures::stream;
 use mesh::ShardDirectory;
-use model::{ByteSize, SeriesSamples, ShardCounts, ShardId, Signal, TenantId, TimeRange};
+use model::{ByteSize, ShardCounts, ShardId, Signal, TenantId, TimeRange};
 use node::ProcessNode;
 use objects::ObjectStorage;
 use placement::PlacementTable;
@@ -26,14 +30,16 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
 use std::time::Duration;
 use tempfile::TempDir;
-use tenancy::{LimitTable, RetentionSettings};
+use tenancy::{LimitTable, RetentionSettings, TenantLimits};
 use tokio::runtime::Runtime;
-use tonic::{Request, Response, Status, body::Body};
+use tonic::body::Body;
+use tonic::{Request, Response, Status};
 use tower::ServiceExt;
 use transport::v1::control_server::{Control, ControlServer};
 use transport::v1::read_server::{Read, ReadServer};
 use transport::v1::select_reply::Reply as Rows;
-use transport::{ServiceLink, link, rows, status, v1};
+use transport::v1::slices_server::SlicesServer;
+use transport::{ServiceLink, link, rows, v1};
 use wire::batch::BatchHeader;
 
 const SMALL_SPLITS: SplitThresholds =
@@ -43,25 +49,6 @@ pub static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("
 
 /// The epoch of the first lease.
 const EPOCH: u64 = 1;
-
-pub enum TestHead {
-    Logs(logs::LogHead),
-    Metrics(metrics::MetricHead),
-}
-
-/// The shard whose leader runs an older version: it does not know the newest kind of query, ignores hints, and sends
-/// each reply in its own message.
-const OUTDATED_SHARD: u32 = 2;
-
-pub struct TestShard {
-    id: ShardId,
-    head: TestHead,
-    applied: u64,
-    /// What the head has dropped: the last log index, and the catalog version that includes it.
-    flushed: (u64, u64),
-    /// What the catalog has and the head has not dropped yet.
-    pending_flush: Option<(u64, u64)>,
-}
 
 struct IngesterState {
     shards: Vec<TestShard>,
@@ -81,6 +68,15 @@ pub struct TestWorld {
     directory: ShardDirectory,
     backends: Arc<QueryBackends>,
     _folder: TempDir,
+}
+
+/// Returns backends that divide even the few rows of a test.
+fn new_backends(directory: &ShardDirectory, store: &ObjectStorage) -> Arc<QueryBackends> {
+    // Each query asks for the newest catalog, so that it sees blocks at once.
+    let settings = QuerierSettings { catalog_age: Duration::ZERO, ..QuerierSettings::default() };
+    let _within = RUNTIME.enter();
+    let ranges = SubrangeCache::new(store.clone(), &settings, Arc::default());
+    Arc::new(QueryBackends::new(directory.clone(), ranges, Arc::default(), &settings, SMALL_SPLITS))
 }
 
 pub fn tenant() -> TenantId {
@@ -138,12 +134,8 @@ impl TestWorld {
         let directory = ShardDirectory::for_ingester(ingesters.link(), Arc::new(table));
         let folder = tempfile::tempdir().expect("a folder");
         let store = ObjectStorage::open(&objects::ObjectStorageSettings::default(), folder.path()).expect("opens");
-        // Each query asks for the newest catalog, so that it sees blocks at once.
-        let settings = QuerierSettings { catalog_age: Duration::ZERO, ..QuerierSettings::default() };
-        let _within = RUNTIME.enter();
-        let ranges = SubrangeCache::new(store.clone(), &settings, Arc::default());
-        let parts = QueryBackends::new(directory.clone(), ranges, Arc::default(), &settings, SMALL_SPLITS);
-        TestWorld { signal, ingesters, store, directory, backends: Arc::new(parts), _folder: folder }
+        let backends = new_backends(&directory, &store);
+        TestWorld { signal, ingesters, store, directory, backends, _folder: folder }
     }
 
     /// Returns a complete querier.
@@ -155,11 +147,14 @@ impl TestWorld {
 
     /// Adds peers. Those with `false` fail every task.
     pub fn add_queriers(&self, works: &[bool]) {
-        let limits = Arc::new(LimitTable::new(&tenancy::LimitOverrides::default()));
         let mut given = self.backends.peers.test_peers.lock().expect("nobody panicked");
         for works in works {
             let routes = match works {
-                true => tonic::service::Routes::new(self.querier(limits.clone()).peer_task_service()),
+                true => {
+                    let backends = new_backends(&self.directory, &self.store);
+                    let service = PeerTaskService { backends, compute: ProcessNode::new(2).compute().clone() };
+                    tonic::service::Routes::new(SlicesServer::new(service))
+                }
                 false => tonic::service::Routes::default(),
             };
             let name = format!("querier-{}", given.len());
@@ -169,34 +164,50 @@ impl TestWorld {
 
     /// Returns how many parts of queries shard leaders evaluated.
     pub fn head_pushdown_count(&self) -> u64 {
-        self.backends.peer_task_counters.folded_in_heads.load(Relaxed)
+        self.backends.pushdown_counters.evaluated_in_heads.load(Relaxed)
     }
 
     /// Returns how many tasks were sent to peers, and how many of them failed.
     pub fn peer_task_counts(&self) -> (u64, u64) {
-        let counts = &self.backends.peer_task_counters;
+        let counts = &self.backends.pushdown_counters;
         (counts.sent.load(Relaxed), counts.failed.load(Relaxed))
     }
 
-    /// Returns the source for the engines.
-    pub fn tenant_rows(&self) -> TenantRows {
-        self.tenant_rows_with_limit(ByteSize(u64::MAX))
+    pub fn log_reader(&self) -> LogReader {
+        LogReader::new(self.scope())
     }
 
-    /// Returns the source for a query that may hold at most `limit` bytes.
-    pub fn tenant_rows_with_limit(&self, limit: ByteSize) -> TenantRows {
-        TenantRows {
+    pub fn series_reader(&self) -> SeriesReader {
+        SeriesReader::new(self.scope())
+    }
+
+    /// Returns a reader for the closed range, which has all samples if they are flushed.
+    pub fn closed_series_reader(&self) -> SeriesReader {
+        let closed = RUNTIME.block_on(self.series_reader().restrict_to_closed(TimeRange::new(-1 << 40, 1 << 40)));
+        closed.expect("answers").expect("all leaders know their oldest sample")
+    }
+
+    /// Returns the scope of a query without limits.
+    pub fn scope(&self) -> TenantScope {
+        self.scope_with_limit(ByteSize(u64::MAX))
+    }
+
+    /// Returns the scope of a query that may hold at most `limit` bytes.
+    pub fn scope_with_limit(&self, limit: ByteSize) -> TenantScope {
+        TenantScope {
             backends: self.backends.clone(),
             tenant: tenant(),
-            retention: RetentionFilter::new(&RetentionSettings::default()),
+            limits: Arc::default(),
+            now_ms: 0,
             budget: ReadBudget::new(limit, ByteSize(u64::MAX), Arc::new(|| false)),
             partial: Arc::new(PartialResponse::new(true)),
             runtime: RUNTIME.handle().clone(),
-            closed: None,
-            tail_start: None,
-            limits: Arc::default(),
-            add_levels: false,
         }
+    }
+
+    /// Returns the scope of a query at a time, for a tenant with this retention.
+    pub fn scope_with_retention(&self, retention: RetentionSettings, now_ms: i64) -> TenantScope {
+        TenantScope { limits: Arc::new(TenantLimits { retention, ..TenantLimits::default() }), now_ms, ..self.scope() }
     }
 
     pub fn append(&self, shard: u32, header: &BatchHeader, body: &[u8]) {
@@ -382,156 +393,6 @@ impl TestWorld {
 
     fn write_object(&self, name: &str, data: Bytes) {
         RUNTIME.block_on(self.store.put(name, data)).expect("written");
-    }
-}
-
-impl TestShard {
-    fn cut(&self, through: u64) -> Vec<TenantPart> {
-        match &self.head {
-            TestHead::Logs(head) => head.freeze(through).encode().collect::<Result<_, _>>().expect("encodes"),
-            TestHead::Metrics(head) => head.freeze(through).encode().collect::<Result<_, _>>().expect("encodes"),
-        }
-    }
-
-    /// Answers like an ingester.
-    fn select(&self, request: v1::SelectRequest, changed: u64) -> (Vec<Rows>, Result<(), Status>) {
-        let tenant = tenant();
-        let range = TimeRange::new(request.min_time, request.max_time);
-        let matchers = rows::decode_matchers(request.matchers.clone()).expect("matchers");
-        let (parts, lines) = match &self.head {
-            TestHead::Logs(head) if request.parts() != v1::PartUse::Unspecified && self.id.index != OUTDATED_SHARD => {
-                let (parts, rest) = head.view().split_parts(&tenant);
-                (parts, Some(rest))
-            }
-            _ => (Vec::new(), None),
-        };
-        let stored_until = request.stored_until.max(parts.iter().map(|part| part.times().max).max());
-        let describe = |part: &Arc<block::HeadPart>| {
-            let id = Bytes::copy_from_slice(&part.id().to_le_bytes());
-            v1::HeadPart { id, size: part.size(), min_time: part.times().min, max_time: part.times().max }
-        };
-        let mut replies = vec![Rows::Position(v1::HeadPosition {
-            parts: parts.iter().map(describe).collect(),
-            flushed: self.flushed.0,
-            version: self.flushed.1.max(changed),
-            applied: self.applied,
-        })];
-        if request.kind() == v1::SelectKind::Series {
-            let found = match &self.head {
-                TestHead::Logs(head) => head.view().series(&tenant, &matchers, range),
-                TestHead::Metrics(head) => head.view().series(&tenant, &matchers, range),
-            };
-            replies.extend(found.iter().map(rows::encode_labels_reply));
-            return (replies, Ok(()));
-        }
-        if request.kind() == v1::SelectKind::LabelValues {
-            if self.id.index == OUTDATED_SHARD {
-                return (replies, Ok(()));
-            }
-            let label = String::from_utf8(request.argument.to_vec()).expect("a name");
-            let found = match &self.head {
-                TestHead::Logs(head) => head.view().series(&tenant, &matchers, range),
-                TestHead::Metrics(head) => head.view().series(&tenant, &matchers, range),
-            };
-            let all = found.iter().flat_map(model::Labels::iter);
-            let wanted = all.filter(|(name, _)| label.is_empty() || label == *name);
-            let values = wanted.map(|(name, value)| if label.is_empty() { name } else { value }.to_owned()).collect();
-            replies.push(Rows::Values(v1::ValueList { values }));
-            return (replies, Ok(()));
-        }
-        match &self.head {
-            TestHead::Logs(head) if request.kind() == v1::SelectKind::Pushdown => {
-                let view = lines.unwrap_or_else(|| head.view());
-                let mut range = range;
-                if let Some(after) = stored_until {
-                    let stored = TimeRange::new(range.min, range.max.min(after));
-                    let selection = logs::LineSelection { matchers, range: stored, ..logs::LineSelection::all() };
-                    let pages = view.pages(&tenant, &selection);
-                    replies.extend(pages.map(|page| Rows::Logs(rows::encode_log_page(page.expect("a page")))));
-                    range.min = range.min.max(after + 1);
-                }
-                let source = HeadLineSource(view, range);
-                let folded =
-                    logql::evaluate_task(&source, &request.argument, &logql::LogqlOptions::default(), &mut |message| {
-                        replies.push(Rows::Encoded(message.into()));
-                        Ok(())
-                    });
-                if let Err(error) = folded {
-                    return (replies, Err(status::grpc_status(error.reason(), error.to_string())));
-                }
-                replies.push(Rows::PushdownEnd(v1::PushdownEnd::default()));
-            }
-            TestHead::Logs(head) => {
-                let selection = logs::LineSelection { matchers, range, contains: request.contains, needs_lines: true };
-                let view = lines.unwrap_or_else(|| head.view());
-                if request.kind == i32::from(v1::SelectKind::NewRows) {
-                    let pages = view.pages_after(&tenant, &selection, request.after_index);
-                    replies.extend(pages.map(|page| Rows::Logs(rows::encode_log_page(page.expect("a page")))));
-                    return (replies, Ok(()));
-                }
-                let mut pages = match (request.limit as usize, request.newest) {
-                    (0, _) => view.pages(&tenant, &selection),
-                    (limit, false) => view.oldest_pages(&tenant, &selection, limit),
-                    (limit, true) => view.newest_pages(&tenant, &selection, limit),
-                };
-                while let Some(page) = pages.next() {
-                    let page = rows::encode_log_page(page.expect("a page"));
-                    replies.push(Rows::Logs(v1::LogRows { time_bound: pages.time_bound(), ..page }));
-                }
-            }
-            TestHead::Metrics(head) if request.kind() == v1::SelectKind::OldestTime => {
-                let time = head.view().oldest_time(&tenant, range);
-                replies.push(Rows::OldestTime(v1::OldestTime { time }));
-            }
-            TestHead::Metrics(head) if request.kind() == v1::SelectKind::Pushdown => {
-                let series: Vec<SeriesSamples> = head.view().select(&tenant, &matchers, range).collect();
-                let ids = series.iter().map(|series| series.labels().id().0 as u64).collect();
-                let options = promql::PromqlOptions::default();
-                let folded =
-                    promql::evaluate_task(&super::SingleSource(series), &request.argument, &options, &mut |message| {
-                        replies.push(Rows::Encoded(message.into()));
-                        Ok(())
-                    });
-                if let Err(error) = folded {
-                    return (replies, Err(status::grpc_status(error.reason(), error.to_string())));
-                }
-                replies.push(Rows::PushdownEnd(v1::PushdownEnd { series: ids, ..v1::PushdownEnd::default() }));
-            }
-            TestHead::Metrics(head) if self.id.index != OUTDATED_SHARD && !request.argument.is_empty() => {
-                let hints = eval::source::SelectHints::decode(&request.argument).expect("hints");
-                let projection = crate::metric_rows::series_partitions::columns_to_read(&hints);
-                let view = head.view();
-                let mut series = view.select_projected(&tenant, &matchers, range, &projection);
-                let mut page = metrics::SeriesPageWriter::default();
-                std::iter::from_fn(|| series.next_identified()).for_each(|one| page.push(one));
-                replies.push(Rows::Encoded(page.take().into()));
-            }
-            TestHead::Metrics(head) => {
-                let view = head.view();
-                let projection = metrics::SeriesProjection { newest_only: request.newest, ..Default::default() };
-                let series = view.select_projected(&tenant, &matchers, range, &projection);
-                let mut pages = rows::SeriesPageBuilder::default();
-                for one in series {
-                    // Versions before pages sent each series alone.
-                    if one.values.len() == 1 || !pages.try_add(&one) {
-                        replies.push(Rows::Series(rows::encode_series(one)));
-                    }
-                }
-                replies.push(Rows::Page(pages.take()));
-            }
-        }
-        (replies, Ok(()))
-    }
-}
-
-/// The lines of a head.
-struct HeadLineSource(logs::LogHeadView, TimeRange);
-
-impl LogSource for HeadLineSource {
-    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        let LogSelection { matchers, range, contains, needs_lines, .. } = selection.clone();
-        let selection = logs::LineSelection { matchers, range: range.intersect(self.1), contains, needs_lines };
-        Ok(Box::new(self.0.pages(&tenant(), &selection).map(|page| Ok(page.expect("a page")))))
     }
 }
 

@@ -7,13 +7,13 @@ use crate::api::loki::request::{
 };
 use crate::api::loki_json;
 use crate::error::QueryError;
-use crate::execution::QueryContext;
-use crate::federation::combine_limits;
+use crate::execution::query_context::QueryContext;
+use crate::federation::combined_limits::combine_limits;
 use crate::log_rows::detected_levels;
 use axum::response::Response;
 use eval::source::LogDirection;
 use logql::detected_fields::{self, DetectedField};
-use model::{Signal, TimeRange};
+use model::TimeRange;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
@@ -37,7 +37,7 @@ async fn answer_labels(request: &LokiRequest) -> Result<DataWithWarnings, QueryE
     request
         .run_query(move |context| {
             let mut values: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-            for labels in context.rows.matching_series(Signal::Logs, &selectors, TimeRange::new(start, end))? {
+            for labels in context.logs.matching_series(&selectors, TimeRange::new(start, end))? {
                 for (name, value) in &labels {
                     values.entry(name.to_owned()).or_default().insert(value.to_owned());
                 }

@@ -8,7 +8,7 @@ use crate::api::json;
 use crate::api::loki::request::{DataWithWarnings, LokiRequest, align_to_step, failure, parse_selector, respond};
 use crate::api::loki_json;
 use crate::error::QueryError;
-use crate::execution::QueryContext;
+use crate::execution::query_context::QueryContext;
 use axum::response::Response;
 use eval::source::{LogDirection, LogSelection, LogSource};
 use model::{Labels, Matcher, TimeRange};
@@ -78,9 +78,8 @@ fn for_each_page(
         time_grid: model::TimeGrid::ALL,
         partials: None,
     };
-    let from_source = |e: eval::source::SourceError| QueryError::new(e.reason, e.text);
     let mut left = sample.unwrap_or(usize::MAX);
-    for page in LogSource::select(&context.rows, &selection).map_err(from_source)? {
+    for page in LogSource::select(&context.logs, &selection)? {
         // Newer segments come first. Each returns up to as many lines as the sample needs.
         if left == 0 {
             break;
@@ -88,7 +87,7 @@ fn for_each_page(
         if (context.cancelled)() {
             return Err(QueryError::new(model::Reason::Timeout, "the query was cancelled"));
         }
-        let mut page = page.map_err(from_source)?;
+        let mut page = page?;
         left = left.saturating_sub(page.len());
         if page.times.iter().any(|time| !range.contains(*time)) {
             let inside: Vec<usize> = (0..page.len()).filter(|row| range.contains(page.times[*row])).collect();

@@ -4,10 +4,12 @@ use crate::api::api_request::ApiRequest;
 use crate::api::loki_json;
 use crate::api::request_params::{self, parse_loki_time};
 use crate::error::QueryError;
+use crate::execution::QueryOptions;
+use crate::execution::query_context::QueryContext;
 use crate::execution::request_scope::parse_in_scope;
-use crate::execution::{self, QueryContext, QueryOptions};
 use crate::federation::FederatedRows;
 use crate::log_rows::detected_levels;
+use crate::log_rows::log_reader::LogReader;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use eval::source::LogDirection;
@@ -49,7 +51,7 @@ impl LokiRequest {
     ) -> Result<DataWithWarnings, QueryError> {
         let admitted = self.admit_tenants()?;
         let options = QueryOptions { require_complete: self.params.requires_complete()?, ..QueryOptions::default() };
-        execution::run_query(&self.querier, admitted, options, work).await
+        self.querier.executor().run_query(admitted, options, work).await
     }
 
     /// Returns `start` and `end` in nanoseconds. Without `start`, the range has the length of `since`, which is one
@@ -180,16 +182,16 @@ pub fn query_options(context: &QueryContext) -> logql::LogqlOptions {
 }
 
 /// Returns the rows for a query, with detected levels if the query may use them.
-pub fn rows_for(context: &QueryContext, expr: &logql::LogqlExpr) -> FederatedRows {
-    if detected_levels::query_uses_levels(expr) { context.rows.with_levels() } else { context.rows.clone() }
+pub fn rows_for(context: &QueryContext, expr: &logql::LogqlExpr) -> FederatedRows<LogReader> {
+    if detected_levels::query_uses_levels(expr) { context.logs.with_levels() } else { context.logs.clone() }
 }
 
 /// Like `rows_for`, for responses with whole entries. Also returns whether the caller must add the levels to the
 /// result.
-pub fn rows_for_entries(context: &QueryContext, expr: &logql::LogqlExpr) -> (FederatedRows, bool) {
+pub fn rows_for_entries(context: &QueryContext, expr: &logql::LogqlExpr) -> (FederatedRows<LogReader>, bool) {
     match detected_levels::can_add_after_query(expr) {
-        true => (context.rows.clone(), true),
-        false => (context.rows.with_levels(), false),
+        true => (context.logs.clone(), true),
+        false => (context.logs.with_levels(), false),
     }
 }
 

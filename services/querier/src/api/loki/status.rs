@@ -1,10 +1,11 @@
 //! The server's version and limits, for Loki's clients.
 
 use crate::api::api_request::ApiRequest;
+use crate::api::dialect::LOKI_API;
 use crate::api::loki::request::failure;
 use crate::api::loki_json;
 use crate::error::QueryError;
-use crate::federation::combine_limits;
+use crate::federation::combined_limits::combine_limits;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value, json};
@@ -40,7 +41,7 @@ fn loki_limits(limits: &TenantLimits) -> Map<String, Value> {
         ("query_timeout", json!(span(Some(limits.query_timeout)))),
         ("reject_old_samples", json!(limits.reject_old.is_some())),
         ("reject_old_samples_max_age", json!(span(limits.reject_old))),
-        ("retention_period", json!(span(limits.retention.period(model::Signal::Logs)))),
+        ("retention_period", json!(span(limits.retention.period(LOKI_API.signal)))),
         ("allow_structured_metadata", json!(true)),
         ("volume_enabled", json!(true)),
     ];

@@ -1,9 +1,10 @@
 //! `tail`: sends new lines over a WebSocket in Loki's format, or as a stream of plain text or JSON lines.
 
-use super::request::{LokiRequest, check_query_range, failure, parse_logql};
 use crate::api::api_request::ApiRequest;
+use crate::api::json;
+use crate::api::loki::request::{LokiRequest, check_query_range, failure, parse_logql};
+use crate::api::loki_json;
 use crate::api::request_params::parse_loki_time;
-use crate::api::{json, loki_json};
 use crate::error::QueryError;
 use crate::tail::{LogTail, TailBatch, TailRequest};
 use axum::body::{Body, Bytes};
@@ -91,7 +92,8 @@ async fn begin_session(request: &LokiRequest) -> Result<TailSession, QueryError>
     let limit = request.limit(admitted.limits().max_log_rows)?;
     let tenant = admitted.tenant().clone();
     let (tail, first) = LogTail::begin(
-        &request.querier,
+        request.querier.state.executor.clone(),
+        &request.querier.state.tails,
         admitted,
         TailRequest { expr, start, limit, levels: request.wants_categorized_labels() },
     )

@@ -9,7 +9,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use eval::value::QueryAnnotations;
 use model::clock::unix_millis;
-use model::{Labels, Matcher, Signal, TimeRange};
+use model::{Labels, Matcher, TimeRange};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 
@@ -67,7 +67,7 @@ async fn answer_from_recent_series(
     request
         .run_query(move |context| {
             let range = TimeRange::new(now.saturating_sub(ACTIVE_WINDOW_MS), i64::MAX);
-            let found = context.rows.series(Signal::Metrics, &matchers, range)?;
+            let found = context.metrics.series(&matchers, range)?;
             Ok((write(&found), QueryAnnotations::default()))
         })
         .await

@@ -2,7 +2,7 @@
 
 use crate::api::api_request::ApiRequest;
 use crate::api::prometheus::request::respond;
-use crate::federation::combine_limits;
+use crate::federation::combined_limits::combine_limits;
 use axum::response::Response;
 use eval::aggregate::AggregateOperator;
 use eval::value::QueryAnnotations;

@@ -6,15 +6,17 @@
 mod bit_writer;
 mod chunk_stream;
 mod chunks;
+mod read_query;
 mod samples;
 
 use crate::api::api_request::ApiRequest;
+use crate::api::prometheus::remote_read::read_query::RemoteReadQuery;
 use crate::error::QueryError;
+use crate::execution::QueryOptions;
+use crate::execution::query_context::QueryContext;
 use crate::execution::request_scope::parse_in_scope;
-use crate::execution::{self, QueryContext, QueryOptions};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use eval::source::SourceError;
 use model::{MatchOp, Matcher, Reason, RegexBudget, TimeRange};
 use wire::error::DecodeError;
 use wire::protobuf::ProtobufFields;
@@ -25,13 +27,6 @@ const MAX_REQUEST_BYTES: usize = 1 << 20;
 /// The maximum number of queries in a request.
 const MAX_QUERIES: usize = 100;
 const MAX_MATCHERS: usize = 500;
-
-/// One query of a request.
-#[derive(Debug, Clone, PartialEq)]
-struct RemoteReadQuery {
-    range: TimeRange,
-    matchers: Vec<Matcher>,
-}
 
 /// `prometheus.ReadRequest.ResponseType`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,13 +62,9 @@ async fn answer_request(request: &ApiRequest) -> Result<Response, QueryError> {
         return Ok(([(header::CONTENT_TYPE, chunk_stream::CHUNKED_READ_TYPE)], body).into_response());
     }
     let work = move |context: &QueryContext| samples::answer_samples(context, &queries);
-    let (body, _) = execution::run_query(&request.querier, admitted, options, work).await?;
+    let (body, _) = request.querier.executor().run_query(admitted, options, work).await?;
     let headers = [(header::CONTENT_TYPE, "application/x-protobuf"), (header::CONTENT_ENCODING, "snappy")];
     Ok((headers, body).into_response())
-}
-
-fn query_error(error: SourceError) -> QueryError {
-    QueryError::new(error.reason, error.text)
 }
 
 /// Returns the queries and the first response type that the client accepts and this server supports.

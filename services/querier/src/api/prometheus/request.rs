@@ -1,12 +1,13 @@
 //! Parameters and responses that Prometheus' endpoints have in common.
 
 use crate::api::api_request::ApiRequest;
-use crate::api::request_params::{self};
+use crate::api::json;
 use crate::api::response_data::ResponseData;
-use crate::api::{json, prometheus_json};
+use crate::api::{prometheus_json, request_params};
 use crate::error::QueryError;
+use crate::execution::QueryOptions;
+use crate::execution::query_context::QueryContext;
 use crate::execution::request_scope::parse_in_scope;
-use crate::execution::{self, QueryContext, QueryOptions};
 use axum::response::Response;
 use eval::value::QueryAnnotations;
 use std::ops::Deref;
@@ -57,7 +58,7 @@ impl PrometheusRequest {
         let timeout = self.params.get_parsed("timeout", request_params::parse_prometheus_duration)?;
         let timeout = timeout.map(|millis| Duration::from_millis(millis.max(0) as u64));
         let options = QueryOptions { require_complete, timeout, no_retry: false };
-        let ((answer, mut warnings), missing) = execution::run_query(&self.querier, admitted, options, work).await?;
+        let ((answer, mut warnings), missing) = self.querier.executor().run_query(admitted, options, work).await?;
         missing.into_iter().for_each(|text| warnings.add_warning(text));
         Ok((answer, warnings))
     }

@@ -7,7 +7,6 @@ use crate::error::QueryError;
 use crate::execution::answer_size;
 use axum::response::Response;
 use eval::value::QueryAnnotations;
-use model::Signal;
 
 pub async fn labels(request: PrometheusRequest) -> Response {
     let result = async {
@@ -16,7 +15,7 @@ pub async fn labels(request: PrometheusRequest) -> Response {
         let limit = request.params.get_parsed("limit", parse_limit)?;
         request
             .run_query(move |context| {
-                let names = context.rows.label_values(Signal::Metrics, "", &selectors, range)?;
+                let names = context.metrics.label_values("", &selectors, range)?;
                 Ok(write_limited_list(names.iter().map(|name| &**name), limit))
             })
             .await
@@ -36,7 +35,7 @@ pub async fn label_values(request: PrometheusRequest) -> Response {
         }
         request
             .run_query(move |context| {
-                let values = context.rows.label_values(Signal::Metrics, &name, &selectors, range)?;
+                let values = context.metrics.label_values(&name, &selectors, range)?;
                 context.reserve_answer(values.iter().map(|value| answer_size::text_bytes(value)).sum())?;
                 Ok(write_limited_list(values.iter().map(|value| &**value), limit))
             })
@@ -55,11 +54,7 @@ pub async fn series(request: PrometheusRequest) -> Response {
         let limit = request.params.get_parsed("limit", parse_limit)?.filter(|l| *l > 0).unwrap_or(usize::MAX);
         request
             .run_query(move |context| {
-                let found = request_params::sort_label_sets(context.rows.matching_series(
-                    Signal::Metrics,
-                    &selectors,
-                    range,
-                )?);
+                let found = request_params::sort_label_sets(context.metrics.matching_series(&selectors, range)?);
                 context.reserve_answer(found.iter().take(limit).map(answer_size::labels_bytes).sum())?;
                 let mut out = String::new();
                 let mut warnings = QueryAnnotations::default();

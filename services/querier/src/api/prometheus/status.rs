@@ -1,16 +1,18 @@
 //! Status endpoints that Grafana and other clients use.
 
 use crate::api::api_request::ApiRequest;
+use crate::api::dialect::PROMETHEUS_API;
+use crate::api::json;
 use crate::api::prometheus::request::{PrometheusRequest, parse_limit, respond};
+use crate::api::prometheus_json;
 use crate::api::request_params::parse_metadata_range;
-use crate::api::{json, prometheus_json};
 use crate::error::QueryError;
-use crate::federation::combine_limits;
+use crate::federation::combined_limits::combine_limits;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use eval::value::QueryAnnotations;
+use model::TimeRange;
 use model::clock::unix_millis;
-use model::{Signal, TimeRange};
 use serde_json::json;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -43,7 +45,7 @@ pub async fn flags(request: ApiRequest) -> Response {
     respond(request.admit_tenants().map(|admitted| {
         let limits = combine_limits(&admitted);
         let retention =
-            limits.retention.period(Signal::Metrics).map_or_else(|| "0s".to_owned(), settings::duration::format);
+            limits.retention.period(PROMETHEUS_API.signal).map_or_else(|| "0s".to_owned(), settings::duration::format);
         let flags = json!({
             "query.lookback-delta": settings::duration::format(promql::PromqlOptions::default().lookback),
             "query.timeout": settings::duration::format(limits.query_timeout),
@@ -65,7 +67,7 @@ pub async fn tsdb(request: PrometheusRequest) -> Response {
             range = TimeRange::new(range.max.min(unix_millis()).saturating_sub(RECENT_WINDOW_MS), range.max);
         }
         request.run_query(move |context| {
-            let found = context.rows.matching_series(Signal::Metrics, &[], range)?;
+            let found = context.metrics.matching_series(&[], range)?;
             let mut names: HashMap<&str, u64> = HashMap::new();
             let mut pairs: HashMap<String, u64> = HashMap::new();
             let mut values: HashMap<&str, HashSet<&str>> = HashMap::new();

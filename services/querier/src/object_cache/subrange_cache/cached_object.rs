@@ -1,7 +1,8 @@
 //! One object, read by one query through the subrange cache.
 
 use super::readahead::ReadaheadTracker;
-use super::{MAX_CACHED_READ_BYTES, RangeOrigin, SUBRANGE_BYTES, SubrangeCache, concat_bytes};
+use super::subrange_key::SUBRANGE_BYTES;
+use super::{MAX_CACHED_READ_BYTES, RangeOrigin, SubrangeCache, concat_bytes};
 use crate::object_cache::head_parts::{HeadPartClient, HeadPartName};
 use block::ObjectSource;
 use bytes::Bytes;
@@ -32,25 +33,23 @@ struct ObjectReads {
     counted_subranges: HashSet<u64>,
 }
 
-impl SubrangeCache {
-    /// Returns an object for blocking reads. `size` is its size, if known.
-    pub fn open_object(&self, name: &str, size: Option<u64>, tally: Arc<ReadCosts>) -> CachedObject {
+impl CachedObject {
+    /// Opens a segment or block. `size` is its size, if known.
+    pub fn open(ranges: &SubrangeCache, name: &str, size: Option<u64>, tally: Arc<ReadCosts>) -> CachedObject {
         // Threads started for a query are outside of the runtime.
-        let _within = self.state.runtime.enter();
-        let object = Arc::new(self.state.store.object(name));
+        let _within = ranges.state.runtime.enter();
+        let object = Arc::new(ranges.state.store.object(name));
         let size = Arc::new(size.map(OnceLock::from).unwrap_or_default());
         let origin = RangeOrigin::Peer;
-        CachedObject { ranges: self.clone(), name: name.into(), object, origin, size, tally, reads: Mutex::default() }
+        CachedObject { ranges: ranges.clone(), name: name.into(), object, origin, size, tally, reads: Mutex::default() }
     }
 
-    /// Returns a part of a head in another process, for blocking reads.
-    pub fn open_head_part(&self, client: &Arc<HeadPartClient>, part: HeadPartName) -> CachedObject {
-        let object = self.open_object(&part.to_string(), Some(part.size()), Arc::default());
+    /// Opens a part of a head in another process.
+    pub fn open_head_part(ranges: &SubrangeCache, client: &Arc<HeadPartClient>, part: HeadPartName) -> CachedObject {
+        let object = CachedObject::open(ranges, &part.to_string(), Some(part.size()), Arc::default());
         CachedObject { origin: RangeOrigin::Head(client.clone(), part), ..object }
     }
-}
 
-impl CachedObject {
     fn is_head_part(&self) -> bool {
         matches!(self.origin, RangeOrigin::Head(..))
     }
@@ -67,9 +66,9 @@ impl CachedObject {
             return;
         }
         let mut reads = self.reads.lock().unwrap_or_else(PoisonError::into_inner);
-        for tile in around.start / SUBRANGE_BYTES..around.end.div_ceil(SUBRANGE_BYTES) {
-            if reads.counted_subranges.insert(tile) {
-                self.tally.add_needed(around.end.min((tile + 1) * SUBRANGE_BYTES) - tile * SUBRANGE_BYTES);
+        for index in around.start / SUBRANGE_BYTES..around.end.div_ceil(SUBRANGE_BYTES) {
+            if reads.counted_subranges.insert(index) {
+                self.tally.add_needed(around.end.min((index + 1) * SUBRANGE_BYTES) - index * SUBRANGE_BYTES);
             }
         }
     }

@@ -2,7 +2,7 @@
 //! therefore does not evict data that is queried every day. Nothing waits for writes, and the cache is disabled if the
 //! disk fails.
 
-use crate::object_cache::subrange_cache::SubrangeKey;
+use super::subrange_key::SubrangeKey;
 use crate::settings::DiskCacheSettings;
 use bytes::Bytes;
 use cache::DiskCache;
@@ -79,17 +79,16 @@ impl SubrangeDiskCache {
     }
 
     /// Returns the data of subranges that are cached.
-    pub async fn get_all(&self, tiles: Vec<SubrangeKey>) -> Vec<Option<Bytes>> {
-        let has =
-            |tile: &SubrangeKey| self.0.cache.get().is_some_and(|cache| cache.contains(&tile.object, &tile.range()));
-        let count = tiles.len();
-        if !tiles.iter().any(has) {
+    pub async fn get_all(&self, keys: Vec<SubrangeKey>) -> Vec<Option<Bytes>> {
+        let has = |key: &SubrangeKey| self.0.cache.get().is_some_and(|cache| cache.contains(&key.object, &key.range()));
+        let count = keys.len();
+        if !keys.iter().any(has) {
             return vec![None; count];
         }
         let disk = self.clone();
         let read = move || {
-            let get = |tile: &SubrangeKey| disk.0.cache.get()?.get(&tile.object, tile.range());
-            let found: Vec<_> = tiles.iter().map(get).collect();
+            let get = |key: &SubrangeKey| disk.0.cache.get()?.get(&key.object, key.range());
+            let found: Vec<_> = keys.iter().map(get).collect();
             disk.0.hits.fetch_add(found.iter().flatten().count() as u64, Relaxed);
             found
         };
@@ -97,26 +96,26 @@ impl SubrangeDiskCache {
     }
 
     /// Records an access, and writes the subrange to disk if it is worth caching.
-    pub fn record_access(&self, tile: &SubrangeKey, data: &Bytes) {
+    pub fn record_access(&self, key: &SubrangeKey, data: &Bytes) {
         let Some(cache) = self.0.cache.get() else { return };
-        match self.0.first_access.get(tile) {
-            None => return self.0.first_access.insert(tile.clone(), Instant::now()),
+        match self.0.first_access.get(key) {
+            None => return self.0.first_access.insert(key.clone(), Instant::now()),
             Some(first) if first.elapsed() < self.0.min_reuse_age => return,
             Some(_) => {}
         }
-        if cache.contains(&tile.object, &tile.range()) && !cache.is_evicted_soon(&tile.object, &tile.range()) {
+        if cache.contains(&key.object, &key.range()) && !cache.is_evicted_soon(&key.object, &key.range()) {
             return;
         }
         let Ok(turn) = self.0.write_permits.clone().try_acquire_owned() else { return };
         // Prevents that another access writes the same subrange meanwhile.
-        self.0.first_access.insert(tile.clone(), Instant::now());
+        self.0.first_access.insert(key.clone(), Instant::now());
         let disk = self.clone();
-        let tile = tile.clone();
+        let key = key.clone();
         let data = data.clone();
         tokio::task::spawn_blocking(move || {
             let _turn = turn;
             let Some(cache) = disk.0.cache.get() else { return };
-            match cache.put(&tile.object, tile.start, &data) {
+            match cache.put(&key.object, key.start, &data) {
                 Ok(()) => drop(disk.0.writes.fetch_add(1, Relaxed)),
                 Err(why) => {
                     tracing::warn!(why, "disk cache disabled after a write failed (querier.disk_cache)");

@@ -1,5 +1,6 @@
 //! Subranges are read once, prefetched for sequential reads, and cached on disk when they are reused.
 
+use super::cached_object::CachedObject;
 use super::*;
 use crate::settings::DiskCacheSettings;
 use block::ObjectSource;
@@ -30,7 +31,7 @@ async fn read_object(
     range: Range<u64>,
 ) -> (Result<Bytes, objects::ObjectStorageError>, Arc<ReadCosts>) {
     let tally = Arc::new(ReadCosts::default());
-    let object = ranges.open_object(OBJECT_NAME, None, tally.clone());
+    let object = CachedObject::open(ranges, OBJECT_NAME, None, tally.clone());
     let read = tokio::task::spawn_blocking(move || object.read(range)).await.expect("ran");
     (read, tally)
 }
@@ -63,7 +64,7 @@ async fn a_subrange_is_read_once() {
 async fn sequential_reads_find_prefetched_subranges() {
     let ranges = new_cache(QuerierSettings::default()).await;
     let tally = Arc::new(ReadCosts::default());
-    let object = ranges.open_object(OBJECT_NAME, Some(OBJECT_BYTES), tally.clone());
+    let object = CachedObject::open(&ranges, OBJECT_NAME, Some(OBJECT_BYTES), tally.clone());
     let read_all = move || {
         for at in (0..OBJECT_BYTES).step_by(1000) {
             let range = at..OBJECT_BYTES.min(at + 1000);

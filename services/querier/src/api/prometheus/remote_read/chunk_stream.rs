@@ -2,21 +2,23 @@
 //!
 //! A frame is the length of its message as a varint, the CRC32C of the message in big-endian order, and the message.
 
-use super::chunks::encode_chunks;
-use super::{RemoteReadQuery, query_error};
+use crate::api::prometheus::remote_read::chunks::encode_chunks;
+use crate::api::prometheus::remote_read::read_query::RemoteReadQuery;
 use crate::error::QueryError;
-use crate::execution::{self, QueryContext, QueryOptions};
+use crate::execution::QueryOptions;
+use crate::execution::query_context::QueryContext;
 use crate::querier::Querier;
 use axum::body::{Body, Bytes};
 use eval::source::SeriesSource;
-use futures::StreamExt;
-use futures::stream;
-use model::{Labels, Reason, Signal, labels::METRIC_NAME};
+use futures::{StreamExt, stream};
+use model::labels::METRIC_NAME;
+use model::{Labels, Reason};
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 use tenancy::{ReadAccess, TenantAccess};
 use tokio::runtime::Handle;
-use tokio::sync::mpsc::{self, error::SendTimeoutError};
+use tokio::sync::mpsc;
+use tokio::sync::mpsc::error::SendTimeoutError;
 pub use wire::prometheus::chunked_read::CHUNKED_READ_TYPE;
 use wire::prometheus::write::put_labels;
 use wire::protobuf::{put_bytes, put_uint};
@@ -40,11 +42,13 @@ pub async fn stream_body(
     let (sender, mut frames) = mpsc::channel::<Bytes>(MAX_PENDING_FRAMES);
     let runtime = Handle::current();
     let work = async move {
-        execution::run_query(&querier, admitted, options, move |context| {
-            let mut send = |frame: Vec<u8>| send_frame(&sender, frame.into(), context, &runtime);
-            (0..).zip(&queries).try_for_each(|(number, query)| answer_query(context, query, number, &mut send))
-        })
-        .await
+        querier
+            .executor()
+            .run_query(admitted, options, move |context| {
+                let mut send = |frame: Vec<u8>| send_frame(&sender, frame.into(), context, &runtime);
+                (0..).zip(&queries).try_for_each(|(number, query)| answer_query(context, query, number, &mut send))
+            })
+            .await
     };
     let mut work = Box::pin(work);
     let first = tokio::select! {
@@ -101,11 +105,11 @@ fn answer_query(
     let order = SeriesOrder::detect(context, query)?;
     let mut waiting = PendingSeries { series: BTreeMap::new(), size: 0, last_sent: None, query_number };
     let mut metric = String::new();
-    for series in SeriesSource::select(&context.rows, &query.matchers, query.range).map_err(query_error)? {
+    for series in SeriesSource::select(&context.metrics, &query.matchers, query.range)? {
         if (context.cancelled)() {
             return Err(QueryError::new(Reason::Timeout, "the query was cancelled"));
         }
-        let series = series.map_err(query_error)?;
+        let series = series?;
         let labels = series.labels();
         if order != SeriesOrder::Unknown && metric != labels.metric_name() {
             waiting.flush(send)?;
@@ -136,10 +140,10 @@ enum SeriesOrder {
 
 impl SeriesOrder {
     fn detect(context: &QueryContext, query: &RemoteReadQuery) -> Result<SeriesOrder, QueryError> {
-        if context.rows.tenants().nth(1).is_some() {
+        if context.tenants.len() > 1 {
             return Ok(SeriesOrder::Unknown);
         }
-        let found = context.rows.series(Signal::Metrics, &query.matchers, query.range)?;
+        let found = context.metrics.series(&query.matchers, query.range)?;
         if found.iter().any(|labels| labels.iter().next().is_some_and(|(name, _)| name < METRIC_NAME)) {
             return Ok(SeriesOrder::Unknown);
         }

@@ -1,8 +1,8 @@
 //! The response as one message (`prometheus.ReadResponse`, compressed with snappy), which every client accepts.
 
-use super::{RemoteReadQuery, query_error};
+use crate::api::prometheus::remote_read::read_query::RemoteReadQuery;
 use crate::error::QueryError;
-use crate::execution::QueryContext;
+use crate::execution::query_context::QueryContext;
 use eval::source::SeriesSource;
 use model::{Reason, SeriesSamples, TimeRange};
 use wire::prometheus::write::{put_histogram, put_labels, put_sample};
@@ -21,11 +21,11 @@ pub fn answer_samples(context: &QueryContext, queries: &[RemoteReadQuery]) -> Re
 fn encode_result(context: &QueryContext, query: &RemoteReadQuery) -> Result<Vec<u8>, QueryError> {
     let mut series = Vec::new();
     let mut size = 0;
-    for one in SeriesSource::select(&context.rows, &query.matchers, query.range).map_err(query_error)? {
+    for one in SeriesSource::select(&context.metrics, &query.matchers, query.range)? {
         if (context.cancelled)() {
             return Err(QueryError::new(Reason::Timeout, "the query was cancelled"));
         }
-        let one = one.map_err(query_error)?;
+        let one = one?;
         size += one.memory_bytes();
         let limit = context.limits.query_memory;
         if size as u64 > limit.0 {

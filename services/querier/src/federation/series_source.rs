@@ -1,0 +1,132 @@
+//! The series of one or several tenants for the PromQL engine, and their metadata and exemplars.
+
+use crate::error::QueryError;
+use crate::federation::tenant_label::SplitMatchers;
+use crate::federation::{FederatedRows, send_rows};
+use crate::metric_rows::series_partitions::MinSizeIter;
+use crate::metric_rows::series_reader::SeriesReader;
+use crate::promql_range_query::ClosedSource;
+use crate::read_control::parallel_reads::MAX_PARALLEL_SOURCES;
+use crate::result_cache::SourceObjects;
+use crate::rows::signal_reader::SignalReader;
+use eval::source::{PushdownPlan, SelectHints, SeriesIter, SeriesSource, SourceError};
+use futures::stream::{self, StreamExt, TryStreamExt};
+use model::{Exemplar, Labels, Matcher, MetricMetadata, TimeRange};
+use std::collections::{BTreeMap, BTreeSet};
+
+impl FederatedRows<SeriesReader> {
+    /// Returns the closed part of these rows within a range, or `None` if that is not known for a tenant. Blocks.
+    pub fn restrict_to_closed(&self, range: TimeRange) -> Result<Option<FederatedRows<SeriesReader>>, QueryError> {
+        let requests = stream::iter(&self.tenants).map(|reader| reader.restrict_to_closed(range));
+        let readers: Vec<_> = self.runtime.block_on(requests.buffered(MAX_PARALLEL_SOURCES).try_collect())?;
+        let tenants: Option<Vec<SeriesReader>> = readers.into_iter().collect();
+        Ok(tenants.map(|tenants| FederatedRows { tenants, ..self.clone() }))
+    }
+
+    /// Returns the metadata of metric families, merged over all tenants.
+    pub fn metadata(&self) -> Result<BTreeMap<String, BTreeSet<MetricMetadata>>, QueryError> {
+        let mut all: BTreeMap<String, BTreeSet<MetricMetadata>> = BTreeMap::new();
+        for found in self.query_tenants(self.tenants.iter().collect(), SeriesReader::metadata) {
+            for (family, entries) in found?.1 {
+                all.entry(family).or_default().extend(entries);
+            }
+        }
+        Ok(all)
+    }
+
+    pub fn exemplars(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+    ) -> Result<BTreeMap<Labels, Vec<Exemplar>>, QueryError> {
+        if let Some(only) = self.single_tenant() {
+            return only.exemplars(matchers, range);
+        }
+        let split = SplitMatchers::new(matchers);
+        let stored = split.stored.clone();
+        let mut all = BTreeMap::new();
+        for found in self.query_tenants(self.matching_tenants(&split), move |reader| reader.exemplars(&stored, range)) {
+            let (reader, found) = found?;
+            all.extend(
+                found
+                    .into_iter()
+                    .filter_map(|(labels, of)| Some((split.label_if_matching(&labels, &reader.rows().tenant)?, of))),
+            );
+        }
+        Ok(all)
+    }
+
+    fn count_series<'a>(&'a self, series: SeriesIter<'a>) -> SeriesIter<'a> {
+        let least = series.size_hint().0;
+        Box::new(MinSizeIter::new(least, self.counters.counting_series(self.budget.check_each(series))))
+    }
+}
+
+impl ClosedSource for FederatedRows<SeriesReader> {
+    fn source_objects(&self, range: TimeRange) -> Option<SourceObjects> {
+        self.tenants().map(|reader| reader.source_names(range)).collect()
+    }
+}
+
+impl SeriesSource for FederatedRows<SeriesReader> {
+    fn push_down(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+        task: &[u8],
+    ) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        // With several tenants, labels are added here, so nothing can be pushed down.
+        let Some(only) = self.single_tenant() else { return Ok(None) };
+        only.push_down(matchers, range, task)
+    }
+
+    fn pushdown_start(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64> {
+        self.single_tenant()?.pushdown_start(matchers, range)
+    }
+
+    fn select_runs(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+        ways: usize,
+    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
+        let Some(only) = self.single_tenant() else { return Ok(vec![self.select(matchers, range)?]) };
+        Ok(only.select_runs(matchers, range, ways)?.into_iter().map(|run| self.count_series(run)).collect())
+    }
+
+    fn select_runs_with_hints(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+        ways: usize,
+        hints: &SelectHints,
+    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
+        let Some(only) = self.single_tenant() else { return self.select_runs(matchers, range, ways) };
+        Ok(only
+            .select_runs_with_hints(matchers, range, ways, hints)?
+            .into_iter()
+            .map(|run| self.count_series(run))
+            .collect())
+    }
+
+    fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
+        let series: SeriesIter<'_> = match self.single_tenant() {
+            Some(only) => only.select(matchers, range)?,
+            None => {
+                let split = SplitMatchers::new(matchers);
+                let stored = split.stored.clone();
+                let tenants = self.read_tenants(self.matching_tenants(&split), move |reader, sender| {
+                    send_rows(reader.select(&stored, range), sender);
+                });
+                Box::new(tenants.filter_map(move |found| match found {
+                    Ok((reader, mut series)) => {
+                        series.labels = Some(split.label_if_matching(&series.labels(), &reader.rows().tenant)?);
+                        Some(Ok(series))
+                    }
+                    Err(error) => Some(Err(error.into())),
+                }))
+            }
+        };
+        Ok(self.count_series(series))
+    }
+}

@@ -1,0 +1,251 @@
+//! One tenant's series for the PromQL engine, and its metadata and exemplars.
+
+use crate::backends::shard_heads::HeadQuery;
+use crate::error::{QueryError, in_object};
+use crate::metric_rows::closed_range::ClosedRange;
+use crate::metric_rows::head_series::read_head_series;
+use crate::metric_rows::object_series::find_matched_objects;
+use crate::metric_rows::series_partitions::{columns_to_read, partition_series};
+use crate::metric_rows::series_pushdown;
+use crate::rows::signal_reader::{LabelValues, SignalReader};
+use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
+use delete_filter::HiddenRows;
+use eval::source::{PushdownPlan, SelectHints, SeriesIter, SeriesSource, SourceError};
+use metrics::MetricPartReader;
+use model::{Exemplar, Labels, Matcher, MetricMetadata, Signal, TimeRange};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use transport::rows;
+use transport::v1::SelectKind;
+use transport::v1::select_reply::Reply;
+
+#[derive(Clone)]
+pub struct SeriesReader {
+    rows: TenantRows,
+    /// Set if only samples of a closed range are needed.
+    closed: Option<Arc<ClosedRange>>,
+}
+
+impl SeriesReader {
+    /// Returns a reader that does not ask the heads within the closed part of a range, or `None` if a shard cannot be
+    /// asked where that part ends.
+    pub async fn restrict_to_closed(&self, range: TimeRange) -> Result<Option<SeriesReader>, QueryError> {
+        let closed = ClosedRange::find(&self.rows, range).await?;
+        Ok(closed.map(|closed| SeriesReader { rows: self.rows.clone(), closed: Some(Arc::new(closed)) }))
+    }
+
+    /// See [`ClosedRange::source_names`].
+    pub fn source_names(&self, range: TimeRange) -> Option<Vec<String>> {
+        self.closed.as_ref()?.source_names(&self.rows, range)
+    }
+
+    /// Returns the metadata of the tenant's metric families, with the newest entry of each.
+    pub fn metadata(&self) -> Result<BTreeMap<String, BTreeSet<MetricMetadata>>, QueryError> {
+        let snapshot = self.snapshot(&self.rows.head_query(SelectKind::Metadata, &[], TimeRange::ALL))?;
+        let mut all: BTreeMap<String, BTreeSet<MetricMetadata>> = BTreeMap::new();
+        let mut add = |metadata: MetricMetadata| {
+            all.entry(metadata.family.clone()).or_default().insert(metadata);
+        };
+        self.visit_objects(&snapshot.objects, |name, object| {
+            object.metadata().map_err(in_object(name))?.into_iter().for_each(&mut add);
+            Ok(())
+        })?;
+        for reply in snapshot.heads {
+            if let Reply::Metadata(metadata) = reply? {
+                add(rows::decode_metadata(metadata));
+            }
+        }
+        Ok(all)
+    }
+
+    pub fn exemplars(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+    ) -> Result<BTreeMap<Labels, Vec<Exemplar>>, QueryError> {
+        let range = self.rows.retention.clip(range);
+        let snapshot = self.snapshot(&self.rows.head_query(SelectKind::Exemplars, matchers, range))?;
+        let mut all: BTreeMap<Labels, Vec<Exemplar>> = BTreeMap::new();
+        self.visit_objects(&snapshot.objects, |name, object| {
+            for (labels, exemplars) in object.exemplars(matchers, range).map_err(in_object(name))? {
+                all.entry(labels).or_default().extend(exemplars);
+            }
+            Ok(())
+        })?;
+        for reply in snapshot.heads {
+            if let Reply::Exemplars(message) = reply? {
+                let (labels, exemplars) = rows::decode_exemplars(message)?;
+                all.entry(labels).or_default().extend(exemplars);
+            }
+        }
+        all.retain(|labels, exemplars| {
+            snapshot.hidden.remove_exemplars(labels, exemplars);
+            !exemplars.is_empty()
+        });
+        let sizes = all.iter().map(|(labels, of)| labels.packed().len() + of.len() * size_of::<Exemplar>());
+        self.rows.budget.hold(sizes.sum())?;
+        all.values_mut().for_each(|exemplars| exemplars.sort_by_key(|e| e.time));
+        Ok(all)
+    }
+
+    fn snapshot(&self, query: &HeadQuery<'_>) -> Result<RowSnapshot, QueryError> {
+        if let Some(closed) = &self.closed
+            && let Some(objects) = closed.objects(&self.rows, query.range)
+        {
+            return self.rows.stored_snapshot(closed.catalog.clone(), objects, query.range);
+        }
+        self.rows.snapshot(query)
+    }
+
+    /// Asks the heads for series. Returns the hints that apply: none if rows may be hidden, because hiding needs all
+    /// labels, and the newest visible sample is known only after it.
+    fn series_snapshot(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+        hints: &SelectHints,
+    ) -> Result<(RowSnapshot, SelectHints), QueryError> {
+        let ask = |hints: &SelectHints| {
+            let query = self.rows.head_query(SelectKind::Rows, matchers, range);
+            // Leaders of older versions ignore the hints and know only `newest`.
+            self.snapshot(&HeadQuery { newest: hints.newest_only, argument: &hints.encode(), ..query })
+        };
+        let no_hints = SelectHints::default();
+        if *hints != no_hints && !self.is_known_to_hide_samples(range) {
+            let snapshot = ask(hints)?;
+            if snapshot.hidden.is_empty() {
+                return Ok((snapshot, hints.clone()));
+            }
+        }
+        Ok((ask(&no_hints)?, no_hints))
+    }
+
+    /// Only a snapshot knows all delete requests. This saves asking the heads twice for those that are known already.
+    fn is_known_to_hide_samples(&self, range: TimeRange) -> bool {
+        let catalog = self.rows.backends.catalog.last_fetched();
+        self.rows.hiding_requests(&catalog, range, u64::MAX).next().is_some()
+    }
+}
+
+impl SignalReader for SeriesReader {
+    type Object = Arc<MetricPartReader>;
+
+    fn new(scope: TenantScope) -> SeriesReader {
+        SeriesReader { rows: TenantRows::new(scope, Signal::Metrics), closed: None }
+    }
+
+    fn rows(&self) -> &TenantRows {
+        &self.rows
+    }
+
+    fn is_cached(&self, name: &str) -> bool {
+        self.rows.backends.object_readers.has_metrics(name, &self.rows.tenant)
+    }
+
+    fn open_object(&self, name: &str) -> Result<Option<Self::Object>, QueryError> {
+        self.rows.backends.object_readers.metrics(name, &self.rows.tenant, &self.rows.budget)
+    }
+
+    fn object_series(object: &Self::Object, matchers: &[Matcher], range: TimeRange) -> Result<Vec<Labels>, QueryError> {
+        Ok(object.series(matchers, range)?)
+    }
+
+    /// Without matchers, the label index of the object answers.
+    fn add_object_values(
+        name: &str,
+        object: &Self::Object,
+        matchers: &[Matcher],
+        range: TimeRange,
+        values: &mut LabelValues<'_>,
+    ) -> Result<(), QueryError> {
+        let found = if matchers.is_empty() && !values.label.is_empty() {
+            object.label_values(values.label)
+        } else {
+            object.matching_label_values(values.label, matchers, range)
+        };
+        found.map_err(in_object(name))?.iter().try_for_each(|value| values.add_value(value))
+    }
+
+    fn visit_visible_series(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+        visit: &mut dyn FnMut(&Labels),
+    ) -> Result<(), QueryError> {
+        for series in self.select(matchers, range)? {
+            visit(&series?.labels());
+        }
+        Ok(())
+    }
+}
+
+impl SeriesSource for SeriesReader {
+    fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
+        let mut runs = self.select_runs(matchers, range, 1)?;
+        Ok(runs.pop().unwrap_or_else(|| Box::new(std::iter::empty())))
+    }
+
+    fn select_runs(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+        ways: usize,
+    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
+        self.select_runs_with_hints(matchers, range, ways, &SelectHints::default())
+    }
+
+    fn select_runs_with_hints(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+        ways: usize,
+        hints: &SelectHints,
+    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
+        let TenantRows { backends, tenant, retention, budget, .. } = &self.rows;
+        let range = retention.clip(range);
+        let (snapshot, hints) = self.series_snapshot(matchers, range, hints)?;
+        let found = find_matched_objects(backends, tenant, &snapshot.objects, matchers, budget)?;
+        let (heads, charge) = read_head_series(snapshot.heads, budget)?;
+        let charge = Arc::new(charge);
+        let charged = |run| Box::new(charge.clone().hold_during(run)) as SeriesIter<'_>;
+        let runs = partition_series(found, heads, range, ways, backends.splits, &columns_to_read(&hints))?;
+        Ok(runs.into_iter().map(|run| filter_series(snapshot.hidden.clone(), charged(run))).collect())
+    }
+
+    fn push_down(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+        task: &[u8],
+    ) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        let range = self.rows.retention.clip(range);
+        if let Some(closed) = &self.closed {
+            return Ok(series_pushdown::share_with_peers(&self.rows, closed, matchers, range, task)?);
+        }
+        let in_heads = series_pushdown::evaluate_in_heads(&self.rows, matchers, range, task);
+        let partials = self.rows.runtime.block_on(self.rows.budget.run_until_cancelled(in_heads))?;
+        Ok(partials.map(PushdownPlan::finished))
+    }
+
+    fn pushdown_start(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64> {
+        // If the range is closed, peers can evaluate all of it.
+        if self.closed.is_some() {
+            return None;
+        }
+        series_pushdown::find_head_pushdown_start(&self.rows, matchers, self.rows.retention.clip(range))
+    }
+}
+
+/// Removes hidden samples from series.
+fn filter_series<'a>(hidden: Arc<HiddenRows>, all: SeriesIter<'a>) -> SeriesIter<'a> {
+    if hidden.is_empty() {
+        return all;
+    }
+    Box::new(all.filter_map(move |series| match series {
+        Ok(mut series) => {
+            hidden.remove_from_series(&mut series);
+            (!series.is_empty()).then_some(Ok(series))
+        }
+        Err(error) => Some(Err(error)),
+    }))
+}

@@ -1,0 +1,159 @@
+//! What the reader of a signal provides, and the queries for labels that all signals answer with it.
+
+use crate::backends::shard_heads::HeadQuery;
+use crate::error::{QueryError, in_object};
+use crate::read_control::parallel_reads::map_in_parallel;
+use crate::read_control::read_budget::ReadBudget;
+use crate::rows::tenant_rows::{TenantRows, TenantScope};
+use model::{Labels, Matcher, PackedLabels, ShardId, TimeRange};
+use std::collections::HashSet;
+use transport::rows;
+use transport::v1::SelectKind;
+use transport::v1::select_reply::Reply;
+
+/// The bytes that a label set takes besides its text.
+const LABEL_SET_OVERHEAD_BYTES: usize = 48;
+
+/// Reads the rows of one tenant and signal. Reads block, so it is used on the read pool only. Cheap to clone.
+pub trait SignalReader: Clone + Send + Sync + 'static {
+    /// The tenant's rows in one segment or block.
+    type Object;
+
+    fn new(scope: TenantScope) -> Self;
+
+    fn rows(&self) -> &TenantRows;
+
+    /// Whether an object can be opened without I/O.
+    fn is_cached(&self, name: &str) -> bool;
+
+    /// Returns `None` if the object has no rows of the tenant.
+    fn open_object(&self, name: &str) -> Result<Option<Self::Object>, QueryError>;
+
+    /// Returns the matching label sets that have rows in an object.
+    fn object_series(object: &Self::Object, matchers: &[Matcher], range: TimeRange) -> Result<Vec<Labels>, QueryError>;
+
+    /// Adds the values that a label has in the matching series of an object.
+    fn add_object_values(
+        name: &str,
+        object: &Self::Object,
+        matchers: &[Matcher],
+        range: TimeRange,
+        values: &mut LabelValues<'_>,
+    ) -> Result<(), QueryError>;
+
+    /// Reads all matching rows that are not hidden, and passes each of their label sets at least once.
+    fn visit_visible_series(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+        visit: &mut dyn FnMut(&Labels),
+    ) -> Result<(), QueryError>;
+
+    /// Opens objects concurrently, and then visits them in order.
+    fn visit_objects(
+        &self,
+        names: &[String],
+        mut visit: impl FnMut(&str, &Self::Object) -> Result<(), QueryError>,
+    ) -> Result<(), QueryError> {
+        let open = |name: &String| {
+            self.rows().budget.check()?;
+            self.open_object(name)
+        };
+        // This only fills the cache, which bounds the memory of open objects.
+        map_in_parallel(names, |name| !self.is_cached(name), |name| open(name).map(drop))?;
+        for name in names {
+            if let Some(object) = open(name)? {
+                visit(name, &object)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the label sets that have rows within the range.
+    fn series(&self, matchers: &[Matcher], range: TimeRange) -> Result<HashSet<Labels>, QueryError> {
+        let tenant_rows = self.rows();
+        let range = tenant_rows.retention.clip(range);
+        let snapshot = tenant_rows.snapshot(&tenant_rows.head_query(SelectKind::Series, matchers, range))?;
+        let mut all = HashSet::new();
+        let mut add = |labels: Labels| {
+            let bytes = labels.packed().len() + LABEL_SET_OVERHEAD_BYTES;
+            if all.insert(labels) { tenant_rows.budget.hold(bytes) } else { Ok(()) }
+        };
+        for reply in snapshot.heads {
+            if let Reply::Labels(packed) = reply? {
+                add(rows::decode_labels(&packed)?)?;
+            }
+        }
+        self.visit_objects(&snapshot.objects, |name, object| {
+            Self::object_series(object, matchers, range).map_err(in_object(name))?.into_iter().try_for_each(&mut add)
+        })?;
+        let (mut doubtful, mut visible): (HashSet<Labels>, HashSet<Labels>) =
+            all.into_iter().partition(|labels| snapshot.hidden.may_hide(labels, range));
+        if !doubtful.is_empty() {
+            // Only their rows show whether a delete request hides them completely.
+            self.visit_visible_series(matchers, range, &mut |labels| visible.extend(doubtful.take(labels)))?;
+        }
+        Ok(visible)
+    }
+
+    /// Returns the sorted values of a label. An empty `label` returns the names of all labels.
+    fn label_values(&self, label: &str, matchers: &[Matcher], range: TimeRange) -> Result<Vec<Box<str>>, QueryError> {
+        let tenant_rows = self.rows();
+        let range = tenant_rows.retention.clip(range);
+        let query = tenant_rows.head_query(SelectKind::LabelValues, matchers, range);
+        let mut snapshot = tenant_rows.snapshot(&HeadQuery { argument: label.as_bytes(), ..query })?;
+        let mut values = LabelValues { label, values: hashbrown::HashSet::new(), budget: &tenant_rows.budget };
+        let mut silent: HashSet<ShardId> = snapshot.heads.heads.iter().map(|head| head.shard).collect();
+        while let Some((shard, reply)) = snapshot.heads.next_with_shard() {
+            if let Reply::Values(list) = reply? {
+                silent.remove(&shard);
+                list.values.iter().try_for_each(|value| values.add_value(value))?;
+            }
+        }
+        // A leader of an older version sends no values.
+        let has_old_leader = silent.iter().any(|shard| !tenant_rows.partial.skipped_shards().contains(shard));
+        // With hidden rows, values may belong to series that are completely hidden.
+        if has_old_leader || !snapshot.hidden.is_empty() {
+            values.values.clear();
+            self.series(matchers, range)?.iter().try_for_each(|labels| values.add_from_labels(labels.into()))?;
+        } else {
+            self.visit_objects(&snapshot.objects, |name, object| {
+                Self::add_object_values(name, object, matchers, range, &mut values)
+            })?;
+        }
+        Ok(values.into_sorted())
+    }
+}
+
+/// The values of a label without duplicates.
+pub struct LabelValues<'r> {
+    /// Empty if the names of labels are collected.
+    pub label: &'r str,
+    values: hashbrown::HashSet<Box<str>>,
+    budget: &'r ReadBudget,
+}
+
+impl LabelValues<'_> {
+    /// Adds the values of a series.
+    pub fn add_from_labels(&mut self, labels: PackedLabels<'_>) -> Result<(), QueryError> {
+        match labels.get(self.label) {
+            Some(value) => self.add_value(value),
+            None if self.label.is_empty() => labels.iter().try_for_each(|(name, _)| self.add_value(name)),
+            None => Ok(()),
+        }
+    }
+
+    pub fn add_value(&mut self, value: &str) -> Result<(), QueryError> {
+        if self.values.contains(value) {
+            return Ok(());
+        }
+        self.values.insert(value.into());
+        self.budget.hold(value.len() + LABEL_SET_OVERHEAD_BYTES)
+    }
+
+    fn into_sorted(self) -> Vec<Box<str>> {
+        let mut all: Vec<_> = self.values.into_iter().collect();
+        all.sort_unstable();
+        all
+    }
+}

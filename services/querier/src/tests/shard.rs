@@ -1,0 +1,180 @@
+//! A shard that answers queries like its leader.
+
+use super::world::tenant;
+use block::TenantPart;
+use bytes::Bytes;
+use eval::source::{LogSelection, LogSource, PageIter, SourceError};
+use model::{SeriesSamples, ShardId, TimeRange};
+use std::sync::Arc;
+use tonic::Status;
+use transport::v1::select_reply::Reply as Rows;
+use transport::{rows, status, v1};
+
+pub enum TestHead {
+    Logs(logs::LogHead),
+    Metrics(metrics::MetricHead),
+}
+
+/// The shard whose leader runs an older version: it does not know the newest kind of query, ignores hints, and sends
+/// each reply in its own message.
+pub const OUTDATED_SHARD: u32 = 2;
+
+pub struct TestShard {
+    pub id: ShardId,
+    pub head: TestHead,
+    pub applied: u64,
+    /// What the head has dropped: the last log index, and the catalog version that includes it.
+    pub flushed: (u64, u64),
+    /// What the catalog has and the head has not dropped yet.
+    pub pending_flush: Option<(u64, u64)>,
+}
+
+impl TestShard {
+    pub fn cut(&self, through: u64) -> Vec<TenantPart> {
+        match &self.head {
+            TestHead::Logs(head) => head.freeze(through).encode().collect::<Result<_, _>>().expect("encodes"),
+            TestHead::Metrics(head) => head.freeze(through).encode().collect::<Result<_, _>>().expect("encodes"),
+        }
+    }
+
+    /// Answers like an ingester.
+    pub fn select(&self, request: v1::SelectRequest, changed: u64) -> (Vec<Rows>, Result<(), Status>) {
+        let tenant = tenant();
+        let range = TimeRange::new(request.min_time, request.max_time);
+        let matchers = rows::decode_matchers(request.matchers.clone()).expect("matchers");
+        let (parts, lines) = match &self.head {
+            TestHead::Logs(head) if request.parts() != v1::PartUse::Unspecified && self.id.index != OUTDATED_SHARD => {
+                let (parts, rest) = head.view().split_parts(&tenant);
+                (parts, Some(rest))
+            }
+            _ => (Vec::new(), None),
+        };
+        let stored_until = request.stored_until.max(parts.iter().map(|part| part.times().max).max());
+        let describe = |part: &Arc<block::HeadPart>| {
+            let id = Bytes::copy_from_slice(&part.id().to_le_bytes());
+            v1::HeadPart { id, size: part.size(), min_time: part.times().min, max_time: part.times().max }
+        };
+        let mut replies = vec![Rows::Position(v1::HeadPosition {
+            parts: parts.iter().map(describe).collect(),
+            flushed: self.flushed.0,
+            version: self.flushed.1.max(changed),
+            applied: self.applied,
+        })];
+        if request.kind() == v1::SelectKind::Series {
+            let found = match &self.head {
+                TestHead::Logs(head) => head.view().series(&tenant, &matchers, range),
+                TestHead::Metrics(head) => head.view().series(&tenant, &matchers, range),
+            };
+            replies.extend(found.iter().map(rows::encode_labels_reply));
+            return (replies, Ok(()));
+        }
+        if request.kind() == v1::SelectKind::LabelValues {
+            if self.id.index == OUTDATED_SHARD {
+                return (replies, Ok(()));
+            }
+            let label = String::from_utf8(request.argument.to_vec()).expect("a name");
+            let found = match &self.head {
+                TestHead::Logs(head) => head.view().series(&tenant, &matchers, range),
+                TestHead::Metrics(head) => head.view().series(&tenant, &matchers, range),
+            };
+            let all = found.iter().flat_map(model::Labels::iter);
+            let wanted = all.filter(|(name, _)| label.is_empty() || label == *name);
+            let values = wanted.map(|(name, value)| if label.is_empty() { name } else { value }.to_owned()).collect();
+            replies.push(Rows::Values(v1::ValueList { values }));
+            return (replies, Ok(()));
+        }
+        match &self.head {
+            TestHead::Logs(head) if request.kind() == v1::SelectKind::Pushdown => {
+                let view = lines.unwrap_or_else(|| head.view());
+                let mut range = range;
+                if let Some(after) = stored_until {
+                    let stored = TimeRange::new(range.min, range.max.min(after));
+                    let selection = logs::LineSelection { matchers, range: stored, ..logs::LineSelection::all() };
+                    let pages = view.pages(&tenant, &selection);
+                    replies.extend(pages.map(|page| Rows::Logs(rows::encode_log_page(page.expect("a page")))));
+                    range.min = range.min.max(after + 1);
+                }
+                let source = HeadLineSource(view, range);
+                let folded =
+                    logql::evaluate_task(&source, &request.argument, &logql::LogqlOptions::default(), &mut |message| {
+                        replies.push(Rows::Encoded(message.into()));
+                        Ok(())
+                    });
+                if let Err(error) = folded {
+                    return (replies, Err(status::grpc_status(error.reason(), error.to_string())));
+                }
+                replies.push(Rows::PushdownEnd(v1::PushdownEnd::default()));
+            }
+            TestHead::Logs(head) => {
+                let selection = logs::LineSelection { matchers, range, contains: request.contains, needs_lines: true };
+                let view = lines.unwrap_or_else(|| head.view());
+                if request.kind == i32::from(v1::SelectKind::NewRows) {
+                    let pages = view.pages_after(&tenant, &selection, request.after_index);
+                    replies.extend(pages.map(|page| Rows::Logs(rows::encode_log_page(page.expect("a page")))));
+                    return (replies, Ok(()));
+                }
+                let mut pages = match (request.limit as usize, request.newest) {
+                    (0, _) => view.pages(&tenant, &selection),
+                    (limit, false) => view.oldest_pages(&tenant, &selection, limit),
+                    (limit, true) => view.newest_pages(&tenant, &selection, limit),
+                };
+                while let Some(page) = pages.next() {
+                    let page = rows::encode_log_page(page.expect("a page"));
+                    replies.push(Rows::Logs(v1::LogRows { time_bound: pages.time_bound(), ..page }));
+                }
+            }
+            TestHead::Metrics(head) if request.kind() == v1::SelectKind::OldestTime => {
+                let time = head.view().oldest_time(&tenant, range);
+                replies.push(Rows::OldestTime(v1::OldestTime { time }));
+            }
+            TestHead::Metrics(head) if request.kind() == v1::SelectKind::Pushdown => {
+                let series: Vec<SeriesSamples> = head.view().select(&tenant, &matchers, range).collect();
+                let ids = series.iter().map(|series| series.labels().id().0 as u64).collect();
+                let options = promql::PromqlOptions::default();
+                let folded =
+                    promql::evaluate_task(&super::SingleSource(series), &request.argument, &options, &mut |message| {
+                        replies.push(Rows::Encoded(message.into()));
+                        Ok(())
+                    });
+                if let Err(error) = folded {
+                    return (replies, Err(status::grpc_status(error.reason(), error.to_string())));
+                }
+                replies.push(Rows::PushdownEnd(v1::PushdownEnd { series: ids, ..v1::PushdownEnd::default() }));
+            }
+            TestHead::Metrics(head) if self.id.index != OUTDATED_SHARD && !request.argument.is_empty() => {
+                let hints = eval::source::SelectHints::decode(&request.argument).expect("hints");
+                let projection = crate::metric_rows::series_partitions::columns_to_read(&hints);
+                let view = head.view();
+                let mut series = view.select_projected(&tenant, &matchers, range, &projection);
+                let mut page = metrics::SeriesPageWriter::default();
+                std::iter::from_fn(|| series.next_identified()).for_each(|one| page.push(one));
+                replies.push(Rows::Encoded(page.take().into()));
+            }
+            TestHead::Metrics(head) => {
+                let view = head.view();
+                let projection = metrics::SeriesProjection { newest_only: request.newest, ..Default::default() };
+                let series = view.select_projected(&tenant, &matchers, range, &projection);
+                let mut pages = rows::SeriesPageBuilder::default();
+                for one in series {
+                    // Versions before pages sent each series alone.
+                    if one.values.len() == 1 || !pages.try_add(&one) {
+                        replies.push(Rows::Series(rows::encode_series(one)));
+                    }
+                }
+                replies.push(Rows::Page(pages.take()));
+            }
+        }
+        (replies, Ok(()))
+    }
+}
+
+/// The lines of a head.
+struct HeadLineSource(logs::LogHeadView, TimeRange);
+
+impl LogSource for HeadLineSource {
+    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
+        let LogSelection { matchers, range, contains, needs_lines, .. } = selection.clone();
+        let selection = logs::LineSelection { matchers, range: range.intersect(self.1), contains, needs_lines };
+        Ok(Box::new(self.0.pages(&tenant(), &selection).map(|page| Ok(page.expect("a page")))))
+    }
+}
