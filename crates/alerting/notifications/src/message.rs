@@ -24,7 +24,7 @@ pub struct NotificationMessage<'a> {
     external_url: &'a str,
     templates: &'a TemplateLibrary,
     alerts: Vec<ListedAlert<'a>>,
-    data: TemplateValue,
+    data: TemplateValue<'static>,
     created: Instant,
     expanded_bytes: AtomicUsize,
 }
@@ -151,7 +151,7 @@ fn alert_json(listed @ (alert, status): &ListedAlert<'_>) -> Value {
     shown
 }
 
-fn alert_value(listed @ (alert, status): &ListedAlert<'_>) -> TemplateValue {
+fn alert_value(listed @ (alert, status): &ListedAlert<'_>) -> TemplateValue<'static> {
     let time = |millis: i64| TemplateValue::Time(millis.saturating_mul(1_000_000));
     TemplateValue::Record(Arc::new([
         ("Status", TemplateValue::text(*status)),

@@ -1,10 +1,13 @@
-//! Template functions: Go's (`builtins`), Alertmanager's, and those of Prometheus's template reference,
+//! Template functions: Alertmanager's, and those of Prometheus's template reference,
 //! <https://prometheus.io/docs/prometheus/latest/configuration/template_reference/>.
 
-use crate::expand::{BoundedText, ExpandError, TemplateContext, TemplateExpansion, bounded_text};
-use crate::value::{ArgsMap, TemplateValue};
-use crate::{MAX_LINES, builtins, humanize, times};
-use model::{GoRegex, RegexReplacement};
+use crate::humanize;
+use crate::inputs::{ExpandError, MAX_LINES, TemplateContext};
+use crate::step_counter::{BYTES_PER_STEP, StepCounter};
+use go_template::time_layout::format_time;
+use go_template::{BoundedText, FunctionSignature, TemplateValue, UNBOUNDED, bounded_text, query_escape};
+use model::{GoRegex, RegexBudget, RegexReplacement};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,10 +18,7 @@ const SEARCH_COST_PER_STEP: usize = 32 << 10;
 /// Nested results of `args`.
 const ARGS_DEPTH: usize = 8;
 
-/// A name with the minimum and maximum number of arguments.
-type FunctionArity = (&'static str, usize, usize);
-
-const SHARED_FUNCTIONS: &[FunctionArity] = &[
+pub(crate) const SHARED_FUNCTIONS: &[FunctionSignature] = &[
     ("humanizeDuration", 1, 1),
     ("match", 2, 2),
     ("reReplaceAll", 3, 3),
@@ -27,8 +27,8 @@ const SHARED_FUNCTIONS: &[FunctionArity] = &[
     ("toLower", 1, 1),
     ("toUpper", 1, 1),
 ];
-const RULE_FUNCTIONS: &[FunctionArity] = &[
-    ("args", 0, usize::MAX),
+pub(crate) const RULE_FUNCTIONS: &[FunctionSignature] = &[
+    ("args", 0, UNBOUNDED),
     ("externalURL", 0, 0),
     ("first", 1, 1),
     ("graphLink", 1, 1),
@@ -52,57 +52,46 @@ const RULE_FUNCTIONS: &[FunctionArity] = &[
     ("urlQueryEscape", 1, 1),
     ("value", 1, 1),
 ];
-const NOTIFICATION_FUNCTIONS: &[FunctionArity] =
-    &[("date", 2, 2), ("join", 2, 2), ("stringSlice", 0, usize::MAX), ("trimSpace", 1, 1)];
+pub(crate) const NOTIFICATION_FUNCTIONS: &[FunctionSignature] =
+    &[("date", 2, 2), ("join", 2, 2), ("stringSlice", 0, UNBOUNDED), ("trimSpace", 1, 1)];
 
-fn arity(dialect: &[FunctionArity], name: &str) -> Option<(usize, usize)> {
-    let known = dialect.iter().chain(SHARED_FUNCTIONS).chain(&builtins::BUILTINS).find(|(known, ..)| *known == name);
-    known.map(|(_, least, most)| (*least, *most))
+/// What the functions of one run share.
+pub(crate) struct FunctionState<'a> {
+    pub context: TemplateContext<'a>,
+    pub steps: StepCounter,
+    /// Compiled expressions by their patterns.
+    regexes: RegexBudget,
+    /// The results of `query`, so that repeated calls share one copy.
+    query_results: HashMap<String, TemplateValue<'a>>,
 }
 
-pub(crate) fn is_rule_function(name: &str) -> bool {
-    arity(RULE_FUNCTIONS, name).is_some()
-}
-
-pub(crate) fn is_notification_function(name: &str) -> bool {
-    arity(NOTIFICATION_FUNCTIONS, name).is_some()
-}
-
-pub(crate) fn call(
-    expansion: &mut TemplateExpansion<'_>,
-    name: &str,
-    args: &[TemplateValue],
-) -> Result<TemplateValue, ExpandError> {
-    expansion.count_steps(1 + args.iter().map(TemplateValue::weight).sum::<usize>())?;
-    let (least, most) =
-        arity(RULE_FUNCTIONS, name).or_else(|| arity(NOTIFICATION_FUNCTIONS, name)).unwrap_or((0, usize::MAX));
-    if !(least..=most).contains(&args.len()) {
-        let want = if least == most { least.to_string() } else { format!("at least {least}") };
-        return Err(format!("wrong number of args for {name}: want {want} got {}", args.len()).into());
+impl<'a> FunctionState<'a> {
+    pub fn new(context: TemplateContext<'a>) -> FunctionState<'a> {
+        FunctionState {
+            context,
+            steps: StepCounter::start(),
+            regexes: RegexBudget::default(),
+            query_results: HashMap::new(),
+        }
     }
-    let result = match builtins::call(name, args) {
-        Some(result) => result,
-        None => call_dialect_function(expansion, name, args),
-    };
-    result.map_err(|failure| match failure {
-        ExpandError::Failed(why) => ExpandError::Failed(format!("error calling {name}: {why}")),
-        query => query,
-    })
 }
 
-fn call_dialect_function(
-    expansion: &mut TemplateExpansion<'_>,
+pub(crate) fn call<'a>(
+    state: &mut FunctionState<'a>,
     name: &str,
-    args: &[TemplateValue],
-) -> Result<TemplateValue, ExpandError> {
+    args: &[TemplateValue<'a>],
+) -> Result<TemplateValue<'a>, ExpandError> {
     Ok(match name {
-        "query" => query(expansion, string(&args[0])?)?,
-        "lines" | "now" | "externalURL" | "pathPrefix" => read_context(expansion.context, name, args)?,
+        "query" => query(state, string(&args[0])?)?,
+        "lines" | "now" | "externalURL" | "pathPrefix" => read_context(state.context, name, args)?,
         "stringSlice" => {
             TemplateValue::List(args.iter().map(|arg| string(arg).map(TemplateValue::text)).collect::<Result<_, _>>()?)
         }
         "join" => join(&string(&args[0])?, list(&args[1])?)?,
-        "date" => times::method(&args[1], "Format", &args[..1]).ok_or("the last argument must be a time")??,
+        "date" => {
+            let time = args[1].to_time().ok_or("the last argument must be a time")?;
+            TemplateValue::text(format_time(&string(&args[0])?, &time))
+        }
         "first" => list(&args[0])?.first().cloned().ok_or("first() called on vector with no elements")?,
         "value" => sample(&args[0])?.1,
         "strvalue" => label("__value__", &args[0])?,
@@ -117,27 +106,25 @@ fn call_dialect_function(
             TemplateValue::List(keyed.into_iter().map(|(_, sample)| sample).collect())
         }
         "args" => {
-            let depth = |arg: &TemplateValue| if let TemplateValue::Args(args) = arg { args.depth + 1 } else { 0 };
-            let depth = args.iter().map(depth).max().unwrap_or(0);
-            if depth > ARGS_DEPTH {
+            if args.iter().any(|arg| arg.map_depth() > ARGS_DEPTH) {
                 return Err(format!("they nest deeper than {ARGS_DEPTH}").into());
             }
-            let values = args.iter().enumerate().map(|(n, arg)| (format!("arg{n}"), arg.clone())).collect();
-            TemplateValue::Args(Arc::new(ArgsMap { values, depth }))
+            let entries = args.iter().enumerate().map(|(n, arg)| (format!("arg{n}"), arg.clone()));
+            TemplateValue::map(entries.collect(), args.len())
         }
         "match" => {
             let subject = string(&args[1])?;
-            TemplateValue::Bool(regex(expansion, &string(&args[0])?, &subject)?.is_match(&subject))
+            TemplateValue::Bool(regex(state, &string(&args[0])?, &subject)?.is_match(&subject))
         }
         "reReplaceAll" => {
             let replacement = string(&args[1])?;
             let subject = string(&args[2])?;
-            let regex = regex(expansion, &string(&args[0])?, &subject)?;
+            let regex = regex(state, &string(&args[0])?, &subject)?;
             // Every match can grow to the length of the replacement, and every `$0` can repeat the subject.
             for _ in regex.match_ranges(&subject) {
-                expansion.count_steps(1 + replacement.len() / 16)?;
+                state.steps.count(1 + replacement.len() / BYTES_PER_STEP)?;
             }
-            expansion.count_steps(replacement.matches('$').count() * subject.len() / 16)?;
+            state.steps.count(replacement.matches('$').count() * subject.len() / BYTES_PER_STEP)?;
             let replaced = regex.replace_all(&subject, RegexReplacement::Template(&replacement), usize::MAX);
             TemplateValue::text(bounded_text(replaced.map_err(|error| error.to_string())?)?)
         }
@@ -153,8 +140,8 @@ fn call_dialect_function(
 fn read_context(
     context: TemplateContext<'_>,
     name: &str,
-    args: &[TemplateValue],
-) -> Result<TemplateValue, ExpandError> {
+    args: &[TemplateValue<'_>],
+) -> Result<TemplateValue<'static>, ExpandError> {
     let TemplateContext::Rule(data, _) = context else { return Err("only rules have this function".into()) };
     Ok(match name {
         "lines" => {
@@ -170,16 +157,21 @@ fn read_context(
     })
 }
 
-fn query(expansion: &mut TemplateExpansion<'_>, query: String) -> Result<TemplateValue, ExpandError> {
-    let TemplateContext::Rule(_, answers) = expansion.context else {
+fn query<'a>(state: &mut FunctionState<'a>, query: String) -> Result<TemplateValue<'a>, ExpandError> {
+    let TemplateContext::Rule(_, answers) = state.context else {
         return Err("only rules have this function".into());
     };
     let Some(found) = answers.get(&query) else { return Err(ExpandError::MissingAnswer(query)) };
-    let samples = found.iter().map(|(labels, value)| TemplateValue::sample(labels, *value));
-    Ok(expansion.query_results.entry(query).or_insert_with(|| TemplateValue::List(samples.collect())).clone())
+    let samples = found.iter().map(|(labels, value)| new_sample(labels, *value));
+    Ok(state.query_results.entry(query).or_insert_with(|| TemplateValue::List(samples.collect())).clone())
 }
 
-fn join(separator: &str, items: &[TemplateValue]) -> Result<TemplateValue, ExpandError> {
+/// A series of a query result.
+fn new_sample(labels: &BTreeMap<String, String>, value: f64) -> TemplateValue<'static> {
+    TemplateValue::Record(Arc::new([("Labels", TemplateValue::labels(labels)), ("Value", TemplateValue::Float(value))]))
+}
+
+fn join(separator: &str, items: &[TemplateValue<'_>]) -> Result<TemplateValue<'static>, ExpandError> {
     let mut out = BoundedText::default();
     for (n, item) in items.iter().enumerate() {
         out.add(format_args!("{}{item}", if n > 0 { separator } else { "" }))?;
@@ -194,9 +186,9 @@ fn text_function(name: &str, text: &str) -> String {
         "title" => title(text),
         "toUpper" => text.to_uppercase(),
         "toLower" => text.to_lowercase(),
-        "graphLink" => format!("/graph?g0.expr={}&g0.tab=0", builtins::query_escape(text)),
-        "tableLink" => format!("/graph?g0.expr={}&g0.tab=1", builtins::query_escape(text)),
-        "urlQueryEscape" => builtins::query_escape(text),
+        "graphLink" => format!("/graph?g0.expr={}&g0.tab=0", query_escape(text)),
+        "tableLink" => format!("/graph?g0.expr={}&g0.tab=1", query_escape(text)),
+        "urlQueryEscape" => query_escape(text),
         "stripPort" => split_port(text).map_or(text, |(host, _)| host).to_owned(),
         "stripDomain" => strip_domain(text),
         // `safeHtml` takes effect when the result is printed.
@@ -205,33 +197,35 @@ fn text_function(name: &str, text: &str) -> String {
 }
 
 /// Converts scalars to text. Go accepts strings only.
-fn string(value: &TemplateValue) -> Result<String, ExpandError> {
+fn string(value: &TemplateValue<'_>) -> Result<String, ExpandError> {
     match value {
         TemplateValue::Nil
         | TemplateValue::Labels(_)
-        | TemplateValue::Args(_)
+        | TemplateValue::Map(_)
         | TemplateValue::Record(_)
-        | TemplateValue::List(_) => Err(format!("wrong type for value; expected string; got {}", value.kind()).into()),
-        value => bounded_text(value),
+        | TemplateValue::List(_) => {
+            Err(format!("wrong type for value; expected string; got {}", value.type_name()).into())
+        }
+        value => Ok(bounded_text(value)?),
     }
 }
 
-fn list(value: &TemplateValue) -> Result<&[TemplateValue], ExpandError> {
+fn list<'v, 'a>(value: &'v TemplateValue<'a>) -> Result<&'v [TemplateValue<'a>], ExpandError> {
     match value {
         TemplateValue::List(list) => Ok(list),
-        other => Err(format!("wrong type for value; expected []sample; got {}", other.kind()).into()),
+        other => Err(format!("wrong type for value; expected []sample; got {}", other.type_name()).into()),
     }
 }
 
 /// Labels and value of a series.
-fn sample(value: &TemplateValue) -> Result<(TemplateValue, TemplateValue), ExpandError> {
+fn sample<'a>(value: &TemplateValue<'a>) -> Result<(TemplateValue<'a>, TemplateValue<'a>), ExpandError> {
     match value {
         TemplateValue::Record(fields) if fields.len() == 2 => Ok((fields[0].1.clone(), fields[1].1.clone())),
-        other => Err(format!("wrong type for value; expected sample; got {}", other.kind()).into()),
+        other => Err(format!("wrong type for value; expected sample; got {}", other.type_name()).into()),
     }
 }
 
-fn label(name: &str, series: &TemplateValue) -> Result<TemplateValue, ExpandError> {
+fn label(name: &str, series: &TemplateValue<'_>) -> Result<TemplateValue<'static>, ExpandError> {
     match sample(series)?.0 {
         TemplateValue::Labels(labels) => Ok(TemplateValue::text(labels.get(name).map_or("", String::as_str))),
         _ => Ok(TemplateValue::text("")),
@@ -239,11 +233,11 @@ fn label(name: &str, series: &TemplateValue) -> Result<TemplateValue, ExpandErro
 }
 
 /// Compiles an expression, and counts the steps of one search in `subject`.
-fn regex(expansion: &mut TemplateExpansion<'_>, pattern: &str, subject: &str) -> Result<GoRegex, ExpandError> {
-    let before = expansion.regexes.used();
-    let regex = expansion.regexes.compile(pattern).map_err(|error| error.to_string())?;
-    expansion.count_steps((expansion.regexes.used().0 - before.0) as usize / REGEX_BYTES_PER_STEP)?;
-    expansion.count_steps(regex.automaton_bytes() * subject.len() / SEARCH_COST_PER_STEP)?;
+fn regex(state: &mut FunctionState<'_>, pattern: &str, subject: &str) -> Result<GoRegex, ExpandError> {
+    let before = state.regexes.used();
+    let regex = state.regexes.compile(pattern).map_err(|error| error.to_string())?;
+    state.steps.count((state.regexes.used().0 - before.0) as usize / REGEX_BYTES_PER_STEP)?;
+    state.steps.count(regex.automaton_bytes() * subject.len() / SEARCH_COST_PER_STEP)?;
     Ok(regex)
 }
 

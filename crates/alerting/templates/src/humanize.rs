@@ -1,15 +1,14 @@
 //! Numbers as people read them.
 
-use crate::expand::ExpandError;
-use crate::number::rounded;
-use crate::value::TemplateValue;
+use go_template::TemplateValue;
+use go_template::number::rounded;
 
 const LARGE_PREFIXES: [&str; 8] = ["k", "M", "G", "T", "P", "E", "Z", "Y"];
 const BINARY_PREFIXES: [&str; 8] = ["ki", "Mi", "Gi", "Ti", "Pi", "Ei", "Zi", "Yi"];
 const SMALL_PREFIXES: [&str; 8] = ["m", "u", "n", "p", "f", "a", "z", "y"];
 
 /// Functions with one argument that is a number, or a text with a number.
-pub(crate) fn call(name: &str, arg: &TemplateValue) -> Result<TemplateValue, ExpandError> {
+pub(crate) fn call(name: &str, arg: &TemplateValue<'_>) -> Result<TemplateValue<'static>, String> {
     let v = number(arg)?;
     Ok(match name {
         "humanize" => TemplateValue::text(humanize(v)),
@@ -23,21 +22,21 @@ pub(crate) fn call(name: &str, arg: &TemplateValue) -> Result<TemplateValue, Exp
     })
 }
 
-fn number(value: &TemplateValue) -> Result<f64, ExpandError> {
+fn number(value: &TemplateValue<'_>) -> Result<f64, String> {
     match value {
         TemplateValue::Float(value) => Ok(*value),
         TemplateValue::Int(value) => Ok(*value as f64),
         TemplateValue::Duration(ns) => Ok(*ns as f64 / 1e9),
-        TemplateValue::Text(text) => text.trim().parse().map_err(|_| format!("{text:?} is not a number").into()),
-        other => Err(format!("can't convert {} to float", other.kind()).into()),
+        TemplateValue::Text(text) => text.trim().parse().map_err(|_| format!("{text:?} is not a number")),
+        other => Err(format!("can't convert {} to float", other.type_name())),
     }
 }
 
-fn nanoseconds(seconds: f64) -> Result<i64, ExpandError> {
+fn nanoseconds(seconds: f64) -> Result<i64, String> {
     let ns = seconds * 1e9;
     match ns.is_finite() && ns.abs() < 9.2e18 {
         true => Ok(ns as i64),
-        false => Err(format!("{} seconds cannot be represented as a time", four_digits(seconds)).into()),
+        false => Err(format!("{} seconds cannot be represented as a time", four_digits(seconds))),
     }
 }
 

@@ -1,26 +1,21 @@
-//! Go's `text/template` in two dialects: that of Prometheus for the labels and annotations of alerts (`rule_template`),
-//! and that of Alertmanager for notifications (`notification_template`).
+//! Two dialects of Go's templates: that of Prometheus for the labels and annotations of alerts (`rule_template`), and
+//! that of Alertmanager for notifications (`notification_template`). The crate `go_template` is their engine.
 //!
-//! `lexer` and `syntax` parse a template when it is saved, so mistakes are found before an alert fires. `expand` does
-//! no I/O: `{{ query "…" }}` and `{{ lines 5 }}` use answers that are passed in. If one is missing, the error says so,
-//! and the caller expands again with it.
+//! A template is parsed when it is saved, so mistakes are found before an alert fires. Expanding it does no I/O:
+//! `{{ query "…" }}` and `{{ lines 5 }}` use answers that are passed in. If one is missing, the error says so, and the
+//! caller expands again with it.
 
-mod builtins;
 mod expand;
 mod functions;
 mod humanize;
-mod lexer;
+mod inputs;
 mod notification_methods;
 mod notification_template;
-mod number;
-mod printf;
 mod rule_template;
-mod syntax;
-mod times;
-mod value;
+mod step_counter;
 
-pub use expand::ExpandError;
 pub use functions::parse_duration;
+pub use go_template::TemplateValue;
+pub use inputs::{AlertData, ExpandError, MAX_LINES, QueryAnswers};
 pub use notification_template::{NotificationTemplate, TemplateLibrary};
-pub use rule_template::{AlertData, AlertTemplate, MAX_LINES, QueryAnswers};
-pub use value::TemplateValue;
+pub use rule_template::AlertTemplate;

@@ -1,19 +1,19 @@
 //! The methods that lists of alerts and label sets have in templates of notifications,
 //! <https://prometheus.io/docs/alerting/latest/notifications/>.
 
-use crate::value::TemplateValue::{self, Labels, List, Record};
+use go_template::TemplateValue::{self, Labels, List, Record};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Returns `None` if the value has no such method.
-pub(crate) fn call(value: &TemplateValue, name: &str, args: &[TemplateValue]) -> Option<TemplateValue> {
+pub(crate) fn call<'a>(value: &TemplateValue<'a>, name: &str, args: &[TemplateValue<'_>]) -> Option<TemplateValue<'a>> {
     Some(match (value, name, args) {
         (List(alerts), "Firing" | "Resolved", []) => {
             let status = Some(TemplateValue::text(name.to_lowercase()));
-            List(alerts.iter().filter(|alert| field(alert, "Status") == status).cloned().collect())
+            List(alerts.iter().filter(|alert| alert.field("Status") == status).cloned().collect())
         }
-        (List(pairs), "Names", []) => List(pairs.iter().filter_map(|pair| field(pair, "Name")).collect()),
-        (List(pairs), "Values", []) => List(pairs.iter().filter_map(|pair| field(pair, "Value")).collect()),
+        (List(pairs), "Names", []) => List(pairs.iter().filter_map(|pair| pair.field("Name")).collect()),
+        (List(pairs), "Values", []) => List(pairs.iter().filter_map(|pair| pair.field("Value")).collect()),
         (Labels(labels), "SortedPairs", []) => sorted_pairs(labels),
         (Labels(labels), "Names" | "Values", []) => call(&sorted_pairs(labels), name, args)?,
         (Labels(labels), "Remove", [List(names)]) => {
@@ -27,13 +27,8 @@ pub(crate) fn call(value: &TemplateValue, name: &str, args: &[TemplateValue]) ->
     })
 }
 
-fn field(record: &TemplateValue, name: &str) -> Option<TemplateValue> {
-    let Record(fields) = record else { return None };
-    fields.iter().find(|(known, _)| *known == name).map(|(_, value)| value.clone())
-}
-
 /// `alertname` comes first.
-fn sorted_pairs(labels: &BTreeMap<String, String>) -> TemplateValue {
+fn sorted_pairs(labels: &BTreeMap<String, String>) -> TemplateValue<'static> {
     let pair = |(name, value): (&String, &String)| {
         Record(Arc::new([("Name", TemplateValue::text(&**name)), ("Value", TemplateValue::text(&**value))]))
     };

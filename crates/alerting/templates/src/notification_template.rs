@@ -1,49 +1,50 @@
 //! Templates of notifications.
 
-use crate::expand::{ExpandError, TemplateContext, expand};
-use crate::functions::is_notification_function;
-use crate::syntax::{self, NodeBlock, SyntaxNode, SyntaxTree};
-use crate::value::TemplateValue;
-use std::collections::HashMap;
+use crate::expand::expand;
+use crate::functions::{NOTIFICATION_FUNCTIONS, SHARED_FUNCTIONS};
+use crate::inputs::{ExpandError, TemplateContext};
+use go_template::{DefinedTemplates, GoTemplate, Strictness, TemplateSyntax, TemplateValue};
+
+const SYNTAX: TemplateSyntax = TemplateSyntax {
+    functions: &[NOTIFICATION_FUNCTIONS, SHARED_FUNCTIONS],
+    variables: &[],
+    strictness: Strictness::Strict,
+};
 
 #[derive(Debug)]
-pub struct NotificationTemplate(SyntaxTree);
+pub struct NotificationTemplate(GoTemplate);
 
 /// The templates that files define.
 #[derive(Debug, Default)]
-pub struct TemplateLibrary(HashMap<String, NodeBlock>);
+pub struct TemplateLibrary(DefinedTemplates);
 
 impl NotificationTemplate {
     /// Errors begin with the position: `1:14: …`.
     pub fn parse(text: &str) -> Result<NotificationTemplate, String> {
-        syntax::parse(text, &[], is_notification_function).map(NotificationTemplate)
+        GoTemplate::parse(text, SYNTAX).map(NotificationTemplate).map_err(|error| error.to_string())
     }
 }
 
 impl TemplateLibrary {
     /// Adds the definitions of a file. They replace earlier ones of the same name.
     pub fn add_file(&mut self, text: &str) -> Result<(), String> {
-        self.0.extend(NotificationTemplate::parse(text)?.0.defined);
+        self.0.add(NotificationTemplate::parse(text)?.0);
         Ok(())
     }
 
     /// Returns the name of a template that this one always calls, and that is not defined.
-    pub fn find_undefined<'t>(&self, NotificationTemplate(tree): &'t NotificationTemplate) -> Option<&'t str> {
-        let is_defined = |name: &str| self.0.contains_key(name) || tree.defined.contains_key(name);
-        tree.main.iter().find_map(|node| match node {
-            SyntaxNode::Template { name, .. } if !is_defined(name) => Some(name.as_str()),
-            _ => None,
-        })
+    pub fn find_undefined<'t>(&self, template: &'t NotificationTemplate) -> Option<&'t str> {
+        template.0.find_undefined(&self.0)
     }
 
     /// With `is_html`, values are escaped unless they come from `safeHtml`.
     pub fn expand(
         &self,
         template: &NotificationTemplate,
-        data: &TemplateValue,
+        data: &TemplateValue<'_>,
         is_html: bool,
     ) -> Result<String, ExpandError> {
-        expand(&template.0, TemplateContext::Notification { library: &self.0, is_html }, data, Vec::new())
+        expand(&template.0, TemplateContext::Notification { library: &self.0, is_html }, data.clone(), Vec::new())
     }
 }
 

@@ -1,43 +1,29 @@
 //! Templates of the labels and annotations of alerts.
 
-use crate::expand::{ExpandError, TemplateContext, expand};
-use crate::value::TemplateValue;
-use crate::{functions, syntax};
-use std::collections::{BTreeMap, HashMap};
+use crate::expand::expand;
+use crate::functions::{RULE_FUNCTIONS, SHARED_FUNCTIONS};
+use crate::inputs::{AlertData, ExpandError, QueryAnswers, TemplateContext};
+use go_template::{GoTemplate, Strictness, TemplateSyntax, TemplateValue};
 use std::sync::Arc;
 
-/// The largest argument of `lines`.
-pub const MAX_LINES: usize = 20;
 /// The maximum number of queries in one template.
 const MAX_QUERIES: usize = 10;
 
-/// Variables that every template has.
-const VARIABLES: [&str; 4] = ["labels", "externalLabels", "externalURL", "value"];
+const SYNTAX: TemplateSyntax = TemplateSyntax {
+    functions: &[RULE_FUNCTIONS, SHARED_FUNCTIONS],
+    // In the order of the fields of the dot.
+    variables: &["labels", "externalLabels", "externalURL", "value"],
+    strictness: Strictness::Strict,
+};
 
 /// A parsed template.
 #[derive(Debug, PartialEq)]
-pub struct AlertTemplate(syntax::SyntaxTree);
-
-/// The data that templates can use.
-pub struct AlertData<'a> {
-    pub labels: &'a model::Labels,
-    pub external_labels: &'a BTreeMap<String, String>,
-    /// The URL at which users reach this cluster.
-    pub external_url: &'a str,
-    pub value: f64,
-    /// The time of the evaluation, in Unix milliseconds.
-    pub time: i64,
-    /// The newest log lines, oldest first, by query. The empty query stands for the lines that the alert counts.
-    pub lines: &'a HashMap<String, Vec<String>>,
-}
-
-/// The labels and values of series, by query.
-pub type QueryAnswers = HashMap<String, Vec<(BTreeMap<String, String>, f64)>>;
+pub struct AlertTemplate(GoTemplate);
 
 impl AlertTemplate {
     /// Parses a template. Errors begin with the position: `1:14: …`.
     pub fn parse(text: &str) -> Result<AlertTemplate, String> {
-        syntax::parse(text, &VARIABLES, functions::is_rule_function).map(AlertTemplate)
+        GoTemplate::parse(text, SYNTAX).map(AlertTemplate).map_err(|error| error.to_string())
     }
 
     /// Executes the template.
@@ -49,8 +35,8 @@ impl AlertTemplate {
             ("ExternalURL", TemplateValue::text(data.external_url)),
             ("Value", TemplateValue::Float(data.value)),
         ];
-        let variables = VARIABLES.into_iter().zip(&fields).map(|(name, (_, value))| (name, value.clone())).collect();
-        match expand(&self.0, TemplateContext::Rule(data, answers), &TemplateValue::Record(Arc::new(fields)), variables)
+        let variables = fields.iter().map(|(_, value)| value.clone()).collect();
+        match expand(&self.0, TemplateContext::Rule(data, answers), TemplateValue::Record(Arc::new(fields)), variables)
         {
             Err(ExpandError::MissingAnswer(_)) if answers.len() >= MAX_QUERIES => {
                 Err(ExpandError::Failed(format!("it asks more than {MAX_QUERIES} queries")))

@@ -2,8 +2,9 @@
 //! byte sizes.
 
 use crate::ast::*;
-use crate::quantity::{format_bytes, format_float, format_go_duration, format_prometheus_duration};
-use crate::quote::quote;
+use crate::quantity::{format_bytes, format_float, format_prometheus_duration};
+use go_template::quote::quote;
+use go_template::time_layout::format_go_duration;
 use model::Matcher;
 use std::fmt::{Display, Formatter, Result};
 

@@ -1,6 +1,7 @@
 //! Splits a query into tokens with their positions.
 
-use crate::{quantity, quote};
+use crate::quantity;
+use go_template::quote;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum LogqlToken {

@@ -30,11 +30,10 @@ mod line_parsers;
 mod pipeline;
 mod pretty;
 mod quantity;
-mod quote;
 mod regex_analysis;
 mod row;
 mod template_fields;
-pub mod text_template;
+mod text_template;
 
 pub use ast::LogqlExpr;
 pub use entries::{LogEntry, StreamEntries, select_entries};

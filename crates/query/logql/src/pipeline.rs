@@ -8,7 +8,8 @@ use crate::line_filter::{CompiledLineFilter, candidate_rows, required_text};
 use crate::line_parsers::{json, logfmt};
 use crate::row::{MAX_ADDED_BYTES, PRESERVE_ERROR, PipelineRow, is_error, too_large_text};
 use crate::template_fields::FieldParser;
-use crate::text_template::{PlainPart, TemplateScope, TextTemplate};
+use crate::text_template::{TemplateScope, TextTemplate};
+use go_template::PlainPart;
 use model::{GoRegex, LogPage, Matcher, RegexBudget, RegexReplacement};
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
@@ -552,19 +553,9 @@ fn render_template(row: &PipelineRow<'_>, template: &TextTemplate, now: i64) -> 
         }
         return Ok(out);
     }
-    let label = |name: &str| row.get(name).map(str::to_owned);
+    let label = |name: &str| row.get(name);
     let labels = || row.labels().map(|(n, v)| (n.to_owned(), v.to_owned())).collect();
-    let scope = TemplateScope {
-        line: &row.line,
-        time: row.time,
-        now,
-        label: &label,
-        labels: &labels,
-        functions: None,
-        dot: None,
-        variables: Vec::new(),
-    };
-    template.run(&scope)
+    template.run(TemplateScope { line: &row.line, time: row.time, now, label: &label, labels: &labels })
 }
 
 fn apply_line_format(row: &mut PipelineRow<'_>, template: &TextTemplate, now: i64) {

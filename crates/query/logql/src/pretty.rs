@@ -2,7 +2,7 @@
 
 use crate::ast::*;
 use crate::quantity::{format_float, format_prometheus_duration};
-use crate::quote::quote;
+use go_template::quote::quote;
 
 /// Expressions up to this length stay on one line.
 const MAX_LINE_CHARS: usize = 100;

@@ -3,6 +3,7 @@
 
 use super::*;
 use proptest::prelude::*;
+use std::collections::{BTreeMap, HashMap};
 
 fn run(text: &str, value: f64, answers: &QueryAnswers) -> Result<String, ExpandError> {
     let pairs =

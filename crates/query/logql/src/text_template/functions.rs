@@ -1,23 +1,22 @@
 //! Template functions: numbers, comparisons and collections. Text and time functions have modules of their own.
 
-use super::value::FunctionValue;
+use super::arguments::{BYTES_PER_STEP, CallResult, to_float, to_text};
 use super::{decimal, text_functions, time_functions};
 use crate::quantity;
+use go_template::{FunctionSignature, TemplateValue, UNBOUNDED};
 use model::RegexBudget;
+use std::borrow::Cow;
 
 /// What functions use besides their arguments.
-pub(super) struct CallContext<'c> {
-    pub line: &'c str,
+pub(super) struct CallContext<'a, 'c> {
+    pub line: &'a str,
     pub time: i64,
     pub now: i64,
-    /// The regular expressions that the template has used for this line.
-    pub regexes: &'c mut RegexBudget,
+    pub regexes: &'c mut Option<RegexBudget>,
 }
 
-const UNBOUNDED: usize = usize::MAX;
-
-/// Name, and minimum and maximum number of arguments.
-const FUNCTIONS: [(&str, usize, usize); 89] = [
+/// Loki's functions. `eq`, `ne`, `index` and `slice` replace Go's, which fail for values of an unexpected type or size.
+pub(super) const FUNCTIONS: &[FunctionSignature] = &[
     ("__line__", 0, 0),
     ("__timestamp__", 0, 0),
     ("now", 0, 0),
@@ -85,92 +84,50 @@ const FUNCTIONS: [(&str, usize, usize); 89] = [
     ("toDate", 2, 2),
     ("unixEpoch", 1, 1),
     ("default", 1, 2),
-    ("printf", 1, UNBOUNDED),
-    ("print", 0, UNBOUNDED),
-    ("println", 0, UNBOUNDED),
-    ("len", 1, 1),
     ("index", 1, UNBOUNDED),
     ("slice", 1, 4),
-    ("not", 1, 1),
-    ("and", 1, UNBOUNDED),
-    ("or", 1, UNBOUNDED),
     ("eq", 1, UNBOUNDED),
     ("ne", 2, 2),
-    ("lt", 2, 2),
-    ("le", 2, 2),
-    ("gt", 2, 2),
-    ("ge", 2, 2),
-    ("html", 1, UNBOUNDED),
-    ("js", 1, UNBOUNDED),
-    ("urlquery", 1, UNBOUNDED),
-    ("call", 1, UNBOUNDED),
     ("quote", 1, UNBOUNDED),
     ("squote", 1, UNBOUNDED),
     ("trimall", 2, 2),
 ];
 
-/// Returns the static name of a function if it exists.
-pub(super) fn find_function(name: &str) -> Option<&'static str> {
-    FUNCTIONS.iter().find(|(known, _, _)| *known == name).map(|(known, _, _)| *known)
-}
-
-/// Calls a function. The error has only the reason; the caller adds the position.
-pub(super) fn call_function(
+/// Calls one of [`FUNCTIONS`]. The error has only the reason.
+pub(super) fn call_function<'a>(
     name: &str,
-    args: &[FunctionValue],
-    context: CallContext<'_>,
-) -> Result<FunctionValue, String> {
-    if let Some((_, least, most)) = FUNCTIONS.iter().find(|(known, _, _)| *known == name) {
-        let got = args.len();
-        if least == most && got != *least {
-            return Err(format!("wrong number of args for {name}: want {least} got {got}"));
-        }
-        if got < *least || got > *most {
-            return Err(format!("wrong number of args for {name}: want at least {least} got {got}"));
-        }
-    }
+    args: &[TemplateValue<'a>],
+    context: CallContext<'a, '_>,
+) -> Result<TemplateValue<'a>, String> {
     match name {
-        "__line__" => Ok(FunctionValue::text(context.line)),
-        "__timestamp__" => Ok(FunctionValue::Time(context.time)),
-        "now" => Ok(FunctionValue::Time(context.now)),
+        "__line__" => Ok(TemplateValue::Text(Cow::Borrowed(context.line))),
+        "__timestamp__" => Ok(TemplateValue::Time(context.time)),
+        "now" => Ok(TemplateValue::Time(context.now)),
         "default" => Ok(args.get(1).filter(|v| v.is_true()).unwrap_or(&args[0]).clone()),
-        "not" => Ok(FunctionValue::Bool(!args[0].is_true())),
-        "eq" => Ok(FunctionValue::Bool(args[1..].iter().any(|other| are_equal(&args[0], other)))),
-        "ne" => Ok(FunctionValue::Bool(!are_equal(&args[0], &args[1]))),
-        "lt" | "le" | "gt" | "ge" => compare_values(name, &args[0], &args[1]),
-        "len" => value_length(&args[0]),
-        "index" => Ok(args[1..].iter().fold(args[0].clone(), |value, key| match (&value, key) {
-            (FunctionValue::List(list), key) => usize::try_from(key.to_int())
-                .ok()
-                .and_then(|at| list.get(at).cloned())
-                .unwrap_or(FunctionValue::Missing),
-            (value, key) => value.field(&key.to_text()),
-        })),
-        "call" => Err("call of non-function".into()),
-        // As in Loki, invalid JSON is no error and returns nothing.
-        "fromJson" => {
-            Ok(serde_json::from_str(&args[0].to_text()).map_or(FunctionValue::Missing, FunctionValue::from_json))
+        "eq" => Ok(TemplateValue::Bool(args[1..].iter().any(|other| are_equal(&args[0], other)))),
+        "ne" => Ok(TemplateValue::Bool(!are_equal(&args[0], &args[1]))),
+        "index" => {
+            Ok(args[1..].iter().fold(args[0].clone(), |value, key| index(&value, key).unwrap_or(TemplateValue::Nil)))
         }
-        _ => match call_number_function(name, args)
+        // As in Loki, invalid JSON is no error and returns nothing.
+        "fromJson" => Ok(serde_json::from_str(&to_text(&args[0])).map_or(TemplateValue::Nil, from_json)),
+        _ => call_number_function(name, args)
             .or_else(|| time_functions::call_time_function(name, args, context.now))
             .or_else(|| text_functions::call_regex_function(name, args, context.regexes))
-        {
-            Some(result) => result,
-            None => text_functions::call_text_function(name, args),
-        },
+            .unwrap_or_else(|| text_functions::call_text_function(name, args)),
     }
 }
 
-fn call_number_function(name: &str, args: &[FunctionValue]) -> Option<Result<FunctionValue, String>> {
-    let ints = || args.iter().map(FunctionValue::to_int);
-    let floats = || args.iter().map(FunctionValue::to_float);
-    let chain = |next: fn(f64, f64) -> f64| Some(Ok(FunctionValue::Float(floats().reduce(next).unwrap_or(0.0))));
+fn call_number_function(name: &str, args: &[TemplateValue<'_>]) -> Option<CallResult> {
+    let ints = || args.iter().map(TemplateValue::to_int);
+    let floats = || args.iter().map(to_float);
+    let chain = |next: fn(f64, f64) -> f64| Some(Ok(TemplateValue::Float(floats().reduce(next).unwrap_or(0.0))));
     let exact =
-        |op: char| Some(Ok(FunctionValue::Float(floats().reduce(|a, b| decimal::calculate(op, a, b)).unwrap_or(0.0))));
-    let int = |value: Option<i64>| Some(Ok(FunctionValue::Int(value.unwrap_or(0))));
+        |op: char| Some(Ok(TemplateValue::Float(floats().reduce(|a, b| decimal::calculate(op, a, b)).unwrap_or(0.0))));
+    let int = |value: Option<i64>| Some(Ok(TemplateValue::Int(value.unwrap_or(0))));
     match name {
         "int" => int(Some(args[0].to_int())),
-        "float64" => Some(Ok(FunctionValue::Float(args[0].to_float()))),
+        "float64" => Some(Ok(TemplateValue::Float(to_float(&args[0])))),
         "add" => int(ints().reduce(i64::wrapping_add)),
         "sub" => int(ints().reduce(i64::wrapping_sub)),
         "mul" => int(ints().reduce(i64::wrapping_mul)),
@@ -178,7 +135,7 @@ fn call_number_function(name: &str, args: &[FunctionValue]) -> Option<Result<Fun
             let left = args[0].to_int();
             let right = args[1].to_int();
             if right == 0 {
-                return Some(Err(format!("error calling {name}: runtime error: integer divide by zero")));
+                return Some(Err("runtime error: integer divide by zero".into()));
             }
             int(Some(if name == "div" { left.wrapping_div(right) } else { left.wrapping_rem(right) }))
         }
@@ -190,65 +147,52 @@ fn call_number_function(name: &str, args: &[FunctionValue]) -> Option<Result<Fun
         "divf" => exact('/'),
         "maxf" => chain(f64::max),
         "minf" => chain(f64::min),
-        "ceil" => Some(Ok(FunctionValue::Float(args[0].to_float().ceil()))),
-        "floor" => Some(Ok(FunctionValue::Float(args[0].to_float().floor()))),
+        "ceil" => Some(Ok(TemplateValue::Float(to_float(&args[0]).ceil()))),
+        "floor" => Some(Ok(TemplateValue::Float(to_float(&args[0]).floor()))),
         "round" => {
-            let on = args.get(2).map_or(0.5, FunctionValue::to_float);
+            let on = args.get(2).map_or(0.5, to_float);
             let power = 10f64.powi(i32::try_from(args[1].to_int().clamp(-300, 300)).unwrap_or(0));
-            let digit = power * args[0].to_float();
+            let digit = power * to_float(&args[0]);
             let rounded = if digit.fract() >= on { digit.ceil() } else { digit.floor() };
-            Some(Ok(FunctionValue::Float(rounded / power)))
+            Some(Ok(TemplateValue::Float(rounded / power)))
         }
-        "bytes" => Some(
-            quantity::parse_bytes(&args[0].to_text())
-                .map(|size| FunctionValue::Float(size as f64))
-                .map_err(|e| format!("error calling bytes: {e}")),
-        ),
+        "bytes" => Some(quantity::parse_bytes(&to_text(&args[0])).map(|size| TemplateValue::Float(size as f64))),
         "duration" | "duration_seconds" => {
-            let parsed = quantity::parse_go_duration(&args[0].to_text());
-            Some(
-                parsed
-                    .map(|ns| FunctionValue::Float(ns as f64 / 1e9))
-                    .map_err(|e| format!("error calling {name}: {e}")),
-            )
+            Some(quantity::parse_go_duration(&to_text(&args[0])).map(|ns| TemplateValue::Float(ns as f64 / 1e9)))
         }
         _ => None,
     }
 }
 
-fn value_length(value: &FunctionValue) -> Result<FunctionValue, String> {
-    let length = match value {
-        FunctionValue::Text(text) => text.len(),
-        FunctionValue::List(list) => list.len(),
-        FunctionValue::Map(map) => map.len(),
-        other => return Err(format!("error calling len: len of type {}", other.type_name())),
-    };
-    Ok(FunctionValue::Int(i64::try_from(length).unwrap_or(i64::MAX)))
-}
-
-fn are_equal(left: &FunctionValue, right: &FunctionValue) -> bool {
+fn are_equal<'a>(left: &TemplateValue<'a>, right: &TemplateValue<'a>) -> bool {
     match (left, right) {
-        (FunctionValue::Missing, FunctionValue::Text(text)) | (FunctionValue::Text(text), FunctionValue::Missing) => {
+        (TemplateValue::Nil, TemplateValue::Text(text)) | (TemplateValue::Text(text), TemplateValue::Nil) => {
             text.is_empty()
         }
         _ => left == right || left.to_time().is_some_and(|time| Some(time) == right.to_time()),
     }
 }
 
-fn compare_values(name: &str, left: &FunctionValue, right: &FunctionValue) -> Result<FunctionValue, String> {
-    use std::cmp::Ordering;
-    let order = match (left, right) {
-        (FunctionValue::Text(a), FunctionValue::Text(b)) => a.cmp(b),
-        (FunctionValue::Int(a) | FunctionValue::Duration(a), FunctionValue::Int(b) | FunctionValue::Duration(b)) => {
-            a.cmp(b)
+fn index<'a>(value: &TemplateValue<'a>, key: &TemplateValue<'_>) -> Option<TemplateValue<'a>> {
+    match value {
+        TemplateValue::List(list) => list.get(usize::try_from(key.to_int()).ok()?).cloned(),
+        _ => value.field(&to_text(key)),
+    }
+}
+
+fn from_json(json: serde_json::Value) -> TemplateValue<'static> {
+    match json {
+        serde_json::Value::Null => TemplateValue::Nil,
+        serde_json::Value::Bool(value) => TemplateValue::Bool(value),
+        serde_json::Value::Number(value) => TemplateValue::Float(value.as_f64().unwrap_or(0.0)),
+        serde_json::Value::String(text) => TemplateValue::text(text),
+        serde_json::Value::Array(list) => TemplateValue::List(list.into_iter().map(from_json).collect()),
+        serde_json::Value::Object(map) => {
+            let entries: Vec<_> = map.into_iter().map(|(key, value)| (key, from_json(value))).collect();
+            let weights =
+                entries.iter().map(|(key, value)| 2 + key.len() / BYTES_PER_STEP + value.weight(BYTES_PER_STEP));
+            let weight = weights.sum();
+            TemplateValue::map(entries, weight)
         }
-        (FunctionValue::Float(a), FunctionValue::Float(b)) => a.partial_cmp(b).unwrap_or(Ordering::Greater),
-        _ => return Err(format!("error calling {name}: incompatible types for comparison")),
-    };
-    Ok(FunctionValue::Bool(match name {
-        "lt" => order.is_lt(),
-        "le" => order.is_le(),
-        "gt" => order.is_gt(),
-        _ => order.is_ge(),
-    }))
+    }
 }

@@ -3,7 +3,7 @@
 use super::*;
 
 fn run(template: &str, labels: &[(&str, &str)]) -> Result<String, String> {
-    let find = |name: &str| labels.iter().find(|(n, _)| *n == name).map(|(_, v)| (*v).to_owned());
+    let find = |name: &str| labels.iter().find(|(n, _)| *n == name).map(|(_, v)| *v);
     let all = || labels.iter().map(|(n, v)| ((*n).to_owned(), (*v).to_owned())).collect();
     let scope = TemplateScope {
         line: "the line",
@@ -11,11 +11,8 @@ fn run(template: &str, labels: &[(&str, &str)]) -> Result<String, String> {
         now: 1_700_000_000_500_000_000,
         label: &find,
         labels: &all,
-        functions: None,
-        dot: None,
-        variables: Vec::new(),
     };
-    TextTemplate::parse("line", template)?.run(&scope)
+    TextTemplate::parse("line", template)?.run(scope)
 }
 
 fn check(template: &str, want: &str) {
@@ -200,4 +197,11 @@ fn runtime_errors() {
     ] {
         assert_eq!(run(template, &[("foo", "x")]), Err(want.to_owned()), "{template}");
     }
+}
+
+#[test]
+fn deep_recursion_does_not_overflow_the_stack() {
+    let body = format!("{}{{{{ template `x` }}}}{}", "{{ range 1 }}".repeat(50), "{{ end }}".repeat(50));
+    let error = run(&format!("{{{{ block `x` 1 }}}}{body}{{{{ end }}}}"), &[]).expect_err("too deep");
+    assert_eq!(error, "template: line: blocks and templates nest deeper than 500");
 }

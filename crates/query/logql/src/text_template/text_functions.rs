@@ -1,14 +1,14 @@
 //! Template functions for text.
 
-use super::exec::MAX_OUTPUT;
-use super::value::{FunctionValue, format_go_float};
-use crate::quote::quote;
+use super::arguments::{CallResult, to_text, too_long};
+use go_template::quote::quote;
+use go_template::{MAX_TEXT_BYTES, TemplateValue, query_escape};
 use model::{RegexBudget, RegexReplacement};
 
-pub(super) fn call_text_function(name: &str, args: &[FunctionValue]) -> Result<FunctionValue, String> {
-    let text = |at: usize| args.get(at).map(FunctionValue::to_text).unwrap_or_default();
+pub(super) fn call_text_function(name: &str, args: &[TemplateValue<'_>]) -> CallResult {
+    let text = |at: usize| args.get(at).map(to_text).unwrap_or_default();
     let set = |at: usize| -> Vec<char> { text(at).chars().collect() };
-    let ok = |text: String| Ok(FunctionValue::Text(text));
+    let ok = |text: String| Ok(TemplateValue::text(text));
     match name {
         "ToLower" | "lower" => ok(text(0).to_lowercase()),
         "ToUpper" | "upper" => ok(text(0).to_uppercase()),
@@ -22,60 +22,41 @@ pub(super) fn call_text_function(name: &str, args: &[FunctionValue]) -> Result<F
         "trimAll" | "trimall" => ok(text(1).trim_matches(&*set(0)).to_owned()),
         "TrimLeft" => ok(text(0).trim_start_matches(&*set(1)).to_owned()),
         "TrimRight" => ok(text(0).trim_end_matches(&*set(1)).to_owned()),
-        "TrimPrefix" => ok(text(0).strip_prefix(text(1).as_str()).map(str::to_owned).unwrap_or_else(|| text(0))),
-        "trimPrefix" => ok(text(1).strip_prefix(text(0).as_str()).map(str::to_owned).unwrap_or_else(|| text(1))),
-        "TrimSuffix" => ok(text(0).strip_suffix(text(1).as_str()).map(str::to_owned).unwrap_or_else(|| text(0))),
-        "trimSuffix" => ok(text(1).strip_suffix(text(0).as_str()).map(str::to_owned).unwrap_or_else(|| text(1))),
+        "TrimPrefix" => ok(strip_prefix(&text(0), &text(1))),
+        "trimPrefix" => ok(strip_prefix(&text(1), &text(0))),
+        "TrimSuffix" => ok(strip_suffix(&text(0), &text(1))),
+        "trimSuffix" => ok(strip_suffix(&text(1), &text(0))),
         "TrimSpace" | "trim" => ok(text(0).trim().to_owned()),
         "trunc" => ok(trunc(args[0].to_int(), &text(1))),
         "substr" => ok(substr(args[0].to_int(), args[1].to_int(), &text(2))),
         "slice" => ok(substr(
-            args.get(1).map_or(0, FunctionValue::to_int),
-            args.get(2).map_or(-1, FunctionValue::to_int),
+            args.get(1).map_or(0, TemplateValue::to_int),
+            args.get(2).map_or(-1, TemplateValue::to_int),
             &text(0),
         )),
-        "contains" => Ok(FunctionValue::Bool(text(1).contains(&text(0)))),
-        "hasPrefix" => Ok(FunctionValue::Bool(text(1).starts_with(&text(0)))),
-        "hasSuffix" => Ok(FunctionValue::Bool(text(1).ends_with(&text(0)))),
+        "contains" => Ok(TemplateValue::Bool(text(1).contains(&*text(0)))),
+        "hasPrefix" => Ok(TemplateValue::Bool(text(1).starts_with(&*text(0)))),
+        "hasSuffix" => Ok(TemplateValue::Bool(text(1).ends_with(&*text(0)))),
         "indent" => ok(indent(args[0].to_int(), &text(1))?),
         "nindent" => ok(format!("\n{}", indent(args[0].to_int(), &text(1))?)),
         "repeat" => {
             let count = usize::try_from(args[0].to_int()).unwrap_or(0);
             let unit = text(1);
-            if unit.len().saturating_mul(count) > MAX_OUTPUT {
-                return Err(format!("error calling repeat: the text is longer than {MAX_OUTPUT} bytes"));
+            if unit.len().saturating_mul(count) > MAX_TEXT_BYTES {
+                return Err(too_long());
             }
             ok(unit.repeat(count))
         }
         "alignLeft" | "alignRight" => align(name, args[0].to_int(), &text(1)),
-        "urlencode" | "urlquery" => ok(url_encode(&text(0))),
+        "urlencode" => ok(query_escape(&text(0))),
         "urldecode" => url_decode(&text(0))
-            .map(FunctionValue::Text)
-            .ok_or_else(|| format!("error calling urldecode: invalid URL escape in {}", quote(&text(0)))),
+            .map(TemplateValue::text)
+            .ok_or_else(|| format!("invalid URL escape in {}", quote(&text(0)))),
         "b64enc" => ok(encode_base64(text(0).as_bytes())),
         "b64dec" => ok(decode_base64(&text(0))
             .map_or_else(|| "illegal base64 data".to_owned(), |bytes| String::from_utf8_lossy(&bytes).into_owned())),
-        "quote" => ok(args.iter().map(|a| quote(&a.to_text())).collect::<Vec<String>>().join(" ")),
-        "squote" => ok(args.iter().map(|a| format!("'{}'", a.to_text())).collect::<Vec<String>>().join(" ")),
-        "print" => ok(format_print(args)),
-        "println" => ok(args.iter().map(FunctionValue::to_text).collect::<Vec<String>>().join(" ") + "\n"),
-        "html" => ok(escape(
-            &format_print(args),
-            &[('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('"', "&#34;"), ('\'', "&#39;")],
-        )),
-        "js" => ok(escape(
-            &format_print(args),
-            &[
-                ('\\', "\\\\"),
-                ('\'', "\\'"),
-                ('"', "\\\""),
-                ('<', "\\u003C"),
-                ('>', "\\u003E"),
-                ('&', "\\u0026"),
-                ('=', "\\u003D"),
-            ],
-        )),
-        "printf" => ok(format_printf(&text(0), &args[1..])),
+        "quote" => ok(args.iter().map(|a| quote(&to_text(a))).collect::<Vec<String>>().join(" ")),
+        "squote" => ok(args.iter().map(|a| format!("'{}'", to_text(a))).collect::<Vec<String>>().join(" ")),
         _ => Err(format!("function {name:?} not defined")),
     }
 }
@@ -83,27 +64,37 @@ pub(super) fn call_text_function(name: &str, args: &[FunctionValue]) -> Result<F
 /// Calls a function whose first argument is a regular expression. Returns `None` for other names.
 pub(super) fn call_regex_function(
     name: &str,
-    args: &[FunctionValue],
-    regexes: &mut RegexBudget,
-) -> Option<Result<FunctionValue, String>> {
-    let text = |at: usize| args.get(at).map(FunctionValue::to_text).unwrap_or_default();
-    let failure = |why: &dyn std::fmt::Display| format!("error calling {name}: {why}");
-    let mut compile = || regexes.compile(&text(0)).map_err(|why| failure(&why));
+    args: &[TemplateValue<'_>],
+    regexes: &mut Option<RegexBudget>,
+) -> Option<CallResult> {
+    let text = |at: usize| args.get(at).map(to_text).unwrap_or_default();
+    let mut compile = || regexes.get_or_insert_default().compile(&text(0)).map_err(|why| why.to_string());
     let mut replace = |replacement: RegexReplacement<'_>| {
-        compile()?.replace_all(&text(1), replacement, MAX_OUTPUT).map(FunctionValue::Text).map_err(|why| failure(&why))
+        compile()?
+            .replace_all(&text(1), replacement, MAX_TEXT_BYTES)
+            .map(TemplateValue::text)
+            .map_err(|why| why.to_string())
     };
     Some(match name {
         "regexReplaceAll" => replace(RegexReplacement::Template(&text(2))),
         "regexReplaceAllLiteral" => replace(RegexReplacement::Literal(&text(2))),
-        "count" => compile().map(|regex| FunctionValue::Int(regex.count_matches(&text(1)) as i64)),
+        "count" => compile().map(|regex| TemplateValue::Int(regex.count_matches(&text(1)) as i64)),
         _ => return None,
     })
 }
 
+fn strip_prefix(text: &str, prefix: &str) -> String {
+    text.strip_prefix(prefix).unwrap_or(text).to_owned()
+}
+
+fn strip_suffix(text: &str, suffix: &str) -> String {
+    text.strip_suffix(suffix).unwrap_or(text).to_owned()
+}
+
 fn replace_text(text: &str, from: &str, to: &str, count: usize) -> Result<String, String> {
     let times = if from.is_empty() { text.len() + 1 } else { text.len() / from.len() };
-    if text.len() + times.min(count).saturating_mul(to.len()) > 4 * MAX_OUTPUT {
-        return Err(format!("the text is longer than {MAX_OUTPUT} bytes"));
+    if text.len() + times.min(count).saturating_mul(to.len()) > 4 * MAX_TEXT_BYTES {
+        return Err(too_long());
     }
     Ok(text.replacen(from, to, count))
 }
@@ -140,37 +131,25 @@ fn substr(start: i64, end: i64, text: &str) -> String {
 fn indent(spaces: i64, text: &str) -> Result<String, String> {
     let spaces = usize::try_from(spaces).unwrap_or(0);
     let lines = text.matches('\n').count() + 1;
-    if spaces.saturating_mul(lines) > MAX_OUTPUT {
-        return Err(format!("the text is longer than {MAX_OUTPUT} bytes"));
+    if spaces.saturating_mul(lines) > MAX_TEXT_BYTES {
+        return Err(too_long());
     }
     let pad = " ".repeat(spaces);
     Ok(format!("{pad}{}", text.replace('\n', &format!("\n{pad}"))))
 }
 
-fn align(name: &str, width: i64, text: &str) -> Result<FunctionValue, String> {
+fn align(name: &str, width: i64, text: &str) -> CallResult {
     let width = usize::try_from(width).unwrap_or(0);
-    if width > MAX_OUTPUT {
-        return Err(format!("error calling {name}: the text is longer than {MAX_OUTPUT} bytes"));
+    if width > MAX_TEXT_BYTES {
+        return Err(too_long());
     }
     let length = text.chars().count();
-    Ok(FunctionValue::Text(match (length <= width, name) {
+    Ok(TemplateValue::text(match (length <= width, name) {
         (true, "alignLeft") => format!("{text}{}", " ".repeat(width - length)),
         (true, _) => format!("{}{text}", " ".repeat(width - length)),
         (false, "alignLeft") => text.chars().take(width).collect(),
         (false, _) => text.chars().skip(length - width).collect(),
     }))
-}
-
-fn url_encode(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for b in text.bytes() {
-        match b {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => out.push(char::from(b)),
-            b' ' => out.push('+'),
-            b => out.push_str(&format!("%{b:02X}")),
-        }
-    }
-    out
 }
 
 fn url_decode(text: &str) -> Option<String> {
@@ -219,116 +198,4 @@ fn decode_base64(text: &str) -> Option<Vec<u8>> {
         }
     }
     Some(out)
-}
-
-/// Go's `Sprint`: adds a space between two values if neither is a string.
-fn format_print(args: &[FunctionValue]) -> String {
-    let mut out = String::new();
-    for (at, arg) in args.iter().enumerate() {
-        if at > 0 && !matches!(arg, FunctionValue::Text(_)) && !matches!(args[at - 1], FunctionValue::Text(_)) {
-            out.push(' ');
-        }
-        out.push_str(&arg.to_text());
-    }
-    out
-}
-
-fn escape(text: &str, by: &[(char, &str)]) -> String {
-    let mut out = String::with_capacity(text.len());
-    for c in text.chars() {
-        match by.iter().find(|(from, _)| *from == c) {
-            Some((_, to)) => out.push_str(to),
-            None => out.push(c),
-        }
-    }
-    out
-}
-
-/// Go's `Sprintf` with the flags `-`, `0` and `+`, width and precision.
-fn format_printf(format: &str, args: &[FunctionValue]) -> String {
-    let mut out = String::new();
-    let mut args = args.iter();
-    let mut rest = format;
-    while let Some(at) = rest.find('%') {
-        out.push_str(&rest[..at]);
-        rest = &rest[at + 1..];
-        let spec = rest.find(|c: char| c.is_ascii_alphabetic() || c == '%').unwrap_or(rest.len());
-        let (flags, tail) = rest.split_at(spec);
-        let Some(verb) = tail.chars().next() else {
-            out.push_str("%!(NOVERB)");
-            rest = "";
-            break;
-        };
-        rest = &tail[1..];
-        if verb == '%' {
-            out.push('%');
-            continue;
-        }
-        let Some(arg) = args.next() else {
-            out.push_str(&format!("%!{verb}(MISSING)"));
-            continue;
-        };
-        let digits_from = flags.find(|c: char| !matches!(c, '-' | '+' | '0' | ' ' | '#')).unwrap_or(flags.len());
-        let (marks, size) = flags.split_at(digits_from);
-        let (width, precision) =
-            size.split_once('.').map_or((size, None), |(w, p)| (w, Some(p.parse::<usize>().unwrap_or(0).min(100))));
-        let width = width.parse::<usize>().unwrap_or(0).min(10_000);
-        let text = format_verb(verb, arg, precision, marks.contains('+'));
-        let missing = width.saturating_sub(text.chars().count());
-        if marks.contains('-') {
-            out.push_str(&text);
-            out.push_str(&" ".repeat(missing));
-        } else if marks.contains('0') && !matches!(verb, 's' | 'q' | 'v') {
-            let sign = usize::from(text.starts_with(['-', '+']));
-            out.push_str(&text[..sign]);
-            out.push_str(&"0".repeat(missing));
-            out.push_str(&text[sign..]);
-        } else {
-            out.push_str(&" ".repeat(missing));
-            out.push_str(&text);
-        }
-        if out.len() > MAX_OUTPUT {
-            return out;
-        }
-    }
-    out.push_str(rest);
-    let extra: Vec<String> = args
-        .map(|a| format!("{}={}", if matches!(a, FunctionValue::Text(_)) { "string" } else { "value" }, a.to_text()))
-        .collect();
-    if !extra.is_empty() {
-        out.push_str(&format!("%!(EXTRA {})", extra.join(", ")));
-    }
-    out
-}
-
-fn format_verb(verb: char, arg: &FunctionValue, precision: Option<usize>, plus: bool) -> String {
-    let signed = |text: String| if plus && !text.starts_with('-') { format!("+{text}") } else { text };
-    match (verb, arg) {
-        ('v', FunctionValue::Float(value)) if precision.is_none() => format_go_float(*value),
-        ('s' | 'v', arg) => match precision {
-            Some(count) => arg.to_text().chars().take(count).collect(),
-            None => arg.to_text(),
-        },
-        ('q', arg) => quote(&arg.to_text()),
-        ('d', FunctionValue::Int(value)) => signed(value.to_string()),
-        ('x', FunctionValue::Int(value)) => format!("{value:x}"),
-        ('X', FunctionValue::Int(value)) => format!("{value:X}"),
-        ('x', FunctionValue::Text(text)) => text.bytes().map(|b| format!("{b:02x}")).collect(),
-        ('b', FunctionValue::Int(value)) => format!("{value:b}"),
-        ('o', FunctionValue::Int(value)) => format!("{value:o}"),
-        ('c', FunctionValue::Int(value)) => {
-            u32::try_from(*value).ok().and_then(char::from_u32).unwrap_or('\u{fffd}').to_string()
-        }
-        ('f' | 'F', FunctionValue::Float(value)) => signed(format!("{value:.*}", precision.unwrap_or(6))),
-        ('g', FunctionValue::Float(value)) => signed(format_go_float(*value)),
-        ('e', FunctionValue::Float(value)) => {
-            let text = format!("{value:.*e}", precision.unwrap_or(6));
-            let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));
-            let exponent: i32 = exponent.parse().unwrap_or(0);
-            signed(format!("{digits}e{}{:02}", if exponent < 0 { '-' } else { '+' }, exponent.abs()))
-        }
-        ('t', FunctionValue::Bool(value)) => value.to_string(),
-        (verb, FunctionValue::Text(text)) => format!("%!{verb}(string={text})"),
-        (verb, arg) => format!("%!{verb}({})", arg.to_text()),
-    }
 }

@@ -43,6 +43,7 @@ fn formatting() {
     ] {
         assert_eq!(format_time(layout, &zoned_time(NANOS, "UTC")), want);
     }
+    assert_eq!(format_time(&format!(".{}", "0".repeat(70_000)), &zoned_time(NANOS, "UTC")), ".120000000");
 }
 
 #[test]
@@ -89,6 +90,22 @@ fn lenient_parsing() {
     check("01", "1", None);
     check("", "", Some("0000-01-01 00:00:00 +0000 UTC"));
     check("", "x", None);
+}
+
+#[test]
+fn durations() {
+    for (ns, want) in [
+        (0, "0s"),
+        (1, "1ns"),
+        (1_500, "1.5µs"),
+        (100_000_000, "100ms"),
+        (1_500_000_000, "1.5s"),
+        (1_800_000_000_000, "30m0s"),
+        (-90_000_000_000_001, "-25h0m0.000000001s"),
+        (i64::MIN, "-2562047h47m16.854775808s"),
+    ] {
+        assert_eq!(format_go_duration(ns), want);
+    }
 }
 
 proptest::proptest! {

@@ -2,9 +2,9 @@
 
 use std::fmt::Write;
 
-/// Returns the value of a literal, which is passed without its quotes. `quote` is `"` or a backtick. Returns `None` if
-/// an escape is not valid in Go.
-pub(crate) fn unquote(inner: &str, quote: char) -> Option<String> {
+/// Returns the value of a literal, which is passed without its quotes. `quote` is `"`, `'` or a backtick. Returns
+/// `None` if an escape is not valid in Go.
+pub fn unquote(inner: &str, quote: char) -> Option<String> {
     if quote == '`' {
         return Some(inner.replace('\r', ""));
     }
@@ -24,7 +24,7 @@ pub(crate) fn unquote(inner: &str, quote: char) -> Option<String> {
             't' => out.push(b'\t'),
             'v' => out.push(11),
             '\\' => out.push(b'\\'),
-            '"' => out.push(b'"'),
+            c if c == quote => push_char(&mut out, c),
             'x' => out.push(u8::try_from(parse_digits(&mut chars, 2, 16)?).ok()?),
             'u' => push_char(&mut out, char::from_u32(parse_digits(&mut chars, 4, 16)?)?),
             'U' => push_char(&mut out, char::from_u32(parse_digits(&mut chars, 8, 16)?)?),
@@ -35,7 +35,7 @@ pub(crate) fn unquote(inner: &str, quote: char) -> Option<String> {
             _ => return None,
         }
     }
-    // Log lines are valid UTF-8, so other bytes could never match. They are replaced.
+    // Lines and labels are valid UTF-8, so other bytes could never match. They are replaced.
     Some(String::from_utf8(out).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned()))
 }
 
@@ -52,7 +52,7 @@ fn parse_digits(chars: &mut std::str::Chars<'_>, count: usize, radix: u32) -> Op
 }
 
 /// Quotes a string as Go's `strconv.Quote` does.
-pub(crate) fn quote(text: &str) -> String {
+pub fn quote(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     out.push('"');
     for c in text.chars() {

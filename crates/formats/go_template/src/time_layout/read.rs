@@ -23,7 +23,7 @@ struct ParsedTime {
 }
 
 /// Parses a time. `zone` is used if the text has none. Returns `None` if the text does not match the layout.
-pub(in crate::text_template) fn parse_time(layout: &str, text: &str, zone: &TimeZone) -> Option<Zoned> {
+pub fn parse_time(layout: &str, text: &str, zone: &TimeZone) -> Option<Zoned> {
     let mut found = ParsedTime {
         year: 0,
         month: 1,

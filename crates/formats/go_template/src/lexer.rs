@@ -1,24 +1,7 @@
 //! The lexer of templates: literal texts and the tokens of actions.
 
-use promql::lexer::unquote;
-use std::fmt;
-
-/// A position in a text. Lines and columns start at 1.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct TextPosition {
-    line: usize,
-    column: usize,
-}
-
-impl TextPosition {
-    pub const START: TextPosition = TextPosition { line: 1, column: 1 };
-}
-
-impl fmt::Display for TextPosition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.line, self.column)
-    }
-}
+use crate::error::{TemplateSyntaxError, TextPosition};
+use crate::quote::unquote;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum TemplateToken {
@@ -82,15 +65,12 @@ impl TemplateToken {
     }
 }
 
-/// An error with its position in the text.
-pub(crate) type SyntaxError = (TextPosition, String);
-
-pub(crate) fn tokenize(text: &str) -> Result<Vec<PlacedToken>, SyntaxError> {
+pub(crate) fn tokenize(text: &str) -> Result<Vec<PlacedToken>, TemplateSyntaxError> {
     let mut lexer = TemplateLexer {
         text,
         at: 0,
         position_offset: 0,
-        position: TextPosition { line: 1, column: 1 },
+        position: TextPosition::START,
         joined: false,
         items: Vec::new(),
     };
@@ -119,18 +99,13 @@ impl<'t> TemplateLexer<'t> {
 
     /// Advances to the position of the next byte.
     fn position(&mut self) -> TextPosition {
-        for c in self.text[self.position_offset..self.at].chars() {
-            match c {
-                '\n' => self.position = TextPosition { line: self.position.line + 1, column: 1 },
-                _ => self.position.column += 1,
-            }
-        }
+        self.position = self.text[self.position_offset..self.at].chars().fold(self.position, TextPosition::after);
         self.position_offset = self.at;
         self.position
     }
 
-    fn error<T>(&mut self, why: impl Into<String>) -> Result<T, SyntaxError> {
-        Err((self.position(), why.into()))
+    fn error<T>(&mut self, why: impl Into<String>) -> Result<T, TemplateSyntaxError> {
+        Err(TemplateSyntaxError::new(self.position(), why))
     }
 
     fn push(&mut self, token: TemplateToken, length: usize) {
@@ -142,7 +117,7 @@ impl<'t> TemplateLexer<'t> {
 
     /// Reads up to the end of the next action. `trims` says whether the previous action trims the text after it; the
     /// result says the same of this one.
-    fn text_and_action(&mut self, trims: bool) -> Result<bool, SyntaxError> {
+    fn text_and_action(&mut self, trims: bool) -> Result<bool, TemplateSyntaxError> {
         let rest = self.rest();
         let open = rest.find("{{");
         let end = open.unwrap_or(rest.len());
@@ -172,7 +147,7 @@ impl<'t> TemplateLexer<'t> {
         }
     }
 
-    fn comment(&mut self) -> Result<bool, SyntaxError> {
+    fn comment(&mut self) -> Result<bool, TemplateSyntaxError> {
         self.items.pop();
         let Some(end) = self.rest().find("*/") else { return self.error("unclosed comment") };
         self.at += end + 2;
@@ -185,7 +160,7 @@ impl<'t> TemplateLexer<'t> {
         Ok(trims)
     }
 
-    fn action(&mut self) -> Result<bool, SyntaxError> {
+    fn action(&mut self) -> Result<bool, TemplateSyntaxError> {
         self.joined = false;
         loop {
             let rest = self.rest();
@@ -207,7 +182,7 @@ impl<'t> TemplateLexer<'t> {
         }
     }
 
-    fn token(&mut self, rest: &str) -> Result<(), SyntaxError> {
+    fn token(&mut self, rest: &str) -> Result<(), TemplateSyntaxError> {
         let Some(c) = rest.chars().next() else { return self.error("unclosed action") };
         let (token, length) = match c {
             '|' => (TemplateToken::Pipe, 1),
@@ -236,7 +211,7 @@ impl<'t> TemplateLexer<'t> {
         Ok(())
     }
 
-    fn number(&mut self, rest: &str) -> Result<(), SyntaxError> {
+    fn number(&mut self, rest: &str) -> Result<(), TemplateSyntaxError> {
         let mut before = 'e';
         let end = rest.find(|c: char| {
             let is_part = c == '.' || is_word(c) || matches!((before, c), ('e' | 'E', '+' | '-'));
@@ -249,7 +224,7 @@ impl<'t> TemplateLexer<'t> {
         Ok(())
     }
 
-    fn quoted(&mut self, rest: &str, quote: char) -> Result<(), SyntaxError> {
+    fn quoted(&mut self, rest: &str, quote: char) -> Result<(), TemplateSyntaxError> {
         let mut escaped = false;
         let end = rest.char_indices().skip(1).find(|(_, c)| {
             let ends = *c == quote && !escaped || *c == '\n' && quote != '`';
@@ -259,11 +234,9 @@ impl<'t> TemplateLexer<'t> {
         let Some((end, _)) = end.filter(|(_, c)| *c == quote) else {
             return self.error("unterminated quoted string");
         };
-        let text = match quote {
-            '`' => Some(rest[1..end].to_owned()),
-            _ => unquote(&rest[..=end]).ok().and_then(|bytes| String::from_utf8(bytes).ok()),
+        let Some(text) = unquote(&rest[1..end], quote) else {
+            return self.error(format!("malformed string {}", &rest[..=end]));
         };
-        let Some(text) = text else { return self.error(format!("malformed string {}", &rest[..=end])) };
         let mut letters = text.chars();
         let token = match (quote, letters.next(), letters.next()) {
             ('\'', Some(letter), None) => TemplateToken::Int(i64::from(u32::from(letter))),
@@ -289,21 +262,47 @@ fn word_end(text: &str, from: usize) -> usize {
     text[from..].find(|c| !is_word(c)).map_or(text.len(), |end| from + end)
 }
 
-/// Parses a number: an integer unless it has a decimal point or an exponent.
+/// Parses a number: an integer, unless it has a decimal point or an exponent, or is too large.
 fn number(text: &str) -> Option<TemplateToken> {
-    let digits = text.trim_start_matches(['+', '-']);
-    if text.len() - digits.len() > 1 || !digits.starts_with(|c: char| c == '.' || c.is_ascii_digit()) {
+    let (sign, unsigned) = text.split_at(usize::from(text.starts_with(['+', '-'])));
+    let has_stray_underscore = unsigned.ends_with('_') || ["__", "_.", "._"].iter().any(|pair| unsigned.contains(pair));
+    if has_stray_underscore || !unsigned.starts_with(|c: char| c == '.' || c.is_ascii_digit()) {
         return None;
     }
-    let is_negative = text.starts_with('-');
-    let is_hex = digits.starts_with("0x") || digits.starts_with("0X");
-    if is_hex || !digits.contains(['.', 'e', 'E']) {
-        let value = match digits.parse::<i64>() {
-            Ok(value) if value == 0 || !digits.starts_with('0') => value,
-            _ => promql::lexer::parse_number(digits).filter(|value| *value < 9.2e18)? as i64,
-        };
-        return Some(TemplateToken::Int(if is_negative { -value } else { value }));
+    let plain = unsigned.replace('_', "");
+    let (radix, digits) = match plain.as_bytes() {
+        [b'0', b'x' | b'X', ..] => (16, &plain[2..]),
+        [b'0', rest @ ..] if rest.iter().all(|digit| matches!(digit, b'0'..=b'7')) => (8, &plain[..]),
+        _ => (10, &plain[..]),
+    };
+    match i64::from_str_radix(&format!("{sign}{digits}"), radix) {
+        Ok(value) => Some(TemplateToken::Int(value)),
+        Err(_) => format!("{sign}{plain}").parse().ok().map(TemplateToken::Float),
     }
-    let value = promql::lexer::parse_number(digits)?;
-    Some(TemplateToken::Float(if is_negative { -value } else { value }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_have_the_forms_of_go() {
+        for (text, want) in [
+            ("0", 0),
+            ("+7", 7),
+            ("-010", -8),
+            ("08", 8),
+            ("0x1F", 31),
+            ("1_000", 1000),
+            ("-9223372036854775808", i64::MIN),
+        ] {
+            assert_eq!(number(text), Some(TemplateToken::Int(want)), "{text}");
+        }
+        for (text, want) in [("1.", 1.0), ("-.5", -0.5), ("1e-3", 0.001), ("10000000000000000000", 1e19)] {
+            assert_eq!(number(text), Some(TemplateToken::Float(want)), "{text}");
+        }
+        for text in ["", ".", "-", "+-1", "0x", "1_", "1__0", "12ab", "-inf"] {
+            assert_eq!(number(text), None, "{text}");
+        }
+    }
 }

@@ -2,11 +2,14 @@
 
 /// `%v`: the shortest exact digits, with an exponent from 1e+06 on.
 pub(crate) fn shortest(v: f64) -> String {
+    if (1e-4..1e6).contains(&v.abs()) {
+        return v.to_string();
+    }
     special(v).unwrap_or_else(|| general(&format!("{v:e}"), 6))
 }
 
 /// `%.4g`, where `digits` is 4: significant digits without trailing zeros.
-pub(crate) fn rounded(v: f64, digits: usize) -> String {
+pub fn rounded(v: f64, digits: usize) -> String {
     let digits = digits.max(1);
     special(v).unwrap_or_else(|| general(&format!("{v:.*e}", digits - 1), digits as i32))
 }

@@ -1,10 +1,13 @@
 //! Go's time layouts. A layout shows how Monday, 2 January 2006, 15:04:05 in UTC-7 would be written.
+//! Durations have one fixed format.
 
+mod duration;
 mod read;
 mod write;
 
-pub(super) use read::parse_time;
-pub(super) use write::{format_go_time, format_time};
+pub use duration::format_go_duration;
+pub use read::parse_time;
+pub use write::{format_go_time, format_time};
 
 /// An element of a layout.
 #[derive(Debug, Clone, Copy, PartialEq)]

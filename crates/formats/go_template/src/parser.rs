@@ -1,105 +1,66 @@
-//! The parser of templates and its syntax tree.
+//! The parser of templates.
 
-use crate::lexer::{self, PlacedToken, SyntaxError, TemplateToken, TextPosition};
-use std::collections::HashMap;
+use crate::builtins::BUILTINS;
+use crate::error::{TemplateSyntaxError, TextPosition};
+use crate::lexer::{self, PlacedToken, TemplateToken};
+use crate::tree::{
+    ActionPipeline, CalledFunction, CommandOperand, DefinedTemplates, FunctionKind, FunctionSignature, GoTemplate,
+    NodeBlock, OperandTerm, SyntaxNode, VariableSlot,
+};
+use crate::value::Strictness;
 
 /// Nested blocks and parentheses.
 const MAX_NESTING: usize = 64;
-/// Variables in scope. Each use of one searches them.
+/// Variables in scope. Parsing a use of one searches them.
 const MAX_VARIABLES: usize = 1000;
 
-pub(crate) type NodeBlock = Vec<SyntaxNode>;
-
-#[derive(Debug, PartialEq)]
-pub(crate) enum SyntaxNode {
-    Text(String),
-    Action(ActionPipeline),
-    /// `if` and `with`: the first arm whose pipeline is true, or `otherwise`.
-    Choice {
-        is_with: bool,
-        arms: Vec<(ActionPipeline, NodeBlock)>,
-        otherwise: NodeBlock,
-    },
-    Range {
-        pipe: ActionPipeline,
-        body: NodeBlock,
-        otherwise: NodeBlock,
-    },
-    /// `{{template "name" pipeline}}`
-    Template {
-        name: String,
-        pipe: Option<ActionPipeline>,
-        position: TextPosition,
-    },
-    Break,
-    Continue,
+/// What a template may use.
+#[derive(Debug, Clone, Copy)]
+pub struct TemplateSyntax {
+    /// The functions of the dialect. They replace predefined ones of the same name.
+    pub functions: &'static [&'static [FunctionSignature]],
+    /// Variables that the main template has without declaring them.
+    pub variables: &'static [&'static str],
+    pub strictness: Strictness,
 }
 
-#[derive(Debug, PartialEq)]
-pub(crate) struct ActionPipeline {
-    pub position: TextPosition,
-    /// Variables that are set. Only `range` can set two.
-    pub variables: Vec<String>,
-    /// Whether the variables are declared (`:=`) or assigned (`=`).
-    pub declares: bool,
-    /// The first operand of a command is its function, the others are arguments.
-    pub commands: Vec<Vec<CommandOperand>>,
-}
-
-/// A value followed by field accesses: `$a.b.c`.
-#[derive(Debug, PartialEq)]
-pub(crate) struct CommandOperand {
-    pub term: OperandTerm,
-    pub fields: Vec<String>,
-    pub position: TextPosition,
-}
-
-#[derive(Debug, PartialEq)]
-pub(crate) enum OperandTerm {
-    Dot,
-    Nil,
-    Bool(bool),
-    Int(i64),
-    Float(f64),
-    Text(String),
-    Variable(String),
-    Function(String),
-    Pipeline(ActionPipeline),
-}
-
-/// The main template of a text and those that it defines.
-#[derive(Debug, PartialEq)]
-pub(crate) struct SyntaxTree {
-    pub main: NodeBlock,
-    pub defined: HashMap<String, NodeBlock>,
-}
-
-/// Parses a text. `variables` are predeclared in the main template. Errors begin with the position.
-pub(crate) fn parse(text: &str, variables: &[&str], is_function: fn(&str) -> bool) -> Result<SyntaxTree, String> {
-    parse_tree(text, variables, is_function).map_err(|(position, why)| format!("{position}: {why}"))
-}
-
-fn parse_tree(text: &str, variables: &[&str], is_function: fn(&str) -> bool) -> Result<SyntaxTree, SyntaxError> {
-    let variables = variables.iter().map(|name| (*name).to_owned()).collect();
-    let items = lexer::tokenize(text)?;
-    let defined = HashMap::new();
-    let mut parser = TemplateParser {
-        items,
-        at: 0,
-        position: TextPosition::START,
-        variables,
-        nesting: 0,
-        loops: 0,
-        defined,
-        is_function,
-    };
-    let (main, end) = parser.block(true)?;
-    match end {
-        BlockEnd::Text => Ok(SyntaxTree { main, defined: parser.defined }),
-        BlockEnd::End => parser.error("unexpected {{end}}"),
-        BlockEnd::Else => parser.error("unexpected {{else}}"),
+impl TemplateSyntax {
+    fn find_function(&self, name: &str) -> Option<CalledFunction> {
+        let has_name = |(known, ..): &&FunctionSignature| *known == name;
+        if let Some(signature) = self.functions.iter().copied().flatten().find(has_name) {
+            return Some(CalledFunction { signature, kind: FunctionKind::Dialect });
+        }
+        let kind = match name {
+            "and" => FunctionKind::ShortCircuit { stops_at: false },
+            "or" => FunctionKind::ShortCircuit { stops_at: true },
+            _ => FunctionKind::Builtin,
+        };
+        Some(CalledFunction { signature: BUILTINS.iter().find(has_name)?, kind })
     }
 }
+
+impl GoTemplate {
+    pub fn parse(text: &str, syntax: TemplateSyntax) -> Result<GoTemplate, TemplateSyntaxError> {
+        let mut parser = TemplateParser {
+            syntax,
+            items: lexer::tokenize(text)?,
+            at: 0,
+            position: TextPosition::START,
+            variables: syntax.variables.iter().map(|name| (*name).to_owned()).collect(),
+            nesting: 0,
+            loops: 0,
+            defined: DefinedTemplates::default(),
+        };
+        let (main, end) = parser.block(true)?;
+        match end {
+            BlockEnd::Text => Ok(GoTemplate { main, defined: parser.defined, strictness: syntax.strictness }),
+            BlockEnd::End => parser.error("unexpected {{end}}"),
+            BlockEnd::Else => parser.error("unexpected {{else}}"),
+        }
+    }
+}
+
+type ParseResult<T> = Result<T, TemplateSyntaxError>;
 
 #[derive(Debug, PartialEq)]
 enum BlockEnd {
@@ -110,18 +71,18 @@ enum BlockEnd {
 }
 
 struct TemplateParser {
+    syntax: TemplateSyntax,
     items: Vec<PlacedToken>,
     /// The index of the next token.
     at: usize,
     /// The position of the last token that was read.
     position: TextPosition,
-    /// Variables in scope, the innermost last.
+    /// Variables in scope, the innermost last. The index of one is its slot.
     variables: Vec<String>,
     nesting: usize,
     /// The number of enclosing `range` blocks.
     loops: usize,
-    is_function: fn(&str) -> bool,
-    defined: HashMap<String, NodeBlock>,
+    defined: DefinedTemplates,
 }
 
 impl TemplateParser {
@@ -136,11 +97,51 @@ impl TemplateParser {
         self.items.get(self.at).map_or(&TemplateToken::End, |item| &item.token)
     }
 
-    fn error<T>(&self, why: impl Into<String>) -> Result<T, SyntaxError> {
-        Err((self.position, why.into()))
+    fn error<T>(&self, why: impl Into<String>) -> ParseResult<T> {
+        Err(TemplateSyntaxError::new(self.position, why))
     }
 
-    fn expect(&mut self, token: &TemplateToken, context: &str) -> Result<(), SyntaxError> {
+    /// Fails because a block lacks its `{{end}}`.
+    fn unclosed_block<T>(&self, end: BlockEnd, why: String) -> ParseResult<T> {
+        let go_reason = if end == BlockEnd::Text { "unexpected EOF" } else { "expected end; found {{else}}" };
+        Err(TemplateSyntaxError { go_reason: Some(go_reason), ..TemplateSyntaxError::new(self.position, why) })
+    }
+
+    fn is_strict(&self) -> bool {
+        self.syntax.strictness == Strictness::Strict
+    }
+
+    /// Ends the scope of all but the first `count` variables.
+    fn end_scope(&mut self, count: usize) {
+        if self.is_strict() {
+            self.variables.truncate(count);
+        }
+    }
+
+    fn declare_variable(&mut self, name: String) -> ParseResult<VariableSlot> {
+        if let Some(slot) = self.find_variable(&name).filter(|_| !self.is_strict()) {
+            return Ok(slot);
+        }
+        if self.variables.len() >= MAX_VARIABLES {
+            return self.error(format!("more than {MAX_VARIABLES} variables are declared"));
+        }
+        self.variables.push(name);
+        Ok(self.variables.len() - 1)
+    }
+
+    fn use_variable(&mut self, name: String) -> ParseResult<VariableSlot> {
+        match self.find_variable(&name) {
+            Some(slot) => Ok(slot),
+            None if self.is_strict() => self.error(format!("undefined variable \"${name}\"")),
+            None => self.declare_variable(name),
+        }
+    }
+
+    fn find_variable(&self, name: &str) -> Option<VariableSlot> {
+        self.variables.iter().rposition(|known| known == name)
+    }
+
+    fn expect(&mut self, token: &TemplateToken, context: &str) -> ParseResult<()> {
         let next = self.next();
         match next == *token {
             true => Ok(()),
@@ -149,7 +150,7 @@ impl TemplateParser {
         }
     }
 
-    fn nest<T>(&mut self, parse: impl FnOnce(&mut TemplateParser) -> Result<T, SyntaxError>) -> Result<T, SyntaxError> {
+    fn nest<T>(&mut self, parse: impl FnOnce(&mut TemplateParser) -> ParseResult<T>) -> ParseResult<T> {
         if self.nesting == MAX_NESTING {
             return self.error(format!("blocks and parentheses nest deeper than {MAX_NESTING}"));
         }
@@ -160,7 +161,7 @@ impl TemplateParser {
     }
 
     /// Parses nodes up to the end of their block. `is_top` allows definitions.
-    fn block(&mut self, is_top: bool) -> Result<(NodeBlock, BlockEnd), SyntaxError> {
+    fn block(&mut self, is_top: bool) -> ParseResult<(NodeBlock, BlockEnd)> {
         let mut nodes = NodeBlock::new();
         loop {
             match self.next() {
@@ -183,13 +184,13 @@ impl TemplateParser {
                     self.next();
                     return Ok((nodes, BlockEnd::Else));
                 }
-                "define" if is_top => self.nest(TemplateParser::define)?,
+                "define" if is_top || !self.is_strict() => self.nest(TemplateParser::define)?,
                 _ => nodes.push(self.nest(|parser| parser.node(&word))?),
             }
         }
     }
 
-    fn node(&mut self, word: &str) -> Result<SyntaxNode, SyntaxError> {
+    fn node(&mut self, word: &str) -> ParseResult<SyntaxNode> {
         match word {
             "if" | "with" => self.choice(word),
             "range" => self.range(),
@@ -197,7 +198,7 @@ impl TemplateParser {
             "block" => self.defined_here(),
             "break" | "continue" => {
                 self.next();
-                if self.loops == 0 {
+                if self.loops == 0 && self.is_strict() {
                     return self.error(format!("{{{{{word}}}}} outside {{{{range}}}}"));
                 }
                 self.expect(&TemplateToken::Close, word)?;
@@ -211,14 +212,14 @@ impl TemplateParser {
         }
     }
 
-    fn action(&mut self) -> Result<SyntaxNode, SyntaxError> {
+    fn action(&mut self) -> ParseResult<SyntaxNode> {
         let pipe = self.pipe("command", 1)?;
         self.expect(&TemplateToken::Close, "command")?;
         Ok(SyntaxNode::Action(pipe))
     }
 
     /// `{{if pipe}} … {{else if pipe}} … {{else}} … {{end}}`
-    fn choice(&mut self, word: &str) -> Result<SyntaxNode, SyntaxError> {
+    fn choice(&mut self, word: &str) -> ParseResult<SyntaxNode> {
         self.next();
         let scope = self.variables.len();
         let mut arms = Vec::new();
@@ -227,34 +228,35 @@ impl TemplateParser {
             self.expect(&TemplateToken::Close, word)?;
             let inner = self.variables.len();
             let (body, end) = self.block(false)?;
-            self.variables.truncate(inner);
+            self.end_scope(inner);
             arms.push((pipe, body));
             match end {
                 BlockEnd::End => break NodeBlock::new(),
                 BlockEnd::Text => {
-                    return self.error(format!("unexpected end of the text: {{{{{word}}}}} has no {{{{end}}}}"));
+                    return self
+                        .unclosed_block(end, format!("unexpected end of the text: {{{{{word}}}}} has no {{{{end}}}}"));
                 }
                 BlockEnd::Else if *self.peek() == TemplateToken::Word(word.to_owned()) => drop(self.next()),
                 BlockEnd::Else => break self.last_block(word)?,
             }
         };
-        self.variables.truncate(scope);
+        self.end_scope(scope);
         Ok(SyntaxNode::Choice { is_with: word == "with", arms, otherwise })
     }
 
     /// What follows `{{else`.
-    fn last_block(&mut self, word: &str) -> Result<NodeBlock, SyntaxError> {
+    fn last_block(&mut self, word: &str) -> ParseResult<NodeBlock> {
         self.expect(&TemplateToken::Close, "else")?;
         let scope = self.variables.len();
         let (block, end) = self.block(false)?;
-        self.variables.truncate(scope);
+        self.end_scope(scope);
         match end {
             BlockEnd::End => Ok(block),
-            _ => self.error(format!("expected {{{{end}}}} of {{{{{word}}}}}")),
+            _ => self.unclosed_block(end, format!("expected {{{{end}}}} of {{{{{word}}}}}")),
         }
     }
 
-    fn range(&mut self) -> Result<SyntaxNode, SyntaxError> {
+    fn range(&mut self) -> ParseResult<SyntaxNode> {
         self.next();
         let scope = self.variables.len();
         let pipe = self.pipe("range", 2)?;
@@ -263,18 +265,20 @@ impl TemplateParser {
         self.loops += 1;
         let (body, end) = self.block(false)?;
         self.loops -= 1;
-        self.variables.truncate(inner);
+        self.end_scope(inner);
         let otherwise = match end {
             BlockEnd::End => NodeBlock::new(),
             BlockEnd::Else => self.last_block("range")?,
-            BlockEnd::Text => return self.error("unexpected end of the text: {{range}} has no {{end}}"),
+            BlockEnd::Text => {
+                return self.unclosed_block(end, "unexpected end of the text: {{range}} has no {{end}}".into());
+            }
         };
-        self.variables.truncate(scope);
+        self.end_scope(scope);
         Ok(SyntaxNode::Range { pipe, body, otherwise })
     }
 
     /// Skips the keyword and reads the name of a template.
-    fn name(&mut self, context: &str) -> Result<String, SyntaxError> {
+    fn name(&mut self, context: &str) -> ParseResult<String> {
         self.next();
         match self.next() {
             TemplateToken::Quoted(name) => Ok(name),
@@ -282,7 +286,7 @@ impl TemplateParser {
         }
     }
 
-    fn template(&mut self) -> Result<SyntaxNode, SyntaxError> {
+    fn template(&mut self) -> ParseResult<SyntaxNode> {
         let name = self.name("template")?;
         let position = self.position;
         let pipe = if *self.peek() == TemplateToken::Close { None } else { Some(self.pipe("template", 1)?) };
@@ -291,7 +295,7 @@ impl TemplateParser {
     }
 
     /// `{{block "name" pipe}} … {{end}}`: defines a template and calls it.
-    fn defined_here(&mut self) -> Result<SyntaxNode, SyntaxError> {
+    fn defined_here(&mut self) -> ParseResult<SyntaxNode> {
         let name = self.name("block")?;
         let position = self.position;
         let pipe = self.pipe("block", 1)?;
@@ -300,31 +304,33 @@ impl TemplateParser {
         Ok(SyntaxNode::Template { name, pipe: Some(pipe), position })
     }
 
-    fn define(&mut self) -> Result<(), SyntaxError> {
+    fn define(&mut self) -> ParseResult<()> {
         let name = self.name("define")?;
         self.expect(&TemplateToken::Close, "define")?;
         self.definition(name)
     }
 
     /// Parses the body of a template, which cannot use the variables around it.
-    fn definition(&mut self, name: String) -> Result<(), SyntaxError> {
+    fn definition(&mut self, name: String) -> ParseResult<()> {
         let variables = std::mem::take(&mut self.variables);
         let loops = std::mem::take(&mut self.loops);
         let (body, end) = self.block(false)?;
         (self.variables, self.loops) = (variables, loops);
         if end != BlockEnd::End {
-            return self.error(format!("expected {{{{end}}}} of the template {name:?}"));
+            return self.unclosed_block(end, format!("expected {{{{end}}}} of the template {name:?}"));
         }
-        match self.defined.insert(name.clone(), body) {
-            Some(before) if !before.is_empty() => self.error(format!("the template {name:?} is defined twice")),
+        match self.defined.0.insert(name.clone(), body) {
+            Some(before) if !before.is_empty() && self.is_strict() => {
+                self.error(format!("the template {name:?} is defined twice"))
+            }
             _ => Ok(()),
         }
     }
 
     /// `most` is the number of variables that it may set.
-    fn pipe(&mut self, context: &str, most: usize) -> Result<ActionPipeline, SyntaxError> {
+    fn pipe(&mut self, context: &str, most: usize) -> ParseResult<ActionPipeline> {
         self.nest(|parser| {
-            let (variables, declares) = parser.assignment(most)?;
+            let (names, declares) = parser.assignment(most);
             let position = parser.items.get(parser.at).map_or(parser.position, |item| item.position);
             let mut commands = vec![parser.command(context)?];
             while *parser.peek() == TemplateToken::Pipe {
@@ -345,18 +351,15 @@ impl TemplateParser {
                 }
                 commands.push(command);
             }
-            if declares {
-                parser.variables.extend(variables.iter().cloned());
-            }
-            if parser.variables.len() > MAX_VARIABLES {
-                return parser.error(format!("more than {MAX_VARIABLES} variables are declared"));
-            }
-            Ok(ActionPipeline { position, variables, declares, commands })
+            // The commands cannot use the variables that their pipeline declares.
+            let resolve = if declares { TemplateParser::declare_variable } else { TemplateParser::use_variable };
+            let variables = names.into_iter().map(|name| resolve(parser, name)).collect::<ParseResult<_>>()?;
+            Ok(ActionPipeline { position, variables, commands })
         })
     }
 
-    /// `$a :=`, `$a =`, and for `range` `$a, $b :=`.
-    fn assignment(&mut self, most: usize) -> Result<(Vec<String>, bool), SyntaxError> {
+    /// `$a :=`, `$a =`, and for `range` `$a, $b :=`. Returns the names, and whether they are declared.
+    fn assignment(&mut self, most: usize) -> (Vec<String>, bool) {
         let mut names = Vec::new();
         for pair in self.items[self.at..].chunks(2).take(most) {
             let [PlacedToken { token: TemplateToken::Variable(name), .. }, after] = pair else { break };
@@ -369,15 +372,12 @@ impl TemplateParser {
             };
             self.at += 2 * names.len();
             self.position = after.position;
-            if let Some(unknown) = names.iter().find(|name| !declares && !self.variables.contains(name)) {
-                return self.error(format!("undefined variable \"${unknown}\""));
-            }
-            return Ok((names, declares));
+            return (names, declares);
         }
-        Ok((Vec::new(), false))
+        (Vec::new(), false)
     }
 
-    fn command(&mut self, context: &str) -> Result<Vec<CommandOperand>, SyntaxError> {
+    fn command(&mut self, context: &str) -> ParseResult<Vec<CommandOperand>> {
         let mut operands = Vec::new();
         while !matches!(self.peek(), TemplateToken::Pipe | TemplateToken::Close | TemplateToken::RightParen) {
             operands.push(self.operand(context)?);
@@ -390,7 +390,7 @@ impl TemplateParser {
         }
     }
 
-    fn operand(&mut self, context: &str) -> Result<CommandOperand, SyntaxError> {
+    fn operand(&mut self, context: &str) -> ParseResult<CommandOperand> {
         let token = self.next();
         let mut fields = Vec::new();
         let position = self.position;
@@ -400,22 +400,23 @@ impl TemplateParser {
                 fields.push(name);
                 OperandTerm::Dot
             }
-            TemplateToken::Variable(name) if name.is_empty() || self.variables.contains(&name) => {
-                OperandTerm::Variable(name)
-            }
-            TemplateToken::Variable(name) => return self.error(format!("undefined variable \"${name}\"")),
+            TemplateToken::Variable(name) if name.is_empty() && self.find_variable("").is_none() => OperandTerm::Root,
+            TemplateToken::Variable(name) => OperandTerm::Variable(self.use_variable(name)?),
             TemplateToken::Quoted(text) => OperandTerm::Text(text),
             TemplateToken::Int(value) => OperandTerm::Int(value),
             TemplateToken::Float(value) => OperandTerm::Float(value),
             TemplateToken::Word(word) => match word.as_str() {
                 "true" | "false" => OperandTerm::Bool(word == "true"),
                 "nil" => OperandTerm::Nil,
-                _ if (self.is_function)(&word) => OperandTerm::Function(word),
-                _ => return self.error(format!("function {word:?} not defined")),
+                name => match self.syntax.find_function(name) {
+                    Some(function) => OperandTerm::Function(function),
+                    None => return self.error(format!("function {name:?} not defined")),
+                },
             },
             TemplateToken::LeftParen => {
                 let pipe = self.pipe("parenthesized pipeline", 1)?;
-                self.expect(&TemplateToken::RightParen, "parenthesized pipeline")?;
+                self.expect(&TemplateToken::RightParen, "parenthesized pipeline")
+                    .map_err(|error| TemplateSyntaxError { go_reason: Some("unclosed left paren"), ..error })?;
                 OperandTerm::Pipeline(pipe)
             }
             TemplateToken::End => return self.error(format!("unclosed action in {context}")),

@@ -5,7 +5,7 @@ use jiff::Zoned;
 use std::fmt::Write;
 
 /// Formats a time.
-pub(in crate::text_template) fn format_time(layout: &str, time: &Zoned) -> String {
+pub fn format_time(layout: &str, time: &Zoned) -> String {
     let mut out = String::new();
     let mut rest = layout;
     loop {
@@ -20,7 +20,7 @@ pub(in crate::text_template) fn format_time(layout: &str, time: &Zoned) -> Strin
 }
 
 /// Formats a time as Go prints it.
-pub(in crate::text_template) fn format_go_time(time: &Zoned) -> String {
+pub fn format_go_time(time: &Zoned) -> String {
     format_time("2006-01-02 15:04:05.999999999 -0700 MST", time)
 }
 
@@ -53,8 +53,8 @@ fn write_part(out: &mut String, part: LayoutPart, separator: char, time: &Zoned)
         LayoutPart::Offset(style) => out.write_str(&format_offset(style, time.offset().seconds())),
         LayoutPart::Fraction { digits, trimmed } => {
             let nanos = format!("{:09}", time.subsec_nanosecond());
-            let fraction = format!("{nanos:0<digits$}");
-            let fraction = if trimmed { fraction[..digits].trim_end_matches('0') } else { &fraction[..digits] };
+            let fraction = &nanos[..digits.min(nanos.len())];
+            let fraction = if trimmed { fraction.trim_end_matches('0') } else { fraction };
             if fraction.is_empty() { Ok(()) } else { write!(out, "{separator}{fraction}") }
         }
     };

@@ -1,11 +1,16 @@
 //! Go's `printf`: verbs with flags, width and precision.
 
-use crate::expand::{BoundedText, ExpandError, bounded_text};
+use crate::bounded_text::{BoundedText, bounded_text};
 use crate::number;
-use crate::value::TemplateValue;
+use crate::quote::quote;
+use crate::value::{Strictness, TemplateValue};
 
 /// The largest width and precision.
 const MAX_WIDTH: usize = 10_000;
+/// The precision of floats in lenient templates. They run for each line, and further digits are slow.
+const MAX_LENIENT_DIGITS: usize = 100;
+
+type FormatArgs<'s, 'a> = std::slice::Iter<'s, TemplateValue<'a>>;
 
 #[derive(Debug, Default)]
 struct FormatDirective {
@@ -18,12 +23,12 @@ struct FormatDirective {
     precision: Option<usize>,
 }
 
-pub(crate) fn format(format: &str, args: &[TemplateValue]) -> Result<String, ExpandError> {
+pub(crate) fn format(format: &str, args: &[TemplateValue<'_>], strictness: Strictness) -> Result<String, String> {
     let mut out = BoundedText::default();
     let mut args = args.iter();
     let mut rest = format;
     while let Some(at) = rest.find('%') {
-        out.add(&rest[..at])?;
+        out.add_str(&rest[..at])?;
         rest = &rest[at + 1..];
         let directive = FormatDirective::read(&mut rest, &mut args)?;
         let Some(verb) = rest.chars().next() else {
@@ -36,14 +41,15 @@ pub(crate) fn format(format: &str, args: &[TemplateValue]) -> Result<String, Exp
             (verb, None) => out.add(format_args!("%!{verb}(MISSING)"))?,
             (verb, Some(arg)) => {
                 args.next();
-                out.add(directive.write(verb, arg)?)?;
+                out.add_str(&directive.write(verb, arg, strictness)?)?;
             }
         }
     }
-    out.add(rest)?;
+    out.add_str(rest)?;
     let extra = args.len() > 0;
     for (n, arg) in args.enumerate() {
-        out.add(format_args!("{}{}={arg}", if n == 0 { "%!(EXTRA " } else { ", " }, arg.kind()))?;
+        out.add(format_args!("{}{}=", if n == 0 { "%!(EXTRA " } else { ", " }, arg.type_name()))?;
+        out.add_value(arg, strictness)?;
     }
     if extra {
         out.add(')')?;
@@ -52,7 +58,7 @@ pub(crate) fn format(format: &str, args: &[TemplateValue]) -> Result<String, Exp
 }
 
 impl FormatDirective {
-    fn read(rest: &mut &str, args: &mut std::slice::Iter<'_, TemplateValue>) -> Result<FormatDirective, ExpandError> {
+    fn read(rest: &mut &str, args: &mut FormatArgs<'_, '_>) -> Result<FormatDirective, String> {
         let mut directive = FormatDirective::default();
         while let Some(flag) = rest.chars().next().filter(|c| "-+# 0".contains(*c)) {
             match flag {
@@ -72,8 +78,13 @@ impl FormatDirective {
         Ok(directive)
     }
 
-    fn write(&self, verb: char, arg: &TemplateValue) -> Result<String, ExpandError> {
+    fn write(&self, verb: char, arg: &TemplateValue<'_>, strictness: Strictness) -> Result<String, String> {
+        let is_lenient = strictness == Strictness::Lenient;
+        let text = || bounded_text(arg.display(strictness));
         let made = match (verb, arg) {
+            ('s' | 'v', TemplateValue::Text(value)) => self.cut(value).to_owned(),
+            ('s', _) if is_lenient => self.cut(&text()?).to_owned(),
+            ('q', _) if is_lenient => quote(&text()?),
             ('v' | 'd', TemplateValue::Int(value)) => self.signed(*value < 0, value.unsigned_abs().to_string()),
             ('b', TemplateValue::Int(value)) => self.signed(*value < 0, format!("{:b}", value.unsigned_abs())),
             ('o', TemplateValue::Int(value)) => self.signed(*value < 0, format!("{:o}", value.unsigned_abs())),
@@ -86,26 +97,27 @@ impl FormatDirective {
             ('c', TemplateValue::Int(value)) => char::from_u32(*value as u32).unwrap_or('\u{fffd}').to_string(),
             ('q', TemplateValue::Int(value)) => format!("{:?}", char::from_u32(*value as u32).unwrap_or('\u{fffd}')),
             ('U', TemplateValue::Int(value)) => format!("U+{value:04X}"),
-            ('v' | 'e' | 'E' | 'f' | 'F' | 'g' | 'G', TemplateValue::Float(value)) => self.float(verb, *value),
+            ('v' | 'e' | 'E' | 'f' | 'F' | 'g' | 'G', TemplateValue::Float(value)) => {
+                self.float(verb, *value, if is_lenient { MAX_LENIENT_DIGITS } else { MAX_WIDTH })
+            }
             ('t', TemplateValue::Bool(value)) => value.to_string(),
             ('d', TemplateValue::Duration(ns)) => self.signed(*ns < 0, ns.unsigned_abs().to_string()),
-            ('T', value) => value.kind().into(),
-            ('q', TemplateValue::Text(value)) => promql::lexer::go_quote(self.cut(value).as_bytes()),
+            ('T', value) => value.type_name().into(),
+            ('q', TemplateValue::Text(value)) => quote(self.cut(value)),
             ('x', TemplateValue::Text(value)) => value.bytes().map(|byte| format!("{byte:02x}")).collect(),
             ('X', TemplateValue::Text(value)) => value.bytes().map(|byte| format!("{byte:02X}")).collect(),
-            ('s' | 'v', TemplateValue::Text(value)) => self.cut(value),
             ('s', TemplateValue::Int(_) | TemplateValue::Float(_) | TemplateValue::Bool(_) | TemplateValue::Nil) => {
                 bad_verb(verb, arg)?
             }
-            ('s' | 'v', value) => bounded_text(value)?,
+            ('s' | 'v', _) => text()?,
             _ => bad_verb(verb, arg)?,
         };
         Ok(self.pad(made, arg))
     }
 
     /// Truncates a text to the precision.
-    fn cut(&self, text: &str) -> String {
-        text.chars().take(self.precision.unwrap_or(usize::MAX)).collect()
+    fn cut<'t>(&self, text: &'t str) -> &'t str {
+        self.precision.and_then(|count| text.char_indices().nth(count)).map_or(text, |(end, _)| &text[..end])
     }
 
     fn hex(&self, prefix: &str, digits: String) -> String {
@@ -113,7 +125,10 @@ impl FormatDirective {
     }
 
     fn signed(&self, is_negative: bool, digits: String) -> String {
-        let digits = format!("{}{digits}", "0".repeat(self.precision.unwrap_or(0).saturating_sub(digits.len())));
+        let digits = match self.precision {
+            Some(width) => format!("{digits:0>width$}"),
+            None => digits,
+        };
         match (is_negative, self.plus, self.blank) {
             (true, ..) => format!("-{digits}"),
             (_, true, _) => format!("+{digits}"),
@@ -122,12 +137,13 @@ impl FormatDirective {
         }
     }
 
-    fn float(&self, verb: char, value: f64) -> String {
-        let decimals = self.precision.unwrap_or(6);
+    fn float(&self, verb: char, value: f64, max_digits: usize) -> String {
+        let precision = self.precision.map(|digits| digits.min(max_digits));
+        let decimals = precision.unwrap_or(6);
         let made = match verb {
             'f' | 'F' => number::fixed(value, decimals),
             'e' | 'E' => number::scientific(value, decimals),
-            _ => self.precision.map_or_else(|| number::shortest(value), |digits| number::rounded(value, digits)),
+            _ => precision.map_or_else(|| number::shortest(value), |digits| number::rounded(value, digits)),
         };
         let made = if matches!(verb, 'E' | 'G') { made.to_uppercase() } else { made };
         match made.strip_prefix(['-', '+']) {
@@ -145,7 +161,7 @@ impl FormatDirective {
         }
     }
 
-    fn pad(&self, made: String, arg: &TemplateValue) -> String {
+    fn pad(&self, made: String, arg: &TemplateValue<'_>) -> String {
         let missing = self.width.saturating_sub(made.chars().count());
         let is_finite = !matches!(arg, TemplateValue::Float(value) if !value.is_finite());
         match (self.minus, self.zero && is_finite) {
@@ -161,15 +177,15 @@ impl FormatDirective {
     }
 }
 
-fn bad_verb(verb: char, arg: &TemplateValue) -> Result<String, ExpandError> {
+fn bad_verb(verb: char, arg: &TemplateValue<'_>) -> Result<String, String> {
     match arg {
         TemplateValue::Nil => Ok(format!("%!{verb}(<nil>)")),
-        arg => Ok(format!("%!{verb}({}={})", arg.kind(), bounded_text(arg)?)),
+        arg => Ok(format!("%!{verb}({}={})", arg.type_name(), bounded_text(arg)?)),
     }
 }
 
 /// A width or precision: digits, or `*` for the next argument.
-fn parse_count(rest: &mut &str, args: &mut std::slice::Iter<'_, TemplateValue>) -> Result<Option<usize>, ExpandError> {
+fn parse_count(rest: &mut &str, args: &mut FormatArgs<'_, '_>) -> Result<Option<usize>, String> {
     let found = if let Some(after) = rest.strip_prefix('*') {
         *rest = after;
         match args.next() {
@@ -184,7 +200,7 @@ fn parse_count(rest: &mut &str, args: &mut std::slice::Iter<'_, TemplateValue>) 
         found
     };
     match found {
-        Some(count) if count > MAX_WIDTH => Err(format!("a width or precision is more than {MAX_WIDTH}").into()),
+        Some(count) if count > MAX_WIDTH => Err(format!("a width or precision is more than {MAX_WIDTH}")),
         found => Ok(found),
     }
 }
@@ -226,15 +242,20 @@ mod tests {
             ("none", &int, "none%!(EXTRA int=42)"),
             ("%s", &TemplateValue::Duration(1_500_000_000), "1.5s"),
         ] {
-            assert_eq!(format(pattern, std::slice::from_ref(arg)), Ok(want.to_owned()), "{pattern} of {arg:?}");
+            assert_eq!(
+                format(pattern, std::slice::from_ref(arg), Strictness::Strict),
+                Ok(want.to_owned()),
+                "{pattern} of {arg:?}"
+            );
         }
         assert_eq!(
             format(
                 "%*d|%.*f",
-                &[TemplateValue::Int(4), TemplateValue::Int(7), TemplateValue::Int(1), TemplateValue::Float(0.25)]
+                &[TemplateValue::Int(4), TemplateValue::Int(7), TemplateValue::Int(1), TemplateValue::Float(0.25)],
+                Strictness::Strict
             ),
             Ok("   7|0.2".into())
         );
-        assert!(format("%99999999999999999999d", &[TemplateValue::Int(1)]).is_err());
+        assert!(format("%99999999999999999999d", &[TemplateValue::Int(1)], Strictness::Strict).is_err());
     }
 }

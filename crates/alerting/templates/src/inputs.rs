@@ -1,0 +1,48 @@
+//! What templates read, and the error that asks for more of it.
+
+use go_template::DefinedTemplates;
+use std::collections::{BTreeMap, HashMap};
+
+/// The largest argument of `lines`.
+pub const MAX_LINES: usize = 20;
+
+/// The data that templates can use.
+pub struct AlertData<'a> {
+    pub labels: &'a model::Labels,
+    pub external_labels: &'a BTreeMap<String, String>,
+    /// The URL at which users reach this cluster.
+    pub external_url: &'a str,
+    pub value: f64,
+    /// The time of the evaluation, in Unix milliseconds.
+    pub time: i64,
+    /// The newest log lines, oldest first, by query. The empty query stands for the lines that the alert counts.
+    pub lines: &'a HashMap<String, Vec<String>>,
+}
+
+/// The labels and values of series, by query.
+pub type QueryAnswers = HashMap<String, Vec<(BTreeMap<String, String>, f64)>>;
+
+/// What a template can use besides the dot.
+#[derive(Clone, Copy)]
+pub(crate) enum TemplateContext<'a> {
+    Rule(&'a AlertData<'a>, &'a QueryAnswers),
+    Notification { library: &'a DefinedTemplates, is_html: bool },
+}
+
+/// Why a template cannot be expanded.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub enum ExpandError {
+    #[error("the answer to the query {0} is needed")]
+    MissingAnswer(String),
+    #[error("the log lines of the query {0:?} are needed")]
+    MissingLines(String),
+    /// The position and the reason.
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl<T: Into<String>> From<T> for ExpandError {
+    fn from(why: T) -> ExpandError {
+        ExpandError::Failed(why.into())
+    }
+}

@@ -1,0 +1,108 @@
+//! The syntax tree of a template. Functions and variables are resolved, so running it looks up no names.
+
+use crate::error::TextPosition;
+use crate::value::Strictness;
+use std::collections::HashMap;
+
+/// The name of a function, and its minimum and maximum number of arguments.
+pub type FunctionSignature = (&'static str, usize, usize);
+
+/// The maximum of a function that takes any number of arguments.
+pub const UNBOUNDED: usize = usize::MAX;
+
+/// A parsed text: its main template, and those that it defines.
+#[derive(Debug, PartialEq)]
+pub struct GoTemplate {
+    pub(crate) main: NodeBlock,
+    pub(crate) defined: DefinedTemplates,
+    pub(crate) strictness: Strictness,
+}
+
+/// Templates that can be called by name.
+#[derive(Debug, Default, PartialEq)]
+pub struct DefinedTemplates(pub(crate) HashMap<String, NodeBlock>);
+
+impl DefinedTemplates {
+    /// Adds the definitions of a text. They replace earlier ones of the same name.
+    pub fn add(&mut self, template: GoTemplate) {
+        self.0.extend(template.defined.0);
+    }
+}
+
+pub(crate) type NodeBlock = Vec<SyntaxNode>;
+
+/// The index of a variable among those of its template.
+pub(crate) type VariableSlot = usize;
+
+#[derive(Debug, PartialEq)]
+pub(crate) enum SyntaxNode {
+    Text(String),
+    Action(ActionPipeline),
+    /// `if` and `with`: the first arm whose pipeline is true, or `otherwise`.
+    Choice {
+        is_with: bool,
+        arms: Vec<(ActionPipeline, NodeBlock)>,
+        otherwise: NodeBlock,
+    },
+    Range {
+        pipe: ActionPipeline,
+        body: NodeBlock,
+        otherwise: NodeBlock,
+    },
+    /// `{{template "name" pipeline}}`
+    Template {
+        name: String,
+        pipe: Option<ActionPipeline>,
+        position: TextPosition,
+    },
+    Break,
+    Continue,
+}
+
+#[derive(Debug, PartialEq)]
+pub(crate) struct ActionPipeline {
+    pub position: TextPosition,
+    /// Variables that are declared or assigned. Only `range` can set two.
+    pub variables: Vec<VariableSlot>,
+    /// The first operand of a command is its function, the others are arguments.
+    pub commands: Vec<Vec<CommandOperand>>,
+}
+
+/// A value followed by field accesses: `$a.b.c`.
+#[derive(Debug, PartialEq)]
+pub(crate) struct CommandOperand {
+    pub term: OperandTerm,
+    pub fields: Vec<String>,
+    pub position: TextPosition,
+}
+
+#[derive(Debug, PartialEq)]
+pub(crate) enum OperandTerm {
+    Dot,
+    Nil,
+    Bool(bool),
+    Int(i64),
+    Float(f64),
+    Text(String),
+    /// `$`: the data of the main template, or the argument of a called one.
+    Root,
+    Variable(VariableSlot),
+    Function(CalledFunction),
+    Pipeline(ActionPipeline),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) struct CalledFunction {
+    pub signature: &'static FunctionSignature,
+    pub kind: FunctionKind,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) enum FunctionKind {
+    /// `and` and `or`. They stop at the first argument whose truth is `stops_at`.
+    ShortCircuit {
+        stops_at: bool,
+    },
+    Builtin,
+    Dialect,
+}
