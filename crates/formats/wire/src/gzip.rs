@@ -1,6 +1,7 @@
 //! Decompresses gzip, zlib and raw deflate, up to a limit.
 
 use crate::error::DecodeError;
+use crate::limited_read::{output_buffer, read_limited};
 use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 use std::io::Read;
 
@@ -25,12 +26,8 @@ fn has_zlib_header(data: &[u8]) -> bool {
 }
 
 fn inflate(decoder: impl Read, packed: usize, limit: usize) -> Result<Vec<u8>, DecodeError> {
-    let mut out = Vec::with_capacity(packed.saturating_mul(4).min(limit));
-    let most = u64::try_from(limit).unwrap_or(u64::MAX).saturating_add(1);
-    decoder.take(most).read_to_end(&mut out).map_err(|e| DecodeError::Gzip { why: e.to_string() })?;
-    if out.len() > limit {
-        return Err(DecodeError::TooLarge { len: out.len(), limit });
-    }
+    let mut out = output_buffer(packed, limit);
+    read_limited(decoder, &mut out, limit, |error| DecodeError::Gzip { why: error.to_string() })?;
     Ok(out)
 }
 

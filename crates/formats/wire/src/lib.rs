@@ -22,3 +22,5 @@ pub mod protobuf;
 pub mod snappy;
 pub mod varint;
 pub mod zstd;
+
+mod limited_read;

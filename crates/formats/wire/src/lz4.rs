@@ -1,20 +1,18 @@
 //! Decompresses LZ4 frames, up to a limit.
 
 use crate::error::DecodeError;
+use crate::limited_read::{output_buffer, read_limited};
 use lz4_flex::frame::FrameDecoder;
 use std::io::Read;
 
 /// Decompresses a body with any number of frames. Returns an error if the result exceeds `limit` bytes.
 pub fn decompress(data: &[u8], limit: usize) -> Result<Vec<u8>, DecodeError> {
-    let mut out = Vec::with_capacity(data.len().saturating_mul(4).min(limit));
+    let mut out = output_buffer(data.len(), limit);
     let mut source = TrackedInput { rest: data, has_short_read: false };
     while !source.rest.is_empty() {
-        let most = u64::try_from(limit - out.len()).unwrap_or(u64::MAX).saturating_add(1);
-        let read = FrameDecoder::new(&mut source).take(most).read_to_end(&mut out);
-        read.map_err(|error| DecodeError::Lz4 { why: error.to_string() })?;
-        if out.len() > limit {
-            return Err(DecodeError::TooLarge { len: out.len(), limit });
-        }
+        read_limited(FrameDecoder::new(&mut source), &mut out, limit, |error| DecodeError::Lz4 {
+            why: error.to_string(),
+        })?;
         if source.has_short_read {
             return Err(DecodeError::Truncated);
         }

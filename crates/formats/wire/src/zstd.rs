@@ -1,8 +1,8 @@
 //! Decompresses Zstandard, up to a limit.
 
 use crate::error::DecodeError;
+use crate::limited_read::{output_buffer, read_limited};
 use ::zstd::stream::read::Decoder;
-use std::io::Read;
 
 /// The maximum window size as a power of two: 8 MiB, as RFC 9659 specifies for HTTP.
 const MAX_WINDOW_LOG: u32 = 23;
@@ -12,18 +12,15 @@ pub fn decompress(data: &[u8], limit: usize) -> Result<Vec<u8>, DecodeError> {
     let error = |error: std::io::Error| DecodeError::Zstd { why: error.to_string() };
     let mut decoder = Decoder::with_buffer(data).map_err(error)?;
     decoder.window_log_max(MAX_WINDOW_LOG).map_err(error)?;
-    let mut out = Vec::with_capacity(data.len().saturating_mul(4).min(limit));
-    let most = u64::try_from(limit).unwrap_or(u64::MAX).saturating_add(1);
-    decoder.take(most).read_to_end(&mut out).map_err(error)?;
-    match out.len() > limit {
-        true => Err(DecodeError::TooLarge { len: out.len(), limit }),
-        false => Ok(out),
-    }
+    let mut out = output_buffer(data.len(), limit);
+    read_limited(decoder, &mut out, limit, error)?;
+    Ok(out)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::io::Read;
 
     fn compress(data: &[u8]) -> Vec<u8> {
         ::zstd::encode_all(data, 3).expect("compresses")
