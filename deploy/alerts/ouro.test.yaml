@@ -210,6 +210,19 @@ tests:
           - {labels: '{alertname="OuroMemberAlone", instance="a"}', value: 1}
           - {labels: '{alertname="OuroDrainUnfinished", instance="a"}', value: 1}
 
+  - name: the parts of the control group count together
+    interval: 5m
+    input_series:
+      - {series: 'ouro_control_state_bytes{instance="a", part="catalog"}', values: '50x12'}
+      - {series: 'ouro_control_state_bytes{instance="a", part="alerting"}', values: '20x4 30x8'}
+      - {series: 'ouro_control_state_limit_bytes{instance="a"}', values: '100x12'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="OuroControlStateFilling"}', eval_time: 20m, exp_samples: []}
+      - expr: 'ALERTS{alertname="OuroControlStateFilling"}'
+        eval_time: 50m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="OuroControlStateFilling", alertstate="firing", instance="a", severity="warning"}', value: 1}
+
   - name: slow pushes and queries fire, long uploads of lines do not
     interval: 1m
     input_series:

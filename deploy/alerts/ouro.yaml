@@ -86,6 +86,16 @@ groups:
             too slow.
           runbook: docs/runbook.md#ourojournalfilling
 
+      - alert: OuroControlStateFilling
+        expr: sum without (part) (ouro_control_state_bytes) / ouro_control_state_limit_bytes > 0.75
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the state of the control group on {{ $labels.instance }} is at {{ $value | humanizePercentage }} of its limit'
+          description: >-
+            Above the limit, tenants cannot save more rules or silences. Above twice the limit, flushes wait too.
+          runbook: docs/runbook.md#ourocontrolstatefilling
+
       - alert: OuroJournalFull
         expr: ouro_fault{fault="journal_full"} == 1
         labels: {severity: critical}

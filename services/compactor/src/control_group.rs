@@ -2,42 +2,49 @@
 
 use crate::error::CompactorError;
 use catalog::{Catalog, CatalogCommand, CatalogReply};
+use control_client::{ControlGroupClient, PartCopy, WatchOptions};
 use model::TenantId;
+use std::sync::Arc;
 use std::time::Duration;
-use transport::v1::{CatalogRequest, ProposeRequest, RemoveTenantRequest, control_client::ControlClient};
-use transport::{ServiceLink, link::MAX_MESSAGE_BYTES};
+use tokio::sync::Mutex;
+use transport::ServiceLink;
+use transport::v1::{RemoveTenantRequest, control_client::ControlClient};
 
 /// How long to wait for an answer.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Cheap to clone.
 #[derive(Clone)]
-pub struct ControlGroup(ControlClient<ServiceLink>);
+pub struct ControlGroup {
+    link: ServiceLink,
+    client: ControlGroupClient,
+    /// Locked during an update, so that callers do not each fetch a whole catalog.
+    copy: Arc<Mutex<PartCopy<Catalog>>>,
+}
 
 impl ControlGroup {
     pub fn new(link: ServiceLink) -> ControlGroup {
-        ControlGroup(ControlClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES))
+        ControlGroup { client: ControlGroupClient::new(link.clone()), link, copy: Arc::default() }
     }
 
     /// Returns a catalog with at least this version.
     pub async fn catalog(&self, at_least: u64) -> Result<Catalog, CompactorError> {
-        let mut control = self.0.clone();
-        let known = u64::MAX; // no version is known, so the answer has the whole catalog
-        let reply = with_timeout(control.catalog(CatalogRequest { at_least, known, confirmed: false })).await?;
-        Ok(Catalog::decode(&reply.into_inner().catalog)?)
+        let mut copy = self.copy.lock().await;
+        let options = WatchOptions { needs_all_changes: true, ..WatchOptions::at_least(at_least, REQUEST_TIMEOUT) };
+        *copy = self.client.update(&copy, options).await?;
+        if copy.part.version() < at_least {
+            return Err(CompactorError::Timeout { limit: REQUEST_TIMEOUT });
+        }
+        Ok(Catalog::clone(&copy.part))
     }
 
     pub async fn propose(&self, command: &CatalogCommand) -> Result<CatalogReply, CompactorError> {
-        let mut control = self.0.clone();
-        let reply =
-            with_timeout(control.propose(ProposeRequest { command: command.encode().into(), forwarded: false }))
-                .await?;
-        Ok(CatalogReply::decode(&reply.into_inner().reply))
+        Ok(CatalogReply::decode(&with_timeout(self.client.commit::<Catalog>(command.encode())).await?))
     }
 
-    /// Removes a tenant from all parts of the control group. Fails until all ingesters support that.
+    /// Removes a tenant from all parts of the control group. Fails until all members support that.
     pub async fn remove_tenant(&self, tenant: &TenantId) -> Result<(), CompactorError> {
-        let mut control = self.0.clone();
+        let mut control = ControlClient::new(self.link.clone());
         with_timeout(control.remove_tenant(RemoveTenantRequest { tenant: tenant.to_string() })).await.map(drop)
     }
 }

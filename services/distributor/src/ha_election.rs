@@ -7,7 +7,8 @@
 //! samples of elected replicas sends heartbeats for all of them at once, a few times per failover period.
 
 use crate::error::PushError;
-use ha_tracker::{ElectedReplica, ElectionChanges, ElectionCommand, ElectionReply, MAX_NAME_BYTES};
+use control_client::{ControlGroupClient, PartCopy, WatchOptions};
+use ha_tracker::{ElectedReplica, ElectionChanges, ElectionCommand, ElectionReply, MAX_NAME_BYTES, ReplicaElections};
 use model::TenantId;
 use std::collections::{HashMap, HashSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -16,12 +17,11 @@ use tenancy::{HaSettings, LimitTable};
 use tokio::sync::{Mutex as Turn, Notify};
 use tokio::time::{Instant, interval, sleep, timeout};
 use transport::ServiceLink;
-use transport::v1::{ElectRequest, ElectedRequest, elections_client::ElectionsClient};
 
 /// Limits the time to commit a command.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Limits a request for changes. Must exceed the time that an ingester holds such a request open.
-const CHANGES_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long an ingester waits for changes before it answers.
+const MAX_CHANGES_WAIT: Duration = Duration::from_secs(10);
 /// The pause after a failed request. Pushes that need an election in that time fail with the same error.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// How often the distributor checks whether heartbeats are due.
@@ -50,7 +50,7 @@ pub enum ReplicaDecision {
 
 /// This distributor's copy of the elections.
 pub struct ReplicaElector {
-    control: ElectionsClient<ServiceLink>,
+    control: ControlGroupClient,
     elections: Mutex<ElectionsCopy>,
     /// Serializes proposals, so that a waiting push finds the result of the previous one. Holds the last failure.
     last_failure: Turn<Option<FailedElection>>,
@@ -65,7 +65,6 @@ struct FailedElection {
 
 #[derive(Default)]
 struct ElectionsCopy {
-    version: u64,
     tenants: HashMap<TenantId, HashMap<String, WatchedReplica>>,
 }
 
@@ -122,7 +121,6 @@ impl ElectionsCopy {
         for (tenant, cluster, elected) in changes.elected {
             self.insert_newer(&tenant, &cluster, elected);
         }
-        self.version = changes.version;
     }
 
     fn due_updates(&self, limits: &LimitTable) -> DueUpdates {
@@ -146,9 +144,8 @@ impl ElectionsCopy {
 impl ReplicaElector {
     /// `control` connects to any ingester. `follow_elections` has to run.
     pub fn new(control: ServiceLink) -> ReplicaElector {
-        let control = ElectionsClient::new(control).max_decoding_message_size(transport::link::MAX_MESSAGE_BYTES);
         ReplicaElector {
-            control,
+            control: ControlGroupClient::new(control),
             elections: Mutex::default(),
             last_failure: Turn::default(),
             election_needed: Notify::new(),
@@ -236,10 +233,8 @@ impl ReplicaElector {
     }
 
     async fn commit(&self, command: &ElectionCommand) -> Result<ElectionReply, String> {
-        let mut client = self.control.clone();
-        let request = ElectRequest { command: command.encode().into(), forwarded: false };
-        match timeout(COMMIT_TIMEOUT, client.elect(request)).await {
-            Ok(Ok(reply)) => Ok(ElectionReply::decode(&reply.into_inner().reply)),
+        match timeout(COMMIT_TIMEOUT, self.control.commit::<ReplicaElections>(command.encode())).await {
+            Ok(Ok(reply)) => Ok(ElectionReply::decode(&reply)),
             Ok(Err(status)) => Err(status.message().to_owned()),
             Err(_) => Err(format!("no answer within {} s", COMMIT_TIMEOUT.as_secs())),
         }
@@ -259,16 +254,15 @@ impl ReplicaElector {
     }
 
     async fn follow_changes(&self) {
+        let mut copy = PartCopy::<ReplicaElections>::default();
         loop {
-            let request = ElectedRequest { known: self.lock().version };
-            let mut client = self.control.clone();
-            let changes = match timeout(CHANGES_TIMEOUT, client.elected(request)).await {
-                Ok(Ok(reply)) => serde_json::from_slice::<ElectionChanges>(&reply.into_inner().changes).ok(),
-                _ => None,
-            };
-            match changes {
-                Some(changes) => self.lock().apply_changes(changes),
-                None => sleep(RETRY_PAUSE).await,
+            let known = copy.part.version();
+            match self.control.update(&copy, WatchOptions::at_least(known + 1, MAX_CHANGES_WAIT)).await {
+                Ok(updated) => {
+                    copy = updated;
+                    self.lock().apply_changes(copy.part.elected_since(known));
+                }
+                Err(_) => sleep(RETRY_PAUSE).await,
             }
         }
     }

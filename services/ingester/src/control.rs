@@ -1,14 +1,22 @@
-//! The control group: a Raft group whose state machine holds the catalog, the placement, the rulers' leases, the
-//! elections of HA replicas, the credentials and the documents for alerting. Every ingester has a copy. The initial
-//! ingesters vote, the others are learners.
+//! The control group: a Raft group whose state has the parts that `state` lists. Every ingester has a replica. The
+//! initial ingesters vote, the others are learners.
+//!
+//! - `service` lets other members commit commands and keep copies; `watch` finds what a copy lacks.
+//! - `released` serves members of older releases, and `deletes` has the calls that check more than a role.
+//! - `backup` takes the snapshot of a backup, and restores it into a new group.
+//! - `alerting_copy` keeps saved rules and silences in the object store.
 
-mod alerting;
+mod alerting_copy;
 mod backup;
-mod credentials;
-pub(crate) mod deletes;
-mod elections;
-mod rules;
+mod deletes;
+mod released;
+mod service;
 mod state;
+mod watch;
+
+pub(crate) use backup::StateRestore;
+pub(crate) use service::SameProcess;
+pub(crate) use state::new_state;
 
 use crate::error::IngesterError;
 use crate::leadership;
@@ -16,19 +24,24 @@ use crate::peers::IngesterPeers;
 use bytes::Bytes;
 use catalog::Catalog;
 use consensus::{CommittedEntry, RaftGroup, RaftHost, StateMachine};
-use control_state::{ClusterCommand, ClusterReply, ControlPart, ControlState, FeatureVersion, encode_entry};
-use ha_tracker::ReplicaElections;
-use model::{GroupId, ShardId};
+use control_state::{ChangeLog, ClusterCommand, ClusterReply, ControlPart, ControlState, FeatureVersion, encode_entry};
+use model::{ByteSize, GroupId, ShardId};
 use placement::PlacementTable;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
-use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use telemetry::Exposition;
+use tokio::sync::watch::{Receiver, Sender};
+use tokio::time::Instant;
 
 /// How long the leader may take to confirm that this node's copy is current.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 /// The same for the catalog, whose readers have no other source.
 const CATALOG_CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
+/// The log is truncated after one entry for each so many bytes of the state. A small state thus has a short log, which
+/// does not keep journal files from being reused.
+const STATE_BYTES_PER_LOG_ENTRY: u64 = 4096;
+/// The snapshot of a larger state is encoded on a thread of its own, and no commit waits for it.
+const SMALL_STATE_BYTES: u64 = 256 << 10;
 
 /// This node's copy of the state, and a handle to change it. Cheap to clone.
 #[derive(Clone)]
@@ -38,18 +51,18 @@ pub struct ControlReplica {
 
 struct ControlReplicaState {
     applied_state: Mutex<AppliedState>,
-    /// The version of the catalog.
-    catalog_version: watch::Sender<u64>,
-    table: watch::Sender<Arc<PlacementTable>>,
-    /// The version of the elections.
-    elections_version: watch::Sender<u64>,
-    leading_term: watch::Sender<Option<u64>>,
+    /// Notified after each entry and snapshot.
+    applied: Sender<()>,
+    table: Sender<Arc<PlacementTable>>,
+    leading_term: Sender<Option<u64>>,
     group: OnceLock<RaftGroup>,
     peers: IngesterPeers,
+    size_limit: ByteSize,
 }
 
 struct AppliedState {
     state: ControlState,
+    changes: ChangeLog,
     applied: u64,
     snapshot_index: u64,
 }
@@ -64,19 +77,23 @@ fn halt(index: u64, error: &control_state::ControlStateError) -> ! {
 impl StateMachine for ControlStateMachine {
     fn apply(&mut self, entry: CommittedEntry) -> Bytes {
         let mut kept = self.0.lock();
-        let reply = kept.state.apply(&entry.data).unwrap_or_else(|error| halt(entry.index, &error));
-        kept.applied = entry.index;
-        self.0.publish(&kept.state);
+        let AppliedState { state, changes, applied, .. } = &mut *kept;
+        let reply = changes.apply(state, entry.index, &entry.data).unwrap_or_else(|error| halt(entry.index, &error));
+        *applied = entry.index;
+        self.0.publish(state);
         reply.into()
     }
 
     fn restore(&mut self, index: u64, snapshot: Bytes) {
+        // A large snapshot takes seconds to decode, and the state that it replaces to free. Readers do not wait for that.
+        let replaced = self.0.lock().state.clone();
+        let state = match snapshot.is_empty() {
+            true => replaced.clone(),
+            false => replaced.decode(&snapshot).unwrap_or_else(|error| halt(index, &error)),
+        };
         let mut kept = self.0.lock();
-        if !snapshot.is_empty() {
-            kept.state = kept.state.decode(&snapshot).unwrap_or_else(|error| halt(index, &error));
-        }
-        kept.applied = index;
-        kept.snapshot_index = index;
+        *kept =
+            AppliedState { state, changes: ChangeLog::after_snapshot(index), applied: index, snapshot_index: index };
         self.0.publish(&kept.state);
     }
 
@@ -91,35 +108,37 @@ impl ControlReplicaState {
     }
 
     fn publish(&self, state: &ControlState) {
-        self.catalog_version.send_replace(state.part::<Catalog>().version());
+        self.applied.send_replace(());
         let current = state.part::<PlacementTable>();
         self.table.send_if_modified(|table| {
             let newer = table.version() != current.version();
             if newer {
-                *table = current.clone();
+                *table = current;
             }
             newer
         });
-        let elected = state.part::<ReplicaElections>().version();
-        self.elections_version.send_if_modified(|known| std::mem::replace(known, elected) != elected);
     }
 }
 
 impl ControlReplica {
-    /// Opens the group. A new one begins with these voters; other nodes learn from them.
-    pub fn open(
+    /// Opens the group, whose state has the parts of `empty_state`. A new one begins with these voters; other nodes
+    /// learn from them.
+    pub(crate) fn open(
         host: &RaftHost,
         voters: &[consensus::NodeId],
         peers: IngesterPeers,
+        empty_state: ControlState,
+        size_limit: ByteSize,
     ) -> Result<ControlReplica, IngesterError> {
+        let applied = AppliedState { state: empty_state, changes: ChangeLog::default(), applied: 0, snapshot_index: 0 };
         let shared = Arc::new(ControlReplicaState {
-            applied_state: Mutex::new(AppliedState { state: state::new_state(), applied: 0, snapshot_index: 0 }),
-            catalog_version: watch::Sender::new(0),
-            table: watch::Sender::default(),
-            elections_version: watch::Sender::new(0),
-            leading_term: watch::Sender::new(None),
+            applied_state: Mutex::new(applied),
+            applied: Sender::default(),
+            table: Sender::default(),
+            leading_term: Sender::new(None),
             group: OnceLock::new(),
             peers,
+            size_limit,
         });
         let group = host
             .open_group(GroupId::CONTROL, voters, Box::new(ControlStateMachine(shared.clone())))
@@ -144,7 +163,35 @@ impl ControlReplica {
 
     /// This node's copy of a part.
     fn part<P: ControlPart>(&self) -> Arc<P> {
-        self.shared.lock().state.part::<P>().clone()
+        self.shared.lock().state.part()
+    }
+
+    /// This node's copy of all parts.
+    fn state(&self) -> ControlState {
+        self.shared.lock().state.clone()
+    }
+
+    /// Waits until this node's copy has all changes that were committed before the call.
+    async fn catch_up(&self, timeout: Duration) -> Result<(), IngesterError> {
+        self.group()?.read_index(Instant::now() + timeout).await.map(drop).map_err(IngesterError::Control)
+    }
+
+    /// Like `catch_up`, and fails while the state may still be restored.
+    async fn confirm(&self, timeout: Duration) -> Result<(), IngesterError> {
+        self.catch_up(timeout).await?;
+        self.check_started()
+    }
+
+    /// A change before the restore would prevent it, and a reader would miss what it brings.
+    fn check_started(&self) -> Result<(), IngesterError> {
+        if self.is_new() { Err(IngesterError::Starting) } else { Ok(()) }
+    }
+
+    /// Waits until the part with this tag has at least this version.
+    async fn wait_for_version(&self, tag: u8, version: u64) {
+        let mut applied = self.shared.applied.subscribe();
+        let is_older = || self.shared.lock().state.find_part(tag).is_some_and(|part| part.version() < version);
+        while is_older() && applied.changed().await.is_ok() {}
     }
 
     pub fn feature_version(&self) -> FeatureVersion {
@@ -158,7 +205,7 @@ impl ControlReplica {
 
     /// The catalog with all changes that were committed before the call.
     pub async fn confirmed_catalog(&self) -> Result<Arc<Catalog>, IngesterError> {
-        self.group()?.read_index(Instant::now() + CATALOG_CONFIRM_TIMEOUT).await.map_err(IngesterError::Control)?;
+        self.catch_up(CATALOG_CONFIRM_TIMEOUT).await?;
         Ok(self.catalog())
     }
 
@@ -170,27 +217,19 @@ impl ControlReplica {
 
     /// Waits until the catalog has at least this version.
     pub async fn catalog_at_least(&self, version: u64) -> Arc<Catalog> {
-        let mut versions = self.shared.catalog_version.subscribe();
-        let _ = versions.wait_for(|now| *now >= version).await;
+        self.wait_for_version(Catalog::TAG, version).await;
         self.catalog()
     }
 
     /// This node's copy of the placement.
-    pub fn table(&self) -> watch::Receiver<Arc<PlacementTable>> {
+    pub fn table(&self) -> Receiver<Arc<PlacementTable>> {
         self.shared.table.subscribe()
     }
 
     /// The placement with all changes that were committed before the call. `None` if no leader confirms that in time.
     pub async fn confirmed_table(&self) -> Option<Arc<PlacementTable>> {
-        self.group().ok()?.read_index(Instant::now() + CONFIRM_TIMEOUT).await.ok()?;
+        self.catch_up(CONFIRM_TIMEOUT).await.ok()?;
         Some(self.shared.table.borrow().clone())
-    }
-
-    /// Waits until the placement is newer than `known`, for at most `max_wait`.
-    pub async fn table_newer_than(&self, known: u64, max_wait: Duration) -> Arc<PlacementTable> {
-        let mut table = self.table();
-        let _ = timeout(max_wait, table.wait_for(|table| table.version() > known)).await;
-        table.borrow().clone()
     }
 
     /// Commits a catalog command.
@@ -203,10 +242,7 @@ impl ControlReplica {
 
     /// Commits a command that concerns all parts.
     pub async fn commit_to_cluster(&self, command: &ClusterCommand) -> Result<(), IngesterError> {
-        match ClusterReply::decode(&self.commit_command(ClusterCommand::TAG, command.encode().into(), true).await?) {
-            ClusterReply::Done => Ok(()),
-            ClusterReply::Refused { why } => Err(IngesterError::CommandRefused { why }),
-        }
+        check_cluster_reply(&self.commit_command(ClusterCommand::TAG, command.encode().into(), true).await?)
     }
 
     /// Commits an encoded command for the part with this tag, and returns the encoded reply. With `forward`, a follower
@@ -244,12 +280,26 @@ impl ControlReplica {
     }
 
     /// This node must lead. The entry is urgent: a full disk can only free space by committing it.
-    pub async fn commit_entry(&self, entry: Bytes) -> Result<Bytes, IngesterError> {
-        self.shared.lock().state.check_entry(&entry)?;
-        let group = self.group()?;
-        let proposed = group.propose_urgent(entry).await.map_err(IngesterError::Control)?;
-        self.truncate_long_log().await;
+    async fn commit_entry(&self, entry: Bytes) -> Result<Bytes, IngesterError> {
+        self.state().check_entry(&entry, self.shared.size_limit)?;
+        let proposed = self.group()?.propose_urgent(entry).await.map_err(IngesterError::Control)?;
+        if self.state().size_bytes() <= SMALL_STATE_BYTES {
+            self.truncate_long_log().await;
+        }
         Ok(proposed.reply)
+    }
+
+    pub fn write_metrics(&self, out: &mut Exposition) {
+        let state = self.state();
+        let version = state.feature_version().0;
+        out.gauge("ouro_feature_version", "The feature version that all members support.", &[], version.into());
+        for part in state.parts() {
+            let labels = [("part", part.info.name)];
+            let help = "Estimated size of a part of the control group's state.";
+            out.gauge("ouro_control_state_bytes", help, &labels, part.size_bytes() as f64);
+        }
+        let help = "Size limit of the control group's state (ingester.control_size).";
+        out.gauge("ouro_control_state_limit_bytes", help, &[], self.shared.size_limit.0 as f64);
     }
 
     /// Truncates this node's log now, because it may keep a journal file that a full disk needs.
@@ -262,7 +312,7 @@ impl ControlReplica {
     /// Truncates this node's log if it is long. Followers must do that by themselves.
     pub async fn truncate_long_log(&self) {
         if let Ok(group) = self.group() {
-            let entries = self.shared.lock().state.snapshot_cost();
+            let entries = 1 + self.state().size_bytes() / STATE_BYTES_PER_LOG_ENTRY;
             self.truncate_after(group, entries).await;
         }
     }
@@ -281,10 +331,28 @@ impl ControlReplica {
             kept.snapshot_index = through;
             (through, kept.state.clone())
         };
-        let truncate =
-            async || group.truncate_log(through, state.encode()?.into()).await.map_err(IngesterError::Control);
+        let truncate = async || {
+            let is_small = state.size_bytes() <= SMALL_STATE_BYTES;
+            let snapshot = if is_small { state.encode() } else { run_blocking(move || state.encode()).await? };
+            group.truncate_log(through, snapshot?.into()).await.map_err(IngesterError::Control)
+        };
         if let Err(error) = truncate().await {
             tracing::warn!(%error, "truncating the control group's log failed; will retry");
         }
     }
 }
+
+fn check_cluster_reply(reply: &[u8]) -> Result<(), IngesterError> {
+    match ClusterReply::decode(reply) {
+        ClusterReply::Done => Ok(()),
+        ClusterReply::Refused { why } => Err(IngesterError::CommandRefused { why }),
+    }
+}
+
+/// For work that follows the size of the state.
+async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, IngesterError> {
+    tokio::task::spawn_blocking(work).await.map_err(|_| IngesterError::Control(consensus::ConsensusError::Stopping))
+}
+
+#[cfg(test)]
+mod tests;

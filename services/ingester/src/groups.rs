@@ -60,7 +60,6 @@ impl Groups for GroupsService {
             evicts_replicas: Some(self.ingester.evicts_replicas()),
             control_voters: self.settings.control.clone(),
             feature_version: self.ingester.control().feature_version().0,
-            supported_feature_version: control_state::FeatureVersion::SUPPORTED.0,
         }))
     }
 

@@ -3,7 +3,7 @@
 use crate::append::{self, InFlightBytes};
 use crate::bucket_owner::BucketClaims;
 use crate::catalog_rebuild;
-use crate::control::{ControlReplica, deletes};
+use crate::control::{self, ControlReplica, StateRestore};
 use crate::error::IngesterError;
 use crate::flush::{self, FlushCounters, HeadFlusher};
 use crate::head_parts::PartWorker;
@@ -17,9 +17,8 @@ use crate::shard::LocalShard;
 use crate::shard_supervisor::ShardSupervisor;
 use crate::zstd_readers::ZstdReaders;
 use block::HeadPartPool;
-use bytes::Bytes;
 use consensus::{NoPeers, RaftGroup, RaftHost};
-use control_state::{ClusterCommand, ControlPart, FeatureVersion};
+use control_state::{ClusterCommand, FeatureVersion};
 use integrity::ownership::HeartbeatWatch;
 use model::{ByteSize, GroupId, ShardCounts, ShardId, TenantId, TimeRange};
 use node::{ComputePools, ProcessFault, ProcessHealth, ProcessNode};
@@ -42,8 +41,6 @@ const SINGLE_NODE_ID: consensus::NodeId = consensus::NodeId(1);
 const STORE_RETRY_DELAY: Duration = Duration::from_secs(2);
 /// How often the journal is checked for a shard that keeps its oldest file.
 const PRESSURE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// How long a request for a newer placement waits for one.
-const MAX_PLACEMENT_WAIT: Duration = Duration::from_secs(10);
 
 /// Cheap to clone.
 #[derive(Clone)]
@@ -111,12 +108,19 @@ impl Ingester {
     ) -> Result<Ingester, IngesterError> {
         let host = RaftHost::open(folder, SINGLE_NODE_ID, settings.consensus.clone(), Arc::new(NoPeers));
         let host = host.map_err(IngesterError::RaftHost)?;
-        let control = ControlReplica::open(&host, &[SINGLE_NODE_ID], IngesterPeers::none())?;
+        let control = ControlReplica::open(
+            &host,
+            &[SINGLE_NODE_ID],
+            IngesterPeers::none(),
+            control::new_state(),
+            settings.control_size,
+        )?;
         control.wait_for_leadership().await?;
         node.health().set_unready_reason(Some(WAITING_FOR_STORE.to_owned()));
         let claims = BucketClaims::start(store, &control, IngesterPeers::none(), node);
         let mut owner_watch = HeartbeatWatch::default();
-        while let Err(error) = catalog_rebuild::rebuild_if_empty(&control, &claims, &mut owner_watch).await {
+        let restore = StateRestore { control: &control, supported: FeatureVersion::SUPPORTED };
+        while let Err(error) = catalog_rebuild::rebuild_if_empty(restore, &claims, &mut owner_watch).await {
             tracing::warn!(%error, "first start: waiting for the object store, which may have rows already");
             tokio::time::sleep(STORE_RETRY_DELAY).await;
         }
@@ -381,8 +385,7 @@ impl Ingester {
         crate::own_metrics::write_limits(out, &inner.memory, inner.journal_limit);
         crate::own_metrics::write_disk(out, &inner.host, inner.journal_limit);
         out.gauge("ouro_head_part_bytes", "Memory of encoded lines in heads.", &[], inner.head_parts.used().0 as f64);
-        let version = inner.control.feature_version().0;
-        out.gauge("ouro_feature_version", "The feature version that all ingesters support.", &[], version.into());
+        inner.control.write_metrics(out);
         out.gauge("ouro_ingester_draining", "1 after `ouro drain`.", &[], self.evicts_replicas().into());
         let shards = inner.shards.all();
         for signal in inner.signals.signals() {
@@ -425,54 +428,5 @@ impl v1::read_server::Read for Ingester {
         };
         let missing = || status::grpc_status(model::Reason::NotFound, "this ingester has no such part of a head");
         Ok(Response::new(v1::ReadPartReply { data: read().ok_or_else(missing)? }))
-    }
-}
-
-#[tonic::async_trait]
-impl v1::control_server::Control for Ingester {
-    async fn catalog(&self, request: Request<v1::CatalogRequest>) -> Result<Response<v1::CatalogReply>, Status> {
-        let v1::CatalogRequest { at_least, known, confirmed } = request.into_inner();
-        if confirmed {
-            self.inner.control.confirmed_catalog().await.map_err(|e| e.status())?;
-            if self.inner.control.is_new() {
-                return Err(IngesterError::Starting.status());
-            }
-        }
-        let catalog = self.inner.control.catalog_at_least(at_least).await;
-        let version = catalog.version();
-        let bytes = if version == known { Bytes::new() } else { catalog.encode().into() };
-        Ok(Response::new(v1::CatalogReply { version, catalog: bytes }))
-    }
-
-    async fn propose(&self, request: Request<v1::ProposeRequest>) -> Result<Response<v1::ProposeReply>, Status> {
-        let v1::ProposeRequest { command, forwarded } = request.into_inner();
-        let reply = self.inner.control.commit_command(catalog::Catalog::TAG, command, !forwarded).await;
-        let reply = reply.map_err(|e| e.status())?;
-        Ok(Response::new(v1::ProposeReply { reply }))
-    }
-
-    async fn delete(&self, request: Request<v1::DeleteRequest>) -> Result<Response<v1::DeleteReply>, Status> {
-        deletes::commit_delete(&self.inner.control, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn forward(&self, request: Request<v1::ForwardRequest>) -> Result<Response<v1::ProposeReply>, Status> {
-        let reply = self.inner.control.commit_entry(request.into_inner().entry).await.map_err(|e| e.status())?;
-        Ok(Response::new(v1::ProposeReply { reply }))
-    }
-
-    async fn remove_tenant(
-        &self,
-        request: Request<v1::RemoveTenantRequest>,
-    ) -> Result<Response<v1::RemoveTenantReply>, Status> {
-        deletes::remove_tenant(&self.inner.control, &request.into_inner().tenant).await?;
-        Ok(Response::new(v1::RemoveTenantReply {}))
-    }
-
-    async fn placement(&self, request: Request<v1::PlacementRequest>) -> Result<Response<v1::PlacementReply>, Status> {
-        let known = request.into_inner().known;
-        let table = self.inner.control.table_newer_than(known, MAX_PLACEMENT_WAIT).await;
-        let version = table.version();
-        let bytes = if version == known { Bytes::new() } else { table.encode().into() };
-        Ok(Response::new(v1::PlacementReply { version, table: bytes }))
     }
 }

@@ -3,7 +3,7 @@
 
 use crate::bucket_owner::BucketClaims;
 use crate::catch_up;
-use crate::control::ControlReplica;
+use crate::control::{self, ControlReplica};
 use crate::error::IngesterError;
 use crate::groups::GroupsService;
 use crate::ingester::{Ingester, OpenedLog};
@@ -25,7 +25,6 @@ use std::time::Duration;
 use tenancy::LimitTable;
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::service::Routes;
-use transport::link::MAX_MESSAGE_BYTES;
 use transport::v1::groups_server::GroupsServer;
 use transport::v1::raft_server::RaftServer;
 
@@ -104,7 +103,7 @@ impl Ingester {
         let first: Vec<consensus::NodeId> = names.map(|name| node_id::initial_id(mesh.cluster(), name)).collect();
         let voters = if first.contains(&me) { first } else { Vec::new() };
         let peers = IngesterPeers::with_mesh(mesh.clone());
-        let control = ControlReplica::open(&host, &voters, peers.clone())?;
+        let control = ControlReplica::open(&host, &voters, peers.clone(), control::new_state(), settings.control_size)?;
         let claims = BucketClaims::start(store, &control, peers.clone(), node);
         let opened = OpenedLog { host, me, control: control.clone(), peers };
         let (supervisor, ingester) =
@@ -179,5 +178,5 @@ fn member_services(ingester: &Ingester, mesh: &Mesh, settings: &IngesterSettings
     ingester
         .services()
         .add_service(GroupsServer::new(groups))
-        .add_service(RaftServer::new(raft).max_decoding_message_size(MAX_MESSAGE_BYTES))
+        .add_service(RaftServer::new(raft).max_decoding_message_size(mesh_transport::MAX_RAFT_MESSAGE_BYTES))
 }

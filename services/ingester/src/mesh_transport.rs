@@ -12,11 +12,12 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
-use transport::link::MAX_MESSAGE_BYTES;
 use transport::v1::raft_client::RaftClient;
 use transport::v1::raft_server::Raft;
 use transport::v1::{SendReply, SendRequest};
 
+/// A snapshot is one message, and that of the control group can be large. Protocol Buffers allow no more.
+pub const MAX_RAFT_MESSAGE_BYTES: usize = i32::MAX as usize;
 /// Batches queued for one peer. Raft bounds their bytes (`consensus.max_inflight`) and sends dropped messages again.
 const MAX_QUEUED_BATCHES: usize = 256;
 /// Batches that are passed to the stream and not sent yet.
@@ -86,7 +87,7 @@ impl PeerStream {
     async fn send_until_closed(&mut self, first: Bytes) {
         let Some(link) = self.mesh.link_to(self.to.0) else { return };
         let (sender, leaving) = mpsc::channel(MAX_BATCHES_ON_STREAM);
-        let mut client = RaftClient::new(link).max_encoding_message_size(MAX_MESSAGE_BYTES);
+        let mut client = RaftClient::new(link).max_encoding_message_size(MAX_RAFT_MESSAGE_BYTES);
         let mut request = Request::new(ReceiverStream::new(leaving));
         ZstdReaders::announce(request.metadata_mut());
         let mut call = std::pin::pin!(client.send(request));

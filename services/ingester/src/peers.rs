@@ -1,44 +1,39 @@
 //! Calls to the other ingesters.
 
 use crate::error::IngesterError;
-use alerting_store::AlertingStore;
 use bytes::Bytes;
 use catalog::{Catalog, InstallationId};
-use control_state::{ControlPart, encode_entry};
-use credentials::CredentialState;
+use control_client::{Confirmation, ControlGroupClient, PartCopy, WatchOptions};
 use futures::future::join_all;
-use ha_tracker::ReplicaElections;
 use mesh::Mesh;
 use model::{Role, ShardId};
 use rand::seq::IndexedRandom;
-use rule_leases::RuleLeases;
 use std::time::Duration;
 use tokio::time::timeout;
-use transport::link::MAX_MESSAGE_BYTES;
-use transport::v1::alerting_client::AlertingClient;
-use transport::v1::credentials_client::CredentialsClient;
-use transport::v1::{CatalogRequest, CommitRequest, ElectRequest, FlushRequest, ForwardRequest, ProposeRequest};
-use transport::v1::{control_client::ControlClient, elections_client::ElectionsClient};
-use transport::v1::{ingest_client::IngestClient, rules_client::RulesClient};
-use transport::{ServiceLink, rows};
+use transport::v1::{FlushRequest, ingest_client::IngestClient};
+use transport::{ServiceLink, link, rows};
 
 /// How long another ingester may take to answer.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long it may wait for a majority to confirm its catalog.
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Cheap to clone.
 #[derive(Clone)]
 pub struct IngesterPeers {
     mesh: Option<Mesh>,
+    /// Each call names its own link.
+    control: ControlGroupClient,
 }
 
 impl IngesterPeers {
     /// For an ingester that runs alone.
     pub fn none() -> IngesterPeers {
-        IngesterPeers { mesh: None }
+        IngesterPeers { mesh: None, control: ControlGroupClient::new(link::select_per_request(|| None)) }
     }
 
     pub fn with_mesh(mesh: Mesh) -> IngesterPeers {
-        IngesterPeers { mesh: Some(mesh) }
+        IngesterPeers { mesh: Some(mesh), ..IngesterPeers::none() }
     }
 
     fn link(&self, node: u64) -> Result<ServiceLink, IngesterError> {
@@ -47,43 +42,19 @@ impl IngesterPeers {
 
     /// Forwards a command for the part with this tag to the leader of the control group.
     pub async fn forward_command(&self, node: u64, tag: u8, command: Bytes) -> Result<Bytes, IngesterError> {
-        let link = self.link(node)?;
-        let forwarded = true;
-        // Older leaders have a call for each of their parts, and none for all.
-        Ok(match tag {
-            Catalog::TAG => {
-                await_reply(node, ControlClient::new(link).propose(ProposeRequest { command, forwarded })).await?.reply
-            }
-            RuleLeases::TAG => {
-                await_reply(node, RulesClient::new(link).commit(CommitRequest { command, forwarded })).await?.reply
-            }
-            ReplicaElections::TAG => {
-                await_reply(node, ElectionsClient::new(link).elect(ElectRequest { command, forwarded })).await?.reply
-            }
-            CredentialState::TAG => {
-                await_reply(node, CredentialsClient::new(link).commit(CommitRequest { command, forwarded }))
-                    .await?
-                    .reply
-            }
-            AlertingStore::TAG => {
-                await_reply(node, AlertingClient::new(link).commit(CommitRequest { command, forwarded })).await?.reply
-            }
-            _ => {
-                let request = ForwardRequest { entry: encode_entry(tag, &command).into() };
-                await_reply(node, ControlClient::new(link).forward(request)).await?.reply
-            }
-        })
+        await_reply(node, self.control.with_link(self.link(node)?).forward(tag, command)).await
     }
 
-    /// Reads the catalog from a random ingester.
-    pub async fn fetch_catalog(&self) -> Result<Catalog, IngesterError> {
+    /// Adds all changes that were committed before the call to a copy of the catalog. Asks a random ingester.
+    pub async fn update_catalog(&self, copy: &PartCopy<Catalog>) -> Result<PartCopy<Catalog>, IngesterError> {
         let node = self.other_ingesters().choose(&mut rand::rng()).copied();
-        self.fetch_catalog_from(node.ok_or(IngesterError::NoIngester)?).await
+        self.update_catalog_from(node.ok_or(IngesterError::NoIngester)?, copy).await
     }
 
     /// Returns the id of the installation if any other ingester knows it.
     pub async fn find_installation(&self) -> Option<InstallationId> {
-        let ask = async |node| self.fetch_catalog_from(node).await.ok()?.installation().cloned();
+        let empty = PartCopy::default();
+        let ask = async |node| self.update_catalog_from(node, &empty).await.ok()?.part.installation().cloned();
         join_all(self.other_ingesters().into_iter().map(ask)).await.into_iter().flatten().next()
     }
 
@@ -93,10 +64,14 @@ impl IngesterPeers {
         members.with_role(Role::Ingester).map(|member| member.id).filter(|id| *id != mesh.me().id).collect()
     }
 
-    async fn fetch_catalog_from(&self, node: u64) -> Result<Catalog, IngesterError> {
-        let mut client = ControlClient::new(self.link(node)?).max_decoding_message_size(MAX_MESSAGE_BYTES);
-        let request = CatalogRequest { at_least: 0, known: u64::MAX, confirmed: true };
-        Ok(Catalog::decode(&await_reply(node, client.catalog(request)).await?.catalog)?)
+    async fn update_catalog_from(
+        &self,
+        node: u64,
+        copy: &PartCopy<Catalog>,
+    ) -> Result<PartCopy<Catalog>, IngesterError> {
+        let options = WatchOptions::confirmed(Confirmation::Required(CONFIRM_TIMEOUT));
+        let updated = self.control.with_link(self.link(node)?).update(copy, options).await;
+        updated.map_err(|status| IngesterError::PeerFailed { node, why: status.message().to_owned() })
     }
 
     /// Asks the leader of a shard to flush it soon, without waiting for it.
@@ -106,12 +81,9 @@ impl IngesterPeers {
     }
 }
 
-async fn await_reply<T>(
-    node: u64,
-    call: impl Future<Output = tonic::Result<tonic::Response<T>>>,
-) -> Result<T, IngesterError> {
+async fn await_reply<T>(node: u64, call: impl Future<Output = tonic::Result<T>>) -> Result<T, IngesterError> {
     let why = match timeout(COMMIT_TIMEOUT, call).await {
-        Ok(Ok(reply)) => return Ok(reply.into_inner()),
+        Ok(Ok(reply)) => return Ok(reply),
         Ok(Err(status)) => status.message().to_owned(),
         Err(_) => format!("it did not answer within {COMMIT_TIMEOUT:?}"),
     };

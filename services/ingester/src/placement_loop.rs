@@ -2,7 +2,7 @@
 
 use crate::bucket_owner::BucketClaims;
 use crate::catalog_rebuild;
-use crate::control::ControlReplica;
+use crate::control::{ControlReplica, StateRestore};
 use crate::error::IngesterError;
 use crate::settings::PlacementSettings;
 use cluster::ClusterMember;
@@ -95,7 +95,8 @@ impl PlacementLoop {
             _ => now,
         };
         self.leading_since = Some((term, since));
-        catalog_rebuild::rebuild_if_empty(&self.control, &self.claims, &mut self.owner_watch).await?;
+        let restore = StateRestore { control: &self.control, supported: self.supported_feature_version() };
+        catalog_rebuild::rebuild_if_empty(restore, &self.claims, &mut self.owner_watch).await?;
         let members = self.mesh.members().borrow().clone();
         let live: Vec<Arc<ClusterMember>> = members.with_role(Role::Ingester).cloned().collect();
         self.record_ingesters(&live).await?;
@@ -147,12 +148,19 @@ impl PlacementLoop {
         Ok(())
     }
 
-    /// Commits the highest version that all recorded ingesters support, also those that are away. That is repeated for
-    /// a replica that has lost it, as an older release does when it writes a snapshot.
+    /// The highest version that all known members support. A recorded ingester that is away may return with any release.
+    fn supported_feature_version(&self) -> FeatureVersion {
+        let members = self.mesh.members().borrow().clone();
+        let table = self.table();
+        let recorded = table.nodes().map(|(node, _)| members.by_id(node));
+        let lost = members.down().iter().filter(|lost| !lost.has_left()).map(|lost| &lost.member);
+        let known = members.iter().chain(lost).map(Some).chain(recorded);
+        FeatureVersion::supported_by_all(known.map(|member| member.map(|member| member.version.as_str())))
+    }
+
+    /// That is repeated for a replica that has lost the version, as an older release does when it writes a snapshot.
     async fn raise_feature_version(&self, reports: &GroupReports) -> Result<(), IngesterError> {
-        let reply_of = |node| reports.replies.iter().find(|(member, _)| member.id == node).map(|(_, reply)| reply);
-        let supported = |(node, _)| reply_of(node).map(|reply| FeatureVersion(reply.supported_feature_version));
-        let version = FeatureVersion::supported_by_all(self.table().nodes().map(supported));
+        let version = self.supported_feature_version();
         let control_group = self.control.group()?.status();
         let is_behind = |(member, reply): &(Arc<ClusterMember>, GroupsReply)| {
             let applied = reports.status_on(member.id, GroupId::CONTROL).map(|status| status.applied);

@@ -15,6 +15,9 @@ pub struct IngesterSettings {
     /// The most concurrent reads of heads. One query reads every shard of its signal. Further reads wait for up to 5
     /// seconds and then fail.
     pub reads: usize,
+    /// The size limit of the control group's state: the catalog, at about 500 bytes a block, and what tenants save. Above
+    /// it, tenants cannot save more rules or silences. Above twice as much, flushes wait too.
+    pub control_size: ByteSize,
     /// The placement of shards in a cluster.
     pub placement: PlacementSettings,
     /// The replicated log.
@@ -142,6 +145,7 @@ impl Default for IngesterSettings {
             flush: FlushSettings::default(),
             memory: HeadMemorySettings::default(),
             reads: 256,
+            control_size: ByteSize::mib(1024),
             consensus: consensus::ConsensusSettings::default(),
             logs: logs::LogStoreSettings::default(),
             metrics: metrics::MetricStoreSettings::default(),

@@ -8,31 +8,29 @@
 
 use crate::error::RulerError;
 use crate::runtime::lock;
+use control_client::ControlGroupClient;
 use model::TenantId;
-use rule_leases::{LeaseCommand, LeaseReply};
+use rule_leases::{LeaseCommand, LeaseReply, RuleLeases};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 use transport::ServiceLink;
-use transport::v1::{CommitRequest, rules_client::RulesClient};
 
 /// The timeout of requests to the control group.
 pub const CONTROL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The client of the control group. Cheap to clone.
 #[derive(Clone)]
-pub struct RuleLeaseClient(RulesClient<ServiceLink>);
+pub struct RuleLeaseClient(ControlGroupClient);
 
 impl RuleLeaseClient {
     pub fn new(link: ServiceLink) -> RuleLeaseClient {
-        RuleLeaseClient(RulesClient::new(link).max_decoding_message_size(transport::link::MAX_MESSAGE_BYTES))
+        RuleLeaseClient(ControlGroupClient::new(link))
     }
 
     async fn commit(&self, command: &LeaseCommand) -> Result<LeaseReply, RulerError> {
-        let mut client = self.0.clone();
-        let request = CommitRequest { command: command.encode().into(), forwarded: false };
-        match LeaseReply::decode(&await_control_reply(client.commit(request)).await?.reply) {
+        match LeaseReply::decode(&await_control_reply(self.0.commit::<RuleLeases>(command.encode())).await?) {
             LeaseReply::Fenced { .. } => Err(RulerError::LeaseLost),
             LeaseReply::Full { tenant, bytes, limit } => Err(RulerError::NotesFull { tenant, bytes, limit }),
             LeaseReply::Refused { why } => Err(RulerError::ControlGroup(why)),
@@ -41,11 +39,9 @@ impl RuleLeaseClient {
     }
 }
 
-pub async fn await_control_reply<T>(
-    call: impl Future<Output = tonic::Result<tonic::Response<T>>>,
-) -> Result<T, RulerError> {
+pub async fn await_control_reply<T>(call: impl Future<Output = tonic::Result<T>>) -> Result<T, RulerError> {
     match timeout(CONTROL_TIMEOUT, call).await {
-        Ok(Ok(reply)) => Ok(reply.into_inner()),
+        Ok(Ok(reply)) => Ok(reply),
         Ok(Err(status)) => Err(RulerError::ControlGroup(status.message().to_owned())),
         Err(_) => Err(RulerError::ControlGroup(format!("no answer within {} s", CONTROL_TIMEOUT.as_secs()))),
     }

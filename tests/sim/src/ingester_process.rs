@@ -115,7 +115,7 @@ pub fn describe_member(name: &str, id: u64, role: Role) -> ClusterMember {
         role,
         zone: simulation::member_zone(name),
         address: simulation::member_address(name),
-        version: "0.0.0".to_owned(),
+        version: control_state::FeatureVersion::announce("0.0.0"),
         incarnation: 0,
         draining: false,
     }

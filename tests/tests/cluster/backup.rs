@@ -16,6 +16,7 @@ use std::process::Child;
 const ROLES: &[(Role, usize)] =
     &[(Role::Ingester, 3), (Role::Distributor, 1), (Role::Querier, 1), (Role::Compactor, 1)];
 const DASHBOARD_PATH: &str = "/api/v1/ouro/dashboards/shop";
+const LARGE_CATALOG_BLOCKS: usize = 40_000;
 const GROUPS_PATH: &str = "/api/v1/ouro/groups";
 
 fn text(path: &Path) -> &str {
@@ -135,4 +136,31 @@ async fn a_single_process_is_backed_up_to_a_folder() {
     assert_fails(&["restore", text(&backups), "--id", "yesterday"], "has no backup yesterday");
     run_client(&["restore", text(&backups), "--data", text(new.data())]).expect("restored");
     ledger.check_rows(&new.start().client(), "after the restore").await;
+}
+
+/// Some 26 MB of JSON, which is more than one log entry holds. The objects do not exist.
+fn large_catalog() -> String {
+    let block = |number: usize| {
+        let tenant = format!("{}-{}", "t".repeat(100), number / 100);
+        let name = format!("blocks/{}/logs/{number:016x}-00000000.blk", "t".repeat(100));
+        format!(
+            r#""{name}": {{"name": "{name}", "signal": "logs", "tenant": "{tenant}", "level": 5, "created": 0, "rows": 1,
+            "place": {{"order": 1, "after": 0, "shard": {{"signal": "logs", "index": 0}}}}, "raw_bytes": 1, "bytes": 1,
+            "min": 0, "max": 1, "flushed": []}}"#
+        )
+    };
+    let blocks = Vec::from_iter((0..LARGE_CATALOG_BLOCKS).map(block)).join(",");
+    format!(r#"{{"version": 1, "shards": [], "segments": {{}}, "blocks": {{{blocks}}}}}"#)
+}
+
+#[tokio::test]
+async fn a_large_catalog_is_restored_although_the_process_is_killed_between_pages() {
+    let home = new_home("");
+    let copies = home.data().join("objects/catalog");
+    fs::create_dir_all(&copies).expect("created");
+    let copy = zstd::encode_all(large_catalog().as_bytes(), 1).expect("compressed");
+    fs::write(copies.join("0000000000000001.json.zst"), copy).expect("written");
+    assert!(home.try_start("restore::after_page=30*off->panic").is_err());
+    let snapshot = home.start().client().get_text("/snapshot").await;
+    assert_eq!(snapshot.matches(r#""level":5"#).count(), LARGE_CATALOG_BLOCKS);
 }

@@ -8,6 +8,7 @@ use ouro_tests::process_cluster::ClusterSpec;
 
 const ALL_RIGHTS: &[&str] = &["read", "write", "manage"];
 const RULES_PATH: &str = "/loki/api/v1/rules/shop";
+const ALERTS_PATH: &str = "/alertmanager/api/v2/alerts";
 const DASHBOARD_PATH: &str = "/api/v1/ouro/dashboards/shop";
 const RULE_GROUP: &str = "name: g\nrules: [{alert: A, expr: 'count_over_time({app=\"x\"}[5m]) > 0'}]";
 
@@ -50,6 +51,21 @@ async fn the_next_tenant_of_a_name_inherits_nothing() {
     assert!(!requests.contains("secret"), "{requests}");
     let tokens = send(&admin, "GET", "/api/v1/ouro/tokens", "").await.text;
     assert!(tokens.contains(r#"["other"]"#) && !tokens.contains(r#"["team"]"#), "{tokens}");
+}
+
+#[tokio::test]
+async fn firing_alerts_end_with_their_tenant() {
+    let home = new_home(&deletion_settings("1s"));
+    let process = home.start();
+    let client = process.client();
+    send(&client, "POST", RULES_PATH, RULE_GROUP).await.assert_status("a rule group", 202, &[]);
+    let alert = r#"[{"labels": {"alertname": "SecretLaunch"}, "endsAt": "2200-01-01T00:00:00Z"}]"#;
+    wait_until("the alert is posted", async || send(&client, "POST", ALERTS_PATH, alert).await.status == 200).await;
+    assert!(send(&client, "GET", ALERTS_PATH, "").await.text.contains("SecretLaunch"));
+
+    send(&client, "POST", "/compactor/delete_tenant", "").await.assert_status("the deletion", 200, &[]);
+    wait_until_deleted(&client).await;
+    wait_until("the alert is gone", async || send(&client, "GET", ALERTS_PATH, "").await.text == "[]").await;
 }
 
 #[tokio::test]

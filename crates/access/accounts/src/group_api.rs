@@ -31,7 +31,8 @@ pub fn routes() -> Router<Arc<AccessGate>> {
 async fn list_groups(State(gate): State<Arc<AccessGate>>) -> Result<Json<Vec<GroupSummary>>, AccessError> {
     let table = gate.store.current_table().await?;
     // Includes stored groups that the settings override, because these return when the settings change.
-    let groups = [(&table.configured.groups, true), (&table.stored.groups, false)].map(|(groups, from_settings)| {
+    let stored = table.stored.groups.clone().into_iter().collect();
+    let groups = [(&table.configured.groups, true), (&stored, false)].map(|(groups, from_settings)| {
         groups.clone().into_iter().map(move |(name, GroupMapping { scope, template })| GroupSummary {
             name,
             scope,

@@ -1,11 +1,12 @@
 //! This member's copy of all credentials. Known ones are checked in memory, also while the control group is away.
 
 use crate::configured::ConfiguredAccess;
-use crate::control_client::{ControlGroupClient, RETRY_PAUSE};
+use crate::credential_client::{CredentialClient, RETRY_PAUSE};
 use crate::credential_table::CredentialTable;
 use crate::error::AccessError;
 use crate::settings::AccessSettings;
 use arc_swap::ArcSwap;
+use control_client::PartCopy;
 use credentials::{CredentialCommand, CredentialState};
 use model::clock::unix_seconds;
 use std::collections::BTreeSet;
@@ -33,7 +34,7 @@ struct CredentialStoreState {
     rebuilding: Mutex<()>,
     idle_timeout: Duration,
     limits: Arc<LimitTable>,
-    control: ControlGroupClient,
+    control: CredentialClient,
     fetch_wanted: Notify,
     /// The table has everything that was committed before this time. At first, the start of the process.
     current_as_of: watch::Sender<Instant>,
@@ -53,7 +54,7 @@ impl CredentialStore {
             rebuilding: Mutex::default(),
             idle_timeout: settings.session_idle_timeout,
             limits,
-            control: ControlGroupClient::new(control),
+            control: CredentialClient::new(control),
             fetch_wanted: Notify::new(),
             current_as_of: watch::Sender::new(Instant::now()),
             unreported_uses: Mutex::default(),
@@ -105,9 +106,10 @@ impl CredentialStore {
     }
 
     pub(crate) async fn follow_control_group(self) {
+        let mut copy = PartCopy::default();
         loop {
             let start = Instant::now();
-            if self.fetch().await {
+            if self.fetch(&mut copy).await {
                 self.0.current_as_of.send_replace(start);
                 sleep(MIN_FETCH_INTERVAL).await;
                 let _ = timeout(FETCH_INTERVAL, self.0.fetch_wanted.notified()).await;
@@ -118,24 +120,27 @@ impl CredentialStore {
     }
 
     /// Returns whether the table is now known to be current.
-    async fn fetch(&self) -> bool {
-        let Some(reply) = self.0.control.fetch(self.table().stored.version).await else { return false };
-        if reply.state.is_empty() {
-            return reply.is_current;
+    async fn fetch(&self, copy: &mut PartCopy<CredentialState>) -> bool {
+        let Some(updated) = self.0.control.update(copy).await else { return false };
+        if !Arc::ptr_eq(&updated.part, &copy.part) {
+            let store = self.clone();
+            let stored = updated.part.clone();
+            if tokio::task::spawn_blocking(move || store.rebuild(Some(stored), None)).await.is_err() {
+                return false;
+            }
         }
-        let store = self.clone();
-        let replace = move || serde_json::from_slice(&reply.state).map(|state| store.rebuild(Some(state), None));
-        matches!(tokio::task::spawn_blocking(replace).await, Ok(Ok(()))) && reply.is_current
+        *copy = updated;
+        copy.is_confirmed
     }
 
     pub(crate) fn replace_configured(&self, configured: ConfiguredAccess) {
         self.rebuild(None, Some(configured));
     }
 
-    fn rebuild(&self, stored: Option<CredentialState>, configured: Option<ConfiguredAccess>) {
+    fn rebuild(&self, stored: Option<Arc<CredentialState>>, configured: Option<ConfiguredAccess>) {
         let _rebuilding = self.0.rebuilding.lock().unwrap_or_else(PoisonError::into_inner);
         let old = self.table();
-        let stored = stored.map_or_else(|| old.stored.clone(), Arc::new);
+        let stored = stored.unwrap_or_else(|| old.stored.clone());
         let configured = configured.map_or_else(|| old.configured.clone(), Arc::new);
         let table = CredentialTable::new(stored, configured, self.0.idle_timeout);
         if table.templates() != old.templates() {

@@ -10,12 +10,12 @@
 //! - `failures` counts, logs and limits wrong credentials by address.
 //! - `cost` applies the limits on body, concurrency, time and memory.
 //!
-//! `credential_store` keeps the table current. It follows the control group through `control_client`, and
+//! `credential_store` keeps the table current. It follows the control group through `credential_client`, and
 //! `file_watcher` brings it the `configured` tokens and groups.
 
 mod configured;
-mod control_client;
 mod cost;
+mod credential_client;
 mod credential_store;
 mod credential_table;
 mod error;

@@ -12,8 +12,7 @@ use serde::{Deserialize, Serialize};
 pub enum CatalogCommand {
     /// Adds the segment of a flush. Accepted only if it begins where the shard's last segment ended.
     Add { segment: SegmentEntry },
-    /// Restores a catalog that was rebuilt from the bucket. Accepted only if this catalog is empty. The id of the
-    /// installation stays as it is.
+    /// Restores a whole catalog, if this one is empty. Only older releases propose it: a log entry holds no large one.
     Restore { catalog: Box<Catalog> },
     /// Sets the id of the installation. Replicas of older versions refuse this command, so it must not change the
     /// version or the outcome of any other command.

@@ -43,7 +43,7 @@ impl CompactionLease {
 
 /// The leases of merges. Each object is in at most one.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
-pub(crate) struct MergeLeases {
+pub struct MergeLeases {
     /// The epoch of the last merge lease.
     pub epoch: u64,
     pub held: Vec<CompactionLease>,

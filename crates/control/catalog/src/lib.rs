@@ -4,6 +4,7 @@
 //! `Replace` replaces segments by blocks, under a [`CompactionLease`]. Every change increments the version.
 //! `object_selection` selects the objects to read so that a reader gets every row exactly once.
 
+mod block_index;
 mod command;
 mod compaction_lease;
 mod entry;
@@ -23,4 +24,4 @@ pub use merge_records::MergeRecord;
 pub use object_name::ObjectName;
 pub use object_selection::StaleHead;
 pub use replacement::MergeInputs;
-pub use state::{Catalog, CatalogError};
+pub use state::{Catalog, CatalogChange, CatalogError};

@@ -4,7 +4,8 @@
 use crate::entry::BlockEntry;
 use model::TenantId;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
 
 /// The blocks of one merge and their inputs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,9 +18,9 @@ pub struct MergeRecord {
     pub of: Vec<String>,
 }
 
-/// The records of all merges whose blocks were not read back yet.
+/// The records of all merges whose blocks were not read back yet, ordered by version.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
-pub(crate) struct MergeRecords(pub Vec<MergeRecord>);
+pub(crate) struct MergeRecords(pub Vec<Arc<MergeRecord>>);
 
 impl MergeRecords {
     /// Records a merge. With `anew`, the removed blocks were damaged, and their own inputs are recorded.
@@ -31,17 +32,18 @@ impl MergeRecords {
             blocks.entry(block.tenant.clone()).or_default().push(block.name.clone());
         }
         if !blocks.is_empty() {
-            self.0.push(MergeRecord { version, blocks, of: older.unwrap_or_else(|| removed.to_vec()) });
+            self.0.push(Arc::new(MergeRecord { version, blocks, of: older.unwrap_or_else(|| removed.to_vec()) }));
         }
     }
 
-    fn record_of(&self, block: &str) -> Option<&MergeRecord> {
+    fn record_of(&self, block: &str) -> Option<&Arc<MergeRecord>> {
         self.0.iter().find(|made| made.blocks.values().flatten().any(|name| name == block))
     }
 
     /// Called when blocks leave the catalog. The other blocks of the same tenant and merge could not be merged again
     /// alone.
     pub fn forget_blocks(&mut self, names: &[String]) {
+        let names: HashSet<&String> = names.iter().collect();
         self.retain(|_, own| !own.iter().any(|name| names.contains(name)));
     }
 
@@ -58,7 +60,9 @@ impl MergeRecords {
     }
 
     fn retain(&mut self, keep: impl Fn(&TenantId, &Vec<String>) -> bool) {
-        self.0.iter_mut().for_each(|made| made.blocks.retain(|tenant, own| keep(tenant, own)));
+        for made in self.0.iter_mut().filter(|made| !made.blocks.iter().all(|(tenant, own)| keep(tenant, own))) {
+            Arc::make_mut(made).blocks.retain(|tenant, own| keep(tenant, own));
+        }
         self.0.retain(|made| !made.blocks.is_empty());
     }
 }

@@ -32,7 +32,7 @@ impl Catalog {
                 found.push((segment.place(), &segment.name));
             }
         }
-        for block in self.blocks().filter(|b| b.signal == signal && b.has_rows(tenant, range)) {
+        for block in self.tenant_blocks(tenant, signal).iter().filter(|block| block.has_rows(tenant, range)) {
             for &(shard, through) in &block.flushed {
                 if let Some(flushed) = flushed(shard).filter(|flushed| *flushed < through) {
                     return Err(StaleHead { shard, flushed, block: block.name.clone(), through });
@@ -50,7 +50,7 @@ impl Catalog {
         let segments =
             self.segments().filter(|segment| segment.shard.signal == signal && segment.has_rows(tenant, range));
         let segments = segments.filter_map(|segment| segment.tenant(tenant)).map(|entry| entry.max);
-        let blocks = self.blocks().filter(|block| block.signal == signal && block.has_rows(tenant, range));
+        let blocks = self.tenant_blocks(tenant, signal).iter().filter(|block| block.has_rows(tenant, range));
         segments.chain(blocks.map(|block| block.max)).max()
     }
 }

@@ -136,8 +136,8 @@ fn check_order(
         }
     }
     let stays = |block: &&Arc<BlockEntry>| !inputs.blocks.iter().any(|b| b.name == block.name);
-    let mut blocks = catalog.blocks().filter(|b| is_between(b.signal, b.place) && tenants.contains(&b.tenant));
-    match blocks.find(stays) {
+    let blocks = tenants.iter().flat_map(|tenant| catalog.tenant_blocks(tenant, newest.shard.signal));
+    match blocks.filter(|block| is_between(block.signal, block.place)).find(stays) {
         Some(block) => Err(format!("{} lies between the merged objects", block.name)),
         None => Ok(()),
     }

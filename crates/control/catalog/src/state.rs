@@ -1,5 +1,10 @@
 //! The catalog's state machine.
 
+mod changes;
+
+pub use changes::CatalogChange;
+
+use crate::block_index::BlockIndex;
 use crate::command::{CatalogCommand, CatalogReply};
 use crate::compaction_lease::{CompactionLease, MergeLeases};
 use crate::entry::{BlockEntry, SegmentEntry, ShardEntry};
@@ -7,15 +12,17 @@ use crate::installation_id::InstallationId;
 use crate::merge_records::{MergeRecord, MergeRecords};
 use crate::replacement;
 use crate::usage::RecentIntake;
+use control_state::collections::OrdMap;
 use control_state::{ControlPart, FeatureVersion};
 use deletes::DeleteRequests;
-use model::ShardId;
-use model::TenantId;
+use model::{Role, ShardId, Signal, TenantId};
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
-/// A small catalog thus has a short log, which does not keep journal files from being reused.
-const SEGMENTS_PER_LOG_ENTRY: u64 = 16;
+/// The JSON of a segment without its tenants, and that of one tenant in it.
+const SEGMENT_JSON_BYTES: usize = 300;
+const TENANT_JSON_BYTES: usize = 150;
 
 /// All segments and blocks, the flush position of each shard, the leases, and the delete requests. Clones share the
 /// entries.
@@ -23,16 +30,16 @@ const SEGMENTS_PER_LOG_ENTRY: u64 = 16;
 pub struct Catalog {
     version: u64,
     shards: Vec<(ShardId, ShardEntry)>,
-    segments: BTreeMap<String, Arc<SegmentEntry>>,
+    segments: OrdMap<Arc<str>, Arc<SegmentEntry>>,
     #[serde(default)]
-    blocks: BTreeMap<String, Arc<BlockEntry>>,
+    blocks: BlockIndex,
     /// The maintenance lease.
     #[serde(default)]
     lease: CompactionLease,
     #[serde(default)]
     merges: MergeLeases,
     #[serde(default)]
-    deletes: DeleteRequests,
+    deletes: Arc<DeleteRequests>,
     #[serde(default)]
     origins: MergeRecords,
     #[serde(default)]
@@ -71,7 +78,23 @@ impl Catalog {
     }
 
     pub fn blocks(&self) -> impl Iterator<Item = &Arc<BlockEntry>> {
-        self.blocks.values()
+        self.blocks.all()
+    }
+
+    /// Ordered by name. The blocks of other tenants do not slow this down.
+    pub fn tenant_blocks(&self, tenant: &TenantId, signal: Signal) -> &[Arc<BlockEntry>] {
+        self.blocks.of_tenant(tenant, signal)
+    }
+
+    /// The blocks of each tenant and signal that has any.
+    pub fn blocks_by_tenant(&self) -> impl Iterator<Item = (&TenantId, Signal, &[Arc<BlockEntry>])> {
+        self.blocks.groups()
+    }
+
+    /// The tenants that have rows in a segment or block.
+    pub fn tenants(&self) -> BTreeSet<&TenantId> {
+        let in_segments = self.segments().flat_map(|segment| &segment.tenants).map(|entry| &entry.tenant);
+        in_segments.chain(self.blocks_by_tenant().map(|(tenant, ..)| tenant)).collect()
     }
 
     pub fn block(&self, name: &str) -> Option<&Arc<BlockEntry>> {
@@ -85,7 +108,7 @@ impl Catalog {
 
     /// Whether the catalog has an object of this name.
     pub fn contains(&self, name: &str) -> bool {
-        self.segments.contains_key(name) || self.blocks.contains_key(name)
+        self.segments.contains_key(name) || self.block(name).is_some()
     }
 
     /// The maintenance lease.
@@ -113,7 +136,7 @@ impl Catalog {
     }
 
     /// The merges whose blocks were not read back yet.
-    pub fn merge_records(&self) -> &[MergeRecord] {
+    pub fn merge_records(&self) -> &[Arc<MergeRecord>] {
         &self.origins.0
     }
 
@@ -134,8 +157,8 @@ impl Catalog {
                 CatalogReply::Refused { why: format!("the catalog has version {} already", self.version) }
             }
             Ok(CatalogCommand::Restore { catalog }) => {
-                *self = Catalog { installation: self.installation.take(), ..*catalog };
-                self.increment_version()
+                *self = catalog.restored_into(self);
+                CatalogReply::Done { version: self.version }
             }
             Ok(CatalogCommand::Identify { installation }) => {
                 self.installation = Some(installation);
@@ -161,8 +184,10 @@ impl Catalog {
                         self.merges.release(epoch);
                         self.origins.record(self.version + 1, &removed, &added, anew);
                         self.remove(&removed);
-                        self.blocks.extend(added.into_iter().map(|block| (block.name.clone(), Arc::new(block))));
-                        self.deletes.mark_begun(&without, self.version + 1);
+                        added.into_iter().for_each(|block| self.blocks.insert(Arc::new(block)));
+                        if !without.is_empty() {
+                            Arc::make_mut(&mut self.deletes).mark_begun(&without, self.version + 1);
+                        }
                         self.increment_version()
                     }
                     Err(why) => CatalogReply::Refused { why },
@@ -177,9 +202,10 @@ impl Catalog {
                     done.iter().for_each(|(tenant, _)| self.origins.forget_tenant(tenant));
                 }
                 let before = self.deletes.changed_version();
+                let deletes = Arc::make_mut(&mut self.deletes);
                 let reply = match features >= FeatureVersion::TENANT_REMOVAL && command.is_for_whole_tenant() {
-                    true => self.deletes.apply_without_limits(command, self.version + 1),
-                    false => self.deletes.apply(command, self.version + 1),
+                    true => deletes.apply_without_limits(command, self.version + 1),
+                    false => deletes.apply(command, self.version + 1),
                 };
                 self.version = if self.deletes.changed_version() == before { self.version } else { self.version + 1 };
                 CatalogReply::Delete { reply, version: self.version }
@@ -204,6 +230,11 @@ impl Catalog {
             let entry = ShardEntry { through: through.max(self.shard(shard).through), version: self.version };
             self.set_shard(shard, entry);
         }
+    }
+
+    /// Returns what the catalog of a new control group becomes if this one is restored into it.
+    pub fn restored_into(self, new: &Catalog) -> Catalog {
+        Catalog { version: self.version + 1, installation: new.installation.clone(), ..self }
     }
 
     /// For a store that has only the listed objects, so that no block can be merged again from its inputs.
@@ -243,7 +274,7 @@ impl Catalog {
     fn remove(&mut self, names: &[String]) {
         self.origins.forget_blocks(names);
         for name in names {
-            self.segments.remove(name);
+            self.segments.remove(name.as_str());
             self.blocks.remove(name);
         }
     }
@@ -258,7 +289,7 @@ impl Catalog {
         let next = ShardEntry { through: segment.through, version: self.version };
         self.set_shard(segment.shard, next);
         self.intake.add_segment(&segment);
-        self.segments.insert(segment.name.clone(), Arc::new(segment));
+        self.segments.insert(segment.name.as_str().into(), Arc::new(segment));
         CatalogReply::Done { version: self.version }
     }
 
@@ -274,113 +305,42 @@ impl Catalog {
 impl ControlPart for Catalog {
     const TAG: u8 = 1;
     const NAME: &str = "catalog";
+    const READERS: &[Role] = &[Role::Ingester, Role::Querier, Role::Compactor];
+    const IS_ESSENTIAL: bool = true;
+
+    type Change = CatalogChange;
+
+    fn may_commit(role: Role, _: &[u8]) -> bool {
+        role == Role::Compactor
+    }
 
     fn apply_command(&mut self, command: &[u8], version: FeatureVersion) -> Vec<u8> {
         self.apply_at(command, version).encode()
     }
 
+    fn version(&self) -> u64 {
+        self.version
+    }
+
+    fn changes_since<'a>(&'a self, older: &'a Catalog) -> impl Iterator<Item = CatalogChange> + Send + 'a {
+        changes::find_changes(older, self)
+    }
+
+    fn apply_change(&mut self, change: CatalogChange) {
+        changes::apply_change(self, change);
+    }
+
     /// Its rows are gone by then, through delete requests. Its usage stays, because it may not be billed yet.
     fn remove_tenant(&mut self, tenant: &TenantId) {
         self.version += 1;
-        self.deletes.drop_processed_selectors(tenant, self.version);
+        Arc::make_mut(&mut self.deletes).drop_processed_selectors(tenant, self.version);
     }
 
-    fn snapshot_cost(&self) -> u64 {
-        self.segments.len() as u64 / SEGMENTS_PER_LOG_ENTRY
+    fn size_bytes(&self) -> u64 {
+        let segments = self.segments().map(|segment| SEGMENT_JSON_BYTES + segment.tenants.len() * TENANT_JSON_BYTES);
+        segments.sum::<usize>() as u64 + self.blocks.size_bytes()
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::entry::TenantEntry;
-    use model::{Signal, TenantId, TimeRange};
-
-    fn segment(shard: u32, after: u64, through: u64) -> SegmentEntry {
-        let tenant = TenantEntry { tenant: TenantId::anonymous(), rows: 1, min: 10, max: 20, size: Default::default() };
-        SegmentEntry {
-            name: format!("{shard}-{after}-{through}"),
-            shard: ShardId::new(Signal::Logs, shard),
-            level: 0,
-            after,
-            through,
-            term: 1,
-            created: 0,
-            order: 0,
-            rows: 1,
-            raw_bytes: 1,
-            bytes: 1,
-            tenants: vec![tenant],
-        }
-    }
-
-    fn add(catalog: &mut Catalog, shard: u32, after: u64, through: u64) -> CatalogReply {
-        catalog.apply(&CatalogCommand::Add { segment: segment(shard, after, through) }.encode())
-    }
-
-    #[test]
-    fn the_segments_of_a_shard_are_contiguous() {
-        let mut catalog = Catalog::default();
-        assert_eq!(add(&mut catalog, 0, 0, 5), CatalogReply::Done { version: 1 });
-        assert_eq!(add(&mut catalog, 1, 0, 9), CatalogReply::Done { version: 2 });
-        for (after, through) in [(0, 5), (0, 7), (6, 8), (4, 9), (5, 5)] {
-            assert_eq!(add(&mut catalog, 0, after, through), CatalogReply::Taken { through: 5, version: 1 }, "{after}");
-        }
-        assert_eq!(add(&mut catalog, 0, 5, 8), CatalogReply::Done { version: 3 });
-        assert_eq!(catalog.segments().count(), 3);
-        assert_eq!(Catalog::decode(&catalog.encode()).expect("reads"), catalog);
-    }
-
-    #[test]
-    fn a_removed_segment_cannot_be_added_again() {
-        let mut catalog = Catalog::default();
-        add(&mut catalog, 0, 0, 5);
-        let names = vec!["0-0-5".into(), "unknown".into()];
-        catalog.apply(&CatalogCommand::Remove { names, epoch: None }.encode());
-        assert_eq!(catalog.segments().count(), 0);
-        assert_eq!(add(&mut catalog, 0, 0, 5), CatalogReply::Taken { through: 5, version: 1 });
-    }
-
-    #[test]
-    fn the_installation_changes_neither_with_a_restore_nor_the_version() {
-        let [mut lost, mut new] = [1, 2].map(|id| {
-            let mut catalog = Catalog::default();
-            let identify = CatalogCommand::Identify { installation: InstallationId::new(id) };
-            assert_eq!(catalog.apply(&identify.encode()), CatalogReply::Done { version: 0 });
-            catalog
-        });
-        add(&mut lost, 0, 0, 5);
-        new.apply(&CatalogCommand::Restore { catalog: Box::new(lost) }.encode());
-        let new = Catalog::decode(&new.encode()).expect("reads");
-        assert_eq!((new.installation(), new.segments().count()), (Some(&InstallationId::new(2)), 1));
-    }
-
-    #[test]
-    fn segments_are_selected_by_tenant_and_time() {
-        let segment = segment(0, 0, 1);
-        let other = TenantId::new("other").expect("a name");
-        assert!(segment.has_rows(&TenantId::anonymous(), TimeRange::new(20, 30)));
-        assert!(!segment.has_rows(&TenantId::anonymous(), TimeRange::new(21, 30)));
-        assert!(!segment.has_rows(&other, TimeRange::ALL));
-    }
-
-    #[test]
-    fn malformed_commands_are_refused_and_change_nothing() {
-        let mut catalog = Catalog::default();
-        for command in [&b""[..], b"{}", b"{\"do\":\"explode\"}", b"{\"do\":\"replace\"}"] {
-            assert!(matches!(catalog.apply(command), CatalogReply::Refused { .. }));
-        }
-        assert_eq!(catalog.version(), 0);
-    }
-
-    #[test]
-    fn catalogs_and_commands_written_before_blocks_existed_are_read() {
-        let old = r#"{"version":7,"shards":[[{"signal":"logs","index":0},{"through":5,"version":7}]],"segments":{"s":
-            {"name":"s","shard":{"signal":"logs","index":0},"level":0,"after":0,"through":5,"term":1,"created":0,
-             "rows":1,"raw_bytes":1,"bytes":1,"tenants":[{"tenant":"anonymous","rows":1,"min":10,"max":20}]}}}"#;
-        let mut catalog = Catalog::decode(old.as_bytes()).expect("reads");
-        assert_eq!((catalog.version(), catalog.segments().count(), catalog.blocks().count()), (7, 1, 0));
-        let done = catalog.apply(br#"{"do":"remove","names":["s"]}"#);
-        assert_eq!((done, catalog.segments().count()), (CatalogReply::Done { version: 8 }, 0));
-    }
-}
+mod tests;

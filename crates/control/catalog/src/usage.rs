@@ -4,12 +4,12 @@ mod records;
 
 use crate::entry::{SegmentEntry, TenantEntry};
 use crate::state::Catalog;
+use control_state::collections::{OrdMap, map_changes, set_in_map, value_change};
 use model::{Signal, TenantId};
 use records::TenantIntake;
 pub use records::{SignalUsage, TenantUsage};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 pub const DAY_MS: i64 = 86_400_000;
 /// The compactor has this many days to copy a day to the bucket.
@@ -19,11 +19,43 @@ pub type DayUsage = BTreeMap<TenantId, TenantUsage>;
 
 /// By days since 1970, in UTC.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct RecentIntake(Vec<(i64, Arc<BTreeMap<TenantId, TenantIntake>>)>);
+pub(crate) struct RecentIntake(Vec<(i64, OrdMap<TenantId, TenantIntake>)>);
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum IntakeChange {
+    /// All other days are dropped.
+    Days(Vec<i64>),
+    Tenant(i64, TenantId, Option<TenantIntake>),
+}
 
 impl RecentIntake {
+    pub(crate) fn changes_since(&self, older: &RecentIntake) -> impl Iterator<Item = IntakeChange> + use<> {
+        let days = |intake: &RecentIntake| Vec::from_iter(intake.0.iter().map(|(day, _)| *day));
+        let mut changes = Vec::from_iter(value_change(&days(older), &days(self)).map(IntakeChange::Days));
+        for (day, tenants) in &self.0 {
+            let before = older.tenants_of(*day);
+            let changed = map_changes(&before, tenants);
+            changes.extend(changed.map(|(tenant, intake)| IntakeChange::Tenant(*day, tenant, intake)));
+        }
+        changes.into_iter()
+    }
+
+    pub(crate) fn apply_change(&mut self, change: IntakeChange) {
+        match change {
+            IntakeChange::Days(days) => self.0 = days.into_iter().map(|day| (day, self.tenants_of(day))).collect(),
+            IntakeChange::Tenant(day, tenant, intake) => {
+                drop(set_in_map(find_or_push(&mut self.0, day), tenant, intake))
+            }
+        }
+    }
+
+    fn tenants_of(&self, day: i64) -> OrdMap<TenantId, TenantIntake> {
+        self.0.iter().find(|(known, _)| *known == day).map(|(_, tenants)| tenants.clone()).unwrap_or_default()
+    }
+
     pub(crate) fn add_segment(&mut self, segment: &SegmentEntry) {
-        let tenants = Arc::make_mut(find_or_push(&mut self.0, segment.created.div_euclid(DAY_MS)));
+        let tenants = find_or_push(&mut self.0, segment.created.div_euclid(DAY_MS));
         for part in &segment.tenants {
             let raw_bytes = share_of(segment.raw_bytes, segment, part, |part| part.size.raw_bytes);
             let sent = SignalUsage { rows: part.rows, raw_bytes, series: part.size.series, stored_bytes: 0 };
@@ -82,8 +114,7 @@ impl Catalog {
                 }
             }
         }
-        for (tenant, intake) in
-            self.intake.0.iter().filter(|(known, _)| *known == day).flat_map(|(_, tenants)| &**tenants)
+        for (tenant, intake) in self.intake.0.iter().filter(|(known, _)| *known == day).flat_map(|(_, tenants)| tenants)
         {
             let own = report.entry(tenant.clone()).or_default();
             for (signal, sent) in intake.by_signal() {

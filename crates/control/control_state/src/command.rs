@@ -4,10 +4,19 @@ use crate::feature_version::FeatureVersion;
 use model::TenantId;
 use serde::{Deserialize, Serialize};
 
+/// The first byte of the log entries of a restore. The tag of a part and a page of its changes follow.
+pub(crate) const RESTORE_TAG: u8 = 8;
+
+/// Returns the log entry that applies a page of changes to a part whose version is still zero. Its reply is a
+/// [`ClusterReply`].
+pub fn encode_restore_entry(tag: u8, page: &[u8]) -> Vec<u8> {
+    [&[RESTORE_TAG, tag], page].concat()
+}
+
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "snake_case")]
 pub enum ClusterCommand {
-    /// Must be proposed only if every ingester supports the version.
+    /// Must be proposed only if every member supports the version.
     RaiseVersion { version: FeatureVersion },
     /// See [`crate::ControlPart::remove_tenant`].
     RemoveTenant { tenant: TenantId },

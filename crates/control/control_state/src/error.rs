@@ -1,19 +1,22 @@
 //! The errors of the control group's state.
 
-use crate::feature_version::FeatureVersion;
+use model::ByteSize;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ControlStateError {
     /// This replica must not continue: it would refuse commands that the others apply.
+    #[error("the cluster has feature version {version}, and this program supports only {supported}: upgrade it")]
+    UnsupportedVersion { version: u32, supported: u32 },
     #[error(
-        "the cluster has feature version {version}, and this program supports only {}: upgrade this ingester",
-        FeatureVersion::SUPPORTED
+        "this needs feature version {needed}, and the cluster has {version}: upgrade all members, and start all ingesters"
     )]
-    UnsupportedVersion { version: FeatureVersion },
-    #[error("this needs feature version {needed}, and the cluster has {version}: upgrade and start all ingesters")]
-    FeatureUnavailable { needed: FeatureVersion, version: FeatureVersion },
+    FeatureUnavailable { needed: u32, version: u32 },
     #[error("this version does not know the command")]
     UnknownCommand,
-    #[error("the snapshot cannot be encoded or decoded: {0}")]
-    Snapshot(#[from] serde_json::Error),
+    #[error("its state has {size}, and the limit is {limit} (ingester.control_size)")]
+    Full { size: ByteSize, limit: ByteSize },
+    #[error("its state cannot be encoded or decoded: {0}")]
+    Json(#[from] serde_json::Error),
+    #[error("its state cannot be compressed or decompressed: {0}")]
+    Compression(#[from] std::io::Error),
 }

@@ -3,12 +3,14 @@
 use crate::record::{CredentialKind, CredentialRecord, GroupMapping};
 use crate::scope::AccessScope;
 use crate::secret::SecretHash;
+use control_state::collections::{OrdMap, map_changes, remove_from_map, set_in_map, value_change};
 use control_state::{ControlPart, FeatureVersion};
-use model::TenantId;
+use model::{Role, TenantId};
 use serde::{Deserialize, Serialize};
+use serde_json::value::{RawValue, to_raw_value};
 use std::collections::BTreeMap;
 
-const RECORDS_PER_LOG_ENTRY: u64 = 16;
+const RECORD_JSON_BYTES: u64 = 300;
 /// Every member keeps a copy of the state, so each kind of record is limited.
 const MAX_RECORDS: usize = 20_000;
 const MAX_TOKENS_PER_TENANT: usize = 100;
@@ -67,9 +69,18 @@ pub struct CredentialState {
     /// Rises with every command.
     pub version: u64,
     /// By id.
-    pub records: BTreeMap<String, CredentialRecord>,
-    pub groups: BTreeMap<String, GroupMapping>,
+    pub records: OrdMap<String, CredentialRecord>,
+    pub groups: OrdMap<String, GroupMapping>,
     used_proofs: Vec<SingleUseProof>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CredentialChange {
+    Record(String, Option<Box<CredentialRecord>>),
+    Group(String, Option<GroupMapping>),
+    UsedProofs(Vec<SingleUseProof>),
+    Version(u64),
 }
 
 impl CredentialCommand {
@@ -96,7 +107,9 @@ impl CredentialState {
             CredentialCommand::Revoke { id } => drop(self.records.remove(&id)),
             CredentialCommand::RecordUse { ids, now } => {
                 for id in ids {
-                    self.records.entry(id).and_modify(|record| record.last_used = Some(now));
+                    if let Some(record) = self.records.get_mut(&id) {
+                        record.last_used = Some(now);
+                    }
                 }
             }
             CredentialCommand::SetGroup { name, mapping: None } => drop(self.groups.remove(&name)),
@@ -129,9 +142,9 @@ impl CredentialState {
 
     fn remove_expired(&mut self, now: u64, token_grace_seconds: u64) {
         self.used_proofs.retain(|proof| now <= proof.expires);
-        self.records.retain(|_, record| {
+        remove_from_map(&mut self.records, |record| {
             let grace = if record.kind == CredentialKind::Token { token_grace_seconds } else { 0 };
-            record.expires.is_none_or(|expires| now <= expires.saturating_add(grace))
+            record.expires.is_some_and(|expires| now > expires.saturating_add(grace))
         });
     }
 
@@ -162,21 +175,88 @@ impl CredentialState {
 impl ControlPart for CredentialState {
     const TAG: u8 = 5;
     const NAME: &str = "credentials";
+    const READERS: &[Role] = &Role::ALL;
+    const IS_ESSENTIAL: bool = true;
+
+    type Change = CredentialChange;
+
+    /// Only the role that serves sign-in can create credentials.
+    fn may_commit(role: Role, command: &[u8]) -> bool {
+        role == Role::Querier || matches!(serde_json::from_slice(command), Ok(CredentialCommand::RecordUse { .. }))
+    }
 
     fn apply_command(&mut self, command: &[u8], _: FeatureVersion) -> Vec<u8> {
         self.apply_encoded(command)
     }
 
+    fn version(&self) -> u64 {
+        self.version
+    }
+
+    fn changes_since<'a>(&'a self, older: &'a CredentialState) -> impl Iterator<Item = CredentialChange> + Send + 'a {
+        let records = map_changes(&older.records, &self.records);
+        let groups = map_changes(&older.groups, &self.groups);
+        (records.map(|(id, record)| CredentialChange::Record(id, record.map(Box::new))))
+            .chain(groups.map(|(name, mapping)| CredentialChange::Group(name, mapping)))
+            .chain(value_change(&older.used_proofs, &self.used_proofs).map(CredentialChange::UsedProofs))
+            .chain(value_change(&older.version, &self.version).map(CredentialChange::Version))
+    }
+
+    fn apply_change(&mut self, change: CredentialChange) {
+        match change {
+            CredentialChange::Record(id, record) => drop(set_in_map(&mut self.records, id, record.map(|boxed| *boxed))),
+            CredentialChange::Group(name, mapping) => drop(set_in_map(&mut self.groups, name, mapping)),
+            CredentialChange::UsedProofs(proofs) => self.used_proofs = proofs,
+            CredentialChange::Version(version) => self.version = version,
+        }
+    }
+
     /// Tokens and groups of several tenants keep the others.
     fn remove_tenant(&mut self, tenant: &TenantId) {
         self.version += 1;
-        let keeps_any = |scope: &mut AccessScope| !(scope.tenants.remove(tenant) && scope.tenants.is_empty());
-        self.records.retain(|_, record| keeps_any(&mut record.scope));
-        self.groups.retain(|_, mapping| keeps_any(&mut mapping.scope));
+        remove_from_scopes(&mut self.records, tenant, |record| &mut record.scope);
+        remove_from_scopes(&mut self.groups, tenant, |mapping| &mut mapping.scope);
     }
 
-    fn snapshot_cost(&self) -> u64 {
-        (self.records.len() + self.groups.len()) as u64 / RECORDS_PER_LOG_ENTRY
+    fn size_bytes(&self) -> u64 {
+        (self.records.len() + self.groups.len()) as u64 * RECORD_JSON_BYTES
+    }
+
+    /// The commands that create all tokens and groups again. Sessions and sign-in links are left out.
+    fn encode_backup(&self) -> serde_json::Result<Box<RawValue>> {
+        let tokens = self.records.values().filter(|record| record.kind == CredentialKind::Token);
+        let tokens = tokens.map(|record| CredentialCommand::Create { record: Box::new(record.clone()), proof: None });
+        let groups = self.groups.clone().into_iter();
+        let groups = groups.map(|(name, mapping)| CredentialCommand::SetGroup { name, mapping: Some(mapping) });
+        to_raw_value(&Vec::from_iter(tokens.chain(groups)))
+    }
+
+    fn decode_backup(json: &[u8], _: u64) -> serde_json::Result<CredentialState> {
+        let mut state = CredentialState::default();
+        for command in serde_json::from_slice::<Vec<CredentialCommand>>(json)? {
+            state.version += 1;
+            match command {
+                CredentialCommand::Create { record, .. } => drop(state.records.insert(record.id.clone(), *record)),
+                CredentialCommand::SetGroup { name, mapping } => drop(set_in_map(&mut state.groups, name, mapping)),
+                _ => return Err(serde::de::Error::custom("a backup only creates tokens and groups")),
+            }
+        }
+        Ok(state)
+    }
+}
+
+/// Also removes the entries that have no other tenant.
+fn remove_from_scopes<T: Clone>(
+    entries: &mut OrdMap<String, T>,
+    tenant: &TenantId,
+    scope: fn(&mut T) -> &mut AccessScope,
+) {
+    for (key, mut entry) in entries.clone() {
+        let tenants = &mut scope(&mut entry).tenants;
+        if tenants.remove(tenant) {
+            let has_others = !tenants.is_empty();
+            set_in_map(entries, key, has_others.then_some(entry));
+        }
     }
 }
 

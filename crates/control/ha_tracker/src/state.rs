@@ -1,12 +1,13 @@
 //! The state machine: the elected replicas, and the changes since a version.
 
 use crate::command::{ElectionCommand, ElectionReply};
+use control_state::collections::{OrdMap, map_changes, set_in_map};
 use control_state::{ControlPart, FeatureVersion};
-use model::TenantId;
+use model::{Role, TenantId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-const CLUSTERS_PER_LOG_ENTRY: u64 = 32;
+const CLUSTER_JSON_BYTES: u64 = 128;
 /// The most bytes of a cluster's or replica's name.
 pub const MAX_NAME_BYTES: usize = 512;
 /// The most clusters of all tenants. They take some ten megabytes.
@@ -20,7 +21,7 @@ pub struct ReplicaElections {
     version: u64,
     /// The version in which a cluster was last removed.
     forgotten: u64,
-    tenants: BTreeMap<TenantId, BTreeMap<String, ElectedReplica>>,
+    tenants: OrdMap<TenantId, BTreeMap<String, ElectedReplica>>,
 }
 
 /// The elected replica of a cluster.
@@ -31,7 +32,14 @@ pub struct ElectedReplica {
     pub sign: u64,
 }
 
-/// The changes since a version. Sent as JSON.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ElectionChange {
+    Tenant(TenantId, Option<BTreeMap<String, ElectedReplica>>),
+    Version { version: u64, forgotten: u64 },
+}
+
+/// The replicas that were elected or active since a version. Older distributors get this as JSON.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub struct ElectionChanges {
     pub version: u64,
@@ -51,13 +59,24 @@ impl ReplicaElections {
         self.tenants.values().map(BTreeMap::len).sum()
     }
 
-    /// The changes since version `known`.
-    pub fn changes_since(&self, known: u64) -> ElectionChanges {
+    pub fn elected_since(&self, known: u64) -> ElectionChanges {
         let whole = known < self.forgotten || known > self.version || known == 0;
         let all = self.tenants.iter().flat_map(|(tenant, own)| own.iter().map(move |(name, e)| (tenant, name, e)));
         let new = all.filter(|(_, _, elected)| whole || elected.sign > known);
         let elected = new.map(|(tenant, name, elected)| (tenant.clone(), name.clone(), elected.clone())).collect();
         ElectionChanges { version: self.version, whole, elected }
+    }
+
+    /// Brings a copy up to date with what an older ingester has sent.
+    pub fn apply_elected(&mut self, changes: ElectionChanges) {
+        if changes.whole {
+            self.tenants.clear();
+            self.forgotten = changes.version;
+        }
+        for (tenant, cluster, elected) in changes.elected {
+            self.tenants.entry(tenant).or_default().insert(cluster, elected);
+        }
+        self.version = changes.version;
     }
 
     /// Applies a committed command, encoded by [`ElectionCommand::encode`].
@@ -132,9 +151,39 @@ impl ReplicaElections {
 impl ControlPart for ReplicaElections {
     const TAG: u8 = 4;
     const NAME: &str = "elections";
+    const READERS: &[Role] = &[Role::Distributor];
+    const IS_BACKED_UP: bool = false;
+    const IS_ESSENTIAL: bool = true;
+
+    type Change = ElectionChange;
+
+    fn may_commit(role: Role, _: &[u8]) -> bool {
+        role == Role::Distributor
+    }
 
     fn apply_command(&mut self, command: &[u8], _: FeatureVersion) -> Vec<u8> {
         self.apply(command).encode()
+    }
+
+    fn version(&self) -> u64 {
+        self.version
+    }
+
+    fn changes_since<'a>(&'a self, older: &'a ReplicaElections) -> impl Iterator<Item = ElectionChange> + Send + 'a {
+        let tenants = map_changes(&older.tenants, &self.tenants);
+        let has_new_version = (self.version, self.forgotten) != (older.version, older.forgotten);
+        let version = ElectionChange::Version { version: self.version, forgotten: self.forgotten };
+        tenants.map(|(tenant, own)| ElectionChange::Tenant(tenant, own)).chain(has_new_version.then_some(version))
+    }
+
+    fn apply_change(&mut self, change: ElectionChange) {
+        match change {
+            ElectionChange::Tenant(tenant, own) => drop(set_in_map(&mut self.tenants, tenant, own)),
+            ElectionChange::Version { version, forgotten } => {
+                self.version = version;
+                self.forgotten = forgotten;
+            }
+        }
     }
 
     fn remove_tenant(&mut self, tenant: &TenantId) {
@@ -144,8 +193,8 @@ impl ControlPart for ReplicaElections {
         }
     }
 
-    fn snapshot_cost(&self) -> u64 {
-        self.cluster_count() as u64 / CLUSTERS_PER_LOG_ENTRY
+    fn size_bytes(&self) -> u64 {
+        self.cluster_count() as u64 * CLUSTER_JSON_BYTES
     }
 }
 

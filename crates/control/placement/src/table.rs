@@ -1,8 +1,9 @@
 //! The placement table, a replicated state machine. Its commands and snapshots are JSON, like those of the catalog.
 
+use control_state::collections::value_change;
 use control_state::{ControlPart, FeatureVersion};
 use model::TenantId;
-use model::{GroupId, ShardCounts, ShardId};
+use model::{GroupId, Role, ShardCounts, ShardId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -225,14 +226,36 @@ fn raise_counts(counts: &mut ShardCounts, least: ShardCounts) -> bool {
 impl ControlPart for PlacementTable {
     const TAG: u8 = 2;
     const NAME: &str = "table";
+    const READERS: &[Role] = &Role::ALL;
+    const IS_BACKED_UP: bool = false;
+    const IS_ESSENTIAL: bool = true;
+
+    type Change = PlacementTable;
+
+    fn may_commit(_: Role, _: &[u8]) -> bool {
+        false
+    }
 
     fn apply_command(&mut self, command: &[u8], _: FeatureVersion) -> Vec<u8> {
         self.apply(command).encode()
     }
 
+    fn version(&self) -> u64 {
+        self.version
+    }
+
+    fn changes_since<'a>(&'a self, older: &'a PlacementTable) -> impl Iterator<Item = PlacementTable> + Send + 'a {
+        value_change(older, self).into_iter()
+    }
+
+    fn apply_change(&mut self, table: PlacementTable) {
+        *self = table;
+    }
+
     fn remove_tenant(&mut self, _: &TenantId) {}
 
-    fn snapshot_cost(&self) -> u64 {
+    /// It has a few kilobytes, and no size limit may keep an ingester from being replaced.
+    fn size_bytes(&self) -> u64 {
         0
     }
 }

@@ -1,13 +1,13 @@
 //! The state machine: rule slots, their holders, and the holders' notes.
 
 use crate::command::{LeaseCommand, LeaseReply};
+use control_state::collections::value_change;
 use control_state::{ControlPart, FeatureVersion};
-use model::TenantId;
+use model::{Role, TenantId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-const BYTES_PER_LOG_ENTRY: u64 = 4096;
 /// The number of slots. It must never change. Larger than the number of rulers, and small enough for one reply.
 pub const SLOT_COUNT: u32 = 64;
 /// The most bytes of a tenant's notes with their names: some thousand pending or firing alerts.
@@ -172,17 +172,39 @@ impl RuleLeases {
 impl ControlPart for RuleLeases {
     const TAG: u8 = 3;
     const NAME: &str = "leases";
+    /// A ruler loads the state of a slot by a command, which checks its lease.
+    const READERS: &[Role] = &[];
+    const IS_BACKED_UP: bool = false;
+    const IS_ESSENTIAL: bool = true;
+
+    type Change = RuleLeases;
+
+    fn may_commit(role: Role, _: &[u8]) -> bool {
+        role == Role::Ruler
+    }
 
     fn apply_command(&mut self, command: &[u8], _: FeatureVersion) -> Vec<u8> {
         self.apply(command).encode()
+    }
+
+    fn version(&self) -> u64 {
+        self.beats
+    }
+
+    fn changes_since<'a>(&'a self, older: &'a RuleLeases) -> impl Iterator<Item = RuleLeases> + Send + 'a {
+        value_change(older, self).into_iter()
+    }
+
+    fn apply_change(&mut self, leases: RuleLeases) {
+        *self = leases;
     }
 
     fn remove_tenant(&mut self, tenant: &TenantId) {
         self.notes.remove(tenant);
     }
 
-    fn snapshot_cost(&self) -> u64 {
-        self.note_bytes() / BYTES_PER_LOG_ENTRY
+    fn size_bytes(&self) -> u64 {
+        self.note_bytes()
     }
 }
 

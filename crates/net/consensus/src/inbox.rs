@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 pub(crate) type AnswerSender<T> = oneshot::Sender<Result<T, ConsensusError>>;
 
-/// Bytes of queued messages. More are dropped, and Raft sends them again.
+/// Bytes of queued messages. More are dropped, and Raft sends them again. One larger snapshot is still queued.
 const MAX_MESSAGE_BYTES: u64 = 128 << 20;
 /// Queued reads.
 pub(crate) const MAX_QUEUED_READS: usize = 64 << 10;
@@ -144,7 +144,7 @@ impl Inbox {
     pub(crate) fn push_messages(&self, from: NodeId, messages: Bytes) {
         let bytes = messages.len() as u64;
         let mut state = self.lock();
-        if state.message_bytes + bytes > MAX_MESSAGE_BYTES {
+        if state.message_bytes > MAX_MESSAGE_BYTES {
             state.contents.dropped += 1;
             return;
         }

@@ -73,7 +73,7 @@ impl Mesh {
             role,
             zone: cluster.zone.clone(),
             address: cluster.address()?,
-            version: env!("CARGO_PKG_VERSION").to_owned(),
+            version: control_state::FeatureVersion::announce(env!("CARGO_PKG_VERSION")),
             incarnation: 0,
             draining: false,
         };

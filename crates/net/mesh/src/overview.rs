@@ -2,7 +2,9 @@
 
 use crate::group_reports::GroupReports;
 use crate::mesh::Mesh;
+use cluster::ClusterMember;
 use cluster::MemberList;
+use control_state::FeatureVersion;
 use model::{GroupId, ShardCounts};
 use placement::PlacementTable;
 use serde::Serialize;
@@ -24,7 +26,7 @@ pub struct ClusterOverview {
     pub silent: Vec<String>,
     /// The feature version of the control group.
     pub feature_version: u32,
-    /// Ingesters that support a lower feature version than another one.
+    /// Members that support a lower feature version than another one.
     pub outdated: Vec<String>,
 }
 
@@ -64,6 +66,7 @@ pub async fn collect_overview(mesh: &Mesh, table: &PlacementTable) -> ClusterOve
     let name = |node: u64| member_name(&members, table, node);
     let describe = |id| describe_group(id, leaders.get(&id).copied(), &reports, table, name);
     let groups = known.into_iter().map(describe).collect();
+    let outdated = outdated_members(&members);
     ClusterOverview {
         cluster: mesh.cluster().to_owned(),
         members,
@@ -71,15 +74,15 @@ pub async fn collect_overview(mesh: &Mesh, table: &PlacementTable) -> ClusterOve
         version: table.version(),
         groups,
         feature_version: reports.replies.iter().map(|(_, reply)| reply.feature_version).max().unwrap_or(0),
-        outdated: outdated_ingesters(&reports),
+        outdated,
         silent: reports.silent,
     }
 }
 
-fn outdated_ingesters(reports: &GroupReports) -> Vec<String> {
-    let newest = reports.replies.iter().map(|(_, reply)| reply.supported_feature_version).max();
-    let outdated = reports.replies.iter().filter(|(_, reply)| Some(reply.supported_feature_version) < newest);
-    outdated.map(|(member, _)| member.name.clone()).collect()
+fn outdated_members(members: &MemberList) -> Vec<String> {
+    let supported = |member: &Arc<ClusterMember>| FeatureVersion::from_announcement(&member.version);
+    let newest = members.iter().map(supported).max();
+    members.iter().filter(|member| Some(supported(member)) < newest).map(|member| member.name.clone()).collect()
 }
 
 fn describe_group(

@@ -3,24 +3,24 @@
 
 use crate::leader_lookup;
 use crate::mesh::Mesh;
+use control_client::{ControlGroupClient, PartCopy, WatchOptions};
 use model::{Role, ShardId};
 use placement::PlacementTable;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 use transport::ServiceLink;
-use transport::link::{self, MAX_MESSAGE_BYTES};
+use transport::link;
 use transport::status::{self, RetryAdvice};
-use transport::v1::{PlacementRequest, control_client::ControlClient};
 
 /// Pause after all replicas have failed; it doubles up to the maximum.
 const MIN_RETRY_PAUSE: Duration = Duration::from_millis(20);
 const MAX_RETRY_PAUSE: Duration = Duration::from_millis(500);
-/// Longer than the time for which an ingester waits for a newer placement before it answers.
-const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long an ingester waits for a newer placement before it answers.
+const MAX_PLACEMENT_WAIT: Duration = Duration::from_secs(10);
 /// Maximum number of concurrent leader look-ups. This limits the extra load when the whole cluster is slow.
 const MAX_LEADER_LOOKUPS: usize = 16;
 
@@ -75,47 +75,36 @@ impl ShardDirectory {
     /// Keeps the placement up to date by asking any ingester. Keeps the last placement while none answers.
     pub async fn follow_placement(self, stopping: impl Future<Output = ()>) {
         let DirectorySource::Cluster(mesh) = &self.inner.way else { return };
-        let mut stopping = std::pin::pin!(stopping);
-        for turn in 0usize.. {
-            let members = mesh.members().borrow().clone();
-            let ingesters: Vec<_> = members.with_role(Role::Ingester).collect();
-            let asked = async {
-                let member = ingesters.get(turn % ingesters.len().max(1))?;
-                self.fetch_placement(mesh.link(member)).await
-            };
-            let pause = tokio::select! {
-                () = stopping.as_mut() => return,
-                fetched = asked => if fetched.is_some() { Duration::ZERO } else { MAX_RETRY_PAUSE },
-            };
-            tokio::select! {
-                () = stopping.as_mut() => return,
-                () = sleep(pause) => {}
-            }
+        tokio::select! {
+            () = stopping => {}
+            () = self.ask_ingesters_in_turn(mesh) => {}
         }
     }
 
-    /// Returns `None` if the request failed.
-    async fn fetch_placement(&self, link: ServiceLink) -> Option<()> {
-        let known = self.table().version();
-        let mut client = ControlClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
-        let asked = timeout(PLACEMENT_TIMEOUT, client.placement(PlacementRequest { known })).await;
-        let reply = asked
-            .ok()?
-            .inspect_err(|e| tracing::debug!(error = e.message(), "cannot fetch the placement"))
-            .ok()?
-            .into_inner();
-        if reply.version <= known {
-            // Nothing new, or an ingester that is behind.
-            return (reply.version == known).then_some(());
-        }
-        match PlacementTable::decode(&reply.table) {
-            Ok(table) => self.inner.table.send_replace(Arc::new(table)),
-            Err(error) => {
-                tracing::error!(%error, "invalid placement from an ingester");
-                return None;
+    async fn ask_ingesters_in_turn(&self, mesh: &Mesh) {
+        let control = ControlGroupClient::new(self.control_link());
+        let mut copy = PartCopy::<PlacementTable>::default();
+        for turn in 0usize.. {
+            let members = mesh.members().borrow().clone();
+            let ingesters: Vec<_> = members.with_role(Role::Ingester).collect();
+            let Some(ingester) = ingesters.get(turn % ingesters.len().max(1)) else {
+                sleep(MAX_RETRY_PAUSE).await;
+                continue;
+            };
+            let options = WatchOptions::at_least(copy.part.version() + 1, MAX_PLACEMENT_WAIT);
+            match control.with_link(mesh.link(ingester)).update(&copy, options).await {
+                Ok(updated) => {
+                    if updated.part != copy.part {
+                        self.inner.table.send_replace(updated.part.clone());
+                    }
+                    copy = updated;
+                }
+                Err(error) => {
+                    tracing::debug!(error = error.message(), "cannot fetch the placement");
+                    sleep(MAX_RETRY_PAUSE).await;
+                }
             }
-        };
-        Some(())
+        }
     }
 
     /// A link to the control group. Each request goes to any live ingester.

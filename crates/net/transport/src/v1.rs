@@ -692,12 +692,6 @@ pub struct ProposeReply {
     pub reply: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ForwardRequest {
-    /// The tag of a part, and its command.
-    #[prost(bytes = "bytes", tag = "1")]
-    pub entry: ::prost::bytes::Bytes,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RemoveTenantRequest {
     #[prost(string, tag = "1")]
     pub tenant: ::prost::alloc::string::String,
@@ -706,7 +700,7 @@ pub struct RemoveTenantRequest {
 pub struct RemoveTenantReply {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DeleteRequest {
-    /// JSON of a `deletes::Command`.
+    /// JSON of a `deletes::DeleteCommand`.
     #[prost(bytes = "bytes", tag = "1")]
     pub command: ::prost::bytes::Bytes,
     /// The caller is not the administrator, and so cannot cancel the deletion of the whole tenant.
@@ -715,7 +709,7 @@ pub struct DeleteRequest {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DeleteReply {
-    /// JSON of the `deletes::Reply`.
+    /// JSON of the `deletes::DeleteReply`.
     #[prost(bytes = "bytes", tag = "1")]
     pub reply: ::prost::bytes::Bytes,
     /// A catalog of this version knows it.
@@ -732,7 +726,7 @@ pub struct PlacementRequest {
 pub struct PlacementReply {
     #[prost(uint64, tag = "1")]
     pub version: u64,
-    /// The table as `placement::Table` writes it; empty when `known` is current.
+    /// The table as `placement::PlacementTable` writes it; empty when `known` is current.
     #[prost(bytes = "bytes", tag = "2")]
     pub table: ::prost::bytes::Bytes,
 }
@@ -816,7 +810,51 @@ pub mod control_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// The catalog, once it is at least at version `at_least`.
+        /// Commits one command of the delete requests, of those that tenants may ask for.
+        pub async fn delete(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DeleteRequest>,
+        ) -> std::result::Result<tonic::Response<super::DeleteReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Control/Delete");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Control", "Delete"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Removes a tenant from all parts of the control group. The deletion of all its rows must have been requested.
+        pub async fn remove_tenant(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RemoveTenantRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RemoveTenantReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Control/RemoveTenant",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.Control", "RemoveTenant"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// The whole catalog, once it is at least at version `at_least`.
         pub async fn catalog(
             &mut self,
             request: impl tonic::IntoRequest<super::CatalogRequest>,
@@ -854,25 +892,6 @@ pub mod control_client {
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Control", "Propose"));
             self.inner.unary(req, path, codec).await
         }
-        /// Commits one command of the delete requests, of those that tenants may ask for.
-        pub async fn delete(
-            &mut self,
-            request: impl tonic::IntoRequest<super::DeleteRequest>,
-        ) -> std::result::Result<tonic::Response<super::DeleteReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Control/Delete");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Control", "Delete"));
-            self.inner.unary(req, path, codec).await
-        }
         /// The placement: which shards there are, and which nodes may hold them.
         pub async fn placement(
             &mut self,
@@ -894,50 +913,6 @@ pub mod control_client {
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Control", "Placement"));
             self.inner.unary(req, path, codec).await
         }
-        /// Commits a log entry that another ingester forwards, unless its part has a call of its own.
-        pub async fn forward(
-            &mut self,
-            request: impl tonic::IntoRequest<super::ForwardRequest>,
-        ) -> std::result::Result<tonic::Response<super::ProposeReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Control/Forward");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Control", "Forward"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// Removes a tenant from all parts of the control group. The deletion of all its rows must have been requested.
-        pub async fn remove_tenant(
-            &mut self,
-            request: impl tonic::IntoRequest<super::RemoveTenantRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::RemoveTenantReply>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.Control/RemoveTenant",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("ouro.v1.Control", "RemoveTenant"));
-            self.inner.unary(req, path, codec).await
-        }
     }
 }
 /// Generated server implementations.
@@ -953,7 +928,20 @@ pub mod control_server {
     /// Generated trait containing gRPC methods that should be implemented for use with ControlServer.
     #[async_trait]
     pub trait Control: std::marker::Send + std::marker::Sync + 'static {
-        /// The catalog, once it is at least at version `at_least`.
+        /// Commits one command of the delete requests, of those that tenants may ask for.
+        async fn delete(
+            &self,
+            request: tonic::Request<super::DeleteRequest>,
+        ) -> std::result::Result<tonic::Response<super::DeleteReply>, tonic::Status>;
+        /// Removes a tenant from all parts of the control group. The deletion of all its rows must have been requested.
+        async fn remove_tenant(
+            &self,
+            request: tonic::Request<super::RemoveTenantRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RemoveTenantReply>,
+            tonic::Status,
+        >;
+        /// The whole catalog, once it is at least at version `at_least`.
         async fn catalog(
             &self,
             request: tonic::Request<super::CatalogRequest>,
@@ -963,29 +951,11 @@ pub mod control_server {
             &self,
             request: tonic::Request<super::ProposeRequest>,
         ) -> std::result::Result<tonic::Response<super::ProposeReply>, tonic::Status>;
-        /// Commits one command of the delete requests, of those that tenants may ask for.
-        async fn delete(
-            &self,
-            request: tonic::Request<super::DeleteRequest>,
-        ) -> std::result::Result<tonic::Response<super::DeleteReply>, tonic::Status>;
         /// The placement: which shards there are, and which nodes may hold them.
         async fn placement(
             &self,
             request: tonic::Request<super::PlacementRequest>,
         ) -> std::result::Result<tonic::Response<super::PlacementReply>, tonic::Status>;
-        /// Commits a log entry that another ingester forwards, unless its part has a call of its own.
-        async fn forward(
-            &self,
-            request: tonic::Request<super::ForwardRequest>,
-        ) -> std::result::Result<tonic::Response<super::ProposeReply>, tonic::Status>;
-        /// Removes a tenant from all parts of the control group. The deletion of all its rows must have been requested.
-        async fn remove_tenant(
-            &self,
-            request: tonic::Request<super::RemoveTenantRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::RemoveTenantReply>,
-            tonic::Status,
-        >;
     }
     #[derive(Debug)]
     pub struct ControlServer<T> {
@@ -1063,6 +1033,94 @@ pub mod control_server {
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
             match req.uri().path() {
+                "/ouro.v1.Control/Delete" => {
+                    #[allow(non_camel_case_types)]
+                    struct DeleteSvc<T: Control>(pub Arc<T>);
+                    impl<T: Control> tonic::server::UnaryService<super::DeleteRequest>
+                    for DeleteSvc<T> {
+                        type Response = super::DeleteReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DeleteRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Control>::delete(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DeleteSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ouro.v1.Control/RemoveTenant" => {
+                    #[allow(non_camel_case_types)]
+                    struct RemoveTenantSvc<T: Control>(pub Arc<T>);
+                    impl<
+                        T: Control,
+                    > tonic::server::UnaryService<super::RemoveTenantRequest>
+                    for RemoveTenantSvc<T> {
+                        type Response = super::RemoveTenantReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RemoveTenantRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Control>::remove_tenant(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RemoveTenantSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 "/ouro.v1.Control/Catalog" => {
                     #[allow(non_camel_case_types)]
                     struct CatalogSvc<T: Control>(pub Arc<T>);
@@ -1149,49 +1207,6 @@ pub mod control_server {
                     };
                     Box::pin(fut)
                 }
-                "/ouro.v1.Control/Delete" => {
-                    #[allow(non_camel_case_types)]
-                    struct DeleteSvc<T: Control>(pub Arc<T>);
-                    impl<T: Control> tonic::server::UnaryService<super::DeleteRequest>
-                    for DeleteSvc<T> {
-                        type Response = super::DeleteReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::DeleteRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Control>::delete(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = DeleteSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
                 "/ouro.v1.Control/Placement" => {
                     #[allow(non_camel_case_types)]
                     struct PlacementSvc<T: Control>(pub Arc<T>);
@@ -1220,94 +1235,6 @@ pub mod control_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = PlacementSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/ouro.v1.Control/Forward" => {
-                    #[allow(non_camel_case_types)]
-                    struct ForwardSvc<T: Control>(pub Arc<T>);
-                    impl<T: Control> tonic::server::UnaryService<super::ForwardRequest>
-                    for ForwardSvc<T> {
-                        type Response = super::ProposeReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ForwardRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Control>::forward(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ForwardSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/ouro.v1.Control/RemoveTenant" => {
-                    #[allow(non_camel_case_types)]
-                    struct RemoveTenantSvc<T: Control>(pub Arc<T>);
-                    impl<
-                        T: Control,
-                    > tonic::server::UnaryService<super::RemoveTenantRequest>
-                    for RemoveTenantSvc<T> {
-                        type Response = super::RemoveTenantReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::RemoveTenantRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Control>::remove_tenant(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = RemoveTenantSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -1360,6 +1287,433 @@ pub mod control_server {
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "ouro.v1.Control";
     impl<T> tonic::server::NamedService for ControlServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CommitPartRequest {
+    #[prost(uint32, tag = "1")]
+    pub tag: u32,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub command: ::prost::bytes::Bytes,
+    /// Set by an ingester that does not lead. The command is not passed on again.
+    #[prost(bool, tag = "3")]
+    pub forwarded: bool,
+}
+/// A place in the log of the control group.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogPosition {
+    /// Differs in a control group that was rebuilt, whose log begins again.
+    #[prost(fixed64, tag = "1")]
+    pub lineage: u64,
+    #[prost(uint64, tag = "2")]
+    pub index: u64,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WatchRequest {
+    #[prost(uint32, tag = "1")]
+    pub tag: u32,
+    /// Where the caller's copy is. Absent if it has none, or one from an older release.
+    #[prost(message, optional, tag = "2")]
+    pub position: ::core::option::Option<LogPosition>,
+    /// The version of the part in the caller's copy. Only an answer that a majority has confirmed can lower it.
+    #[prost(uint64, tag = "3")]
+    pub known_version: u64,
+    /// The answer waits until the part has this version, but no longer than `max_wait_ms`.
+    #[prost(uint64, tag = "4")]
+    pub min_version: u64,
+    #[prost(uint32, tag = "5")]
+    pub max_wait_ms: u32,
+    /// How long to wait for a majority to confirm that there is no newer state. Zero does not ask.
+    #[prost(uint32, tag = "6")]
+    pub confirm_timeout_ms: u32,
+    /// Fail without that confirmation.
+    #[prost(bool, tag = "7")]
+    pub needs_confirmation: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WatchReply {
+    /// The pages of this and the following messages apply to an empty part, not to the caller's copy.
+    #[prost(bool, tag = "1")]
+    pub starts_empty: bool,
+    /// See `control_state::change_page`.
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub pages: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    /// Set in the last message. A stream without it is incomplete.
+    #[prost(message, optional, tag = "3")]
+    pub end: ::core::option::Option<WatchEnd>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WatchEnd {
+    /// Absent if the ingester is behind the caller, whose copy then stays as it is.
+    #[prost(message, optional, tag = "1")]
+    pub position: ::core::option::Option<LogPosition>,
+    #[prost(bool, tag = "2")]
+    pub is_confirmed: bool,
+}
+/// Generated client implementations.
+pub mod control_plane_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    #[derive(Debug, Clone)]
+    pub struct ControlPlaneClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl<T> ControlPlaneClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> ControlPlaneClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            ControlPlaneClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Commits one command, and returns the reply of the part.
+        pub async fn commit(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CommitPartRequest>,
+        ) -> std::result::Result<tonic::Response<super::CommitReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.ControlPlane/Commit",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.ControlPlane", "Commit"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Returns the changes that bring the caller's copy of a part up to date.
+        pub async fn watch(
+            &mut self,
+            request: impl tonic::IntoRequest<super::WatchRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::WatchReply>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.ControlPlane/Watch",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.ControlPlane", "Watch"));
+            self.inner.server_streaming(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod control_plane_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with ControlPlaneServer.
+    #[async_trait]
+    pub trait ControlPlane: std::marker::Send + std::marker::Sync + 'static {
+        /// Commits one command, and returns the reply of the part.
+        async fn commit(
+            &self,
+            request: tonic::Request<super::CommitPartRequest>,
+        ) -> std::result::Result<tonic::Response<super::CommitReply>, tonic::Status>;
+        /// Server streaming response type for the Watch method.
+        type WatchStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::WatchReply, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Returns the changes that bring the caller's copy of a part up to date.
+        async fn watch(
+            &self,
+            request: tonic::Request<super::WatchRequest>,
+        ) -> std::result::Result<tonic::Response<Self::WatchStream>, tonic::Status>;
+    }
+    #[derive(Debug)]
+    pub struct ControlPlaneServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> ControlPlaneServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for ControlPlaneServer<T>
+    where
+        T: ControlPlane,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/ouro.v1.ControlPlane/Commit" => {
+                    #[allow(non_camel_case_types)]
+                    struct CommitSvc<T: ControlPlane>(pub Arc<T>);
+                    impl<
+                        T: ControlPlane,
+                    > tonic::server::UnaryService<super::CommitPartRequest>
+                    for CommitSvc<T> {
+                        type Response = super::CommitReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CommitPartRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ControlPlane>::commit(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CommitSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ouro.v1.ControlPlane/Watch" => {
+                    #[allow(non_camel_case_types)]
+                    struct WatchSvc<T: ControlPlane>(pub Arc<T>);
+                    impl<
+                        T: ControlPlane,
+                    > tonic::server::ServerStreamingService<super::WatchRequest>
+                    for WatchSvc<T> {
+                        type Response = super::WatchReply;
+                        type ResponseStream = T::WatchStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::WatchRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ControlPlane>::watch(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = WatchSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for ControlPlaneServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "ouro.v1.ControlPlane";
+    impl<T> tonic::server::NamedService for ControlPlaneServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
@@ -1488,7 +1842,7 @@ pub mod credentials_client {
                 .insert(GrpcMethod::new("ouro.v1.Credentials", "Commit"));
             self.inner.unary(req, path, codec).await
         }
-        /// Notes that credentials were used. Unlike `Commit`, every role may call this.
+        /// Records that credentials were used. Unlike `Commit`, every role may call this.
         pub async fn record_use(
             &mut self,
             request: impl tonic::IntoRequest<super::RecordUseRequest>,
@@ -1553,7 +1907,7 @@ pub mod credentials_server {
             &self,
             request: tonic::Request<super::CommitRequest>,
         ) -> std::result::Result<tonic::Response<super::CommitReply>, tonic::Status>;
-        /// Notes that credentials were used. Unlike `Commit`, every role may call this.
+        /// Records that credentials were used. Unlike `Commit`, every role may call this.
         async fn record_use(
             &self,
             request: tonic::Request<super::RecordUseRequest>,
@@ -1819,7 +2173,7 @@ pub mod credentials_server {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ElectRequest {
-    /// As `elections::Command` writes it.
+    /// As `ha_tracker::ElectionCommand` writes it.
     #[prost(bytes = "bytes", tag = "1")]
     pub command: ::prost::bytes::Bytes,
     /// By an ingester that does not lead: it is not passed on again.
@@ -1828,7 +2182,7 @@ pub struct ElectRequest {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ElectReply {
-    /// As `elections::Reply` writes it.
+    /// As `ha_tracker::ElectionReply` writes it.
     #[prost(bytes = "bytes", tag = "1")]
     pub reply: ::prost::bytes::Bytes,
 }
@@ -1840,7 +2194,7 @@ pub struct ElectedRequest {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ElectedReply {
-    /// JSON of `elections::Changes` since the caller's version.
+    /// JSON of `ha_tracker::ElectionChanges` since the caller's version.
     #[prost(bytes = "bytes", tag = "1")]
     pub changes: ::prost::bytes::Bytes,
 }
@@ -2211,11 +2565,9 @@ pub struct GroupsReply {
     /// Its setting ingester.placement.control.
     #[prost(string, repeated, tag = "4")]
     pub control_voters: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The feature version of its copy of the control group, and the highest one that its program supports.
+    /// The feature version of its copy of the control group.
     #[prost(uint32, tag = "5")]
     pub feature_version: u32,
-    #[prost(uint32, tag = "6")]
-    pub supported_feature_version: u32,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GroupStatus {

@@ -6,6 +6,8 @@ pub enum BackupError {
     Store(#[from] objects::ObjectStorageError),
     #[error(transparent)]
     Catalog(#[from] catalog::CatalogError),
+    #[error("the control group: {0}")]
+    ControlState(#[from] control_state::ControlStateError),
     #[error(transparent)]
     CatalogCopy(#[from] integrity::IntegrityError),
     #[error("cannot compress the manifest: {0}")]

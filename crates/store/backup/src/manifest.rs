@@ -2,27 +2,33 @@
 
 use crate::error::BackupError;
 use catalog::Catalog;
+use control_state::{ControlPart, ControlState};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use std::collections::BTreeMap;
 
-/// The parts of the control group's state that a new cluster takes over.
+/// The parts of the control group's state that a new cluster takes over, by name. Only ingesters interpret other parts
+/// than the catalog.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct ControlSnapshot {
-    catalog: Box<RawValue>,
-    pub(crate) credentials: Box<RawValue>,
-}
+#[serde(transparent)]
+pub struct ControlSnapshot(BTreeMap<String, Box<RawValue>>);
 
 impl ControlSnapshot {
-    /// `credentials` is JSON that only ingesters interpret.
-    pub fn new(catalog: &Catalog, credentials: &[u8]) -> Result<ControlSnapshot, BackupError> {
-        Ok(ControlSnapshot {
-            catalog: serde_json::from_slice(&catalog.encode())?,
-            credentials: serde_json::from_slice(credentials)?,
-        })
+    pub fn new(state: &ControlState) -> Result<ControlSnapshot, BackupError> {
+        let mut parts = BTreeMap::new();
+        for part in state.active_parts().filter(|part| part.info.is_backed_up) {
+            parts.insert(part.info.name.to_owned(), part.encode_backup()?);
+        }
+        Ok(ControlSnapshot(parts))
     }
 
     pub fn catalog(&self) -> Result<Catalog, BackupError> {
-        Ok(Catalog::decode(self.catalog.get().as_bytes())?)
+        Ok(Catalog::decode(self.0.get(Catalog::NAME).map_or("", |json| json.get()).as_bytes())?)
+    }
+
+    /// The name and JSON of all parts but the catalog.
+    pub(crate) fn other_parts(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().filter(|(name, _)| *name != Catalog::NAME).map(|(name, json)| (name.as_str(), json.get()))
     }
 }
 

@@ -12,8 +12,11 @@ use std::collections::HashSet;
 
 /// Holds the id of the backup from the first write of a restore to the last.
 const UNFINISHED_MARKER: &str = "control/restore/unfinished";
-/// The credentials of the snapshot, until a new control group has taken them over.
-pub const RESTORED_CREDENTIALS: &str = "control/restore/credentials.json";
+
+/// The object that holds a part of the snapshot until a new control group has taken it over.
+pub fn restored_part_object(part: &str) -> String {
+    format!("control/restore/{part}.json")
+}
 
 /// Restores a backup, or continues an unfinished restore of it.
 ///
@@ -45,7 +48,9 @@ pub async fn restore_backup(
     });
     copies.buffer_unordered(MAX_CONCURRENT_COPIES).try_collect::<()>().await?;
     catalog_copies::save_copy(target, &catalog).await?;
-    target.put(RESTORED_CREDENTIALS, manifest.snapshot.credentials.get().to_owned().into()).await?;
+    for (part, json) in manifest.snapshot.other_parts() {
+        target.put(&restored_part_object(part), json.to_owned().into()).await?;
+    }
     Ok(target.delete(UNFINISHED_MARKER).await?)
 }
 

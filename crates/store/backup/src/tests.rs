@@ -1,7 +1,6 @@
 //! Backups between local folders.
 
 use super::*;
-use catalog::Catalog;
 use integrity::ownership::OwnerMarker;
 use objects::{ObjectStorage, ObjectStorageSettings};
 use serde_json::json;
@@ -35,8 +34,8 @@ impl TestStores {
     async fn back_up(&self, created: i64) -> (BackupManifest, u32) {
         let segment = json!({"name": "segments/a", "shard": {"signal": "logs", "index": 0}, "level": 0, "after": 0,
             "through": 1, "term": 1, "created": created, "rows": 1, "raw_bytes": 3, "bytes": 3, "tenants": []});
-        let catalog = json!({"version": 1, "shards": [], "segments": {"segments/a": segment}}).to_string();
-        let snapshot = ControlSnapshot::new(&Catalog::decode(catalog.as_bytes()).unwrap(), b"[]").unwrap();
+        let catalog = json!({"version": 1, "shards": [], "segments": {"segments/a": segment}});
+        let snapshot = serde_json::from_str(&json!({"catalog": catalog, "credentials": []}).to_string()).unwrap();
         let count = Cell::new(0);
         let progress = |_| count.set(count.get() + 1);
         let mut manifest = copy_snapshot(snapshot, &self.store("source"), &self.repository(), &progress).await.unwrap();

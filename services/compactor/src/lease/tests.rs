@@ -26,10 +26,6 @@ impl v1::control_server::Control for FakeControlGroup {
         Err(Status::unimplemented("nobody asks"))
     }
 
-    async fn forward(&self, _: Request<v1::ForwardRequest>) -> Result<Response<v1::ProposeReply>, Status> {
-        Err(Status::unimplemented("nobody asks"))
-    }
-
     async fn remove_tenant(
         &self,
         _: Request<v1::RemoveTenantRequest>,

@@ -1,7 +1,6 @@
 //! Tests of replica elections with several distributors, with paused time.
 
 use super::*;
-use ha_tracker::ReplicaElections;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tenancy::{LimitOverrides, TenantLimits};
@@ -9,7 +8,7 @@ use tokio::sync::watch;
 use tokio::time::advance;
 use tonic::{Request, Response, Status};
 use transport::v1::elections_server::{Elections as Service, ElectionsServer};
-use transport::v1::{ElectReply, ElectedReply};
+use transport::v1::{ElectReply, ElectRequest, ElectedReply, ElectedRequest};
 
 /// A control group in memory that can be made unavailable.
 #[derive(Clone)]
@@ -34,7 +33,7 @@ impl Service for TestControlGroup {
         let known = request.into_inner().known;
         let mut state = self.state.subscribe();
         let _ = timeout(Duration::from_secs(10), state.wait_for(|(state, _)| state.version() > known)).await;
-        let changes = serde_json::to_vec(&state.borrow().0.changes_since(known)).expect("writes");
+        let changes = serde_json::to_vec(&state.borrow().0.elected_since(known)).expect("writes");
         Ok(Response::new(ElectedReply { changes: changes.into() }))
     }
 }

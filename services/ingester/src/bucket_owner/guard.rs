@@ -7,6 +7,7 @@ use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::peers::IngesterPeers;
 use catalog::{Catalog, InstallationId};
+use control_client::PartCopy;
 use futures::FutureExt;
 use integrity::ownership::{BucketSurvey, OwnerConflict, OwnerMarker};
 use mesh::Mesh;
@@ -122,7 +123,8 @@ impl BucketGuard {
     }
 
     async fn find_refusal(&self, marker: &OwnerMarker) -> Result<Option<String>, IngesterError> {
-        let before = self.confirmed_catalog().await?;
+        let mut copy = PartCopy::default();
+        let before = self.confirmed_catalog(&mut copy).await?;
         let own = self.find_installation(&before).await;
         if self.replica.as_ref().is_some_and(ControlReplica::is_new) {
             // The catalog is about to be built from the bucket, so there is nothing to compare.
@@ -131,17 +133,19 @@ impl BucketGuard {
         let mut conflict = marker.find_conflict(own.as_ref());
         if conflict.is_none() {
             let survey = BucketSurvey::take(&self.unguarded_store).await?;
-            let after = self.confirmed_catalog().await?;
+            let after = self.confirmed_catalog(&mut copy).await?;
             conflict = survey.find_conflict(marker, own.as_ref(), &before, &after).await?;
         }
         Ok(conflict.map(|conflict| self.describe_conflict(&conflict, own.as_ref())))
     }
 
-    async fn confirmed_catalog(&self) -> Result<Arc<Catalog>, IngesterError> {
-        match &self.replica {
-            Some(replica) => replica.confirmed_catalog().await,
-            None => self.peers.fetch_catalog().await.map(Arc::new),
+    /// `copy` is for members without a replica, so that they fetch the whole catalog only once.
+    async fn confirmed_catalog(&self, copy: &mut PartCopy<Catalog>) -> Result<Arc<Catalog>, IngesterError> {
+        if let Some(replica) = &self.replica {
+            return replica.confirmed_catalog().await;
         }
+        *copy = self.peers.update_catalog(copy).await?;
+        Ok(copy.part.clone())
     }
 
     /// Older versions drop the id from their replicas, so other ingesters may know one that this catalog lacks.

@@ -1,55 +1,32 @@
-//! The control group's part in backups: a snapshot for `ouro backup`, and the credentials that `ouro restore` left.
+//! The control group's part in backups: a snapshot for `ouro backup`, and the restore into a new group.
 
-use super::ControlReplica;
+use super::alerting_copy::read_alerting_copy;
+use super::{ControlReplica, check_cluster_reply, run_blocking};
 use crate::error::IngesterError;
+use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::get;
-use axum::{BoxError, Router};
-use backup::{ControlSnapshot, RESTORED_CREDENTIALS};
-use control_state::ControlPart;
-use credentials::{CredentialCommand, CredentialKind, CredentialReply, CredentialState};
+use backup::{BackupError, ControlSnapshot, restored_part_object};
+use catalog::Catalog;
+use control_state::{AnyPart, ClusterCommand, ControlPart, ControlStateError, FeatureVersion, encode_restore_entry};
 use objects::{ObjectStorage, ObjectStorageError};
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// How long a snapshot waits for a majority to confirm this node's copy.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl ControlReplica {
-    /// `GET /snapshot`: the catalog and the credentials, with every change that was committed before the request.
+    /// `GET /snapshot`: the parts that are backed up, with every change that was committed before the request.
     pub fn snapshot_router(&self) -> Router {
         Router::new().route("/snapshot", get(serve_snapshot)).with_state(self.clone())
     }
 
-    async fn encode_snapshot(&self) -> Result<Vec<u8>, BoxError> {
-        self.group()?.read_index(Instant::now() + CONFIRM_TIMEOUT).await?;
-        let state = self.shared.lock().state.clone();
-        let encode = move || -> Result<Vec<u8>, BoxError> {
-            let credentials = serde_json::to_vec(&lasting_credentials(state.part::<CredentialState>()))?;
-            Ok(serde_json::to_vec(&ControlSnapshot::new(state.part::<catalog::Catalog>(), &credentials)?)?)
-        };
-        tokio::task::spawn_blocking(encode).await?
-    }
-
-    /// Takes over the credentials of a restored backup, if there is one. This node must lead a new control group.
-    pub(crate) async fn adopt_restored_backup(&self, store: &ObjectStorage) -> Result<(), IngesterError> {
-        self.restore_credentials(store).await.map_err(|error| IngesterError::CatalogRebuild { why: error.to_string() })
-    }
-
-    async fn restore_credentials(&self, store: &ObjectStorage) -> Result<(), BoxError> {
-        let commands: Vec<CredentialCommand> = match store.get(RESTORED_CREDENTIALS).await {
-            Err(ObjectStorageError::NotFound { .. }) => return Ok(()),
-            json => serde_json::from_slice(&json?)?,
-        };
-        for command in &commands {
-            let reply = self.commit_command(CredentialState::TAG, command.encode().into(), false).await?;
-            serde_json::from_slice::<CredentialReply>(&reply)??;
-        }
-        // A later rebuild of the catalog must not bring back tokens that were revoked in between.
-        store.delete(RESTORED_CREDENTIALS).await?;
-        tracing::info!(count = commands.len(), "tokens and groups restored from a backup");
-        Ok(())
+    pub(super) async fn encode_snapshot(&self) -> Result<Vec<u8>, IngesterError> {
+        self.confirm(CONFIRM_TIMEOUT).await?;
+        let state = self.state();
+        let encode = move || Ok::<_, BackupError>(serde_json::to_vec(&ControlSnapshot::new(&state)?)?);
+        Ok(run_blocking(encode).await??)
     }
 }
 
@@ -58,10 +35,67 @@ async fn serve_snapshot(State(control): State<ControlReplica>) -> Result<Vec<u8>
     snapshot.map_err(|error| (StatusCode::SERVICE_UNAVAILABLE, format!("cannot read the control group: {error}\n")))
 }
 
-/// The commands that create all tokens and groups again. Sessions and sign-in links are left out.
-fn lasting_credentials(state: &CredentialState) -> Vec<CredentialCommand> {
-    let tokens = state.records.values().filter(|record| record.kind == CredentialKind::Token);
-    let tokens = tokens.map(|record| CredentialCommand::Create { record: Box::new(record.clone()), proof: None });
-    let groups = state.groups.clone().into_iter();
-    tokens.chain(groups.map(|(name, mapping)| CredentialCommand::SetGroup { name, mapping: Some(mapping) })).collect()
+/// Fills a new control group that this node leads. Each step can be interrupted at any point and repeated, also by
+/// another leader: only what the group still lacks is committed.
+#[derive(Clone, Copy)]
+pub(crate) struct StateRestore<'a> {
+    pub control: &'a ControlReplica,
+    /// The highest version that all running members support.
+    pub supported: FeatureVersion,
+}
+
+impl StateRestore<'_> {
+    /// Takes over what `ouro restore` has left in the store, or else the copy of saved rules and silences.
+    pub async fn restore_saved_parts(&self, store: &ObjectStorage) -> Result<(), IngesterError> {
+        let now = model::clock::unix_millis() as u64;
+        let state = self.control.state();
+        for kind in state.parts().iter().filter(|part| part.info.is_backed_up && part.info.tag != Catalog::TAG) {
+            let name = restored_part_object(kind.info.name);
+            let json = match store.get(&name).await {
+                Err(ObjectStorageError::NotFound { .. }) => continue,
+                json => json?,
+            };
+            let damaged = |error| IngesterError::CatalogRebuild { why: format!("repair or delete {name}: {error}") };
+            let kind = kind.clone();
+            self.restore_part(run_blocking(move || kind.decode_backup(&json, now)).await?.map_err(damaged)?).await?;
+            // A later rebuild of the catalog must not bring back tokens that were revoked in between.
+            store.delete(&name).await?;
+        }
+        match read_alerting_copy(store).await? {
+            Some(copy) => self.restore_part(AnyPart::new(copy.restored(now))).await,
+            None => Ok(()),
+        }
+    }
+
+    /// The last step: the group is no longer new afterwards.
+    pub async fn restore_catalog(&self, catalog: Catalog) -> Result<(), IngesterError> {
+        self.restore_part(AnyPart::new(catalog.restored_into(&self.control.catalog()))).await
+    }
+
+    /// Does nothing if the part is restored already.
+    async fn restore_part(&self, wanted: AnyPart) -> Result<(), IngesterError> {
+        let tag = wanted.info.tag;
+        let current = self.control.state().find_part(tag).cloned().ok_or(ControlStateError::UnknownCommand)?;
+        if current.version() > 0 || wanted.version() == 0 {
+            return Ok(());
+        }
+        self.raise_feature_version().await?;
+        for page in wanted.pages_since(&current) {
+            check_cluster_reply(&self.control.commit_entry(encode_restore_entry(tag, &page?).into()).await?)?;
+            fail::fail_point!("restore::after_page");
+        }
+        tracing::info!(part = wanted.info.name, size = %model::ByteSize(wanted.size_bytes()), "restored");
+        Ok(())
+    }
+
+    async fn raise_feature_version(&self) -> Result<(), IngesterError> {
+        if self.control.feature_version() < self.supported {
+            self.control.commit_to_cluster(&ClusterCommand::RaiseVersion { version: self.supported }).await?;
+        }
+        if self.control.feature_version() < FeatureVersion::PAGED_RESTORE {
+            let why = "members of an older release are running; upgrade or stop those that `ouro ring` names";
+            return Err(IngesterError::CatalogRebuild { why: why.to_owned() });
+        }
+        Ok(())
+    }
 }

@@ -3,6 +3,7 @@
 
 use crate::error::QueryError;
 use catalog::Catalog;
+use control_client::{ControlGroupClient, PartCopy, PartUpdate, WatchOptions};
 use futures::future::select_ok;
 use mesh::ShardDirectory;
 use model::Reason;
@@ -10,8 +11,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::{Instant, timeout_at};
-use transport::v1::{CatalogRequest, control_client::ControlClient};
-use transport::{ServiceLink, link::MAX_MESSAGE_BYTES};
 
 /// How long a query waits for the control group.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
@@ -22,7 +21,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const HEDGE_DELAYS: [Duration; 3] = [Duration::ZERO, Duration::from_millis(400), Duration::from_millis(1200)];
 
 pub struct CatalogCopy {
-    directory: ShardDirectory,
+    control: ControlGroupClient,
     state: Mutex<CatalogCopyState>,
     /// The maximum age of a copy before it is refreshed.
     max_age: Duration,
@@ -32,14 +31,15 @@ pub struct CatalogCopy {
 
 #[derive(Clone, Default)]
 struct CatalogCopyState {
-    catalog: Arc<Catalog>,
+    catalog: PartCopy<Catalog>,
     /// When the control group last confirmed that this version is the newest.
     checked_at: Option<Instant>,
 }
 
 impl CatalogCopy {
     pub fn new(directory: ShardDirectory, max_age: Duration) -> CatalogCopy {
-        CatalogCopy { directory, state: Mutex::default(), max_age, fetch_lock: AsyncMutex::default() }
+        let control = ControlGroupClient::new(directory.control_link());
+        CatalogCopy { control, state: Mutex::default(), max_age, fetch_lock: AsyncMutex::default() }
     }
 
     /// Returns a catalog with at least this version.
@@ -62,15 +62,14 @@ impl CatalogCopy {
 
     /// Returns the last copy, without a request.
     pub fn last_fetched(&self) -> Arc<Catalog> {
-        self.copy().catalog
+        self.copy().catalog.part
     }
 
-    /// Fetches from any ingester, with hedged requests.
+    /// Fetches the changes from any ingester, with hedged requests.
     async fn fetch(&self, at_least: u64) -> Result<Arc<Catalog>, QueryError> {
         let deadline = Instant::now() + FETCH_TIMEOUT;
         loop {
-            let tries = HEDGE_DELAYS.map(|wait| Box::pin(self.fetch_after(wait, at_least, deadline)));
-            match select_ok(tries).await.map(|(catalog, _)| catalog) {
+            match self.try_fetch(at_least, deadline).await {
                 Err(error) if error.reason == Reason::Unavailable && Instant::now() + RETRY_PAUSE < deadline => {
                     tokio::time::sleep(RETRY_PAUSE).await;
                 }
@@ -79,51 +78,43 @@ impl CatalogCopy {
         }
     }
 
-    async fn fetch_after(&self, wait: Duration, at_least: u64, deadline: Instant) -> Result<Arc<Catalog>, QueryError> {
-        tokio::time::sleep(wait).await;
-        match self.directory.any_ingester() {
-            Some(link) => self.fetch_from(link, at_least, deadline.min(Instant::now() + INGESTER_TIMEOUT)).await,
-            None => Err(QueryError::new(Reason::Unavailable, "no ingester is known yet")),
-        }
+    /// The deadline is for the beginning of an answer. The first copy of a large catalog may take longer.
+    async fn try_fetch(&self, at_least: u64, deadline: Instant) -> Result<Arc<Catalog>, QueryError> {
+        let older = self.copy().catalog;
+        let checked_at = Some(Instant::now());
+        let tries = HEDGE_DELAYS.map(|delay| Box::pin(self.begin_update_after(delay, &older, at_least, deadline)));
+        let update = select_ok(tries).await?.0;
+        let catalog = update.finish().await?;
+        let newest = catalog.part.clone();
+        *self.state.lock().unwrap_or_else(PoisonError::into_inner) = CatalogCopyState { catalog, checked_at };
+        if newest.version() < at_least { Err(timeout_error(at_least)) } else { Ok(newest) }
     }
 
-    async fn fetch_from(
+    async fn begin_update_after(
         &self,
-        link: ServiceLink,
+        delay: Duration,
+        older: &PartCopy<Catalog>,
         at_least: u64,
         deadline: Instant,
-    ) -> Result<Arc<Catalog>, QueryError> {
-        let copy = self.copy();
-        let known = copy.checked_at.map_or(u64::MAX, |_| copy.catalog.version()); // nothing was fetched yet
-        let checked_at = Some(Instant::now());
-        let mut client = ControlClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
-        let request = client.catalog(CatalogRequest { at_least, known, confirmed: false });
-        let reply = timeout_at(deadline, request).await.map_err(|_| {
-            let text = format!("timeout while fetching version {at_least} of the catalog from the control group");
-            QueryError::new(Reason::Unavailable, text)
-        })??;
-        let reply = reply.into_inner();
-        // Ignore the older catalog of an ingester that lags.
-        let is_older = copy.checked_at.is_some() && reply.version < copy.catalog.version();
-        let catalog = match reply.catalog.is_empty() || is_older {
-            true => copy.catalog,
-            false => {
-                let catalog = Catalog::decode(&reply.catalog);
-                Arc::new(catalog.map_err(|e| QueryError::new(Reason::Internal, e.to_string()))?)
-            }
-        };
-        *self.state.lock().unwrap_or_else(PoisonError::into_inner) =
-            CatalogCopyState { catalog: catalog.clone(), checked_at };
-        Ok(catalog)
+    ) -> Result<PartUpdate<Catalog>, QueryError> {
+        tokio::time::sleep(delay).await;
+        let update = self.control.begin_update(older, WatchOptions::at_least(at_least, INGESTER_TIMEOUT));
+        let deadline = deadline.min(Instant::now() + INGESTER_TIMEOUT);
+        Ok(timeout_at(deadline, update).await.map_err(|_| timeout_error(at_least))??)
     }
 
     fn fresh_copy(&self, version: u64) -> Option<Arc<Catalog>> {
         let CatalogCopyState { catalog, checked_at } = self.copy();
         let is_fresh = checked_at.is_some_and(|asked| asked.elapsed() < self.max_age);
-        (is_fresh && catalog.version() >= version).then_some(catalog)
+        (is_fresh && catalog.part.version() >= version).then_some(catalog.part)
     }
 
     fn copy(&self) -> CatalogCopyState {
         self.state.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
+}
+
+fn timeout_error(version: u64) -> QueryError {
+    let text = format!("timeout while fetching version {version} of the catalog from the control group");
+    QueryError::new(Reason::Unavailable, text)
 }

@@ -3,10 +3,11 @@
 
 use crate::object_cache::catalog_copy::CatalogCopy;
 use crate::object_cache::subrange_cache::SubrangeCache;
-use catalog::Catalog;
+use catalog::{Catalog, CatalogChange};
+use control_state::ControlPart;
 use futures::{StreamExt, stream};
 use node::StopSignal;
-use std::collections::HashSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ const PREFETCH_BYTES: u64 = 1 << 20;
 const MAX_CONCURRENT_READS: usize = 8;
 
 /// The time of the newest row, the name, and the size of an object.
-type PrefetchObject<'c> = (i64, &'c str, u64);
+type PrefetchObject = (i64, String, u64);
 
 /// Runs until the process stops. One round fills at most a quarter of the cache.
 pub async fn prefetch_object_ends(
@@ -26,14 +27,19 @@ pub async fn prefetch_object_ends(
     cache: u64,
     mut stopping: StopSignal,
 ) {
-    let mut known = HashSet::new();
+    let mut known = Arc::default();
     let follow = async {
         loop {
             // Queries report the error if the catalog is not available.
             if let Ok(catalog) = catalog.newest().await {
-                let new = take_new_objects(list_objects(&catalog), &mut known, (cache / 4 / PREFETCH_BYTES) as usize);
-                let read = |(_, name, size)| ranges.prefetch_end(name, size, PREFETCH_BYTES);
-                stream::iter(new).for_each_concurrent(MAX_CONCURRENT_READS, read).await;
+                let new = list_new_objects(&known, &catalog, (cache / 4 / PREFETCH_BYTES) as usize);
+                known = catalog;
+                let reads = stream::iter(&new);
+                reads
+                    .for_each_concurrent(MAX_CONCURRENT_READS, |(_, name, size)| {
+                        ranges.prefetch_end(name, *size, PREFETCH_BYTES)
+                    })
+                    .await;
             }
             tokio::time::sleep(CATALOG_POLL_INTERVAL).await;
         }
@@ -44,44 +50,49 @@ pub async fn prefetch_object_ends(
     }
 }
 
-fn list_objects(catalog: &Catalog) -> Vec<PrefetchObject<'_>> {
-    let segments = catalog.segments().map(|segment| {
-        let newest = segment.tenants.iter().map(|tenant| tenant.max).max();
-        (newest.unwrap_or(i64::MIN), segment.name.as_str(), segment.bytes)
-    });
-    segments.chain(catalog.blocks().map(|block| (block.max, block.name.as_str(), block.bytes))).collect()
-}
-
-/// Returns the objects that were not in `known`, newest rows first, at most `most` of them. `known` then has the names
-/// of exactly these objects.
-fn take_new_objects<'c>(
-    objects: Vec<PrefetchObject<'c>>,
-    known: &mut HashSet<String>,
-    most: usize,
-) -> Vec<PrefetchObject<'c>> {
-    let names = objects.iter().map(|(_, name, _)| (*name).to_owned()).collect();
-    let known = std::mem::replace(known, names);
-    let mut new: Vec<_> = objects.into_iter().filter(|(_, name, _)| !known.contains(*name)).collect();
-    new.sort_unstable_by(|a, b| b.cmp(a));
-    new.truncate(most);
-    new
+/// Returns at most `most` of the objects that `older` lacks, newest rows first.
+fn list_new_objects(older: &Catalog, newer: &Catalog, most: usize) -> Vec<PrefetchObject> {
+    let mut newest = BTreeSet::new();
+    for change in newer.changes_since(older) {
+        newest.insert(match change {
+            CatalogChange::Segment(segment) => {
+                let time = segment.tenants.iter().map(|tenant| tenant.max).max();
+                (time.unwrap_or(i64::MIN), segment.name.clone(), segment.bytes)
+            }
+            CatalogChange::Block(block) => (block.max, block.name.clone(), block.bytes),
+            _ => continue,
+        });
+        if newest.len() > most {
+            newest.pop_first();
+        }
+    }
+    newest.into_iter().rev().collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
+
+    /// Has a segment for each of these times, which is also its name.
+    fn catalog_with(times: &[i64]) -> Catalog {
+        let segment = |time: &i64| {
+            let tenants = json!([{"tenant": "a", "rows": 1, "min": 0, "max": time}]);
+            let entry = json!({"name": time.to_string(), "shard": {"signal": "logs", "index": 0}, "level": 0, "after": 0,
+                "through": 1, "term": 1, "created": 0, "rows": 1, "raw_bytes": 1, "bytes": 1, "tenants": tenants});
+            (time.to_string(), entry)
+        };
+        let segments = serde_json::Map::from_iter(times.iter().map(segment));
+        serde_json::from_value(json!({"version": 1, "shards": [], "segments": segments})).expect("a catalog")
+    }
 
     #[test]
-    fn each_object_is_reported_as_new_once() {
-        let mut known = HashSet::new();
-        let a = (5, "a", 1);
-        let b = (7, "b", 2);
-        let c = (6, "c", 3);
-        let d = (1, "d", 4);
-        assert_eq!(take_new_objects(vec![a, b, c], &mut known, 2), [b, c]);
-        assert_eq!(take_new_objects(vec![b, c, d], &mut known, 2), [d]);
-        assert_eq!(take_new_objects(vec![b, c, d], &mut known, 2), []);
-        // Objects that disappeared are forgotten.
-        assert_eq!(take_new_objects(vec![a, d], &mut known, 2), [a]);
+    fn the_newest_of_the_new_objects_are_listed() {
+        for (older, newer, expected) in
+            [(&[][..], &[5, 7, 6][..], &["7", "6"][..]), (&[5, 7, 6], &[7, 6, 1], &["1"]), (&[7, 6], &[7], &[])]
+        {
+            let new = list_new_objects(&catalog_with(older), &catalog_with(newer), 2);
+            assert_eq!(Vec::from_iter(new.iter().map(|(_, name, _)| name)), expected);
+        }
     }
 }

@@ -487,10 +487,6 @@ impl Control for FakeIngesters {
         Ok(Response::new(self.delete(command)))
     }
 
-    async fn forward(&self, _: Request<v1::ForwardRequest>) -> Result<Response<v1::ProposeReply>, Status> {
-        Err(Status::unimplemented("nobody asks"))
-    }
-
     async fn remove_tenant(
         &self,
         _: Request<v1::RemoveTenantRequest>,

@@ -56,6 +56,8 @@ pub struct TenantDispatchTask {
     tenant: TenantId,
     lease: SlotLease,
     state: DispatchState,
+    /// That of the tenant which the state belongs to.
+    generation: Option<u64>,
     saved_revision: u64,
     /// What is sent while the log cannot be saved may be sent again by the next ruler.
     is_save_failing: bool,
@@ -76,6 +78,7 @@ impl TenantDispatchTask {
     pub fn new(services: Arc<DispatchServices>, tenant: TenantId, lease: SlotLease) -> Self {
         let (state, saved_revision, sending, attempts, errors, refused_at, active_at, plan_at) = Default::default();
         Self {
+            generation: services.documents.generation(&tenant),
             services,
             tenant,
             lease,
@@ -110,6 +113,7 @@ impl TenantDispatchTask {
             while let Some(Ok(outcome)) = self.sending.try_join_next() {
                 self.finish(outcome);
             }
+            self.forget_deleted_tenant();
             match self.services.documents.last_parsed(&self.tenant).filter(|_| self.lease.check().is_ok()) {
                 Some(saved) => self.advance(&saved, batch).await,
                 None => self.plan_at = unix_millis() + RETRY_DELAY_MS,
@@ -119,6 +123,16 @@ impl TenantDispatchTask {
         while let Some(Ok(outcome)) = self.sending.join_next().await {
             self.finish(outcome);
             self.save().await;
+        }
+    }
+
+    /// The next tenant of this name must neither see these alerts nor be notified of them.
+    fn forget_deleted_tenant(&mut self) {
+        let current = self.services.documents.generation(&self.tenant);
+        if std::mem::replace(&mut self.generation, current).is_some_and(|known| Some(known) != current) {
+            *self = TenantDispatchTask::new(self.services.clone(), self.tenant.clone(), self.lease.clone());
+            // The old state may have been saved again since the deletion.
+            self.saved_revision = u64::MAX;
         }
     }
 

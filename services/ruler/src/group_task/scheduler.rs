@@ -47,7 +47,12 @@ impl GroupScheduler {
                 evaluation_threads: ThreadQuota::new(EVALUATION_THREADS),
                 debt,
             });
-            tenants.retain(|_, queue| queue.strong_count() > 0);
+            // Only before the table would grow, so that a request does not visit all tenants.
+            if tenants.len() == tenants.capacity() {
+                tenants.retain(|_, queue| queue.strong_count() > 0);
+                let live = tenants.len();
+                tenants.reserve(live);
+            }
             tenants.insert(tenant.clone(), Arc::downgrade(&queue));
             queue
         })

@@ -4,9 +4,11 @@ use super::saved::SavedAlerting;
 use super::tenant_copy::{DocumentParser, PreparedDocuments, TenantCopy};
 use crate::backend::RulerBackend;
 use crate::error::RulerError;
-use crate::runtime::{lock, run_blocking};
+use crate::runtime::lock;
 use crate::slot_lease::{CONTROL_TIMEOUT, await_control_reply};
-use alerting_store::{AlertingCommand, AlertingUpdate, DocumentChange, DocumentKey, TenantDocuments};
+use alerting_store::{AlertingCommand, AlertingStore, DocumentChange, DocumentKey, TenantDocuments};
+use control_client::{Confirmation, ControlGroupClient, PartCopy, WatchOptions};
+use control_state::ControlPart;
 use model::clock::unix_millis;
 use model::{Role, TenantId};
 use std::collections::BTreeMap;
@@ -15,11 +17,12 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use transport::ServiceLink;
+use transport::v1::FetchAlertingRequest;
 use transport::v1::alerting_client::AlertingClient;
-use transport::v1::{CommitRequest, FetchAlertingRequest};
 
 /// How long a change through another ruler takes to arrive.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(3);
 /// Each failed attempt means that another change of the tenant has succeeded.
 const MAX_CHANGE_ATTEMPTS: usize = 50;
 /// How long a request waits for the documents of its tenant to be parsed. Queriers wait longer for rulers.
@@ -27,17 +30,17 @@ const PARSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 struct CopiesByTenant {
-    /// Zero if nothing was ever saved.
-    version: u64,
+    store: PartCopy<AlertingStore>,
+    /// Those that have documents in `store`.
     tenants: BTreeMap<TenantId, TenantCopy>,
 }
 
 pub struct DocumentCopy {
-    control: AlertingClient<ServiceLink>,
+    control: ControlGroupClient,
     backend: RulerBackend,
     parser: Arc<DocumentParser>,
     /// `None` before the first answer.
-    copies: Mutex<Option<Arc<CopiesByTenant>>>,
+    copies: Mutex<Option<CopiesByTenant>>,
     /// When the last successful fetch began. An update is relative to the copy that it was requested for, so fetches
     /// take turns. Nothing is parsed during a turn.
     fetch_turn: tokio::sync::Mutex<Option<Instant>>,
@@ -46,7 +49,7 @@ pub struct DocumentCopy {
 impl DocumentCopy {
     /// `interval` is the default of groups.
     pub fn new(control: ServiceLink, backend: RulerBackend, interval: Duration) -> DocumentCopy {
-        let control = AlertingClient::new(control).max_decoding_message_size(transport::link::MAX_MESSAGE_BYTES);
+        let control = ControlGroupClient::new(control);
         let (copies, fetch_turn) = Default::default();
         DocumentCopy { control, backend, parser: Arc::new(DocumentParser::new(interval)), copies, fetch_turn }
     }
@@ -61,23 +64,30 @@ impl DocumentCopy {
         }
     }
 
+    /// Changes with the rule groups of any tenant, and when `was_ever_changed` does.
     pub fn watch(&self) -> watch::Receiver<()> {
-        self.parser.changes.subscribe()
+        self.parser.rule_changes.subscribe()
     }
 
     pub fn was_ever_changed(&self) -> bool {
-        self.copies().is_some_and(|copies| copies.version > 0)
+        lock(&self.copies).as_ref().is_some_and(|copies| copies.store.part.version() > 0)
     }
 
     /// Leaves out tenants whose documents are not parsed yet.
     pub fn all_parsed(&self) -> Vec<(TenantId, Arc<SavedAlerting>)> {
-        let copies = self.copies().unwrap_or_default();
-        copies.tenants.iter().filter_map(|(tenant, copy)| Some((tenant.clone(), copy.last_parsed()?))).collect()
+        let copies = lock(&self.copies);
+        let tenants = copies.iter().flat_map(|copies| &copies.tenants);
+        tenants.filter_map(|(tenant, copy)| Some((tenant.clone(), copy.last_parsed()?))).collect()
     }
 
     /// `None` while it is unknown what the tenant has saved.
     pub fn last_parsed(&self, tenant: &TenantId) -> Option<Arc<SavedAlerting>> {
-        self.copies()?.tenants.get(tenant).map_or_else(|| Some(Arc::default()), TenantCopy::last_parsed)
+        lock(&self.copies).as_ref()?.tenants.get(tenant).map_or_else(|| Some(Arc::default()), TenantCopy::last_parsed)
+    }
+
+    /// See [`AlertingStore::generation`]. `None` before the first answer.
+    pub fn generation(&self, tenant: &TenantId) -> Option<u64> {
+        lock(&self.copies).as_ref().map(|copies| copies.store.part.generation(tenant))
     }
 
     /// Returns the tenant's documents with every change that was committed before the call.
@@ -130,14 +140,10 @@ impl DocumentCopy {
         Err(too_many_changes(tenant))
     }
 
-    fn copies(&self) -> Option<Arc<CopiesByTenant>> {
-        lock(&self.copies).clone()
-    }
-
     /// `None` if the tenant has no documents.
     async fn fetch_copy(&self, tenant: &TenantId) -> Result<Option<TenantCopy>, RulerError> {
         self.refresh().await?;
-        Ok(self.copies().and_then(|copies| copies.tenants.get(tenant).cloned()))
+        Ok(lock(&self.copies).as_ref().and_then(|copies| copies.tenants.get(tenant).cloned()))
     }
 
     /// Returns false if another change came first.
@@ -152,8 +158,7 @@ impl DocumentCopy {
         }
         let command =
             AlertingCommand::Change { tenant: tenant.clone(), planned_on, changes, now: unix_millis() as u64 };
-        let request = CommitRequest { command: command.encode().into(), forwarded: false };
-        let is_applied = await_control_reply(self.control.clone().commit(request)).await?.reply == "true";
+        let is_applied = await_control_reply(self.control.commit::<AlertingStore>(command.encode())).await? == "true";
         // If this fails, the next poll brings the change.
         if let Ok(Some(copy)) = self.fetch_copy(tenant).await {
             let _ = timeout(POLL_INTERVAL, copy.wait_until_parsed()).await;
@@ -183,33 +188,36 @@ impl DocumentCopy {
             return Ok(());
         }
         let begun = Instant::now();
-        let before = self.copies();
-        let known = before.as_ref().map_or(0, |copies| copies.version);
-        let reply = await_control_reply(self.control.clone().fetch(FetchAlertingRequest { known })).await?;
-        let decode = || serde_json::from_slice::<Option<AlertingUpdate>>(&reply.update);
-        let update = if reply.update == "null" { Ok(None) } else { run_blocking(decode) };
-        let update = update.map_err(|error| RulerError::InvalidAnswer(error.to_string()))?;
-        if update.is_some() || before.is_none() {
-            let next = update.map(|update| self.apply(&before.unwrap_or_default(), update));
-            *lock(&self.copies) = Some(Arc::new(next.unwrap_or_default()));
-            self.parser.changes.send_replace(());
-        }
+        let older = lock(&self.copies).as_ref().map(|copies| copies.store.clone()).unwrap_or_default();
+        let options = WatchOptions::confirmed(Confirmation::Required(CONFIRM_TIMEOUT));
+        let update = await_control_reply(self.control.begin_update(&older, options)).await?;
+        let store = update.finish().await.map_err(|status| RulerError::ControlGroup(status.message().to_owned()))?;
+        self.replace_store(store);
         *last_begun = Some(begun);
         Ok(())
     }
 
-    fn apply(&self, before: &CopiesByTenant, update: AlertingUpdate) -> CopiesByTenant {
-        let tenants = update.tenants.into_iter().map(|(tenant, changed)| {
-            let copy = match before.tenants.get(&tenant) {
-                Some(known) => {
-                    changed.into_iter().for_each(|documents| known.set_texts(documents));
-                    known.clone()
+    /// Touches only the tenants whose documents have changed.
+    fn replace_store(&self, store: PartCopy<AlertingStore>) {
+        let mut copies = lock(&self.copies);
+        let CopiesByTenant { store: older, tenants } = copies.get_or_insert_default();
+        let mut has_rule_changes = older.part.version() == 0 && store.part.version() > 0;
+        for (tenant, documents) in store.part.changed_tenants(&older.part) {
+            match (tenants.get(&tenant), documents) {
+                (Some(copy), Some(documents)) => copy.set_texts(documents),
+                (None, Some(documents)) => {
+                    tenants.insert(tenant.clone(), TenantCopy::start(self.parser.clone(), tenant, documents));
                 }
-                None => TenantCopy::start(self.parser.clone(), tenant.clone(), changed.unwrap_or_default()),
-            };
-            (tenant, copy)
-        });
-        CopiesByTenant { version: update.version, tenants: tenants.collect() }
+                (_, None) => {
+                    let parsed = tenants.remove(&tenant).and_then(|copy| copy.last_parsed());
+                    has_rule_changes |= parsed.is_some_and(|parsed| !parsed.has_same_rules(&SavedAlerting::default()));
+                }
+            }
+        }
+        *older = store;
+        if has_rule_changes {
+            self.parser.rule_changes.send_replace(());
+        }
     }
 }
 

@@ -89,6 +89,12 @@ impl SavedAlerting {
         saved
     }
 
+    /// Groups are the same only if they were parsed once.
+    pub fn has_same_rules(&self, other: &SavedAlerting) -> bool {
+        let groups = self.groups.values().map(Arc::as_ptr);
+        groups.eq(other.groups.values().map(Arc::as_ptr)) && self.faults == other.faults
+    }
+
     pub fn silence(&self, id: &str) -> Option<&Silence> {
         let at = self.silences.binary_search_by_key(&Some(id), |silence| silence.id.as_deref()).ok()?;
         Some(&self.silences[at])

@@ -22,8 +22,8 @@ pub struct DocumentParser {
     interval: Duration,
     permits: Semaphore,
     prepared: Mutex<HashMap<TenantId, Weak<PreparedDocuments>>>,
-    /// Changes when any tenant has new parsed documents.
-    pub changes: watch::Sender<()>,
+    /// Changes when any tenant has other rule groups or faults. Silences and configurations are read when needed.
+    pub rule_changes: watch::Sender<()>,
 }
 
 /// Cheap to clone. Its task ends with the last clone.
@@ -39,12 +39,16 @@ impl TenantCopy {
         let (results, parsed) = watch::channel(None);
         changed.mark_changed();
         tokio::spawn(async move {
-            let mut saved = Arc::default();
+            let mut saved = Arc::<SavedAlerting>::default();
             while changed.changed().await.is_ok() {
                 let documents = changed.borrow_and_update().clone();
-                saved = Arc::new(parser.parse_changed(&tenant, &saved, documents).await);
+                let parsed = parser.parse_changed(&tenant, &saved, documents).await;
+                let has_rule_changes = !parsed.has_same_rules(&saved);
+                saved = Arc::new(parsed);
                 results.send_replace(Some(saved.clone()));
-                parser.changes.send_replace(());
+                if has_rule_changes {
+                    parser.rule_changes.send_replace(());
+                }
             }
         });
         TenantCopy { texts, parsed }
@@ -80,8 +84,8 @@ impl TenantCopy {
 
 impl DocumentParser {
     pub fn new(interval: Duration) -> DocumentParser {
-        let (prepared, changes) = Default::default();
-        DocumentParser { interval, permits: Semaphore::new(PARSING_THREADS), prepared, changes }
+        let (prepared, rule_changes) = Default::default();
+        DocumentParser { interval, permits: Semaphore::new(PARSING_THREADS), prepared, rule_changes }
     }
 
     /// Saves parsing these documents again, for as long as the caller holds them.

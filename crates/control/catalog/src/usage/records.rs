@@ -89,7 +89,7 @@ impl TenantUsage {
 
 /// What a tenant has sent on one day, as the catalog counts it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct TenantIntake {
+pub struct TenantIntake {
     lines: u64,
     bytes: u64,
     samples: u64,

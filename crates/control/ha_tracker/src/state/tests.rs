@@ -72,7 +72,7 @@ proptest! {
             };
             elections.apply(&command.encode());
             if look {
-                let changes = elections.changes_since(known);
+                let changes = elections.elected_since(known);
                 if changes.whole {
                     followed.clear();
                 }

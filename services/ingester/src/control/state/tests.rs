@@ -3,7 +3,7 @@
 use super::*;
 use alerting_store::{AlertingCommand, AlertingStore, DocumentKey};
 use catalog::{Catalog, CatalogCommand, CatalogReply, CompactionLease};
-use control_state::{ClusterCommand, ControlPart, FeatureVersion, encode_entry};
+use control_state::{ChangeLog, ClusterCommand, ControlPart, FeatureVersion, apply_page, encode_entry, encode_pages};
 use credentials::{CredentialCommand, CredentialState};
 use deletes::{DeleteCommand, DeleteReply};
 use ha_tracker::{ElectionCommand, ReplicaElections};
@@ -105,12 +105,13 @@ fn a_removed_tenant_is_in_no_part() {
     let before = state.clone();
 
     apply(&mut state, ClusterCommand::TAG, ClusterCommand::RemoveTenant { tenant: tenant("leaves") }.encode());
-    assert_eq!(mentions(&state), [0, 5]);
+    assert_eq!(mentions(&state), [1, 5]);
+    assert_eq!(state.part::<AlertingStore>().generation(&tenant("leaves")), 1, "that is the one mention");
     assert_eq!(Vec::from_iter(state.part::<CredentialState>().groups.keys()), ["both"]);
     // Members that keep copies must notice.
     assert!(state.part::<CredentialState>().version > before.part::<CredentialState>().version);
-    assert!(state.part::<AlertingStore>().update_since(before.part::<AlertingStore>().version).is_some());
-    assert!(state.part::<ReplicaElections>().changes_since(before.part::<ReplicaElections>().version()).whole);
+    assert!(state.part::<AlertingStore>().update_since(before.part::<AlertingStore>().version()).is_some());
+    assert!(state.part::<ReplicaElections>().elected_since(before.part::<ReplicaElections>().version()).whole);
 }
 
 #[test]
@@ -238,6 +239,34 @@ fn any_elections_command() -> impl Strategy<Value = Vec<u8>> {
     command.prop_map(|command| command.encode())
 }
 
+fn any_tenant() -> impl Strategy<Value = TenantId> + Clone {
+    prop_oneof![Just(TenantId::anonymous()), Just(tenant("other"))]
+}
+
+fn any_alerting_command() -> impl Strategy<Value = Vec<u8>> {
+    let change = (any_name(), prop::option::of(any_name()));
+    let change = change.prop_map(|(id, text)| (DocumentKey::Silence { id }, text.map(std::sync::Arc::from)));
+    (any_tenant(), 0..4u64, prop::collection::vec(change, 0..4)).prop_map(|(tenant, planned_on, changes)| {
+        AlertingCommand::Change { tenant, planned_on, changes, now: 0 }.encode()
+    })
+}
+
+fn any_credential_command() -> impl Strategy<Value = Vec<u8>> {
+    let command = (any_name(), any_tenant(), 0..4, 0..9u64).prop_map(|(id, tenant, kind, now)| {
+        let scope = json!({"tenants": [tenant], "rights": ["read"]});
+        let hash = credentials::SecretHash::of(&id);
+        let record = json!({"kind": "session", "id": id, "hash": hash, "name": "", "scope": scope, "groups": [],
+            "created_by": "", "created": now, "expires": now + 3, "last_used": null});
+        match kind {
+            0 => json!({"create": {"record": record, "proof": {"hash": hash, "expires": now}}}),
+            1 => json!({"revoke": {"id": id}}),
+            2 => json!({"record_use": {"ids": [id], "now": now}}),
+            _ => json!({"set_group": {"name": id, "mapping": (now > 2).then_some(scope)}}),
+        }
+    });
+    command.prop_map(|json| serde_json::from_value::<CredentialCommand>(json).expect("a command").encode())
+}
+
 /// Valid entries of all parts, damaged ones, and random bytes.
 fn any_entry() -> impl Strategy<Value = Vec<u8>> {
     let good = prop_oneof![
@@ -245,6 +274,8 @@ fn any_entry() -> impl Strategy<Value = Vec<u8>> {
         any_placement_command().prop_map(|command| encode_entry(PlacementTable::TAG, &command)),
         any_leases_command().prop_map(|command| encode_entry(RuleLeases::TAG, &command)),
         any_elections_command().prop_map(|command| encode_entry(ReplicaElections::TAG, &command)),
+        any_alerting_command().prop_map(|command| encode_entry(AlertingStore::TAG, &command)),
+        any_credential_command().prop_map(|command| encode_entry(CredentialState::TAG, &command)),
     ];
     let damaged = (good.clone(), any::<prop::sample::Index>(), any::<u8>());
     let damaged = damaged.prop_map(|(mut entry, at, byte)| {
@@ -253,6 +284,24 @@ fn any_entry() -> impl Strategy<Value = Vec<u8>> {
         entry
     });
     prop_oneof![6 => good, 2 => damaged, 1 => prop::collection::vec(any::<u8>(), 0..40)]
+}
+
+fn check_copies<P: ControlPart + PartialEq + std::fmt::Debug>(
+    older: &ControlState,
+    older_index: usize,
+    log: &ChangeLog,
+    state: &ControlState,
+) {
+    let current = state.part::<P>();
+    let pages_since = |older: &P| encode_pages(older, &current).collect::<Result<_, _>>().expect("encodes");
+    let older = P::clone(&older.part());
+    let logged = log.pages_after(P::TAG, older_index as u64).expect("recent changes are kept");
+    for (mut copy, pages) in
+        [(older.clone(), logged), (older.clone(), pages_since(&older)), (P::default(), pages_since(&P::default()))]
+    {
+        pages.iter().for_each(|page| apply_page(&mut copy, page).expect("decodes"));
+        assert_eq!(copy, *current);
+    }
 }
 
 proptest! {
@@ -272,6 +321,30 @@ proptest! {
         let encoded = state.encode()?;
         prop_assert!(snapshot >= entries.len() || carried.encode()? == encoded);
         prop_assert_eq!(state.decode(&encoded)?.encode()?, encoded);
+    }
+
+    /// Each member's copy must equal the replica, however many entries it skips, and so must a restored part.
+    #[test]
+    fn changes_reproduce_the_state_after_any_entries(
+        entries in prop::collection::vec((any_entry(), prop::option::weighted(0.03, any_tenant())), 0..60),
+        copied_at: prop::sample::Index,
+    ) {
+        let mut state = new_state();
+        raise_version(&mut state);
+        let mut log = ChangeLog::default();
+        let mut history = vec![state.clone()];
+        for (entry, removed) in entries {
+            let removal = |tenant| encode_entry(ClusterCommand::TAG, &ClusterCommand::RemoveTenant { tenant }.encode());
+            // A page of a restore that is damaged stops the replica.
+            let Ok(_) = log.apply(&mut state, history.len() as u64, &removed.map_or(entry, removal)) else { return Ok(()) };
+            history.push(state.clone());
+        }
+        let index = copied_at.index(history.len());
+        check_copies::<Catalog>(&history[index], index, &log, &state);
+        check_copies::<PlacementTable>(&history[index], index, &log, &state);
+        check_copies::<ReplicaElections>(&history[index], index, &log, &state);
+        check_copies::<CredentialState>(&history[index], index, &log, &state);
+        check_copies::<AlertingStore>(&history[index], index, &log, &state);
     }
 
     #[test]

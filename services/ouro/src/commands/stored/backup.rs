@@ -10,6 +10,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use model::ByteSize;
 use objects::ObjectStorage;
 use reqwest::Method;
+use std::collections::HashSet;
 
 /// Each snapshot leaves less to copy than the one before, unless the cluster writes faster than the backup copies.
 const MAX_SNAPSHOTS: usize = 20;
@@ -47,14 +48,14 @@ async fn copy_until_consistent(
     repository: &BackupRepository,
     progress: &ProgressBar,
 ) -> anyhow::Result<BackupManifest> {
-    let mut missing_before = Vec::new();
+    let mut missing_before = HashSet::new();
     for _ in 0..MAX_SNAPSHOTS {
         let snapshot = serde_json::from_str(&server.get("/snapshot", &[]).await?)?;
         let manifest = backup::copy_snapshot(snapshot, source, repository, &|bytes| progress.inc(bytes)).await?;
         if manifest.missing.iter().all(|name| missing_before.contains(name)) {
             return Ok(manifest);
         }
-        missing_before = manifest.missing;
+        missing_before = HashSet::from_iter(manifest.missing);
         progress.suspend(|| println!("{} objects are gone; continuing with a newer snapshot", missing_before.len()));
     }
     bail!("objects are deleted faster than they are copied; raise compactor.grace and run the backup again")

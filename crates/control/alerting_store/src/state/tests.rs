@@ -1,0 +1,60 @@
+//! Conditional changes, restores, and the copies of old and new rulers.
+
+use super::*;
+
+fn change(store: &mut AlertingStore, tenant: &str, planned_on: u64, text: Option<&str>) -> bool {
+    let tenant = TenantId::new(tenant).expect("a name");
+    let changes = vec![(DocumentKey::NotificationConfig, text.map(Arc::from))];
+    store.apply(&AlertingCommand::Change { tenant, planned_on, changes, now: 100 }.encode())
+}
+
+fn changed_since(store: &AlertingStore, known: u64) -> Option<Vec<bool>> {
+    Some(store.update_since(known)?.tenants.values().map(Option::is_some).collect())
+}
+
+#[test]
+fn changes_apply_only_to_the_version_that_they_were_planned_on() {
+    let mut store = AlertingStore::default();
+    assert!(change(&mut store, "a", 0, Some("one")) && change(&mut store, "b", 0, Some("one")));
+    let before = store.clone();
+    assert!(!change(&mut store, "a", 0, Some("two")) && !store.apply(b"{"));
+    assert_eq!(store, before);
+    assert_eq!(
+        [100, 101, 999].map(|known| changed_since(&store, known)),
+        [Some(vec![false, true]), None, Some(vec![true, true])]
+    );
+    assert!(change(&mut store, "a", 100, None));
+    assert_eq!(changed_since(&store, 101), Some(vec![false]));
+}
+
+#[test]
+fn a_restored_store_replaces_the_copies_of_older_rulers() {
+    let mut lost = AlertingStore::default();
+    change(&mut lost, "a", 0, Some("copied"));
+    let copy = lost.clone();
+    let command = AlertingCommand::Restore { copy: copy.clone(), now: 200 }.encode();
+    change(&mut lost, "a", 100, Some("not copied"));
+
+    let mut by_command = AlertingStore::default();
+    assert!(by_command.apply(&command) && !lost.apply(&command));
+    for restored in [by_command, copy.clone().restored(200)] {
+        let mut rulers_copy = lost.clone();
+        rulers_copy.apply_update(restored.update_since(lost.version).expect("an update"));
+        assert_eq!(rulers_copy.tenants, restored.tenants);
+    }
+    assert_eq!(AlertingStore::default().restored(200).version, 0, "rulers stay idle");
+}
+
+#[test]
+fn a_change_names_only_its_own_document() {
+    let mut store = AlertingStore::default();
+    (0..500).for_each(|number| assert!(change(&mut store, &format!("t{number}"), 0, Some("a long text"))));
+    let before = store.clone();
+    let tenant = TenantId::new("t0").expect("a name");
+    let changes = vec![(DocumentKey::Silence { id: "1".into() }, Some("quiet".into()))];
+    assert!(store.apply(&AlertingCommand::Change { tenant, planned_on: 100, changes, now: 900 }.encode()));
+    assert_eq!(
+        serde_json::to_string(&Vec::from_iter(store.changes_since(&before))).expect("JSON"),
+        r#"[{"document":["t0",{"silence":{"id":"1"}},"quiet"]},{"tenant":["t0",900]},{"version":{"version":900,"restored_at":0}}]"#
+    );
+}

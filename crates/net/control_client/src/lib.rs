@@ -1,0 +1,12 @@
+//! How members commit commands to the control group, and keep copies of its parts.
+//!
+//! - `part_copy` has a member's copy of a part, and what it can ask of an update.
+//! - `released_calls` does the same with ingesters of older releases, which have other calls for each part.
+//! - `client` makes the calls.
+
+mod client;
+mod part_copy;
+mod released_calls;
+
+pub use client::{ControlGroupClient, PartUpdate};
+pub use part_copy::{Confirmation, PartCopy, SharedPart, WatchOptions};

@@ -1,0 +1,329 @@
+//! A real replica with one more part than Ouro has, used through its service as other members would.
+
+use super::alerting_copy::read_alerting_copy;
+use super::*;
+use ::backup::{BackupRepository, copy_snapshot, restore_backup};
+use alerting_store::{AlertingCommand, AlertingStore, DocumentKey};
+use catalog::{CatalogCommand, InstallationId};
+use consensus::{NoPeers, NodeId};
+use control_client::{Confirmation, ControlGroupClient, PartCopy, WatchOptions};
+use control_state::collections::value_change;
+use credentials::{CredentialCommand, CredentialState};
+use http_body_util::BodyExt;
+use mesh::PeerIdentity;
+use model::{Role, TenantId};
+use objects::{ObjectStorage, ObjectStorageSettings};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use tonic::Code;
+use tonic::body::Body;
+use tower::ServiceExt;
+
+/// The motto of each tenant. A command is the JSON of a tenant and its motto.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+struct TenantMottos {
+    version: u64,
+    by_tenant: BTreeMap<TenantId, String>,
+}
+
+impl ControlPart for TenantMottos {
+    const TAG: u8 = 200;
+    const NAME: &str = "mottos";
+    const MIN_VERSION: FeatureVersion = FeatureVersion::SUPPORTED;
+    const READERS: &[Role] = &[Role::Querier];
+
+    type Change = TenantMottos;
+
+    fn may_commit(role: Role, _: &[u8]) -> bool {
+        role == Role::Ruler
+    }
+
+    fn apply_command(&mut self, command: &[u8], _: FeatureVersion) -> Vec<u8> {
+        if let Ok((tenant, motto)) = serde_json::from_slice(command) {
+            self.by_tenant.insert(tenant, motto);
+            self.version += 1;
+        }
+        Vec::new()
+    }
+
+    fn version(&self) -> u64 {
+        self.version
+    }
+
+    fn changes_since<'a>(&'a self, older: &'a Self) -> impl Iterator<Item = Self> + Send + 'a {
+        value_change(older, self).into_iter()
+    }
+
+    fn apply_change(&mut self, change: Self) {
+        *self = change;
+    }
+
+    fn remove_tenant(&mut self, tenant: &TenantId) {
+        self.by_tenant.remove(tenant);
+    }
+}
+
+struct TestGroup {
+    folder: tempfile::TempDir,
+    host: RaftHost,
+    control: ControlReplica,
+    /// The bytes of all responses.
+    sent_bytes: Arc<AtomicUsize>,
+}
+
+impl TestGroup {
+    async fn open(folder: tempfile::TempDir, size_limit: ByteSize) -> TestGroup {
+        let host = RaftHost::open(&folder.path().join("raft"), NodeId(1), Default::default(), Arc::new(NoPeers));
+        let host = host.expect("opens");
+        let state = new_state().with_part::<TenantMottos>();
+        let control =
+            ControlReplica::open(&host, &[NodeId(1)], IngesterPeers::none(), state, size_limit).expect("opens");
+        control.wait_for_leadership().await.expect("leads");
+        TestGroup { folder, host, control, sent_bytes: Arc::default() }
+    }
+
+    /// A group with its own id that is still to be restored.
+    async fn new(id: u64) -> TestGroup {
+        let group = TestGroup::open(tempfile::tempdir().expect("a folder"), ByteSize::mib(1024)).await;
+        let identify = CatalogCommand::Identify { installation: InstallationId::new(id) };
+        group.control.commit_catalog(&identify).await.expect("committed");
+        group
+    }
+
+    async fn with_catalog(id: u64, catalog: Catalog) -> TestGroup {
+        let group = TestGroup::new(id).await;
+        group.restore().restore_catalog(catalog).await.expect("restored");
+        group
+    }
+
+    async fn restart(self, size_limit: ByteSize) -> TestGroup {
+        self.control.truncate_log().await;
+        self.host.shutdown().await;
+        TestGroup::open(self.folder, size_limit).await
+    }
+
+    fn restore(&self) -> StateRestore<'_> {
+        StateRestore { control: &self.control, supported: FeatureVersion::SUPPORTED }
+    }
+
+    fn store(&self, name: &str) -> ObjectStorage {
+        ObjectStorage::open(&ObjectStorageSettings::default(), &self.folder.path().join(name)).expect("opens")
+    }
+
+    fn client(&self, role: Role) -> ControlGroupClient {
+        let routes = self.control.services().prepare();
+        let sent_bytes = self.sent_bytes.clone();
+        let peer = Arc::new(PeerIdentity { cluster: "test".into(), role, name: "member".into() });
+        ControlGroupClient::new(transport::link::in_memory(tower::service_fn(
+            move |mut request: http::Request<Body>| {
+                request.extensions_mut().insert(peer.clone());
+                let sent_bytes = sent_bytes.clone();
+                let count = move |frame: http_body::Frame<Bytes>| {
+                    sent_bytes.fetch_add(frame.data_ref().map_or(0, Bytes::len), Ordering::Relaxed);
+                    frame
+                };
+                let response = routes.clone().oneshot(request);
+                async move { response.await.map(|response| response.map(|body| Body::new(body.map_frame(count)))) }
+            },
+        )))
+    }
+
+    /// Also returns the bytes that were sent.
+    async fn update<P: ControlPart>(&self, copy: &PartCopy<P>) -> (PartCopy<P>, usize) {
+        self.sent_bytes.store(0, Ordering::Relaxed);
+        let updated = self.client(P::READERS[0]).update(copy, WatchOptions::default()).await.expect("updated");
+        (updated, self.sent_bytes.load(Ordering::Relaxed))
+    }
+
+    async fn set_motto(&self, tenant: &str, motto: &str) -> tonic::Result<Bytes> {
+        self.client(Role::Ruler).commit::<TenantMottos>(json!([tenant, motto]).to_string().into_bytes()).await
+    }
+
+    async fn save_silence(&self, name: &str, id: &str, text: Option<&str>) -> tonic::Result<Bytes> {
+        let tenant = tenant(name);
+        let planned_on = self.control.part::<AlertingStore>().documents(&tenant).map_or(0, |own| own.version);
+        let changes = vec![(DocumentKey::Silence { id: id.into() }, text.map(Arc::from))];
+        let command = AlertingCommand::Change { tenant, planned_on, changes, now: 0 };
+        self.client(Role::Ruler).commit::<AlertingStore>(command.encode()).await
+    }
+
+    async fn flush(&self) {
+        let after = self.control.catalog().shards().next().map_or(0, |(_, entry)| entry.through);
+        let segment = json!({"name": format!("segments/{after}"), "shard": {"signal": "logs", "index": 0}, "level": 0,
+            "after": after, "through": after + 1, "term": 1, "created": 0, "rows": 1, "raw_bytes": 1, "bytes": 1,
+            "tenants": [{"tenant": "t0", "rows": 1, "min": 0, "max": 1}]});
+        let segment = serde_json::from_value(segment).expect("a segment");
+        self.control.commit_catalog(&CatalogCommand::Add { segment }).await.expect("committed");
+    }
+}
+
+fn tenant(name: &str) -> TenantId {
+    TenantId::new(name).expect("a name")
+}
+
+/// Each tenant has 100 blocks.
+fn catalog_of(tenants: usize) -> Catalog {
+    let block = |number: usize| {
+        let name = format!("blocks/t{}/logs/{number:016x}-00000000.blk", number / 100);
+        let shard = json!({"signal": "logs", "index": 0});
+        let entry = json!({"name": name, "signal": "logs", "tenant": format!("t{}", number / 100), "level": 3,
+            "place": {"order": number, "after": 0, "shard": shard}, "created": 0, "rows": number, "raw_bytes": 1,
+            "bytes": 1, "min": 0, "max": 1, "flushed": []});
+        (name, entry)
+    };
+    let blocks = serde_json::Map::from_iter((0..tenants * 100).map(block));
+    serde_json::from_value(json!({"version": 5, "shards": [], "segments": {}, "blocks": blocks})).expect("a catalog")
+}
+
+#[tokio::test]
+async fn a_new_part_is_committed_copied_stored_backed_up_and_cleaned() {
+    let group = TestGroup::with_catalog(1, catalog_of(0)).await;
+    let querier = group.client(Role::Querier);
+    let empty = PartCopy::<TenantMottos>::default();
+    let waiting = querier.update(&empty, WatchOptions::at_least(2, Duration::from_secs(60)));
+    let (copy, ()) = tokio::join!(waiting, async {
+        group.set_motto("leaves", "secret").await.expect("committed");
+        group.set_motto("stays", "onward").await.expect("committed");
+    });
+    let copy = copy.expect("updated");
+    assert_eq!(copy.part.by_tenant.len(), 2);
+
+    let group = group.restart(ByteSize::mib(1)).await;
+    group
+        .control
+        .commit_to_cluster(&ClusterCommand::RemoveTenant { tenant: tenant("leaves") })
+        .await
+        .expect("committed");
+    let (copy, _) = group.update(&copy).await;
+    assert_eq!(copy.part.by_tenant, BTreeMap::from([(tenant("stays"), "onward".to_owned())]));
+
+    let snapshot = serde_json::from_slice(&group.control.encode_snapshot().await.expect("encodes")).expect("decodes");
+    let repository = BackupRepository::new(group.store("backups"));
+    let manifest = copy_snapshot(snapshot, &group.store("objects"), &repository, &|_| {}).await.expect("copied");
+    let restored = TestGroup::new(2).await;
+    restore_backup(&manifest, &repository, &restored.store("objects"), &|_| {}).await.expect("restored");
+    assert_eq!(restored.set_motto("early", "").await.expect_err("it would end the restore").code(), Code::Unavailable);
+    restored.restore().restore_saved_parts(&restored.store("objects")).await.expect("restored");
+    assert_eq!(restored.control.part::<TenantMottos>(), copy.part);
+    assert_eq!(restored.store("objects").list("control/restore").await.expect("listed").len(), 0);
+}
+
+#[tokio::test]
+async fn each_part_decides_which_roles_use_it() {
+    let group = TestGroup::with_catalog(1, catalog_of(0)).await;
+    let roles = [Role::Distributor, Role::Querier, Role::Compactor, Role::Ruler];
+    let allowed =
+        async |call: &dyn Fn(ControlGroupClient) -> futures::future::BoxFuture<'static, tonic::Result<()>>| {
+            let mut allowed = Vec::new();
+            for role in roles {
+                match call(group.client(role)).await {
+                    Ok(()) => allowed.push(role),
+                    Err(status) => assert_eq!(status.code(), Code::PermissionDenied, "{role}: {status}"),
+                }
+            }
+            allowed
+        };
+    let revoke = CredentialCommand::Revoke { id: "a".into() }.encode();
+    let record_use = CredentialCommand::RecordUse { ids: Vec::new(), now: 0 }.encode();
+    let remove_tenant = ClusterCommand::RemoveTenant { tenant: tenant("a") }.encode();
+    for (tag, command, expected) in [
+        (Catalog::TAG, Vec::new(), &[Role::Compactor][..]),
+        (PlacementTable::TAG, Vec::new(), &[]),
+        (rule_leases::RuleLeases::TAG, Vec::new(), &[Role::Ruler]),
+        (ha_tracker::ReplicaElections::TAG, Vec::new(), &[Role::Distributor]),
+        (AlertingStore::TAG, Vec::new(), &[Role::Ruler]),
+        (CredentialState::TAG, revoke, &[Role::Querier]),
+        (CredentialState::TAG, record_use, &roles),
+        (ClusterCommand::TAG, remove_tenant, &[]),
+        (control_state::encode_restore_entry(0, b"")[0], vec![AlertingStore::TAG, b'[', b']'], &[]),
+    ] {
+        let command = Bytes::from(command);
+        let commit = |client: ControlGroupClient| -> futures::future::BoxFuture<'static, _> {
+            let command = command.clone();
+            Box::pin(async move { client.forward(tag, command).await.map(drop) })
+        };
+        assert_eq!(allowed(&commit).await, expected, "tag {tag}");
+    }
+    fn read<P: ControlPart>(client: ControlGroupClient) -> futures::future::BoxFuture<'static, tonic::Result<()>> {
+        Box::pin(async move { client.update(&PartCopy::<P>::default(), WatchOptions::default()).await.map(drop) })
+    }
+    assert_eq!(allowed(&read::<Catalog>).await, [Role::Querier, Role::Compactor]);
+    assert_eq!(allowed(&read::<AlertingStore>).await, [Role::Ruler]);
+    assert_eq!(allowed(&read::<rule_leases::RuleLeases>).await, []);
+}
+
+#[tokio::test]
+async fn a_flush_costs_a_reader_the_same_with_any_number_of_blocks() {
+    let mut costs = Vec::new();
+    for tenants in [1, 100] {
+        let group = TestGroup::with_catalog(1, catalog_of(tenants)).await;
+        let (copy, whole_bytes) = group.update(&PartCopy::<Catalog>::default()).await;
+        assert_eq!(copy.part.blocks().count(), tenants * 100);
+        group.flush().await;
+        let (copy, bytes) = group.update(&copy).await;
+        assert!(copy.part == group.control.catalog() && bytes < whole_bytes);
+        costs.push(bytes);
+    }
+    assert!(costs[0] == costs[1] && costs[0] < 1000, "{costs:?}");
+}
+
+#[tokio::test]
+async fn a_copy_follows_a_rebuilt_group_but_no_replica_that_may_lag() {
+    let lost = TestGroup::with_catalog(1, catalog_of(2)).await;
+    let (copy, _) = lost.update(&PartCopy::<Catalog>::default()).await;
+
+    let rebuilt = TestGroup::new(2).await;
+    let (kept, _) = rebuilt.update(&copy).await;
+    assert!(kept.part == copy.part && !kept.is_confirmed, "nothing confirms a group that is starting");
+    let required = WatchOptions::confirmed(Confirmation::Required(Duration::from_secs(5)));
+    assert!(rebuilt.client(Role::Querier).update(&copy, required).await.is_err());
+
+    // Its log and its version pass those of the copy, whose position therefore looks like one of its own.
+    rebuilt.restore().restore_catalog(catalog_of(1)).await.expect("restored");
+    for _ in 0..10 {
+        rebuilt.flush().await;
+    }
+    assert!(rebuilt.update(&copy).await.0.part == rebuilt.control.catalog());
+}
+
+#[tokio::test]
+async fn a_restore_waits_for_older_members_to_leave() {
+    let group = TestGroup::new(1).await;
+    let restore = StateRestore { supported: FeatureVersion::INITIAL, ..group.restore() };
+    let error = restore.restore_catalog(catalog_of(1)).await.expect_err("older replicas would skip the pages");
+    assert!(error.to_string().contains("upgrade or stop") && group.control.is_new(), "{error}");
+}
+
+#[tokio::test]
+async fn above_the_size_limit_tenants_can_only_delete_and_flushes_go_on() {
+    let group = TestGroup::with_catalog(1, catalog_of(1)).await;
+    group.save_silence("a", "1", Some("quiet")).await.expect("saved");
+    let limit = ByteSize(group.control.state().size_bytes() - 1);
+    let group = group.restart(limit).await;
+    let error = group.save_silence("a", "2", Some("quiet")).await.expect_err("the state is full");
+    assert!(error.message().contains("(ingester.control_size)"), "{error}");
+    group.flush().await;
+    group.save_silence("a", "1", None).await.expect("deleted");
+}
+
+#[tokio::test]
+async fn a_large_copy_of_documents_is_continued_by_increments() {
+    let group = TestGroup::with_catalog(1, catalog_of(0)).await;
+    let store = group.store("objects");
+    let large = "x".repeat(400_000);
+    let mut written = None;
+    for (tenant, text, objects) in [
+        ("a", Some(&large[..]), 1),
+        ("b", Some("small"), 2),
+        ("c", Some("small"), 2),
+        ("b", None, 2),
+        ("d", Some(&large), 1),
+    ] {
+        group.save_silence(tenant, "1", text).await.expect("saved");
+        written = Some(group.control.write_alerting_copy(&store, written).await.expect("written"));
+        assert_eq!(store.list("alerting").await.expect("listed").len(), objects, "after a change of {tenant}");
+        assert!(read_alerting_copy(&store).await.expect("read").as_ref() == Some(&group.control.part()));
+    }
+}
