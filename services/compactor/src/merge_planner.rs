@@ -11,7 +11,7 @@ use crate::due_deletes::DueDeletes;
 use crate::settings::CompactorSettings;
 use catalog::{BlockEntry, Catalog, MergeInputs, RowPlace, SegmentEntry};
 use model::{Signal, TenantId};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -69,7 +69,8 @@ impl MergePlanner<'_> {
         if let Some(job) = self.signals.iter().find_map(|signal| self.delete_job(*signal)) {
             return Some(job);
         }
-        self.signals.iter().find_map(|signal| self.segment_job(*signal)).or_else(|| self.block_job())
+        let segment_job = self.signals.iter().find_map(|signal| self.segment_job(*signal));
+        segment_job.or_else(|| self.signals.iter().find_map(|signal| self.block_job(*signal)))
     }
 
     /// Returns adjacent segments, the first of which has rows to delete, or one block that has some.
@@ -103,7 +104,14 @@ impl MergePlanner<'_> {
     fn segments_in_order(&self, signal: Signal) -> (Vec<&Arc<SegmentEntry>>, Vec<RowPlace>) {
         let mut all: Vec<_> = self.catalog.segments().filter(|s| s.shard.signal == signal).collect();
         all.sort_by_key(|segment| segment.place());
-        (all, sort_places(self.catalog.blocks().filter(|b| b.signal == signal).map(|b| b.place)))
+        let Some(oldest) = all.first().map(|segment| segment.place()) else { return (all, Vec::new()) };
+        let places = self.blocks_by_tenant(signal).flat_map(|(_, blocks)| blocks).map(|block| block.place);
+        (all, sort_places(places.filter(|place| *place > oldest)))
+    }
+
+    fn blocks_by_tenant(&self, signal: Signal) -> impl Iterator<Item = (&TenantId, &[Arc<BlockEntry>])> {
+        let of_signal = self.catalog.blocks_by_tenant().filter(move |(_, own, _)| *own == signal);
+        of_signal.map(|(tenant, _, blocks)| (tenant, blocks))
     }
 
     fn segment_job(&self, signal: Signal) -> Option<MergeJob> {
@@ -131,14 +139,13 @@ impl MergePlanner<'_> {
         None
     }
 
-    fn block_job(&self) -> Option<MergeJob> {
-        let mut by_tenant: BTreeMap<(Signal, &TenantId), Vec<&Arc<BlockEntry>>> = BTreeMap::new();
-        for block in self.catalog.blocks().filter(|block| self.signals.contains(&block.signal)) {
-            by_tenant.entry((block.signal, &block.tenant)).or_default().push(block);
-        }
-        // Skip tenants with running merges: the blocks that these create will be adjacent.
-        by_tenant.retain(|_, all| all.iter().all(|block| !self.leased.contains(&block.name)));
-        by_tenant.into_iter().find_map(|((signal, tenant), mut all)| {
+    fn block_job(&self, signal: Signal) -> Option<MergeJob> {
+        self.blocks_by_tenant(signal).find_map(|(tenant, blocks)| {
+            // Skip tenants with running merges: the blocks that these create will be adjacent.
+            if blocks.iter().any(|block| self.leased.contains(&block.name)) {
+                return None;
+            }
+            let mut all = Vec::from_iter(blocks);
             all.sort_by(|a, b| (a.place, &a.name).cmp(&(b.place, &b.name)));
             let segments = self.catalog.segments().filter(|s| s.shard.signal == signal && s.tenant(tenant).is_some());
             let barriers = sort_places(segments.map(|s| s.place()));

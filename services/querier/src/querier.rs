@@ -118,7 +118,7 @@ impl Querier {
         let QueryBackends { heads, catalog, .. } = self.backends();
         let mut tenants = heads.list_tenants().await;
         let newest = tokio::time::timeout(CATALOG_TIMEOUT, catalog.newest()).await.ok().and_then(Result::ok);
-        tenants.extend(newest.unwrap_or_else(|| catalog.last_fetched()).stored_usage().into_keys());
+        tenants.extend(newest.unwrap_or_else(|| catalog.last_fetched()).tenants().into_iter().cloned());
         tenants
     }
 

@@ -86,7 +86,9 @@ impl Catalog {
         let mut add = |tenant: &TenantId, signal: Signal, bytes: u64| {
             usage.entry(tenant.clone()).or_default().update(signal, |own| own.stored_bytes += bytes);
         };
-        self.blocks().for_each(|block| add(&block.tenant, block.signal, block.bytes));
+        for (tenant, signal, blocks) in self.blocks_by_tenant() {
+            add(tenant, signal, blocks.iter().map(|block| block.bytes).sum());
+        }
         for segment in self.segments() {
             let directory = segment.bytes.saturating_sub(segment.tenants.iter().map(|part| part.size.bytes).sum());
             let size = |part: &TenantEntry| part.size.bytes + directory / segment.tenants.len() as u64;

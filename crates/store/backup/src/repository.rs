@@ -5,7 +5,7 @@ use crate::manifest::{BackupManifest, ObjectCopy};
 use crate::{MAX_CONCURRENT_COPIES, TransferProgress};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use integrity::compression::{compress, decompress};
+use integrity::compression::{compress_json, decompress};
 use objects::{ListedObject, ObjectStorage};
 use std::collections::HashSet;
 use xxhash_rust::xxh3::xxh3_64;
@@ -41,7 +41,7 @@ impl BackupRepository {
     /// Completes a backup.
     pub async fn write_manifest(&self, manifest: &BackupManifest) -> Result<(), BackupError> {
         self.check_copies_exist(manifest).await?;
-        Ok(self.store.put(&manifest_name(&manifest.id), compress(&serde_json::to_vec(manifest)?)?.into()).await?)
+        Ok(self.store.put(&manifest_name(&manifest.id), compress_json(manifest)?.into()).await?)
     }
 
     /// Reads all objects of a backup and compares their checksums.

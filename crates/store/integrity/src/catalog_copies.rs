@@ -3,7 +3,7 @@
 //! `catalog/VERSION.json.zst`, with the version as 16 hexadecimal digits: the catalog as JSON in one zstd frame with a
 //! checksum.
 
-use crate::compression::{compress, decompress};
+use crate::compression::{compress_json, decompress};
 use crate::error::IntegrityError;
 use catalog::Catalog;
 use objects::ObjectStorage;
@@ -14,7 +14,9 @@ const MAX_COPIES: usize = 3;
 
 /// Writes a copy and deletes the oldest ones.
 pub async fn save_copy(store: &ObjectStorage, catalog: &Catalog) -> Result<(), IntegrityError> {
-    store.put(&copy_name(catalog.version()), compress(&catalog.encode())?.into()).await?;
+    let copy = catalog.clone();
+    let data = run_blocking(move || compress_json(&copy)).await??;
+    store.put(&copy_name(catalog.version()), data.into()).await?;
     for old in list_copies(store).await?.into_iter().skip(MAX_COPIES) {
         store.delete(&old).await?;
     }
@@ -35,12 +37,18 @@ pub async fn read_newest_copy(
     mut damaged: impl FnMut(String),
 ) -> Result<Option<Catalog>, IntegrityError> {
     for name in list_copies(store).await? {
-        match decode_copy(&store.get(&name).await?) {
+        let data = store.get(&name).await?;
+        match run_blocking(move || decode_copy(&data)).await? {
             Ok(catalog) => return Ok(Some(catalog)),
             Err(why) => damaged(format!("{name}: {why}")),
         }
     }
     Ok(None)
+}
+
+/// A large catalog takes seconds.
+async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, IntegrityError> {
+    tokio::task::spawn_blocking(work).await.map_err(|error| IntegrityError::Ended { why: error.to_string() })
 }
 
 fn copy_name(version: u64) -> String {
@@ -77,7 +85,7 @@ mod tests {
         let store = ObjectStorage::open(&ObjectStorageSettings::default(), folder.path()).expect("opens");
         let newest = async || read_newest_copy(&store, |_| {}).await.expect("read").map(|catalog| catalog.version());
         let nested = format!("{COPIES_FOLDER}/{}", copy_name(9));
-        store.put(&nested, compress(&Catalog::default().encode()).expect("packed").into()).await.expect("written");
+        store.put(&nested, compress_json(&Catalog::default()).expect("packed").into()).await.expect("written");
         assert_eq!(newest().await, None);
         let mut catalog = Catalog::default();
         for version in 1..=5 {

@@ -59,9 +59,9 @@ impl FlushedGap {
             let is_of_gap = segment.after < self.through && segment.through > self.after;
             segment.shard == self.shard && is_of_gap && segment.has_rows(tenant, range)
         });
-        let blocks = catalog.blocks().filter(|block| {
+        let blocks = catalog.tenant_blocks(tenant, self.shard.signal).iter().filter(|block| {
             let is_of_gap = block.flushed.iter().any(|(shard, through)| *shard == self.shard && *through > self.after);
-            block.signal == rows.signal && is_of_gap && block.has_rows(tenant, range)
+            is_of_gap && block.has_rows(tenant, range)
         });
         segments.map(|segment| segment.name.clone()).chain(blocks.map(|block| block.name.clone())).collect()
     }
