@@ -219,7 +219,7 @@ impl BucketJanitor {
         if self.verify_merges(lease, &catalog, &unnamed).await? {
             catalog = self.current_catalog(lease).await?;
         }
-        let origins: HashSet<&String> = catalog.merge_records().iter().flat_map(|made| &made.of).collect();
+        let origins: HashSet<&String> = catalog.merge_records().iter().flat_map(|record| &record.of).collect();
         for object in unnamed {
             if !orphans::can_never_be_added(&catalog, &object.name) || origins.contains(&object.name) {
                 continue;
@@ -243,24 +243,24 @@ impl BucketJanitor {
         unnamed: &[&ListedObject],
     ) -> Result<bool, CompactorError> {
         let unnamed: HashSet<&str> = unnamed.iter().map(|object| object.name.as_str()).collect();
-        self.damaged_merges.retain(|version| catalog.merge_records().iter().any(|made| made.version == *version));
+        self.damaged_merges.retain(|version| catalog.merge_records().iter().any(|record| record.version == *version));
         let mut is_settled = false;
-        for made in catalog.merge_records() {
-            if self.damaged_merges.contains(&made.version)
-                || !made.of.iter().any(|name| unnamed.contains(name.as_str()))
+        for record in catalog.merge_records() {
+            if self.damaged_merges.contains(&record.version)
+                || !record.of.iter().any(|name| unnamed.contains(name.as_str()))
             {
                 continue;
             }
             lease.check_valid()?;
-            let found = self.merger.repair_blocks(catalog, made).await?;
+            let found = self.merger.repair_blocks(catalog, record).await?;
             self.counters.rebuilt_blocks.fetch_add(found.rebuilt_blocks, Ordering::Relaxed);
             if found.is_unrecoverable {
-                self.damaged_merges.insert(made.version);
+                self.damaged_merges.insert(record.version);
             }
             if found.is_damaged {
                 continue;
             }
-            let settle = CatalogCommand::Settle { version: made.version, epoch: lease.epoch };
+            let settle = CatalogCommand::Settle { version: record.version, epoch: lease.epoch };
             match self.merger.control.propose(&settle).await? {
                 CatalogReply::Done { .. } => is_settled = true,
                 CatalogReply::Fenced { .. } => return Err(CompactorError::LeaseLost { epoch: lease.epoch }),

@@ -4,7 +4,7 @@
 use catalog::{BlockEntry, Catalog, MergeInputs, SegmentEntry};
 use deletes::{DeleteRequest, DeleteRequests};
 use model::{Signal, TenantId};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tenancy::RetentionSettings;
@@ -36,10 +36,8 @@ impl DueDeletes {
         now: i64,
         retention: impl Fn(&TenantId) -> RetentionSettings,
     ) -> DueDeletes {
-        let of_segments = catalog.segments().flat_map(|segment| segment.tenants.iter().map(|entry| &entry.tenant));
-        let tenants: BTreeSet<&TenantId> = of_segments.chain(catalog.blocks().map(|block| &block.tenant)).collect();
         let mut expired = BTreeMap::new();
-        for tenant in tenants {
+        for tenant in catalog.tenants() {
             let retention = retention(tenant);
             let all = Signal::all().flat_map(|signal| delete_filter::expired_requests(&retention, signal, now));
             let all: Vec<Arc<DeleteRequest>> = all.map(Arc::new).collect();
@@ -116,7 +114,7 @@ fn requests_in_inputs(
 /// Whether an object may still have rows of a request.
 pub fn has_rows_left(catalog: &Catalog, tenant: &TenantId, request: &DeleteRequest) -> bool {
     catalog.segments().any(|segment| segment_has_rows(segment, tenant, request))
-        || catalog.blocks().any(|block| block_has_rows(block, tenant, request))
+        || catalog.tenant_blocks(tenant, request.signal).iter().any(|block| block_has_rows(block, tenant, request))
 }
 
 /// A request for all data of a tenant also covers segments that have only metric metadata and no rows.
@@ -147,9 +145,9 @@ mod tests {
     fn request_delete(catalog: &mut Catalog, tenant: &str, signal: Signal, start: i64, end: i64, created: i64) -> u64 {
         let tenant = TenantId::new(tenant).expect("a name");
         let query = "{a=\"b\"}".into();
-        let command = ::deletes::DeleteCommand::Ask { tenant, signal, query, start, end, created };
+        let command = ::deletes::DeleteCommand::Request { tenant, signal, query, start, end, created };
         match catalog.apply(&CatalogCommand::Delete { command, epoch: None }.encode()) {
-            CatalogReply::Delete { reply: ::deletes::DeleteReply::Taken { request }, .. } => request.version,
+            CatalogReply::Delete { reply: ::deletes::DeleteReply::Accepted { request }, .. } => request.version,
             other => panic!("{other:?}"),
         }
     }
@@ -180,7 +178,8 @@ mod tests {
                 let added = vec![BlockEntry { name, shortened, level: 2, ..(*entry).clone() }];
                 let removed = vec![entry.name.clone()];
                 catalog.apply(
-                    &CatalogCommand::Replace { epoch: 1, removed, added, without: Vec::new(), anew: false }.encode(),
+                    &CatalogCommand::Replace { epoch: 1, removed, added, without: Vec::new(), is_repair: false }
+                        .encode(),
                 );
             }
             let due = DueDeletes::new(catalog.deletes(), now, Duration::ZERO).with_retention(&catalog, now, kept);
@@ -227,7 +226,7 @@ mod tests {
         let without = vec![version];
         let rewritten = BlockEntry { name: "new".into(), level: inputs.level(), without, ..(*old).clone() };
         let without = vec![(tenant.clone(), version)];
-        let replace = CatalogCommand::Replace { epoch: 1, removed, added: vec![rewritten], without, anew: false };
+        let replace = CatalogCommand::Replace { epoch: 1, removed, added: vec![rewritten], without, is_repair: false };
         let mut withdrawn = catalog.clone();
         assert!(has_rows_left(&catalog, &tenant, &catalog.deletes().tenant_requests(&tenant)[0]));
         assert!(matches!(catalog.apply(&replace.encode()), CatalogReply::Done { .. }));

@@ -85,8 +85,8 @@ impl BlockMerger {
         lease.check_valid()?;
         let epoch = lease.epoch;
         let removed = job.names();
-        let anew = job.sources.is_some();
-        let replace = CatalogCommand::Replace { epoch, removed, added: added.clone(), without, anew };
+        let is_repair = job.sources.is_some();
+        let replace = CatalogCommand::Replace { epoch, removed, added: added.clone(), without, is_repair };
         let reply = self.control.propose(&replace).await;
         fail::fail_point!("compact::after_replace");
         match reply {

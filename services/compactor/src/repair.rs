@@ -22,14 +22,14 @@ pub struct RepairResult {
 
 impl BlockMerger {
     /// Reads the blocks of a merge, and rebuilds damaged ones from the inputs of the merge.
-    pub async fn repair_blocks(&self, catalog: &Catalog, made: &MergeRecord) -> Result<RepairResult, CompactorError> {
+    pub async fn repair_blocks(&self, catalog: &Catalog, record: &MergeRecord) -> Result<RepairResult, CompactorError> {
         let mut found = RepairResult::default();
-        for (tenant, names) in &made.blocks {
+        for (tenant, names) in &record.blocks {
             if self.are_intact(names).await? {
                 continue;
             }
             found.is_damaged = true;
-            match self.rebuild_blocks(catalog, made, tenant, names).await {
+            match self.rebuild_blocks(catalog, record, tenant, names).await {
                 Ok(blocks) => found.rebuilt_blocks += blocks as u64,
                 Err(error) if error.is_transient() => return Err(error),
                 Err(error) => {
@@ -69,7 +69,7 @@ impl BlockMerger {
     async fn rebuild_blocks(
         &self,
         catalog: &Catalog,
-        made: &MergeRecord,
+        record: &MergeRecord,
         tenant: &TenantId,
         names: &[String],
     ) -> Result<usize, CompactorError> {
@@ -80,7 +80,7 @@ impl BlockMerger {
             LeaseResult::Acquired(lease) => lease,
             LeaseResult::HeldByOther(_) | LeaseResult::InputsGone { .. } => return Ok(0),
         };
-        let job = MergeJob { signal, inputs, due: self.due_deletes(catalog), sources: Some(made.of.clone()) };
+        let job = MergeJob { signal, inputs, due: self.due_deletes(catalog), sources: Some(record.of.clone()) };
         let done = lease.run_while_held(self.run_job(&job, unix_millis(), &lease)).await?;
         tracing::warn!(%tenant, damaged = ?names, blocks = done.blocks, rows = done.rows, "damaged blocks rebuilt");
         Ok(done.blocks)

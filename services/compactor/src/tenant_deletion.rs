@@ -47,9 +47,9 @@ async fn request_deletion(compactor: &Compactor, tenant: &TenantId) -> Result<()
     for signal in known_shards(&compactor.directory)?.signals() {
         let tenant = tenant.clone();
         let end = created.saturating_mul(signal.units_per_milli());
-        let command = DeleteCommand::Ask { tenant, signal, query: String::new(), start: i64::MIN, end, created };
+        let command = DeleteCommand::Request { tenant, signal, query: String::new(), start: i64::MIN, end, created };
         match compactor.commit_delete(command).await? {
-            DeleteReply::Taken { .. } => {}
+            DeleteReply::Accepted { .. } => {}
             other => return Err(CompactorError::Refused(format!("{other:?}"))),
         }
     }
@@ -127,9 +127,9 @@ mod tests {
         for signal in Signal::INITIAL {
             let tenant = tenant.clone();
             let query = String::new();
-            let command = DeleteCommand::Ask { tenant, signal, query, start: i64::MIN, end: 9, created: 7 };
+            let command = DeleteCommand::Request { tenant, signal, query, start: i64::MIN, end: 9, created: 7 };
             match catalog.apply(&catalog::CatalogCommand::Delete { command, epoch: None }.encode()) {
-                catalog::CatalogReply::Delete { reply: DeleteReply::Taken { request }, .. } => {
+                catalog::CatalogReply::Delete { reply: DeleteReply::Accepted { request }, .. } => {
                     versions.push(request.version)
                 }
                 other => panic!("{other:?}"),

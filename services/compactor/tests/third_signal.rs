@@ -92,8 +92,14 @@ async fn rows_and_tenants_are_deleted() {
     let open_signals = || process.catalog().deletes().open_requests().map(|(_, open)| open.signal).collect::<Vec<_>>();
 
     let query = "old".to_owned();
-    let request =
-        DeleteCommand::Ask { tenant: tenant("a"), signal: TOY, query, start: 0, end: i64::MAX, created: unix_millis() };
+    let request = DeleteCommand::Request {
+        tenant: tenant("a"),
+        signal: TOY,
+        query,
+        start: 0,
+        end: i64::MAX,
+        created: unix_millis(),
+    };
     compactor.commit_delete(request).await.expect("accepted");
     wait_until("the request is processed", async || open_signals().is_empty()).await;
     assert_eq!(process.stored_words(), ["a/new", "b/new", "b/old"]);

@@ -103,7 +103,7 @@ impl ElectionsCopy {
         };
         match own.get_mut(cluster) {
             // Responses may arrive out of order.
-            Some(watched) if watched.elected.sign >= elected.sign => {}
+            Some(watched) if watched.elected.heartbeat >= elected.heartbeat => {}
             Some(watched) => *watched = WatchedReplica::new(elected),
             None => drop(own.insert(cluster.to_owned(), WatchedReplica::new(elected))),
         }
@@ -114,7 +114,7 @@ impl ElectionsCopy {
             let there: HashSet<(&TenantId, &str)> = changes.elected.iter().map(|(t, c, _)| (t, c.as_str())).collect();
             for (tenant, own) in &mut self.tenants {
                 // Clusters elected after this list was made are missing from it, so keep them.
-                own.retain(|cluster, w| w.elected.sign > changes.version || there.contains(&(tenant, cluster)));
+                own.retain(|cluster, w| w.elected.heartbeat > changes.version || there.contains(&(tenant, cluster)));
             }
             self.tenants.retain(|_, own| !own.is_empty());
         }
@@ -133,7 +133,7 @@ impl ElectionsCopy {
                 if is_fresh && watched.last_heartbeat.elapsed() >= pause {
                     due.active.push((tenant.clone(), cluster.clone(), watched.elected.replica.clone()));
                 } else if watched.last_seen.elapsed() >= CLUSTER_EXPIRY {
-                    due.silent.push((tenant.clone(), cluster.clone(), watched.elected.sign));
+                    due.silent.push((tenant.clone(), cluster.clone(), watched.elected.heartbeat));
                 }
             }
         }
@@ -195,7 +195,7 @@ impl ReplicaElector {
             cluster: from.cluster.into(),
             replica: from.replica.into(),
             seen,
-            most: ha.max_clusters,
+            max_clusters: ha.max_clusters,
         };
         let reply = self.commit(&command).await;
         *turn = reply.as_ref().err().map(|why| FailedElection { failed_at: Instant::now(), why: why.clone() });
@@ -224,7 +224,7 @@ impl ReplicaElector {
         let own = known.tenants.get(tenant);
         let clusters = own.map_or(0, HashMap::len);
         match own.and_then(|own| own.get(cluster)) {
-            Some(watched) => Ok(watched.elected.sign),
+            Some(watched) => Ok(watched.elected.heartbeat),
             None if clusters >= ha.max_clusters as usize => {
                 Err(too_many_clusters(tenant, clusters as u64, u64::from(ha.max_clusters)))
             }
@@ -273,8 +273,8 @@ impl ReplicaElector {
             tick.tick().await;
             let DueUpdates { active, silent } = self.lock().due_updates(limits);
             if !active.is_empty() {
-                let told = self.commit(&ElectionCommand::Hear { heard: active.clone() }).await;
-                if !matches!(told, Ok(ElectionReply::Done)) {
+                let reply = self.commit(&ElectionCommand::Heartbeat { active: active.clone() }).await;
+                if !matches!(reply, Ok(ElectionReply::Done)) {
                     sleep(RETRY_PAUSE).await;
                     continue;
                 }

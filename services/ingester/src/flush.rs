@@ -165,7 +165,7 @@ impl HeadFlusher {
         let (through, version) = match reply {
             CatalogReply::Done { version } => (own, version),
             // Another leader has flushed these rows. The compactor deletes the unused object.
-            CatalogReply::Taken { through, version } => {
+            CatalogReply::Conflict { through, version } => {
                 tracing::info!(shard = %shard.id, through, "another leader flushed first; using its segment");
                 (through, version)
             }

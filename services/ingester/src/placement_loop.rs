@@ -142,7 +142,7 @@ impl PlacementLoop {
                 let node = member.id;
                 let name = member.name.clone();
                 let zone = member.zone.clone();
-                self.commit(PlacementCommand::Meet { node, name, zone }).await?;
+                self.commit(PlacementCommand::RecordNode { node, name, zone }).await?;
             }
         }
         Ok(())

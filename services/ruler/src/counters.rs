@@ -16,7 +16,7 @@ pub struct RulerCounters {
     pub lag_millis: AtomicU64,
     pub evaluation_micros: AtomicU64,
     /// Failed attempts to save alerts in the control group.
-    pub unsaved_notes: AtomicU64,
+    pub unsaved_checkpoints: AtomicU64,
 }
 
 impl RulerCounters {
@@ -37,7 +37,7 @@ impl RulerCounters {
             (
                 "ouro_rule_state_save_failures_total",
                 "Evaluations of groups whose alert state could not be saved.",
-                &self.unsaved_notes,
+                &self.unsaved_checkpoints,
             ),
         ] {
             out.counter(name, help, &[], count.load(Ordering::Relaxed));

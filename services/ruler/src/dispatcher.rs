@@ -1,11 +1,11 @@
 //! Sends the notifications of each tenant from one ruler: the one with the lease on the tenant's slot. Other rulers pass
-//! their alerts to it. Its alerts and its notification log are a note of that slot, so the next holder continues.
+//! their alerts to it. Its alerts and its notification log are a checkpoint of that slot, so the next holder continues.
 
 mod shared;
 mod tenant_task;
 
 pub use shared::{DispatchServices, read_operator_config};
-pub use tenant_task::{DISPATCH_NOTE, DispatchReport};
+pub use tenant_task::{DISPATCH_CHECKPOINT, DispatchReport};
 
 use crate::backend::{RulerBackend, call_ruler};
 use crate::error::RulerError;
@@ -119,15 +119,15 @@ impl TenantDispatchers {
     }
 
     async fn open_slot(&self, lease: &SlotLease) {
-        let notes = match lease.load_notes().await {
-            Ok(notes) => notes,
+        let checkpoints = match lease.load_checkpoints().await {
+            Ok(checkpoints) => checkpoints,
             Err(error) => {
                 return tracing::warn!(slot = lease.slot(), %error, "failed to load notification logs; will retry");
             }
         };
         let mut slot = SlotDispatchers { lease: lease.clone(), tenants: Some(HashMap::new()), tasks: Vec::new() };
-        for ((tenant, _), note) in notes.iter().filter(|((_, name), _)| name == DISPATCH_NOTE) {
-            slot.queue(&self.services, tenant, Some(note.clone()));
+        for ((tenant, _), checkpoint) in checkpoints.iter().filter(|((_, name), _)| name == DISPATCH_CHECKPOINT) {
+            slot.queue(&self.services, tenant, Some(checkpoint.clone()));
         }
         lock(&self.slots).insert(lease.slot(), slot);
     }
@@ -143,12 +143,12 @@ impl SlotDispatchers {
         &mut self,
         services: &Arc<DispatchServices>,
         tenant: &TenantId,
-        note: Option<Arc<str>>,
+        checkpoint: Option<Arc<str>>,
     ) -> Option<DispatchQueue> {
         let queue = self.tenants.as_mut()?.entry(tenant.clone()).or_insert_with(|| {
             let (requests, received) = mpsc::channel(MAX_WAITING_REQUESTS);
             let task = TenantDispatchTask::new(services.clone(), tenant.clone(), self.lease.clone());
-            self.tasks.push(tokio::spawn(task.run(note, received)));
+            self.tasks.push(tokio::spawn(task.run(checkpoint, received)));
             DispatchQueue { requests, free_bytes: Arc::new(Semaphore::new(MAX_WAITING_BYTES)) }
         });
         Some(queue.clone())

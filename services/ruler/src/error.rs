@@ -44,7 +44,7 @@ pub enum RulerError {
     #[error(
         "the saved alerts of {tenant} have {bytes} bytes; the limit is {limit}. New alerts are saved once others are resolved"
     )]
-    NotesFull { tenant: TenantId, bytes: u64, limit: u64 },
+    CheckpointsFull { tenant: TenantId, bytes: u64, limit: u64 },
     #[error("control group: {0}")]
     ControlGroup(String),
     #[error("ruler.alertmanagers, {url}: {why}")]
@@ -90,7 +90,7 @@ impl RulerError {
             | RulerError::RuleMemoryFull(..)
             | RulerError::ManyTenants
             | RulerError::DuplicateSeries(_)
-            | RulerError::NotesFull { .. } => Reason::Unprocessable,
+            | RulerError::CheckpointsFull { .. } => Reason::Unprocessable,
             RulerError::InvalidAnswer(_) => Reason::Internal,
         }
     }

@@ -16,7 +16,7 @@ use crate::alert::{self, AlertState};
 use crate::counters::{RulerCounters, increment};
 use crate::error::RulerError;
 use crate::group::{AlertingSpec, GroupSource, RuleGroup, RuleSpec};
-use crate::memory::{self, GroupMemory, NoteDetail, RuleMemory};
+use crate::memory::{self, CheckpointDetail, GroupMemory, RuleMemory};
 use crate::memory_account::{MemoryAccount, MemoryReservation, TenantAccounts};
 use crate::record::{self, RecordedValue};
 use crate::runtime::{lock, millis};
@@ -33,7 +33,7 @@ use tokio::time::Instant;
 
 /// The lookback of queries in milliseconds: how long a series without a stale marker is visible.
 const LOOKBACK_MS: i64 = 5 * 60 * 1000;
-const REFUSED_NOTE_DELAY_MS: i64 = 60_000;
+const REFUSED_CHECKPOINT_DELAY_MS: i64 = 60_000;
 /// For each tenant on each ruler.
 const MAX_ALERT_MIB: usize = 32;
 /// An alert is also in its view, its saved state, its two series, and the queues for notifications. Most of these
@@ -130,7 +130,7 @@ pub struct GroupEvaluation<'r> {
     pub lease: Option<&'r SlotLease>,
     pub memory: &'r mut GroupMemory,
     /// The state of the alerts as it was last saved.
-    pub saved_note: &'r mut Option<Arc<str>>,
+    pub saved_checkpoint: &'r mut Option<Arc<str>>,
 }
 
 impl GroupEvaluation<'_> {
@@ -167,7 +167,7 @@ impl GroupEvaluation<'_> {
             remembered.view.error = error;
         }
         // Save the alerts before anything is sent, so that the next ruler knows at least as much as the receivers.
-        self.save_note(time).await?;
+        self.save_checkpoint(time).await?;
         self.memory.remove_current(&mut ended);
         samples.extend(ended.iter().map(|labels| (labels.clone(), RecordedValue::stale())));
         self.memory.ended_reservation = None;
@@ -216,8 +216,8 @@ impl GroupEvaluation<'_> {
         if let Err(error) = self.push_series(&markers, time - millis(self.group.query_offset)).await {
             self.report_failure("markers", &error);
         }
-        if self.saved_note.is_some()
-            && let Err(error) = self.save_note(time).await
+        if self.saved_checkpoint.is_some()
+            && let Err(error) = self.save_checkpoint(time).await
         {
             tracing::debug!(%error, "failed to remove the saved alerts of a deleted group; will retry");
         }
@@ -308,26 +308,27 @@ impl GroupEvaluation<'_> {
     }
 
     /// Saves the alerts in the control group if their state has changed. Evaluations continue if that fails.
-    async fn save_note(&mut self, time: i64) -> Result<(), RulerError> {
+    async fn save_checkpoint(&mut self, time: i64) -> Result<(), RulerError> {
         let Some(lease) = self.lease else { return Ok(()) };
-        let courses = self.memory.encode_note(NoteDetail::ProgressOnly);
-        // A note that is refused has still passed through the log of the control group, which all tenants share.
-        let is_large = courses.as_ref().is_some_and(|note| note.len() > memory::MAX_NOTED_TEXT_BYTES);
+        let progress = self.memory.encode_checkpoint(CheckpointDetail::ProgressOnly);
+        // A checkpoint that is refused has still passed through the log of the control group, which all tenants share.
+        let is_large = progress.as_ref().is_some_and(|checkpoint| checkpoint.len() > memory::MAX_SAVED_TEXT_BYTES);
         let was_refused =
-            self.memory.note_refused_at.is_some_and(|at| (at..at + REFUSED_NOTE_DELAY_MS).contains(&time));
-        if courses == *self.saved_note || (is_large && was_refused) {
+            self.memory.checkpoint_refused_at.is_some_and(|at| (at..at + REFUSED_CHECKPOINT_DELAY_MS).contains(&time));
+        if progress == *self.saved_checkpoint || (is_large && was_refused) {
             return Ok(());
         }
-        let mut noted = lease.save_note(self.group.key(), self.memory.encode_note(NoteDetail::WithTexts)).await;
-        if matches!(noted, Err(RulerError::NotesFull { .. })) {
-            noted = lease.save_note(self.group.key(), courses.clone()).await;
+        let mut saved =
+            lease.save_checkpoint(self.group.key(), self.memory.encode_checkpoint(CheckpointDetail::WithTexts)).await;
+        if matches!(saved, Err(RulerError::CheckpointsFull { .. })) {
+            saved = lease.save_checkpoint(self.group.key(), progress.clone()).await;
         }
-        self.memory.note_refused_at = matches!(noted, Err(RulerError::NotesFull { .. })).then_some(time);
-        match noted {
-            Ok(()) => *self.saved_note = courses,
+        self.memory.checkpoint_refused_at = matches!(saved, Err(RulerError::CheckpointsFull { .. })).then_some(time);
+        match saved {
+            Ok(()) => *self.saved_checkpoint = progress,
             Err(RulerError::LeaseLost) => return Err(RulerError::LeaseLost),
             Err(error) => {
-                increment(&self.evaluator.counters.unsaved_notes);
+                increment(&self.evaluator.counters.unsaved_checkpoints);
                 let tenant = &self.group.tenant;
                 let group = &self.group.name;
                 tracing::warn!(%tenant, group, %error, "failed to save alerts; another ruler would not know their state");

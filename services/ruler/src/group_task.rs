@@ -10,7 +10,7 @@ use crate::dispatcher::TenantDispatchers;
 use crate::error::RulerError;
 use crate::evaluate::{GroupEvaluation, RuleEvaluator};
 use crate::group::{GroupSource, RuleGroup};
-use crate::memory::{GroupMemory, NoteDetail};
+use crate::memory::{CheckpointDetail, GroupMemory};
 use crate::notify::AlertNotifier;
 use crate::runtime::{lock, millis, run_blocking};
 use crate::slot_lease::SlotLease;
@@ -56,7 +56,7 @@ pub struct GroupTask {
     lease: SlotLease,
     queue: Arc<TenantQueue>,
     memory: GroupMemory,
-    saved_note: Option<Arc<str>>,
+    saved_checkpoint: Option<Arc<str>>,
     backfill: GroupBackfill,
     outbox: AlertOutbox,
     /// The time and the duration of the last evaluation.
@@ -66,19 +66,30 @@ pub struct GroupTask {
 }
 
 impl GroupTask {
-    /// Creates the task. `note` has the saved alerts of the group. The returned view always has its current state.
+    /// Creates the task. `checkpoint` has the saved alerts of the group. The returned view always has its current state.
     pub fn new(
         services: Arc<GroupServices>,
         group: Arc<RuleGroup>,
         lease: SlotLease,
-        note: Option<Arc<str>>,
+        checkpoint: Option<Arc<str>>,
     ) -> (GroupTask, SharedGroupView) {
-        let memory = GroupMemory::restore(&group, note.as_deref());
-        let saved_note = note.and_then(|_| memory.encode_note(NoteDetail::ProgressOnly));
+        let memory = GroupMemory::restore(&group, checkpoint.as_deref());
+        let saved_checkpoint = checkpoint.and_then(|_| memory.encode_checkpoint(CheckpointDetail::ProgressOnly));
         let queue = services.scheduler.tenant_queue(&group.tenant);
         let (backfill, outbox, evaluated_at, took, view) = Default::default();
-        let task =
-            GroupTask { services, group, lease, queue, memory, saved_note, backfill, outbox, evaluated_at, took, view };
+        let task = GroupTask {
+            services,
+            group,
+            lease,
+            queue,
+            memory,
+            saved_checkpoint,
+            backfill,
+            outbox,
+            evaluated_at,
+            took,
+            view,
+        };
         task.update_view();
         let view = task.view.clone();
         (task, view)
@@ -142,8 +153,8 @@ impl GroupTask {
     }
 
     fn evaluation(&mut self) -> GroupEvaluation<'_> {
-        let GroupTask { services, group, lease, memory, saved_note, .. } = self;
-        GroupEvaluation { evaluator: &services.evaluator, group, lease: Some(lease), memory, saved_note }
+        let GroupTask { services, group, lease, memory, saved_checkpoint, .. } = self;
+        GroupEvaluation { evaluator: &services.evaluator, group, lease: Some(lease), memory, saved_checkpoint }
     }
 
     async fn evaluate(&mut self, time: i64) -> Result<(), RulerError> {
@@ -200,9 +211,9 @@ impl GroupTask {
         sleep_until(due).await;
     }
 
-    async fn deliver_within(&mut self, patience: Duration) {
-        let _ =
-            timeout(patience, self.outbox.deliver(&self.services.dispatchers, &self.group.tenant, &self.lease)).await;
+    async fn deliver_within(&mut self, lease_millis: Duration) {
+        let _ = timeout(lease_millis, self.outbox.deliver(&self.services.dispatchers, &self.group.tenant, &self.lease))
+            .await;
     }
 
     fn update_view(&self) {

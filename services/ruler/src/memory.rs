@@ -23,7 +23,7 @@ pub struct GroupMemory {
     pub ended_series: HashSet<Labels>,
     pub ended_reservation: Option<MemoryReservation>,
     /// When the control group last had no room for the alerts, in Unix milliseconds.
-    pub note_refused_at: Option<i64>,
+    pub checkpoint_refused_at: Option<i64>,
 }
 
 #[derive(Debug, Default)]
@@ -40,25 +40,25 @@ pub struct RuleMemory {
 
 /// The maximum size of the annotations that are saved per group. All groups of a tenant share
 /// `rule_leases::MAX_TENANT_BYTES`.
-pub const MAX_NOTED_TEXT_BYTES: usize = 16 << 10;
+pub const MAX_SAVED_TEXT_BYTES: usize = 16 << 10;
 
 /// The alerts of a group as they are saved in the control group. The series of recording rules are not saved but
 /// queried (see `evaluate`).
 #[derive(Debug, Default, Serialize, Deserialize)]
-struct GroupNote {
-    rules: Vec<NotedRule>,
+struct GroupCheckpoint {
+    rules: Vec<SavedRule>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-struct NotedRule {
+struct SavedRule {
     identity: String,
-    alerts: Vec<(BTreeMap<String, String>, NotedAlert)>,
+    alerts: Vec<(BTreeMap<String, String>, SavedAlert)>,
 }
 
 /// Annotations and value are those of the last change of state, since saving every evaluation would need a commit each
 /// time. They are used until the next evaluation, and for alerts that were resolved in between.
 #[derive(Debug, Serialize, Deserialize)]
-struct NotedAlert {
+struct SavedAlert {
     #[serde(flatten)]
     course: AlertProgress,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -69,7 +69,7 @@ struct NotedAlert {
 
 /// What a saved state includes.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum NoteDetail {
+pub enum CheckpointDetail {
     /// Only the state of alerts. It is saved again when this changes.
     ProgressOnly,
     /// The state of alerts with annotations and values.
@@ -78,20 +78,20 @@ pub enum NoteDetail {
 
 impl GroupMemory {
     /// Restores the state of a group from the alerts that this or another ruler saved.
-    pub fn restore(group: &RuleGroup, note: Option<&str>) -> GroupMemory {
-        let noted: GroupNote = note.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
-        let remembered = |noted: NotedAlert| RuleAlert {
-            annotations: noted.annotations,
-            value: noted.value.unwrap_or(0.0),
-            ..RuleAlert::from_progress(noted.course)
+    pub fn restore(group: &RuleGroup, checkpoint: Option<&str>) -> GroupMemory {
+        let saved: GroupCheckpoint = checkpoint.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
+        let remembered = |saved: SavedAlert| RuleAlert {
+            annotations: saved.annotations,
+            value: saved.value.unwrap_or(0.0),
+            ..RuleAlert::from_progress(saved.course)
         };
-        let mut noted: VecDeque<NotedRule> = noted.rules.into();
+        let mut saved: VecDeque<SavedRule> = saved.rules.into();
         let restore = |rule: &crate::group::RuleSpec| {
             let identity = rule.identity();
-            let found = noted.iter().position(|noted| noted.identity == identity).and_then(|at| noted.remove(at));
-            let alerts = found.into_iter().flat_map(|noted| noted.alerts);
+            let found = saved.iter().position(|saved| saved.identity == identity).and_then(|at| saved.remove(at));
+            let alerts = found.into_iter().flat_map(|saved| saved.alerts);
             let alerts: AlertsByLabels =
-                alerts.map(|(labels, noted)| (Labels::from_pairs(labels), remembered(noted))).collect();
+                alerts.map(|(labels, saved)| (Labels::from_pairs(labels), remembered(saved))).collect();
             // Includes both states of each alert, since the last written one is unknown. An additional stale marker
             // does no harm.
             let last_series = rule.alerting.as_ref().map(|_| alerts.keys().flat_map(series_of_alert).collect());
@@ -122,23 +122,23 @@ impl GroupMemory {
     }
 
     /// Encodes the alerts to save. Returns `None` if there are none.
-    pub fn encode_note(&self, detail: NoteDetail) -> Option<Arc<str>> {
-        let mut left = if detail == NoteDetail::WithTexts { MAX_NOTED_TEXT_BYTES } else { 0 };
+    pub fn encode_checkpoint(&self, detail: CheckpointDetail) -> Option<Arc<str>> {
+        let mut left = if detail == CheckpointDetail::WithTexts { MAX_SAVED_TEXT_BYTES } else { 0 };
         let rules = self.rules.iter().filter(|rule| !rule.alerts.is_empty());
-        let rules: Vec<NotedRule> = rules.map(|rule| rule.to_note(&mut left)).collect();
+        let rules: Vec<SavedRule> = rules.map(|rule| rule.to_checkpoint(&mut left)).collect();
         if rules.is_empty() {
             return None;
         }
-        serde_json::to_string(&GroupNote { rules }).ok().map(Arc::from)
+        serde_json::to_string(&GroupCheckpoint { rules }).ok().map(Arc::from)
     }
 }
 
 impl RuleMemory {
     /// `left` is the number of bytes that remain for annotations.
-    fn to_note(&self, left: &mut usize) -> NotedRule {
+    fn to_checkpoint(&self, left: &mut usize) -> SavedRule {
         let mut alerts: Vec<(&Labels, &RuleAlert)> = self.alerts.iter().collect();
         alerts.sort_by(|a, b| a.0.cmp(b.0));
-        let noted = |(labels, alert): (&Labels, &RuleAlert)| {
+        let saved = |(labels, alert): (&Labels, &RuleAlert)| {
             let labels = label_map(labels);
             let size: usize = alert.annotations.iter().map(|(name, text)| name.len() + text.len() + 8).sum();
             // Pending alerts are not sent, so their annotations are not needed.
@@ -146,9 +146,9 @@ impl RuleMemory {
             *left -= if fits { size + 32 } else { 0 };
             let annotations = if fits { alert.annotations.clone() } else { BTreeMap::new() };
             let value = Some(alert.value).filter(|value| fits && value.is_finite());
-            (labels, NotedAlert { course: alert.progress.clone(), annotations, value })
+            (labels, SavedAlert { course: alert.progress.clone(), annotations, value })
         };
-        NotedRule { identity: self.identity.clone(), alerts: alerts.into_iter().map(noted).collect() }
+        SavedRule { identity: self.identity.clone(), alerts: alerts.into_iter().map(saved).collect() }
     }
 }
 
@@ -222,13 +222,16 @@ mod tests {
     fn alerts_are_restored_on_another_ruler() {
         let group = group(vec![rule("r", false, "up"), rule("A", true, "up == 0"), rule("A", true, "up == 1")]);
         let mut memory = GroupMemory::restore(&group, None);
-        assert_eq!(memory.encode_note(NoteDetail::WithTexts), None);
+        assert_eq!(memory.encode_checkpoint(CheckpointDetail::WithTexts), None);
         let labels = Labels::from_pairs([("alertname", "A"), ("x", "y")]);
         memory.rules[2].alerts.insert(labels.clone(), firing());
-        let note = memory.encode_note(NoteDetail::WithTexts).expect("a note");
-        let back = GroupMemory::restore(&group, Some(&note));
-        assert_eq!(back.encode_note(NoteDetail::WithTexts), Some(note.clone()));
-        assert_eq!(back.encode_note(NoteDetail::ProgressOnly), memory.encode_note(NoteDetail::ProgressOnly));
+        let checkpoint = memory.encode_checkpoint(CheckpointDetail::WithTexts).expect("a checkpoint");
+        let back = GroupMemory::restore(&group, Some(&checkpoint));
+        assert_eq!(back.encode_checkpoint(CheckpointDetail::WithTexts), Some(checkpoint.clone()));
+        assert_eq!(
+            back.encode_checkpoint(CheckpointDetail::ProgressOnly),
+            memory.encode_checkpoint(CheckpointDetail::ProgressOnly)
+        );
         // Rules with equal names and labels are matched by order, among those with alerts.
         let alert = &back.rules[1].alerts[&labels];
         assert_eq!(*alert, RuleAlert { sent_at: None, ..firing() });
@@ -244,7 +247,7 @@ mod tests {
         assert_eq!(back.rules[0].last_series, None, "series of recording rules are queried");
         for nonsense in ["", "{}", "7", r#"{"rules":[{"identity":"alert A {}","alerts":[[{},{"state":"odd"}]]}]}"#] {
             assert_eq!(
-                GroupMemory::restore(&group, Some(nonsense)).encode_note(NoteDetail::ProgressOnly),
+                GroupMemory::restore(&group, Some(nonsense)).encode_checkpoint(CheckpointDetail::ProgressOnly),
                 None,
                 "{nonsense}"
             );
@@ -252,20 +255,24 @@ mod tests {
     }
 
     #[test]
-    fn old_notes_are_read_and_new_ones_are_bounded() {
+    fn old_checkpoints_are_read_and_new_ones_are_bounded() {
         let group = group(vec![rule("A", true, "up == 0")]);
         let old = r#"{"rules":[{"identity":"alert A {}","alerts":[[{"alertname":"A"},{"state":"firing","active_at":5,"fired_at":7}]]}]}"#;
         let mut memory = GroupMemory::restore(&group, Some(old));
-        assert_eq!(memory.encode_note(NoteDetail::ProgressOnly).as_deref(), Some(old), "old rulers can read it");
+        assert_eq!(
+            memory.encode_checkpoint(CheckpointDetail::ProgressOnly).as_deref(),
+            Some(old),
+            "old rulers can read it"
+        );
         for n in 0..100 {
             let text = "long".repeat(100);
             let alert = RuleAlert { annotations: BTreeMap::from([("summary".to_owned(), text)]), ..firing() };
             memory.rules[0].alerts.insert(Labels::from_pairs([("n", n.to_string())]), alert);
         }
-        let texts = memory.encode_note(NoteDetail::WithTexts).expect("a note");
-        let courses = memory.encode_note(NoteDetail::ProgressOnly).expect("a note");
-        let more = texts.len() - courses.len();
-        assert!(more > MAX_NOTED_TEXT_BYTES / 2 && more < 2 * MAX_NOTED_TEXT_BYTES, "{more}");
+        let texts = memory.encode_checkpoint(CheckpointDetail::WithTexts).expect("a checkpoint");
+        let progress = memory.encode_checkpoint(CheckpointDetail::ProgressOnly).expect("a checkpoint");
+        let more = texts.len() - progress.len();
+        assert!(more > MAX_SAVED_TEXT_BYTES / 2 && more < 2 * MAX_SAVED_TEXT_BYTES, "{more}");
     }
 
     #[test]

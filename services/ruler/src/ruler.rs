@@ -1,7 +1,7 @@
 //! Runs the groups whose rule slots this ruler has leases on.
 
 use crate::backend::RulerBackend;
-use crate::dispatcher::{DISPATCH_NOTE, DispatchServices, TenantDispatchers};
+use crate::dispatcher::{DISPATCH_CHECKPOINT, DispatchServices, TenantDispatchers};
 use crate::error::RulerError;
 use crate::evaluate::RuleEvaluator;
 use crate::group::{GroupKey, RuleGroup};
@@ -32,7 +32,7 @@ use transport::ServiceLink;
 /// How long running evaluations may take to finish when the process stops.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the saved alerts of a group without a file are kept. Files do not reach all rulers at the same time.
-const ORPHANED_NOTE_RETENTION: Duration = Duration::from_secs(600);
+const ORPHANED_CHECKPOINT_RETENTION: Duration = Duration::from_secs(600);
 
 /// A running ruler. Cheap to clone.
 #[derive(Clone)]
@@ -65,7 +65,7 @@ struct RulerTask {
     leases: SlotLeases,
     running: BTreeMap<GroupKey, RunningGroup>,
     /// Groups with saved alerts that are in no file: the lease, and since when that is known.
-    orphaned_notes: BTreeMap<GroupKey, (SlotLease, Instant)>,
+    orphaned_checkpoints: BTreeMap<GroupKey, (SlotLease, Instant)>,
     wanted_slots: BTreeSet<u32>,
     /// When `wanted_slots` last changed.
     wanted_since: Instant,
@@ -114,7 +114,7 @@ impl Ruler {
             ruler: ruler.clone(),
             leases: SlotLeases::new(RuleLeaseClient::new(control), holder, lease_duration, alone),
             running: BTreeMap::new(),
-            orphaned_notes: BTreeMap::new(),
+            orphaned_checkpoints: BTreeMap::new(),
             wanted_slots: BTreeSet::new(),
             wanted_since: Instant::now(),
             lease_duration,
@@ -299,14 +299,14 @@ impl RulerTask {
         for (slot, groups) in missing {
             let lease = &held[&slot];
             // Load them each time, since another ruler may have changed them.
-            match lease.load_notes().await {
-                Ok(notes) => self.start_groups(lease, groups, notes, rules),
+            match lease.load_checkpoints().await {
+                Ok(checkpoints) => self.start_groups(lease, groups, checkpoints, rules),
                 Err(error) => {
                     tracing::warn!(slot, %error, "failed to load the saved alerts of a rule slot; will retry")
                 }
             }
         }
-        self.remove_orphaned_note(rules, &held).await;
+        self.remove_orphaned_checkpoint(rules, &held).await;
         let mut views = lock(&self.ruler.inner.views);
         views.retain(|key, _| self.running.contains_key(key));
     }
@@ -315,33 +315,36 @@ impl RulerTask {
         &mut self,
         lease: &SlotLease,
         groups: Vec<(&GroupKey, &Arc<RuleGroup>)>,
-        mut notes: std::collections::HashMap<GroupKey, Arc<str>>,
+        mut checkpoints: std::collections::HashMap<GroupKey, Arc<str>>,
         rules: &RuleSet,
     ) {
         for (key, group) in groups {
-            let note = notes.remove(key);
-            let (keeper, view) = GroupTask::new(self.ruler.inner.services.clone(), group.clone(), lease.clone(), note);
+            let checkpoint = checkpoints.remove(key);
+            let (keeper, view) =
+                GroupTask::new(self.ruler.inner.services.clone(), group.clone(), lease.clone(), checkpoint);
             let (commands, ordered) = watch::channel(GroupTaskCommand::Evaluate(group.clone()));
             let task = tokio::spawn(keeper.run(ordered));
             lock(&self.ruler.inner.views).insert(key.clone(), view);
             self.running.insert(key.clone(), RunningGroup { lease: lease.clone(), commands, task });
         }
-        for key in notes.into_keys().filter(|key| key.1 != DISPATCH_NOTE && !rules.groups.contains_key(key)) {
-            self.orphaned_notes.entry(key).or_insert_with(|| (lease.clone(), Instant::now()));
+        for key in checkpoints.into_keys().filter(|key| key.1 != DISPATCH_CHECKPOINT && !rules.groups.contains_key(key))
+        {
+            self.orphaned_checkpoints.entry(key).or_insert_with(|| (lease.clone(), Instant::now()));
         }
     }
 
     /// Removes the saved alerts of a deleted group.
-    async fn remove_orphaned_note(&mut self, rules: &RuleSet, held: &BTreeMap<u32, SlotLease>) {
+    async fn remove_orphaned_checkpoint(&mut self, rules: &RuleSet, held: &BTreeMap<u32, SlotLease>) {
         let holds = |lease: &SlotLease| held.get(&lease.slot()).is_some_and(|now| now.is_same(lease));
-        self.orphaned_notes.retain(|key, (lease, _)| !rules.groups.contains_key(key) && holds(lease));
-        let old = |(_, (_, since)): &(&GroupKey, &(SlotLease, Instant))| since.elapsed() >= ORPHANED_NOTE_RETENTION;
+        self.orphaned_checkpoints.retain(|key, (lease, _)| !rules.groups.contains_key(key) && holds(lease));
+        let old =
+            |(_, (_, since)): &(&GroupKey, &(SlotLease, Instant))| since.elapsed() >= ORPHANED_CHECKPOINT_RETENTION;
         if let Some((key, (lease, _))) =
-            self.orphaned_notes.iter().find(old).map(|(key, orphan)| (key.clone(), orphan.clone()))
+            self.orphaned_checkpoints.iter().find(old).map(|(key, orphan)| (key.clone(), orphan.clone()))
         {
             // Remove one group per call.
-            if lease.save_note(key.clone(), None).await.is_ok() {
-                self.orphaned_notes.remove(&key);
+            if lease.save_checkpoint(key.clone(), None).await.is_ok() {
+                self.orphaned_checkpoints.remove(&key);
             }
         }
     }

@@ -32,7 +32,7 @@ impl RuleLeaseClient {
     async fn commit(&self, command: &LeaseCommand) -> Result<LeaseReply, RulerError> {
         match LeaseReply::decode(&await_control_reply(self.0.commit::<RuleLeases>(command.encode())).await?) {
             LeaseReply::Fenced { .. } => Err(RulerError::LeaseLost),
-            LeaseReply::Full { tenant, bytes, limit } => Err(RulerError::NotesFull { tenant, bytes, limit }),
+            LeaseReply::Full { tenant, bytes, limit } => Err(RulerError::CheckpointsFull { tenant, bytes, limit }),
             LeaseReply::Refused { why } => Err(RulerError::ControlGroup(why)),
             reply => Ok(reply),
         }
@@ -99,13 +99,16 @@ impl SlotLeases {
         // The slots are released from here on, whether the request succeeds or not.
         lock(&self.held).epochs.retain(|slot, _| !free.contains(slot));
         let is_over = |(other, since): &(rule_leases::LeaseHolder, Instant)| {
-            sent_at - *since >= Duration::from_millis(other.patience)
+            sent_at - *since >= Duration::from_millis(other.lease_millis)
         };
-        let dead =
-            self.other_holders.iter().filter(|(_, seen)| is_over(seen)).map(|(name, seen)| (name.clone(), seen.0.beat));
-        let command = LeaseCommand::Beat {
+        let dead = self
+            .other_holders
+            .iter()
+            .filter(|(_, seen)| is_over(seen))
+            .map(|(name, seen)| (name.clone(), seen.0.renewal));
+        let command = LeaseCommand::Renew {
             holder: self.holder.clone(),
-            patience: self.announced_duration.as_millis() as u64,
+            lease_millis: self.announced_duration.as_millis() as u64,
             want,
             free: free.to_vec(),
             dead: dead.collect(),
@@ -180,29 +183,29 @@ impl SlotLease {
     }
 
     /// Loads the saved alerts of all groups of the slot, by tenant and name.
-    pub async fn load_notes(&self) -> Result<HashMap<(TenantId, String), Arc<str>>, RulerError> {
+    pub async fn load_checkpoints(&self) -> Result<HashMap<(TenantId, String), Arc<str>>, RulerError> {
         match self.control.commit(&LeaseCommand::Load { slot: self.slot, epoch: self.epoch }).await? {
-            LeaseReply::Notes { notes } => {
-                Ok(notes.into_iter().map(|(tenant, name, text)| ((tenant, name), text)).collect())
+            LeaseReply::Checkpoints { checkpoints } => {
+                Ok(checkpoints.into_iter().map(|(tenant, name, text)| ((tenant, name), text)).collect())
             }
             _ => Err(RulerError::ControlGroup("unexpected answer".into())),
         }
     }
 
     /// Saves the alerts of a group, or removes them if `text` is `None`.
-    pub async fn save_note(
+    pub async fn save_checkpoint(
         &self,
         (tenant, name): (TenantId, String),
         text: Option<Arc<str>>,
     ) -> Result<(), RulerError> {
         let bytes = text.as_ref().map_or(0, |text| text.len() as u64);
         let limit = rule_leases::MAX_TENANT_BYTES;
-        // The control group would replicate the note before it refuses it.
+        // The control group would replicate the checkpoint before it refuses it.
         if bytes > limit {
-            return Err(RulerError::NotesFull { tenant, bytes, limit });
+            return Err(RulerError::CheckpointsFull { tenant, bytes, limit });
         }
-        let notes = vec![(tenant, name, text)];
-        self.control.commit(&LeaseCommand::Save { slot: self.slot, epoch: self.epoch, notes }).await.map(drop)
+        let checkpoints = vec![(tenant, name, text)];
+        self.control.commit(&LeaseCommand::Save { slot: self.slot, epoch: self.epoch, checkpoints }).await.map(drop)
     }
 }
 

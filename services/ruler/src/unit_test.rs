@@ -75,7 +75,7 @@ async fn run_case(file: &RuleTestFile, case: &RuleTestCase, groups: &[Arc<RuleGr
     let mut failures = Vec::new();
     for time in (0..=end).step_by(step as usize) {
         for (group, memory) in groups.iter().zip(&mut memories) {
-            GroupEvaluation { evaluator, group, lease: None, memory, saved_note: &mut None }
+            GroupEvaluation { evaluator, group, lease: None, memory, saved_checkpoint: &mut None }
                 .evaluate(time)
                 .await
                 .map_err(|error| error.to_string())?;

@@ -55,7 +55,7 @@ async fn the_next_tenant_of_a_name_inherits_nothing() {
 
 #[tokio::test]
 async fn firing_alerts_end_with_their_tenant() {
-    let home = new_home(&deletion_settings("1s"));
+    let home = new_home(&format!("[limits]\ndeletion = true\n{}", deletion_settings("1s")));
     let process = home.start();
     let client = process.client();
     send(&client, "POST", RULES_PATH, RULE_GROUP).await.assert_status("a rule group", 202, &[]);

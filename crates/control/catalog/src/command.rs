@@ -39,8 +39,8 @@ pub enum CatalogCommand {
         #[serde(default)]
         without: Vec<(TenantId, u64)>,
         /// The removed blocks are damaged, and the added ones were merged again from their original inputs.
-        #[serde(default)]
-        anew: bool,
+        #[serde(default, rename = "anew")]
+        is_repair: bool,
     },
     /// Confirms that the blocks added in this version are undamaged: their inputs may be deleted, unless they are being
     /// merged. Accepted only under the maintenance lease of this epoch.
@@ -59,7 +59,8 @@ pub enum CatalogReply {
     /// Done; the catalog now has this version.
     Done { version: u64 },
     /// Another flush was first: the shard's segments reach up to `through` since `version`.
-    Taken { through: u64, version: u64 },
+    #[serde(rename = "taken")]
+    Conflict { through: u64, version: u64 },
     /// The current lease, or one that conflicts with the request, and the catalog's version. It was granted if its
     /// holder is the caller.
     Lease { lease: CompactionLease, version: u64 },

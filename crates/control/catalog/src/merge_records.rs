@@ -23,9 +23,10 @@ pub struct MergeRecord {
 pub(crate) struct MergeRecords(pub Vec<Arc<MergeRecord>>);
 
 impl MergeRecords {
-    /// Records a merge. With `anew`, the removed blocks were damaged, and their own inputs are recorded.
-    pub fn record(&mut self, version: u64, removed: &[String], added: &[BlockEntry], anew: bool) {
-        let older = removed.first().filter(|_| anew).and_then(|name| self.record_of(name)).map(|made| made.of.clone());
+    /// Records a merge. With `is_repair`, the removed blocks were damaged, and their own inputs are recorded.
+    pub fn record(&mut self, version: u64, removed: &[String], added: &[BlockEntry], is_repair: bool) {
+        let older =
+            removed.first().filter(|_| is_repair).and_then(|name| self.record_of(name)).map(|record| record.of.clone());
         self.forget_blocks(removed);
         let mut blocks: BTreeMap<TenantId, Vec<String>> = BTreeMap::new();
         for block in added {
@@ -37,7 +38,7 @@ impl MergeRecords {
     }
 
     fn record_of(&self, block: &str) -> Option<&Arc<MergeRecord>> {
-        self.0.iter().find(|made| made.blocks.values().flatten().any(|name| name == block))
+        self.0.iter().find(|record| record.blocks.values().flatten().any(|name| name == block))
     }
 
     /// Called when blocks leave the catalog. The other blocks of the same tenant and merge could not be merged again
@@ -55,14 +56,14 @@ impl MergeRecords {
     /// Called when the blocks of a version are verified. Keeps the record while one of them is being merged, because
     /// that may be a repair.
     pub fn confirm(&mut self, version: u64, is_merged: impl Fn(&str) -> bool) {
-        let stays = |made: &MergeRecord| made.blocks.values().flatten().any(|name| is_merged(name));
-        self.0.retain(|made| made.version != version || stays(made));
+        let stays = |record: &MergeRecord| record.blocks.values().flatten().any(|name| is_merged(name));
+        self.0.retain(|record| record.version != version || stays(record));
     }
 
     fn retain(&mut self, keep: impl Fn(&TenantId, &Vec<String>) -> bool) {
-        for made in self.0.iter_mut().filter(|made| !made.blocks.iter().all(|(tenant, own)| keep(tenant, own))) {
-            Arc::make_mut(made).blocks.retain(|tenant, own| keep(tenant, own));
+        for record in self.0.iter_mut().filter(|record| !record.blocks.iter().all(|(tenant, own)| keep(tenant, own))) {
+            Arc::make_mut(record).blocks.retain(|tenant, own| keep(tenant, own));
         }
-        self.0.retain(|made| !made.blocks.is_empty());
+        self.0.retain(|record| !record.blocks.is_empty());
     }
 }

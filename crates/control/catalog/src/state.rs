@@ -40,8 +40,8 @@ pub struct Catalog {
     merges: MergeLeases,
     #[serde(default)]
     deletes: Arc<DeleteRequests>,
-    #[serde(default)]
-    origins: MergeRecords,
+    #[serde(default, rename = "origins")]
+    merge_records: MergeRecords,
     #[serde(default)]
     pub(crate) intake: RecentIntake,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -137,7 +137,7 @@ impl Catalog {
 
     /// The merges whose blocks were not read back yet.
     pub fn merge_records(&self) -> &[Arc<MergeRecord>] {
-        &self.origins.0
+        &self.merge_records.0
     }
 
     /// All shards that were ever flushed.
@@ -178,11 +178,11 @@ impl Catalog {
                 self.increment_version()
             }
             Ok(CatalogCommand::Replace { without, .. }) if !self.deletes.are_open(&without) => CatalogReply::Withdrawn,
-            Ok(CatalogCommand::Replace { epoch, removed, added, without, anew }) => {
+            Ok(CatalogCommand::Replace { epoch, removed, added, without, is_repair }) => {
                 match replacement::check_replacement(self, &removed, &added) {
                     Ok(()) => {
                         self.merges.release(epoch);
-                        self.origins.record(self.version + 1, &removed, &added, anew);
+                        self.merge_records.record(self.version + 1, &removed, &added, is_repair);
                         self.remove(&removed);
                         added.into_iter().for_each(|block| self.blocks.insert(Arc::new(block)));
                         if !without.is_empty() {
@@ -194,12 +194,12 @@ impl Catalog {
                 }
             }
             Ok(CatalogCommand::Settle { version, .. }) => {
-                self.origins.confirm(version, |name| self.merges.lease_on(name).is_some());
+                self.merge_records.confirm(version, |name| self.merges.lease_on(name).is_some());
                 CatalogReply::Done { version: self.version }
             }
             Ok(CatalogCommand::Delete { command, .. }) => {
                 if let deletes::DeleteCommand::Finish { done } = &command {
-                    done.iter().for_each(|(tenant, _)| self.origins.forget_tenant(tenant));
+                    done.iter().for_each(|(tenant, _)| self.merge_records.forget_tenant(tenant));
                 }
                 let before = self.deletes.changed_version();
                 let deletes = Arc::make_mut(&mut self.deletes);
@@ -239,7 +239,7 @@ impl Catalog {
 
     /// For a store that has only the listed objects, so that no block can be merged again from its inputs.
     pub fn forget_merge_inputs(&mut self) {
-        self.origins = MergeRecords::default();
+        self.merge_records = MergeRecords::default();
     }
 
     fn set_shard(&mut self, shard: ShardId, next: ShardEntry) {
@@ -272,7 +272,7 @@ impl Catalog {
     }
 
     fn remove(&mut self, names: &[String]) {
-        self.origins.forget_blocks(names);
+        self.merge_records.forget_blocks(names);
         for name in names {
             self.segments.remove(name.as_str());
             self.blocks.remove(name);
@@ -282,7 +282,7 @@ impl Catalog {
     fn add(&mut self, mut segment: SegmentEntry) -> CatalogReply {
         let entry = self.shard(segment.shard);
         if segment.after != entry.through || segment.through <= segment.after {
-            return CatalogReply::Taken { through: entry.through, version: entry.version };
+            return CatalogReply::Conflict { through: entry.through, version: entry.version };
         }
         self.version += 1;
         segment.order = self.version;

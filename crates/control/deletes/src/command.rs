@@ -10,7 +10,8 @@ use std::sync::Arc;
 #[serde(tag = "do", rename_all = "snake_case")]
 pub enum DeleteCommand {
     /// Requests the deletion of rows. If the same request is open already, returns that one.
-    Ask { tenant: TenantId, signal: Signal, query: String, start: i64, end: i64, created: i64 },
+    #[serde(rename = "ask")]
+    Request { tenant: TenantId, signal: Signal, query: String, start: i64, end: i64, created: i64 },
     /// Cancels a request. With `force`, also one whose rows were partly removed: the remaining rows become visible
     /// again.
     Cancel { tenant: TenantId, signal: Signal, request: u64, force: bool },
@@ -22,7 +23,8 @@ pub enum DeleteCommand {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "is", rename_all = "snake_case")]
 pub enum DeleteReply {
-    Taken {
+    #[serde(rename = "taken")]
+    Accepted {
         request: Arc<DeleteRequest>,
     },
     Done,
@@ -46,11 +48,11 @@ pub enum DeleteReply {
 impl DeleteCommand {
     /// Whether it requests the deletion of all rows of a tenant, which only operators can do.
     pub fn is_for_whole_tenant(&self) -> bool {
-        matches!(self, DeleteCommand::Ask { query, start: i64::MIN, .. } if query.is_empty())
+        matches!(self, DeleteCommand::Request { query, start: i64::MIN, .. } if query.is_empty())
     }
 
     /// Whether tenants may issue the command through a querier.
     pub fn is_allowed_for_tenants(&self) -> bool {
-        matches!(self, DeleteCommand::Ask { .. } | DeleteCommand::Cancel { .. })
+        matches!(self, DeleteCommand::Request { .. } | DeleteCommand::Cancel { .. })
     }
 }

@@ -99,7 +99,7 @@ impl DeleteRequests {
 
     fn apply_within(&mut self, command: DeleteCommand, version: u64, limits: RequestLimits) -> DeleteReply {
         let reply = match command {
-            DeleteCommand::Ask { tenant, signal, query, start, end, created } => {
+            DeleteCommand::Request { tenant, signal, query, start, end, created } => {
                 let progress = DeleteProgress::Received;
                 self.add_request(
                     tenant,
@@ -117,7 +117,7 @@ impl DeleteRequests {
             }
         };
         let is_new = match &reply {
-            DeleteReply::Taken { request } => request.version == version,
+            DeleteReply::Accepted { request } => request.version == version,
             other => *other == DeleteReply::Done,
         };
         if is_new {
@@ -141,7 +141,7 @@ impl DeleteRequests {
             other.is_open() && of(other) == of(&asked) && other.query == asked.query
         };
         if let Some(same) = own.iter().find(is_same) {
-            return DeleteReply::Taken { request: same.clone() };
+            return DeleteReply::Accepted { request: same.clone() };
         }
         let open = own.iter().filter(|request| request.is_open()).count();
         if open >= limits.per_tenant {
@@ -154,7 +154,7 @@ impl DeleteRequests {
         }
         let request = Arc::new(asked);
         self.tenants.entry(tenant).or_default().push(request.clone());
-        DeleteReply::Taken { request }
+        DeleteReply::Accepted { request }
     }
 
     fn cancel(&mut self, tenant: &TenantId, signal: Signal, version: u64, force: bool) -> DeleteReply {

@@ -7,19 +7,24 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "snake_case")]
 pub enum ElectionCommand {
-    /// Elects a replica, if the cluster's last sign is still `seen` (0: no replica is elected).
+    /// Elects a replica, if the cluster's last heartbeat is still `seen` (0: no replica is elected).
     Elect {
         tenant: TenantId,
         cluster: String,
         replica: String,
         seen: u64,
         /// The most clusters that the tenant may have.
-        most: u32,
+        #[serde(rename = "most")]
+        max_clusters: u32,
     },
     /// A distributor receives samples from these replicas, given as tenant, cluster and replica. Has an effect only for
     /// elected ones.
-    Hear { heard: Vec<(TenantId, String, String)> },
-    /// Removes clusters that sent nothing for long, each given with its last sign, unless there was a newer sign.
+    #[serde(rename = "hear")]
+    Heartbeat {
+        #[serde(rename = "heard")]
+        active: Vec<(TenantId, String, String)>,
+    },
+    /// Removes clusters that sent nothing for long, each given with its last heartbeat, unless there was a newer heartbeat.
     Forget { silent: Vec<(TenantId, String, u64)> },
 }
 

@@ -3,9 +3,9 @@
 //!
 //! Two Prometheus servers that scrape the same targets are a *cluster* of a tenant, and each has a replica label. One
 //! of them is elected, and distributors drop the samples of the others. Distributors regularly report that they receive
-//! samples of the elected replica ([`ElectionCommand::Hear`]); each report is a *sign*. So a distributor does not
+//! samples of the elected replica ([`ElectionCommand::Heartbeat`]); each report is a *heartbeat*. So a distributor does not
 //! replace a replica that another distributor still hears. Elections do not depend on clocks: a distributor that wants
-//! to elect another replica names the last sign that it saw, and succeeds only if there was none since. How long it
+//! to elect another replica names the last heartbeat that it saw, and succeeds only if there was none since. How long it
 //! waits before is its own setting.
 
 mod command;

@@ -17,7 +17,7 @@ const MAX_CLUSTERS: usize = 100_000;
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ReplicaElections {
-    /// Incremented at every change. Also numbers the signs, so that each is unique.
+    /// Incremented at every change. Also numbers the heartbeats, so that each is unique.
     version: u64,
     /// The version in which a cluster was last removed.
     forgotten: u64,
@@ -28,8 +28,9 @@ pub struct ReplicaElections {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ElectedReplica {
     pub replica: String,
-    /// The number of the last sign.
-    pub sign: u64,
+    /// The number of the last heartbeat.
+    #[serde(rename = "sign")]
+    pub heartbeat: u64,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -62,7 +63,7 @@ impl ReplicaElections {
     pub fn elected_since(&self, known: u64) -> ElectionChanges {
         let whole = known < self.forgotten || known > self.version || known == 0;
         let all = self.tenants.iter().flat_map(|(tenant, own)| own.iter().map(move |(name, e)| (tenant, name, e)));
-        let new = all.filter(|(_, _, elected)| whole || elected.sign > known);
+        let new = all.filter(|(_, _, elected)| whole || elected.heartbeat > known);
         let elected = new.map(|(tenant, name, elected)| (tenant.clone(), name.clone(), elected.clone())).collect();
         ElectionChanges { version: self.version, whole, elected }
     }
@@ -82,16 +83,23 @@ impl ReplicaElections {
     /// Applies a committed command, encoded by [`ElectionCommand::encode`].
     pub fn apply(&mut self, command: &[u8]) -> ElectionReply {
         match serde_json::from_slice(command) {
-            Ok(ElectionCommand::Elect { tenant, cluster, replica, seen, most }) => {
-                self.elect(tenant, cluster, replica, seen, most)
+            Ok(ElectionCommand::Elect { tenant, cluster, replica, seen, max_clusters }) => {
+                self.elect(tenant, cluster, replica, seen, max_clusters)
             }
-            Ok(ElectionCommand::Hear { heard }) => self.record_signs(&heard),
+            Ok(ElectionCommand::Heartbeat { active }) => self.record_heartbeats(&active),
             Ok(ElectionCommand::Forget { silent }) => self.remove_silent(&silent),
             Err(error) => ElectionReply::Refused { why: error.to_string() },
         }
     }
 
-    fn elect(&mut self, tenant: TenantId, cluster: String, replica: String, seen: u64, most: u32) -> ElectionReply {
+    fn elect(
+        &mut self,
+        tenant: TenantId,
+        cluster: String,
+        replica: String,
+        seen: u64,
+        max_clusters: u32,
+    ) -> ElectionReply {
         if cluster.len() > MAX_NAME_BYTES || replica.len() > MAX_NAME_BYTES {
             return ElectionReply::Refused {
                 why: format!("names of clusters and replicas have at most {MAX_NAME_BYTES} bytes"),
@@ -100,12 +108,12 @@ impl ReplicaElections {
         let own = self.tenants.get(&tenant);
         let now = own.and_then(|own| own.get(&cluster));
         match now {
-            Some(elected) if elected.sign != seen => return ElectionReply::Elected { elected: elected.clone() },
+            Some(elected) if elected.heartbeat != seen => return ElectionReply::Elected { elected: elected.clone() },
             Some(_) => {}
             None => {
                 let clusters = own.map_or(0, BTreeMap::len);
-                if clusters >= most as usize {
-                    return ElectionReply::Full { clusters: clusters as u64, limit: u64::from(most) };
+                if clusters >= max_clusters as usize {
+                    return ElectionReply::Full { clusters: clusters as u64, limit: u64::from(max_clusters) };
                 }
                 if self.cluster_count() >= MAX_CLUSTERS {
                     return ElectionReply::Refused {
@@ -115,17 +123,17 @@ impl ReplicaElections {
             }
         }
         self.version += 1;
-        let elected = ElectedReplica { replica, sign: self.version };
+        let elected = ElectedReplica { replica, heartbeat: self.version };
         self.tenants.entry(tenant).or_default().insert(cluster, elected.clone());
         ElectionReply::Elected { elected }
     }
 
-    fn record_signs(&mut self, heard: &[(TenantId, String, String)]) -> ElectionReply {
+    fn record_heartbeats(&mut self, active: &[(TenantId, String, String)]) -> ElectionReply {
         let version = self.version + 1;
-        for (tenant, cluster, replica) in heard {
+        for (tenant, cluster, replica) in active {
             let elected = self.tenants.get_mut(tenant).and_then(|own| own.get_mut(cluster));
             if let Some(elected) = elected.filter(|elected| elected.replica == *replica) {
-                elected.sign = version;
+                elected.heartbeat = version;
                 self.version = version;
             }
         }
@@ -133,9 +141,9 @@ impl ReplicaElections {
     }
 
     fn remove_silent(&mut self, silent: &[(TenantId, String, u64)]) -> ElectionReply {
-        for (tenant, cluster, sign) in silent {
+        for (tenant, cluster, heartbeat) in silent {
             let Some(own) = self.tenants.get_mut(tenant) else { continue };
-            if own.get(cluster).is_some_and(|elected| elected.sign == *sign) {
+            if own.get(cluster).is_some_and(|elected| elected.heartbeat == *heartbeat) {
                 own.remove(cluster);
                 self.version += 1;
                 self.forgotten = self.version;

@@ -61,7 +61,8 @@ pub enum PlacementCommand {
     /// The node no longer holds a replica.
     Leave { group: GroupId, node: u64 },
     /// Adds or updates a known ingester.
-    Meet { node: u64, name: String, zone: String },
+    #[serde(rename = "meet")]
+    RecordNode { node: u64, name: String, zone: String },
     /// Removes an ingester that is gone for good and holds no replicas.
     Forget { node: u64 },
     /// Readers query at least this many shards.
@@ -158,7 +159,7 @@ impl PlacementTable {
                 placed.nodes.retain(|other| *other != node);
                 placed.nodes.len() < before
             }),
-            PlacementCommand::Meet { node, name, zone } => {
+            PlacementCommand::RecordNode { node, name, zone } => {
                 let known = KnownIngester { name, zone };
                 Ok(self.nodes.insert(node, known.clone()).as_ref() != Some(&known))
             }
@@ -301,10 +302,10 @@ mod tests {
             apply(&mut table, PlacementCommand::Leave { group: GROUP, node: 1 }),
             PlacementReply::Done { version: 3 }
         );
-        let meet = |zone: &str| PlacementCommand::Meet { node: 9, name: "i".into(), zone: zone.into() };
-        assert_eq!(apply(&mut table, meet("a")), PlacementReply::Done { version: 4 });
-        assert_eq!(apply(&mut table, meet("a")), PlacementReply::Done { version: 4 });
-        assert_eq!(apply(&mut table, meet("b")), PlacementReply::Done { version: 5 });
+        let record = |zone: &str| PlacementCommand::RecordNode { node: 9, name: "i".into(), zone: zone.into() };
+        assert_eq!(apply(&mut table, record("a")), PlacementReply::Done { version: 4 });
+        assert_eq!(apply(&mut table, record("a")), PlacementReply::Done { version: 4 });
+        assert_eq!(apply(&mut table, record("b")), PlacementReply::Done { version: 5 });
         assert_eq!(apply(&mut table, PlacementCommand::Forget { node: 8 }), PlacementReply::Done { version: 5 });
         assert_eq!(table.node(9).map(|known| known.zone.as_str()), Some("b"));
         let placed = table.group(GROUP).expect("placed");

@@ -11,24 +11,31 @@ use std::sync::Arc;
 #[serde(tag = "do", rename_all = "snake_case")]
 pub enum LeaseCommand {
     /// Renews all leases of `holder`.
-    Beat {
+    #[serde(rename = "beat")]
+    Renew {
         holder: String,
         /// Milliseconds after a renewal during which others must not take over the leases.
-        patience: u64,
+        #[serde(rename = "patience")]
+        lease_millis: u64,
         /// Requested slots. Granted if they are free.
         want: Vec<u32>,
         /// Slots to release.
         free: Vec<u32>,
-        /// Holders that did not renew within their `patience`, each with the last beat that was seen. They lose their
+        /// Holders that did not renew within their `lease_millis`, each with the last renewal that was seen. They lose their
         /// slots if there was none since.
         dead: Vec<(String, u64)>,
     },
     /// Releases all slots of `holder`.
     Leave { holder: String },
-    /// Returns the notes of a slot.
+    /// Returns the checkpoints of a slot.
     Load { slot: u32, epoch: u64 },
-    /// Stores notes of a slot, all or none. None as text deletes a note.
-    Save { slot: u32, epoch: u64, notes: Vec<(TenantId, String, Option<Arc<str>>)> },
+    /// Stores checkpoints of a slot, all or none. None as text deletes a checkpoint.
+    Save {
+        slot: u32,
+        epoch: u64,
+        #[serde(rename = "notes")]
+        checkpoints: Vec<(TenantId, String, Option<Arc<str>>)>,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -40,15 +47,17 @@ pub enum LeaseReply {
         slots: Vec<(u32, RuleSlot)>,
     },
     /// Tenant, name and text.
-    Notes {
-        notes: Vec<(TenantId, String, Arc<str>)>,
+    #[serde(rename = "notes")]
+    Checkpoints {
+        #[serde(rename = "notes")]
+        checkpoints: Vec<(TenantId, String, Arc<str>)>,
     },
     Done,
     /// The slot has another epoch: the caller must stop.
     Fenced {
         epoch: u64,
     },
-    /// The tenant's notes would exceed the limit, in bytes.
+    /// The tenant's checkpoints would exceed the limit, in bytes.
     Full {
         tenant: TenantId,
         bytes: u64,

@@ -1,4 +1,4 @@
-//! The state machine: rule slots, their holders, and the holders' notes.
+//! The state machine: rule slots, their holders, and the holders' checkpoints.
 
 use crate::command::{LeaseCommand, LeaseReply};
 use control_state::collections::value_change;
@@ -10,30 +10,34 @@ use std::sync::Arc;
 
 /// The number of slots. It must never change. Larger than the number of rulers, and small enough for one reply.
 pub const SLOT_COUNT: u32 = 64;
-/// The most bytes of a tenant's notes with their names: some thousand pending or firing alerts.
+/// The most bytes of a tenant's checkpoints with their names: some thousand pending or firing alerts.
 pub const MAX_TENANT_BYTES: u64 = 1 << 20;
 const MAX_NAME_BYTES: usize = 512;
 const MAX_HOLDERS: usize = 1024;
 
-/// The replicated state. Clones share the notes.
+/// The replicated state. Clones share the checkpoints.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RuleLeases {
-    /// The number of beats of all holders. It numbers them, so that a holder that was lost and returned is not confused
+    /// The number of renewals of all holders. It numbers them, so that a holder that was lost and returned is not confused
     /// with its earlier self.
-    beats: u64,
+    #[serde(rename = "beats")]
+    renewals: u64,
     holders: BTreeMap<String, LeaseHolder>,
     slots: BTreeMap<u32, RuleSlot>,
-    notes: BTreeMap<TenantId, BTreeMap<String, SlotNote>>,
+    #[serde(rename = "notes")]
+    checkpoints: BTreeMap<TenantId, BTreeMap<String, SlotCheckpoint>>,
 }
 
 /// A live holder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseHolder {
-    /// The number of its last beat.
-    pub beat: u64,
-    /// Milliseconds after a beat during which others must not take over its slots.
-    pub patience: u64,
+    /// The number of its last renewal.
+    #[serde(rename = "beat")]
+    pub renewal: u64,
+    /// Milliseconds after a renewal during which others must not take over its slots.
+    #[serde(rename = "patience")]
+    pub lease_millis: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -45,7 +49,7 @@ pub struct RuleSlot {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-struct SlotNote {
+struct SlotCheckpoint {
     slot: u32,
     text: Arc<str>,
 }
@@ -54,8 +58,8 @@ impl RuleLeases {
     /// Applies a committed command, encoded by [`LeaseCommand::encode`].
     pub fn apply(&mut self, command: &[u8]) -> LeaseReply {
         match serde_json::from_slice(command) {
-            Ok(LeaseCommand::Beat { holder, patience, want, free, dead }) => {
-                self.renew(holder, patience, &want, &free, dead)
+            Ok(LeaseCommand::Renew { holder, lease_millis, want, free, dead }) => {
+                self.renew(holder, lease_millis, &want, &free, dead)
             }
             Ok(LeaseCommand::Leave { holder }) => {
                 self.remove_holder(&holder);
@@ -66,21 +70,21 @@ impl RuleLeases {
             {
                 LeaseReply::Fenced { epoch: self.slots.get(&slot).map_or(0, |slot| slot.epoch) }
             }
-            Ok(LeaseCommand::Load { slot, .. }) => LeaseReply::Notes { notes: self.slot_notes(slot) },
-            Ok(LeaseCommand::Save { slot, notes, .. }) => self.save_notes(slot, notes),
+            Ok(LeaseCommand::Load { slot, .. }) => LeaseReply::Checkpoints { checkpoints: self.slot_checkpoints(slot) },
+            Ok(LeaseCommand::Save { slot, checkpoints, .. }) => self.save_checkpoints(slot, checkpoints),
             Err(error) => LeaseReply::Refused { why: error.to_string() },
         }
     }
 
-    /// The size of all notes in bytes.
-    pub fn note_bytes(&self) -> u64 {
-        self.notes.keys().map(|tenant| self.tenant_bytes(tenant)).sum()
+    /// The size of all checkpoints in bytes.
+    pub fn checkpoint_bytes(&self) -> u64 {
+        self.checkpoints.keys().map(|tenant| self.tenant_bytes(tenant)).sum()
     }
 
     fn renew(
         &mut self,
         holder: String,
-        patience: u64,
+        lease_millis: u64,
         want: &[u32],
         free: &[u32],
         dead: Vec<(String, u64)>,
@@ -88,16 +92,16 @@ impl RuleLeases {
         if holder.is_empty() || holder.len() > MAX_NAME_BYTES {
             return LeaseReply::Refused { why: format!("a holder's name has 1 to {MAX_NAME_BYTES} bytes") };
         }
-        for (name, beat) in dead {
-            if name != holder && self.holders.get(&name).is_some_and(|other| other.beat == beat) {
+        for (name, renewal) in dead {
+            if name != holder && self.holders.get(&name).is_some_and(|other| other.renewal == renewal) {
                 self.remove_holder(&name);
             }
         }
         if self.holders.len() >= MAX_HOLDERS && !self.holders.contains_key(&holder) {
             return LeaseReply::Refused { why: format!("there are {MAX_HOLDERS} holders, which is the limit") };
         }
-        self.beats += 1;
-        self.holders.insert(holder.clone(), LeaseHolder { beat: self.beats, patience });
+        self.renewals += 1;
+        self.holders.insert(holder.clone(), LeaseHolder { renewal: self.renewals, lease_millis });
         for slot in free {
             if let Some(slot) = self.slots.get_mut(slot).filter(|slot| slot.holder == holder) {
                 slot.holder.clear();
@@ -124,25 +128,26 @@ impl RuleLeases {
         self.slots.get(&slot).is_some_and(|slot| !slot.holder.is_empty() && slot.epoch == epoch)
     }
 
-    fn slot_notes(&self, slot: u32) -> Vec<(TenantId, String, Arc<str>)> {
-        let all =
-            self.notes.iter().flat_map(|(tenant, notes)| notes.iter().map(move |(name, note)| (tenant, name, note)));
-        let own = all.filter(|(_, _, note)| note.slot == slot);
-        own.map(|(tenant, name, note)| (tenant.clone(), name.clone(), note.text.clone())).collect()
+    fn slot_checkpoints(&self, slot: u32) -> Vec<(TenantId, String, Arc<str>)> {
+        let all = self.checkpoints.iter().flat_map(|(tenant, checkpoints)| {
+            checkpoints.iter().map(move |(name, checkpoint)| (tenant, name, checkpoint))
+        });
+        let own = all.filter(|(_, _, checkpoint)| checkpoint.slot == slot);
+        own.map(|(tenant, name, checkpoint)| (tenant.clone(), name.clone(), checkpoint.text.clone())).collect()
     }
 
     fn tenant_bytes(&self, tenant: &TenantId) -> u64 {
-        let size = |(name, note): (&String, &SlotNote)| (name.len() + note.text.len()) as u64;
-        self.notes.get(tenant).map_or(0, |notes| notes.iter().map(size).sum())
+        let size = |(name, checkpoint): (&String, &SlotCheckpoint)| (name.len() + checkpoint.text.len()) as u64;
+        self.checkpoints.get(tenant).map_or(0, |checkpoints| checkpoints.iter().map(size).sum())
     }
 
-    fn save_notes(&mut self, slot: u32, notes: Vec<(TenantId, String, Option<Arc<str>>)>) -> LeaseReply {
-        // Notes that shrink are always accepted, so that a full tenant can recover.
+    fn save_checkpoints(&mut self, slot: u32, checkpoints: Vec<(TenantId, String, Option<Arc<str>>)>) -> LeaseReply {
+        // Checkpoints that shrink are always accepted, so that a full tenant can recover.
         let mut grown: BTreeMap<&TenantId, i64> = BTreeMap::new();
-        for (tenant, name, text) in &notes {
-            let before = self.notes.get(tenant).and_then(|notes| notes.get(name));
+        for (tenant, name, text) in &checkpoints {
+            let before = self.checkpoints.get(tenant).and_then(|checkpoints| checkpoints.get(name));
             let size = |text: &Arc<str>| (name.len() + text.len()) as i64;
-            let before = before.map_or(0, |note| size(&note.text));
+            let before = before.map_or(0, |checkpoint| size(&checkpoint.text));
             let after = text.as_ref().map_or(0, size);
             *grown.entry(tenant).or_default() += after - before;
         }
@@ -152,14 +157,16 @@ impl RuleLeases {
                 return LeaseReply::Full { tenant: tenant.clone(), bytes, limit: MAX_TENANT_BYTES };
             }
         }
-        for (tenant, name, text) in notes {
+        for (tenant, name, text) in checkpoints {
             match text {
-                Some(text) => drop(self.notes.entry(tenant).or_default().insert(name, SlotNote { slot, text })),
+                Some(text) => {
+                    drop(self.checkpoints.entry(tenant).or_default().insert(name, SlotCheckpoint { slot, text }))
+                }
                 None => {
-                    if let Some(kept) = self.notes.get_mut(&tenant) {
+                    if let Some(kept) = self.checkpoints.get_mut(&tenant) {
                         kept.remove(&name);
                         if kept.is_empty() {
-                            self.notes.remove(&tenant);
+                            self.checkpoints.remove(&tenant);
                         }
                     }
                 }
@@ -188,7 +195,7 @@ impl ControlPart for RuleLeases {
     }
 
     fn version(&self) -> u64 {
-        self.beats
+        self.renewals
     }
 
     fn changes_since<'a>(&'a self, older: &'a RuleLeases) -> impl Iterator<Item = RuleLeases> + Send + 'a {
@@ -200,11 +207,11 @@ impl ControlPart for RuleLeases {
     }
 
     fn remove_tenant(&mut self, tenant: &TenantId) {
-        self.notes.remove(tenant);
+        self.checkpoints.remove(tenant);
     }
 
     fn size_bytes(&self) -> u64 {
-        self.note_bytes()
+        self.checkpoint_bytes()
     }
 }
 

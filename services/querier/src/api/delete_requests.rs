@@ -61,7 +61,7 @@ async fn create_requests(ApiRequest { querier, caller, params, .. }: ApiRequest,
                 caller.name(),
                 format_args!("{signal} of {tenant} from {start} to {end}: {query}"),
             );
-            let command = DeleteCommand::Ask { tenant: tenant.clone(), signal, query, start, end, created: now };
+            let command = DeleteCommand::Request { tenant: tenant.clone(), signal, query, start, end, created: now };
             check_reply(querier.backends().commit_delete(&command, &caller).await?)?;
         }
         Ok(())
@@ -127,7 +127,7 @@ fn unknown_request() -> QueryError {
 
 fn check_reply(reply: DeleteReply) -> Result<(), QueryError> {
     match reply {
-        DeleteReply::Taken { .. } | DeleteReply::Done => Ok(()),
+        DeleteReply::Accepted { .. } | DeleteReply::Done => Ok(()),
         DeleteReply::Unknown => Err(unknown_request()),
         DeleteReply::Begun => Err(QueryError::bad_input(
             "some of these rows have already been deleted; use force=true to cancel the request for the others",

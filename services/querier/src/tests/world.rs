@@ -386,7 +386,7 @@ impl TestWorld {
             self.write_object(&name, data);
         }
         let without = asked.iter().map(|request| (tenant(), request.version)).collect();
-        let replace = CatalogCommand::Replace { epoch: EPOCH, removed: names, added, without, anew: false };
+        let replace = CatalogCommand::Replace { epoch: EPOCH, removed: names, added, without, is_repair: false };
         let replaced = state.catalog.apply(&replace.encode());
         assert!(matches!(replaced, CatalogReply::Done { .. }), "{replaced:?}");
     }
@@ -403,7 +403,7 @@ impl TestWorld {
         let query = query.to_owned();
         let start = range.min;
         let end = range.max;
-        let ask = deletes::DeleteCommand::Ask { tenant: tenant(), signal, query, start, end, created: 0 };
+        let ask = deletes::DeleteCommand::Request { tenant: tenant(), signal, query, start, end, created: 0 };
         self.ingesters.delete(ask).version
     }
 

@@ -18,8 +18,8 @@ fn check(hold: u64, keep: u64, found: &str, want: &str) {
         advance_alerts(&mut alerts, &rule, rows, minute as i64 * 60_000);
         // Restore the alert from its saved state, as another ruler does.
         let text = serde_json::to_string(&alerts.values().map(|a| &a.progress).collect::<Vec<_>>()).expect("writes");
-        let courses: Vec<AlertProgress> = serde_json::from_str(&text).expect("reads");
-        alerts = courses.into_iter().map(|course| (labels.clone(), RuleAlert::from_progress(course))).collect();
+        let progress: Vec<AlertProgress> = serde_json::from_str(&text).expect("reads");
+        alerts = progress.into_iter().map(|course| (labels.clone(), RuleAlert::from_progress(course))).collect();
         got.push(match alerts.get(&labels).map(|alert| alert.progress.state) {
             None => '-',
             Some(AlertState::Pending) => 'p',

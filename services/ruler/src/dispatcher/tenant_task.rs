@@ -17,10 +17,10 @@ use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::task::JoinSet;
 
-/// The notes of groups have a semicolon in their names.
-pub const DISPATCH_NOTE: &str = "notifications";
+/// The checkpoints of groups have a semicolon in their names.
+pub const DISPATCH_CHECKPOINT: &str = "notifications";
 /// A part of `rule_leases::MAX_TENANT_BYTES`.
-const MAX_NOTE_BYTES: usize = 256 << 10;
+const MAX_CHECKPOINT_BYTES: usize = 256 << 10;
 const MAX_CONCURRENT_SENDS: usize = 12;
 const SENDING_THREADS: usize = 2;
 /// The error of a notification can quote the result of a template.
@@ -97,9 +97,9 @@ impl TenantDispatchTask {
     }
 
     /// While the lease has run out, the task keeps its state and sends nothing.
-    pub async fn run(mut self, note: Option<Arc<str>>, mut requests: mpsc::Receiver<DispatchRequest>) {
-        if let Some(note) = note {
-            self.state = run_blocking(|| DispatchState::decode(&note, unix_millis())).unwrap_or_default();
+    pub async fn run(mut self, checkpoint: Option<Arc<str>>, mut requests: mpsc::Receiver<DispatchRequest>) {
+        if let Some(checkpoint) = checkpoint {
+            self.state = run_blocking(|| DispatchState::decode(&checkpoint, unix_millis())).unwrap_or_default();
         }
         loop {
             let mut batch = Vec::new();
@@ -245,15 +245,15 @@ impl TenantDispatchTask {
         if self.saved_revision == self.state.revision() {
             return true;
         }
-        let mut saved = self.save_within(MAX_NOTE_BYTES).await;
-        if matches!(saved, Err(RulerError::NotesFull { .. })) {
+        let mut saved = self.save_within(MAX_CHECKPOINT_BYTES).await;
+        if matches!(saved, Err(RulerError::CheckpointsFull { .. })) {
             saved = self.save_within(0).await;
         }
         if let Err(error) = &saved {
-            increment(&self.services.counters.unsaved_notes);
+            increment(&self.services.counters.unsaved_checkpoints);
             tracing::warn!(tenant = %self.tenant, %error, "failed to save the notification log");
         }
-        if matches!(saved, Ok(()) | Err(RulerError::NotesFull { .. })) {
+        if matches!(saved, Ok(()) | Err(RulerError::CheckpointsFull { .. })) {
             self.saved_revision = self.state.revision();
         }
         self.is_save_failing = self.saved_revision != self.state.revision();
@@ -262,6 +262,6 @@ impl TenantDispatchTask {
 
     async fn save_within(&self, max_bytes: usize) -> Result<(), RulerError> {
         let text = (!self.state.is_empty()).then(|| run_blocking(|| self.state.encode(max_bytes)).into());
-        self.lease.save_note((self.tenant.clone(), DISPATCH_NOTE.to_owned()), text).await
+        self.lease.save_checkpoint((self.tenant.clone(), DISPATCH_CHECKPOINT.to_owned()), text).await
     }
 }

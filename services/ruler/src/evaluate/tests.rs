@@ -130,7 +130,7 @@ struct EvaluationTest {
     lease: SlotLease,
     leases: SlotLeases,
     memory: GroupMemory,
-    noted: Option<Arc<str>>,
+    saved: Option<Arc<str>>,
     queued: Vec<PostedAlert>,
 }
 
@@ -158,12 +158,12 @@ impl EvaluationTest {
         };
         let evaluator = RuleEvaluator::new(RuleStorage::Remote(rows), RulerSettings::default(), Arc::default());
         let memory = GroupMemory::restore(&group, None);
-        EvaluationTest { cluster, evaluator, group, lease, leases, memory, noted: None, queued: Vec::new() }
+        EvaluationTest { cluster, evaluator, group, lease, leases, memory, saved: None, queued: Vec::new() }
     }
 
     fn run(&mut self) -> GroupEvaluation<'_> {
-        let EvaluationTest { evaluator, group, lease, memory, noted: saved_note, .. } = self;
-        GroupEvaluation { evaluator, group, lease: Some(lease), memory, saved_note }
+        let EvaluationTest { evaluator, group, lease, memory, saved: saved_checkpoint, .. } = self;
+        GroupEvaluation { evaluator, group, lease: Some(lease), memory, saved_checkpoint }
     }
 
     /// Evaluates the group and returns the pushed samples.
@@ -174,10 +174,10 @@ impl EvaluationTest {
     }
 
     /// Continues like another ruler, with the saved alerts.
-    async fn restore_from_note(&mut self) {
-        let note = self.lease.load_notes().await.expect("notes").remove(&self.group.key());
-        self.memory = GroupMemory::restore(&self.group, note.as_deref());
-        self.noted = self.memory.encode_note(NoteDetail::ProgressOnly);
+    async fn restore_from_checkpoint(&mut self) {
+        let checkpoint = self.lease.load_checkpoints().await.expect("checkpoints").remove(&self.group.key());
+        self.memory = GroupMemory::restore(&self.group, checkpoint.as_deref());
+        self.saved = self.memory.encode_checkpoint(CheckpointDetail::ProgressOnly);
     }
 
     /// Returns the queued alerts: label `l`, annotation `text` and `endsAt`.
@@ -211,7 +211,7 @@ async fn recorded_series_end_with_a_stale_marker() {
     assert_eq!(story.evaluate_at(60_000).await, [""; 0]);
     assert!(story.memory.rules[0].view.error.as_ref().is_some_and(|error| error.contains("away")));
     // Another ruler queries the series of its predecessor.
-    story.restore_from_note().await;
+    story.restore_from_checkpoint().await;
     story.cluster.range_answers.lock().expect("not poisoned").insert("e".into(), vec!["a", "c"]);
     story.cluster.set_answer("e", &[("c", 3.0)]);
     let c = r#"{__name__="r", l="c"}"#;
@@ -240,7 +240,7 @@ async fn histograms_are_recorded() {
     finds(&story, vec![histogram(4.0)]);
     assert_eq!(story.evaluate_at(45_000).await, [format!("{a} 9/4 [4.0]@45000")]);
     // Another ruler ends the series of its predecessor.
-    story.restore_from_note().await;
+    story.restore_from_checkpoint().await;
     story.cluster.range_answers.lock().expect("not poisoned").insert("e".into(), vec!["a"]);
     finds(&story, Vec::new());
     assert_eq!(story.evaluate_at(60_000).await, [format!("{a} stale@60000")]);
@@ -274,13 +274,13 @@ async fn alerts_keep_their_state_on_another_ruler() {
     let commits = *story.cluster.commits.lock().expect("not poisoned");
     assert_eq!(story.evaluate_at(30_000).await, [alerts("pending", "1@30000"), since("15@30000")]);
     assert_eq!(*story.cluster.commits.lock().expect("not poisoned"), commits, "unchanged alerts are not saved");
-    story.restore_from_note().await;
+    story.restore_from_checkpoint().await;
     assert_eq!(
         story.evaluate_at(45_000).await,
         [alerts("firing", "1@45000"), alerts("pending", "stale@45000"), since("15@45000")]
     );
     assert_eq!(*story.cluster.commits.lock().expect("not poisoned"), commits + 2, "alerts are loaded and saved");
-    story.restore_from_note().await;
+    story.restore_from_checkpoint().await;
     story.cluster.set_answer("e", &[]);
     assert_eq!(
         story.evaluate_at(60_000).await,
@@ -358,7 +358,7 @@ async fn alerts_resolved_between_rulers_keep_their_annotations() {
     story.cluster.set_answer("e", &[("a", 1.0), ("b", 2.0)]);
     story.evaluate_at(15_000).await;
     story.queued_alerts();
-    story.restore_from_note().await;
+    story.restore_from_checkpoint().await;
     assert_eq!(
         story.memory.rules[0].view.alerts[1].annotations["text"], "is 2",
         "alerts are visible before the first evaluation"

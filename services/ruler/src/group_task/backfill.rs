@@ -78,7 +78,7 @@ impl GroupBackfill {
             self.unsearched_before = None;
         } else if let Some(&time) = self.missed.first() {
             let memory = self.memory.get_or_insert_with(|| GroupMemory::restore(group, None));
-            if !(GroupEvaluation { evaluator, group, lease: Some(lease), memory, saved_note: &mut None })
+            if !(GroupEvaluation { evaluator, group, lease: Some(lease), memory, saved_checkpoint: &mut None })
                 .backfill(time)
                 .await
             {

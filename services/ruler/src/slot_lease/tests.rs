@@ -43,7 +43,7 @@ async fn another_ruler_takes_over_after_the_lease() {
     other.renew(&all, &[]).await.expect("beats");
     assert_eq!((held_slots(&one), held_slots(&other)), (vec![0, 1], vec![]));
     let lease = one.held()[&0].clone();
-    lease.save_note((TenantId::anonymous(), "g".into()), Some("firing".into())).await.expect("noted");
+    lease.save_checkpoint((TenantId::anonymous(), "g".into()), Some("firing".into())).await.expect("saved");
     // It renews its leases, so the other one gets none.
     for _ in 0..6 {
         tokio::time::advance(LEASE_DURATION / 3).await;
@@ -60,11 +60,11 @@ async fn another_ruler_takes_over_after_the_lease() {
     assert!(matches!(lease.check(), Err(RulerError::LeaseLost)));
     other.renew(&all, &[]).await.expect("beats");
     assert_eq!(held_slots(&other), [0, 1]);
-    let notes = other.held()[&0].load_notes().await.expect("notes");
-    assert_eq!(notes[&(TenantId::anonymous(), "g".to_owned())].as_ref(), "firing");
+    let checkpoints = other.held()[&0].load_checkpoints().await.expect("checkpoints");
+    assert_eq!(checkpoints[&(TenantId::anonymous(), "g".to_owned())].as_ref(), "firing");
     // It continues, without the slots, and cannot save anything.
-    let noted = lease.save_note((TenantId::anonymous(), "g".into()), None).await;
-    assert!(matches!(noted, Err(RulerError::LeaseLost)));
+    let saved = lease.save_checkpoint((TenantId::anonymous(), "g".into()), None).await;
+    assert!(matches!(saved, Err(RulerError::LeaseLost)));
     one.renew(&none, &[]).await.expect("beats");
     assert_eq!(held_slots(&one), [0u32; 0]);
     assert!(lease.check().is_err());
@@ -94,5 +94,5 @@ async fn a_single_ruler_does_not_wait_after_a_restart() {
     after.renew(&all, &[]).await.expect("beats");
     after.renew(&all, &[]).await.expect("beats");
     assert_eq!(held_slots(&after), [0]);
-    assert!(before.held()[&0].save_note((TenantId::anonymous(), "g".into()), None).await.is_err());
+    assert!(before.held()[&0].save_checkpoint((TenantId::anonymous(), "g".into()), None).await.is_err());
 }

@@ -36,7 +36,7 @@ pub(super) fn find_changes<'a>(older: &'a Catalog, newer: &'a Catalog) -> impl I
         .map(|(name, block)| block.map_or(CatalogChange::BlockRemoved(name), CatalogChange::Block));
     let shards = (newer.shards().filter(|shard| !older.shards.contains(shard)))
         .map(|(shard, entry)| CatalogChange::Shard(shard, entry));
-    let merge_records = list_changes(&older.origins.0, &newer.origins.0, |record| &record.version)
+    let merge_records = list_changes(&older.merge_records.0, &newer.merge_records.0, |record| &record.version)
         .map(|(version, record)| CatalogChange::MergeRecord(*version, record.cloned()));
     let intake = newer.intake.changes_since(&older.intake).map(CatalogChange::Intake);
     let has_same_deletes = Arc::ptr_eq(&older.deletes, &newer.deletes) || older.deletes == newer.deletes;
@@ -61,7 +61,7 @@ pub(super) fn apply_change(catalog: &mut Catalog, change: CatalogChange) {
         CatalogChange::MergeLeases(leases) => catalog.merges = leases,
         CatalogChange::Deletes(deletes) => catalog.deletes = deletes,
         CatalogChange::MergeRecord(version, record) => {
-            set_in_list(&mut catalog.origins.0, |record| &record.version, &version, record);
+            set_in_list(&mut catalog.merge_records.0, |record| &record.version, &version, record);
         }
         CatalogChange::Intake(change) => catalog.intake.apply_change(change),
         CatalogChange::Installation(installation) => catalog.installation = installation,

@@ -32,7 +32,7 @@ fn the_segments_of_a_shard_are_contiguous() {
     assert_eq!(add(&mut catalog, 0, 0, 5), CatalogReply::Done { version: 1 });
     assert_eq!(add(&mut catalog, 1, 0, 9), CatalogReply::Done { version: 2 });
     for (after, through) in [(0, 5), (0, 7), (6, 8), (4, 9), (5, 5)] {
-        assert_eq!(add(&mut catalog, 0, after, through), CatalogReply::Taken { through: 5, version: 1 }, "{after}");
+        assert_eq!(add(&mut catalog, 0, after, through), CatalogReply::Conflict { through: 5, version: 1 }, "{after}");
     }
     assert_eq!(add(&mut catalog, 0, 5, 8), CatalogReply::Done { version: 3 });
     assert_eq!(catalog.segments().count(), 3);
@@ -46,7 +46,7 @@ fn a_removed_segment_cannot_be_added_again() {
     let names = vec!["0-0-5".into(), "unknown".into()];
     catalog.apply(&CatalogCommand::Remove { names, epoch: None }.encode());
     assert_eq!(catalog.segments().count(), 0);
-    assert_eq!(add(&mut catalog, 0, 0, 5), CatalogReply::Taken { through: 5, version: 1 });
+    assert_eq!(add(&mut catalog, 0, 0, 5), CatalogReply::Conflict { through: 5, version: 1 });
 }
 
 #[test]

@@ -7,8 +7,8 @@ fn tenant(name: &str) -> TenantId {
     TenantId::new(name).expect("a name")
 }
 
-fn ask(name: &str, query: &str, start: i64, end: i64) -> DeleteCommand {
-    DeleteCommand::Ask { tenant: tenant(name), signal: Signal::Logs, query: query.into(), start, end, created: 5 }
+fn delete_rows(name: &str, query: &str, start: i64, end: i64) -> DeleteCommand {
+    DeleteCommand::Request { tenant: tenant(name), signal: Signal::Logs, query: query.into(), start, end, created: 5 }
 }
 
 fn cancel(name: &str, request: u64, force: bool) -> DeleteCommand {
@@ -22,7 +22,7 @@ fn finish(name: &str, request: u64) -> DeleteCommand {
 #[test]
 fn a_request_hides_until_it_is_processed() {
     let mut deletes = DeleteRequests::default();
-    assert!(matches!(deletes.apply(ask("a", "{x=\"1\"}", 10, 20), 3), DeleteReply::Taken { .. }));
+    assert!(matches!(deletes.apply(delete_rows("a", "{x=\"1\"}", 10, 20), 3), DeleteReply::Accepted { .. }));
     let hidden = |deletes: &DeleteRequests, name, signal, min, max, asked| {
         deletes.hiding_requests(&tenant(name), signal, TimeRange::new(min, max), asked).count()
     };
@@ -43,11 +43,11 @@ fn a_tenant_is_deleted_only_while_all_signals_are() {
     for (signal, version) in Signal::INITIAL.into_iter().zip(1..) {
         let query = String::new();
         deletes.apply(
-            DeleteCommand::Ask { tenant: tenant("a"), signal, query, start: i64::MIN, end: 9, created: 5 },
+            DeleteCommand::Request { tenant: tenant("a"), signal, query, start: i64::MIN, end: 9, created: 5 },
             version,
         );
     }
-    deletes.apply(ask("a", "q", 0, 9), 8);
+    deletes.apply(delete_rows("a", "q", 0, 9), 8);
     let deleting = |deletes: &DeleteRequests| {
         deletes
             .open_requests()
@@ -62,16 +62,16 @@ fn a_tenant_is_deleted_only_while_all_signals_are() {
 #[test]
 fn a_request_can_be_cancelled_until_rows_are_removed() {
     let mut deletes = DeleteRequests::default();
-    deletes.apply(ask("a", "q", 0, 9), 1);
+    deletes.apply(delete_rows("a", "q", 0, 9), 1);
     assert_eq!(deletes.apply(cancel("b", 1, false), 2), DeleteReply::Unknown, "another's");
     assert_eq!(deletes.apply(cancel("a", 1, false), 2), DeleteReply::Done);
     assert_eq!(deletes.apply(cancel("a", 1, false), 3), DeleteReply::Unknown);
     assert!(!deletes.are_open(&[(tenant("a"), 1)]));
-    deletes.apply(ask("a", "q", 0, 9), 4);
+    deletes.apply(delete_rows("a", "q", 0, 9), 4);
     deletes.mark_begun(&[(tenant("a"), 4)], 5);
     assert_eq!(deletes.apply(cancel("a", 4, false), 6), DeleteReply::Begun);
     assert_eq!(deletes.apply(cancel("a", 4, true), 6), DeleteReply::Done);
-    deletes.apply(ask("a", "q", 0, 9), 7);
+    deletes.apply(delete_rows("a", "q", 0, 9), 7);
     deletes.apply(finish("a", 7), 8);
     assert_eq!(deletes.apply(cancel("a", 7, true), 9), DeleteReply::Processed);
     assert_eq!(deletes.changed_version(), 8);
@@ -80,21 +80,24 @@ fn a_request_can_be_cancelled_until_rows_are_removed() {
 #[test]
 fn requests_are_limited_and_duplicates_are_merged() {
     let mut deletes = DeleteRequests::default();
-    let DeleteReply::Taken { request } = deletes.apply(ask("a", "q", 0, 0), 1) else { panic!("taken") };
-    assert_eq!(deletes.apply(ask("a", "q", 0, 0), 2), DeleteReply::Taken { request });
+    let DeleteReply::Accepted { request } = deletes.apply(delete_rows("a", "q", 0, 0), 1) else { panic!("refused") };
+    assert_eq!(deletes.apply(delete_rows("a", "q", 0, 0), 2), DeleteReply::Accepted { request });
     for at in 1..MAX_OPEN_REQUESTS as i64 {
-        deletes.apply(ask("a", "q", at, at), 2 + at as u64);
+        deletes.apply(delete_rows("a", "q", at, at), 2 + at as u64);
     }
     let full = DeleteReply::Full { open: MAX_OPEN_REQUESTS as u64, limit: MAX_OPEN_REQUESTS as u64 };
-    assert_eq!(deletes.apply(ask("a", "other", 0, 0), 900), full);
-    assert!(matches!(deletes.apply(ask("b", "q", 1, 0), 900), DeleteReply::Refused { .. }), "ends before it begins");
+    assert_eq!(deletes.apply(delete_rows("a", "other", 0, 0), 900), full);
+    assert!(
+        matches!(deletes.apply(delete_rows("b", "q", 1, 0), 900), DeleteReply::Refused { .. }),
+        "ends before it begins"
+    );
     assert!(matches!(
-        deletes.apply(ask("b", &"q".repeat(MAX_SELECTOR_BYTES + 1), 0, 0), 900),
+        deletes.apply(delete_rows("b", &"q".repeat(MAX_SELECTOR_BYTES + 1), 0, 0), 900),
         DeleteReply::Refused { .. }
     ));
-    assert!(matches!(deletes.apply(ask("b", "q", 0, 0), 900), DeleteReply::Taken { .. }), "others may");
+    assert!(matches!(deletes.apply(delete_rows("b", "q", 0, 0), 900), DeleteReply::Accepted { .. }), "others may");
     for round in 0..3 * MAX_PROCESSED_REQUESTS as u64 {
-        deletes.apply(ask("c", "q", 0, 0), 1000 + round);
+        deletes.apply(delete_rows("c", "q", 0, 0), 1000 + round);
         deletes.apply(finish("c", 1000 + round), 1000 + round);
     }
     assert_eq!(deletes.tenant_requests(&tenant("c")).len(), MAX_PROCESSED_REQUESTS);
@@ -107,8 +110,9 @@ fn requests_are_limited_and_duplicates_are_merged() {
 #[test]
 fn names_are_read_back() {
     for version in [0, 255, u64::from(u32::MAX), u64::MAX] {
-        let DeleteReply::Taken { request } = DeleteRequests::default().apply(ask("a", "q", 0, 0), version) else {
-            panic!("taken")
+        let DeleteReply::Accepted { request } = DeleteRequests::default().apply(delete_rows("a", "q", 0, 0), version)
+        else {
+            panic!("refused")
         };
         assert_eq!(DeleteRequest::parse_id(&request.id()), Some(version));
     }
@@ -120,7 +124,7 @@ fn names_are_read_back() {
 fn any_command() -> impl Strategy<Value = DeleteCommand> {
     let name = || prop_oneof![Just("a"), Just("b")];
     prop_oneof![
-        4 => (name(), "[pq]", 0..3i64, 0..3i64).prop_map(|(name, query, start, end)| ask(name, &query, start, end)),
+        4 => (name(), "[pq]", 0..3i64, 0..3i64).prop_map(|(name, query, start, end)| delete_rows(name, &query, start, end)),
         2 => (name(), 0..40u64, any::<bool>()).prop_map(|(name, request, force)| cancel(name, request, force)),
         1 => (name(), 0..40u64).prop_map(|(name, request)| finish(name, request)),
     ]
@@ -135,7 +139,7 @@ proptest! {
         for (version, command) in (1..).zip(commands) {
             let before = deletes.clone();
             let reply = deletes.apply(command, version);
-            let changes = matches!(reply, DeleteReply::Taken { .. } | DeleteReply::Done);
+            let changes = matches!(reply, DeleteReply::Accepted { .. } | DeleteReply::Done);
             prop_assert!(changes || before == deletes, "{reply:?}");
             for name in ["a", "b"] {
                 let of = deletes.tenant_requests(&tenant(name));

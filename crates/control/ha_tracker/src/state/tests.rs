@@ -1,4 +1,4 @@
-//! Elections, signs, and distributors that follow the changes.
+//! Elections, heartbeats, and distributors that follow the changes.
 
 use super::*;
 use proptest::prelude::*;
@@ -7,16 +7,16 @@ fn elect(elections: &mut ReplicaElections, cluster: &str, replica: &str, seen: u
     let tenant = TenantId::anonymous();
     let cluster = cluster.into();
     let replica = replica.into();
-    elections.apply(&ElectionCommand::Elect { tenant, cluster, replica, seen, most: 2 }.encode())
+    elections.apply(&ElectionCommand::Elect { tenant, cluster, replica, seen, max_clusters: 2 }.encode())
 }
 
-fn elected(replica: &str, sign: u64) -> ElectionReply {
-    ElectionReply::Elected { elected: ElectedReplica { replica: replica.into(), sign } }
+fn elected(replica: &str, heartbeat: u64) -> ElectionReply {
+    ElectionReply::Elected { elected: ElectedReplica { replica: replica.into(), heartbeat } }
 }
 
 fn hear(elections: &mut ReplicaElections, cluster: &str, replica: &str) {
-    let heard = vec![(TenantId::anonymous(), cluster.into(), replica.into())];
-    assert_eq!(elections.apply(&ElectionCommand::Hear { heard }.encode()), ElectionReply::Done);
+    let active = vec![(TenantId::anonymous(), cluster.into(), replica.into())];
+    assert_eq!(elections.apply(&ElectionCommand::Heartbeat { active }.encode()), ElectionReply::Done);
 }
 
 #[test]
@@ -26,9 +26,9 @@ fn a_replica_stays_elected_while_there_are_signs_of_it() {
     assert_eq!(elect(&mut elections, "c", "b", 0), elected("a", 1), "the first one stays");
     hear(&mut elections, "c", "b");
     hear(&mut elections, "other", "a");
-    assert_eq!(elect(&mut elections, "c", "b", 7), elected("a", 1), "of no sign that ever was");
+    assert_eq!(elect(&mut elections, "c", "b", 7), elected("a", 1), "of no heartbeat that ever was");
     hear(&mut elections, "c", "a");
-    assert_eq!(elect(&mut elections, "c", "b", 1), elected("a", 2), "it was heard since");
+    assert_eq!(elect(&mut elections, "c", "b", 1), elected("a", 2), "it had a heartbeat since");
     assert_eq!(elect(&mut elections, "c", "b", 2), elected("b", 3));
     assert_eq!(elect(&mut elections, "c", "a", 2), elected("b", 3));
 }
@@ -39,10 +39,11 @@ fn clusters_are_limited_and_silent_ones_are_removed() {
     elect(&mut elections, "c", "a", 0);
     elect(&mut elections, "d", "a", 0);
     assert_eq!(elect(&mut elections, "e", "a", 0), ElectionReply::Full { clusters: 2, limit: 2 });
-    let silent = |sign| ElectionCommand::Forget { silent: vec![(TenantId::anonymous(), "c".into(), sign)] }.encode();
+    let silent =
+        |heartbeat| ElectionCommand::Forget { silent: vec![(TenantId::anonymous(), "c".into(), heartbeat)] }.encode();
     hear(&mut elections, "c", "a");
     assert_eq!(elections.apply(&silent(1)), ElectionReply::Done);
-    assert_eq!(elections.cluster_count(), 2, "it was heard since");
+    assert_eq!(elections.cluster_count(), 2, "it had a heartbeat since");
     elections.apply(&silent(3));
     assert_eq!(elections.cluster_count(), 1);
     assert_eq!(elect(&mut elections, "e", "a", 0), elected("a", 5));
@@ -63,12 +64,12 @@ proptest! {
             let tenant = TenantId::anonymous();
             let cluster = format!("c{cluster}");
             let own = elections.tenants.get(&tenant).and_then(|own| own.get(&cluster));
-            let sign = own.map_or(0, |elected| elected.sign);
+            let heartbeat = own.map_or(0, |elected| elected.heartbeat);
             let replica = format!("r{replica}");
             let command = match what {
-                0 | 1 => ElectionCommand::Elect { tenant, cluster, replica, seen: sign, most: 3 },
-                2 => ElectionCommand::Hear { heard: vec![(tenant, cluster, replica)] },
-                _ => ElectionCommand::Forget { silent: vec![(tenant, cluster, sign)] },
+                0 | 1 => ElectionCommand::Elect { tenant, cluster, replica, seen: heartbeat, max_clusters: 3 },
+                2 => ElectionCommand::Heartbeat { active: vec![(tenant, cluster, replica)] },
+                _ => ElectionCommand::Forget { silent: vec![(tenant, cluster, heartbeat)] },
             };
             elections.apply(&command.encode());
             if look {

@@ -248,7 +248,7 @@ fn replicas_stay_if_no_ingester_can_take_them() {
 fn steps_are_described_with_names() {
     let mut table = PlacementTable::default();
     for node in [0, 1] {
-        table.apply(&PlacementCommand::Meet { node, name: format!("i-{node}"), zone: "a".into() }.encode());
+        table.apply(&PlacementCommand::RecordNode { node, name: format!("i-{node}"), zone: "a".into() }.encode());
     }
     let transfer = |group| PlacementStep::Transfer { group, leader: 0, node: 1 }.describe(&table);
     assert_eq!(transfer(group(2)), "shard logs-2: leader i-0 → i-1");

@@ -1,21 +1,21 @@
-//! Each slot has one holder, epochs grow, and notes need the current epoch; by example and with random steps.
+//! Each slot has one holder, epochs grow, and checkpoints need the current epoch; by example and with random steps.
 
 use super::*;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
-fn beat(
+fn renewal(
     leases: &mut RuleLeases,
     holder: &str,
     want: &[u32],
     free: &[u32],
     dead: &[(&str, u64)],
 ) -> Vec<(u32, String, u64)> {
-    let dead = dead.iter().map(|(name, beats)| ((*name).to_owned(), *beats)).collect();
+    let dead = dead.iter().map(|(name, renewals)| ((*name).to_owned(), *renewals)).collect();
     let holder = holder.to_owned();
     let want = want.to_vec();
     let free = free.to_vec();
-    let reply = leases.apply(&LeaseCommand::Beat { holder, patience: 1000, want, free, dead }.encode());
+    let reply = leases.apply(&LeaseCommand::Renew { holder, lease_millis: 1000, want, free, dead }.encode());
     match LeaseReply::decode(&reply.encode()) {
         LeaseReply::Held { slots, .. } => slots.into_iter().map(|(n, slot)| (n, slot.holder, slot.epoch)).collect(),
         other => panic!("{other:?}"),
@@ -27,59 +27,62 @@ fn expected_slots(slots: &[(u32, &str, u64)]) -> Vec<(u32, String, u64)> {
 }
 
 fn save(leases: &mut RuleLeases, slot: u32, epoch: u64, name: &str, text: Option<&str>) -> LeaseReply {
-    let notes = vec![(TenantId::anonymous(), name.to_owned(), text.map(Arc::from))];
-    leases.apply(&LeaseCommand::Save { slot, epoch, notes }.encode())
+    let checkpoints = vec![(TenantId::anonymous(), name.to_owned(), text.map(Arc::from))];
+    leases.apply(&LeaseCommand::Save { slot, epoch, checkpoints }.encode())
 }
 
 #[test]
 fn a_slot_has_one_holder_until_that_one_is_lost() {
     let mut leases = RuleLeases::default();
-    assert_eq!(beat(&mut leases, "a", &[0, 1, SLOT_COUNT], &[], &[]), expected_slots(&[(0, "a", 1), (1, "a", 1)]));
+    assert_eq!(renewal(&mut leases, "a", &[0, 1, SLOT_COUNT], &[], &[]), expected_slots(&[(0, "a", 1), (1, "a", 1)]));
     assert_eq!(
-        beat(&mut leases, "b", &[1, 2], &[], &[]),
+        renewal(&mut leases, "b", &[1, 2], &[], &[]),
         expected_slots(&[(0, "a", 1), (1, "a", 1), (2, "b", 1)]),
         "taken"
     );
     assert_eq!(
-        beat(&mut leases, "a", &[], &[1], &[]),
+        renewal(&mut leases, "a", &[], &[1], &[]),
         expected_slots(&[(0, "a", 1), (1, "", 1), (2, "b", 1)]),
         "let go of"
     );
-    assert_eq!(beat(&mut leases, "b", &[1], &[2, 0], &[]), expected_slots(&[(0, "a", 1), (1, "b", 2), (2, "", 1)]));
-    // `a` has renewed since, so a holder that saw an older beat gets nothing.
-    assert_eq!(beat(&mut leases, "b", &[0], &[], &[("a", 1)])[0], (0, "a".to_owned(), 1));
-    assert_eq!(beat(&mut leases, "b", &[0], &[], &[("a", 3)])[0], (0, "b".to_owned(), 2));
-    assert_eq!(beat(&mut leases, "a", &[0], &[], &[])[0], (0, "b".to_owned(), 2), "a comes back to nothing");
+    assert_eq!(renewal(&mut leases, "b", &[1], &[2, 0], &[]), expected_slots(&[(0, "a", 1), (1, "b", 2), (2, "", 1)]));
+    // `a` has renewed since, so a holder that saw an older renewal gets nothing.
+    assert_eq!(renewal(&mut leases, "b", &[0], &[], &[("a", 1)])[0], (0, "a".to_owned(), 1));
+    assert_eq!(renewal(&mut leases, "b", &[0], &[], &[("a", 3)])[0], (0, "b".to_owned(), 2));
+    assert_eq!(renewal(&mut leases, "a", &[0], &[], &[])[0], (0, "b".to_owned(), 2), "a comes back to nothing");
     leases.apply(&LeaseCommand::Leave { holder: "b".into() }.encode());
-    assert_eq!(beat(&mut leases, "a", &[0], &[], &[])[0], (0, "a".to_owned(), 3));
-    // A holder that missed all of this knows only an old beat of `a`.
-    assert_eq!(beat(&mut leases, "c", &[0], &[], &[("a", 1)])[0], (0, "a".to_owned(), 3));
+    assert_eq!(renewal(&mut leases, "a", &[0], &[], &[])[0], (0, "a".to_owned(), 3));
+    // A holder that missed all of this knows only an old renewal of `a`.
+    assert_eq!(renewal(&mut leases, "c", &[0], &[], &[("a", 1)])[0], (0, "a".to_owned(), 3));
 }
 
 #[test]
-fn notes_are_accepted_only_under_the_current_epoch() {
+fn checkpoints_are_accepted_only_under_the_current_epoch() {
     let mut leases = RuleLeases::default();
-    beat(&mut leases, "a", &[7], &[], &[]);
+    renewal(&mut leases, "a", &[7], &[], &[]);
     assert_eq!(save(&mut leases, 7, 1, "group", Some("firing")), LeaseReply::Done);
-    beat(&mut leases, "b", &[7], &[], &[("a", 1)]);
+    renewal(&mut leases, "b", &[7], &[], &[("a", 1)]);
     assert_eq!(save(&mut leases, 7, 1, "group", Some("pending")), LeaseReply::Fenced { epoch: 2 });
     let load = |leases: &mut RuleLeases, slot, epoch| leases.apply(&LeaseCommand::Load { slot, epoch }.encode());
-    let notes = vec![(TenantId::anonymous(), "group".to_owned(), Arc::from("firing"))];
+    let checkpoints = vec![(TenantId::anonymous(), "group".to_owned(), Arc::from("firing"))];
     let reply = load(&mut leases, 7, 2);
     assert_eq!(LeaseReply::decode(&reply.encode()), reply);
-    assert_eq!(reply, LeaseReply::Notes { notes });
+    assert_eq!(reply, LeaseReply::Checkpoints { checkpoints });
     assert_eq!(load(&mut leases, 7, 1), LeaseReply::Fenced { epoch: 2 });
     assert_eq!(load(&mut leases, 8, 0), LeaseReply::Fenced { epoch: 0 });
     let back: RuleLeases = serde_json::from_slice(&serde_json::to_vec(&leases).expect("writes")).expect("reads");
     assert_eq!(back, leases);
     assert_eq!(save(&mut leases, 7, 2, "group", None), LeaseReply::Done);
-    assert_eq!((load(&mut leases, 7, 2), leases.note_bytes()), (LeaseReply::Notes { notes: Vec::new() }, 0));
+    assert_eq!(
+        (load(&mut leases, 7, 2), leases.checkpoint_bytes()),
+        (LeaseReply::Checkpoints { checkpoints: Vec::new() }, 0)
+    );
 }
 
 #[test]
-fn the_notes_of_a_tenant_are_limited() {
+fn the_checkpoints_of_a_tenant_are_limited() {
     let mut leases = RuleLeases::default();
-    beat(&mut leases, "a", &[0], &[], &[]);
+    renewal(&mut leases, "a", &[0], &[], &[]);
     let half = "x".repeat(MAX_TENANT_BYTES as usize / 2);
     assert_eq!(save(&mut leases, 0, 1, "a", Some(&half)), LeaseReply::Done);
     let LeaseReply::Full { limit, .. } = save(&mut leases, 0, 1, "b", Some(&half)) else { panic!("it is full") };
@@ -92,10 +95,11 @@ fn the_notes_of_a_tenant_are_limited() {
 #[test]
 fn malformed_commands_are_refused_and_change_nothing() {
     let mut leases = RuleLeases::default();
-    for command in [&b""[..], b"{}", b"{\"do\":\"explode\"}", b"{\"do\":\"beat\"}"] {
+    for command in [&b""[..], b"{}", b"{\"do\":\"explode\"}", b"{\"do\":\"renewal\"}"] {
         assert!(matches!(leases.apply(command), LeaseReply::Refused { .. }));
     }
-    let nameless = LeaseCommand::Beat { holder: String::new(), patience: 1, want: vec![0], free: vec![], dead: vec![] };
+    let nameless =
+        LeaseCommand::Renew { holder: String::new(), lease_millis: 1, want: vec![0], free: vec![], dead: vec![] };
     assert!(matches!(leases.apply(&nameless.encode()), LeaseReply::Refused { .. }));
     assert_eq!(leases, RuleLeases::default());
 }
@@ -120,7 +124,7 @@ fn any_step() -> impl Strategy<Value = HolderStep> {
 
 proptest! {
     #[test]
-    fn notes_need_the_callers_own_lease(steps in proptest::collection::vec(any_step(), 1..80)) {
+    fn checkpoints_need_the_callers_own_lease(steps in proptest::collection::vec(any_step(), 1..80)) {
         let mut leases = RuleLeases::default();
         // The last reply that each holder saw: slots and other holders.
         let mut views: [(BTreeMap<u32, RuleSlot>, BTreeMap<String, LeaseHolder>); 3] = Default::default();
@@ -129,9 +133,9 @@ proptest! {
         for step in steps {
             match step {
                 HolderStep::Beat { who, want, free, bury } => {
-                    let dead = views[who].1.iter().filter(|_| bury).map(|(name, h)| (name.clone(), h.beat)).collect();
-                    let command = LeaseCommand::Beat { holder: format!("h{who}"), patience: 1, want, free, dead };
-                    let LeaseReply::Held { holders, slots } = leases.apply(&command.encode()) else { panic!("it beats") };
+                    let dead = views[who].1.iter().filter(|_| bury).map(|(name, h)| (name.clone(), h.renewal)).collect();
+                    let command = LeaseCommand::Renew { holder: format!("h{who}"), lease_millis: 1, want, free, dead };
+                    let LeaseReply::Held { holders, slots } = leases.apply(&command.encode()) else { panic!("it renewals") };
                     let me = format!("h{who}");
                     prop_assert!(holders.contains_key(&me));
                     for (number, slot) in &slots {

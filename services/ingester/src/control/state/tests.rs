@@ -33,7 +33,7 @@ fn apply_delete(state: &mut ControlState, command: DeleteCommand) -> DeleteReply
 }
 
 fn delete_command(name: &str, query: &str) -> DeleteCommand {
-    DeleteCommand::Ask {
+    DeleteCommand::Request {
         tenant: tenant(name),
         signal: Signal::Logs,
         query: query.into(),
@@ -72,18 +72,52 @@ fn tags_and_names_never_change() {
     assert_eq!(snapshot_text(&restored), snapshot_text(&state));
 }
 
+/// Each line has a tag, a command as releases log it, and the reply that they expect.
+const RELEASED_EXCHANGES: &str = r#"
+1 {"do":"add","segment":{"name":"s","shard":{"signal":"logs","index":0},"level":0,"after":1,"through":2,"term":1,"created":0,"rows":1,"raw_bytes":1,"bytes":1,"tenants":[]}} {"is":"taken","through":0,"version":0}
+1 {"do":"delete","command":{"do":"ask","tenant":"a","signal":"logs","query":"q","start":0,"end":1,"created":0}} {"is":"delete","reply":{"is":"taken","request":{"version":1,"signal":"logs","query":"q","start":0,"end":1,"created":0,"progress":"received"}},"version":1}
+2 {"do":"meet","node":1,"name":"i","zone":"z"} {"is":"done","version":1}
+3 {"do":"beat","holder":"r","patience":9,"want":[0],"free":[],"dead":[]} {"is":"held","holders":{"r":{"beat":1,"patience":9}},"slots":[[0,{"holder":"r","epoch":1}]]}
+3 {"do":"save","slot":0,"epoch":1,"notes":[["a","g","firing"]]} {"is":"done"}
+3 {"do":"load","slot":0,"epoch":1} {"is":"notes","notes":[["a","g","firing"]]}
+4 {"do":"elect","tenant":"a","cluster":"c","replica":"r","seen":0,"most":1} {"is":"elected","elected":{"replica":"r","sign":1}}
+4 {"do":"hear","heard":[["a","c","r"]]} {"is":"done"}
+"#;
+
+#[test]
+fn commands_replies_and_snapshots_keep_their_released_words() {
+    let mut state = new_state();
+    for line in RELEASED_EXCHANGES.trim().lines() {
+        let [tag, command, reply] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
+        let answer = apply(&mut state, tag.parse().expect("a tag"), command.into());
+        assert_eq!(String::from_utf8_lossy(&answer), reply);
+    }
+    let snapshot = snapshot_text(&state);
+    for text in [r#""origins":[]"#, r#""beats":1"#, r#""notes":{"a":{"g":{"slot":0,"text":"firing"}}}"#, r#""sign":2"#]
+    {
+        assert!(snapshot.contains(text), "{text} is not in {snapshot}");
+    }
+    let repair = br#"{"do":"replace","epoch":1,"removed":[],"added":[],"anew":true}"#;
+    assert!(matches!(serde_json::from_slice(repair), Ok(CatalogCommand::Replace { is_repair: true, .. })));
+}
+
 #[test]
 fn a_removed_tenant_is_in_no_part() {
     let mut state = new_state();
     raise_version(&mut state);
     let renew =
-        LeaseCommand::Beat { holder: "r".into(), patience: 1, want: vec![0], free: Vec::new(), dead: Vec::new() };
+        LeaseCommand::Renew { holder: "r".into(), lease_millis: 1, want: vec![0], free: Vec::new(), dead: Vec::new() };
     apply(&mut state, RuleLeases::TAG, renew.encode());
     for name in ["leaves", "stays"] {
-        let notes = vec![(tenant(name), "alerts".into(), Some("firing".into()))];
-        apply(&mut state, RuleLeases::TAG, LeaseCommand::Save { slot: 0, epoch: 1, notes }.encode());
-        let elect =
-            ElectionCommand::Elect { tenant: tenant(name), cluster: "c".into(), replica: "r".into(), seen: 0, most: 1 };
+        let checkpoints = vec![(tenant(name), "alerts".into(), Some("firing".into()))];
+        apply(&mut state, RuleLeases::TAG, LeaseCommand::Save { slot: 0, epoch: 1, checkpoints }.encode());
+        let elect = ElectionCommand::Elect {
+            tenant: tenant(name),
+            cluster: "c".into(),
+            replica: "r".into(),
+            seen: 0,
+            max_clusters: 1,
+        };
         apply(&mut state, ReplicaElections::TAG, elect.encode());
         let changes = vec![(DocumentKey::NotificationConfig, Some("secret".into()))];
         apply(
@@ -91,7 +125,7 @@ fn a_removed_tenant_is_in_no_part() {
             AlertingStore::TAG,
             AlertingCommand::Change { tenant: tenant(name), planned_on: 0, changes, now: 1 }.encode(),
         );
-        let DeleteReply::Taken { request } = apply_delete(&mut state, delete_command(name, "{a=`b`}")) else {
+        let DeleteReply::Accepted { request } = apply_delete(&mut state, delete_command(name, "{a=`b`}")) else {
             panic!("refused")
         };
         apply_delete(&mut state, DeleteCommand::Finish { done: vec![(tenant(name), request.version)] });
@@ -122,7 +156,7 @@ fn open_requests_prevent_the_deletion_of_a_tenant_only_while_old_replicas_would_
     }
     assert!(matches!(apply_delete(&mut state, delete_command("a", "")), DeleteReply::Full { .. }));
     raise_version(&mut state);
-    assert!(matches!(apply_delete(&mut state, delete_command("a", "")), DeleteReply::Taken { .. }));
+    assert!(matches!(apply_delete(&mut state, delete_command("a", "")), DeleteReply::Accepted { .. }));
     assert!(matches!(apply_delete(&mut state, delete_command("a", "more")), DeleteReply::Full { .. }));
 }
 
@@ -171,7 +205,7 @@ fn any_catalog_command() -> impl Strategy<Value = Vec<u8>> {
         (any_name(), any::<i64>(), any::<i64>()).prop_map(move |(query, start, end)| {
             let tenant = TenantId::anonymous();
             let signal = Signal::Logs;
-            DeleteCommand::Ask { tenant, signal, query, start, end, created: 0 }
+            DeleteCommand::Request { tenant, signal, query, start, end, created: 0 }
         }),
         (0..9u64, any::<bool>()).prop_map(|(request, force)| {
             let tenant = TenantId::anonymous();
@@ -187,7 +221,7 @@ fn any_catalog_command() -> impl Strategy<Value = Vec<u8>> {
         2 => (any_name(), 0..3u64, 0..3u64, names())
             .prop_map(|(holder, epoch, renewal, inputs)| CatalogCommand::Lease(CompactionLease { holder, epoch, renewal, inputs })),
         2 => (0..3u64, names(), prop::collection::vec(block, 0..3))
-            .prop_map(|(epoch, removed, added)| CatalogCommand::Replace { epoch, removed, added, without: Vec::new(), anew: false }),
+            .prop_map(|(epoch, removed, added)| CatalogCommand::Replace { epoch, removed, added, without: Vec::new(), is_repair: false }),
     ];
     command.prop_map(|command| command.encode())
 }
@@ -201,7 +235,11 @@ fn any_placement_command() -> impl Strategy<Value = Vec<u8>> {
             .prop_map(|groups| PlacementCommand::Place { groups, after: Vec::new() }),
         (group(), 0..4u64).prop_map(|(group, node)| PlacementCommand::Join { group, node }),
         (group(), 0..4u64).prop_map(|(group, node)| PlacementCommand::Leave { group, node }),
-        (0..4u64, any_name(), any_name()).prop_map(|(node, name, zone)| PlacementCommand::Meet { node, name, zone }),
+        (0..4u64, any_name(), any_name()).prop_map(|(node, name, zone)| PlacementCommand::RecordNode {
+            node,
+            name,
+            zone
+        }),
         (0..4u64).prop_map(|node| PlacementCommand::Forget { node }),
         counts.clone().prop_map(|shards| PlacementCommand::Read { shards }),
         counts.prop_map(|shards| PlacementCommand::Write { shards }),
@@ -212,15 +250,15 @@ fn any_placement_command() -> impl Strategy<Value = Vec<u8>> {
 fn any_leases_command() -> impl Strategy<Value = Vec<u8>> {
     let slots = || prop::collection::vec(prop_oneof![0..4u32, any::<u32>()], 0..4);
     let dead = prop::collection::vec((any_name(), 0..4u64), 0..3);
-    let note = (any_name(), prop::option::of(any_name()));
-    let note = note.prop_map(|(name, text)| (TenantId::anonymous(), name, text.map(std::sync::Arc::from)));
+    let checkpoint = (any_name(), prop::option::of(any_name()));
+    let checkpoint = checkpoint.prop_map(|(name, text)| (TenantId::anonymous(), name, text.map(std::sync::Arc::from)));
     let command = prop_oneof![
         3 => (any_name(), any::<u64>(), slots(), slots(), dead)
-            .prop_map(|(holder, patience, want, free, dead)| LeaseCommand::Beat { holder, patience, want, free, dead }),
+            .prop_map(|(holder, lease_millis, want, free, dead)| LeaseCommand::Renew { holder, lease_millis, want, free, dead }),
         1 => any_name().prop_map(|holder| LeaseCommand::Leave { holder }),
         1 => (0..4u32, 0..4u64).prop_map(|(slot, epoch)| LeaseCommand::Load { slot, epoch }),
-        2 => (0..4u32, 0..4u64, prop::collection::vec(note, 0..4))
-            .prop_map(|(slot, epoch, notes)| LeaseCommand::Save { slot, epoch, notes }),
+        2 => (0..4u32, 0..4u64, prop::collection::vec(checkpoint, 0..4))
+            .prop_map(|(slot, epoch, checkpoints)| LeaseCommand::Save { slot, epoch, checkpoints }),
     ];
     command.prop_map(|command| command.encode())
 }
@@ -228,10 +266,10 @@ fn any_leases_command() -> impl Strategy<Value = Vec<u8>> {
 fn any_elections_command() -> impl Strategy<Value = Vec<u8>> {
     let who = || (any_name(), any_name()).prop_map(|(cluster, replica)| (TenantId::anonymous(), cluster, replica));
     let command = prop_oneof![
-        3 => (who(), 0..6u64, 0..3u32).prop_map(|((tenant, cluster, replica), seen, most)| {
-            ElectionCommand::Elect { tenant, cluster, replica, seen, most }
+        3 => (who(), 0..6u64, 0..3u32).prop_map(|((tenant, cluster, replica), seen, max_clusters)| {
+            ElectionCommand::Elect { tenant, cluster, replica, seen, max_clusters }
         }),
-        2 => prop::collection::vec(who(), 0..3).prop_map(|heard| ElectionCommand::Hear { heard }),
+        2 => prop::collection::vec(who(), 0..3).prop_map(|active| ElectionCommand::Heartbeat { active }),
         1 => prop::collection::vec((who(), 0..6u64), 0..3).prop_map(|silent| ElectionCommand::Forget {
             silent: silent.into_iter().map(|((tenant, cluster, _), seen)| (tenant, cluster, seen)).collect(),
         }),
