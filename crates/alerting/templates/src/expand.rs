@@ -31,6 +31,8 @@ struct AlertingDialect<'a> {
 
 impl<'a> TemplateDialect<'a> for AlertingDialect<'a> {
     const BYTES_PER_STEP: usize = BYTES_PER_STEP;
+    // The deadline bounds long lists of operands.
+    const STEPS_PER_OPERAND: usize = 0;
     const MAX_NESTING: usize = 100;
     const MAX_CALL_DEPTH: usize = usize::MAX;
 

@@ -8,12 +8,14 @@ use crate::value::{Strictness, TemplateValue};
 pub trait TemplateDialect<'a> {
     /// Creating, copying or reading this many bytes of text counts as a step.
     const BYTES_PER_STEP: usize;
+    /// The steps that each argument and each field counts as, besides its text.
+    const STEPS_PER_OPERAND: usize;
     /// The limit of nested blocks, parentheses and template calls.
     const MAX_NESTING: usize;
     /// The limit of nested template calls alone.
     const MAX_CALL_DEPTH: usize;
 
-    /// Counts work, and fails to end the run. A command and a block are one step each.
+    /// Counts work, and fails to end the run. A command, a function call and a block are one step each.
     fn count_steps(&mut self, steps: usize) -> Result<(), String>;
 
     /// Returns the first value of the dot. Only templates that need it whole ask for it.

@@ -1,4 +1,4 @@
-//! Runs a template. This is done for each row of a query, so reading a field or a constant allocates nothing.
+//! Runs a template. Queries do this for each row, so constants and the fields that a dialect lends are not copied.
 
 use crate::bounded_text::BoundedText;
 use crate::dialect::TemplateDialect;
@@ -272,7 +272,7 @@ impl<'a, D: TemplateDialect<'a>> TemplateRun<'a, '_, D> {
     ) -> RunResult<TemplateValue<'a>> {
         let mut value = TemplateValue::Nil;
         for operand in operands {
-            self.count_steps(operand.position, 1)?;
+            self.count_steps(operand.position, D::STEPS_PER_OPERAND)?;
             value = self.evaluate_operand(operand, self.args.len(), dot)?;
             if value.is_true() == stops_at {
                 return Ok(value);
@@ -354,8 +354,8 @@ impl<'a, D: TemplateDialect<'a>> TemplateRun<'a, '_, D> {
     ) -> RunResult<TemplateValue<'a>> {
         let (name, least, most) = *function.signature;
         let fail = |why: String| failure(position, FailedPart::Function(name), why);
-        let weights = self.args[first_arg..].iter().map(|arg| 1 + arg.weight(D::BYTES_PER_STEP));
-        self.count_steps(position, weights.sum::<usize>().max(1))?;
+        let weights = self.args[first_arg..].iter().map(|arg| D::STEPS_PER_OPERAND + arg.weight(D::BYTES_PER_STEP));
+        self.count_steps(position, 1 + weights.sum::<usize>())?;
         let args = &self.args[first_arg..];
         if !(least..=most).contains(&args.len()) {
             let want = if least == most { least.to_string() } else { format!("at least {least}") };
@@ -375,7 +375,7 @@ impl<'a, D: TemplateDialect<'a>> TemplateRun<'a, '_, D> {
         name: &str,
         first_arg: usize,
     ) -> Result<TemplateValue<'a>, String> {
-        self.dialect.count_steps(1)?;
+        self.dialect.count_steps(D::STEPS_PER_OPERAND)?;
         let args = &self.args[first_arg..];
         if let Some(result) = self.dialect.call_method(value, name, args)? {
             return Ok(result);

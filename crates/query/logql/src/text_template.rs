@@ -91,6 +91,7 @@ struct LineDialect<'a> {
 
 impl<'a> TemplateDialect<'a> for LineDialect<'a> {
     const BYTES_PER_STEP: usize = BYTES_PER_STEP;
+    const STEPS_PER_OPERAND: usize = 1;
     const MAX_NESTING: usize = 500;
     const MAX_CALL_DEPTH: usize = 50;
 

@@ -11,6 +11,7 @@ struct TestDialect {
 
 impl<'a> TemplateDialect<'a> for TestDialect {
     const BYTES_PER_STEP: usize = 4;
+    const STEPS_PER_OPERAND: usize = 1;
     const MAX_NESTING: usize = 10;
     const MAX_CALL_DEPTH: usize = 3;
 
