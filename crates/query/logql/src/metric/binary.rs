@@ -53,9 +53,15 @@ impl MetricEvaluation<'_> {
             present.filter(op, column);
         }
         filtered.retain(|column| !column.is_empty());
-        let mut columns = if op == binary::BinaryOperator::Or { recorded } else { Vec::new() };
-        columns.append(&mut filtered);
-        Ok(columns)
+        if op != binary::BinaryOperator::Or {
+            return Ok(filtered);
+        }
+        // A series of the right side can fill the gaps of one with the same labels, as in `… or vector(0)`.
+        let mut merged = MergedColumns::new(self.budget);
+        for column in recorded.into_iter().chain(filtered) {
+            merged.push(column)?;
+        }
+        Ok(merged.into_columns())
     }
 
     fn join_columns(
