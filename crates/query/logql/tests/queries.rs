@@ -2,6 +2,8 @@
 
 #[path = "source/memory.rs"]
 mod memory;
+#[path = "queries/tables.rs"]
+mod tables;
 
 use eval::EvalError;
 use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SourceError};

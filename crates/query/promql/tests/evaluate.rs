@@ -4,6 +4,8 @@
 mod elsewhere;
 #[path = "evaluate/notation.rs"]
 mod notation;
+#[path = "evaluate/tables.rs"]
+mod tables;
 
 use elsewhere::PushdownSource;
 use eval::{

@@ -18,8 +18,9 @@ pub struct TestSeries {
     pub last: i64,
 }
 
-/// Parses series with samples one minute apart from 0 on. `0+10x5` means 0 10 20 30 40 50, `_` no sample, and `stale` a
-/// stale marker.
+/// Parses series with samples one minute apart from 0 on. `0+10x5` means 0 10 20 30 40 50, `_` no sample, `stale` a
+/// stale marker, `7/30` the value 7 with a start time of 30 s, and `<…>` a histogram (see
+/// [`parse_histogram`]).
 pub fn parse_series(lines: &[&str]) -> TestSeries {
     let mut few = TestSeries { series: Vec::new(), last: 0 };
     for line in lines {
@@ -32,29 +33,92 @@ pub fn parse_series(lines: &[&str]) -> TestSeries {
             labels.set(name.trim(), value.trim_matches('"'));
         }
         let mut series = SeriesSamples::new(labels.build());
-        for (minute, value) in line[labels_end..].split_whitespace().flat_map(values).enumerate() {
+        for (minute, sample) in line[labels_end..].split_whitespace().flat_map(parse_samples).enumerate() {
             let time = minute as i64 * 60_000;
             few.last = few.last.max(time);
-            if let Some(value) = value {
-                series.times.push(time);
-                series.values.push(value);
+            match sample {
+                WrittenSample::Missing => {}
+                WrittenSample::Float(value) => {
+                    series.times.push(time);
+                    series.values.push(value);
+                }
+                WrittenSample::Started { value, start } => {
+                    series.starts.resize(series.times.len(), 0);
+                    series.starts.push(start);
+                    series.times.push(time);
+                    series.values.push(value);
+                }
+                WrittenSample::Histogram(value) => series.histograms.push(HistogramSample { time, start: 0, value }),
             }
+        }
+        if !series.starts.is_empty() {
+            series.starts.resize(series.times.len(), 0);
         }
         few.series.push(series);
     }
     few
 }
 
-fn values(word: &str) -> Vec<Option<f64>> {
-    let number = |text: &str| text.parse::<f64>().expect("a number");
-    match (word, word.split_once('+').and_then(|(start, rest)| Some((start, rest.split_once('x')?)))) {
-        ("_", _) => vec![None],
-        ("stale", _) => vec![Some(f64::from_bits(STALE_NAN_BITS))],
-        (_, Some((start, (step, times)))) => (0..=times.parse::<u32>().expect("a count"))
-            .map(|i| Some(number(start) + f64::from(i) * number(step)))
-            .collect(),
-        _ => vec![Some(number(word))],
+enum WrittenSample {
+    Missing,
+    Float(f64),
+    Started { value: f64, start: i64 },
+    Histogram(Arc<Histogram>),
+}
+
+fn number(text: &str) -> f64 {
+    text.parse().unwrap_or_else(|_| panic!("{text} is not a number"))
+}
+
+fn parse_samples(word: &str) -> Vec<WrittenSample> {
+    if let Some((value, start)) = word.split_once('/') {
+        return vec![WrittenSample::Started { value: number(value), start: number(start) as i64 * 1000 }];
     }
+    match (word, word.split_once('+').and_then(|(start, rest)| Some((start, rest.split_once('x')?)))) {
+        ("_", _) => vec![WrittenSample::Missing],
+        ("stale", _) => vec![WrittenSample::Float(f64::from_bits(STALE_NAN_BITS))],
+        _ if word.starts_with('<') => vec![WrittenSample::Histogram(Arc::new(parse_histogram(word)))],
+        (_, Some((start, (step, times)))) => (0..=times.parse::<u32>().expect("a count"))
+            .map(|i| WrittenSample::Float(number(start) + f64::from(i) * number(step)))
+            .collect(),
+        _ => vec![WrittenSample::Float(number(word))],
+    }
+}
+
+/// Parses `<sum=5;positive=1,2>`. The count is that of all buckets. Exponential buckets begin just above 1 and just
+/// below -1. With `bounds`, the buckets are custom ones.
+fn parse_histogram(word: &str) -> Histogram {
+    let mut histogram = Histogram::default();
+    for field in word.trim_matches(['<', '>']).split(';') {
+        let (name, list) = field.split_once('=').unwrap_or((field, "0"));
+        let numbers: Vec<f64> = list.split(',').map(number).collect();
+        match name {
+            "sum" => histogram.sum = numbers[0],
+            "schema" => histogram.schema = numbers[0] as i32,
+            "zero" => histogram.zero_count = numbers[0],
+            "threshold" => histogram.zero_threshold = numbers[0],
+            "positive" => histogram.positive = numbers,
+            "negative" => histogram.negative = numbers,
+            "gauge" => histogram.reset = ResetHint::Gauge,
+            "reset" => histogram.reset = ResetHint::Yes,
+            "no_reset" => histogram.reset = ResetHint::No,
+            "stale" => histogram.sum = f64::from_bits(STALE_NAN_BITS),
+            "bounds" => {
+                histogram.schema = CUSTOM_BUCKETS;
+                histogram.custom_values = numbers.into();
+            }
+            _ => panic!("a histogram has no field {name}"),
+        }
+    }
+    let offset = if histogram.schema == CUSTOM_BUCKETS { 0 } else { 1 };
+    let spans = |counts: &[f64]| match counts.len() {
+        0 => Vec::new(),
+        length => vec![BucketSpan { offset, length: length as u32 }],
+    };
+    histogram.positive_spans = spans(&histogram.positive);
+    histogram.negative_spans = spans(&histogram.negative);
+    histogram.count = histogram.zero_count + histogram.positive.iter().chain(&histogram.negative).sum::<f64>();
+    histogram
 }
 
 impl TestSeries {
@@ -130,9 +194,10 @@ impl SeriesSource for TestSeries {
         let chosen = self.series.iter().filter(move |s| Matcher::all_match(&matchers, &s.labels()));
         Ok(Box::new(chosen.filter_map(move |series| {
             let mut cut = SeriesSamples { labels: series.labels.clone(), ..SeriesSamples::default() };
-            for (time, value) in series.times.iter().zip(&series.values).filter(|(t, _)| range.contains(**t)) {
+            for (index, time) in series.times.iter().enumerate().filter(|(_, time)| range.contains(**time)) {
                 cut.times.push(*time);
-                cut.values.push(*value);
+                cut.values.push(series.values[index]);
+                cut.starts.extend(series.starts.get(index));
             }
             cut.histograms = series.histograms.iter().filter(|h| range.contains(h.time)).cloned().collect();
             (!cut.is_empty()).then_some(Ok(cut))
