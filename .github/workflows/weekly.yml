@@ -11,10 +11,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [long_tests, fuzz]
+        step: [long_tests, fuzz, upgrade]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The step `upgrade` builds the previous release from the history.
+          fetch-depth: 0
       - run: rustup component add clippy
       - run: .ci/run ${{ matrix.step }}

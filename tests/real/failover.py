@@ -8,18 +8,14 @@ exactly once: a fault just after a delivery repeats the mail with the same Messa
 """
 
 import argparse
-import contextlib
 import itertools
 import json
 import signal
 import sys
-import threading
 import time
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 
-from harness import Failed, Story, request, wait_for
+from harness import Failed, Story, repeating, request, wait_for
 from pushes import encode_series, push_line, push_series
 from ruler_cluster import RULERS, TENANTS, Mail, RulerCluster
 
@@ -96,24 +92,6 @@ class AlertPoller:
         story.check(f"polls are answered: {dict(self.statuses)}", self.statuses.keys() <= {200, 503})
         is_stable = [len(answer) for answer in self.answers] == [len(ALERTS)] * len(LASTING)
         story.check("each successful poll has the lasting alerts with their first start", is_stable, self.answers)
-
-
-@contextlib.contextmanager
-def repeating(action: Callable[[], None]) -> Iterator[None]:
-    """Repeats an action in the background, and raises its error at the end."""
-    stop = threading.Event()
-
-    def repeat() -> None:
-        while not stop.wait(0.5):
-            action()
-
-    with ThreadPoolExecutor() as pool:
-        task = pool.submit(repeat)
-        try:
-            yield
-        finally:
-            stop.set()
-        task.result()
 
 
 def inject_fault(cluster: RulerCluster, incidents: Incidents, name: str, fault: signal.Signals) -> None:

@@ -19,11 +19,13 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 import time
 import urllib.error
 import urllib.parse
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -98,6 +100,24 @@ def wait_for(what, condition, seconds=60):
     raise Failed(f"{what}: not within {seconds} s; last result: {last!r}")
 
 
+@contextlib.contextmanager
+def repeating(action: Callable[[], None]) -> Iterator[Future[None]]:
+    """Repeats an action in the background, and raises its error at the end. The future is done if it has failed."""
+    stop = threading.Event()
+
+    def repeat() -> None:
+        while not stop.wait(0.5):
+            action()
+
+    with ThreadPoolExecutor() as pool:
+        task = pool.submit(repeat)
+        try:
+            yield task
+        finally:
+            stop.set()
+        task.result()
+
+
 def free_ports(count):
     """Returns different ports that are free now."""
     sockets = [socket.socket() for _ in range(count)]
@@ -111,9 +131,10 @@ def free_ports(count):
 
 # ---------------------------------------------------------------- HTTP
 
-def request(url, form=None, headers=(), method=None):
-    """Returns (status, text). With `form`, the request is a POST of a form."""
-    body = urllib.parse.urlencode(form, doseq=True).encode() if form is not None else None
+def request(url, form=None, headers=(), method=None, body=None):
+    """Returns (status, text). With `form` or `body`, the request is a POST by default."""
+    if form is not None:
+        body = urllib.parse.urlencode(form, doseq=True).encode()
     wanted = urllib.request.Request(url, body, dict(headers), method=method)
     try:
         with urllib.request.urlopen(wanted, timeout=60) as answer:
@@ -379,7 +400,7 @@ class Cluster:
 
 
 def free_range():
-    """Returns the first port of a free range for `ouro dev`."""
+    """Returns the first port of a free range for a cluster. The kernel does not use these for outgoing connections."""
     for first in range(20_000, 30_000, 250):
         try:
             for port in range(first, first + 200):
