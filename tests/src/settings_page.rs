@@ -57,7 +57,7 @@ impl SettingsTypes {
         format!("{HEADER}\n{}{page}", table(&general))
     }
 
-    /// Adds a row for each setting in a field. Lists of sections are described by their first default element.
+    /// Adds a row for each setting in a field. The defaults in a list of sections are those of its first element.
     fn collect_rows(&self, field: &SettingsField, prefix: &str, default: Option<&Value>, rows: &mut Vec<[String; 3]>) {
         let key = format!("{prefix}{}", field.name);
         let section = field.types.iter().rev().find_map(|name| self.0.get(name)).filter(|fields| !fields.is_empty());
@@ -81,6 +81,10 @@ impl SettingsTypes {
                     }
                     self.collect_rows(field, &format!("{key}."), default.and_then(|all| all.get(&field.name)), rows);
                 }
+            }
+            Some(fields) if key.ends_with("[]") => {
+                rows.push([format!("`{key}`"), default_text(None), sentence(&field.doc, &key)]);
+                fields.iter().for_each(|field| self.collect_rows(field, &format!("{key}."), None, rows));
             }
             _ => rows.push([format!("`{key}`"), default_text(default), sentence(&field.doc, &key)]),
         }

@@ -1,7 +1,9 @@
-//! The settings of the built program: checks, error messages, and that messages name existing keys.
+//! The settings of the built program: checks, error messages, and that messages and docs name existing keys.
 
 #[path = "settings/named_keys.rs"]
 mod named_keys;
+#[path = "settings/reference_page.rs"]
+mod reference_page;
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
