@@ -85,7 +85,7 @@ fn parse_samples(word: &str) -> Vec<WrittenSample> {
     }
 }
 
-/// Parses `<sum=5;positive=1,2>`. The count is that of all buckets. Exponential buckets begin just above 1 and just
+/// Parses `<sum=5;positive=1,2>`. The count is that of all buckets, plus `nan`. Exponential buckets begin just above 1 and just
 /// below -1. With `bounds`, the buckets are custom ones.
 fn parse_histogram(word: &str) -> Histogram {
     let mut histogram = Histogram::default();
@@ -100,6 +100,7 @@ fn parse_histogram(word: &str) -> Histogram {
             "positive" => histogram.positive = numbers,
             "negative" => histogram.negative = numbers,
             "gauge" => histogram.reset = ResetHint::Gauge,
+            "nan" => histogram.count = numbers[0],
             "reset" => histogram.reset = ResetHint::Yes,
             "no_reset" => histogram.reset = ResetHint::No,
             "stale" => histogram.sum = f64::from_bits(STALE_NAN_BITS),
@@ -117,7 +118,7 @@ fn parse_histogram(word: &str) -> Histogram {
     };
     histogram.positive_spans = spans(&histogram.positive);
     histogram.negative_spans = spans(&histogram.negative);
-    histogram.count = histogram.zero_count + histogram.positive.iter().chain(&histogram.negative).sum::<f64>();
+    histogram.count += histogram.zero_count + histogram.positive.iter().chain(&histogram.negative).sum::<f64>();
     histogram
 }
 

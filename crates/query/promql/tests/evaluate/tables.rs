@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `series` | replaces all series; see [`parse_series`] |
 //! | `at SECONDS` | the time of instant queries, and the end of range queries. `series` sets it to the last sample |
-//! | `delay_name_removal` | turns that option on for the rest of the table |
+//! | `delay_name_removal`, `disable_experimental` | change that option for the rest of the table |
 //! | `instant`, `ordered`, `error` | an instant query |
 //! | `range` | a range query from 0 on, with a step of one minute |
 //! | `annotations` | the warnings and infos of an instant query, without their positions |
@@ -51,6 +51,7 @@ fn check(table: &str) {
             "series" => source = parse_series(&entry.lines.iter().map(String::as_str).collect::<Vec<_>>()),
             "at" => source.last = entry.argument.parse::<i64>().expect("seconds") * 1000,
             "delay_name_removal" => options.delayed_name_removal = true,
+            "disable_experimental" => options.experimental = false,
             _ => {
                 let result = evaluate(&source, entry, source.last, &options);
                 let pushed_down = evaluate(&PushdownSource(&source), entry, source.last, &options);
