@@ -73,7 +73,10 @@ impl SettingsTypes {
             _ => (key, default),
         };
         match section {
-            Some(fields) if default.is_some_and(Value::is_table) => {
+            Some(fields) if default.is_some_and(Value::is_table) || key.ends_with("[]") => {
+                if default.is_none() {
+                    rows.push([format!("`{key}`"), default_text(None), sentence(&field.doc, &key)]);
+                }
                 for field in fields {
                     if field.types[0] == "PerSignal" {
                         rows.extend(signal_rows(field, &key, default));
@@ -81,10 +84,6 @@ impl SettingsTypes {
                     }
                     self.collect_rows(field, &format!("{key}."), default.and_then(|all| all.get(&field.name)), rows);
                 }
-            }
-            Some(fields) if key.ends_with("[]") => {
-                rows.push([format!("`{key}`"), default_text(None), sentence(&field.doc, &key)]);
-                fields.iter().for_each(|field| self.collect_rows(field, &format!("{key}."), None, rows));
             }
             _ => rows.push([format!("`{key}`"), default_text(default), sentence(&field.doc, &key)]),
         }
@@ -94,9 +93,12 @@ impl SettingsTypes {
 /// The rows of a field whose keys are the names of signals, and stand in its section.
 fn signal_rows(field: &SettingsField, section: &str, defaults: Option<&Value>) -> Vec<[String; 3]> {
     let row = |signal: model::Signal| {
-        let default = defaults?.get(signal.name())?;
+        let default = match defaults {
+            Some(defaults) => Some(defaults.get(signal.name())?),
+            None => None,
+        };
         let meaning = sentence(&field.doc, section).replace("the signal", signal.name());
-        Some([format!("`{section}.{signal}`"), default_text(Some(default)), meaning])
+        Some([format!("`{section}.{signal}`"), default_text(default), meaning])
     };
     model::Signal::all().filter_map(row).collect()
 }
