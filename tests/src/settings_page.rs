@@ -95,7 +95,8 @@ fn signal_rows(field: &SettingsField, section: &str, defaults: Option<&Value>) -
     let row = |signal: model::Signal| {
         let default = match defaults {
             Some(defaults) => Some(defaults.get(signal.name())?),
-            None => None,
+            None if signal.is_initial() => None,
+            None => return None,
         };
         let meaning = sentence(&field.doc, section).replace("the signal", signal.name());
         Some([format!("`{section}.{signal}`"), default_text(default), meaning])
