@@ -85,27 +85,29 @@ def upgrade_all_but_one_ingester(story: Story, cluster: MixedCluster, verify: Ca
     old = cluster.control_leader()
     upgraded = [name for name in INGESTERS if name != old]
     cluster.replace(upgraded, story.ouro_path)
-    verify("one ingester stays old", 0)
+    verify("old and new members work with old and new ingesters", 0)
+    cluster.replace(OTHER_STATELESS, story.ouro_path)
+    verify("only one ingester is old", 0)
     outdated = cluster.ring(upgraded[0])["outdated"]
     story.check("the ring names the old ingester", outdated == [old], outdated)
     cluster.stop(old)
     verify("the old ingester is down", 0)
     cluster.start(old, cluster.previous)
     verify("the old ingester is back", 0)
-    return FIRST_STATELESS + upgraded
+    return FIRST_STATELESS + upgraded + OTHER_STATELESS
 
 
 def finish_upgrade(story: Story, cluster: MixedCluster, verify: Callable[[str, float], None], version: float) -> None:
     cluster.replace(INGESTERS, story.ouro_path)
+    verify("old members work with new ingesters", 0)
+    cluster.replace(FIRST_STATELESS + OTHER_STATELESS, story.ouro_path)
     wait_for(f"feature version {version:.0f}", lambda: cluster.feature_versions() == {version})
-    verify("old members work with new ingesters", version)
-    # They lose their copies of the control group's state, and must fetch them from new ingesters.
-    cluster.replace(FIRST_STATELESS, cluster.previous)
-    verify("old members start beside new ingesters", version)
-    cluster.replace(FIRST_STATELESS, story.ouro_path)
-    verify("old and new members work with new ingesters", version)
-    cluster.replace(OTHER_STATELESS, story.ouro_path)
     verify("all members are new", version)
+    # A member without state that is down for long is forgotten. It can then return with the previous release.
+    cluster.replace(FIRST_STATELESS, cluster.previous)
+    verify("old members return after the version has risen", version)
+    cluster.replace(FIRST_STATELESS, story.ouro_path)
+    verify("all members are new again", version)
 
 
 def main() -> None:
