@@ -12,6 +12,7 @@ Needs `ss` and `zstd`. Exits with 1 if a block, a line or a silence is missing.
 import argparse
 import json
 import re
+import shutil
 import statistics
 import subprocess
 import tempfile
@@ -146,6 +147,7 @@ def back_up_and_restore(ouro: str, folder: Path, figures: dict[str, float]) -> N
             subprocess.run([ouro, "backup", folder / "backups", "--data", folder / "single", "--address", server.url], check=True)
     finally:
         server.stop()
+    shutil.rmtree(folder / "single")
     with timed(figures, "ouro restore, s"):
         subprocess.run([ouro, "restore", folder / "backups", "--data", folder / "cluster"], check=True)
 
@@ -197,8 +199,8 @@ def measure(ouro: str, folder: Path, tenant_count: int) -> dict[str, float]:
         cluster.count_lines()
         figures["a cluster starts from the restored store, s"] = time.monotonic() - begun
         cluster.wait_until_idle()
-        metrics = send(f"{cluster.member('compactor')['http']}/metrics")
-        if f'ouro_compactor_objects{{kind="block"}} {tenant_count * BLOCKS_PER_TENANT}\n' not in metrics:
+        levels = json.loads(send(f"{cluster.member('compactor')['http']}/compactor/status"))["objects"]
+        if sum(level["objects"] for level in levels if level["kind"] == "blocks of level 5") != tenant_count * BLOCKS_PER_TENANT:
             raise LoadtestError("the restored catalog lacks blocks")
         measure_silences(cluster, figures)
         measure_flushes(cluster, figures)
@@ -212,7 +214,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--ouro", default="target/release/ouro")
     parser.add_argument("--tenants", type=int, nargs="+", default=[100, 10_000])
-    parser.add_argument("--folder", type=Path, help="for the stores, which have three files for each block")
+    parser.add_argument("--folder", type=Path, help="for the stores, which have two files for each block")
     args = parser.parse_args()
     columns = []
     for tenant_count in args.tenants:
