@@ -21,6 +21,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::time::Instant;
 
+/// A shorter retention can expire more objects than one log entry can name.
+const MAX_REMOVED_PER_COMMAND: usize = 5000;
+
 pub struct BucketJanitor {
     merger: Arc<BlockMerger>,
     directory: ShardDirectory,
@@ -76,7 +79,7 @@ impl BucketJanitor {
     /// Returns when the lease is lost.
     async fn run_maintenance(&mut self, lease: &HeldLease) {
         loop {
-            match self.maintain_once(lease).await {
+            match node::poll_blocking(self.maintain_once(lease)).await {
                 Ok(()) => {}
                 Err(CompactorError::LeaseLost { .. }) => return,
                 Err(error) => {
@@ -107,19 +110,17 @@ impl BucketJanitor {
             limits.tenant_limits(tenant).retention.clone()
         });
         names.retain(|name| !catalog.is_being_merged(name));
-        if names.is_empty() {
-            return Ok(());
-        }
-        let count = names.len();
-        match control.propose(&CatalogCommand::Remove { names, epoch: Some(lease.epoch) }).await? {
-            CatalogReply::Done { .. } => {
-                tracing::info!(objects = count, "expired objects removed from the catalog");
-                self.counters.expired.fetch_add(count as u64, Ordering::Relaxed);
-                Ok(())
+        for page in names.chunks(MAX_REMOVED_PER_COMMAND) {
+            match control.propose(&CatalogCommand::Remove { names: page.to_vec(), epoch: Some(lease.epoch) }).await? {
+                CatalogReply::Done { .. } => {
+                    tracing::info!(objects = page.len(), "expired objects removed from the catalog");
+                    self.counters.expired.fetch_add(page.len() as u64, Ordering::Relaxed);
+                }
+                CatalogReply::Fenced { .. } => return Err(CompactorError::LeaseLost { epoch: lease.epoch }),
+                other => return Err(CompactorError::Refused(format!("{other:?}"))),
             }
-            CatalogReply::Fenced { .. } => Err(CompactorError::LeaseLost { epoch: lease.epoch }),
-            other => Err(CompactorError::Refused(format!("{other:?}"))),
         }
+        Ok(())
     }
 
     /// Finishes the delete requests that have no rows left. Heads are checked first, because the catalog lists the rows

@@ -92,7 +92,7 @@ impl MergeLoop {
                 tracing::warn!(epoch = gone.epoch, "lease of a failed compactor ended");
                 self.peer_merges.remove(&gone);
             }
-            let Some(job) = self.plan_job(&catalog) else { return Ok(None) };
+            let Some(job) = node::run_blocking(|| self.plan_job(&catalog)) else { return Ok(None) };
             // In a wrong bucket, the inputs would be missing, or be other objects of the same names.
             merger.store.check_owner().await?;
             match lease::acquire_merge_lease(control, ttl, job.names()).await? {

@@ -7,17 +7,24 @@ use tenancy::RetentionSettings;
 /// Returns the names of objects in which every tenant's rows have passed that tenant's retention. `now` is in Unix
 /// milliseconds.
 pub fn expired_objects(catalog: &Catalog, now: i64, retention: impl Fn(&TenantId) -> RetentionSettings) -> Vec<String> {
-    let is_past = |signal: Signal, tenant: &TenantId, min: i64, max: i64, created: i64| {
-        // An object that has only metadata is as old as its flush.
-        let newest = if min <= max { max } else { created.saturating_mul(signal.units_per_milli()) };
-        newest < retention(tenant).oldest_time(signal, now)
-    };
+    let oldest_kept = |tenant: &TenantId, signal: Signal| retention(tenant).oldest_time(signal, now);
     let segments = catalog.segments().filter(|segment| {
+        let signal = segment.shard.signal;
         let mut tenants = segment.tenants.iter();
-        tenants.all(|entry| is_past(segment.shard.signal, &entry.tenant, entry.min, entry.max, segment.created))
+        tenants.all(|entry| {
+            newest_time(signal, entry.min, entry.max, segment.created) < oldest_kept(&entry.tenant, signal)
+        })
     });
-    let blocks = catalog.blocks().filter(|b| is_past(b.signal, &b.tenant, b.min, b.max, b.created));
+    let blocks = catalog.blocks_by_tenant().flat_map(|(tenant, signal, blocks)| {
+        let oldest_kept = oldest_kept(tenant, signal);
+        blocks.iter().filter(move |block| newest_time(signal, block.min, block.max, block.created) < oldest_kept)
+    });
     segments.map(|segment| segment.name.clone()).chain(blocks.map(|block| block.name.clone())).collect()
+}
+
+/// An object that has only metadata is as old as its flush.
+fn newest_time(signal: Signal, min: i64, max: i64, created: i64) -> i64 {
+    if min <= max { max } else { created.saturating_mul(signal.units_per_milli()) }
 }
 
 #[cfg(test)]

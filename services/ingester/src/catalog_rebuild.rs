@@ -19,11 +19,11 @@ pub async fn rebuild_if_empty(
     if !restore.control.is_new() {
         return Ok(());
     }
-    let claimed = claims.claim_for_new_installation(owner_watch).await;
+    let claimed = node::poll_blocking(claims.claim_for_new_installation(owner_watch)).await;
     claimed.map_err(|error| IngesterError::CatalogRebuild { why: error.to_string() })?;
     let store = &claims.store();
     restore.restore_saved_parts(store).await?;
-    let found = integrity::rebuild_catalog(store)
+    let found = node::poll_blocking(integrity::rebuild_catalog(store))
         .await
         .map_err(|error| IngesterError::CatalogRebuild { why: error.to_string() })?;
     for fault in found.faults.iter().take(MAX_LOGGED_FAULTS) {

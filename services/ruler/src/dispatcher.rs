@@ -9,12 +9,13 @@ pub use tenant_task::{DISPATCH_CHECKPOINT, DispatchReport};
 
 use crate::backend::{RulerBackend, call_ruler};
 use crate::error::RulerError;
-use crate::runtime::{lock, run_blocking};
+use crate::runtime::lock;
 use crate::slot_lease::SlotLease;
 use axum::body::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use model::{Role, TenantId};
+use node::run_blocking;
 use notifications::PostedAlert;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};

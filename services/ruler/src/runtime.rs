@@ -1,9 +1,9 @@
 //! Durations, locks, and work that can take long.
 
+use node::run_blocking;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 use std::time::{Duration, Instant};
-use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Semaphore;
 
 /// How long a loop keeps its thread.
@@ -17,20 +17,6 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Runs work whose duration a tenant controls, such as parsing or templates. Other tasks move to another thread.
-pub fn run_blocking<T>(work: impl FnOnce() -> T) -> T {
-    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
-        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
-        _ => work(),
-    }
-}
-
-/// Like [`run_blocking`], for work that also waits. It occupies no thread while it does.
-pub async fn poll_blocking<T>(work: impl Future<Output = T>) -> T {
-    let mut work = Box::pin(work);
-    std::future::poll_fn(|context| run_blocking(|| work.as_mut().poll(context))).await
-}
-
 /// Limits how many threads the tasks of one tenant keep busy. Without it, a tenant could occupy all blocking threads of
 /// the process.
 pub struct ThreadQuota(Semaphore);
@@ -40,7 +26,7 @@ impl ThreadQuota {
         ThreadQuota(Semaphore::new(threads))
     }
 
-    /// [`poll_blocking`] within the quota. Work that waits does not count.
+    /// [`node::poll_blocking`] within the quota. Work that waits does not count.
     pub async fn poll<T>(&self, work: impl Future<Output = T>) -> T {
         let mut work = Box::pin(work);
         loop {

@@ -7,12 +7,13 @@ pub mod tenant_copy;
 
 use crate::files::GroupOrigin;
 use crate::group::{GroupKey, GroupSource, RuleGroup};
-use crate::runtime::{lock, run_blocking};
+use crate::runtime::lock;
 use crate::settings::RulerSettings;
 use document_copy::DocumentCopy;
 use file_watcher::RuleFileWatcher;
 use model::TenantId;
-use node::ProcessNode;
+use node::run_blocking;
+use node::{ProcessNode, run_blocking};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

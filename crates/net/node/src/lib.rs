@@ -1,6 +1,7 @@
 //! The runtime of a process: named tasks, a stop signal, thread pools, fair read permits, a memory limit for queries,
 //! tenant limits that follow the settings file, its faults, and the common part of all `main` functions.
 
+mod blocking;
 mod compute_pools;
 mod health;
 mod limit_watcher;
@@ -11,6 +12,7 @@ mod read_permits;
 mod stop_signal;
 mod task_gate;
 
+pub use blocking::{poll_blocking, run_blocking};
 pub use compute_pools::{ComputePools, WorkKind};
 pub use health::{ProcessFault, ProcessHealth};
 pub use node::ProcessNode;

@@ -108,7 +108,7 @@ impl BucketGuard {
 
     /// Reaches a new verdict and reports it. Returns why this installation may not write, if so.
     async fn decide(&self, marker: &OwnerMarker) -> Result<Option<String>, IngesterError> {
-        let refusal = self.find_refusal(marker).await?;
+        let refusal = node::poll_blocking(self.find_refusal(marker)).await?;
         // This installation may have claimed the bucket meanwhile.
         self.check_marker_is(marker).await?;
         *self.lock_verdict() =

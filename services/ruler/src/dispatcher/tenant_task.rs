@@ -3,11 +3,12 @@
 use super::shared::DispatchServices;
 use crate::counters::increment;
 use crate::error::RulerError;
-use crate::runtime::{ThreadQuota, millis, run_blocking};
+use crate::runtime::{ThreadQuota, millis};
 use crate::slot_lease::SlotLease;
 use crate::sources::saved::SavedAlerting;
 use model::TenantId;
 use model::clock::unix_millis;
+use node::run_blocking;
 use notifications::{DispatchState, MatchCost, PlannedNotification, PostedAlert, TrackedAlert};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
