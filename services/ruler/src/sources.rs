@@ -12,7 +12,6 @@ use crate::settings::RulerSettings;
 use document_copy::DocumentCopy;
 use file_watcher::RuleFileWatcher;
 use model::TenantId;
-use node::run_blocking;
 use node::{ProcessNode, run_blocking};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
