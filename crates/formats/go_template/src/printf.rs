@@ -1,4 +1,4 @@
-//! Go's `printf`: verbs with flags, width and precision.
+//! Go's `printf`: verbs with flags, width, precision and the index of their argument.
 
 use crate::bounded_text::{BoundedText, bounded_text};
 use crate::number;
@@ -10,7 +10,38 @@ const MAX_WIDTH: usize = 10_000;
 /// The precision of floats in lenient templates. They run for each line, and further digits are slow.
 const MAX_LENIENT_DIGITS: usize = 100;
 
-type FormatArgs<'s, 'a> = std::slice::Iter<'s, TemplateValue<'a>>;
+struct FormatArgs<'s, 'a> {
+    all: &'s [TemplateValue<'a>],
+    next: usize,
+    /// Once a verb has named its argument, unused ones are no mistake.
+    is_reordered: bool,
+    /// The index in the current verb names no argument.
+    has_bad_index: bool,
+}
+
+impl<'s, 'a> FormatArgs<'s, 'a> {
+    fn take(&mut self) -> Option<&'s TemplateValue<'a>> {
+        let arg = self.all.get(self.next)?;
+        self.next += 1;
+        Some(arg)
+    }
+
+    /// Reads `[2]`, after which the second argument is the next one.
+    fn read_index(&mut self, rest: &mut &str) {
+        let Some(inside) = rest.strip_prefix('[') else { return };
+        let (digits, after) = inside.split_at(inside.bytes().take_while(u8::is_ascii_digit).count());
+        self.is_reordered = true;
+        *rest = after.strip_prefix(']').unwrap_or(after);
+        match digits.parse::<usize>() {
+            Ok(number) if after.starts_with(']') && (1..=self.all.len()).contains(&number) => self.next = number - 1,
+            _ => self.has_bad_index = true,
+        }
+    }
+
+    fn unused(&self) -> &'s [TemplateValue<'a>] {
+        if self.is_reordered { &[] } else { &self.all[self.next..] }
+    }
+}
 
 #[derive(Debug, Default)]
 struct FormatDirective {
@@ -25,7 +56,7 @@ struct FormatDirective {
 
 pub(crate) fn format(format: &str, args: &[TemplateValue<'_>], strictness: Strictness) -> Result<String, String> {
     let mut out = BoundedText::default();
-    let mut args = args.iter();
+    let mut args = FormatArgs { all: args, next: 0, is_reordered: false, has_bad_index: false };
     let mut rest = format;
     while let Some(at) = rest.find('%') {
         out.add_str(&rest[..at])?;
@@ -36,22 +67,23 @@ pub(crate) fn format(format: &str, args: &[TemplateValue<'_>], strictness: Stric
             break;
         };
         rest = &rest[verb.len_utf8()..];
-        match (verb, args.as_slice().first()) {
-            ('%', _) => out.add('%')?,
-            (verb, None) => out.add(format_args!("%!{verb}(MISSING)"))?,
-            (verb, Some(arg)) => {
-                args.next();
-                out.add_str(&directive.write(verb, arg, strictness)?)?;
-            }
+        let has_bad_index = std::mem::take(&mut args.has_bad_index);
+        if verb == '%' {
+            out.add('%')?;
+        } else if has_bad_index {
+            out.add(format_args!("%!{verb}(BADINDEX)"))?;
+        } else if let Some(arg) = args.take() {
+            out.add_str(&directive.write(verb, arg, strictness)?)?;
+        } else {
+            out.add(format_args!("%!{verb}(MISSING)"))?;
         }
     }
     out.add_str(rest)?;
-    let extra = args.len() > 0;
-    for (n, arg) in args.enumerate() {
+    for (n, arg) in args.unused().iter().enumerate() {
         out.add(format_args!("{}{}=", if n == 0 { "%!(EXTRA " } else { ", " }, arg.type_name()))?;
         out.add_value(arg, strictness)?;
     }
-    if extra {
+    if !args.unused().is_empty() {
         out.add(')')?;
     }
     Ok(out.into_string())
@@ -75,6 +107,7 @@ impl FormatDirective {
             *rest = after;
             directive.precision = Some(parse_count(rest, args)?.unwrap_or(0));
         }
+        args.read_index(rest);
         Ok(directive)
     }
 
@@ -186,9 +219,10 @@ fn bad_verb(verb: char, arg: &TemplateValue<'_>) -> Result<String, String> {
 
 /// A width or precision: digits, or `*` for the next argument.
 fn parse_count(rest: &mut &str, args: &mut FormatArgs<'_, '_>) -> Result<Option<usize>, String> {
+    args.read_index(rest);
     let found = if let Some(after) = rest.strip_prefix('*') {
         *rest = after;
-        match args.next() {
+        match args.take() {
             Some(TemplateValue::Int(count)) => usize::try_from(*count).ok(),
             _ => return Err("%!(BADWIDTH)".into()),
         }
@@ -208,6 +242,21 @@ fn parse_count(rest: &mut &str, args: &mut FormatArgs<'_, '_>) -> Result<Option<
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn verbs_can_name_their_arguments() {
+        let args = [TemplateValue::Int(4), TemplateValue::Int(7), TemplateValue::text("GET")];
+        for (pattern, want) in [
+            ("%[3]s", "GET"),
+            ("%[2]d %[1]d %d", "7 4 7"),
+            ("%-5[3]s|%[1]*[2]d", "GET  |   7"),
+            ("%[3]s %d", "GET %!d(MISSING)"),
+            ("%[4]d %[0]d %[]d %d", "%!d(BADINDEX) %!d(BADINDEX) %!d(BADINDEX) 4"),
+            ("%[99999999999999999999]d %[", "%!d(BADINDEX) %!(NOVERB)"),
+        ] {
+            assert_eq!(format(pattern, &args, Strictness::Strict), Ok(want.to_owned()), "{pattern}");
+        }
+    }
 
     #[test]
     fn verbs_are_those_of_go() {
