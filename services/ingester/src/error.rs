@@ -36,7 +36,7 @@ pub enum IngesterError {
     Starting,
     #[error("the control group refused: {why}")]
     CommandRefused { why: String },
-    #[error("the control group: {0}")]
+    #[error(transparent)]
     ControlState(#[from] control_state::ControlStateError),
     #[error(transparent)]
     Mesh(#[from] mesh::MeshError),

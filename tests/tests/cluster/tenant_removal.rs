@@ -38,9 +38,13 @@ async fn the_next_tenant_of_a_name_inherits_nothing() {
     send(&old, "PUT", DASHBOARD_PATH, r#"{"title": "Shop"}"#).await.assert_status("a dashboard", 204, &[]);
     let secret = "/loki/api/v1/delete?start=1700000000&query=%7Bapp%3D%22secret%22%7D";
     send(&old, "POST", secret, "").await.assert_status("a delete request", 204, &[]);
+    send(&old, "POST", "/loki/api/v1/push", "no push").await.assert_status("a refused push", 400, &[]);
+    let has_refusals = async || send(&admin, "GET", "/api/v1/ouro/refused", "").await.text.contains("invalid_push");
+    assert!(has_refusals().await);
 
     send(&admin, "POST", "/compactor/delete_tenant", "").await.assert_status("the deletion", 200, &[]);
     wait_until_deleted(&admin).await;
+    wait_until("its refusals are gone", async || !has_refusals().await).await;
     process.kill();
     let process = home.start();
     let admin = process.client().with_token(&admin_token(home.data()).await);

@@ -12,7 +12,7 @@ use model::clock::unix_seconds;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tenancy::LimitTable;
+use tenancy::{LimitTable, RefusalLog};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
 use transport::ServiceLink;
@@ -105,11 +105,11 @@ impl CredentialStore {
         }
     }
 
-    pub(crate) async fn follow_control_group(self) {
+    pub(crate) async fn follow_control_group(self, refusals: Arc<RefusalLog>) {
         let mut copy = PartCopy::default();
         loop {
             let start = Instant::now();
-            if self.fetch(&mut copy).await {
+            if self.fetch(&mut copy, &refusals).await {
                 self.0.current_as_of.send_replace(start);
                 sleep(MIN_FETCH_INTERVAL).await;
                 let _ = timeout(FETCH_INTERVAL, self.0.fetch_wanted.notified()).await;
@@ -120,9 +120,10 @@ impl CredentialStore {
     }
 
     /// Returns whether the table is now known to be current.
-    async fn fetch(&self, copy: &mut PartCopy<CredentialState>) -> bool {
+    async fn fetch(&self, copy: &mut PartCopy<CredentialState>, refusals: &RefusalLog) -> bool {
         let Some(updated) = self.0.control.update(copy).await else { return false };
         if !Arc::ptr_eq(&updated.part, &copy.part) {
+            updated.part.tenants_removed_since(&copy.part).for_each(|tenant| refusals.forget(&tenant));
             let store = self.clone();
             let stored = updated.part.clone();
             if tokio::task::spawn_blocking(move || store.rebuild(Some(stored), None)).await.is_err() {

@@ -69,7 +69,7 @@ impl AccessGate {
         if settings.mode == AccessMode::Tokens {
             let watcher = AccessFileWatcher::new(node.sources().clone(), settings.clone(), store.clone());
             node.spawn_until_stop("access: files", watcher.run());
-            node.spawn_until_stop("access: control group", store.clone().follow_control_group());
+            node.spawn_until_stop("access: control group", store.clone().follow_control_group(refusals.clone()));
             node.spawn_until_stop("access: last use", store.clone().report_uses());
         }
         let failures = FailureTracker::new(settings.max_failures_per_minute);

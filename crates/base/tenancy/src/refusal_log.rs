@@ -57,6 +57,11 @@ impl RefusalLog {
         *counts = (counts.0 + 1, counts.1 + rows);
     }
 
+    /// For a deleted tenant: the next one of its name must not see the examples.
+    pub fn forget(&self, tenant: &TenantId) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(tenant);
+    }
+
     /// Returns a tenant's refusals by reason.
     pub fn list(&self, admitted: &TenantAccess<ReadAccess>, now: SystemTime) -> Vec<RefusalEntry> {
         let tenants = self.0.lock().unwrap_or_else(PoisonError::into_inner);

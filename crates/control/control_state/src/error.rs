@@ -11,12 +11,12 @@ pub enum ControlStateError {
         "this needs feature version {needed}, and the cluster has {version}: upgrade all members, and start all ingesters"
     )]
     FeatureUnavailable { needed: u32, version: u32 },
-    #[error("this version does not know the command")]
+    #[error("the control group does not know the command")]
     UnknownCommand,
-    #[error("its state has {size}, and the limit is {limit} (ingester.control_size)")]
+    #[error("the catalog and what all tenants have saved take {size}, the limit is {limit} (ingester.control_size)")]
     Full { size: ByteSize, limit: ByteSize },
-    #[error("its state cannot be encoded or decoded: {0}")]
+    #[error("the control group's state cannot be encoded or decoded: {0}")]
     Json(#[from] serde_json::Error),
-    #[error("its state cannot be compressed or decompressed: {0}")]
+    #[error("the control group's state cannot be compressed or decompressed: {0}")]
     Compression(#[from] std::io::Error),
 }

@@ -72,6 +72,9 @@ pub struct CredentialState {
     pub records: OrdMap<String, CredentialRecord>,
     pub groups: OrdMap<String, GroupMapping>,
     used_proofs: Vec<SingleUseProof>,
+    /// How often each tenant was removed.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    generations: OrdMap<TenantId, u64>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -80,6 +83,7 @@ pub enum CredentialChange {
     Record(String, Option<Box<CredentialRecord>>),
     Group(String, Option<GroupMapping>),
     UsedProofs(Vec<SingleUseProof>),
+    Generation(TenantId, Option<u64>),
     Version(u64),
 }
 
@@ -92,6 +96,11 @@ impl CredentialCommand {
 impl CredentialState {
     pub fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).unwrap_or_default()
+    }
+
+    /// Members drop what they have in memory about these tenants.
+    pub fn tenants_removed_since<'a>(&'a self, older: &'a CredentialState) -> impl Iterator<Item = TenantId> + 'a {
+        map_changes(&older.generations, &self.generations).filter_map(|(tenant, number)| number.map(|_| tenant))
     }
 
     /// Applies an encoded command, and returns a [`CredentialReply`] as JSON.
@@ -196,8 +205,10 @@ impl ControlPart for CredentialState {
     fn changes_since<'a>(&'a self, older: &'a CredentialState) -> impl Iterator<Item = CredentialChange> + Send + 'a {
         let records = map_changes(&older.records, &self.records);
         let groups = map_changes(&older.groups, &self.groups);
+        let generations = map_changes(&older.generations, &self.generations);
         (records.map(|(id, record)| CredentialChange::Record(id, record.map(Box::new))))
             .chain(groups.map(|(name, mapping)| CredentialChange::Group(name, mapping)))
+            .chain(generations.map(|(tenant, number)| CredentialChange::Generation(tenant, number)))
             .chain(value_change(&older.used_proofs, &self.used_proofs).map(CredentialChange::UsedProofs))
             .chain(value_change(&older.version, &self.version).map(CredentialChange::Version))
     }
@@ -207,6 +218,7 @@ impl ControlPart for CredentialState {
             CredentialChange::Record(id, record) => drop(set_in_map(&mut self.records, id, record.map(|boxed| *boxed))),
             CredentialChange::Group(name, mapping) => drop(set_in_map(&mut self.groups, name, mapping)),
             CredentialChange::UsedProofs(proofs) => self.used_proofs = proofs,
+            CredentialChange::Generation(tenant, number) => drop(set_in_map(&mut self.generations, tenant, number)),
             CredentialChange::Version(version) => self.version = version,
         }
     }
@@ -214,6 +226,7 @@ impl ControlPart for CredentialState {
     /// Tokens and groups of several tenants keep the others.
     fn remove_tenant(&mut self, tenant: &TenantId) {
         self.version += 1;
+        *self.generations.entry(tenant.clone()).or_default() += 1;
         remove_from_scopes(&mut self.records, tenant, |record| &mut record.scope);
         remove_from_scopes(&mut self.groups, tenant, |mapping| &mut mapping.scope);
     }

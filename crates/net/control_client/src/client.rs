@@ -146,7 +146,7 @@ impl<P: ControlPart> PartUpdate<P> {
                     tokio::task::yield_now().await;
                 }
                 apply_page(Arc::make_mut(&mut copy.part), page)
-                    .map_err(|error| grpc_status(Reason::Internal, format!("the control group: {error}")))?;
+                    .map_err(|error| grpc_status(Reason::Internal, error.to_string()))?;
             }
             if let Some(end) = reply.end {
                 // Without its trailers, the stream would be reset.

@@ -6,7 +6,7 @@ pub enum BackupError {
     Store(#[from] objects::ObjectStorageError),
     #[error(transparent)]
     Catalog(#[from] catalog::CatalogError),
-    #[error("the control group: {0}")]
+    #[error(transparent)]
     ControlState(#[from] control_state::ControlStateError),
     #[error(transparent)]
     CatalogCopy(#[from] integrity::IntegrityError),

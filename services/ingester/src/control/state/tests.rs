@@ -139,8 +139,10 @@ fn a_removed_tenant_is_in_no_part() {
     let before = state.clone();
 
     apply(&mut state, ClusterCommand::TAG, ClusterCommand::RemoveTenant { tenant: tenant("leaves") }.encode());
-    assert_eq!(mentions(&state), [1, 5]);
-    assert_eq!(state.part::<AlertingStore>().generation(&tenant("leaves")), 1, "that is the one mention");
+    assert_eq!(mentions(&state), [2, 5]);
+    assert_eq!(state.part::<AlertingStore>().generation(&tenant("leaves")), 1, "what remains is that it was removed");
+    let credentials = [&state, &before].map(ControlState::part::<CredentialState>);
+    assert!(credentials[0].tenants_removed_since(&credentials[1]).eq([tenant("leaves")]));
     assert_eq!(Vec::from_iter(state.part::<CredentialState>().groups.keys()), ["both"]);
     // Members that keep copies must notice.
     assert!(state.part::<CredentialState>().version > before.part::<CredentialState>().version);
