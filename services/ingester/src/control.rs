@@ -37,9 +37,10 @@ use tokio::time::Instant;
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 /// The same for the catalog, whose readers have no other source.
 const CATALOG_CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
-/// The log is truncated after one entry for each so many bytes of the state. A small state thus has a short log, which
-/// does not keep journal files from being reused.
+/// The log is truncated after one entry for each so many bytes of the state, so that it is quick to replay.
 const STATE_BYTES_PER_LOG_ENTRY: u64 = 4096;
+/// An old log is truncated too, because it may keep journal files from being reused. That writes at most this much.
+const SNAPSHOT_BYTES_PER_SECOND: u64 = 100 << 10;
 /// The snapshot of a larger state is encoded on a thread of its own, and no commit waits for it.
 const SMALL_STATE_BYTES: u64 = 256 << 10;
 
@@ -65,6 +66,16 @@ struct AppliedState {
     changes: ChangeLog,
     applied: u64,
     snapshot_index: u64,
+    /// When this process last wrote a snapshot.
+    snapshot_at: Option<Instant>,
+}
+
+impl AppliedState {
+    fn entries_before_truncation(&self) -> u64 {
+        let size_bytes = self.state.size_bytes();
+        let is_old = self.snapshot_at.is_none_or(|at| at.elapsed().as_secs() > size_bytes / SNAPSHOT_BYTES_PER_SECOND);
+        if is_old { 1 } else { 1 + size_bytes / STATE_BYTES_PER_LOG_ENTRY }
+    }
 }
 
 struct ControlStateMachine(Arc<ControlReplicaState>);
@@ -92,8 +103,13 @@ impl StateMachine for ControlStateMachine {
             false => replaced.decode(&snapshot).unwrap_or_else(|error| halt(index, &error)),
         };
         let mut kept = self.0.lock();
-        *kept =
-            AppliedState { state, changes: ChangeLog::after_snapshot(index), applied: index, snapshot_index: index };
+        *kept = AppliedState {
+            state,
+            changes: ChangeLog::after_snapshot(index),
+            applied: index,
+            snapshot_index: index,
+            snapshot_at: kept.snapshot_at,
+        };
         self.0.publish(&kept.state);
     }
 
@@ -130,7 +146,13 @@ impl ControlReplica {
         empty_state: ControlState,
         size_limit: ByteSize,
     ) -> Result<ControlReplica, IngesterError> {
-        let applied = AppliedState { state: empty_state, changes: ChangeLog::default(), applied: 0, snapshot_index: 0 };
+        let applied = AppliedState {
+            state: empty_state,
+            changes: ChangeLog::default(),
+            applied: 0,
+            snapshot_index: 0,
+            snapshot_at: None,
+        };
         let shared = Arc::new(ControlReplicaState {
             applied_state: Mutex::new(applied),
             applied: Sender::default(),
@@ -309,10 +331,10 @@ impl ControlReplica {
         }
     }
 
-    /// Truncates this node's log if it is long. Followers must do that by themselves.
+    /// Truncates this node's log if it is long or old. Followers must do that by themselves.
     pub async fn truncate_long_log(&self) {
         if let Ok(group) = self.group() {
-            let entries = 1 + self.state().size_bytes() / STATE_BYTES_PER_LOG_ENTRY;
+            let entries = self.shared.lock().entries_before_truncation();
             self.truncate_after(group, entries).await;
         }
     }
@@ -329,6 +351,7 @@ impl ControlReplica {
                 return;
             }
             kept.snapshot_index = through;
+            kept.snapshot_at = Some(Instant::now());
             (through, kept.state.clone())
         };
         let truncate = async || {

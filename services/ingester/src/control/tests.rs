@@ -289,6 +289,16 @@ async fn a_copy_follows_a_rebuilt_group_but_no_replica_that_may_lag() {
 }
 
 #[tokio::test]
+async fn a_short_log_is_truncated_after_a_while() {
+    let group = TestGroup::with_catalog(1, catalog_of(20)).await;
+    let mut kept = group.control.shared.lock();
+    for (seconds, is_due) in [(0, false), (10, true)] {
+        kept.snapshot_at = Instant::now().checked_sub(Duration::from_secs(seconds));
+        assert_eq!(kept.entries_before_truncation() == 1, is_due, "after {seconds} s");
+    }
+}
+
+#[tokio::test]
 async fn a_restore_waits_for_older_members_to_leave() {
     let group = TestGroup::new(1).await;
     let restore = StateRestore { supported: FeatureVersion::INITIAL, ..group.restore() };
