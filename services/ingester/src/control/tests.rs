@@ -204,7 +204,10 @@ async fn a_new_part_is_committed_copied_stored_backed_up_and_cleaned() {
     let manifest = copy_snapshot(snapshot, &group.store("objects"), &repository, &|_| {}).await.expect("copied");
     let restored = TestGroup::new(2).await;
     restore_backup(&manifest, &repository, &restored.store("objects"), &|_| {}).await.expect("restored");
-    assert_eq!(restored.set_motto("early", "").await.expect_err("it would end the restore").code(), Code::Unavailable);
+    assert_eq!(
+        restored.save_silence("early", "1", Some("quiet")).await.expect_err("it would end the restore").code(),
+        Code::Unavailable
+    );
     restored.restore().restore_saved_parts(&restored.store("objects")).await.expect("restored");
     assert_eq!(restored.control.part::<TenantMottos>(), copy.part);
     assert_eq!(restored.store("objects").list("control/restore").await.expect("listed").len(), 0);
