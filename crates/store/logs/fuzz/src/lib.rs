@@ -4,7 +4,7 @@ use bytes::Bytes;
 use ouro_block::TenantPart;
 use ouro_logs::{LogHead, StoredPayload, LogStoreSettings};
 use ouro_model::{BatchId, ByteSize, TenantId, TimeRange};
-use ouro_wire::batch::{BodyFormat, Header, StreamHeader};
+use ouro_wire::batch::{BatchHeader, BodyFormat, StreamHeader};
 use std::sync::Arc;
 
 struct MemoryPayload(Bytes);
@@ -22,7 +22,7 @@ const TIMES: i64 = 1009;
 pub fn encode(streams: &[&str], lines: &[&str], page_rows: u32) -> TenantPart {
     let mut builder = ouro_wire::loki::LokiPushBuilder::new();
     for labels in streams {
-        builder.stream(labels);
+        builder.begin_stream(labels);
         for (n, line) in lines.iter().enumerate() {
             builder.entry(n as i64 * 31 % TIMES, line, []);
         }
@@ -30,8 +30,8 @@ pub fn encode(streams: &[&str], lines: &[&str], page_rows: u32) -> TenantPart {
     let body = builder.finish();
     let rows = lines.len() as u32;
     let times = TimeRange::new(0, TIMES);
-    let headers = streams.iter().map(|labels| StreamHeader { key: ouro_wire::loki::key(labels), rows, times });
-    let header = Header {
+    let headers = streams.iter().map(|labels| StreamHeader { key: ouro_wire::loki::stream_key(labels), rows, times });
+    let header = BatchHeader {
         id: BatchId(0),
         tenant: TenantId::anonymous(),
         format: BodyFormat::LokiPush,
@@ -44,5 +44,5 @@ pub fn encode(streams: &[&str], lines: &[&str], page_rows: u32) -> TenantPart {
     let settings = LogStoreSettings { row_group: ByteSize(1 << 20), page_rows, verify: true, ..LogStoreSettings::default() };
     let head = LogHead::new(settings);
     head.apply(1, &header, &payload, Arc::new(MemoryPayload(payload.clone()))).expect("a good batch");
-    head.cut(1).encode().next().expect("a part").expect("comes back")
+    head.freeze(1).encode().next().expect("a part").expect("comes back")
 }
