@@ -6,7 +6,7 @@ use tenancy::{ReadAccess, TenantAccess, TenantLimits};
 /// Combines the limits of all tenants of a query: the strictest value of each limit.
 pub fn combine_limits(admitted: &[TenantAccess<ReadAccess>]) -> Arc<TenantLimits> {
     let all = || admitted.iter().map(|admitted| &**admitted.limits());
-    let (Some(first), true) = (admitted.first(), admitted.len() > 1) else {
+    let Some(first) = admitted.first().filter(|_| admitted.len() > 1) else {
         return admitted.first().map(|only| only.limits().clone()).unwrap_or_default();
     };
     let mut limits = (**first.limits()).clone();
