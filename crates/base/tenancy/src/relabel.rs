@@ -6,6 +6,7 @@ mod rule;
 
 pub use rule::{LabelPair, RelabelAction, RelabelSettings};
 
+use model::Labels;
 use rule::RelabelRule;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -42,6 +43,22 @@ impl RelabelRules {
     /// Identifies the rules. Cached results of rules with another fingerprint are invalid.
     pub fn fingerprint(&self) -> u64 {
         self.0.fingerprint
+    }
+
+    /// The rules as they were written.
+    pub fn settings(&self) -> &[RelabelSettings] {
+        &self.0.settings
+    }
+
+    /// Returns the labels after the rules, without empty values; `None` if they are dropped.
+    pub fn relabel(&self, labels: &Labels) -> Option<Labels> {
+        match self.apply(&labels.iter().collect::<Vec<_>>()) {
+            RelabelOutcome::Unchanged => Some(labels.clone()),
+            RelabelOutcome::Changed(pairs) => {
+                Labels::from_sorted(pairs.iter().map(|(name, value)| (&**name, &**value)))
+            }
+            RelabelOutcome::Dropped => None,
+        }
     }
 
     /// Applies the rules to a series. `labels` must be sorted by name and unique.

@@ -2,7 +2,7 @@
 
 use md5::{Digest, Md5};
 use model::{GoRegex, RegexCaptures};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use std::borrow::Cow;
 
 /// The name and value of a label.
@@ -18,16 +18,19 @@ pub struct RelabelSettings {
     /// `limits.relabel[].source_labels`: the labels whose values are joined to form the source value.
     pub source_labels: Vec<String>,
     /// `limits.relabel[].separator`: the text between the joined values.
+    #[serde(deserialize_with = "scalar_text")]
     pub separator: String,
     /// `limits.relabel[].target_label`: the label that is set. For `replace` it may reference groups of the expression,
     /// such as `$1`.
     pub target_label: String,
     /// `limits.relabel[].regex`: an anchored expression that is matched against the source value, or against label
     /// names.
+    #[serde(deserialize_with = "scalar_text")]
     pub regex: String,
     /// `limits.relabel[].modulus`: the modulus for `hashmod`.
     pub modulus: u64,
     /// `limits.relabel[].replacement`: the new value or name; may reference groups of the expression.
+    #[serde(deserialize_with = "scalar_text")]
     pub replacement: String,
     /// `limits.relabel[].action`: the action of the rule.
     pub action: RelabelAction,
@@ -73,6 +76,16 @@ impl Default for RelabelSettings {
             replacement: DEFAULT_REPLACEMENT.into(),
             action: RelabelAction::Replace,
         }
+    }
+}
+
+/// Reads `regex: true` and `replacement: 9100` as texts, as Prometheus does.
+fn scalar_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+    match serde_json::Value::deserialize(deserializer)? {
+        serde_json::Value::String(text) => Ok(text),
+        serde_json::Value::Null => Ok(String::new()),
+        scalar @ (serde_json::Value::Bool(_) | serde_json::Value::Number(_)) => Ok(scalar.to_string()),
+        _ => Err(serde::de::Error::custom("expected a text, found a list or section")),
     }
 }
 
