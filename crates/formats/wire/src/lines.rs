@@ -24,6 +24,7 @@ pub use inflate::{FILE_WINDOW_LOG, HTTP_WINDOW_LOG, InputCompression, StreamInfl
 pub use line_time::TimeSource;
 pub use notices::{LineNotice, LineNotices, NoticeKind};
 pub use repeat_window::{REPEAT_METADATA, RepeatWindow, WINDOW_LINES, WindowLine, WindowSummary, spare_nanos};
+pub use syslog::{SyslogFields, SyslogParser};
 
 use entry_assembler::EntryAssembler;
 use input_splitter::InputSplitter;

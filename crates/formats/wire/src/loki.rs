@@ -11,8 +11,8 @@ mod json;
 mod labels;
 mod metadata_names;
 
-pub use builder::{LokiPushBuilder, TRUNCATED_FROM, sanitize};
-pub use cri::unwrap_cri;
+pub use builder::{LokiPushBuilder, TRUNCATED_FROM, put_entry, put_stream, sanitize};
+pub use cri::{CriLine, parse_cri_line, unwrap_cri};
 pub use discovered::{add_discovered_fields, with_service_name};
 pub use json::{LokiJsonBody, LokiJsonError, from_json};
 pub use labels::{LabelTextError, label_text, parse_labels, quote};

@@ -245,9 +245,27 @@ pub fn put_doubles(out: &mut Vec<u8>, number: u32, values: &[f64]) {
 
 /// Writes a string, bytes or message field.
 pub fn put_bytes(out: &mut Vec<u8>, number: u32, bytes: &[u8]) {
-    put_varint(out, u64::from(number) << 3 | 2);
-    put_varint(out, bytes.len() as u64);
+    put_header(out, number, bytes.len());
     out.extend_from_slice(bytes);
+}
+
+/// Writes the start of a string, bytes or message field. Its `len` bytes must follow.
+#[inline]
+pub fn put_header(out: &mut Vec<u8>, number: u32, len: usize) {
+    put_varint(out, u64::from(number) << 3 | 2);
+    put_varint(out, len as u64);
+}
+
+/// The size of a string, bytes or message field of `len` bytes, if its number is below 16.
+#[inline]
+pub fn field_len(len: usize) -> usize {
+    1 + varint_len(len as u64) + len
+}
+
+/// The number of bytes of a varint.
+#[inline]
+pub fn varint_len(value: u64) -> usize {
+    (value | 1).ilog2() as usize / 7 + 1
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ const SYNTAX: TemplateSyntax =
 
 /// A parsed template. The fields that it uses are known before it runs.
 #[derive(Debug)]
-pub(crate) struct TextTemplate {
+pub struct TextTemplate {
     /// The name of the template in error messages.
     name: String,
     parsed: GoTemplate,
@@ -33,7 +33,7 @@ pub(crate) struct TextTemplate {
 }
 
 /// The input of a template.
-pub(crate) struct TemplateScope<'a> {
+pub struct TemplateScope<'a> {
     pub line: &'a str,
     /// Time of the log line, in Unix nanoseconds.
     pub time: i64,

@@ -4,6 +4,7 @@ use super::batch::PushBatch;
 use crate::connection::ConnectionArgs;
 use crate::http::{api_client_builder, normalize_address};
 use std::time::Duration;
+use wire::push_reply::{first_line, refused_rows};
 
 /// Maximum time for a new connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -97,25 +98,15 @@ fn classify_answer(address: &str, status: u16, is_page: bool, after: Duration, t
     match status {
         200..300 if !is_page => PushAnswer::Stored,
         413 => PushAnswer::TooLarge { why },
-        400 | 422 if !is_page => PushAnswer::Refused { entries: refused_entries(text, entries), why: first_line(text) },
+        400 | 422 if !is_page => {
+            PushAnswer::Refused { entries: refused_rows(text).unwrap_or(entries), why: first_line(text).to_owned() }
+        }
         429 | 500.. => PushAnswer::Later { why, after },
         401 | 403 if !is_page => {
             PushAnswer::Misdirected { why: format!("{why}; check OURO_TOKEN, --address and --tenant") }
         }
         _ => PushAnswer::Misdirected { why: format!("{why}; check --address and --tenant") },
     }
-}
-
-/// Parses the number of refused rows in `… (3 of 100 rows refused)`. Returns `all` if the text has none.
-fn refused_entries(text: &str, all: u64) -> u64 {
-    let count = text.strip_suffix(" rows refused)").and_then(|text| text.rsplit_once(" of "));
-    count.and_then(|(text, _)| text.rsplit([' ', '(']).next()?.parse().ok()).unwrap_or(all)
-}
-
-/// Returns the first line of a text, at most 500 bytes. Proxies respond with whole HTML pages.
-fn first_line(text: &str) -> String {
-    let line = text.lines().next().unwrap_or("");
-    line[..line.floor_char_boundary(500)].to_owned()
 }
 
 #[cfg(test)]

@@ -1,6 +1,8 @@
 //! Parses the syslog headers of RFC 3164 and RFC 5424, and the variants of network devices, Fastly and Heroku.
 
-use super::line_time::SeenTime;
+use super::LineOptions;
+use super::line_time::{LineTimeReader, SeenTime};
+use super::notices::LineNotices;
 use super::timestamps::{WrittenTime, looks_like_time, parse_leading_time};
 use std::net::Ipv6Addr;
 
@@ -14,6 +16,36 @@ pub(super) struct SyslogMessage<'l> {
     pub time: Option<SeenTime<'l>>,
     pub metadata: Vec<(&'static str, String)>,
     pub text: &'l str,
+}
+
+/// Parses whole messages, for a receiver that has found their ends.
+pub struct SyslogParser {
+    times: LineTimeReader,
+}
+
+/// A syslog message with its time resolved.
+#[derive(Debug, PartialEq, Eq)]
+pub struct SyslogFields<'l> {
+    /// Unix nanoseconds; `None` if the header has no usable time.
+    pub time: Option<i64>,
+    /// Some of `hostname`, `app_name`, `process_id`, `message_id`, `structured_data` and `severity`.
+    pub metadata: Vec<(&'static str, String)>,
+    pub text: &'l str,
+}
+
+impl SyslogParser {
+    /// Of the options, the time zone and the limit for future times apply.
+    pub fn new(options: &LineOptions) -> SyslogParser {
+        SyslogParser { times: LineTimeReader::new(options, 0) }
+    }
+
+    /// Returns `None` if the message does not start with a priority. `now` is in Unix nanoseconds.
+    pub fn parse<'l>(&mut self, message: &'l str, now: i64) -> Option<SyslogFields<'l>> {
+        let SyslogMessage { time, metadata, text } = read_syslog(message)?;
+        self.times.set_now(now);
+        let time = time.and_then(|seen| self.times.resolve(&seen, 0, &mut LineNotices::default()));
+        Some(SyslogFields { time, metadata, text })
+    }
 }
 
 /// Parses a line that starts with a priority, such as `<134>`, or with its length and a priority.

@@ -5,7 +5,7 @@ use super::{
     stored_metadata,
 };
 use crate::error::DecodeError;
-use crate::protobuf::{ProtobufFields, put_bytes, put_uint};
+use crate::protobuf::{ProtobufFields, field_len, put_bytes, put_header, put_uint, varint_len};
 
 /// The metadata of a truncated line with its original length in bytes.
 pub const TRUNCATED_FROM: &str = "truncated_from";
@@ -139,16 +139,36 @@ impl LokiPushBuilder {
             return;
         }
         self.is_stream_open = false;
-        self.entry.clear();
-        put_bytes(&mut self.entry, LABELS, self.labels.as_bytes());
-        let len = self.entry.len() + self.entries.len();
-        crate::varint::put_varint(&mut self.body, u64::from(STREAMS) << 3 | 2);
-        crate::varint::put_varint(&mut self.body, len as u64);
-        self.body.extend_from_slice(&self.entry);
-        self.body.extend_from_slice(&self.entries);
+        put_stream(&mut self.body, &self.labels, &self.entries);
         self.labels.clear();
         self.entries.clear();
     }
+}
+
+/// Appends an entry to those of a stream, for callers that fill several streams at once. `time` is in Unix nanoseconds.
+pub fn put_entry<N: AsRef<str>, V: AsRef<str>>(entries: &mut Vec<u8>, time: i64, line: &str, metadata: &[(N, V)]) {
+    let seconds = time.div_euclid(1_000_000_000) as u64;
+    let nanos = time.rem_euclid(1_000_000_000) as u64;
+    let time_bytes = 2 + varint_len(seconds) + varint_len(nanos);
+    let pair_bytes = |(name, value): &(N, V)| field_len(name.as_ref().len()) + field_len(value.as_ref().len());
+    let metadata_bytes: usize = metadata.iter().map(|pair| field_len(pair_bytes(pair))).sum();
+    put_header(entries, ENTRIES, field_len(time_bytes) + field_len(line.len()) + metadata_bytes);
+    put_header(entries, TIMESTAMP, time_bytes);
+    put_uint(entries, 1, seconds);
+    put_uint(entries, 2, nanos);
+    put_bytes(entries, LINE, line.as_bytes());
+    for pair in metadata {
+        put_header(entries, METADATA, pair_bytes(pair));
+        put_bytes(entries, NAME, pair.0.as_ref().as_bytes());
+        put_bytes(entries, VALUE, pair.1.as_ref().as_bytes());
+    }
+}
+
+/// Appends a stream to an uncompressed push. `entries` come from [`put_entry`].
+pub fn put_stream(body: &mut Vec<u8>, labels: &str, entries: &[u8]) {
+    put_header(body, STREAMS, field_len(labels.len()) + entries.len());
+    put_bytes(body, LABELS, labels.as_bytes());
+    body.extend_from_slice(entries);
 }
 
 /// Replaces invalid UTF-8 in lines and metadata by U+FFFD. Senders written in Go do not check it. Label texts must be

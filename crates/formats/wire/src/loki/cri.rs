@@ -16,18 +16,18 @@ const STREAM_LABEL: &str = "stream";
 
 /// A parsed CRI line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct CriLine<'a> {
+pub struct CriLine<'a> {
     /// Unix nanoseconds.
-    time: i64,
+    pub time: i64,
     /// `stdout` or `stderr`.
-    output: &'a str,
+    pub output: &'a str,
     /// Whether the message continues in the next line.
-    is_partial: bool,
-    message: &'a str,
+    pub is_partial: bool,
+    pub message: &'a str,
 }
 
 /// Returns `None` if the line is not in the CRI format.
-fn parse_cri_line(line: &str) -> Option<CriLine<'_>> {
+pub fn parse_cri_line(line: &str) -> Option<CriLine<'_>> {
     // This check excludes most other lines without parsing a time.
     if line.as_bytes().get(10) != Some(&b'T') {
         return None;

@@ -1,7 +1,7 @@
 //! Encodes `prometheus.TimeSeries`, the common part of remote write 1.0, responses to remote read, and
 //! `prometheus.QueryResult`.
 
-use crate::protobuf::{put_bytes, put_double, put_doubles, put_sint, put_uint};
+use crate::protobuf::{put_bytes, put_double, put_doubles, put_header, put_sint, put_uint, varint_len};
 use model::{Histogram, Labels};
 
 /// The media type of a `prometheus.QueryResult`, which is encoded like a remote write 1.0 with the same series.
@@ -18,10 +18,9 @@ pub fn put_labels(out: &mut Vec<u8>, labels: &Labels) {
 
 /// Writes a float sample. `time` is in Unix milliseconds.
 pub fn put_sample(out: &mut Vec<u8>, time: i64, value: f64) {
-    let mut sample = Vec::with_capacity(20);
-    put_double(&mut sample, 1, value);
-    put_uint(&mut sample, 2, time as u64);
-    put_bytes(out, 2, &sample);
+    put_header(out, 2, 10 + varint_len(time as u64));
+    put_double(out, 1, value);
+    put_uint(out, 2, time as u64);
 }
 
 /// Writes a histogram with float counts, which can represent integer counts as well. `time` is in Unix milliseconds.

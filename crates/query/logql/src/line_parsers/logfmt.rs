@@ -7,7 +7,7 @@ type PairSink<'l, 's> = dyn FnMut(Cow<'l, str>, Cow<'l, str>) + 's;
 
 /// Parser flags.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct LogfmtMode {
+pub struct LogfmtMode {
     /// Fail at the first invalid pair instead of skipping it.
     pub strict: bool,
     /// Also return keys without a value.
@@ -18,7 +18,7 @@ pub(crate) struct LogfmtMode {
 ///
 /// # Errors
 /// Returns go-logfmt's message, with a position starting at 1.
-pub(crate) fn parse_pairs<'l>(line: &'l str, mode: LogfmtMode, found: &mut PairSink<'l, '_>) -> Result<(), String> {
+pub fn parse_pairs<'l>(line: &'l str, mode: LogfmtMode, found: &mut PairSink<'l, '_>) -> Result<(), String> {
     parse_raw_pairs(line, mode, &mut |key, value| found(sanitize_label_name(key), value))
 }
 
