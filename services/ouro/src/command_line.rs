@@ -7,6 +7,7 @@ use crate::args::{
 };
 use crate::commands::cluster::{DrainArgs, PlanArgs, RolloutArgs};
 use crate::commands::rows::RulesSubcommand;
+use agent::AgentArgs;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use client::{ExportArgs, PushArgs};
 use model::Role;
@@ -27,7 +28,10 @@ pub struct OuroArgs {
 
 /// Commands by topic.
 const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
-    ("Commands", &["push", "errors", "changed", "query", "tail", "labels", "metrics", "export", "why", "rules"]),
+    (
+        "Commands",
+        &["agent", "push", "errors", "changed", "query", "tail", "labels", "metrics", "export", "why", "rules"],
+    ),
     ("Access", &["login", "tokens", "groups", "sessions"]),
     ("Clusters", &["plan", "dev", "run", "certs", "ring", "shards", "drain", "rollout", "compactor"]),
     ("Stored data", &["backup", "restore", "inspect", "verify", "catalog"]),
@@ -68,6 +72,8 @@ fn group_commands(command: clap::Command) -> clap::Command {
 
 #[derive(Debug, Subcommand)]
 pub enum OuroCommand {
+    /// Collect the logs and metrics of a host or a Kubernetes node, and send them.
+    Agent(AgentArgs),
     /// Send lines from a file or standard input.
     Push(PushArgs),
     /// Count recent errors by service and message.

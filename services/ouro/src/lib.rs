@@ -30,6 +30,7 @@ pub fn run(args: OuroArgs) -> ExitCode {
         Some(OuroCommand::Export(export)) => run_command(client::export_rows(export)),
         Some(OuroCommand::Tail(tail)) => run_command(rows::tail_lines(tail)),
         Some(OuroCommand::Push(push)) => run_command(client::push_lines(push)),
+        Some(OuroCommand::Agent(agent)) => agent::run(&agent),
         Some(OuroCommand::Why(show)) => run_command(rows::show_refusals(show)),
         Some(OuroCommand::Rules(command)) => run_command(rows::run_rules_command(command)),
         Some(OuroCommand::Login(login)) => run_command(access::print_login(login)),

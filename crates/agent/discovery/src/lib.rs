@@ -1,0 +1,1 @@
+//! Finds targets: listed ones, and those in files, DNS, Kubernetes and Docker.

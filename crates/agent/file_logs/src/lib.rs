@@ -1,0 +1,1 @@
+//! Reads log files, and the logs of containers.

@@ -1,0 +1,187 @@
+//! Parses YAML into a tree with line numbers, with aliases and merge keys resolved.
+
+use saphyr_parser::{Event, Parser, ScalarStyle};
+use std::cell::{Cell, RefCell};
+use std::collections::HashMap;
+
+const MAX_DEPTH: usize = 64;
+/// Most bytes that anchors and aliases may copy, which bounds what a small file can expand to.
+const MAX_COPIED_BYTES: usize = 64 << 20;
+
+#[derive(Debug, Clone)]
+pub struct YamlNode {
+    /// The line of the value's key, if it has one.
+    pub line: usize,
+    pub content: YamlContent,
+    pub reading: Cell<NodeReading>,
+    /// The keys that readers have looked for in this section, and not found.
+    pub missing_keys: RefCell<Vec<String>>,
+}
+
+#[derive(Debug, Clone)]
+pub enum YamlContent {
+    Null,
+    Scalar(String),
+    List(Vec<YamlNode>),
+    Section(Vec<(String, YamlNode)>),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NodeReading {
+    Unread,
+    /// Its children count only if they are read too.
+    Read,
+    /// Nothing below it is reported.
+    Skipped,
+}
+
+#[derive(Debug)]
+pub struct YamlError {
+    pub line: usize,
+    pub text: String,
+}
+
+impl YamlNode {
+    pub fn new(line: usize, content: YamlContent) -> YamlNode {
+        YamlNode { line, content, reading: Cell::new(NodeReading::Unread), missing_keys: RefCell::default() }
+    }
+
+    /// The size of the tree in bytes, and its depth.
+    fn measure(&self) -> (usize, usize) {
+        let add = |(bytes, depth): (usize, usize), (key_bytes, child): (usize, &YamlNode)| {
+            let (child_bytes, child_depth) = child.measure();
+            (bytes + key_bytes + child_bytes, depth.max(child_depth + 1))
+        };
+        let own = (size_of::<YamlNode>(), 0);
+        match &self.content {
+            YamlContent::Null => own,
+            YamlContent::Scalar(text) => (own.0 + text.len(), 0),
+            YamlContent::List(items) => items.iter().map(|item| (0, item)).fold(own, add),
+            YamlContent::Section(entries) => entries.iter().map(|(key, value)| (key.len(), value)).fold(own, add),
+        }
+    }
+}
+
+/// Parses a text with at most one document that is not empty.
+pub fn parse_yaml(text: &str) -> Result<YamlNode, YamlError> {
+    let mut builder = TreeBuilder::default();
+    for event in Parser::new_from_str(text.trim_start_matches('\u{feff}')) {
+        let (event, span) =
+            event.map_err(|error| YamlError { line: error.marker().line(), text: error.info().to_owned() })?;
+        builder.add_event(event, span.start.line())?;
+    }
+    Ok(builder.root.unwrap_or_else(|| YamlNode::new(1, YamlContent::Null)))
+}
+
+#[derive(Default)]
+struct TreeBuilder {
+    open: Vec<OpenCollection>,
+    anchors: HashMap<usize, YamlNode>,
+    copied_bytes: usize,
+    root: Option<YamlNode>,
+}
+
+/// A list or section whose end has not come yet. The children of a section are its keys and values in turn.
+struct OpenCollection {
+    line: usize,
+    /// 0 if it has none.
+    anchor: usize,
+    children: Vec<YamlNode>,
+}
+
+impl TreeBuilder {
+    fn add_event(&mut self, event: Event<'_>, line: usize) -> Result<(), YamlError> {
+        match event {
+            Event::Scalar(text, style, anchor, _) => {
+                let is_null = style == ScalarStyle::Plain && matches!(&*text, "" | "~" | "null" | "Null" | "NULL");
+                let content = if is_null { YamlContent::Null } else { YamlContent::Scalar(text.into_owned()) };
+                self.add_node(YamlNode::new(line, content), anchor)
+            }
+            Event::Alias(anchor) => {
+                let node = self.anchors.get(&anchor).cloned();
+                let node = node.ok_or_else(|| YamlError { line, text: "an alias refers to its own parent".into() })?;
+                self.count_copy(&node, line)?;
+                self.add_node(node, 0)
+            }
+            Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _) => {
+                self.check_depth(1, line)?;
+                self.open.push(OpenCollection { line, anchor, children: Vec::new() });
+                Ok(())
+            }
+            Event::SequenceEnd | Event::MappingEnd => {
+                let Some(OpenCollection { line, anchor, children }) = self.open.pop() else { return Ok(()) };
+                let content = match event {
+                    Event::SequenceEnd => YamlContent::List(children),
+                    _ => YamlContent::Section(pair_children(children)?),
+                };
+                self.add_node(YamlNode::new(line, content), anchor)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn add_node(&mut self, node: YamlNode, anchor: usize) -> Result<(), YamlError> {
+        if anchor != 0 {
+            self.count_copy(&node, node.line)?;
+            self.anchors.insert(anchor, node.clone());
+        }
+        match self.open.last_mut() {
+            Some(parent) => parent.children.push(node),
+            None if matches!(node.content, YamlContent::Null) => {}
+            None if self.root.is_none() => self.root = Some(node),
+            None => return Err(YamlError { line: node.line, text: "a second document begins; a file has one".into() }),
+        }
+        Ok(())
+    }
+
+    fn count_copy(&mut self, node: &YamlNode, line: usize) -> Result<(), YamlError> {
+        let (bytes, depth) = node.measure();
+        self.copied_bytes += bytes;
+        if self.copied_bytes > MAX_COPIED_BYTES {
+            return Err(YamlError {
+                line,
+                text: format!("aliases expand to more than {} MiB", MAX_COPIED_BYTES >> 20),
+            });
+        }
+        self.check_depth(depth, line)
+    }
+
+    fn check_depth(&self, added: usize, line: usize) -> Result<(), YamlError> {
+        match self.open.len() + added > MAX_DEPTH {
+            true => Err(YamlError { line, text: format!("values are nested more than {MAX_DEPTH} deep") }),
+            false => Ok(()),
+        }
+    }
+}
+
+/// Turns keys and values into the entries of a section. Its own keys win over those that `<<` merges into it.
+fn pair_children(children: Vec<YamlNode>) -> Result<Vec<(String, YamlNode)>, YamlError> {
+    let mut entries = Vec::new();
+    let mut merged = Vec::new();
+    let mut lines = HashMap::new();
+    let mut children = children.into_iter();
+    while let Some((key, value)) = children.next().zip(children.next()) {
+        let line = key.line;
+        let YamlContent::Scalar(key) = key.content else {
+            return Err(YamlError { line, text: "a key must be a text; is this a template with {{ … }}?".into() });
+        };
+        if key == "<<" {
+            collect_merged(value, &mut merged).ok_or(YamlError { line, text: "`<<` takes sections".into() })?;
+        } else if let Some(first) = lines.insert(key.clone(), line) {
+            return Err(YamlError { line, text: format!("`{key}` is also in line {first}; merge them into one") });
+        } else {
+            entries.push((key, YamlNode { line, ..value }));
+        }
+    }
+    entries.extend(merged.into_iter().filter(|(key, value)| lines.insert(key.clone(), value.line).is_none()));
+    Ok(entries)
+}
+
+fn collect_merged(value: YamlNode, merged: &mut Vec<(String, YamlNode)>) -> Option<()> {
+    match value.content {
+        YamlContent::Section(entries) => merged.extend(entries),
+        YamlContent::List(items) => items.into_iter().try_for_each(|item| collect_merged(item, merged))?,
+        YamlContent::Null | YamlContent::Scalar(_) => return None,
+    }
+    Some(())
+}

@@ -1,0 +1,1 @@
+//! Reads logs from journald, syslog and buckets.

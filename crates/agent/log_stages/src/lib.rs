@@ -1,0 +1,1 @@
+//! Promtail's jobs and pipeline stages.

@@ -1,0 +1,79 @@
+//! Request bodies, and the commit that queues them. The order of fields and variants is part of the format on disk.
+
+use model::TenantId;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The largest body that can be queued, as it is sent.
+pub const MAX_BODY_BYTES: usize = 4 << 20;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum BodyFormat {
+    LokiPush,
+    /// Version 1.0.
+    RemoteWrite,
+    OtlpLogs,
+    OtlpMetrics,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BodyEncoding {
+    SnappyProtobuf,
+    Protobuf,
+    GzipProtobuf,
+    Json,
+    GzipJson,
+}
+
+/// What happens when a queue is full.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum OverflowPolicy {
+    /// Nothing is dropped. The source must ask `Outbox::has_room`, and wait.
+    PauseSource,
+    /// For sources that cannot wait, such as scrapes and datagrams.
+    DropOldest,
+}
+
+/// Identifies a queue.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct QueueKey {
+    /// The name of a `Destination`. It is not the URL, so that waiting bodies follow a corrected address.
+    pub destination: Arc<str>,
+    /// `None` for the destination's default tenant.
+    pub tenant: Option<TenantId>,
+    pub format: BodyFormat,
+    pub overflow: OverflowPolicy,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PushBody {
+    pub queue: QueueKey,
+    pub encoding: BodyEncoding,
+    /// Lines or samples; for counting only.
+    pub rows: u64,
+    pub bytes: Vec<u8>,
+}
+
+/// Bodies and positions that are stored together or not at all.
+#[derive(Debug, Default)]
+pub struct OutboxCommit {
+    /// At most [`MAX_BODY_BYTES`] in all.
+    pub bodies: Vec<PushBody>,
+    /// `None` removes a position. A key begins with the kind of its source, as in `file/`.
+    pub positions: Vec<(String, Option<Vec<u8>>)>,
+}
+
+impl OutboxCommit {
+    pub fn is_empty(&self) -> bool {
+        self.bodies.is_empty() && self.positions.is_empty()
+    }
+
+    pub(crate) fn size_bytes(&self) -> usize {
+        let positions = self.positions.iter().map(|(key, value)| key.len() + value.as_ref().map_or(0, Vec::len));
+        self.bodies.iter().map(|body| body.bytes.len() + RECORD_OVERHEAD_BYTES).chain(positions).sum()
+    }
+}
+
+/// Upper bound for what the journal adds to a body: its header, and the key of the queue.
+const RECORD_OVERHEAD_BYTES: usize = 512;

@@ -1,0 +1,264 @@
+//! Sends the bodies of a queue, each until it is stored or refused.
+
+use crate::body::{BodyEncoding, BodyFormat, QueueKey};
+use crate::destination::Destination;
+use crate::disk_log::{BodyReader, SharedState};
+use crate::queue_table::BodyId;
+use crate::reply::{PushOutcome, PushReply};
+use crate::split::split_body;
+use bytes::Bytes;
+use futures::future::join_all;
+use job_config::describe_request_error;
+use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
+use source_status::StatusBoard;
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, watch};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep};
+
+/// Requests in flight to one destination, for all its queues.
+const MAX_DESTINATION_REQUESTS: usize = 16;
+/// Requests in flight for a queue of log lines. Samples must arrive in order, so their queues send one at a time.
+const MAX_LOG_REQUESTS: usize = 4;
+const MIN_BACKOFF: Duration = Duration::from_millis(250);
+const MAX_BACKOFF: Duration = Duration::from_secs(10);
+const MAX_REPLY_BYTES: usize = 16 << 10;
+/// Refusals are logged at most this often. The agent's own log is usually among what it sends.
+const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+/// What the delivery tasks of all queues share.
+pub struct DeliveryContext {
+    pub state: SharedState,
+    pub status: StatusBoard,
+    pub sent_lines: AtomicU64,
+    pub sent_samples: AtomicU64,
+    reader: BodyReader,
+    destinations: HashMap<Arc<str>, (Destination, Semaphore)>,
+    runtime: Handle,
+    closing: watch::Sender<bool>,
+    last_refusal_log: Mutex<Option<Instant>>,
+}
+
+impl DeliveryContext {
+    pub fn new(state: SharedState, reader: BodyReader, destinations: Vec<Destination>, status: StatusBoard) -> Self {
+        let with_permits = |to: Destination| (Arc::clone(&to.name), (to, Semaphore::new(MAX_DESTINATION_REQUESTS)));
+        DeliveryContext {
+            state,
+            status,
+            sent_lines: AtomicU64::new(0),
+            sent_samples: AtomicU64::new(0),
+            reader,
+            destinations: destinations.into_iter().map(with_permits).collect(),
+            runtime: Handle::current(),
+            closing: watch::Sender::new(false),
+            last_refusal_log: Mutex::new(None),
+        }
+    }
+
+    /// Starts the task that empties a queue.
+    pub fn start_queue(self: &Arc<Self>, key: Arc<QueueKey>) {
+        let mut closing = self.closing.subscribe();
+        let delivery = QueueDelivery { context: Arc::clone(self), key };
+        self.runtime.spawn(async move {
+            tokio::select! {
+                () = delivery.run() => {}
+                _ = closing.wait_for(|is_closing| *is_closing) => {}
+            }
+        });
+    }
+
+    /// Ends all tasks. Their bodies stay queued.
+    pub fn close(&self) {
+        self.closing.send_replace(true);
+    }
+
+    pub fn is_closing(&self) -> bool {
+        *self.closing.borrow()
+    }
+
+    fn should_log_refusal(&self) -> bool {
+        let mut last = self.last_refusal_log.lock().unwrap_or_else(PoisonError::into_inner);
+        last.take_if(|last| last.elapsed() >= REFUSAL_LOG_INTERVAL);
+        let is_due = last.is_none();
+        last.get_or_insert_with(Instant::now);
+        is_due
+    }
+}
+
+struct QueueDelivery {
+    context: Arc<DeliveryContext>,
+    key: Arc<QueueKey>,
+}
+
+/// A body that is being sent. It stays in memory between attempts only if it was split.
+struct BodyProgress {
+    id: BodyId,
+    /// The parts that are left, the next one last.
+    parts: Vec<BodyPart>,
+    lost_rows: u64,
+}
+
+struct BodyPart {
+    bytes: Bytes,
+    encoding: BodyEncoding,
+    /// An estimate after a split.
+    rows: u64,
+    is_whole: bool,
+}
+
+struct FailedAttempt {
+    why: String,
+    retry_after: Option<Duration>,
+}
+
+impl QueueDelivery {
+    async fn run(&self) {
+        let width = if self.has_lines() { MAX_LOG_REQUESTS } else { 1 };
+        loop {
+            let ids = {
+                let queues = &mut self.context.state.lock().queues;
+                if queues.remove_if_empty(&self.key) {
+                    return;
+                }
+                queues.oldest_ids(&self.key, width)
+            };
+            let mut bodies: Vec<_> =
+                ids.into_iter().map(|id| BodyProgress { id, parts: Vec::new(), lost_rows: 0 }).collect();
+            let attempts = join_all(bodies.iter_mut().map(|body| self.attempt(body))).await;
+            for (mut body, attempt) in bodies.into_iter().zip(attempts) {
+                if let Err(failure) = attempt {
+                    self.retry(&mut body, failure).await;
+                }
+            }
+        }
+    }
+
+    fn has_lines(&self) -> bool {
+        matches!(self.key.format, BodyFormat::LokiPush | BodyFormat::OtlpLogs)
+    }
+
+    async fn retry(&self, body: &mut BodyProgress, mut failure: FailedAttempt) {
+        let destination = &*self.key.destination;
+        let tenant = self.key.tenant.as_ref().map(ToString::to_string);
+        let mut backoff = MIN_BACKOFF;
+        let mut is_logged = false;
+        loop {
+            // A single failure, such as a closed connection or a short rate limit, is not worth a line.
+            if backoff > MIN_BACKOFF && !std::mem::replace(&mut is_logged, true) {
+                tracing::warn!(destination, tenant, error = failure.why, "push failed; rows wait on disk");
+            }
+            self.context.state.lock().queues.set_error(&self.key, Some(failure.why));
+            let pause = backoff.mul_f64(rand::random_range(0.5..1.0));
+            sleep(pause.max(failure.retry_after.unwrap_or_default())).await;
+            backoff = MAX_BACKOFF.min(2 * backoff);
+            match self.attempt(body).await {
+                Ok(()) => break,
+                Err(next) => failure = next,
+            }
+        }
+        self.context.state.lock().queues.set_error(&self.key, None);
+        if is_logged {
+            tracing::info!(destination, tenant, "push succeeded again");
+        }
+    }
+
+    /// Sends what is left of a body, and removes it from the queue unless it must be tried again.
+    async fn attempt(&self, body: &mut BodyProgress) -> Result<(), FailedAttempt> {
+        let Some((destination, permits)) = self.context.destinations.get(&self.key.destination) else {
+            return Err(FailedAttempt { why: "this destination is no longer configured".into(), retry_after: None });
+        };
+        let _permit = permits.acquire().await;
+        if body.parts.is_empty() {
+            body.parts.extend(self.read_body(body.id).await);
+        }
+        while let Some(part) = body.parts.pop() {
+            match self.push(destination, &part).await {
+                PushOutcome::Stored => {}
+                PushOutcome::Refused { rows, why } => self.give_up(body, "refused", rows.unwrap_or(part.rows), &why),
+                PushOutcome::TooLarge { why } => match self.split(&part).await {
+                    Some(halves) => body.parts.extend(halves.into_iter().rev()),
+                    None => self.give_up(body, "too_large", part.rows.max(1), &why),
+                },
+                PushOutcome::Retry { why, after } => {
+                    body.parts.extend((!part.is_whole).then_some(part));
+                    return Err(FailedAttempt { why, retry_after: after });
+                }
+            }
+        }
+        if let Some(finished) = self.context.state.lock().queues.finish(&self.key, body.id) {
+            let sent = if self.has_lines() { &self.context.sent_lines } else { &self.context.sent_samples };
+            sent.fetch_add(u64::from(finished.rows).saturating_sub(body.lost_rows), Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    /// Returns `None` if the body has left the queue.
+    async fn read_body(&self, id: BodyId) -> Option<BodyPart> {
+        let find = || self.context.state.lock().queues.find(&self.key, id);
+        loop {
+            let queued = find()?;
+            let reader = self.context.reader.clone();
+            match spawn_blocking(move || reader.read(queued.index)).await.expect("reading does not panic") {
+                Ok((header, bytes)) => {
+                    return Some(BodyPart {
+                        bytes,
+                        encoding: header.encoding,
+                        rows: header.rows.into(),
+                        is_whole: true,
+                    });
+                }
+                // Cleaning has moved it meanwhile.
+                Err(_) if find() != Some(queued) => {}
+                Err(error) => {
+                    tracing::error!(%error, rows = queued.rows, "cannot read a queued body; its rows are lost");
+                    self.context.state.lock().queues.finish(&self.key, id);
+                    self.context.status.count_lost_rows(self.key.tenant.as_ref(), "queue_damaged", queued.rows.into());
+                }
+            }
+        }
+    }
+
+    async fn split(&self, part: &BodyPart) -> Option<[BodyPart; 2]> {
+        let BodyPart { encoding, rows, .. } = *part;
+        let bytes = part.bytes.clone();
+        let format = self.key.format;
+        let [first, second] = spawn_blocking(move || split_body(&bytes, format, encoding)).await.ok()??;
+        let half = |bytes, rows| BodyPart { bytes, encoding, rows, is_whole: false };
+        Some([half(first, rows / 2), half(second, rows - rows / 2)])
+    }
+
+    async fn push(&self, destination: &Destination, part: &BodyPart) -> PushOutcome {
+        let retry = |why| PushOutcome::Retry { why, after: None };
+        let request = match destination.begin_push(self.key.tenant.as_ref(), self.key.format, part.encoding) {
+            Ok(request) => request.body(part.bytes.clone()),
+            Err(error) => return retry(error.to_string()),
+        };
+        let mut response = match request.send().await {
+            Ok(response) => response,
+            Err(error) => return retry(format!("{}: {}", destination.url.redacted(), describe_request_error(&error))),
+        };
+        let mut body = Vec::new();
+        while body.len() < MAX_REPLY_BYTES
+            && let Ok(Some(chunk)) = response.chunk().await
+        {
+            body.extend_from_slice(&chunk);
+        }
+        let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or("");
+        let status = response.status().as_u16();
+        PushReply { status, content_type: header(CONTENT_TYPE), retry_after: header(RETRY_AFTER), body: &body }
+            .outcome(self.key.format)
+    }
+
+    fn give_up(&self, body: &mut BodyProgress, reason: &'static str, rows: u64, why: &str) {
+        body.lost_rows += rows;
+        self.context.status.count_lost_rows(self.key.tenant.as_ref(), reason, rows);
+        if self.context.should_log_refusal() {
+            let tenant = self.key.tenant.as_ref().map(ToString::to_string);
+            tracing::warn!(destination = &*self.key.destination, tenant, rows, why, "rows were refused");
+        }
+    }
+}

@@ -1,0 +1,1 @@
+//! Receives OTLP and StatsD from applications.

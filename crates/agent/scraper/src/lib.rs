@@ -1,0 +1,1 @@
+//! Scrapes metrics as Prometheus does.

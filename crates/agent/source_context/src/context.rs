@@ -1,0 +1,31 @@
+//! The surroundings of a source.
+
+use crate::log_writer::LogWriter;
+use crate::route::OutputRoute;
+use crate::sample_writer::SampleWriter;
+use crate::tenant_policy::TenantPolicy;
+use model::Labels;
+use node::ProcessNode;
+use outbox::{Outbox, OverflowPolicy};
+use source_status::StatusBoard;
+use std::sync::Arc;
+
+/// Cheap to clone. The jobs of each configuration file have their own.
+#[derive(Clone)]
+pub struct SourceContext {
+    /// Runs the source's tasks. After its stop signal, a task commits what it has and ends; the outbox closes later.
+    pub node: ProcessNode,
+    pub outbox: Outbox,
+    pub status: StatusBoard,
+    pub routes: Arc<[OutputRoute]>,
+    pub samples: SampleWriter,
+    /// A source of samples adds these to each series that lacks them, after its own relabeling.
+    pub external_labels: Labels,
+    pub tenants: TenantPolicy,
+}
+
+impl SourceContext {
+    pub fn log_writer(&self, overflow: OverflowPolicy) -> LogWriter {
+        LogWriter::new(self.outbox.clone(), Arc::clone(&self.routes), overflow)
+    }
+}

@@ -1,0 +1,163 @@
+//! From the writers through the queue on disk to a server that fails.
+
+use model::{Labels, TenantId};
+use ouro_source_fixture::{AgentFixture, wait_for};
+use outbox::OverflowPolicy;
+use source_context::{LogStream, OutputRoute, SampleWriter};
+use std::ops::Range;
+use std::sync::Arc;
+use wire::prometheus::write::{put_labels, put_sample};
+
+fn stream(tenant: &str) -> LogStream {
+    LogStream { tenant: TenantId::new(tenant).ok(), labels: Labels::from_pairs([("job", "test")]) }
+}
+
+/// Commits numbered lines, and the next number as the tenant's position.
+async fn write_lines(agent: &AgentFixture, tenant: &str, numbers: Range<i64>) {
+    let mut writer = agent.context.log_writer(OverflowPolicy::PauseSource);
+    writer.set_position(tenant, Some(numbers.end.to_string().into()));
+    numbers.for_each(|number| writer.push(&stream(tenant), number, &format!("line {number}"), &[("a", "b")]));
+    writer.commit().await.expect("commits");
+}
+
+async fn stored_numbers(agent: &AgentFixture, count: usize) -> Vec<i64> {
+    let lines = agent.wait_for_lines(count).await;
+    assert!(lines.iter().all(|line| line.line == format!("line {}", line.time) && line.metadata.value("a") == "b"));
+    lines.iter().map(|line| line.time).collect()
+}
+
+/// A text that does not compress.
+fn noise(seed: u64, len: usize) -> String {
+    let states =
+        std::iter::successors(Some(seed), |state| Some(state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1)));
+    states.take(len).map(|state| char::from(b'0' + (state >> 58) as u8)).collect()
+}
+
+fn encode_sample(labels: &[(&str, &str)], time: i64) -> Vec<u8> {
+    let mut series = Vec::new();
+    put_labels(&mut series, &Labels::from_pairs(labels.iter().copied()));
+    put_sample(&mut series, time, 1.0);
+    let mut request = Vec::new();
+    wire::protobuf::put_bytes(&mut request, 1, &series);
+    request
+}
+
+#[tokio::test]
+async fn a_position_never_moves_without_its_lines() {
+    let mut agent = AgentFixture::start().await;
+    for (round, status) in (0..).zip([503, 401, 403, 404, 302]) {
+        agent.server.answer_with(move |_| status);
+        write_lines(&agent, "a", round * 10..round * 10 + 10).await;
+        wait_for("a failure", || agent.context.outbox.queues().pop()?.error).await;
+        agent.crash().await;
+        agent.reopen();
+    }
+    assert_eq!(agent.context.outbox.position("a"), Some(b"50".to_vec()));
+    agent.server.answer_with(|_| 204);
+    assert_eq!(stored_numbers(&agent, 50).await, (0..50).collect::<Vec<_>>());
+    agent.stop().await;
+    agent.server.answer_with(|_| 503);
+    agent.reopen();
+    assert_eq!(agent.context.outbox.queues(), []);
+}
+
+#[tokio::test]
+async fn one_tenants_429_delays_only_that_tenant() {
+    let agent = AgentFixture::start().await;
+    agent.server.answer_with(|push| if push.tenant == "loud" { 429 } else { 204 });
+    let mut writer = agent.context.log_writer(OverflowPolicy::PauseSource);
+    let loud = stream("loud");
+    let mut loud_lines = 0;
+    while writer.has_room(loud.tenant.as_ref()) {
+        loud_lines += 1;
+        writer.push(&loud, loud_lines as i64, &noise(loud_lines as u64, 200_000), &[]);
+        writer.commit().await.expect("commits");
+    }
+    assert!(writer.has_room(stream("quiet").tenant.as_ref()));
+    write_lines(&agent, "quiet", 0..3).await;
+    assert_eq!(stored_numbers(&agent, 3).await, [0, 1, 2]);
+    agent.server.answer_with(|_| 204);
+    assert_eq!(agent.wait_for_lines(3 + loud_lines).await.len(), 3 + loud_lines);
+    assert_eq!(agent.context.status.losses(), []);
+}
+
+#[tokio::test]
+async fn a_body_is_split_after_413_and_given_up_after_400() {
+    let agent = AgentFixture::start().await;
+    let mut requests = 0;
+    agent.server.answer_with(move |push| {
+        requests += 1;
+        match &*push.tenant {
+            "invalid" => 400,
+            "huge" => 413,
+            _ if requests == 9 => 503,
+            _ if push.body.len() > 300 => 413,
+            _ => 204,
+        }
+    });
+    write_lines(&agent, "", 0..200).await;
+    assert_eq!(stored_numbers(&agent, 200).await, (0..200).collect::<Vec<_>>());
+    write_lines(&agent, "invalid", 0..7).await;
+    write_lines(&agent, "huge", 0..5).await;
+    agent.stop().await;
+    assert_eq!(
+        (agent.lost_rows("refused"), agent.lost_rows("too_large"), agent.context.outbox.sent_lines()),
+        (7, 5, 200)
+    );
+}
+
+#[tokio::test]
+async fn a_full_queue_of_samples_drops_the_oldest_and_counts_them() {
+    let agent = AgentFixture::start().await;
+    agent.server.answer_with(|_| 503);
+    for time in 0..30 {
+        let request = encode_sample(&[("__name__", "a"), ("text", &noise(time as u64, 200_000))], time);
+        agent.context.samples.write(None, &request, 1).await;
+    }
+    agent.context.samples.flush().await;
+    let lost = agent.lost_rows("queue_full") as i64;
+    agent.server.answer_with(|_| 204);
+    let times = || agent.server.samples().iter().map(|sample| sample.time).collect::<Vec<_>>();
+    let times = wait_for("the newest sample", || Some(times()).filter(|times| times.contains(&29))).await;
+    assert!(lost > 0 && times.ends_with(&(lost..30).collect::<Vec<_>>()), "{lost} {times:?}");
+}
+
+#[tokio::test]
+async fn samples_are_relabeled_for_their_destination() {
+    let agent = AgentFixture::start().await;
+    let rules = "[{source_labels: [__name__], regex: b, action: drop}, {regex: id, action: labeldrop}]";
+    let sample_rules = job_config::ConfigFile::parse("rules.yaml", rules).root().relabel_rules();
+    let routes = Arc::new([OutputRoute { sample_rules, ..OutputRoute::to("main") }]);
+    let writer = SampleWriter::new(agent.context.outbox.clone(), agent.context.status.clone(), routes);
+    for labels in [&[("__name__", "a")][..], &[("__name__", "b")], &[("__name__", "c"), ("id", "1"), ("job", "j")]] {
+        writer.write(None, &encode_sample(labels, 5), 1).await;
+    }
+    writer.flush().await;
+    agent.stop().await;
+    let stored: Vec<_> = agent.server.samples().into_iter().map(|sample| (sample.labels, sample.time)).collect();
+    let expected = [Labels::from_pairs([("__name__", "a")]), Labels::from_pairs([("__name__", "c"), ("job", "j")])];
+    assert_eq!(stored, expected.map(|labels| (labels, 5)));
+}
+
+#[tokio::test]
+async fn a_damaged_queue_is_set_aside() {
+    let mut agent = AgentFixture::start().await;
+    agent.server.answer_with(|_| 503);
+    for number in 0..3 {
+        write_lines(&agent, "first", number..number + 1).await;
+    }
+    agent.stop().await;
+    let files =
+        std::fs::read_dir(agent.folder().join("queue")).expect("lists").map(|entry| entry.expect("lists").path());
+    let file = files.into_iter().find(|path| path.extension().is_some_and(|end| end == "log")).expect("a file");
+    let mut bytes = std::fs::read(&file).expect("reads");
+    let place = bytes.windows(5).position(|window| window == b"first").expect("the tenant is in the file");
+    bytes[place] ^= 1;
+    std::fs::write(&file, bytes).expect("writes");
+    agent.reopen();
+    assert_eq!(
+        (agent.context.status.losses()[0].reason, agent.context.outbox.position("first")),
+        ("queue_damaged", None)
+    );
+    assert!(agent.folder().join("queue.damaged").is_dir());
+}

@@ -1,0 +1,1 @@
+//! Parses what exporters serve: Prometheus's text format, OpenMetrics and protobuf.
