@@ -9,24 +9,22 @@ mod batch;
 mod buffer;
 mod delivery;
 mod follow;
-mod log_file;
 mod pipe;
 mod position;
 mod preview;
 mod report;
-mod rotation;
 mod server;
 mod whole_file;
 mod window_file;
 
 pub use args::PushArgs;
 
+use ::follow::log_file::LogFile;
 use anyhow::{Context, anyhow, bail};
 use batch::{BatchReader, input_id};
 use buffer::{LineBuffer, MAX_BLOCK_TIME};
 use delivery::{BatchDelivery, DeliveryAbandoned, PushDeadline};
 use follow::{FollowError, LogFollower};
-use log_file::LogFile;
 use model::clock::unix_nanos;
 use model::labels::batch_id;
 use pipe::PipeReader;

@@ -1,1 +1,4 @@
 //! Follows a log file as it grows and is rotated.
+
+pub mod log_file;
+pub mod rotation;

@@ -2,11 +2,11 @@
 
 use super::batch::{BatchReader, PushBatch};
 use super::delivery::{BatchDelivery, DeliveryAbandoned, PushDeadline};
-use super::log_file::{FileIdentity, HEAD_BYTES, LogFile, identify, read_head};
 use super::position::{FollowPosition, PositionFile, SendingBatch};
 use super::report::{NoticeReport, OngoingProblem, PushReporter};
-use super::rotation::{PreviousFile, RotatedLogs, find_rotated};
 use anyhow::{Context, bail};
+use follow::log_file::{FileIdentity, HEAD_BYTES, LogFile, identify, read_head};
+use follow::rotation::{PreviousFile, RotatedLogs, find_rotated};
 use model::clock::unix_nanos;
 use std::fs::File;
 use std::os::unix::fs::{FileExt, MetadataExt};

@@ -1,9 +1,9 @@
 //! Stores the position in a followed log, so that a restart continues there.
 
 use super::batch::BatchSeed;
-use super::log_file::FileIdentity;
 use super::window_file::WindowFile;
 use anyhow::{Context, bail};
+use follow::log_file::FileIdentity;
 use model::labels::batch_id;
 use serde::{Deserialize, Serialize};
 use std::fs::{File, TryLockError};

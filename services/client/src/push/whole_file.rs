@@ -1,8 +1,8 @@
 //! Reads a file to its end in batches.
 
 use super::batch::{BatchReader, PushBatch};
-use super::log_file::LogFile;
 use super::report::PushReporter;
+use follow::log_file::LogFile;
 
 /// A file that does not grow. It is read only as fast as the lines are stored.
 pub struct WholeFile {

@@ -82,7 +82,7 @@ fn is_rotated(name: &str, other: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::push::log_file::identify;
+    use crate::log_file::identify;
     use std::fs::File;
     use std::time::Duration;
 
