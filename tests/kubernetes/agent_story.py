@@ -1,0 +1,169 @@
+"""The checks of agent.py. The argument is a folder with dashboard.json."""
+
+import json
+import re
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.append(str(Path(__file__).resolve().parents[1] / "real"))
+
+from commands import wait_for  # noqa: E402
+from harness import Failed  # noqa: E402
+from hostile_monitors import ENDPOINTS, hostile_objects  # noqa: E402
+from release import NAMESPACE, Json, TenantView, apply, create_certificate, install_chart, kubectl, sign_in  # noqa: E402
+
+HERE = Path(__file__).resolve().parent
+AGENTS = f"-n {NAMESPACE} -l app.kubernetes.io/component=agent"
+DEFAULT_TENANT = "kube-system"
+# These panels list problems, and show a text while there is none.
+PROBLEM_LISTS = {"Restarts by pod", "Waiting containers"}
+# These need kube-state-metrics, since nodes and Deployments belong to no pod.
+CLUSTER_PANELS = {"Replicas unavailable"}
+
+
+def eventually(what: str, condition: Callable[[], object]) -> None:
+    wait_for(what, lambda: bool(condition()), seconds=90)
+    print(f"  ok  {what}", flush=True)
+
+
+def check(what: str, holds: object, found: object) -> None:
+    if not holds:
+        raise Failed(f"{what}: found {found}")
+    print(f"  ok  {what}", flush=True)
+
+
+def check_pod(tenant: TenantView, application: str, since: float) -> None:
+    """Checks the promise of the chart for the pods whose names start with `application`."""
+    pods = f'pod=~"{application}.*"'
+    eventually(f"{application} has its lines", lambda: tenant.lines(f"{{{pods}}}"))
+    eventually(f"{application} has a tile on Home", lambda: application in tenant.tiles())
+    for name in ("container_cpu_usage_seconds_total", "container_memory_working_set_bytes"):
+        eventually(f"{application} has {name}", lambda: tenant.values(f'max_over_time({name}{{{pods}, container!=""}}[5m]) > 0'))
+    seconds = time.monotonic() - since
+    check(f"that took {seconds:.0f} s, less than a minute", seconds < 60, seconds)
+
+
+def run_short_pod(tenant: TenantView) -> None:
+    """The Job's pod is deleted as soon as it has ended, together with its log."""
+    container = {"name": "migrate", "image": "busybox:1", "args": ["sh", "-c", "echo begun; sleep 1; echo done"]}
+    pod = {"metadata": {"labels": {"app": "migrate"}}, "spec": {"restartPolicy": "Never", "containers": [container]}}
+    metadata = {"namespace": "pyladies", "name": "migrate"}
+    begun = time.monotonic()
+    apply({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": {"ttlSecondsAfterFinished": 0, "template": pod}})
+    check_pod(tenant, "migrate", begun)
+    eventually("migrate has all its lines", lambda: tenant.lines('{pod=~"migrate.*"}') == ["begun", "done"])
+
+
+def check_dashboard(tenant: TenantView, dashboard: Json) -> None:
+    panels = [panel for panel in dashboard["panels"] if panel.get("targets") and panel["title"] not in PROBLEM_LISTS | CLUSTER_PANELS]
+    check("the dashboard has panels", len(panels) >= 7, panels)
+    for panel in panels:
+        queries = [re.sub(r"\$__\w+", "4m", target["expr"]).replace("$namespace", ".+") for target in panel["targets"]]
+        eventually(f"the panel {panel['title']} has numbers", lambda: all(map(tenant.values, queries)))
+
+
+def check_targets(tenant: TenantView) -> None:
+    for what, labels in {
+        "an annotated pod": 'by="", pod=~"site-.+"',
+        "a ServiceMonitor": 'by="service-monitor"',
+        "a PodMonitor": 'by="pod-monitor"',
+        "a job of the central agent": 'job="services", service="site"',
+    }.items():
+        eventually(f"{what} is scraped once", lambda: tenant.values(f"site_visits_total{{{labels}}}") == [17])
+    eventually("a failing target has up 0", lambda: tenant.values('up{pod="worker"}') == [0])
+    eventually("its error is in its tenant's logs", lambda: tenant.lines('{job="ouro-agent"} |= ":8081" |~ "(?i)refused"'))
+
+
+def check_receivers(tenant: TenantView, other: TenantView) -> None:
+    eventually("StatsD at the node's port goes to the sender's tenant", lambda: tenant.values('{__name__=~"mails.*"} > 0'))
+    found = other.values('{__name__=~"mails.*"}')
+    check("its tags do not choose the tenant", not found, found)
+    resource = {"attributes": [{"key": "service.name", "value": {"stringValue": "mailer"}}]}
+    body = json.dumps({"resourceLogs": [{"resource": resource, "scopeLogs": [{"logRecords": [{"body": {"stringValue": "sent"}}]}]}]})
+    node = kubectl("-n pyladies get pod worker -o jsonpath={.status.hostIP}")
+    headers = ["--header=Content-Type: application/json", "--header=X-Scope-OrgID: mallory"]
+    kubectl("-n pyladies exec deployment/site -- /busybox wget -qO-", *headers, f"--post-data={body}", f"http://{node}:4318/v1/logs")
+    eventually("so does OTLP", lambda: tenant.lines('{service_name="mailer"}') == ["sent"])
+
+
+def check_hostile_monitors(mallory: TenantView, others: list[TenantView]) -> None:
+    for name in ENDPOINTS:
+        # The exporter logs its requests, and the agent the errors of monitors.
+        eventually(f"the monitor {name} is scraped or refused", lambda: mallory.lines(f'{{service_name=~".+"}} |= "{name}"'))
+    eventually("forged labels stay in their tenant", lambda: mallory.values('forged{namespace="pyladies"}'))
+    found = [tenant.values("count_over_time(forged[1h])") for tenant in others]
+    check("no other tenant has them", not any(found), found)
+    visits = mallory.values("count_over_time(site_visits_total[1h])")
+    check("monitors reach no pod of another namespace", not visits, visits)
+    seen = kubectl("-n mallory logs exporter") + "\n".join(mallory.lines('{service_name=~".+"}'))
+    check("no token reaches the tenant", "GET /" in seen and not re.search(r"(?im)^authorization:|eyJ|ouro_[0-9a-f]{16}_", seen), seen)
+
+
+def check_replaced_agent(counting: TenantView, operator: TenantView) -> None:
+    def lines() -> list[str]:
+        return counting.lines('{pod="counter"}')
+
+    wait_for("the first numbers", lambda: bool(lines()))
+    for how in ("--wait", "--grace-period=0 --force"):
+        kubectl(f"delete pod {AGENTS} --field-selector=spec.nodeName=node-2 {how}")
+        written = int(kubectl("-n counting logs counter --tail=1"))
+        wait_for("a new agent to send lines", lambda: int(lines()[-1]) > written + 20)
+    kubectl("-n counting exec counter -- /busybox touch /state/stop")
+    wait_for("the last line", lambda: lines()[-1] == "end")
+    expected = kubectl("-n counting logs counter").split()
+    check(f"deleted agents lose none of {len(expected)} lines", lines() == expected, lines())
+    # Queries return a repeated line once, so ask how many the server has stored.
+    stored = re.findall(r'(?m)^ouro_tenant_rows_total\{(?=.*"counting")(?=.*"logs").*\} (\d+)$', operator.fetch("/metrics"))
+    check("and repeat none", stored == [str(len(expected))], stored)
+
+
+def check_operator_view(default: TenantView, operator: TenantView, namesake: TenantView) -> None:
+    eventually("the namespace ouro is the tenant ouro.namespace", lambda: namesake.lines('{pod="namesake"}'))
+    found = (operator.lines('{namespace="ouro"}'), operator.values('count_over_time({namespace="ouro"}[1h])'))
+    check("and does not write to the tenant ouro", not any(found), found)
+    count = 'count(count by (instance) (ouro_agent_sources_failing{job="ouro-agent"}))'
+    eventually("all three agents write their own metrics", lambda: default.values(count) == [3])
+    rules = default.fetch("/prometheus/api/v1/rules")
+    check("the alerts about them are loaded", "OuroAgentLosingRows" in rules, rules)
+    logs = "\n".join(namesake.lines('{container="agent"}'))
+    check("they lack no right", logs and not re.search(r"(?i)forbidden|permission denied|read-only", logs), logs)
+
+
+def create_workloads() -> None:
+    names = (NAMESPACE, "pyladies", "counting", "mallory")
+    apply(*({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}} for name in names))
+    kubectl("apply -f", HERE / "monitor_definitions.yaml")
+    kubectl("wait --for=condition=Established -f", HERE / "monitor_definitions.yaml")
+    for name in names:
+        kubectl(f"-n {name} wait --for=create serviceaccount/default")
+    kubectl("apply -f", HERE / "agent_workloads.yaml")
+    apply(*hostile_objects())
+
+
+def main(folder: Path) -> None:
+    create_workloads()
+    create_certificate(folder)
+    begun = time.monotonic()
+    install_chart(HERE / "agent_values.yaml")
+    token = sign_in()
+    tenants = {name: TenantView(token, name) for name in ("pyladies", "mallory", "counting", "ouro", "ouro.namespace", DEFAULT_TENANT)}
+    pyladies = tenants["pyladies"]
+    check_pod(pyladies, "site", begun)
+    run_short_pod(pyladies)
+    check_dashboard(pyladies, json.loads((folder / "dashboard.json").read_text()))
+    check_targets(pyladies)
+    check_receivers(pyladies, tenants["mallory"])
+    check_hostile_monitors(tenants["mallory"], [view for name, view in tenants.items() if name != "mallory"])
+    check_operator_view(tenants[DEFAULT_TENANT], tenants["ouro"], tenants["ouro.namespace"])
+    check_replaced_agent(tenants["counting"], tenants["ouro"])
+
+
+if __name__ == "__main__":
+    try:
+        main(Path(sys.argv[1]))
+    except Failed as error:
+        print(kubectl("get pods --all-namespaces -o wide"), kubectl(f"logs {AGENTS} --prefix --tail=20 --ignore-errors"), file=sys.stderr)
+        sys.exit(f"FAILED: {error}")
