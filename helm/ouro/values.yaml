@@ -3,6 +3,7 @@
 
 # cluster: five services that scale independently, with mutual TLS and an object store.
 # single: one pod with one volume. For trials, and for installations that tolerate short outages.
+# agent: no server; only the agent, which sends to agent.address.
 # Changing the mode does not move the data.
 mode: cluster
 
@@ -187,7 +188,75 @@ single:
   settings: {}
   pod: {}
 
-# Applies to all pods. A service's own `pod` is merged over it.
+# Collects the logs and metrics of all pods, with each namespace as a tenant (docs/agent/kubernetes.md).
+agent:
+  # A DaemonSet.
+  enabled: false
+  # The URL of another Ouro. Empty: the server of this release.
+  address: ""
+  # An existing Secret whose key `token` is the agent's token. The server of this release then accepts it for all tenants.
+  # Empty: with access.mode tokens, the chart creates one.
+  tokenSecret: ""
+  # The certificate authority of the server: a ConfigMap or a Secret, and the key of the PEM file in it. Empty: this key of
+  # http.tlsSecret, or else the public authorities.
+  ca:
+    configMap: ""
+    secret: ""
+    key: ca.crt
+  # agent.yaml, merged over the keys that the chart sets. The mounts and rights of the pods follow what is on here.
+  config:
+    # The tenant of all that has no namespace, such as the agent's own metrics. A namespace of this name shares it.
+    tenant: kube-system
+    # Its parts logs, cadvisor, pod_state, annotated_pods and monitors are on; `false` turns one off.
+    kubernetes: {}
+  # A Promtail file and a prometheus.yml, as texts (--set-file). The chart replaces their URLs. Every node runs them, so
+  # jobs whose targets belong to no node go under `central`.
+  promtail: ""
+  prometheus: ""
+  # Replaces ${NAME} in all files by variables of pod.env. The DaemonSet always replaces ${NODE_NAME}.
+  expandEnv: false
+  # Adds deploy/alerts/agent.yaml to the rules of config.tenant, if the agent sends to the server of this release.
+  alerts: true
+  # Receivers for applications, at the Service NAME-agent. hostPort also opens the ports on each node's address.
+  statsd: {enabled: false, port: 8125, hostPort: false}
+  otlp: {enabled: false, port: 4318, grpcPort: 4317, hostPort: false}
+  # Runs the pods in the network of their nodes, for network plugins that hide the senders at a hostPort.
+  hostNetwork: false
+  # The queue and the positions are in NAMESPACE/NAME-agent below this folder of each node. Uninstalling leaves them there.
+  statePath: /var/lib/ouro-agent
+  # More folders of the node to read, mounted at the same path: /var/log/nginx, /var/lib/docker/containers …
+  hostPaths: []
+  # More rules for the ClusterRole, such as {nonResourceURLs: [/metrics], verbs: [get]} to scrape the API server.
+  extraRules: []
+  # Merged over that of the container, which has no capabilities. To read files that root does not own:
+  # {capabilities: {add: [DAC_READ_SEARCH]}}
+  securityContext: {}
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {cpu: 500m, memory: 512Mi}
+  # Has the keys of `pod` below, which does not apply to the agent.
+  pod:
+    tolerations: [{operator: Exists}]
+  # A Deployment with one replica, for buckets and for targets that belong to no node.
+  central:
+    enabled: false
+    # Its agent.yaml. It inherits tenant, labels, tenants and global from agent.config.
+    config: {}
+    promtail: ""
+    prometheus: ""
+    extraRules: []
+    # Workload identity for buckets.
+    serviceAccountAnnotations: {}
+    # For the queue, and the list of a bucket's finished files. Uninstalling deletes the claim.
+    volume:
+      size: 8Gi
+      storageClass: ""
+    resources:
+      requests: {cpu: 100m, memory: 128Mi}
+      limits: {cpu: 500m, memory: 512Mi}
+    pod: {}
+
+# Applies to all pods of the server. A service's own `pod` is merged over it.
 pod:
   annotations: {}
   labels: {}

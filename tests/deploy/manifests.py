@@ -52,7 +52,7 @@ class Names:
     """The objects that manifests may refer to: those of the chart, and existing ones that are named in its values."""
 
     def __init__(self, documents, values):
-        self.keys = {title(d): set(d["data"]) for d in of(documents, "ConfigMap")}
+        self.keys = {title(d): set(d["data"]) for d in of(documents, "ConfigMap", "Secret")}
         self.keys |= {title(d): set() for d in of(documents, "ServiceAccount", "Service")}
         issued = [d["spec"]["secretName"] for d in of(documents, "Certificate")]
         given, ca = values["tls"]["secrets"].values(), values["objects"]["ca"]

@@ -80,6 +80,7 @@ def variables(workload, spec):
 def settings(documents, program, cluster):
     """Checks the settings files of all pods. Returns their number."""
     maps = {d["metadata"]["name"]: d["data"] for d in of(documents, "ConfigMap")}
+    count = 0
     for count, (workload, labels, spec) in enumerate(pods(documents), 1):
         folder, role = Path(tempfile.mkdtemp(dir=program.folder)), labels["app.kubernetes.io/component"]
         files, [container] = {}, spec["containers"]

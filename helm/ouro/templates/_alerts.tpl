@@ -11,3 +11,13 @@
 {{- end -}}
 {{- toYaml $file -}}
 {{- end }}
+
+{{/* ruler.rules with the alerts about the agent, as JSON. */}}
+{{- define "ouro.ruleGroups" -}}
+{{- $groups := deepCopy .Values.ruler.rules -}}
+{{- if and (include "ouro.agent.isLocal" .) .Values.agent.alerts -}}
+{{- $tenant := .Values.agent.config.tenant | default "anonymous" -}}
+{{- $_ := set $groups $tenant (concat (get $groups $tenant | default list) (.Files.Get "agent-alerts.yaml" | fromYaml).groups) -}}
+{{- end -}}
+{{- toJson $groups -}}
+{{- end }}

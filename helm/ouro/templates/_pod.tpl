@@ -8,7 +8,7 @@
 {{- $pod := mergeOverwrite (deepCopy $values.pod) (deepCopy $service.pod) -}}
 {{- $member := ne .role "single" -}}
 {{- $stores := include "ouro.stores" .role -}}
-{{- $rules := ternary $values.ruler.rules dict (eq (include "ouro.rules" .role) "yes") -}}
+{{- $rules := ternary (include "ouro.ruleGroups" $root | fromJson) dict (eq (include "ouro.rules" .role) "yes") -}}
 {{- $ca := and $stores (or $values.objects.ca.configMap $values.objects.ca.secret) -}}
 {{- $atStart := omit (include "ouro.settings" . | fromYaml) "limits" "tenants" "limit_templates" -}}
 {{- $_ := set $atStart "access" (omit ($atStart.access | default dict) "groups" "tokens") -}}
@@ -214,7 +214,7 @@ spec:
                   path: tls/{{ $file }}
                 {{- end }}
           {{- end }}
-          {{- range $name, $token := $values.access.tokens }}
+          {{- range $name, $token := include "ouro.tokens" $root | fromJson }}
           - secret:
               name: {{ $token.secret }}
               # Deleting the Secret then removes the file, which revokes the token.

@@ -78,7 +78,7 @@
 {{- $disk := dict "folder" "/cache" "size" (printf "%sB" $values.querier.cache) -}}
 {{- $_ := set $settings "querier" (dict "disk_cache" $disk) -}}
 {{- end -}}
-{{- if and (include "ouro.rules" .role) $values.ruler.rules -}}
+{{- if and (include "ouro.rules" .role) (include "ouro.ruleGroups" $root | fromJson) -}}
 {{- $_ := set $settings "ruler" (dict "folder" "/etc/ouro/rules") -}}
 {{- end -}}
 {{- mergeOverwrite (deepCopy $settings) (deepCopy (get $values .role).settings) | toYaml -}}
@@ -99,7 +99,7 @@
 {{- $_ := set $access "public_url" (printf "%s://%s" (ternary "https" "http" (ne .Values.ingress.tlsSecret "")) .Values.ingress.host) -}}
 {{- end -}}
 {{- end -}}
-{{- range $name, $token := .Values.access.tokens -}}
+{{- range $name, $token := include "ouro.tokens" . | fromJson -}}
 {{- $entry := set (omit $token "secret" "key") "file" (printf "/etc/ouro/tokens/%s" $name) -}}
 {{- $access = merge $access (dict "tokens" (dict $name $entry)) -}}
 {{- end -}}

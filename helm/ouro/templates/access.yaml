@@ -1,3 +1,4 @@
+{{- if include "ouro.hasServer" . }}
 {{- if .Values.serviceAccount.create }}
 ---
 apiVersion: v1
@@ -42,6 +43,11 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "ouro.hookSelector" $ | nindent 14 }}
+        {{- if include "ouro.agent.isLocal" $ }}
+        - podSelector:
+            matchLabels:
+              {{- include "ouro.agent.selector" $ | nindent 14 }}
+        {{- end }}
       {{- end }}
 {{- end }}
 {{- if .Values.ingress.enabled }}
@@ -92,4 +98,5 @@ spec:
                   name: http
           {{- end }}
           {{- end }}
+{{- end }}
 {{- end }}

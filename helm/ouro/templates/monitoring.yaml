@@ -1,5 +1,5 @@
 {{- with .Values.monitoring }}
-{{- if .serviceMonitor.enabled }}
+{{- if and .serviceMonitor.enabled (include "ouro.hasServer" $) }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

@@ -12,7 +12,7 @@
 {{- $claims = append $claims (printf "data-%s-%d" $set.name .) }}
 {{- end }}
 {{- end }}
-{{- if and .Values.hooks.rollout $isNeeded }}
+{{- if and .Values.hooks.rollout $isNeeded (include "ouro.hasServer" .) }}
 {{- $name := printf "%s-rollout" (include "ouro.fullname" .) }}
 {{- $metadata := dict "name" $name "labels" (include "ouro.labels" (dict "root" . "part" "hook") | fromYaml) | toJson }}
 ---

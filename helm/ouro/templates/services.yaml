@@ -1,3 +1,4 @@
+{{- if include "ouro.hasServer" . }}
 {{- /* The Services for users have the same names in both modes, so that URLs do not depend on the mode. */}}
 {{- range $name, $role := dict "push" "distributor" "query" "querier" }}
 {{- $role := ternary "single" $role (eq $.Values.mode "single") }}
@@ -45,3 +46,4 @@ spec:
       port: 4100
       targetPort: members
     {{- end }}
+{{- end }}

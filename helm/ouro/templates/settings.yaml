@@ -1,3 +1,4 @@
+{{- if include "ouro.hasServer" . }}
 {{- if .Release.IsInstall }}
 {{- include "ouro.checkNeighbours" . }}
 {{- end }}
@@ -14,9 +15,11 @@ data:
   ouro.yaml: |
     {{- include "ouro.settings" (dict "root" $ "role" $role) | nindent 4 }}
   {{- if include "ouro.rules" $role }}
-  {{- range $i, $tenant := keys $.Values.ruler.rules | sortAlpha }}
+  {{- $groups := include "ouro.ruleGroups" $ | fromJson }}
+  {{- range $i, $tenant := keys $groups | sortAlpha }}
   rules-{{ $i }}.yaml: |
-    {{- dict "groups" (get $.Values.ruler.rules $tenant) | toYaml | nindent 4 }}
+    {{- dict "groups" (get $groups $tenant) | toYaml | nindent 4 }}
   {{- end }}
   {{- end }}
+{{- end }}
 {{- end }}

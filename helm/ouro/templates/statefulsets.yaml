@@ -1,3 +1,4 @@
+{{- if include "ouro.hasServer" . }}
 {{- $single := eq .Values.mode "single" }}
 {{- $role := ternary "single" "ingester" $single }}
 {{- $service := get .Values $role }}
@@ -46,4 +47,5 @@ spec:
         resources:
           requests:
             storage: {{ include "ouro.claimSize" (dict "root" $ "name" $set.name "volume" $service.volume) }}
+{{- end }}
 {{- end }}

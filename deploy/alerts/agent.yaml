@@ -1,0 +1,69 @@
+# Alerts for `ouro agent`, over the metrics that each agent writes to its default tenant. The chart loads them there.
+# Elsewhere: `ouro rules sync agent.yaml --tenant TENANT`.
+#
+# docs/runbook.md has an entry for each alert. Test them with `ouro rules test agent.test.yaml`.
+groups:
+  - name: ouro-agent
+    interval: 1m
+    rules:
+      # A counter appears with its first loss, which `increase` does not see.
+      - alert: OuroAgentLosingRows
+        expr: |
+          sum by (cluster, instance, tenant, reason) (
+            ouro_agent_lost_rows_total unless ouro_agent_lost_rows_total offset 15m
+              or increase(ouro_agent_lost_rows_total[15m])
+          ) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'the agent on {{ $labels.instance }} lost rows of tenant {{ $labels.tenant }}: {{ $labels.reason }}'
+          description: >-
+            About {{ $value | printf "%.0f" }} lines or samples of the last 15 minutes will never arrive.
+          runbook: docs/runbook.md#ouroagentlosingrows
+
+      - alert: OuroAgentLosingData
+        expr: |
+          sum by (cluster, instance, tenant, reason) (
+            ouro_agent_losses_total unless ouro_agent_losses_total offset 15m
+              or increase(ouro_agent_losses_total[15m])
+          ) > 0
+          unless sum by (cluster, instance, tenant, reason) (ouro_agent_lost_rows_total) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'the agent on {{ $labels.instance }} lost data of tenant {{ $labels.tenant }}: {{ $labels.reason }}'
+          description: >-
+            The number of rows is unknown, as for a file that was deleted before it was read.
+          runbook: docs/runbook.md#ouroagentlosingdata
+
+      - alert: OuroAgentQueueStuck
+        expr: max by (cluster, instance, tenant) (ouro_agent_queue_age_seconds) > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'rows of tenant {{ $labels.tenant }} have waited on {{ $labels.instance }} for {{ $value | humanizeDuration }}'
+          description: >-
+            The server refuses or limits them. Nothing is lost until the queue is full.
+          runbook: docs/runbook.md#ouroagentqueuestuck
+
+      - alert: OuroAgentSourceFailing
+        expr: max by (cluster, instance, kind) (ouro_agent_sources_failing) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value }} sources of the kind {{ $labels.kind }} fail on {{ $labels.instance }}'
+          description: >-
+            Their rows are missing. The agent's status page has the error of each.
+          runbook: docs/runbook.md#ouroagentsourcefailing
+
+      # An agent that cannot reach the server cannot report its queue. Single agents end with their nodes, so only the
+      # silence of all is an alert.
+      - alert: OuroAgentsSilent
+        expr: |
+          count by (cluster) (last_over_time(ouro_agent_sources_failing[6h]))
+            unless count by (cluster) (ouro_agent_sources_failing)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'no agent sends anything'
+          description: >-
+            The agents are down, cannot reach the server, or their token is refused. No other alert about them can fire.
+          runbook: docs/runbook.md#ouroagentssilent
