@@ -1,4 +1,4 @@
-// The dashboard of a Kubernetes cluster, from cAdvisor and kube-state-metrics.
+// The dashboard of a Kubernetes cluster, from the agent, or from cAdvisor and kube-state-metrics.
 
 import { datasourceOf } from "../model/edit";
 import { dashboard, graph, guide, ranking, redFrom, row, stat } from "./build";
@@ -8,10 +8,12 @@ const SCOPE = 'namespace=~"$namespace"';
 const CONTAINERS = `{${SCOPE}, container!="", container!="POD"}`;
 const POD = "{{namespace}}/{{pod}}";
 const MEMORY = `container_memory_working_set_bytes${CONTAINERS}`;
+/** A pod that lives between two steps is shown too. A restarted container can have two series. */
+const PEAK_MEMORY = `max by (namespace, pod, container) (max_over_time(${MEMORY}[$__rate_interval]))`;
 const MEMORY_LIMIT = `kube_pod_container_resource_limits{${SCOPE}, resource="memory"}`;
 const RESTARTS = `increase(kube_pod_container_status_restarts_total{${SCOPE}}[$__range])`;
-const NO_STATE = "Needs kube-state-metrics";
-const NO_CADVISOR = "No metrics of cAdvisor. Scrape /metrics/cadvisor of each kubelet.";
+const NO_STATE = "Needs kube-state-metrics or the agent";
+const NO_CADVISOR = "No metrics of cAdvisor. Run the agent, or scrape /metrics/cadvisor of each kubelet.";
 
 const byPod = (query: string) => `sum by (namespace, pod) (${query})`;
 const byContainer = (query: string) => `max by (namespace, pod, container) (${query})`;
@@ -24,7 +26,7 @@ const problems = (title: string, description: string, query: string) =>
 
 export const kubernetes = dashboard(
   "Kubernetes",
-  "Pods that fail, restart or near their limits, from cAdvisor and kube-state-metrics.",
+  "Pods that fail, restart or near their limits, from the agent, or from cAdvisor and kube-state-metrics.",
   [
     {
       name: "namespace",
@@ -46,7 +48,8 @@ export const kubernetes = dashboard(
     problems(
       "Nodes not ready",
       "Of the whole cluster. `kubectl describe node` names the condition that fails.",
-      'sum(1 - kube_node_status_condition{condition="Ready", status="true"})',
+      // The agent sends the nodes to the operator's tenant, and only this number to the others.
+      'sum(1 - kube_node_status_condition{condition="Ready", status="true"}) or max(kube_nodes_not_ready)',
     ),
     problems(
       "Pods pending or failed",
@@ -93,8 +96,8 @@ export const kubernetes = dashboard(
       },
       {
         title: "Memory",
-        description: "The working set of the ten largest pods. A line that only rises suggests a leak.",
-        queries: { [POD]: `topk(10, ${byPod(MEMORY)})` },
+        description: "The peak working set of the ten largest pods. A line that only rises suggests a leak.",
+        queries: { [POD]: `topk(10, ${byPod(PEAK_MEMORY)})` },
         unit: "bytes",
       },
       {
