@@ -1,0 +1,177 @@
+//! The requests to a Docker daemon.
+
+use super::containers::{ContainerSummary, NetworkSummary};
+use super::log_stream::ContainerLogStream;
+use crate::error::DiscoveryError;
+use crate::response::{REQUEST_TIMEOUT, read_body, send_request, without_credentials};
+use job_config::{HttpClient, HttpClientConfig};
+use reqwest::{Method, Response};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+pub const DEFAULT_DOCKER_HOST: &str = "unix:///var/run/docker.sock";
+const EVENT_FILTERS: &str = r#"{"type":["container"],"event":["start","die","destroy","rename","pause","unpause"]}"#;
+const NANOS_PER_SECOND: i64 = 1_000_000_000;
+
+/// Cheap to clone. Its paths have no API version, so old and new daemons accept them.
+#[derive(Clone)]
+pub struct DockerClient {
+    host: String,
+    base_url: String,
+    socket: Option<PathBuf>,
+    http: HttpClient,
+}
+
+/// Where the log of a container is.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ContainerDetails {
+    /// The file on the daemon's host, for the driver `json-file`.
+    pub log_path: Option<PathBuf>,
+    /// Such as `json-file`, `local`, `journald` or `none`.
+    pub log_driver: String,
+    pub has_tty: bool,
+    pub is_running: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct InspectedContainer {
+    log_path: String,
+    config: InspectedConfig,
+    host_config: InspectedHostConfig,
+    state: InspectedState,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct InspectedConfig {
+    tty: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct InspectedHostConfig {
+    log_config: InspectedLogConfig,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct InspectedLogConfig {
+    #[serde(rename = "Type")]
+    driver: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct InspectedState {
+    running: bool,
+}
+
+impl DockerClient {
+    /// Does no I/O. If `check_host` refuses the host, all requests fail.
+    pub fn new(host: &str, mut config: HttpClientConfig) -> DockerClient {
+        config.unix_socket = host.strip_prefix("unix://").map(PathBuf::from);
+        let has_tls = config.tls != Default::default();
+        let base_url = match host.strip_prefix("tcp://") {
+            _ if config.unix_socket.is_some() => "http://docker".to_owned(),
+            Some(address) => format!("{}://{address}", if has_tls { "https" } else { "http" }),
+            None => host.to_owned(),
+        };
+        DockerClient {
+            host: without_credentials(host),
+            base_url: base_url.trim_end_matches('/').to_owned(),
+            socket: config.unix_socket.clone(),
+            http: HttpClient::new(config),
+        }
+    }
+
+    /// For `ConfigValue::convert`.
+    pub fn check_host(host: &str) -> Result<&str, &'static str> {
+        match host.split_once("://") {
+            Some(("unix" | "tcp" | "http" | "https", rest)) if !rest.is_empty() => Ok(host),
+            _ => Err("expected unix:///PATH, tcp://HOST:PORT, or an http or https URL"),
+        }
+    }
+
+    /// The configured host, without credentials.
+    pub fn host(&self) -> &str {
+        &self.host
+    }
+
+    /// The daemon's Unix socket. Without one, the daemon may be on another machine, and so may its log files.
+    pub fn socket(&self) -> Option<&Path> {
+        self.socket.as_deref()
+    }
+
+    /// Returns `None` if the container has been removed.
+    pub async fn inspect_container(&self, id: &str) -> Result<Option<ContainerDetails>, DiscoveryError> {
+        let container: InspectedContainer = match self.get_json(&container_path(id, "json")?, &[]).await {
+            Err(error) if error.status_code() == Some(404) => return Ok(None),
+            result => result?,
+        };
+        Ok(Some(ContainerDetails {
+            log_path: Some(container.log_path).filter(|path| !path.is_empty()).map(PathBuf::from),
+            log_driver: container.host_config.log_config.driver,
+            has_tty: container.config.tty,
+            is_running: container.state.running,
+        }))
+    }
+
+    /// Reads the log from the first message at or after `since_nanos` (Unix time; 0 for all), until the container
+    /// stops. The status is 404 if the container has been removed, and 501 if its log driver cannot be read.
+    pub async fn follow_log(
+        &self,
+        id: &str,
+        has_tty: bool,
+        since_nanos: i64,
+    ) -> Result<ContainerLogStream, DiscoveryError> {
+        let since_nanos = since_nanos.max(0);
+        let since = format!("{}.{:09}", since_nanos / NANOS_PER_SECOND, since_nanos % NANOS_PER_SECOND);
+        let query = [("follow", "1"), ("stdout", "1"), ("stderr", "1"), ("timestamps", "1"), ("since", &since)];
+        Ok(ContainerLogStream::new(self.get(&container_path(id, "logs")?, &query).await?, has_tty))
+    }
+
+    pub(super) async fn list_containers(
+        &self,
+        filters: &str,
+        includes_stopped: bool,
+    ) -> Result<Vec<ContainerSummary>, DiscoveryError> {
+        self.get_json("/containers/json", &[("all", if includes_stopped { "1" } else { "0" }), ("filters", filters)])
+            .await
+    }
+
+    pub(super) async fn list_networks(&self) -> Result<Vec<NetworkSummary>, DiscoveryError> {
+        self.get_json("/networks", &[]).await
+    }
+
+    /// The body grows whenever a container starts, stops or changes.
+    pub(super) async fn follow_events(&self) -> Result<Response, DiscoveryError> {
+        self.get("/events", &[("filters", EVENT_FILTERS)]).await
+    }
+
+    async fn get_json<T: DeserializeOwned>(&self, path: &str, query: &[(&str, &str)]) -> Result<T, DiscoveryError> {
+        Ok(serde_json::from_slice(&read_body(self.get(path, query).await?).await?)?)
+    }
+
+    async fn get(&self, path: &str, query: &[(&str, &str)]) -> Result<Response, DiscoveryError> {
+        let request = self.http.request(Method::GET, &format!("{}{path}", self.base_url))?;
+        send_request(request.query(query), REQUEST_TIMEOUT).await
+    }
+}
+
+impl fmt::Debug for DockerClient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("DockerClient").field(&self.host).finish()
+    }
+}
+
+fn container_path(id: &str, resource: &str) -> Result<String, DiscoveryError> {
+    let is_valid = id.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && id.chars().all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c));
+    match is_valid {
+        true => Ok(format!("/containers/{id}/{resource}")),
+        false => Err(DiscoveryError::Access(format!("{id:?} is not the id of a container"))),
+    }
+}

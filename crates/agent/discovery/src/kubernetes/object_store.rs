@@ -1,0 +1,137 @@
+//! Applies the changes that a watch reports to an `ObjectSet`, and publishes it.
+
+use super::object_set::{DeletedObject, ObjectKey, ObjectSet};
+use super::watch_event::ObjectIdentity;
+use crate::timing::DiscoveryTiming;
+use serde::de::DeserializeOwned;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+/// Beyond this many, the oldest deleted objects are forgotten early.
+const MAX_DELETED_OBJECTS: usize = 1000;
+/// The reason may quote a value of the object.
+const MAX_REASON_BYTES: usize = 200;
+
+/// Hides the type of the objects, so that the code of a watch is compiled once.
+pub trait ObjectStore: Send + Sync {
+    /// An object that cannot be decoded replaces its earlier state too.
+    fn put(&mut self, identity: &ObjectIdentity, json: &[u8]);
+    fn remove(&mut self, key: &ObjectKey);
+    /// Removes the objects that a complete list did not have.
+    fn finish_list(&mut self, listed: &HashSet<ObjectKey>);
+    /// When `publish` has something to do.
+    fn due_at(&self) -> Option<Instant>;
+    fn publish(&mut self);
+    fn describe_invalid_objects(&self) -> Option<String>;
+}
+
+pub struct TypedStore<T> {
+    set: ObjectSet<T>,
+    versions: HashMap<ObjectKey, ObjectVersion>,
+    sender: watch::Sender<ObjectSet<T>>,
+    has_changes: bool,
+    published_at: Instant,
+    timing: DiscoveryTiming,
+}
+
+#[derive(PartialEq)]
+struct ObjectVersion {
+    uid: Arc<str>,
+    resource_version: String,
+}
+
+impl<T> TypedStore<T> {
+    pub fn new(sender: watch::Sender<ObjectSet<T>>, timing: DiscoveryTiming) -> TypedStore<T> {
+        let set = ObjectSet::default();
+        TypedStore { set, versions: HashMap::new(), sender, has_changes: false, published_at: Instant::now(), timing }
+    }
+
+    /// Moves the decoded object, if there is one, to the deleted ones.
+    fn retire(&mut self, key: &ObjectKey, uid: Arc<str>) {
+        let Some(object) = Arc::make_mut(&mut self.set.objects).remove(key) else { return };
+        let deleted = Arc::make_mut(&mut self.set.deleted);
+        if deleted.len() == MAX_DELETED_OBJECTS {
+            deleted.pop_front();
+        }
+        deleted.push_back(DeletedObject { uid, object, expires_at: Instant::now() + self.timing.deleted_retention });
+    }
+
+    fn forget_invalid(&mut self, key: &ObjectKey) {
+        if self.set.invalid.contains_key(key) {
+            Arc::make_mut(&mut self.set.invalid).remove(key);
+        }
+    }
+}
+
+impl<T: DeserializeOwned + Send + Sync> ObjectStore for TypedStore<T> {
+    fn put(&mut self, identity: &ObjectIdentity, json: &[u8]) {
+        let key = identity.key();
+        let uid: Arc<str> = identity.uid.as_str().into();
+        let version = ObjectVersion { uid: Arc::clone(&uid), resource_version: identity.resource_version.clone() };
+        match self.versions.get(&key) {
+            Some(known) if *known == version && !version.resource_version.is_empty() => return,
+            Some(known) if known.uid != uid => self.remove(&key),
+            _ => {}
+        }
+        match serde_json::from_slice(json) {
+            Ok(object) => {
+                self.forget_invalid(&key);
+                // An object comes back when it matches a selector again.
+                if self.set.deleted.iter().any(|deleted| deleted.uid == uid) {
+                    Arc::make_mut(&mut self.set.deleted).retain(|deleted| deleted.uid != uid);
+                }
+                Arc::make_mut(&mut self.set.objects).insert(key.clone(), Arc::new(object));
+            }
+            Err(error) => {
+                self.retire(&key, uid);
+                let reason = error.to_string();
+                let reason = reason[..reason.floor_char_boundary(MAX_REASON_BYTES)].to_owned();
+                Arc::make_mut(&mut self.set.invalid).insert(key.clone(), reason);
+            }
+        }
+        self.versions.insert(key, version);
+        self.has_changes = true;
+    }
+
+    fn remove(&mut self, key: &ObjectKey) {
+        if let Some(version) = self.versions.remove(key) {
+            self.retire(key, version.uid);
+            self.forget_invalid(key);
+            self.has_changes = true;
+        }
+    }
+
+    fn finish_list(&mut self, listed: &HashSet<ObjectKey>) {
+        let missing: Vec<_> = self.versions.keys().filter(|key| !listed.contains(key)).cloned().collect();
+        missing.iter().for_each(|key| self.remove(key));
+        self.has_changes |= !self.set.is_synced;
+        self.set.is_synced = true;
+    }
+
+    fn due_at(&self) -> Option<Instant> {
+        let earliest = self.published_at + self.timing.coalescing;
+        match self.has_changes {
+            true => Some(earliest),
+            false => self.set.deleted.front().map(|oldest| oldest.expires_at.max(earliest)),
+        }
+    }
+
+    fn publish(&mut self) {
+        let now = Instant::now();
+        while self.set.deleted.front().is_some_and(|oldest| oldest.expires_at <= now) {
+            Arc::make_mut(&mut self.set.deleted).pop_front();
+            self.has_changes = true;
+        }
+        if std::mem::take(&mut self.has_changes) {
+            self.sender.send_replace(self.set.clone());
+            self.published_at = now;
+        }
+    }
+
+    fn describe_invalid_objects(&self) -> Option<String> {
+        let (key, reason) = self.set.invalid().next()?;
+        Some(format!("skipped {} invalid object(s), such as {key}: {reason}", self.set.invalid.len()))
+    }
+}
