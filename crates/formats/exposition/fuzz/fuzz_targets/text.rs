@@ -1,0 +1,7 @@
+//! Reads arbitrary bytes as the text format.
+#![no_main]
+
+use exposition::ExpositionFormat;
+use libfuzzer_sys::fuzz_target;
+
+fuzz_target!(|input: &[u8]| ouro_exposition_fuzz::check_format(ExpositionFormat::Text, input));
