@@ -1,0 +1,52 @@
+//! The section `global`.
+
+use super::limits::read_size;
+use super::scrape_settings::ScrapeSettings;
+use crate::registry::TargetRegistry;
+use job_config::ConfigValue;
+use model::{ByteSize, Labels};
+use std::sync::Arc;
+
+const DEFAULT_TENANT_MEMORY: ByteSize = ByteSize::mib(64);
+const RULE_KEYS: [&str; 3] = ["evaluation_interval", "rule_query_offset", "query_log_file"];
+
+/// All targets that are started with one value or its clones know of each other's series, and share the memory limit
+/// of their tenant.
+#[derive(Debug, Clone)]
+pub struct ScrapeDefaults {
+    /// What a job gets for the keys that it does not set.
+    pub settings: ScrapeSettings,
+    /// Added to each scraped series that lacks them, after those of the `SourceContext`.
+    pub external_labels: Labels,
+    pub(crate) registry: Arc<TargetRegistry>,
+}
+
+impl Default for ScrapeDefaults {
+    fn default() -> ScrapeDefaults {
+        let registry = Arc::new(TargetRegistry::new(DEFAULT_TENANT_MEMORY));
+        ScrapeDefaults { settings: ScrapeSettings::default(), external_labels: Labels::empty(), registry }
+    }
+}
+
+impl ScrapeDefaults {
+    /// Reads the section `global`.
+    pub fn read(section: &ConfigValue<'_>) -> ScrapeDefaults {
+        for key in RULE_KEYS {
+            section.get(key).ignore("the agent runs no rules and no queries");
+        }
+        let tenant_memory = read_size(&section.get("tenant_memory_limit")).unwrap_or(DEFAULT_TENANT_MEMORY);
+        ScrapeDefaults {
+            settings: ScrapeSettings::default().with_global_keys(section),
+            external_labels: read_external_labels(&section.get("external_labels")),
+            registry: Arc::new(TargetRegistry::new(tenant_memory)),
+        }
+    }
+}
+
+fn read_external_labels(section: &ConfigValue<'_>) -> Labels {
+    let labels = section.labels();
+    if labels.iter().any(|(_, value)| value.contains("${")) {
+        section.warn("variables are expanded only with --expand-env");
+    }
+    labels
+}
