@@ -43,6 +43,14 @@ impl DistinctTimes {
         }
         time
     }
+
+    /// Returns a copy that counts only the newest times, and so is smaller when saved. Times stay distinct with it.
+    pub fn with_newest(&self, times: usize) -> DistinctTimes {
+        let forgotten = self.counts.len().saturating_sub(times);
+        let forgotten_until = self.counts.range(..forgotten).last().map(|(time, _)| *time).or(self.forgotten_until);
+        let counts = self.counts.range(forgotten..).copied().collect();
+        DistinctTimes { forgotten_until, late_lines: self.late_lines, counts }
+    }
 }
 
 #[cfg(test)]
