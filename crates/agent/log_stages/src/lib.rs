@@ -1,1 +1,20 @@
-//! Promtail's jobs and pipeline stages.
+//! Promtail's jobs and pipeline stages, as its documentation describes them.
+//!
+//! - A [`LogJob`] relabels a target into a stream, and has the stages.
+//! - A [`PipelineRun`] takes the lines of one file, container or connection through them, into a [`LineSink`].
+//! - `entry` is a line on its way. `pipeline` reads the list of stages, and `stages` has what each does.
+//! - `run` has the state between lines: held lines, and the streams that were used last.
+//! - `label_cap` limits the label values that the content of lines can create.
+
+mod entry;
+mod field_map;
+mod job;
+mod label_cap;
+mod pipeline;
+mod run;
+mod sink;
+mod stages;
+
+pub use job::{LogJob, LogTargetError};
+pub use run::PipelineRun;
+pub use sink::{LineSink, PipelineLine};

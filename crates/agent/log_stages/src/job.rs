@@ -1,0 +1,101 @@
+//! The keys that all jobs for logs share, whatever their source.
+
+use crate::label_cap::{DEFAULT_MAX_LABEL_VALUES, LabelValueCap};
+use crate::pipeline::Pipeline;
+use crate::run::PipelineRun;
+use job_config::{ConfigFile, ConfigValue};
+use model::tenant::OURO_TENANT;
+use model::{Labels, TenantId};
+use source_context::{LogStream, NAMESPACE_LABEL, TENANT_LABEL, TenantPolicy, TenantPolicyError};
+use std::sync::Arc;
+use tenancy::{RelabelRules, RelabelSettings};
+
+/// Cheap to clone. Clones share the counts of label values.
+#[derive(Debug, Clone)]
+pub struct LogJob {
+    rules: RelabelRules,
+    pipeline: Arc<Pipeline>,
+}
+
+/// Why a target has no stream.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum LogTargetError {
+    #[error("relabel_configs drops it")]
+    Dropped,
+    #[error(transparent)]
+    Tenant(#[from] TenantPolicyError),
+}
+
+impl LogJob {
+    /// Reads `job_name`, `relabel_configs`, `pipeline_stages` and `max_label_values`.
+    pub fn read(job: &ConfigValue<'_>) -> LogJob {
+        LogJob::built_in(job.get("job_name").required_text().unwrap_or_default(), "", job)
+    }
+
+    /// A job of the agent itself. `defaults` is YAML with `relabel_configs` and `pipeline_stages`. Those of `section`,
+    /// which may be absent, run after them.
+    pub fn built_in(name: &str, defaults: &str, section: &ConfigValue<'_>) -> LogJob {
+        let defaults = ConfigFile::parse(name, defaults);
+        let limit = section.get("max_label_values").parse().unwrap_or(DEFAULT_MAX_LABEL_VALUES);
+        let mut pipeline = Pipeline::new(name, LabelValueCap::new(limit));
+        pipeline.read_stages(&defaults.root().get("pipeline_stages"), "built-in pipeline_stages");
+        pipeline.read_stages(&section.get("pipeline_stages"), "pipeline_stages");
+        let read_rules = |job: &ConfigValue<'_>| job.get("relabel_configs").relabel_rules().settings().to_vec();
+        let rules = [read_rules(&defaults.root()), read_rules(section)].concat();
+        let rules = RelabelRules::try_from(rules).map_err(|why| section.error(why)).unwrap_or_default();
+        // A mistake in the defaults must not go unnoticed.
+        defaults.finish().iter().filter(|finding| finding.is_error()).for_each(|finding| section.error(finding));
+        LogJob { rules, pipeline: Arc::new(pipeline) }
+    }
+
+    pub fn name(&self) -> &str {
+        &self.pipeline.job_name
+    }
+
+    pub fn relabel_settings(&self) -> &[RelabelSettings] {
+        self.rules.settings()
+    }
+
+    /// Whether a stage such as `docker` is in the pipeline.
+    pub fn has_stage(&self, name: &str) -> bool {
+        self.pipeline.find_stage(name).is_some()
+    }
+
+    /// Returns the stream of a target, and all its labels after relabeling, such as `__path__`. The caller may add
+    /// labels to the stream. A run repairs a stream that the server would refuse.
+    pub fn stream_of(&self, discovered: &Labels, policy: &TenantPolicy) -> Result<(LogStream, Labels), LogTargetError> {
+        let relabeled = match self.rules.is_empty() {
+            true => discovered.clone(),
+            false => self.rules.relabel(discovered).ok_or(LogTargetError::Dropped)?,
+        };
+        let tenant = match relabeled.get(TENANT_LABEL) {
+            Some(name) if self.may_choose_tenant(discovered, name) => {
+                policy.tenant_of_target(discovered, &relabeled)?
+            }
+            _ => policy.tenant_of(discovered)?,
+        };
+        let labels = relabeled.without(|name| name.starts_with("__"));
+        Ok((LogStream { tenant, labels }, relabeled))
+    }
+
+    /// Starts the run for one file, container or connection. `saved` comes from [`PipelineRun::save`]; invalid bytes
+    /// are ignored.
+    pub fn start_run(&self, saved: Option<&[u8]>) -> PipelineRun {
+        PipelineRun::start(Arc::clone(&self.pipeline), saved)
+    }
+
+    /// The sender of a syslog message chooses some discovered labels. It must not reach [`TENANT_LABEL`] through a
+    /// general `labelmap`, nor Ouro's own tenant through a rule that copies a label.
+    fn may_choose_tenant(&self, discovered: &Labels, name: &str) -> bool {
+        if TenantId::new(name).is_err() {
+            return false;
+        }
+        // The policy gives the namespace `ouro` another tenant.
+        let is_harmless = name != OURO_TENANT || discovered.get(NAMESPACE_LABEL).is_some();
+        let chooses = |rule: &RelabelSettings| {
+            let sets_tenant = rule.target_label == TENANT_LABEL || rule.replacement == TENANT_LABEL;
+            sets_tenant && (is_harmless || rule.replacement == OURO_TENANT)
+        };
+        discovered.get(TENANT_LABEL) == Some(name) || self.rules.settings().iter().any(chooses)
+    }
+}

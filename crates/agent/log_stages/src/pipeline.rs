@@ -1,0 +1,86 @@
+//! Reads `pipeline_stages` into one flat list. The stages inside a `match` follow it, so a held line can continue at
+//! any index.
+
+use crate::label_cap::LabelValueCap;
+use crate::stages::{LineSelector, StageAction};
+use job_config::ConfigValue;
+
+#[derive(Debug)]
+pub(crate) struct Pipeline {
+    pub job_name: String,
+    pub stages: Vec<Stage>,
+    pub label_cap: LabelValueCap,
+}
+
+#[derive(Debug)]
+pub(crate) struct Stage {
+    /// Such as `json`.
+    pub name: String,
+    /// Such as `pipeline_stages[2].json`.
+    pub key: String,
+    pub action: StageAction,
+}
+
+impl Pipeline {
+    pub fn new(job_name: &str, label_cap: LabelValueCap) -> Pipeline {
+        Pipeline { job_name: job_name.to_owned(), stages: Vec::new(), label_cap }
+    }
+
+    pub fn find_stage(&self, name: &str) -> Option<usize> {
+        self.stages.iter().position(|stage| stage.name == name)
+    }
+
+    /// Appends the stages of a list. Invalid ones are reported and left out.
+    pub fn read_stages(&mut self, list: &ConfigValue<'_>, list_key: &str) {
+        for (index, item) in list.items().iter().enumerate() {
+            let entries = item.entries();
+            let Some(((name, config), others)) = entries.split_first() else { continue };
+            if !others.is_empty() {
+                config.skip();
+                for (_, other) in others {
+                    other.refuse(format!("a stage has one key; indent this key below `{name}`, or start it with `-`"));
+                }
+                continue;
+            }
+            let key = format!("{list_key}[{index}].{name}");
+            match *name {
+                "match" => self.read_match(config, key),
+                _ => self.push(name, key, StageAction::read(name, config)),
+            }
+        }
+    }
+
+    fn read_match(&mut self, config: &ConfigValue<'_>, key: String) {
+        config.get("pipeline_name").text();
+        config.get("drop_counter_reason").text();
+        let selector = LineSelector::read(&config.get("selector"));
+        let nested = config.get("stages");
+        let drops = config.get("action").convert(|action| match action {
+            "keep" | "" => Ok(false),
+            "drop" => Ok(true),
+            _ => Err(format!("expected keep or drop, found {action:?}")),
+        });
+        if drops == Some(true) {
+            if !nested.items().is_empty() {
+                nested.refuse("`action: drop` takes no stages");
+            }
+            return self.push("match", key, selector.map(StageAction::DropMatching));
+        }
+        if nested.items().is_empty() {
+            config.error("`stages` or `action: drop` is required");
+        }
+        let start = self.stages.len();
+        self.read_stages(&nested, &format!("{key}.stages"));
+        match selector {
+            Some(selector) => {
+                let action = StageAction::Match { selector, nested_stages: self.stages.len() - start };
+                self.stages.insert(start, Stage { name: "match".into(), key, action });
+            }
+            None => self.stages.truncate(start),
+        }
+    }
+
+    fn push(&mut self, name: &str, key: String, action: Option<StageAction>) {
+        self.stages.extend(action.map(|action| Stage { name: name.to_owned(), key, action }));
+    }
+}

@@ -1,0 +1,213 @@
+//! Takes the lines of one file, container or connection through the stages.
+
+mod held_lines;
+mod split_characters;
+mod stream_cache;
+mod stream_rules;
+
+use crate::entry::LogEntry;
+use crate::pipeline::Pipeline;
+use crate::sink::LineSink;
+use crate::stages::{LastTimes, LinePart, StageBuffers, StageOutcome, StageState};
+use held_lines::{HeldLine, HeldLines};
+use model::TenantId;
+use source_context::{DistinctTimes, LogStream, LogWriter};
+use split_characters::SplitCharacters;
+use std::sync::Arc;
+use std::time::Instant;
+use stream_cache::StreamCache;
+
+/// The first byte of what [`PipelineRun::save`] returns.
+const SAVED_FORMAT: u8 = 1;
+/// The number of recent times whose counts are saved. Older ones stay distinct without them.
+const SAVED_TIMES: usize = 2;
+/// Larger buffers are freed after their line, since an agent has hundreds of runs.
+const MAX_IDLE_BUFFER_BYTES: usize = 8 << 10;
+
+type SavedRun = (u8, DistinctTimes, LastTimes, SplitCharacters, HeldLines);
+
+#[derive(Debug)]
+pub struct PipelineRun {
+    pipeline: Arc<Pipeline>,
+    /// The entry of the last line, for its buffers.
+    spare_entry: Option<Box<LogEntry>>,
+    state: RunState,
+    /// `None` without a `cri` stage.
+    split_characters: Option<SplitCharacters>,
+}
+
+#[derive(Debug, Default)]
+struct RunState {
+    stages: StageState,
+    held: HeldLines,
+    times: DistinctTimes,
+    streams: StreamCache,
+    dropped_lines: u64,
+}
+
+impl PipelineRun {
+    pub(crate) fn start(pipeline: Arc<Pipeline>, saved: Option<&[u8]>) -> PipelineRun {
+        let saved = saved.and_then(|bytes| postcard::from_bytes::<SavedRun>(bytes).ok());
+        let saved = saved.filter(|(format, ..)| *format == SAVED_FORMAT);
+        let (_, times, last_times, split_characters, mut held) = saved.unwrap_or_default();
+        held.adapt_to(&pipeline);
+        let stages = StageState { last_times, buffers: StageBuffers::default() };
+        let state = RunState { stages, held, times, ..RunState::default() };
+        let split_characters = pipeline.find_stage("cri").map(|_| split_characters);
+        PipelineRun { pipeline, spare_entry: None, state, split_characters }
+    }
+
+    /// Runs the stages for a line. `time` is in Unix nanoseconds and may repeat: the run makes times distinct. The
+    /// stream may differ from line to line.
+    pub fn push(
+        &mut self,
+        stream: &LogStream,
+        time: i64,
+        line: &str,
+        metadata: &[(&str, &str)],
+        sink: &mut impl LineSink,
+    ) {
+        self.push_line(stream, time, line, metadata, sink);
+    }
+
+    /// Like `push`, for a line of a file. Replaces invalid UTF-8, but restores a character that a container runtime
+    /// has split between two partial lines.
+    pub fn push_bytes(
+        &mut self,
+        stream: &LogStream,
+        time: i64,
+        line: &[u8],
+        metadata: &[(&str, &str)],
+        sink: &mut impl LineSink,
+    ) {
+        let line = match &mut self.split_characters {
+            Some(split_characters) => split_characters.decode(line),
+            None => split_characters::decode_lossy(line),
+        };
+        self.push_line(stream, time, &line, metadata, sink);
+    }
+
+    /// Releases the held lines that have waited long enough, and returns when to call it again; `None` if nothing is
+    /// held. Call it whenever the source has read all that there is, and never in a backlog: a line starts to wait at
+    /// the first call after its last part. Released lines change what [`save`](Self::save) returns.
+    pub fn flush_idle(&mut self, now: Instant, sink: &mut impl LineSink) -> Option<Instant> {
+        while let Some(held) = self.state.held.take_expired(&self.pipeline, now) {
+            self.state.release(&self.pipeline, held, sink);
+        }
+        self.state.held.next_expiry()
+    }
+
+    /// Releases all held lines, because the input has ended. The run can still be used.
+    pub fn finish(&mut self, sink: &mut impl LineSink) {
+        while let Some(held) = self.state.held.take_first() {
+            self.state.release(&self.pipeline, held, sink);
+        }
+    }
+
+    /// The number of partial lines and multi-line blocks that wait for their rest.
+    pub fn held_lines(&self) -> usize {
+        self.state.held.len()
+    }
+
+    /// Store it with the position behind the last pushed line. It has the held lines, at most about 1 MiB. Without
+    /// them it has a few dozen bytes.
+    pub fn save(&self) -> Vec<u8> {
+        let RunState { stages, held, times, .. } = &self.state;
+        let split_characters = self.split_characters.clone().unwrap_or_default();
+        let saved = (SAVED_FORMAT, times.with_newest(SAVED_TIMES), &stages.last_times, split_characters, held);
+        postcard::to_stdvec(&saved).unwrap_or_default()
+    }
+
+    /// The tenants that this run has written to since it was started, or the latest thousand.
+    pub fn tenants(&self) -> &[Option<TenantId>] {
+        self.state.streams.tenants()
+    }
+
+    /// Whether the queues of all [`tenants`](Self::tenants) take more lines.
+    pub fn has_room(&self, writer: &LogWriter) -> bool {
+        self.tenants().iter().all(|tenant| writer.has_room(tenant.as_ref()))
+    }
+
+    /// Returns the number of lines that stages have dropped since the last call.
+    pub fn take_dropped_lines(&mut self) -> u64 {
+        std::mem::take(&mut self.state.dropped_lines)
+    }
+
+    /// Not generic, so that the stages are compiled once, with this crate's optimization.
+    fn push_line(
+        &mut self,
+        stream: &LogStream,
+        time: i64,
+        line: &str,
+        metadata: &[(&str, &str)],
+        sink: &mut dyn LineSink,
+    ) {
+        let entry = self.spare_entry.get_or_insert_with(|| Box::new(LogEntry::new(stream)));
+        entry.reset(stream, time, line, metadata);
+        self.state.run_stages(&self.pipeline, 0, entry, sink);
+        while let Some(held) = self.state.held.take_excess() {
+            self.state.release(&self.pipeline, held, sink);
+        }
+        if entry.bytes().max(entry.line.capacity()) > MAX_IDLE_BUFFER_BYTES {
+            self.spare_entry = None;
+        }
+        if self.state.stages.buffers.capacity() > MAX_IDLE_BUFFER_BYTES {
+            self.state.stages.buffers = StageBuffers::default();
+        }
+    }
+}
+
+impl RunState {
+    fn run_stages(&mut self, pipeline: &Pipeline, start: usize, entry: &mut LogEntry, sink: &mut dyn LineSink) {
+        let mut index = start;
+        while let Some(stage) = pipeline.stages.get(index) {
+            match stage.action.apply(entry, &mut self.stages, index + 1 == pipeline.stages.len()) {
+                StageOutcome::Continue => {}
+                StageOutcome::Skip { stages } => index += stages,
+                StageOutcome::Drop => {
+                    self.dropped_lines += 1;
+                    return sink.drop_line(&entry.source, entry.time, &entry.line, &stage.key);
+                }
+                StageOutcome::Join(part) => {
+                    if self.join(pipeline, index, part, entry, sink) {
+                        return;
+                    }
+                    extract_joined(pipeline, index, part.prefix_bytes, entry);
+                }
+            }
+            index += 1;
+        }
+        entry.time = self.times.assign(entry.time);
+        self.streams.write(pipeline, entry, sink);
+    }
+
+    /// Returns whether the entry has become part of another line, or is held.
+    fn join(
+        &mut self,
+        pipeline: &Pipeline,
+        stage: usize,
+        part: LinePart,
+        entry: &LogEntry,
+        sink: &mut dyn LineSink,
+    ) -> bool {
+        let outcome = self.held.join(stage, &pipeline.stages[stage].name, part, entry);
+        if let Some(held) = outcome.released {
+            self.release(pipeline, *held, sink);
+        }
+        outcome.is_taken
+    }
+
+    /// Runs the remaining stages for a line that is joined as far as it will be.
+    fn release(&mut self, pipeline: &Pipeline, mut held: HeldLine, sink: &mut dyn LineSink) {
+        if let Some(stage) = held.stage {
+            extract_joined(pipeline, stage, held.prefix_bytes, &mut held.entry);
+        }
+        self.run_stages(pipeline, held.stage.map_or(0, |stage| stage + 1), &mut held.entry, sink);
+    }
+}
+
+fn extract_joined(pipeline: &Pipeline, stage: usize, prefix_bytes: usize, entry: &mut LogEntry) {
+    if let Some(name) = pipeline.stages[stage].action.joined_field().filter(|_| stage + 1 < pipeline.stages.len()) {
+        entry.extracted.set(name, entry.line.get(prefix_bytes..).unwrap_or_default());
+    }
+}

@@ -1,0 +1,82 @@
+//! The streams that a run has used last. With them, a line costs neither a new label set nor a hash.
+
+use super::stream_rules::{FinalStream, build_stream, fit_metadata};
+use crate::entry::LogEntry;
+use crate::field_map::FieldMap;
+use crate::pipeline::Pipeline;
+use crate::sink::LineSink;
+use model::TenantId;
+use source_context::LogStream;
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+const MAX_CACHED_STREAMS: usize = 16;
+/// A stream is not cached if its changes and metadata are larger.
+const MAX_CACHED_BYTES: usize = 4 << 10;
+/// How long a decision of the cap on label values holds. Asking again keeps the values from expiring.
+const CAP_DECISION_LIFETIME: Duration = Duration::from_secs(10);
+const MAX_TENANTS: usize = 1000;
+
+#[derive(Debug, Default)]
+pub(super) struct StreamCache {
+    /// Newest first.
+    streams: VecDeque<CachedStream>,
+    tenants: Vec<Option<TenantId>>,
+}
+
+#[derive(Debug)]
+struct CachedStream {
+    source: LogStream,
+    label_changes: FieldMap,
+    result: FinalStream,
+    /// `None` if the cap had no say.
+    expiry: Option<Instant>,
+}
+
+impl StreamCache {
+    pub fn tenants(&self) -> &[Option<TenantId>] {
+        &self.tenants
+    }
+
+    /// Gives the sink a line that has passed all stages.
+    pub fn write(&mut self, pipeline: &Pipeline, entry: &LogEntry, sink: &mut dyn LineSink) {
+        let is_wanted =
+            |cached: &CachedStream| cached.label_changes == entry.label_changes && entry.has_source(&cached.source);
+        if let Some(index) = self.streams.iter().position(is_wanted) {
+            let cached = &self.streams[index];
+            if cached.expiry.is_none_or(|expiry| Instant::now() < expiry) {
+                return write_line(&cached.result, entry, sink);
+            }
+            self.streams.remove(index);
+        }
+        let now = Instant::now();
+        let result = build_stream(pipeline, entry, now);
+        self.record_tenant(&result.stream.tenant);
+        write_line(&result, entry, sink);
+        if entry.label_changes.bytes() + result.metadata.bytes() <= MAX_CACHED_BYTES {
+            let expiry = result.depends_on_cap.then(|| now + CAP_DECISION_LIFETIME);
+            let label_changes = entry.label_changes.clone();
+            self.streams.truncate(MAX_CACHED_STREAMS - 1);
+            self.streams.push_front(CachedStream { source: entry.source.clone(), label_changes, result, expiry });
+        }
+    }
+
+    fn record_tenant(&mut self, tenant: &Option<TenantId>) {
+        if !self.tenants.contains(tenant) {
+            if self.tenants.len() >= MAX_TENANTS {
+                self.tenants.remove(0);
+            }
+            self.tenants.push(tenant.clone());
+        }
+    }
+}
+
+fn write_line(result: &FinalStream, entry: &LogEntry, sink: &mut dyn LineSink) {
+    if entry.metadata.bytes() + result.metadata.bytes() == 0 {
+        return sink.push_line(&result.stream, entry.time, &entry.line, &[]);
+    }
+    let fields = entry.metadata.iter().chain(result.metadata.iter());
+    let mut metadata: Vec<_> = fields.map(|field| (field.name, field.value)).collect();
+    fit_metadata(&mut metadata);
+    sink.push_line(&result.stream, entry.time, &entry.line, &metadata);
+}

@@ -1,0 +1,115 @@
+//! The stages that change labels, structured metadata or the tenant.
+
+use super::StageBuffers;
+use crate::entry::LogEntry;
+use crate::field_map::FieldOrigin;
+use job_config::ConfigValue;
+use source_context::TENANT_LABEL;
+use wire::loki::is_label_name;
+
+/// Pairs are a label's name, and where its value comes from.
+#[derive(Debug)]
+pub(crate) enum LabelStage {
+    SetExtracted(Vec<(String, String)>),
+    SetStatic(Vec<(String, String)>),
+    SetMetadata(Vec<(String, String)>),
+    Remove(Vec<String>),
+    Allow(Vec<String>),
+    TenantFromLabel(String),
+}
+
+impl LabelStage {
+    pub fn read_labels(config: &ConfigValue<'_>) -> LabelStage {
+        LabelStage::SetExtracted(read_pairs(config, |name| Some(name)))
+    }
+
+    pub fn read_metadata(config: &ConfigValue<'_>) -> LabelStage {
+        LabelStage::SetMetadata(read_pairs(config, |name| Some(name)))
+    }
+
+    pub fn read_static_labels(config: &ConfigValue<'_>) -> LabelStage {
+        config.get(TENANT_LABEL).tenant();
+        LabelStage::SetStatic(read_pairs(config, |_| None))
+    }
+
+    pub fn read_allowed(config: &ConfigValue<'_>) -> LabelStage {
+        let mut names = config.texts();
+        if names.is_empty() {
+            config.error("at least one label is required");
+        }
+        names.push(TENANT_LABEL.to_owned());
+        LabelStage::Allow(names)
+    }
+
+    pub fn read_tenant(config: &ConfigValue<'_>) -> Option<LabelStage> {
+        let set_tenant = |from: &str| vec![(TENANT_LABEL.to_owned(), from.to_owned())];
+        let value = config.get("value");
+        match (config.get("label").non_empty_text(), config.get("source").non_empty_text(), value.non_empty_text()) {
+            (Some(label), None, None) => Some(LabelStage::TenantFromLabel(label.to_owned())),
+            (None, Some(source), None) => Some(LabelStage::SetExtracted(set_tenant(source))),
+            (None, None, Some(_)) => Some(LabelStage::SetStatic(set_tenant(value.tenant()?.as_str()))),
+            _ => {
+                config.error("exactly one of `label`, `source` and `value` is required");
+                None
+            }
+        }
+    }
+
+    pub fn apply(&self, entry: &mut LogEntry, buffers: &mut StageBuffers) {
+        match self {
+            LabelStage::SetExtracted(pairs) => set_extracted(pairs, entry, &mut buffers.input),
+            LabelStage::SetStatic(pairs) => {
+                for (name, value) in pairs {
+                    entry.label_changes.set_with_origin(name, value, FieldOrigin::Trusted);
+                }
+            }
+            LabelStage::SetMetadata(pairs) => set_metadata(pairs, entry, &mut buffers.input),
+            LabelStage::Remove(names) => names.iter().for_each(|name| entry.label_changes.remove(name)),
+            LabelStage::Allow(names) => {
+                entry.label_changes.retain(&entry.source.labels, |name| names.iter().any(|allowed| allowed == name));
+            }
+            LabelStage::TenantFromLabel(label) => {
+                let tenant = &mut buffers.input;
+                entry.label(label).clone_into(tenant);
+                if !tenant.is_empty() {
+                    entry.label_changes.set(TENANT_LABEL, tenant);
+                }
+            }
+        }
+    }
+}
+
+/// Reads names with texts. `default` gives the text for a name that has none.
+fn read_pairs(config: &ConfigValue<'_>, default: fn(&str) -> Option<&str>) -> Vec<(String, String)> {
+    let read_pair = |(name, value): (&str, ConfigValue<'_>)| {
+        if !is_label_name(name) {
+            value.refuse("invalid label name; use letters, digits and `_`, and do not start with a digit");
+            return None;
+        }
+        Some((name.to_owned(), value.non_empty_text().or(default(name))?.to_owned()))
+    };
+    config.entries().into_iter().filter_map(read_pair).collect()
+}
+
+fn set_extracted(pairs: &[(String, String)], entry: &mut LogEntry, buffer: &mut String) {
+    for (name, source) in pairs {
+        if let Some(value) = entry.copy_input(Some(source), buffer) {
+            entry.label_changes.set(name, value);
+        }
+    }
+}
+
+/// A label that becomes metadata is no label any more.
+fn set_metadata(pairs: &[(String, String)], entry: &mut LogEntry, buffer: &mut String) {
+    for (name, source) in pairs {
+        let label = entry.label(source);
+        let is_label = !label.is_empty();
+        entry.extracted_value(source).unwrap_or(label).clone_into(buffer);
+        if !buffer.is_empty() {
+            entry.metadata.set(name, buffer);
+        }
+        if is_label && source != TENANT_LABEL {
+            entry.label_changes.remove(source);
+        }
+    }
+}

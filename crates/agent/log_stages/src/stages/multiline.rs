@@ -1,0 +1,34 @@
+//! The stage `multiline`. It only tells first lines from others; the run joins them.
+
+use super::{LinePart, PartRole, StageOutcome, read_required};
+use crate::entry::LogEntry;
+use job_config::ConfigValue;
+use model::GoRegex;
+use std::time::Duration;
+
+const DEFAULT_MAX_WAIT: Duration = Duration::from_secs(3);
+const DEFAULT_MAX_LINES: usize = 128;
+
+#[derive(Debug)]
+pub(crate) struct MultilineStage {
+    first_line: GoRegex,
+    /// 0 for no limit.
+    max_lines: usize,
+    pub max_wait: Duration,
+}
+
+impl MultilineStage {
+    pub fn read(config: &ConfigValue<'_>) -> Option<MultilineStage> {
+        let max_lines = config.get("max_lines").parse().unwrap_or(DEFAULT_MAX_LINES);
+        let max_wait = config.get("max_wait_time").duration().unwrap_or(DEFAULT_MAX_WAIT);
+        Some(MultilineStage { first_line: read_required(&config.get("firstline"), GoRegex::new)?, max_lines, max_wait })
+    }
+
+    pub fn apply(&self, entry: &LogEntry) -> StageOutcome {
+        let role = match self.first_line.is_match(&entry.line) {
+            true => PartRole::BlockStart,
+            false => PartRole::BlockContinuation { max_lines: self.max_lines },
+        };
+        StageOutcome::Join(LinePart { role, prefix_bytes: 0 })
+    }
+}

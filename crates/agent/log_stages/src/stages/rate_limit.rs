@@ -1,0 +1,88 @@
+//! The stage `limit` with `drop: true`: token buckets that all runs of a job share.
+
+use super::read_required;
+use crate::entry::LogEntry;
+use job_config::ConfigValue;
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::{Mutex, PoisonError};
+use std::time::Instant;
+
+const DEFAULT_MAX_BUCKETS: usize = 10_000;
+
+#[derive(Debug)]
+pub(crate) struct LimitStage {
+    lines_per_second: f64,
+    burst_lines: f64,
+    /// Each value of this label has its own bucket.
+    label: Option<String>,
+    max_buckets: usize,
+    hasher: RandomState,
+    /// By the hash of the label's value.
+    buckets: Mutex<HashMap<u64, TokenBucket>>,
+}
+
+#[derive(Debug)]
+struct TokenBucket {
+    tokens: f64,
+    filled_at: Instant,
+}
+
+impl LimitStage {
+    pub fn read(config: &ConfigValue<'_>) -> Option<LimitStage> {
+        if config.get("drop").boolean() != Some(true) {
+            config.ignore(
+                "without `drop: true` this only delays lines, which the agent does when the server asks for it",
+            );
+            return None;
+        }
+        let parse = |text: &str| text.parse().ok().filter(|number: &f64| *number > 0.0 && number.is_finite());
+        let positive = |key| read_required(&config.get(key), |text| parse(text).ok_or("expected a number above 0"));
+        let label = config.get("by_label_name").non_empty_text().map(str::to_owned);
+        let max_buckets = config.get("max_distinct_labels").parse().filter(|count| *count > 0);
+        let [rate, burst] = ["rate", "burst"].map(positive);
+        Some(LimitStage {
+            lines_per_second: rate?,
+            burst_lines: burst?,
+            label,
+            max_buckets: max_buckets.unwrap_or(DEFAULT_MAX_BUCKETS),
+            hasher: RandomState::new(),
+            buckets: Mutex::default(),
+        })
+    }
+
+    pub fn admits(&self, entry: &LogEntry) -> bool {
+        match self.label.as_ref().map(|name| entry.label(name)) {
+            Some("") => true,
+            value => self.take_token(self.hasher.hash_one(value), Instant::now()),
+        }
+    }
+
+    fn take_token(&self, key: u64, now: Instant) -> bool {
+        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        if buckets.len() >= self.max_buckets && !buckets.contains_key(&key) {
+            buckets.clear();
+        }
+        let bucket = buckets.entry(key).or_insert(TokenBucket { tokens: self.burst_lines, filled_at: now });
+        let earned = now.duration_since(bucket.filled_at).as_secs_f64() * self.lines_per_second;
+        let tokens = (bucket.tokens + earned).min(self.burst_lines);
+        let is_admitted = tokens >= 1.0;
+        *bucket = TokenBucket { tokens: if is_admitted { tokens - 1.0 } else { tokens }, filled_at: now };
+        is_admitted
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use job_config::ConfigFile;
+    use std::time::Duration;
+
+    #[test]
+    fn tokens_return_at_the_rate_up_to_the_burst() {
+        let stage = LimitStage::read(&ConfigFile::parse("", "{rate: 2, burst: 5, drop: true}").root()).unwrap();
+        let start = Instant::now();
+        let admitted = |second| (0..10).filter(|_| stage.take_token(0, start + Duration::from_secs(second))).count();
+        assert_eq!([0, 1, 100].map(admitted), [5, 2, 5]);
+    }
+}

@@ -1,0 +1,78 @@
+//! The stage `replace`, which replaces the groups of each match and keeps the rest of it.
+
+use super::template::EntryTemplate;
+use super::{StageBuffers, read_required, read_source};
+use crate::entry::LogEntry;
+use go_template::MAX_TEXT_BYTES;
+use job_config::ConfigValue;
+use model::GoRegex;
+use model::go_regex::parse_go_regex;
+use regex_automata::meta::Regex;
+
+#[derive(Debug)]
+pub(crate) struct ReplaceStage {
+    source: Option<String>,
+    /// [`GoRegex`] does not tell where the groups of each match are.
+    regex: Regex,
+    /// By the number of the group.
+    group_names: Vec<Option<String>>,
+    replacement: EntryTemplate,
+}
+
+impl ReplaceStage {
+    pub fn read(config: &ConfigValue<'_>) -> Option<ReplaceStage> {
+        let source = read_source(config);
+        let replacement = config.get("replace").convert(EntryTemplate::parse);
+        let replacement = replacement.unwrap_or(EntryTemplate::Literal(String::new()));
+        let expression = config.get("expression");
+        let regex = read_required(&expression, compile)?;
+        let group_names: Vec<_> = regex.group_info().all_names().map(|(_, _, name)| name.map(str::to_owned)).collect();
+        if group_names.len() == 1 {
+            expression.warn("this replaces nothing; put the part to replace in parentheses");
+        }
+        Some(ReplaceStage { source, regex, group_names, replacement })
+    }
+
+    pub fn apply(&self, entry: &mut LogEntry, buffers: &mut StageBuffers) {
+        let StageBuffers { input, output, .. } = buffers;
+        let input = entry.copy_input(self.source.as_deref(), input);
+        let Some(input) = input.filter(|input| self.regex.is_match(*input)) else { return };
+        output.clear();
+        self.replace_groups(entry, input, output);
+        match &self.source {
+            Some(source) => entry.extracted.set(source, output),
+            None => entry.set_line(output),
+        }
+    }
+
+    /// The stage often hides secrets. So a template that fails gives an empty text, and a result that grows too long
+    /// is cut: neither leaves the original.
+    fn replace_groups(&self, entry: &mut LogEntry, input: &str, output: &mut String) {
+        let mut copied = 0;
+        for (match_number, groups) in self.regex.captures_iter(input).enumerate() {
+            for (number, name) in self.group_names.iter().enumerate().skip(1) {
+                let Some(group) = groups.get_group(number) else { continue };
+                let text = self.replacement.render(entry, input.get(group.range())).unwrap_or_default();
+                if let Some(name) = name.as_ref().filter(|_| match_number == 0) {
+                    entry.extracted.set(name, &text);
+                }
+                // A group inside another is replaced with the outer one.
+                if let Some(before) = input.get(copied..group.start) {
+                    output.extend([before, &text]);
+                    copied = group.end;
+                }
+                if output.len() > MAX_TEXT_BYTES {
+                    return output.truncate(output.floor_char_boundary(MAX_TEXT_BYTES));
+                }
+            }
+        }
+        output.push_str(input.get(copied..).unwrap_or_default());
+    }
+}
+
+fn compile(pattern: &str) -> Result<Regex, String> {
+    // This checks the syntax and the cost.
+    GoRegex::new(pattern).map_err(|error| error.to_string())?;
+    let tree = parse_go_regex(pattern).ok_or("invalid regular expression")?;
+    Regex::builder().build_from_hir(&tree).map_err(|error| error.to_string())
+}
