@@ -1,0 +1,77 @@
+//! The paths of OTLP. Each port serves both HTTP and gRPC.
+
+use super::error::OtlpError;
+use super::intake::{OtlpIntake, OtlpRequest};
+use super::reply;
+use super::request::OtlpProtocol;
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{Extension, Request, State};
+use axum::response::Response;
+use http::Method;
+use http_body_util::BodyExt;
+use http_server::ClientConnection;
+use source_status::SourceStatus;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use wire::otlp::OtlpSignal;
+
+/// Bounds on reading the rest of refused bodies.
+const DRAIN_TIME: Duration = Duration::from_secs(1);
+const MAX_DRAINING_REQUESTS: usize = 32;
+
+struct OtlpListener {
+    intake: Arc<OtlpIntake>,
+    status: SourceStatus,
+    draining: Semaphore,
+}
+
+pub fn router(intake: Arc<OtlpIntake>, status: SourceStatus) -> Router {
+    let listener = OtlpListener { intake, status, draining: Semaphore::new(MAX_DRAINING_REQUESTS) };
+    Router::new().fallback(answer).with_state(Arc::new(listener))
+}
+
+async fn answer(
+    State(listener): State<Arc<OtlpListener>>,
+    Extension(client): Extension<ClientConnection>,
+    request: Request,
+) -> Response {
+    let (head, mut body) = request.into_parts();
+    // A person with curl can read JSON.
+    let protocol = OtlpProtocol::of_request(&head.headers).unwrap_or(OtlpProtocol::Json);
+    let accepting = async {
+        let signal = find_signal(&head.method, head.uri.path())?;
+        let request = OtlpRequest { signal, sender: client.address.into(), headers: &head.headers, body: &mut body };
+        let rows = listener.intake.accept(request).await?;
+        listener.status.record_success(rows.valid);
+        Ok(reply::success(protocol, signal.ok_or(OtlpError::Traces)?, &rows))
+    };
+    match accepting.await {
+        Ok(response) => response,
+        Err(error) => {
+            if let Ok(_draining) = listener.draining.try_acquire() {
+                drain_body(body).await;
+            }
+            reply::refusal(protocol, &error)
+        }
+    }
+}
+
+/// Returns `None` for traces. With the prefix `/otlp`, the agent takes the server's place in a URL.
+fn find_signal(method: &Method, path: &str) -> Result<Option<OtlpSignal>, OtlpError> {
+    match path.strip_prefix("/otlp").unwrap_or(path) {
+        _ if method != Method::POST => Err(OtlpError::UnknownPath),
+        "/v1/logs" | "/opentelemetry.proto.collector.logs.v1.LogsService/Export" => Ok(Some(OtlpSignal::Logs)),
+        "/v1/metrics" | "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export" => {
+            Ok(Some(OtlpSignal::Metrics))
+        }
+        "/v1/traces" | "/opentelemetry.proto.collector.trace.v1.TraceService/Export" => Ok(None),
+        _ => Err(OtlpError::UnknownPath),
+    }
+}
+
+/// If the connection closed while the client still sends, it would see a broken pipe instead of the answer.
+async fn drain_body(mut body: Body) {
+    let _ = tokio::time::timeout(DRAIN_TIME, async { while let Some(Ok(_)) = body.frame().await {} }).await;
+}

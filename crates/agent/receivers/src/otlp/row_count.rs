@@ -1,0 +1,77 @@
+//! Checks that a body is an OTLP request, and counts its log records or data points.
+
+use super::error::OtlpError;
+use model::ByteSize;
+use outbox::BodyEncoding;
+use std::borrow::Cow;
+use wire::error::DecodeError;
+use wire::otlp::{OtlpSignal, from_json};
+use wire::protobuf::ProtobufFields;
+
+/// As in the OpenTelemetry Collector.
+const MAX_INFLATED_SIZE: ByteSize = ByteSize::mib(20);
+/// The numbers of the fields from a request down to its rows: resources, scopes, and records.
+const LOG_PATH: &[&[u32]] = &[&[1], &[2], &[2]];
+/// Resources, scopes, metrics, the five kinds of data, and points.
+const METRIC_PATH: &[&[u32]] = &[&[1], &[2], &[2], &[5, 7, 9, 10, 11], &[1]];
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RowCount {
+    pub valid: u64,
+    /// Rows in JSON that the server will skip.
+    pub invalid: u64,
+    pub first_error: Option<String>,
+}
+
+/// The contents of attributes, and the tenant's limits, are left to the server.
+pub fn count_rows(body: &[u8], signal: OtlpSignal, encoding: BodyEncoding) -> Result<RowCount, OtlpError> {
+    let mut message = Cow::from(body);
+    let mut count = RowCount::default();
+    if matches!(encoding, BodyEncoding::GzipProtobuf | BodyEncoding::GzipJson) {
+        message = wire::gzip::decompress(body, MAX_INFLATED_SIZE.as_usize()).map_err(to_refusal)?.into();
+    }
+    if matches!(encoding, BodyEncoding::Json | BodyEncoding::GzipJson) {
+        let converted = from_json(&message, signal).map_err(|error| OtlpError::Malformed(error.to_string()))?;
+        count = RowCount { valid: 0, invalid: converted.refused, first_error: converted.first_error };
+        message = converted.body.into();
+    }
+    let path = if signal == OtlpSignal::Logs { LOG_PATH } else { METRIC_PATH };
+    Ok(RowCount { valid: count_along(ProtobufFields::new(&message), path).map_err(to_refusal)?, ..count })
+}
+
+fn count_along(mut fields: ProtobufFields<'_>, path: &[&[u32]]) -> Result<u64, DecodeError> {
+    let mut rows = u64::from(path.is_empty());
+    while let Some(field) = fields.read()? {
+        if let Some((_, rest)) = path.split_first().filter(|(numbers, _)| numbers.contains(&field.number)) {
+            rows += count_along(field.message()?, rest)?;
+        }
+    }
+    Ok(rows)
+}
+
+fn to_refusal(error: DecodeError) -> OtlpError {
+    match error {
+        DecodeError::TooLarge { .. } => OtlpError::TooLarge { limit: MAX_INFLATED_SIZE, state: "once decompressed" },
+        error => OtlpError::Malformed(error.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_points_of_every_kind_of_metric_count() {
+        let kinds = ["gauge", "sum", "histogram", "exponentialHistogram", "summary"];
+        let metrics = kinds.map(|kind| format!(r#"{{"name": "m", "{kind}": {{"dataPoints": [{{}}, {{}}]}}}}"#));
+        let json = format!(r#"{{"resourceMetrics": [{{"scopeMetrics": [{{"metrics": [{}]}}]}}]}}"#, metrics.join(","));
+        assert_eq!(count_rows(json.as_bytes(), OtlpSignal::Metrics, BodyEncoding::Json).unwrap().valid, 10);
+    }
+
+    #[test]
+    fn a_compressed_body_is_limited() {
+        let bomb = wire::gzip::compress(&[0; 1 << 20]).repeat(21);
+        let error = count_rows(&bomb, OtlpSignal::Logs, BodyEncoding::GzipProtobuf).unwrap_err();
+        assert_eq!(error, OtlpError::TooLarge { limit: MAX_INFLATED_SIZE, state: "once decompressed" });
+    }
+}
