@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// Beyond this many, the oldest deleted objects are forgotten early.
-const MAX_DELETED_OBJECTS: usize = 1000;
+const MAX_DELETED_OBJECTS: usize = 500;
 /// The reason may quote a value of the object.
 const MAX_REASON_BYTES: usize = 200;
 

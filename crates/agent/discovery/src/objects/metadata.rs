@@ -74,6 +74,13 @@ impl ObjectMeta {
         self.annotations.get(name).map(String::as_str)
     }
 
+    /// An estimate.
+    pub(super) fn memory_bytes(&self) -> usize {
+        let entries = self.labels.iter().chain(&self.annotations);
+        let owners = self.owner_references.iter().map(|owner| (&owner.kind, &owner.name));
+        entries.chain(owners).map(|(name, value)| ENTRY_BYTES + name.len() + value.len()).sum()
+    }
+
     /// The owner that manages the object, such as the ReplicaSet of a pod.
     pub fn controller(&self) -> Option<&OwnerReference> {
         self.owner_references.iter().find(|owner| owner.controller)

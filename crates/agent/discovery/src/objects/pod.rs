@@ -8,17 +8,26 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 const MIRROR_ANNOTATION: &str = "kubernetes.io/config.mirror";
+/// A pod that would take more memory is invalid. Ordinary ones take a few KiB, but a tenant can write 1.5 MiB.
+const MAX_POD_BYTES: usize = 128 << 10;
 
 /// `kubernetes/pod_labels.rs` adds `discovery_labels` and `container_labels`.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
-#[serde(default)]
+#[serde(try_from = "UncheckedPod")]
 pub struct Pod {
     pub metadata: ObjectMeta,
     pub spec: PodSpec,
     pub status: PodStatus,
     /// Whether the API server no longer has the pod. Only a `PodIndex` sets it.
-    #[serde(skip)]
     pub is_deleted: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct UncheckedPod {
+    metadata: ObjectMeta,
+    spec: PodSpec,
+    status: PodStatus,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
@@ -59,6 +68,28 @@ pub struct ContainerPort {
 pub struct ContainerResources {
     pub requests: BTreeMap<String, ResourceQuantity>,
     pub limits: BTreeMap<String, ResourceQuantity>,
+}
+
+impl TryFrom<UncheckedPod> for Pod {
+    type Error = String;
+
+    fn try_from(UncheckedPod { metadata, spec, status }: UncheckedPod) -> Result<Pod, String> {
+        let containers = spec.containers.iter().chain(&spec.init_containers).chain(&spec.ephemeral_containers);
+        if metadata.memory_bytes() + containers.map(PodContainer::memory_bytes).sum::<usize>() > MAX_POD_BYTES {
+            return Err(format!("its labels, owners and containers take more than {} KiB", MAX_POD_BYTES >> 10));
+        }
+        Ok(Pod { metadata, spec, status, is_deleted: false })
+    }
+}
+
+impl PodContainer {
+    /// An estimate that includes the container's status.
+    fn memory_bytes(&self) -> usize {
+        let resources = self.resources.requests.keys().chain(self.resources.limits.keys());
+        let resource_bytes: usize = resources.map(|name| size_of::<String>() + name.len()).sum();
+        let text_bytes = self.name.len() + self.image.len();
+        size_of::<(PodContainer, ContainerStatus)>() + 2 * text_bytes + size_of_val(&self.ports[..]) + resource_bytes
+    }
 }
 
 impl Pod {

@@ -35,7 +35,8 @@ async fn a_scraped_container_has_a_target_for_each_tcp_port() {
     let targets = HubFixture::without_cluster().hub.watch_targets("job", &job);
     server.next().await.respond(403, &json!({})).await;
     let mut web = container("web", "running", "bridge", "10.0.0.1");
-    web["Ports"] = json!([{"PrivatePort": 80, "PublicPort": 8080, "IP": "::", "Type": "tcp"}, {"PrivatePort": 53, "Type": "udp"}]);
+    web["Ports"] =
+        json!([{"PrivatePort": 80, "PublicPort": 8080, "IP": "::", "Type": "tcp"}, {"PrivatePort": 53, "Type": "udp"}]);
     let containers = [
         web,
         container("plain", "running", "bridge", "10.0.0.2"),

@@ -140,15 +140,18 @@ async fn a_bad_object_does_not_affect_the_others() {
     wrong_type["spec"]["containers"] = json!("none");
     let mut many_labels = pod("many", "", 2);
     many_labels["metadata"]["labels"] = (0..501).map(|number| (number.to_string(), "")).collect();
+    let mut long_image = pod("long", "", 4);
+    long_image["spec"]["containers"][0]["image"] = json!("x".repeat(200_000));
     let mut bulky = pod("bulky", "", 3);
     bulky["metadata"]["annotations"] = json!({"large": "x".repeat(200_000), "small": "y"});
-    let mut watch = fixture.serve(&[wrong_type.clone(), many_labels.clone(), bulky], 10).await;
-    fixture.agent.wait_for_error("2 invalid object(s), such as shop/bad").await;
+    let mut watch = fixture.serve(&[wrong_type, many_labels.clone(), long_image, bulky], 10).await;
+    fixture.agent.wait_for_error("3 invalid object(s), such as shop/bad").await;
 
     watch.write(format!(r#"{{"type":"ADDED","object":{{"x":"{}"}}}}"#, "x".repeat(17 << 20))).await;
     let nested = format!("{}{}", "[".repeat(9000), "]".repeat(9000));
     watch.write(format!(r#"{{"type":"ADDED","object":{{"metadata":{{"name":"deep"}},"x":{nested}}}}}"#)).await;
     watch.send_event("MODIFIED", &pod("bad", "", 11)).await;
+    watch.send_event("DELETED", &pod("long", "", 12)).await;
     watch.send_event("DELETED", &many_labels).await;
     let index = fixture.wait_for_live(&["deep", "bad", "bulky"]).await;
     fixture.agent.wait_for_no_error().await;
