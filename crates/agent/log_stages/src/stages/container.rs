@@ -71,7 +71,9 @@ pub(super) fn unwrap_docker(entry: &mut LogEntry, buffers: &mut StageBuffers) ->
     let (role, message) = match message.strip_suffix('\n') {
         // A container with a terminal ends its lines with both characters.
         Some(message) => (PartRole::Final, message.strip_suffix('\r').unwrap_or(message)),
-        None => (PartRole::Partial, message),
+        None if output.is_some() && time.is_some() => (PartRole::Partial, message),
+        // An application's own JSON can have a field `log` too.
+        None => (PartRole::Final, message),
     };
     buffers.input.clear();
     buffers.input.push_str(message);

@@ -19,6 +19,7 @@ fn container_lines_are_unwrapped() {
         &[(docker, r#"{app=web,stream=stderr} a "message""#), (r#"{"log":1}"#, r#"{app=web} {"log":1}"#)],
     );
     check("docker: {}", &[(r#"{"log":"\n","stream":"made up"}"#, "{app=web} ")]);
+    check("docker: {}", &[(r#"{"log":"a"}"#, "{app=web} a"), (r#"{"log":"b"}"#, "{app=web} b")]);
     let fields =
         "template: {source: x, template: '{{.stream}} {{.timestamp}} {{.output}}{{.content}}'}, output: {source: x}";
     for (stage, line, message) in [("cri", cri, "a message"), ("docker", docker, "a \"message\"")] {
