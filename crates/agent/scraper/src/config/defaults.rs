@@ -16,7 +16,7 @@ const RULE_KEYS: [&str; 3] = ["evaluation_interval", "rule_query_offset", "query
 pub struct ScrapeDefaults {
     /// What a job gets for the keys that it does not set.
     pub settings: ScrapeSettings,
-    /// Added to each scraped series that lacks them, after those of the `SourceContext`.
+    /// As written. They take effect when the caller puts them into the `SourceContext`.
     pub external_labels: Labels,
     pub(crate) registry: Arc<TargetRegistry>,
 }
@@ -37,16 +37,10 @@ impl ScrapeDefaults {
         let tenant_memory = read_size(&section.get("tenant_memory_limit")).unwrap_or(DEFAULT_TENANT_MEMORY);
         ScrapeDefaults {
             settings: ScrapeSettings::default().with_global_keys(section),
-            external_labels: read_external_labels(&section.get("external_labels")),
+            external_labels: section.get("external_labels").labels(),
             registry: Arc::new(TargetRegistry::new(tenant_memory)),
         }
     }
 }
 
-fn read_external_labels(section: &ConfigValue<'_>) -> Labels {
-    let labels = section.labels();
-    if labels.iter().any(|(_, value)| value.contains("${")) {
-        section.warn("variables are expanded only with --expand-env");
-    }
-    labels
-}
+/// Prometheus 3 always replaces variables here.

@@ -1,0 +1,144 @@
+//! The servers that rows go to: the main one, and the endpoints that Promtail's and Prometheus's files name.
+
+use crate::args::{AgentArgs, VariableLookup};
+use job_config::{ConfigValue, HttpAuthorization, HttpClientConfig, SecretSource, TlsClientConfig};
+use model::TenantId;
+use outbox::{Destination, DestinationUrl};
+use reqwest::Url;
+use reqwest::header::HeaderName;
+
+/// The names of destinations are stored with waiting bodies.
+pub const MAIN_DESTINATION: &str = "main";
+const DEFAULT_ADDRESS: &str = "http://127.0.0.1:3100";
+/// A commit has a body for each destination, and must stay below `outbox::MAX_BODY_BYTES`.
+const MAX_ENDPOINTS: usize = 3;
+
+/// The Ouro of `--address`.
+pub struct MainServer {
+    /// `None` if neither the arguments nor the own file give one.
+    address: Option<String>,
+    tenant: Option<TenantId>,
+    http: HttpClientConfig,
+}
+
+/// An item of `clients` or `remote_write`.
+pub struct FileEndpoint<'f> {
+    pub section: ConfigValue<'f>,
+    pub destination: Destination,
+    /// Whether the file gives it a tenant, which then holds for all namespaces.
+    pub names_tenant: bool,
+}
+
+impl MainServer {
+    /// Arguments win over the keys of the own file.
+    pub fn read(root: &ConfigValue<'_>, args: &AgentArgs, variable: VariableLookup<'_>) -> MainServer {
+        let file = |argument: &Option<_>, key| argument.clone().or(root.get(key).path()).map(SecretSource::File);
+        let key = root.get("address");
+        let in_file = key.non_empty_text();
+        let address = args.address.as_deref().filter(|address| !address.is_empty()).or(in_file);
+        let token_variable = variable("OURO_TOKEN").filter(|token| !token.is_empty());
+        let token = file(&args.token_file, "token_file")
+            .or(token_variable.map(|token| SecretSource::Text(token.trim().into())));
+        let cert = file(&args.cert_file, "cert_file");
+        let tls = TlsClientConfig {
+            ca: file(&args.ca_file, "ca_file"),
+            key: cert.clone(),
+            cert,
+            ..TlsClientConfig::default()
+        };
+        MainServer {
+            address: address.and_then(|address| normalize_address(address).map_err(|why| key.error(why)).ok()),
+            tenant: args.tenant.clone().or(root.get("tenant").tenant()),
+            http: HttpClientConfig {
+                authorization: token.map(HttpAuthorization::bearer),
+                tls,
+                proxy_from_environment: true,
+                ..HttpClientConfig::default()
+            },
+        }
+    }
+
+    /// Whether an address was given, and not only assumed.
+    pub fn is_given(&self) -> bool {
+        self.address.is_some()
+    }
+
+    /// `tenant` wins over the server's own.
+    pub fn destination(&self, name: &str, tenant: Option<TenantId>) -> Destination {
+        let url = DestinationUrl::Server(self.address.as_deref().unwrap_or(DEFAULT_ADDRESS).to_owned());
+        Destination::new(name, url, tenant.or(self.tenant.clone()), self.http.clone())
+    }
+
+    /// Reads the endpoints of a file. A given address replaces their URLs and credentials, and then only the first one
+    /// counts. `tenant_key` is the key that names a tenant, besides the header.
+    pub fn read_endpoints<'f>(
+        &self,
+        kind: &str,
+        sections: Vec<ConfigValue<'f>>,
+        tenant_key: Option<&str>,
+    ) -> Vec<FileEndpoint<'f>> {
+        let mut endpoints = Vec::new();
+        for (index, section) in sections.into_iter().enumerate() {
+            if index > 0 && self.is_given() {
+                section.ignore("the agent's address replaces all of these");
+            } else if index >= MAX_ENDPOINTS {
+                section.refuse(format!("the agent sends to at most {MAX_ENDPOINTS} endpoints"));
+            } else {
+                endpoints.push(self.read_endpoint(&format!("{kind}-{index}"), section, tenant_key));
+            }
+        }
+        endpoints
+    }
+
+    fn read_endpoint<'f>(&self, name: &str, section: ConfigValue<'f>, tenant_key: Option<&str>) -> FileEndpoint<'f> {
+        section.get("name").text();
+        let mut http = HttpClientConfig::read(&section);
+        let in_header = read_headers(&section.get("headers"), &mut http);
+        let tenant = tenant_key.and_then(|key| section.get(key).tenant()).or(in_header);
+        let names_tenant = tenant.is_some();
+        let url = section.get("url");
+        let destination = if self.is_given() {
+            url.ignore("the agent's address replaces it");
+            self.destination(name, tenant)
+        } else {
+            if self.http.authorization.is_some() && http.authorization.is_none() {
+                url.warn("the agent's token is not sent here; add --address, or credentials to this section");
+            }
+            let text = url.required_text().and_then(|_| url.convert(check_url)).unwrap_or_default();
+            Destination::new(name, DestinationUrl::Endpoint(text.to_owned()), tenant.or(self.tenant.clone()), http)
+        };
+        FileEndpoint { section, destination, names_tenant }
+    }
+}
+
+/// Adds the headers to `http`, except for that of the tenant, which it returns.
+fn read_headers(section: &ConfigValue<'_>, http: &mut HttpClientConfig) -> Option<TenantId> {
+    let mut tenant = None;
+    for (name, value) in section.entries() {
+        match name.parse::<HeaderName>() {
+            Ok(name) if name == tenancy::TENANT_HEADER => tenant = value.tenant(),
+            Ok(name) => http.headers.push((name, SecretSource::Text(value.text().unwrap_or_default().to_owned()))),
+            Err(_) => value.refuse("this is not the name of a header"),
+        }
+    }
+    tenant
+}
+
+/// The default scheme is HTTP.
+fn normalize_address(address: &str) -> Result<String, &'static str> {
+    let address = address.trim().trim_end_matches('/');
+    let url = if address.contains("://") { address.to_owned() } else { format!("http://{address}") };
+    if Url::parse(&url).is_ok_and(|url| url.path().ends_with("/push")) {
+        return Err("write the server's address without the path for pushes, such as http://127.0.0.1:3100");
+    }
+    check_url(&url).map(str::to_owned)
+}
+
+/// The errors omit the URL, which may have a password.
+fn check_url(url: &str) -> Result<&str, &'static str> {
+    match Url::parse(url) {
+        _ if url.contains("${") => Err("the URL has a variable; start the agent with --expand-env"),
+        Ok(parsed) if matches!(parsed.scheme(), "http" | "https") && parsed.has_host() => Ok(url),
+        _ => Err("expected a URL that begins with http:// or https://"),
+    }
+}

@@ -1,0 +1,69 @@
+//! The jobs of one file, and where their rows go.
+
+use discovery::{DiscoveryConfig, KubernetesAccess};
+use file_logs::FileJob;
+use job_config::ConfigValue;
+use log_sources::SourceJob;
+use model::Labels;
+use scraper::{ScrapeDefaults, ScrapeJob};
+use source_context::{OutputRoute, TenantPolicy};
+
+pub struct JobGroup {
+    pub routes: Vec<OutputRoute>,
+    pub external_labels: Labels,
+    pub tenants: TenantPolicy,
+    pub file_jobs: Vec<FileJob>,
+    pub source_jobs: Vec<SourceJob>,
+    pub scrape_jobs: Vec<ScrapeJob>,
+}
+
+impl JobGroup {
+    pub fn new(routes: Vec<OutputRoute>, external_labels: Labels, tenants: TenantPolicy) -> JobGroup {
+        JobGroup {
+            routes,
+            external_labels,
+            tenants,
+            file_jobs: Vec::new(),
+            source_jobs: Vec::new(),
+            scrape_jobs: Vec::new(),
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.file_jobs.is_empty() && self.source_jobs.is_empty() && self.scrape_jobs.is_empty()
+    }
+
+    /// Reads a list like Promtail's `scrape_configs`.
+    pub fn read_log_jobs(&mut self, list: &ConfigValue<'_>) {
+        for job in list.items() {
+            match SourceJob::read(&job) {
+                Some(source) => self.source_jobs.push(source),
+                None => self.file_jobs.push(FileJob::read(&job)),
+            }
+        }
+    }
+
+    /// Reads a list like Prometheus's `scrape_configs`.
+    pub fn read_scrape_jobs(
+        &mut self,
+        list: &ConfigValue<'_>,
+        defaults: &ScrapeDefaults,
+        kubernetes: &KubernetesAccess,
+    ) {
+        for section in list.items() {
+            let job = ScrapeJob::read(&section, defaults);
+            if self.scrape_jobs.iter().any(|other| other.name() == job.name()) {
+                section.get("job_name").error("another job has this name");
+            }
+            warn_of_shared_targets(&section, job.discovery(), kubernetes);
+            self.scrape_jobs.push(job);
+        }
+    }
+}
+
+/// Agents do not coordinate, so each pod of a DaemonSet would scrape a target that belongs to no node.
+fn warn_of_shared_targets(job: &ConfigValue<'_>, discovery: &DiscoveryConfig, kubernetes: &KubernetesAccess) {
+    if kubernetes.node_name().is_some() && !discovery.is_node_local() {
+        job.warn("the agents of all nodes scrape these targets; move the job to an agent without kubernetes.node");
+    }
+}

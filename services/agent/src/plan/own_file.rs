@@ -1,0 +1,128 @@
+//! Reads the agent's own file.
+
+use super::destinations::{MAIN_DESTINATION, MainServer};
+use super::{AgentPlan, JobGroup};
+use crate::args::AgentArgs;
+use discovery::KubernetesAccess;
+use file_logs::FileJob;
+use host_metrics::HostMetrics;
+use job_config::ConfigValue;
+use log_sources::SourceJob;
+use model::{ByteSize, Labels};
+use outbox::{DEFAULT_MAX_SIZE, MIN_MAX_SIZE};
+use pod_metrics::PodMetrics;
+use receivers::{OtlpReceiver, StatsdReceiver};
+use scraper::ScrapeDefaults;
+use source_context::{OutputRoute, TenantPolicy};
+use std::net::SocketAddr;
+use telemetry::{LogFormat, LogSettings};
+
+/// The sources that are not jobs.
+pub struct BuiltinSources {
+    pub pod_metrics: Option<PodMetrics>,
+    pub host_metrics: Option<HostMetrics>,
+    pub statsd: Option<StatsdReceiver>,
+    pub otlp: Option<OtlpReceiver>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StatusSettings {
+    /// `status.listen`: the address of the status page. Without it, the default address is used if it is free.
+    pub listen: Option<SocketAddr>,
+    /// `status.public`: also show the page and the metrics to other machines. They name the sources of all tenants.
+    pub is_public: bool,
+    /// `status.send`: send the agent's own metrics, and tell tenants of their failing sources.
+    pub is_sent: bool,
+}
+
+impl BuiltinSources {
+    pub fn names(&self) -> impl Iterator<Item = &'static str> {
+        let all = [
+            self.pod_metrics.is_some().then_some("pod metrics"),
+            self.host_metrics.is_some().then_some("host metrics"),
+            self.statsd.is_some().then_some("StatsD"),
+            self.otlp.is_some().then_some("OTLP"),
+        ];
+        all.into_iter().flatten()
+    }
+}
+
+pub fn read(root: &ConfigValue<'_>, args: &AgentArgs, server: &MainServer) -> AgentPlan {
+    let defaults = ScrapeDefaults::read(&root.get("global"));
+    let labels = read_label_names(&root.get("labels"));
+    let route = OutputRoute { stream_labels: labels.clone(), ..OutputRoute::to(MAIN_DESTINATION) };
+    let external_labels = Labels::from_pairs(labels.iter().chain(&defaults.external_labels));
+    let mut own = JobGroup::new(vec![route], external_labels, TenantPolicy::read(&root.get("tenants")));
+    let feature = |name| root.get(name).feature(false);
+    let cluster = feature("kubernetes");
+    let kubernetes = cluster.as_ref().map(KubernetesAccess::read).unwrap_or_default();
+    own.file_jobs
+        .extend(cluster.as_ref().and_then(|cluster| cluster.get("logs").feature(true)).as_ref().map(FileJob::pods));
+    own.file_jobs.extend(feature("docker").as_ref().map(FileJob::docker));
+    own.source_jobs.extend(feature("journal").as_ref().map(SourceJob::journal));
+    own.read_log_jobs(&root.get("logs"));
+    own.read_scrape_jobs(&root.get("metrics"), &defaults, &kubernetes);
+    let builtin = BuiltinSources {
+        pod_metrics: cluster.as_ref().map(|cluster| PodMetrics::read(cluster, &defaults)),
+        host_metrics: feature("host_metrics").as_ref().map(HostMetrics::read),
+        statsd: feature("statsd").as_ref().map(StatsdReceiver::read),
+        otlp: feature("otlp").as_ref().map(OtlpReceiver::read),
+    };
+    root.get("scrape_configs")
+        .refuse("write `logs` or `metrics` here, or give this file with --promtail or --prometheus");
+    // An agent that only replaces Promtail or Prometheus sends what they sent, and no more.
+    let is_main_used = server.is_given() || !own.is_empty() || builtin.names().next().is_some();
+    let has_own_settings = args.config.is_some() || args.promtail.is_none() && args.prometheus.is_none();
+    AgentPlan {
+        destinations: vec![server.destination(MAIN_DESTINATION, None)],
+        own,
+        builtin,
+        imported: Vec::new(),
+        promtail_positions: None,
+        kubernetes,
+        queue_size: read_queue_size(&root.get("queue").get("max_size")),
+        status: read_status(&root.get("status"), args, is_main_used && has_own_settings),
+        log: read_log(&root.get("log")),
+    }
+}
+
+/// Reads labels that are added to streams. One invalid name would make the server refuse all lines.
+pub fn read_label_names(section: &ConfigValue<'_>) -> Labels {
+    for (name, value) in section.entries() {
+        if !wire::loki::is_label_name(name) {
+            value.error("the name of a label has letters, digits and `_`, and does not begin with a digit");
+        }
+    }
+    section.labels()
+}
+
+fn read_queue_size(value: &ConfigValue<'_>) -> ByteSize {
+    let size = value.size().unwrap_or(DEFAULT_MAX_SIZE);
+    if size < MIN_MAX_SIZE {
+        value.error(format!("the queue needs at least {MIN_MAX_SIZE}"));
+    }
+    size
+}
+
+fn read_status(section: &ConfigValue<'_>, args: &AgentArgs, is_sent_by_default: bool) -> StatusSettings {
+    StatusSettings {
+        listen: args.listen.or(section.get("listen").parse()),
+        is_public: section.get("public").boolean().unwrap_or(false),
+        is_sent: section.get("send").boolean().unwrap_or(is_sent_by_default),
+    }
+}
+
+fn read_log(section: &ConfigValue<'_>) -> LogSettings {
+    let defaults = LogSettings::default();
+    let format = section.get("format").convert(|name| match name {
+        "text" => Ok(LogFormat::Text),
+        "json" => Ok(LogFormat::Json),
+        _ => Err("expected text or json"),
+    });
+    let level = section.get("level").text().map_or(defaults.level, str::to_owned);
+    let settings = LogSettings { level, format: format.unwrap_or(defaults.format) };
+    if let Err(error) = settings.check() {
+        section.error(error);
+    }
+    settings
+}

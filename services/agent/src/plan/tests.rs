@@ -1,0 +1,163 @@
+//! Files and arguments become destinations, tenants and findings.
+
+use super::*;
+use crate::args::PreviewArgs;
+use crate::dry_run::describe_preview;
+use model::TenantId;
+
+const PROMTAIL: &str = "
+server: {http_listen_port: 9080}
+client: {url: 'http://me:secret@loki.invalid/loki/api/v1/push', tenant_id: team, external_labels: {host: h}}
+scrape_configs:
+  - job_name: app
+    static_configs: [{targets: [localhost], labels: {job: app, __path__: /var/log/app.log}}]
+    pipeline_stages:
+      - json: {expressions: {level: level, time: time}}
+      - drop: {source: level, value: debug}
+      - labels: {level: }
+      - timestamp: {source: time, format: Unix}
+";
+const PROMETHEUS: &str = "
+global: {scrape_interval: 30s, external_labels: {region: '${UNSET_REGION:-eu}'}}
+scrape_configs:
+  - {job_name: node, static_configs: [{targets: ['a:9100'], labels: {rack: r1}}]}
+  - job_name: pods
+    kubernetes_sd_configs: [{role: pod}]
+    relabel_configs: [{source_labels: [__meta_kubernetes_pod_annotation_scrape], regex: true, action: keep}]
+";
+
+/// Writes each text to the file of its flag. Findings are returned without the folder.
+fn read(files: &[(&str, &str)], mut args: AgentArgs) -> (AgentPlan, Vec<String>) {
+    let folder = tempfile::tempdir().unwrap();
+    for (flag, text) in files {
+        let path = folder.path().join(flag);
+        std::fs::write(&path, text).unwrap();
+        match *flag {
+            "config" => args.config = Some(path),
+            "promtail" => args.promtail = Some(path),
+            "prometheus" => args.prometheus = Some(path),
+            _ => {}
+        }
+    }
+    let (plan, findings) = AgentPlan::read(&args, &|_| None);
+    let prefix = format!("{}/", folder.path().display());
+    (plan, findings.iter().map(|finding| finding.to_string().replace(&prefix, "")).collect())
+}
+
+fn with_address() -> AgentArgs {
+    AgentArgs { address: Some("ouro.invalid:3100/".into()), ..AgentArgs::default() }
+}
+
+#[test]
+fn without_a_file_the_host_is_collected() {
+    let (plan, findings) = read(&[], with_address());
+    assert_eq!(findings, [""; 0]);
+    assert_eq!(plan.summary(), "valid; log jobs: 2, scrape jobs: 0, host metrics; sends to http://ouro.invalid:3100");
+    assert!(plan.status.is_sent);
+}
+
+#[test]
+fn a_file_keeps_its_server_unless_an_address_replaces_it() {
+    let (plan, _) = read(&[("promtail", PROMTAIL)], AgentArgs::default());
+    assert_eq!(plan.summary(), "valid; log jobs: 1, scrape jobs: 0; sends to http://loki.invalid/loki/api/v1/push");
+    assert!(!plan.status.is_sent && !plan.imported[0].tenants.by_namespace);
+    let (replaced, _) = read(&[("promtail", PROMTAIL)], with_address());
+    assert_eq!(replaced.used_addresses(), ["http://ouro.invalid:3100"]);
+    // Bodies that wait for the old server go to the new one, for the same tenant.
+    let [before, after] = [plan, replaced].map(|plan| plan.destinations[1].clone());
+    assert_eq!((after.name, after.tenant), (before.name, TenantId::new("team").ok()));
+}
+
+#[test]
+fn mistakes_in_all_files_are_named_with_their_lines() {
+    let files = [
+        (
+            "config",
+            "address: http://ouro/loki/api/v1/push\nqueue: {max_size: 1MiB}\nlabels: {a-b: c}\nhost_metric: true",
+        ),
+        (
+            "promtail",
+            "clients:\n- url: ${LOKI}/push\nscrape_configs:\n- job_name: a\n  kafka: {}\n  static_configs: []",
+        ),
+        ("prometheus", "rule_files: [a]\nscrape_configs: [{job_name: a}]\nscrape_config_files: ['more*']"),
+        ("more.yml", "scrape_configs:\n- job_name: a\n  ec2_sd_configs: []"),
+    ];
+    let (_, findings) = read(&files, AgentArgs::default());
+    for expected in [
+        "config:1: error: address: write the server's address without the path",
+        "config:2: error: queue.max_size: the queue needs at least 40 MiB",
+        "config:3: error: labels.a-b: the name of a label",
+        "config:4: error: host_metric: this key is not supported; did you mean `host_metrics`?",
+        "promtail:2: error: clients[0].url: the URL has a variable; start the agent with --expand-env",
+        "promtail:5: error: scrape_configs[0].kafka: ",
+        "prometheus:1: notice: rule_files: ignored",
+        "more.yml:2: error: scrape_configs[0].job_name: another job has this name",
+        "more.yml:3: error: scrape_configs[0].ec2_sd_configs: ",
+    ] {
+        assert!(findings.iter().any(|finding| finding.starts_with(expected)), "{expected} is not in {findings:#?}");
+    }
+}
+
+#[test]
+fn a_daemon_set_is_warned_of_targets_that_belong_to_no_node() {
+    let (_, findings) = read(&[("config", "kubernetes: {node: n1}"), ("prometheus", PROMETHEUS)], AgentArgs::default());
+    let [warning] = &findings[..] else { panic!("{findings:#?}") };
+    assert!(warning.starts_with("prometheus:4: warning: scrape_configs[0]: the agents of all nodes"), "{warning}");
+}
+
+#[test]
+fn a_dry_run_shows_what_lines_become() {
+    let (plan, _) = read(&[("promtail", PROMTAIL)], AgentArgs::default());
+    let lines = [r#"{"level":"warn","time":86400}"#, r#"{"level":"debug"}"#].map(String::from);
+    let expected = [
+        "job app: reads /var/log/app.log",
+        r#"  1970-01-02T00:00:00Z tenant team {host="h", job="app", level="warn"}"#,
+        r#"    | {"level":"warn","time":86400}"#,
+        r#"  dropped by pipeline_stages[1].drop: {"level":"debug"}"#,
+    ];
+    assert_eq!(describe_preview(&plan, &PreviewArgs::default(), &lines, 0), expected);
+}
+
+#[test]
+fn a_dry_run_shows_what_targets_become() {
+    let (plan, _) = read(&[("prometheus", PROMETHEUS)], AgentArgs::default());
+    let expected = [
+        "job node: scrapes http://a:9100/metrics every 30s",
+        r#"  tenant (default) {instance="a:9100", job="node", rack="r1", region="eu"}"#,
+        "job pods: its targets are discovered; describe one with --target and --label",
+    ];
+    assert_eq!(describe_preview(&plan, &PreviewArgs::default(), &[], 0), expected);
+    let labels = [("__meta_kubernetes_namespace", "shop"), ("__meta_kubernetes_pod_annotation_scrape", "true")];
+    let labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+    let args = PreviewArgs { target: Some("b:80".into()), job: Some("pods".into()), labels, ..PreviewArgs::default() };
+    assert_eq!(
+        describe_preview(&plan, &args, &[], 0)[1],
+        r#"  tenant shop {instance="b:80", job="pods", region="eu"}"#
+    );
+}
+
+/// An example is a YAML block whose first line names the kind of its file.
+#[test]
+fn the_examples_of_the_manual_are_valid() {
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
+    let pages = [docs.join("*.md"), docs.join("agent/*.md")].map(|pattern| settings::matching_files(&pattern)).concat();
+    let mut checked = 0;
+    for page in pages {
+        let text = std::fs::read_to_string(&page).unwrap();
+        for (name, flag) in [("agent.yaml", "config"), ("promtail.yaml", "promtail"), ("prometheus.yml", "prometheus")]
+        {
+            for example in
+                text.split(&format!("```yaml\n# {name}\n")).skip(1).filter_map(|rest| rest.split("```").next())
+            {
+                let (_, findings) = read(&[(flag, example)], AgentArgs { expand_env: true, ..AgentArgs::default() });
+                assert!(
+                    !findings.iter().any(|finding| finding.contains(": error: ")),
+                    "{}: {findings:#?}",
+                    page.display()
+                );
+                checked += 1;
+            }
+        }
+    }
+    assert!(checked >= 10, "only {checked} examples were found");
+}

@@ -1,0 +1,50 @@
+//! Shows the state of the agent: to its operator as a page and as metrics, and to each tenant in its logs.
+
+mod metrics;
+mod own_samples;
+mod page;
+mod server;
+mod snapshot;
+mod tenant_reports;
+
+pub use server::serve;
+pub use snapshot::StatusSource;
+
+use model::Labels;
+use outbox::OverflowPolicy;
+use own_samples::OwnSamples;
+use source_context::SourceContext;
+use std::time::Duration;
+use tenant_reports::TenantReports;
+
+/// The label `job` of the agent's own series and lines.
+const OWN_JOB: &str = "ouro-agent";
+const SEND_INTERVAL: Duration = Duration::from_secs(15);
+
+/// Regularly sends the agent's metrics to the default tenant, and each tenant's problems to that tenant.
+pub fn start_sending(source: StatusSource, context: &SourceContext, node_name: Option<&str>) {
+    let host_name = || std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default().trim().to_owned();
+    let instance = node_name.map_or_else(host_name, str::to_owned);
+    let identity = Labels::from_pairs([("instance", instance.as_str()), ("job", OWN_JOB)]);
+    let mut own_samples = OwnSamples::new(Labels::from_pairs(context.external_labels.iter().chain(&identity)));
+    let mut reports = TenantReports::new(identity);
+    let mut lines = context.log_writer(OverflowPolicy::DropOldest);
+    let samples = context.samples.clone();
+    context.node.spawn_until_stop("own status", async move {
+        loop {
+            let snapshot = source.snapshot();
+            let (request, count) = own_samples.encode(&metrics::summarize(&snapshot), snapshot.time);
+            samples.write(None, &request, count).await;
+            for (stream, line) in reports.new_lines(&snapshot) {
+                lines.push(&stream, model::clock::unix_nanos(), &line, &[]);
+                if lines.is_full() && lines.commit().await.is_err() {
+                    return;
+                }
+            }
+            if lines.commit().await.is_err() {
+                return;
+            }
+            tokio::time::sleep(SEND_INTERVAL).await;
+        }
+    });
+}
