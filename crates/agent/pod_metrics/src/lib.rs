@@ -1,1 +1,25 @@
-//! The metrics of the pods of a Kubernetes node.
+//! The metrics of the pods of a Kubernetes node: the built-in jobs of the section `kubernetes`.
+//!
+//! [`PodMetrics`] reads the section, and starts three independent parts:
+//!
+//! - `usage` sends what containers use, from the kubelet's cAdvisor and from cgroups.
+//! - `state` sends the state of pods, workloads and nodes under the names of kube-state-metrics.
+//! - `targets` scrapes the pods that tenants name in annotations, ServiceMonitors and PodMonitors.
+//!
+//! The first two compute their samples, and `series` writes them. docs/agent/pod-metrics.md is the manual.
+
+mod config;
+mod series;
+mod state;
+mod targets;
+mod timing;
+mod usage;
+
+pub use config::{PodMetrics, PodMetricsError};
+#[doc(hidden)]
+pub use targets::{TargetPolicy, targets_of_objects};
+
+#[cfg(test)]
+mod test_objects;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,73 @@
+//! Picks the one agent of a DaemonSet that sends the state of the cluster.
+//!
+//! All agents see the same pods and apply the same rule, so none needs the right to write a lease. While their views
+//! differ, two may send the same series, which does no harm.
+
+use discovery::{ObjectCondition, ObjectMeta};
+use serde::Deserialize;
+use std::path::Path;
+
+const NAMESPACE_FILE: &str = "/var/run/secrets/kubernetes.io/serviceaccount/namespace";
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PodName {
+    pub namespace: String,
+    pub name: String,
+}
+
+/// A pod in the agent's own namespace, which no tenant can write.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct PeerPod {
+    metadata: ObjectMeta,
+    spec: PeerSpec,
+    status: PeerStatus,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct PeerSpec {
+    node_name: String,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct PeerStatus {
+    conditions: Vec<ObjectCondition>,
+}
+
+impl PodName {
+    /// `written` is `NAMESPACE/NAME` or `NAME`. The service account and the host name give what it lacks.
+    pub fn find_own(written: Option<&str>) -> Result<PodName, String> {
+        if let Some((namespace, name)) = written.and_then(|text| text.split_once('/')) {
+            return Ok(PodName { namespace: namespace.to_owned(), name: name.to_owned() });
+        }
+        let namespace = std::fs::read_to_string(Path::new(NAMESPACE_FILE)).ok();
+        let name = written.map(str::to_owned).or_else(|| std::env::var("HOSTNAME").ok());
+        let own = namespace.zip(name).map(|(namespace, name)| PodName { namespace: namespace.trim().to_owned(), name });
+        own.ok_or_else(|| "the agent does not run in a pod; set kubernetes.cluster_state.elect to false on one agent, and kubernetes.cluster_state to false on the others".into())
+    }
+
+    /// Among the pods with the same controller, the ready one on the first node wins. The choice therefore moves only
+    /// twice in a rollout.
+    pub fn is_elected<'p>(&self, peers: impl Iterator<Item = &'p PeerPod>) -> Result<bool, String> {
+        let peers: Vec<_> = peers.collect();
+        let own = peers.iter().find(|pod| pod.metadata.name == self.name).ok_or_else(|| {
+            format!(
+                "there is no pod {}/{}; set kubernetes.cluster_state.pod to the agent's pod",
+                self.namespace, self.name
+            )
+        })?;
+        let Some(controller) = own.metadata.controller() else { return Ok(true) };
+        let candidates = peers.iter().filter(|pod| pod.metadata.controller() == Some(controller));
+        let winner = candidates.min_by_key(|pod| (!pod.is_available(), &pod.spec.node_name, &pod.metadata.name));
+        Ok(winner.is_some_and(|winner| winner.metadata.name == self.name))
+    }
+}
+
+impl PeerPod {
+    fn is_available(&self) -> bool {
+        let is_ready = self.status.conditions.iter().any(|state| state.kind == "Ready" && state.status == "True");
+        is_ready && self.metadata.deletion_timestamp.is_none()
+    }
+}
