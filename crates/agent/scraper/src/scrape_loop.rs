@@ -8,7 +8,6 @@ use crate::series::TargetSeries;
 use crate::target::ScrapeTarget;
 use job_config::HttpClient;
 use model::clock::unix_millis;
-use model::{Labels, LabelsBuilder};
 use source_context::SourceContext;
 use source_status::SourceStatus;
 use std::sync::Arc;
@@ -36,7 +35,7 @@ impl ScrapeLoop {
         context: &SourceContext,
         defaults: &ScrapeDefaults,
     ) -> ScrapeLoop {
-        let external_labels = merge_labels(&defaults.external_labels, &context.external_labels);
+        let external_labels = context.external_labels.clone();
         let status = context.status.register(STATUS_KIND, &target.job, &target.display_name(), target.tenant.clone());
         target.refusal.iter().for_each(|refusal| status.record_error(refusal));
         ScrapeLoop {
@@ -90,12 +89,4 @@ impl ScrapeLoop {
             self.series.write_markers(&ended, time, &self.context.samples).await;
         }
     }
-}
-
-fn merge_labels(weaker: &Labels, stronger: &Labels) -> Labels {
-    let mut labels = LabelsBuilder::from(weaker);
-    for (name, value) in stronger {
-        labels.set(name, value);
-    }
-    labels.build()
 }

@@ -3,7 +3,7 @@
 use super::limits::read_size;
 use super::scrape_settings::ScrapeSettings;
 use crate::registry::TargetRegistry;
-use job_config::ConfigValue;
+use job_config::{ConfigValue, expand_variables};
 use model::{ByteSize, Labels};
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ const RULE_KEYS: [&str; 3] = ["evaluation_interval", "rule_query_offset", "query
 pub struct ScrapeDefaults {
     /// What a job gets for the keys that it does not set.
     pub settings: ScrapeSettings,
-    /// As written. They take effect when the caller puts them into the `SourceContext`.
+    /// They take effect when the caller puts them into the `SourceContext`.
     pub external_labels: Labels,
     pub(crate) registry: Arc<TargetRegistry>,
 }
@@ -37,10 +37,15 @@ impl ScrapeDefaults {
         let tenant_memory = read_size(&section.get("tenant_memory_limit")).unwrap_or(DEFAULT_TENANT_MEMORY);
         ScrapeDefaults {
             settings: ScrapeSettings::default().with_global_keys(section),
-            external_labels: section.get("external_labels").labels(),
+            external_labels: read_external_labels(&section.get("external_labels")),
             registry: Arc::new(TargetRegistry::new(tenant_memory)),
         }
     }
 }
 
 /// Prometheus 3 always replaces variables here.
+fn read_external_labels(section: &ConfigValue<'_>) -> Labels {
+    let written = section.labels();
+    let expand = |value| expand_variables(value, |name| std::env::var(name).ok());
+    Labels::from_pairs(written.iter().map(|(name, value)| (name, expand(value))))
+}
