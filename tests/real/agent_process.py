@@ -13,17 +13,19 @@ from harness import Failed, Story, meter, request
 class Agent:
     """The agent with the given arguments. Its queue is in the test's folder, and survives `start`."""
 
-    def __init__(self, story: Story, *args: str | Path, name: str = "agent", env: Mapping[str, str] | None = None) -> None:
+    def __init__(self, story: Story, *args: str | Path, name: str = "agent", listen: str = "127.0.0.1:0",
+                 env: Mapping[str, str] | None = None) -> None:
         self.story = story
         self.args = args
         self.name = name
+        self.listen = listen
         self.env = env
         self.starts = 0
         self.start()
 
     def start(self) -> None:
         self.starts += 1
-        own = ["--data", self.story.folder / f"{self.name}-data", "--listen", "127.0.0.1:0"]
+        own = ["--data", self.story.folder / f"{self.name}-data", "--listen", self.listen]
         command = [self.story.ouro_path, "agent", *own, *self.args]
         self.child = self.story.start(f"{self.name}-{self.starts}", *command, env=self.env)
         banner = r"status at (http://127\.0\.0\.1:\d+)"
