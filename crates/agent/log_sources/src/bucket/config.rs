@@ -1,0 +1,98 @@
+//! The section `bucket` of a job.
+
+use super::folder_pattern::FolderPattern;
+use job_config::ConfigValue;
+use model::Labels;
+use objects::{ObjectStorage, ObjectStorageSettings};
+use std::fmt::Display;
+use std::path::Path;
+use std::time::Duration;
+use url::Url;
+use wire::lines::LineOptions;
+
+/// Fastly's default period is an hour. The rest is for uploads that it retries.
+const DEFAULT_WINDOW: Duration = Duration::from_hours(3);
+const DEFAULT_POLL_INTERVAL: Duration = Duration::from_secs(30);
+/// Bounds the number of folders of a poll.
+const MAX_DURATION: Duration = Duration::from_hours(366 * 24);
+const LINE_OPTION_KEYS: [&str; 6] = ["times", "time_field", "time_format", "timezone", "encoding", "detect"];
+
+#[derive(Debug, Clone)]
+pub struct BucketConfig {
+    pub labels: Labels,
+    pub(super) store: ObjectStorageSettings,
+    pub(super) folders: FolderPattern,
+    /// How long after its time an object may appear.
+    pub(super) window: Duration,
+    /// How far back the first start reads.
+    pub(super) max_age: Duration,
+    pub(super) poll_interval: Duration,
+    pub(super) line_options: LineOptions,
+}
+
+impl BucketConfig {
+    pub fn read(section: &ConfigValue<'_>) -> BucketConfig {
+        let mut line_options = LineOptions::default();
+        for key in LINE_OPTION_KEYS {
+            section.get(key).convert(|value| line_options.set(key, value));
+        }
+        let window = read_duration(&section.get("window"), DEFAULT_WINDOW);
+        BucketConfig {
+            labels: section.get("labels").labels(),
+            store: read_store(section),
+            folders: section.get("folders").parse().unwrap_or_default(),
+            window,
+            max_age: read_duration(&section.get("max_age"), window),
+            poll_interval: read_duration(&section.get("poll_interval"), DEFAULT_POLL_INTERVAL),
+            line_options,
+        }
+    }
+
+    pub(super) fn open_store(&self) -> Result<ObjectStorage, String> {
+        let url = Url::parse(&self.store.url).map_err(|error| error.to_string())?;
+        // `ObjectStorage` would create the folder.
+        if url.scheme() == "file" && !url.to_file_path().is_ok_and(|folder| folder.is_dir()) {
+            return Err("bucket.url names no existing folder".to_owned());
+        }
+        ObjectStorage::open(&self.store, Path::new("")).map_err(|error| self.describe_error(error))
+    }
+
+    /// Uses the keys of this section, and hides credentials that a store quotes in its answer.
+    pub(super) fn describe_error(&self, error: impl Display) -> String {
+        let text = error.to_string().replace("objects.url", "bucket.url").replace("objects.timeout", "bucket.timeout");
+        let hidden_options = self.store.redacted().options;
+        let options = self.store.options.values().zip(hidden_options.values());
+        options.filter(|(value, _)| !value.is_empty()).fold(text, |text, (value, shown)| text.replace(value, shown))
+    }
+}
+
+fn read_store(section: &ConfigValue<'_>) -> ObjectStorageSettings {
+    let mut store = ObjectStorageSettings::default();
+    let url = section.get("url");
+    if let Some(text) = url.required_text() {
+        if !Url::parse(text).is_ok_and(|url| ["s3", "gs", "az", "file"].contains(&url.scheme())) {
+            url.error("expected s3://bucket/prefix, gs://bucket/prefix, az://container/prefix or file:///folder");
+        }
+        store.url = text.to_owned();
+    }
+    for (name, value) in section.get("options").entries() {
+        let option = (name.to_owned(), value.text().unwrap_or_default().to_owned());
+        let alone = ObjectStorageSettings { options: [option].into(), ..ObjectStorageSettings::default() };
+        match alone.check() {
+            Ok(()) => store.options.extend(alone.options),
+            Err(_) => {
+                value.error("no object store has this option; common ones are endpoint, region and access_key_id")
+            }
+        }
+    }
+    store.timeout = read_duration(&section.get("timeout"), store.timeout);
+    store
+}
+
+fn read_duration(value: &ConfigValue<'_>, default: Duration) -> Duration {
+    let duration = value.duration().unwrap_or(default);
+    if duration.is_zero() || duration > MAX_DURATION {
+        value.error("expected a duration above 0, and of at most a year");
+    }
+    duration
+}

@@ -1,0 +1,54 @@
+//! Converts the bytes of an object to lines with times.
+
+use model::clock::since_epoch;
+use objects::ListedObject;
+use wire::error::DecodeError;
+use wire::lines::{HTTP_WINDOW_LOG, InputCompression, LineDecoder, LineEntry, LineOptions, StreamInflater};
+
+/// The same object gives the same lines and times in each reading.
+pub struct ObjectDecoder {
+    inflater: StreamInflater,
+    lines: LineDecoder,
+    text: Vec<u8>,
+    /// For lines without a time: that of the line before, or else that of the object.
+    last_time: i64,
+}
+
+impl ObjectDecoder {
+    /// `now` is in Unix nanoseconds.
+    pub fn new(object: &ListedObject, options: &LineOptions, now: i64) -> Result<ObjectDecoder, DecodeError> {
+        Ok(ObjectDecoder {
+            inflater: StreamInflater::new(InputCompression::Detect, HTTP_WINDOW_LOG)?,
+            lines: LineDecoder::new(options.clone(), now),
+            text: Vec::new(),
+            last_time: i64::try_from(since_epoch(object.modified).as_nanos()).unwrap_or(now).min(now),
+        })
+    }
+
+    /// Consumes a part of `input`, which gives at most 64 KiB of text. Returns whether it must be called again.
+    pub fn feed(&mut self, input: &mut &[u8], entries: &mut Vec<LineEntry>) -> Result<bool, DecodeError> {
+        self.text.clear();
+        let has_more = self.inflater.inflate(input, &mut self.text)?;
+        self.lines.feed(&self.text, entries);
+        Ok(has_more)
+    }
+
+    pub fn finish(&mut self, entries: &mut Vec<LineEntry>) -> Result<(), DecodeError> {
+        self.text.clear();
+        self.inflater.finish(&mut self.text)?;
+        self.lines.feed(&self.text, entries);
+        self.lines.finish(entries);
+        Ok(())
+    }
+
+    /// After an error, appends the complete lines that are still held back.
+    pub fn salvage(&mut self, entries: &mut Vec<LineEntry>) {
+        self.lines.flush(entries);
+    }
+
+    /// Must be called for each entry in order.
+    pub fn time_of(&mut self, entry: &LineEntry) -> i64 {
+        self.last_time = entry.time.unwrap_or(self.last_time);
+        self.last_time
+    }
+}

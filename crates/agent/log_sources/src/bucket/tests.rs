@@ -1,0 +1,179 @@
+//! Tests of bucket jobs with a local folder. `tests/real` tries an S3 server.
+
+use super::BucketConfig;
+use super::folder_pattern::FolderPattern;
+use super::poller::BucketPoller;
+use crate::source_thread::SourceThread;
+use crate::tests::{loss_events, noise, read_job, texts, wait_for_error};
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use job_config::ConfigFile;
+use log_stages::LogJob;
+use model::clock::unix_seconds;
+use outbox::{OutboxCommit, OverflowPolicy};
+use source_fixture::{AgentFixture, wait_for};
+use std::fs;
+use std::io::Write;
+use std::time::{Duration, UNIX_EPOCH};
+
+const BY_MINUTE: &str = "%Y/%m/%d/%H/%M";
+const HOUR: i64 = 3600;
+
+fn gzip(text: &str) -> Vec<u8> {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    encoder.write_all(text.as_bytes()).unwrap();
+    encoder.finish().unwrap()
+}
+
+fn now() -> i64 {
+    unix_seconds() as i64
+}
+
+/// Writes an object into the folder of `time`, and gives it that time.
+fn put(fixture: &AgentFixture, time: i64, name: &str, bytes: &[u8]) {
+    let folder = fixture.folder().join("bucket").join(BY_MINUTE.parse::<FolderPattern>().unwrap().folder_at(time));
+    fs::create_dir_all(&folder).unwrap();
+    let mut file = fs::File::create(folder.join(".upload")).unwrap();
+    file.write_all(bytes).unwrap();
+    file.set_modified(UNIX_EPOCH + Duration::from_secs(time as u64)).unwrap();
+    fs::rename(folder.join(".upload"), folder.join(name)).unwrap();
+}
+
+fn job_text(fixture: &AgentFixture, keys: &str) -> String {
+    let url = format!("file://{}/bucket", fixture.folder().display());
+    format!("{{job_name: b, bucket: {{url: '{url}', poll_interval: 20ms, labels: {{job: b}}, {keys}}}}}")
+}
+
+fn start(fixture: &AgentFixture, keys: &str) {
+    read_job(&job_text(fixture, keys)).start(&fixture.context, None).unwrap();
+}
+
+fn create_poller(fixture: &AgentFixture, keys: &str) -> (BucketPoller, BucketConfig) {
+    let file = ConfigFile::parse("job.yaml", &job_text(fixture, keys));
+    let config = BucketConfig::read(&file.root().get("bucket"));
+    let thread = SourceThread::new(&fixture.context);
+    (BucketPoller::new(config.clone(), LogJob::read(&file.root()), &fixture.context, thread), config)
+}
+
+/// Polls as if it were `time`, and waits until the result is on disk.
+async fn poll(fixture: &AgentFixture, job: (BucketPoller, BucketConfig), time: i64) -> (BucketPoller, BucketConfig) {
+    let (mut poller, config) = job;
+    let work = tokio::task::spawn_blocking(move || {
+        poller.poll(&config.open_store().unwrap(), time).unwrap();
+        (poller, config)
+    });
+    let job = work.await.unwrap();
+    fixture.context.outbox.commit(OutboxCommit::default()).await.unwrap();
+    job
+}
+
+fn remembered_objects(fixture: &AgentFixture) -> usize {
+    fixture.context.outbox.positions("bucket/\"b\"/finished/").iter().map(|(_, value)| value.len() / 8).sum()
+}
+
+#[tokio::test]
+async fn late_objects_are_read_and_old_ones_are_forgotten() {
+    for folders in [BY_MINUTE, "%Y/%m/%d/%H", ""] {
+        let fixture = AgentFixture::start().await;
+        let keys = format!("folders: '{folders}', window: 1h");
+        let time = now() - 1;
+        put(&fixture, time - 3 * HOUR, "a", &gzip("before the window"));
+        put(&fixture, time, "z", &gzip("first"));
+        let job = poll(&fixture, create_poller(&fixture, &keys), time).await;
+        put(&fixture, time - HOUR / 2, "a", &gzip("late"));
+        poll(&fixture, job, time + 300).await;
+        assert_eq!(remembered_objects(&fixture), 2);
+        put(&fixture, time + 5 * HOUR, "a", b"during a long stop");
+        let job = poll(&fixture, create_poller(&fixture, &keys), time + 10 * HOUR).await;
+        assert_eq!(remembered_objects(&fixture), 0);
+        poll(&fixture, job, time + 11 * HOUR).await;
+        fixture.stop().await;
+        assert_eq!(texts(&fixture.server.lines()), ["late", "first", "during a long stop"]);
+        assert_eq!(fixture.context.outbox.sent_lines(), 3);
+    }
+}
+
+#[tokio::test]
+async fn many_objects_of_a_folder_are_remembered_across_restarts() {
+    let fixture = AgentFixture::start().await;
+    let time = now() - 1;
+    for numbers in [0..130, 130..300, 0..0] {
+        numbers.for_each(|number| put(&fixture, time, &number.to_string(), b"x"));
+        poll(&fixture, create_poller(&fixture, ""), time).await;
+    }
+    fixture.stop().await;
+    assert_eq!((remembered_objects(&fixture), fixture.context.outbox.sent_lines()), (300, 300));
+}
+
+#[tokio::test]
+async fn times_are_detected_and_equal_lines_stay_distinct() {
+    let fixture = AgentFixture::start().await;
+    let text = "<134>2020-01-01T00:00:00Z cache-1 s3[1]: GET /\n".repeat(3);
+    for name in ["a.log.gz", "b.log.gz"] {
+        put(&fixture, now() - 1, name, &gzip(&text));
+    }
+    start(&fixture, "");
+    let lines = fixture.wait_for_lines(6).await;
+    assert_eq!(texts(&lines), ["GET /"; 6]);
+    assert!(lines.iter().all(|line| line.time / 1_000_000 == 1_577_836_800_000));
+    assert_eq!(lines[0].metadata.get("hostname"), Some("cache-1"));
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn a_crash_in_the_middle_of_an_object_repeats_and_loses_nothing() {
+    const LINES: usize = 1500;
+    let mut fixture = AgentFixture::start().await;
+    // Each line is there twice, so a position or a time that is off by one shows.
+    let line = |number| format!("2020-01-01T00:00:00Z {}", noise(number / 2, 8000));
+    put(&fixture, now() - 1, "a.gz", &gzip(&(0..LINES).map(|number| line(number) + "\n").collect::<String>()));
+    fixture.server.answer_with(|_| 503);
+    start(&fixture, "");
+    let writer = fixture.context.log_writer(OverflowPolicy::PauseSource);
+    wait_for("a full queue", || (!writer.has_room(None)).then_some(())).await;
+    fixture.crash().await;
+    assert_eq!(fixture.context.outbox.positions("bucket/\"b\"/progress/").len(), 1);
+    fixture.server.answer_with(|_| 204);
+    fixture.reopen();
+    start(&fixture, "");
+    wait_for("the end of the object", || (remembered_objects(&fixture) == 1).then_some(())).await;
+    fixture.stop().await;
+    let lines = fixture.server.lines();
+    assert!(lines.iter().map(|stored| stored.line.clone()).eq((0..LINES).map(line)));
+    assert_eq!(lines[LINES - 1].time - lines[0].time, LINES as i64 - 1);
+}
+
+#[tokio::test]
+async fn damaged_objects_are_counted_once_and_block_nothing() {
+    let fixture = AgentFixture::start().await;
+    let time = now() - 1;
+    let long = gzip(&format!("before the cut\n{}\n", noise(0, 10_000)));
+    put(&fixture, time, "a.gz", &long[..long.len() / 2]);
+    put(&fixture, time, "b.xz", b"\xfd7zXZ\0...");
+    put(&fixture, time, "c.gz", b"\x1f\x8b\x08 is no gzip");
+    put(&fixture, time, "d.gz", &gzip("good"));
+    let job = poll(&fixture, create_poller(&fixture, ""), time).await;
+    wait_for_error(&fixture, "c.gz").await;
+    poll(&fixture, job, time).await;
+    fixture.stop().await;
+    assert_eq!(texts(&fixture.server.lines()), ["before the cut", "good"]);
+    assert_eq!(loss_events(&fixture, "object_damaged"), 3);
+}
+
+#[tokio::test]
+async fn a_missing_folder_is_an_error_and_is_not_created() {
+    let fixture = AgentFixture::start().await;
+    start(&fixture, "");
+    wait_for_error(&fixture, "no existing folder").await;
+    assert!(!fixture.folder().join("bucket").exists());
+    put(&fixture, now() - 1, "a", b"x");
+    fixture.wait_for_lines(1).await;
+    fixture.stop().await;
+}
+
+#[test]
+fn errors_hide_credentials() {
+    let file = ConfigFile::parse("job.yaml", "{url: 's3://b', options: {access_key_id: AKIA1, region: here}}");
+    let text = BucketConfig::read(&file.root()).describe_error("<Key>AKIA1</Key> here (objects.timeout)");
+    assert_eq!(text, "<Key><hidden></Key> here (bucket.timeout)");
+}

@@ -1,0 +1,97 @@
+//! A job with its source and its pipeline.
+
+use crate::bucket::BucketConfig;
+use crate::journald::JournalConfig;
+use crate::syslog::{ListenError, SyslogConfig};
+use job_config::ConfigValue;
+use log_stages::LogJob;
+use model::Labels;
+use source_context::SourceContext;
+use std::path::Path;
+
+const SOURCE_KEYS: [&str; 3] = ["journal", "syslog", "bucket"];
+
+#[derive(Debug, Clone)]
+pub struct SourceJob {
+    job: LogJob,
+    source: SourceConfig,
+}
+
+#[derive(Debug, Clone)]
+enum SourceConfig {
+    Journal(JournalConfig),
+    Syslog(SyslogConfig),
+    Bucket(BucketConfig),
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("job {job}: {source}")]
+pub struct SourceJobError {
+    job: String,
+    source: ListenError,
+}
+
+impl SourceJob {
+    /// Returns `None` unless the job has a section `journal`, `syslog` or `bucket`.
+    pub fn read(job: &ConfigValue<'_>) -> Option<SourceJob> {
+        let key = SOURCE_KEYS.into_iter().find(|key| job.get(key).is_written())?;
+        for other in SOURCE_KEYS.into_iter().filter(|other| *other != key) {
+            job.get(other).refuse(format!("this job already has a section `{key}`; write a job for each"));
+        }
+        // Promtail passes over them too.
+        job.get("static_configs").ignore(format!("a job with `{key}` takes its labels from {key}.labels"));
+        let log_job = LogJob::read(job);
+        let section = job.get(key);
+        let source = match key {
+            "journal" => SourceConfig::Journal(JournalConfig::read(&section)),
+            "syslog" => SourceConfig::Syslog(SyslogConfig::read(&section, &log_job)),
+            _ => SourceConfig::Bucket(BucketConfig::read(&section)),
+        };
+        Some(SourceJob { job: log_job, source })
+    }
+
+    /// The built-in job for the journal of the host. `section` may be absent.
+    pub fn journal(section: &ConfigValue<'_>) -> SourceJob {
+        let job = LogJob::built_in("journal", "", section);
+        SourceJob { job, source: SourceConfig::Journal(JournalConfig::built_in(section)) }
+    }
+
+    pub fn log_job(&self) -> &LogJob {
+        &self.job
+    }
+
+    /// The key of the job's section: `journal`, `syslog` or `bucket`.
+    pub fn kind(&self) -> &'static str {
+        match self.source {
+            SourceConfig::Journal(_) => "journal",
+            SourceConfig::Syslog(_) => "syslog",
+            SourceConfig::Bucket(_) => "bucket",
+        }
+    }
+
+    /// The labels that all lines of the job have before relabeling.
+    pub fn labels(&self) -> &Labels {
+        match &self.source {
+            SourceConfig::Journal(config) => &config.labels,
+            SourceConfig::Syslog(config) => &config.labels,
+            SourceConfig::Bucket(config) => &config.labels,
+        }
+    }
+
+    /// Must be called within the runtime. A journal job without a position of its own takes its cursor from
+    /// `promtail_positions`.
+    ///
+    /// # Errors
+    /// If a syslog job cannot listen. All other failures appear in the status, and are retried.
+    pub fn start(self, context: &SourceContext, promtail_positions: Option<&Path>) -> Result<(), SourceJobError> {
+        let SourceJob { job, source } = self;
+        match source {
+            SourceConfig::Journal(config) => config.start(job, context, promtail_positions),
+            SourceConfig::Bucket(config) => config.start(job, context),
+            SourceConfig::Syslog(config) => {
+                config.start(&job, context).map_err(|source| SourceJobError { job: job.name().to_owned(), source })?;
+            }
+        }
+        Ok(())
+    }
+}
