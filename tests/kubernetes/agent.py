@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Installs the chart with the agent in a real Kubernetes, and checks what the tenants see.
 
-This script starts and stops the cluster. agent_story.py runs within its network.
+This script starts and stops the cluster. agent_story.py and discovery_story.py run within its network.
 """
 
 import shutil
@@ -14,6 +14,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "real"))
 
 import cluster  # noqa: E402
 from commands import run  # noqa: E402
+from discovery_story import install_prometheus  # noqa: E402
 from harness import TARGET, Story, install  # noqa: E402
 from node_packages import WEB_INTERFACE, install_node_packages  # noqa: E402
 
@@ -39,6 +40,7 @@ def main() -> None:
     cluster.stop(folder)
     with Story("kubernetes", __doc__) as story:
         install({"openssl": "openssl", "strip": "binutils"})
+        install_prometheus()
         dashboard = run("env", f"--chdir={install_node_packages(WEB_INTERFACE)}", "node", "--input-type=module", "-e", PRINT_DASHBOARD)
         story.write("dashboard.json", dashboard)
         try:
@@ -46,6 +48,8 @@ def main() -> None:
             load_images(folder, story.ouro_path)
             script = Path(__file__).resolve().with_name("agent_story.py")
             subprocess.run([*cluster.inside(folder), sys.executable, script, story.folder.resolve()], check=True)
+            script = script.with_name("discovery_story.py")
+            subprocess.run([*cluster.inside(folder), sys.executable, script, "--ouro", story.ouro_path], check=True)
         finally:
             cluster.stop(folder)
             for images in folder.glob("node-*/lib/containerd"):
