@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Tests the packages of `deploy/package`: the program of each stores lines and finds them, in an otherwise empty root.
 
+The Debian package's units must be valid, and its agent must work with the packaged command and settings.
+
 The packages are built from the program of the tests. If it is linked dynamically, its libraries are copied as well.
 """
 
@@ -11,10 +13,12 @@ import subprocess
 import tarfile
 from pathlib import Path
 
-from harness import Failed, Story, install, request
+from harness import Failed, Story, ask, install, request
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 PACKAGES = Path(os.environ.get("CARGO_TARGET_DIR", REPOSITORY / "target")) / "packages"
+IN_ROOT = ["chroot"] if os.geteuid() == 0 else ["unshare", "--map-root-user", "--root"]
+UNITS = ["ouro.service", "ouro-agent.service"]
 LINES = "all is well\nERROR: no such table 17\nERROR: no such table 23\n"
 
 
@@ -45,13 +49,12 @@ def add_libraries(program: Path, root: Path) -> None:
 
 def works(story: Story, name: str, root: Path, program: str) -> None:
     """Starts the server, pushes lines with the client, and lists their errors."""
-    within: list[str | Path] = ["chroot"] if os.geteuid() == 0 else ["unshare", "--map-root-user", "--root"]
-    server = story.start(name, *within, root, program, "--data", "/stored", "--listen", "127.0.0.1:0")
+    server = story.start(name, *IN_ROOT, root, program, "--data", "/stored", "--listen", "127.0.0.1:0")
     found = story.ready(server, "the banner", lambda: re.search(r"http://127\.0\.0\.1:\d+", server.output()))
     story.ready(server, "/ready", lambda: request(f"{found[0]}/ready")[0] == 200)
 
     def client(*command: str, text: str = "") -> str:
-        line: list[str | Path] = [*within, root, program, *command, "--address", found[0]]
+        line: list[str | Path] = [*IN_ROOT, root, program, *command, "--address", found[0]]
         done = subprocess.run(line, input=text, capture_output=True, text=True, timeout=60)
         if done.returncode != 0:
             raise Failed(f"{name}: ouro {command[0]} exited with code {done.returncode}: {done.stderr}")
@@ -63,9 +66,56 @@ def works(story: Story, name: str, root: Path, program: str) -> None:
     story.check(f"{name} shuts down", server.end() == 0, "its exit code")
 
 
+def check_units(story: Story, root: Path) -> None:
+    units = [root / "lib/systemd/system" / name for name in UNITS]
+    verify: list[str | Path] = ["systemd-analyze", "verify", "--man=no", "--recursive-errors=no", f"--root={root}", *units]
+    done = subprocess.run(verify, capture_output=True, text=True)
+    story.check("the units are valid", done.returncode == 0 and not done.stderr, done.stderr)
+    # The exposure is a number from 0 to 100.
+    done = subprocess.run(["systemd-analyze", "security", "--offline=yes", "--threshold=25", units[1]], capture_output=True, text=True)
+    story.check("the agent's unit is hardened", done.returncode == 0, done.stdout + done.stderr)
+
+
+def started_by_upgrade(story: Story, package: Path, server_state: str) -> set[str]:
+    """Runs postinst with a `systemctl` that records its arguments. Returns the units that it enables or starts."""
+    scripts = story.folder.resolve() / f"scripts-{server_state}"
+    subprocess.run(["dpkg-deb", "--control", package, scripts], check=True)
+    systemctl = scripts / "systemctl"
+    systemctl.write_text(f'#!/bin/sh\necho "$*" >> "$0.calls"\n[ "$1" != is-enabled ] || echo {server_state}\n')
+    systemctl.chmod(0o755)
+    upgrade = 'mount -t tmpfs tmpfs /run && mkdir -p /run/systemd/system && PATH="$0:$PATH" "$0/postinst" configure 0.0.1'
+    subprocess.run(["unshare", "--map-root-user", "--mount", "sh", "-c", upgrade, scripts], check=True)
+    calls = [line.split() for line in (scripts / "systemctl.calls").read_text().splitlines()]
+    return {word for call in calls if call[0] in ("enable", "start", "restart") for word in call if word in UNITS}
+
+
+def check_agent(story: Story, root: Path) -> None:
+    """Runs the unit's command with the packaged settings, and the files that systemd would provide."""
+    ouro = story.ouro()
+    for path in ("proc/loadavg", "run/credentials/ouro-agent.service/token"):
+        (root / path).parent.mkdir(parents=True)
+    (root / "proc/loadavg").write_text("0.25 0.50 0.75 1/100 1000\n")
+    (root / "run/credentials/ouro-agent.service/token").write_text("any\n")
+    [command] = re.findall(r"(?m)^ExecStart=(.*)", (root / "lib/systemd/system/ouro-agent.service").read_text())
+    agent = story.start("agent", *IN_ROOT, root, *command.split(), "--address", ouro.url, "--listen", "127.0.0.1:0")
+    query = f"{ouro.url}/prometheus/api/v1/query"
+    load = story.ready(agent, "host metrics", lambda: ask(query, {"query": "node_load1"}, {"X-Scope-OrgID": "infra"})["result"])
+    story.check("the packaged agent sends host metrics", load[0]["value"][1] == "0.25", load)
+    story.check("it shuts down", agent.end() == 0, "its exit code")
+
+
+def check_debian_package(story: Story, package: Path, root: Path) -> None:
+    check_units(story, root)
+    started = started_by_upgrade(story, package, "enabled")
+    story.check("an upgrade starts the server, but no agent", started == {"ouro.service"}, started)
+    started = started_by_upgrade(story, package, "masked")
+    story.check("a masked server stays off", not started, started)
+    check_agent(story, root)
+
+
 def main() -> None:
     story = Story("packages", __doc__)
-    install({"buildah": "buildah"})
+    install({"buildah": "buildah", "systemd-analyze": "systemd"})
     with story:
         subprocess.run([REPOSITORY / "deploy/package"], env=os.environ | {"PROGRAM": str(story.ouro_path)}, check=True)
         for package in sorted(path for path in PACKAGES.iterdir() if path.is_file()):
@@ -73,6 +123,8 @@ def main() -> None:
             program = unpack(package, root)
             add_libraries(Path(story.ouro_path), root)
             works(story, package.name, root, program)
+            if package.suffix == ".deb":
+                check_debian_package(story, package, root)
 
 
 if __name__ == "__main__":
