@@ -69,7 +69,9 @@ impl SeriesLabeler {
 
     fn add_target_labels(&self) -> Labels {
         // Ouro ignores a label for the tenant, but a proxy on the way might not.
-        let served = self.served.iter().filter(|(name, value)| !value.is_empty() && *name != TENANT_LABEL);
+        let served = self.served.iter().filter(|(name, _)| *name != TENANT_LABEL);
+        // An empty label is honored too: the Pushgateway serves `instance=""` for series that have no instance.
+        let served = served.filter(|(_, value)| self.settings.honor_labels || !value.is_empty());
         let mut list: LabelList<'_> = served.map(|(name, value)| (name.into(), value)).collect();
         let mut conflicts = Vec::new();
         for (name, value) in &self.target_labels {

@@ -25,6 +25,8 @@ async fn target_labels_win_unless_served_ones_are_honored() {
     let body = "a{job=\"x\",exported_job=\"y\",instance=\"\"} 1";
     check("", "", body, &["a exported_exported_job=x exported_job=y 1"]).await;
     check("", "honor_labels: true", body, &["a exported_job=y job=x 1"]).await;
+    let keys = "honor_labels: true, relabel_configs: [{target_label: zone, replacement: z}]";
+    check("", keys, "a{zone=\"\"} 1\nb 2", &["a 1", "b zone=z 2"]).await;
 }
 
 #[tokio::test]
