@@ -2,7 +2,7 @@
 //!
 //! `batch` builds push requests from lines, and `delivery` sends each until it is stored. For programs, `pipe` reads
 //! the output into `buffer`, so that the program never waits for an unreachable server. `follow` reads a growing log
-//! across rotations (`rotation`) and restarts (`position`, `window_file`).
+//! across rotations and restarts (`position`, `window_file`).
 
 mod args;
 mod batch;
@@ -19,12 +19,12 @@ mod window_file;
 
 pub use args::PushArgs;
 
-use ::follow::log_file::LogFile;
+use ::follow::LogFile;
 use anyhow::{Context, anyhow, bail};
 use batch::{BatchReader, input_id};
 use buffer::{LineBuffer, MAX_BLOCK_TIME};
 use delivery::{BatchDelivery, DeliveryAbandoned, PushDeadline};
-use follow::{FollowError, LogFollower};
+use follow::{GrowingLog, GrowingLogError};
 use model::clock::unix_nanos;
 use model::labels::batch_id;
 use pipe::PipeReader;
@@ -210,7 +210,7 @@ async fn push_growing(args: &PushArgs, path: &Path, ending: &watch::Sender<PushD
     let is_remembered = positions.is_some();
     let options = args.line_options()?;
     let decoder = LineDecoder::new(options.clone(), unix_nanos());
-    let follower = LogFollower {
+    let follower = GrowingLog {
         batches: BatchReader::new(decoder, &labels, input_id(path.as_os_str().as_encoded_bytes())),
         stored_window: WindowSummary::default(),
         previous: None,
@@ -226,7 +226,7 @@ async fn push_growing(args: &PushArgs, path: &Path, ending: &watch::Sender<PushD
     let (result, delivery) = follower.run(known).await;
     let fault = match result {
         Ok(()) => None,
-        Err(FollowError::Abandoned(DeliveryAbandoned(why))) if is_remembered => {
+        Err(GrowingLogError::Abandoned(DeliveryAbandoned(why))) if is_remembered => {
             report.print_message(&format!("{why}; the remaining lines are sent after the next start"));
             None
         }

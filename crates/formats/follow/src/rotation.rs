@@ -1,152 +1,161 @@
-//! Finds rotated log files.
+//! Finds rotated log files by their names.
 
-use super::log_file::{FileIdentity, HEAD_BYTES, LogFile};
-use std::collections::HashSet;
+use crate::open_file::modified_nanos;
+use std::cmp::Reverse;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
-/// What a log contained before it was rotated.
-pub struct RotatedLogs {
-    /// The previous file at the position up to which it is stored, with its first bytes. `None` if it was not found.
-    pub rest: Option<(PathBuf, LogFile, Vec<u8>)>,
-    /// Files that were rotated later, oldest first.
-    pub later: Vec<PathBuf>,
+const COMPRESSED_ENDINGS: [&str; 4] = [".gz", ".zst", ".xz", ".bz2"];
+/// A mark with this many digits is a date, and not a count.
+const MIN_DATE_DIGITS: usize = 8;
+/// As `SYMLOOP_MAX` of POSIX.
+const MAX_LINKS: usize = 8;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RotatedFile {
+    pub path: PathBuf,
+    pub inode: u64,
+    /// Unix nanoseconds.
+    pub modified: i64,
+    /// Whether it has a name like `app-2.log`, which the log of a second process may have too.
+    pub is_doubtful: bool,
+    /// The digits of its mark.
+    digits: String,
 }
 
-/// The file of a log that was read last.
-pub struct PreviousFile {
-    pub identity: FileIdentity,
-    /// Whether it is not among the rotated files.
-    pub is_gone: bool,
-}
-
-impl PreviousFile {
-    /// Returns whether the next file, which begins with `head`, is a copy of this one: from `rsync`, an editor, or a
-    /// compression that is not finished. The same few lines do not show that, because a program may write them before
-    /// and after a rotation.
-    pub fn is_copied_in(&self, head: &[u8]) -> bool {
-        if !self.identity.is_start_of(head) {
-            return false;
-        }
-        let known = head[..self.identity.head_len].split_inclusive(|byte| *byte == b'\n');
-        let lines: Vec<&[u8]> = known.filter(|line| line.ends_with(b"\n")).collect();
-        let distinct = lines.iter().collect::<HashSet<_>>().len();
-        let is_varied = self.identity.head_len == HEAD_BYTES && 2 * distinct > lines.len();
-        distinct > 1 && (self.is_gone || is_varied)
+/// Returns the rotated files of a log, oldest first. They may be next to it or, for a link, next to its target.
+pub fn list_rotated(log: &Path) -> Vec<RotatedFile> {
+    let follow_link = |path: &PathBuf| Some(folder_of(path).join(std::fs::read_link(path).ok()?));
+    let names = std::iter::successors(Some(log.to_owned()), follow_link).take(MAX_LINKS);
+    let mut files: Vec<RotatedFile> = names.flat_map(|name| list_next_to(&name)).collect();
+    // While a file is being compressed, only the plain one is complete.
+    files.sort_by(|a, b| a.path.cmp(&b.path));
+    files.dedup_by(|file, before| is_compressed_name(&file.path) && file.path.with_extension("") == before.path);
+    // The kubelet gives a file a new time when it compresses it, so dates in names are more reliable.
+    if files.iter().all(|file| file.digits.len() >= MIN_DATE_DIGITS) {
+        files.sort_by(|a, b| (&a.digits, a.modified).cmp(&(&b.digits, b.modified)));
+    } else {
+        files.sort_by_key(|file| (file.modified, Reverse(file.digits.parse::<u64>().ok())));
     }
-}
-
-/// Searches the folder of `log` for its previous file; with `copies` also for plain and compressed copies of it.
-pub fn find_rotated(log: &Path, known: &FileIdentity, place: u64, copies: bool) -> RotatedLogs {
-    let files = list_rotated(log);
-    let find = |same: bool| {
-        files.iter().enumerate().filter(|(_, (_, path))| known.is_file(path) == same).find_map(|(at, (_, path))| {
-            let (rest, head) = known.open_rest(path, place)?;
-            Some((at, path.clone(), rest, head))
-        })
-    };
-    let copy = || if copies && known.head_len > 0 { find(false) } else { None };
-    let (later, rest) = match find(true).or_else(copy) {
-        Some((at, path, rest, head)) => (at + 1, Some((path, rest, head))),
-        None => (files.len(), None),
-    };
-    RotatedLogs { rest, later: files.into_iter().skip(later).map(|(_, path)| path).collect() }
-}
-
-/// Returns the rotated files of a log, oldest first.
-fn list_rotated(log: &Path) -> Vec<(SystemTime, PathBuf)> {
-    let folder = log.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let (Some(name), Ok(entries)) = (log.file_name().and_then(|name| name.to_str()), std::fs::read_dir(folder)) else {
-        return Vec::new();
-    };
-    let rotated =
-        entries.flatten().filter(|entry| entry.file_name().to_str().is_some_and(|other| is_rotated(name, other)));
-    let mut files: Vec<_> =
-        rotated.filter_map(|entry| Some((entry.metadata().ok()?.modified().ok()?, entry.path()))).collect();
-    files.sort();
     files
 }
 
-/// Rotated files of `access.log` are `access.log.1`, `access.log-20261220.gz`, `access.log.old` or
-/// `access-2026-12-20.log`.
-fn is_rotated(name: &str, other: &str) -> bool {
-    let other = [".gz", ".zst", ".xz", ".bz2"].iter().find_map(|end| other.strip_suffix(end)).unwrap_or(other);
+/// Returns whether the log or one of its rotated files may still exist.
+pub fn has_files(log: &Path) -> bool {
+    log.try_exists().unwrap_or(true) || !list_rotated(log).is_empty()
+}
+
+pub fn is_compressed_name(path: &Path) -> bool {
+    COMPRESSED_ENDINGS.iter().any(|ending| path.as_os_str().as_encoded_bytes().ends_with(ending.as_bytes()))
+}
+
+/// Returns the logs of which `path` is a rotated file, if they exist: `app.log` for `app.log.1` and `app.1.log.gz`.
+/// Plain files like `app.2.log` and `app-2026-12-20.log` give none, because programs also write to such names.
+pub fn live_names(path: &Path) -> Vec<PathBuf> {
+    let Some(name) = path.file_name().and_then(|name| name.to_str()) else { return Vec::new() };
+    let plain = strip_compression(name);
+    let extension = plain.rfind('.').map_or("", |dot| &plain[dot..]);
+    let mut names = Vec::new();
+    for (start, _) in plain.match_indices(['.', '-', '_']) {
+        names.push(plain[..start].to_owned());
+        if plain != name {
+            names.push(format!("{}{extension}", &plain[..start]));
+        }
+    }
+    names.iter().filter(|live| find_mark(live, name).is_some()).map(|live| path.with_file_name(live)).collect()
+}
+
+pub fn has_rotated_name(log: &Path, other: &Path) -> bool {
+    let names = log.file_name().and_then(|name| name.to_str()).zip(other.file_name().and_then(|name| name.to_str()));
+    log.parent() == other.parent() && names.is_some_and(|(name, other)| find_mark(name, other).is_some())
+}
+
+pub fn folder_of(path: &Path) -> &Path {
+    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+fn list_next_to(log: &Path) -> Vec<RotatedFile> {
+    let Some(name) = log.file_name().and_then(|name| name.to_str()) else { return Vec::new() };
+    let describe = |entry: std::fs::DirEntry| {
+        let other = entry.file_name().into_string().ok()?;
+        let mark = find_mark(name, &other)?;
+        let about = entry.metadata().ok().filter(|about| about.is_file())?;
+        let digits: String = mark.chars().filter(char::is_ascii_digit).collect();
+        let is_doubtful =
+            !other.starts_with(name) && strip_compression(&other) == other && digits.len() < MIN_DATE_DIGITS;
+        Some(RotatedFile {
+            path: entry.path(),
+            inode: about.ino(),
+            modified: modified_nanos(&about),
+            is_doubtful,
+            digits,
+        })
+    };
+    std::fs::read_dir(folder_of(log)).into_iter().flatten().flatten().filter_map(describe).collect()
+}
+
+fn strip_compression(name: &str) -> &str {
+    COMPRESSED_ENDINGS.iter().find_map(|ending| name.strip_suffix(ending)).unwrap_or(name)
+}
+
+/// Returns what a rotation has added to `name` to make `other`. Rotated files of `access.log` are `access.log.1`,
+/// `access.log-20261220.gz`, `access.log.old` or `access-2026-12-20.log`.
+fn find_mark<'a>(name: &str, other: &'a str) -> Option<&'a str> {
+    let other = strip_compression(other);
     let (stem, extension) = name.rsplit_once('.').unwrap_or((name, ""));
-    let behind = other.strip_prefix(name);
     let within = || other.strip_prefix(stem)?.strip_suffix(extension)?.strip_suffix('.');
-    let Some(mark) = behind.or_else(within).filter(|mark| !mark.is_empty()) else { return false };
-    matches!(mark, ".old" | ".bak" | ".prev")
-        || mark.starts_with(['.', '-', '_']) && mark[1..].bytes().all(|byte| b"0123456789.-_T".contains(&byte))
+    let mark = other.strip_prefix(name).or_else(within)?;
+    let is_numeric = |rest: &str| rest.bytes().all(|byte| b"0123456789.-_T".contains(&byte));
+    let is_mark =
+        matches!(mark, ".old" | ".bak" | ".prev") || mark.strip_prefix(['.', '-', '_']).is_some_and(is_numeric);
+    is_mark.then_some(mark)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log_file::identify;
     use std::fs::File;
-    use std::time::Duration;
+    use std::time::{Duration, SystemTime};
 
     #[test]
     fn rotated_files_are_recognized_by_name() {
         for other in
             ["access.log.1", "access.log.2.gz", "access.log-20261220", "access.log.old", "access-2026-12-20.log"]
         {
-            assert!(is_rotated("access.log", other), "{other}");
+            assert!(find_mark("access.log", other).is_some(), "{other}");
         }
         for other in ["access.log", "access_errors.log", "access.log.swp", "error.log.1", "access.log1x", "other", ""] {
-            assert!(!is_rotated("access.log", other), "{other}");
+            assert!(find_mark("access.log", other).is_none(), "{other}");
         }
-        assert!(is_rotated("messages", "messages-20261220.xz") && !is_rotated("messages", "messages"));
+        assert!(find_mark("messages", "messages-20261220.xz").is_some() && find_mark("messages", "messages").is_none());
     }
 
     #[test]
-    fn copies_are_told_from_files_with_equal_lines() {
-        let about = std::fs::metadata(".").expect("a folder");
-        let varied: String = (0..200).map(|number| format!("line {number}\n")).collect();
-        for (text, is_gone, is_copy) in [
-            (varied, false, true),
-            ("a\nb\na\n".into(), true, true),
-            ("a\nb\na\n".into(), false, false),
-            ("a\nb\n".repeat(300), false, false),
-            ("equal\n".repeat(300), true, false),
-        ] {
-            let identity = FileIdentity::new(&about, &text.as_bytes()[..text.len().min(HEAD_BYTES)]);
-            let previous = PreviousFile { identity, is_gone };
-            assert_eq!(previous.is_copied_in(format!("{text}more\n").as_bytes()), is_copy, "{text:?} {is_gone}");
-            assert!(!previous.is_copied_in(format!("other\n{text}").as_bytes()));
+    fn only_certain_names_lead_to_a_live_log() {
+        let leads_to_log = |name: &str| live_names(Path::new(name)).contains(&PathBuf::from("app.log"));
+        for name in ["app.log.1", "app.log.20261226-101010.gz", "app.1.log.gz", "app-2026-12-20.log.gz"] {
+            assert!(leads_to_log(name), "{name}");
+        }
+        for name in ["app.log", "app.2.log", "app-2026-12-20.log", "app.error.log", "é"] {
+            assert!(!leads_to_log(name), "{name}");
         }
     }
 
+    /// `files` are in the expected order, each with its age in seconds.
+    fn check_order(files: &[(&str, u64)], ignored: &[&str]) {
+        let folder = tempfile::tempdir().unwrap();
+        let now = SystemTime::now();
+        for (name, age) in files.iter().copied().chain(ignored.iter().map(|name| (*name, 0))) {
+            File::create(folder.path().join(name)).unwrap().set_modified(now - Duration::from_secs(age)).unwrap();
+        }
+        let listed: Vec<_> = list_rotated(&folder.path().join("0.log")).into_iter().map(|file| file.path).collect();
+        assert_eq!(listed, files.iter().map(|(name, _)| folder.path().join(name)).collect::<Vec<_>>());
+    }
+
     #[test]
-    fn the_rest_of_a_rotated_log_is_found() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = |name: &str| folder.path().join(name);
-        let write = |name: &str, bytes: &[u8], age: u64| {
-            std::fs::write(path(name), bytes).expect("writes");
-            let time = SystemTime::now() - Duration::from_secs(age);
-            File::options().write(true).open(path(name)).and_then(|file| file.set_modified(time)).expect("dates");
-        };
-        write("x.log", b"one\ntwo\n", 0);
-        let known = identify(&mut File::open(path("x.log")).expect("opens"), 4).expect("reads");
-        let found = || {
-            let RotatedLogs { rest, later } = find_rotated(&path("x.log"), &known, 4, true);
-            let name = |path: &Path| path.file_name().expect("a name").to_string_lossy().into_owned();
-            let rest = rest
-                .map(|(path, mut log, _)| (name(&path), String::from_utf8(log.read().expect("reads")).expect("text")));
-            (rest, later.iter().map(|path| name(path)).collect::<Vec<_>>())
-        };
-        // Copied before it is truncated.
-        write("x.log.1", b"one\ntwo\n", 10);
-        write("x.log", b"new\n", 0);
-        assert_eq!(found(), (Some(("x.log.1".into(), "two\n".into())), vec![]));
-        // Compressed, with later files after it.
-        std::fs::remove_file(path("x.log.1")).expect("removes");
-        write("x.log.3.gz", &wire::gzip::compress(b"one\ntwo\n"), 30);
-        write("x.log.2", b"three\n", 20);
-        write("x.log.1", b"four\n", 10);
-        assert_eq!(found(), (Some(("x.log.3.gz".into(), "two\n".into())), vec!["x.log.2".into(), "x.log.1".into()]));
-        // Deleted: it is unknown which of the other files are stored already.
-        std::fs::remove_file(path("x.log.3.gz")).expect("removes");
-        assert_eq!(found(), (None, vec![]));
+    fn rotated_files_are_listed_oldest_first() {
+        check_order(&[("0.log.1", 9), ("0.log.2", 8)], &["0.log", "1.log"]);
+        check_order(&[("0.log.10.gz", 5), ("0.log.9.gz", 5), ("0.log.1", 5)], &["0.log.1.gz"]);
+        check_order(&[("0.log.20261226-101010.gz", 1), ("0.log.20261226-101020", 7)], &["0.log.20261226-101020.tmp"]);
     }
 }

@@ -1,32 +1,24 @@
-//! Follows a log file as it grows and is rotated. A restart continues at the last position.
+//! Stores a log file as it grows and is rotated. A restart continues at the last position.
 
 use super::batch::{BatchReader, PushBatch};
 use super::delivery::{BatchDelivery, DeliveryAbandoned, PushDeadline};
 use super::position::{FollowPosition, PositionFile, SendingBatch};
 use super::report::{NoticeReport, OngoingProblem, PushReporter};
-use anyhow::{Context, bail};
-use follow::log_file::{FileIdentity, HEAD_BYTES, LogFile, identify, read_head};
-use follow::rotation::{PreviousFile, RotatedLogs, find_rotated};
+use anyhow::{Context, anyhow, bail};
+use follow::{FileEnd, FileIdentity, FollowError, FollowEvent, LogFile, LogFollower, LogPosition};
+use follow::{MissingLogPolicy, PreviousFile};
 use model::clock::unix_nanos;
 use std::fs::File;
-use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::time::sleep;
-use wire::lines::{LineDecoder, LineOptions, RepeatWindow, WindowSummary, is_compressed};
+use wire::lines::{LineDecoder, LineOptions, RepeatWindow, WindowSummary};
 
 /// How often to check for new lines.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// A renamed log is finished after this many checks without new lines, if the new log is not empty.
-const QUIET_TICKS: u32 = 2;
-/// The same if the new log is empty.
-const IDLE_TICKS: u32 = 20;
-const CHUNK_BYTES: usize = 64 << 10;
-/// Upper bound for the size of a batch in the file.
-const MAX_BATCH_BYTES: u64 = 64 << 20;
 
-pub struct LogFollower {
+pub struct GrowingLog {
     pub path: PathBuf,
     pub options: LineOptions,
     /// Reads all files of the log in turn, so that it sees equal lines on both sides of a rotation.
@@ -43,102 +35,172 @@ pub struct LogFollower {
     pub unwritable: OngoingProblem,
 }
 
-/// Why following one file ended.
-enum FileEnd {
-    Stopped,
-    /// The file was renamed. Its lines are stored up to this position.
-    Renamed(FileIdentity, u64),
-    /// The file was copied and truncated. Its lines are stored up to this position.
-    Cut(FileIdentity, u64),
-}
-
 /// Why following stopped.
 #[derive(Debug, thiserror::Error)]
-pub enum FollowError {
+pub enum GrowingLogError {
     #[error(transparent)]
     Abandoned(DeliveryAbandoned),
     #[error(transparent)]
     Other(#[from] anyhow::Error),
 }
 
-impl From<std::io::Error> for FollowError {
-    fn from(error: std::io::Error) -> FollowError {
-        FollowError::Other(error.into())
+impl From<std::io::Error> for GrowingLogError {
+    fn from(error: std::io::Error) -> GrowingLogError {
+        GrowingLogError::Other(error.into())
     }
 }
 
-impl LogFollower {
+/// How far the current file is read and stored.
+#[derive(Default)]
+struct FileProgress {
+    identity: FileIdentity,
+    read: u64,
+    stored: u64,
+    /// The batch that was in flight in the last run. It may be stored, so it must be built again with the same end.
+    sending: Option<SendingBatch>,
+}
+
+impl GrowingLog {
     /// Follows the log until it is told to stop.
-    pub async fn run(mut self, known: Option<FollowPosition>) -> (Result<(), FollowError>, BatchDelivery) {
+    pub async fn run(mut self, known: Option<FollowPosition>) -> (Result<(), GrowingLogError>, BatchDelivery) {
         let result = self.follow(known).await;
         (result, self.delivery)
     }
 
-    async fn follow(&mut self, known: Option<FollowPosition>) -> Result<(), FollowError> {
-        let (mut place, mut sending) = match known {
-            Some(position) => self.find_place(position).await?,
-            None => (0, None),
-        };
-        while let Some(file) = self.open().await? {
-            match self.follow_file(file, place, sending).await? {
-                FileEnd::Stopped => break,
-                FileEnd::Renamed(file, end) => {
-                    let found = find_rotated(&self.path, &file, end, false);
-                    self.previous = Some(PreviousFile { identity: file.clone(), is_gone: found.rest.is_none() });
-                    self.push_rotated(RotatedLogs { rest: None, ..found }, &file, end, None).await?;
+    async fn follow(&mut self, mut known: Option<FollowPosition>) -> Result<(), GrowingLogError> {
+        let resume = |known: &FollowPosition| LogPosition::in_file(known.file.clone(), known.place);
+        let position = known.as_ref().map_or_else(|| LogPosition::start(unix_nanos()), resume);
+        let mut follower = LogFollower::new(self.path.clone(), position, MissingLogPolicy::KeepReading);
+        let mut file = FileProgress::default();
+        let mut buffer = Vec::new();
+        let mut unreadable = OngoingProblem::default();
+        let mut has_looked = false;
+        while self.ending.borrow().is_none() {
+            match follower.read(&mut buffer, Instant::now())? {
+                FollowEvent::FileStarted => file = self.start_file(&follower, known.take())?,
+                FollowEvent::Text(text) => {
+                    if let Some(current) = follower.current_file() {
+                        file.identity.clone_from(current.identity);
+                    }
+                    self.push_text(text, &mut file).await?;
                 }
-                FileEnd::Cut(file, end) => {
-                    let found = find_rotated(&self.path, &file, end, true);
-                    self.previous = Some(PreviousFile { identity: file.clone(), is_gone: found.rest.is_none() });
-                    self.push_rotated(found, &file, end, None).await?;
+                FollowEvent::FileEnded(end) => {
+                    if let Some(known) = known.take() {
+                        file.identity = self.resume_after_lost_file(known)?;
+                    }
+                    self.finish_file(end, &mut file).await?;
                 }
+                FollowEvent::Idle if !has_looked => {
+                    self.look_ahead(&mut follower, &mut unreadable)?;
+                    has_looked = true;
+                    continue;
+                }
+                FollowEvent::Idle => self.pause(&mut file).await?,
             }
-            (place, sending) = (0, None);
+            has_looked = false;
+        }
+        self.notices.report_notices(&mut self.batches, &self.report, true);
+        Ok(())
+    }
+
+    fn look_ahead(&self, follower: &mut LogFollower, unreadable: &mut OngoingProblem) -> anyhow::Result<()> {
+        let path = self.path.display();
+        let problem = match follower.look_ahead(&|_| None) {
+            Err(FollowError::NotAFile) if self.path.is_dir() => bail!("{path} is a folder"),
+            Err(FollowError::NotAFile) => bail!("{path} is not a regular file"),
+            Err(FollowError::Compressed) => bail!("{path} is compressed and cannot grow; push it without --follow"),
+            Err(FollowError::Io(error)) => Some(error),
+            Ok(_) if follower.current_file().is_none() => std::fs::metadata(&self.path).err(),
+            Ok(_) => None,
+        };
+        match problem {
+            Some(error) if unreadable.should_report() => {
+                self.report.print_message(&format!("cannot open {path}: {error}; waiting until it can be read"));
+            }
+            Some(_) => {}
+            None => drop(unreadable.resolve()),
+        }
+        for loss in follower.take_losses().iter().filter(|loss| loss.bytes > 0) {
+            self.report.print_message(&format!("{path} was rotated, and at least {} bytes of it are lost", loss.bytes));
         }
         Ok(())
     }
 
-    /// Returns the position at which to continue in the current file, after storing what was written to rotated files
-    /// since the last run.
-    async fn find_place(&mut self, position: FollowPosition) -> Result<(u64, Option<SendingBatch>), FollowError> {
-        let FollowPosition { file, place, sending, window, .. } = position;
-        let is_here = file.open_rest(&self.path, place).is_some();
-        if is_here && file.is_file(&self.path) {
-            self.restore_window(window, Some(self.path.clone()), place)?;
-            return Ok((place, sending));
+    /// `known` is the position of the last run, which is in this file.
+    fn start_file(&mut self, follower: &LogFollower, known: Option<FollowPosition>) -> anyhow::Result<FileProgress> {
+        let current = follower.current_file().ok_or_else(|| anyhow!("{} has no open file", self.path.display()))?;
+        let head = follower.read_head()?;
+        match &known {
+            Some(known) => self.restore_window(known.window, Some((current.path, &head)), current.offset)?,
+            None => self.forget_copied_lines(&head),
         }
-        let mut found = find_rotated(&self.path, &file, place, false);
-        if found.rest.is_none() {
-            // The file was restored from a copy or is on another device.
-            if is_here && file.head_len > 0 {
-                self.restore_window(window, Some(self.path.clone()), place)?;
-                return Ok((place, sending));
-            }
-            found = find_rotated(&self.path, &file, place, true);
-        }
-        if found.rest.is_none() && place > 0 {
+        self.switch_file(&head, current.offset);
+        let sending = known.and_then(|known| known.sending);
+        Ok(FileProgress { identity: current.identity.clone(), read: current.offset, stored: current.offset, sending })
+    }
+
+    fn resume_after_lost_file(&mut self, known: FollowPosition) -> anyhow::Result<FileIdentity> {
+        let FollowPosition { file, place, window, .. } = known;
+        if place > 0 {
             let path = self.path.display();
             self.report.print_message(&format!(
                 "{path} was rotated, and the old file was not found: its lines after byte {place} are lost"
             ));
         }
-        self.restore_window(window, found.rest.as_ref().map(|(path, ..)| path.clone()), place)?;
-        self.previous = Some(PreviousFile { identity: file.clone(), is_gone: found.rest.is_none() });
-        self.push_rotated(found, &file, place, sending).await?;
-        Ok((0, None))
+        self.restore_window(window, None, place)?;
+        Ok(file)
     }
 
-    /// Restores the lines before `place` from the window file, or else from the log, which is now at `path`.
+    async fn push_text(&mut self, mut text: &[u8], file: &mut FileProgress) -> Result<(), GrowingLogError> {
+        self.report.add_bytes_read(text.len() as u64);
+        if let Some(SendingBatch { end, seed }) = file.sending.filter(|sending| sending.end > file.read) {
+            let (repeated, rest) = text.split_at((end - file.read).min(text.len() as u64) as usize);
+            self.batches.feed(repeated);
+            file.read += repeated.len() as u64;
+            if file.read < end {
+                return Ok(());
+            }
+            if let Some(batch) = self.batches.next_repeated(seed) {
+                self.send_batch(&batch, file).await?;
+            }
+            text = rest;
+        }
+        file.read += text.len() as u64;
+        self.batches.feed(text);
+        self.send_batches(BatchReader::next_full, file).await
+    }
+
+    async fn finish_file(&mut self, end: FileEnd, file: &mut FileProgress) -> Result<(), GrowingLogError> {
+        self.send_batches(BatchReader::next_last, file).await?;
+        self.notices.report_notices(&mut self.batches, &self.report, true);
+        let is_gone = matches!(end, FileEnd::Deleted | FileEnd::Lost);
+        self.previous = Some(PreviousFile { identity: file.identity.clone(), is_gone });
+        Ok(())
+    }
+
+    /// Stores the complete lines, and waits for the next check or the signal to stop.
+    async fn pause(&mut self, file: &mut FileProgress) -> Result<(), GrowingLogError> {
+        self.send_batches(BatchReader::next_complete, file).await?;
+        self.notices.report_notices(&mut self.batches, &self.report, false);
+        tokio::select! {
+            () = sleep(POLL_INTERVAL) => {}
+            _ = self.ending.changed() => {}
+        }
+        Ok(())
+    }
+
+    /// Restores the lines before `place` from the window file, or else from the log.
+    /// `file` has the path and the first bytes.
     fn restore_window(
         &mut self,
         saved: Option<WindowSummary>,
-        path: Option<PathBuf>,
+        file: Option<(&Path, &[u8])>,
         place: u64,
     ) -> anyhow::Result<()> {
         let window = self.positions.as_mut().zip(saved).and_then(|(positions, saved)| positions.window.read(saved));
-        match (window, path) {
+        match (window, file) {
             (Some(window), _) => self.batches.window = window,
-            (None, Some(path)) => self.read_stored_lines(&path, place)?,
+            (None, Some((path, head))) => self.read_stored_lines(path, head, place)?,
             (None, None) => {}
         }
         self.save_window();
@@ -146,9 +208,9 @@ impl LogFollower {
     }
 
     /// Reads a file up to `place` and sends nothing.
-    fn read_stored_lines(&mut self, path: &Path, place: u64) -> anyhow::Result<()> {
-        let Some((mut log, head)) = LogFile::open_at(path, 0)? else { return Ok(()) };
-        self.switch_file(&head, 0);
+    fn read_stored_lines(&mut self, path: &Path, head: &[u8], place: u64) -> anyhow::Result<()> {
+        let mut log = LogFile::new(File::open(path)?)?;
+        self.switch_file(head, 0);
         let mut left = place;
         while left > 0 {
             let text = log.read()?;
@@ -173,200 +235,30 @@ impl LogFollower {
         }
     }
 
-    /// Stores the rest of a rotated log, and the logs that were rotated after it.
-    async fn push_rotated(
-        &mut self,
-        found: RotatedLogs,
-        file: &FileIdentity,
-        place: u64,
-        sending: Option<SendingBatch>,
-    ) -> Result<(), FollowError> {
-        if let Some((_, log, head)) = found.rest {
-            self.push_log(log, &head, file, place, sending).await?;
-        }
-        for path in found.later {
-            if let Ok(Some((log, head))) = LogFile::open_at(&path, 0) {
-                let file = FileIdentity::new(&std::fs::metadata(&path)?, &head);
-                self.forget_copied_lines(&head);
-                self.push_log(log, &head, &file, 0, None).await?;
-                self.previous = Some(PreviousFile { identity: file, is_gone: false });
-            }
-        }
-        Ok(())
-    }
-
-    /// Stores the rest of a log that does not grow.
-    async fn push_log(
-        &mut self,
-        mut log: LogFile,
-        head: &[u8],
-        file: &FileIdentity,
-        place: u64,
-        sending: Option<SendingBatch>,
-    ) -> Result<(), FollowError> {
-        self.switch_file(head, place);
-        let mut stored = place;
-        let mut read = place;
-        loop {
-            let text = log.read()?;
-            let mut text = text.as_slice();
-            if text.is_empty() {
-                break;
-            }
-            // The batch that was in flight may be stored. It must be built again with the same end.
-            if let Some(SendingBatch { end, seed }) = sending.filter(|sending| sending.end > read) {
-                let missing = (end - read).min(text.len() as u64) as usize;
-                self.batches.feed(&text[..missing]);
-                read += missing as u64;
-                text = &text[missing..];
-                if read == end
-                    && let Some(batch) = self.batches.next_repeated(seed)
-                {
-                    self.send_batch(&batch, file, stored).await?;
-                    stored = batch.end;
-                }
-            }
-            read += text.len() as u64;
-            self.batches.feed(text);
-            while let Some(batch) = self.batches.next_full() {
-                self.send_batch(&batch, file, stored).await?;
-                stored = batch.end;
-            }
-        }
-        while let Some(batch) = self.batches.next_last() {
-            self.send_batch(&batch, file, stored).await?;
-            stored = batch.end;
-        }
-        self.notices.report_notices(&mut self.batches, &self.report, true);
-        Ok(())
-    }
-
-    /// Opens the log. Waits until it exists. Returns `None` if told to stop.
-    async fn open(&mut self) -> Result<Option<File>, FollowError> {
-        let mut waiting = OngoingProblem::default();
-        loop {
-            match File::open(&self.path) {
-                Ok(file) if file.metadata()?.is_dir() => {
-                    return Err(anyhow::anyhow!("{} is a folder", self.path.display()).into());
-                }
-                Ok(file) => return Ok(Some(file)),
-                Err(error) if waiting.should_report() => {
-                    self.report.print_message(&format!(
-                        "cannot open {}: {error}; waiting until it can be read",
-                        self.path.display()
-                    ));
-                }
-                Err(_) => {}
-            }
-            if self.wait_for_tick().await {
-                return Ok(None);
-            }
-        }
-    }
-
-    async fn follow_file(
-        &mut self,
-        mut file: File,
-        place: u64,
-        sending: Option<SendingBatch>,
-    ) -> Result<FileEnd, FollowError> {
-        let head = read_head(&mut file, u64::MAX)?;
-        if is_compressed(&head) {
-            let path = self.path.display();
-            return Err(anyhow::anyhow!("{path} is compressed and cannot grow; push it without --follow").into());
-        }
-        self.switch_file(&head, place);
-        let mut stored = place;
-        let mut read = place;
-        let mut identity = identify(&mut file, stored)?;
-        if let Some(SendingBatch { end, seed }) =
-            sending.filter(|sending| (place..place + MAX_BATCH_BYTES).contains(&sending.end))
-        {
-            let mut text = vec![0; (end - place) as usize];
-            if file.read_exact_at(&mut text, place).is_ok() {
-                self.batches.feed(&text);
-                read = end;
-                if let Some(batch) = self.batches.next_repeated(seed) {
-                    self.send_batch(&batch, &identity, stored).await?;
-                    stored = batch.end;
-                }
-            }
-        }
-        let mut chunk = vec![0; CHUNK_BYTES];
-        let mut quiet = 0;
-        loop {
-            if !is_unchanged(&mut file, read, &identity)? {
-                return Ok(FileEnd::Cut(identity, stored));
-            }
-            let len = file.read_at(&mut chunk, read)?;
-            read += len as u64;
-            if len > 0 && read - (len as u64) < HEAD_BYTES as u64 {
-                identity = identify(&mut file, read)?;
-                if stored == 0 {
-                    self.forget_copied_lines(&read_head(&mut file, u64::MAX)?);
-                }
-            }
-            self.report.add_bytes_read(len as u64);
-            self.batches.feed(&chunk[..len]);
-            while let Some(batch) = self.batches.next_full() {
-                self.send_batch(&batch, &identity, stored).await?;
-                stored = batch.end;
-            }
-            if self.ending.borrow().is_some() {
-                return Ok(FileEnd::Stopped);
-            }
-            if len > 0 {
-                quiet = 0;
-                continue;
-            }
-            while let Some(batch) = self.batches.next_complete() {
-                self.send_batch(&batch, &identity, stored).await?;
-                stored = batch.end;
-            }
-            self.notices.report_notices(&mut self.batches, &self.report, false);
-            quiet += 1;
-            if self.is_abandoned(&file, quiet) {
-                while let Some(batch) = self.batches.next_last() {
-                    self.send_batch(&batch, &identity, stored).await?;
-                    stored = batch.end;
-                }
-                return Ok(FileEnd::Renamed(identity, stored));
-            }
-            if self.wait_for_tick().await {
-                self.notices.report_notices(&mut self.batches, &self.report, true);
-                return Ok(FileEnd::Stopped);
-            }
-        }
-    }
-
-    /// Returns whether the file was renamed and its writer has switched to the new file.
-    fn is_abandoned(&self, file: &File, quiet: u32) -> bool {
-        let (Ok(own), Ok(named)) = (file.metadata(), std::fs::metadata(&self.path)) else { return false };
-        let is_renamed = (own.dev(), own.ino()) != (named.dev(), named.ino());
-        is_renamed && (quiet >= IDLE_TICKS || quiet >= QUIET_TICKS && named.len() > 0)
-    }
-
-    /// Waits for the next check. Returns true if told to stop.
-    async fn wait_for_tick(&mut self) -> bool {
-        tokio::select! {
-            () = sleep(POLL_INTERVAL) => {}
-            _ = self.ending.changed() => {}
-        }
-        self.ending.borrow().is_some()
-    }
-
     fn switch_file(&mut self, head: &[u8], place: u64) {
         let decoder = LineDecoder::resume(self.options.clone(), unix_nanos(), head, place);
         self.batches.switch_file(decoder, place);
     }
 
-    /// Sends a batch that starts at `place`, and stores the position before and after.
-    async fn send_batch(&mut self, batch: &PushBatch, file: &FileIdentity, place: u64) -> Result<(), FollowError> {
+    async fn send_batches(
+        &mut self,
+        next: fn(&mut BatchReader) -> Option<PushBatch>,
+        file: &mut FileProgress,
+    ) -> Result<(), GrowingLogError> {
+        while let Some(batch) = next(&mut self.batches) {
+            self.send_batch(&batch, file).await?;
+        }
+        Ok(())
+    }
+
+    /// Sends the next batch of a file, and stores the position before and after.
+    async fn send_batch(&mut self, batch: &PushBatch, file: &mut FileProgress) -> Result<(), GrowingLogError> {
         let sending = SendingBatch { end: batch.end, seed: batch.seed };
-        self.write_position(file, place, Some(sending));
-        self.delivery.deliver(batch).await.map_err(FollowError::Abandoned)?;
+        self.write_position(&file.identity, file.stored, Some(sending));
+        self.delivery.deliver(batch).await.map_err(GrowingLogError::Abandoned)?;
         self.save_window();
-        self.write_position(file, batch.end, None);
+        file.stored = batch.end;
+        self.write_position(&file.identity, file.stored, None);
         Ok(())
     }
 
@@ -392,11 +284,6 @@ impl LogFollower {
             Err(_) => {}
         }
     }
-}
-
-/// Returns whether the file still has the content that was read.
-fn is_unchanged(file: &mut File, read: u64, known: &FileIdentity) -> std::io::Result<bool> {
-    Ok(file.metadata()?.len() >= read && identify(file, known.head_len as u64)?.head_hash == known.head_hash)
 }
 
 /// Opens the position file of a log and reads the position.

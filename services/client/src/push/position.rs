@@ -3,7 +3,7 @@
 use super::batch::BatchSeed;
 use super::window_file::WindowFile;
 use anyhow::{Context, bail};
-use follow::log_file::FileIdentity;
+use follow::FileIdentity;
 use model::labels::batch_id;
 use serde::{Deserialize, Serialize};
 use std::fs::{File, TryLockError};

@@ -1,7 +1,7 @@
 //! `ouro push --dry-run`: prints how lines are read.
 
 use super::args::PushArgs;
-use follow::log_file::LogFile;
+use follow::LogFile;
 use jiff::Timestamp;
 use model::clock::unix_nanos;
 use std::fs::File;

@@ -2,7 +2,7 @@
 
 use super::batch::{BatchReader, PushBatch};
 use super::report::PushReporter;
-use follow::log_file::LogFile;
+use follow::LogFile;
 
 /// A file that does not grow. It is read only as fast as the lines are stored.
 pub struct WholeFile {
@@ -21,7 +21,7 @@ impl WholeFile {
                 return Some(batch);
             }
             let text = self.log.read().unwrap_or_else(|error| {
-                self.damage = Some(error);
+                self.damage = Some(error.into());
                 Vec::new()
             });
             self.report.add_bytes_read(text.len() as u64);

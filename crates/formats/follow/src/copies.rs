@@ -1,0 +1,51 @@
+//! Tells the copy of a file from another file with the same first lines.
+
+use crate::log_file::{FileIdentity, HEAD_BYTES};
+use std::collections::HashSet;
+
+/// The file of a log that was read last.
+pub struct PreviousFile {
+    pub identity: FileIdentity,
+    /// Whether it is not among the rotated files.
+    pub is_gone: bool,
+}
+
+impl PreviousFile {
+    /// Returns whether the next file, which begins with `head`, is a copy of this one: from `rsync`, an editor, or a
+    /// compression that is not finished. The same few lines do not show that, because a program may write them before
+    /// and after a rotation.
+    pub fn is_copied_in(&self, head: &[u8]) -> bool {
+        self.identity.is_start_of(head) && is_distinctive(&head[..self.identity.head_len], self.is_gone)
+    }
+}
+
+/// Returns whether a file that begins with `head` as another one does must be a copy of it.
+pub(crate) fn is_distinctive(head: &[u8], is_other_gone: bool) -> bool {
+    let lines: Vec<&[u8]> = head.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")).collect();
+    let distinct = lines.iter().collect::<HashSet<_>>().len();
+    let is_varied = head.len() == HEAD_BYTES && 2 * distinct > lines.len();
+    distinct > 1 && (is_other_gone || is_varied)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn copies_are_told_from_files_with_equal_lines() {
+        let about = std::fs::metadata(".").expect("a folder");
+        let varied: String = (0..200).map(|number| format!("line {number}\n")).collect();
+        for (text, is_gone, is_copy) in [
+            (varied, false, true),
+            ("a\nb\na\n".into(), true, true),
+            ("a\nb\na\n".into(), false, false),
+            ("a\nb\n".repeat(300), false, false),
+            ("equal\n".repeat(300), true, false),
+        ] {
+            let identity = FileIdentity::new(&about, &text.as_bytes()[..text.len().min(HEAD_BYTES)]);
+            let previous = PreviousFile { identity, is_gone };
+            assert_eq!(previous.is_copied_in(format!("{text}more\n").as_bytes()), is_copy, "{text:?} {is_gone}");
+            assert!(!previous.is_copied_in(format!("other\n{text}").as_bytes()));
+        }
+    }
+}

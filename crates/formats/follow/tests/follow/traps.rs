@@ -1,0 +1,200 @@
+//! Single cases in which followers lose or repeat text.
+
+use crate::story::LogStory;
+use ouro_follow::{FileEnd, FollowError, FollowLoss, LossCause};
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+
+fn story_with(lines: usize) -> LogStory {
+    let mut story = LogStory::new();
+    story.write("x.log", lines);
+    story.assert_complete();
+    story
+}
+
+#[test]
+fn a_renamed_file_is_read_until_its_writer_has_left() {
+    let mut story = story_with(5);
+    story.rename("x.log", "x.log.1");
+    story.truncate();
+    story.read_now();
+    story.write("x.log.1", 5);
+    story.write("x.log", 5);
+    story.assert_complete();
+    assert_eq!(story.ends, [FileEnd::Renamed]);
+}
+
+#[test]
+fn text_that_a_slow_writer_adds_to_a_finished_file_is_read_at_the_next_rotation() {
+    let mut story = story_with(5);
+    story.rename("x.log", "x.log.1");
+    story.write("x.log", 5);
+    story.assert_complete();
+    story.write("x.log.1", 5);
+    story.rename("x.log.1", "x.log.2");
+    story.rename("x.log", "x.log.1");
+    story.write("x.log", 5);
+    story.assert_complete();
+}
+
+#[test]
+fn a_file_that_was_truncated_and_has_regrown_while_stopped_is_read_from_its_copy() {
+    let mut story = story_with(200);
+    story.write("x.log", 10);
+    story.copy("x.log", "x.log.1");
+    story.truncate();
+    story.write("x.log", 500);
+    story.restart();
+    story.assert_complete();
+    assert_eq!(story.ends, [FileEnd::Copied]);
+}
+
+#[test]
+fn a_copy_without_the_last_lines_is_not_read_again() {
+    for lines in [2, 200] {
+        let mut story = story_with(lines);
+        story.copy("x.log", "x.log.1");
+        story.write("x.log", 1);
+        story.assert_complete();
+        File::open(story.path("x.log.1")).and_then(|copy| copy.set_modified(std::time::SystemTime::now())).unwrap();
+        story.truncate();
+        story.write("x.log", 3);
+        story.assert_complete();
+    }
+}
+
+#[test]
+fn a_copy_that_is_under_way_is_not_read() {
+    let mut story = story_with(5);
+    story.copy("x.log", "x.log.2");
+    story.truncate();
+    story.write("x.log", 5);
+    story.copy("x.log", "x.log.1");
+    story.assert_complete();
+    story.truncate();
+    story.assert_complete();
+}
+
+#[test]
+fn files_with_the_same_long_header_are_told_apart() {
+    let header: String = (0..200).map(|number| format!("# column {number}\n")).collect();
+    let mut story = LogStory::new();
+    for name in ["x.log.3", "x.log.2", "x.log.1"] {
+        story.append("x.log", &header);
+        story.write("x.log", 50);
+        story.restart();
+        story.assert_complete();
+        story.write("x.log", 5);
+        story.copy("x.log", name);
+        story.truncate();
+    }
+    story.assert_complete();
+}
+
+#[test]
+fn a_reused_inode_is_read_from_its_start() {
+    let mut story = story_with(5);
+    story.restart();
+    // The same inode with other text, which is all that a follower can see of a reuse.
+    story.truncate();
+    story.write("x.log", 10);
+    story.catch_up();
+    assert_eq!(story.read, story.written.as_bytes());
+    assert_eq!(story.losses, [FollowLoss { cause: LossCause::Truncated, bytes: 0 }]);
+}
+
+#[test]
+fn equal_text_after_a_truncation_is_read_again() {
+    let mut story = LogStory::new();
+    for _ in 0..3 {
+        story.append("x.log", "started\ndone\n");
+        story.catch_up();
+        story.truncate();
+        story.catch_up();
+    }
+    assert_eq!(story.read, story.written.as_bytes());
+}
+
+#[test]
+fn files_that_were_seen_survive_their_deletion() {
+    let mut story = LogStory::new();
+    for _ in 0..5 {
+        story.truncate();
+        story.look();
+        story.write("x.log", 5);
+        story.remove("x.log");
+        story.look();
+    }
+    assert_eq!(story.follower.deleted_bytes(), story.written.len() as u64);
+    story.assert_complete();
+    assert_eq!(story.follower.open_files(), 0);
+}
+
+#[test]
+fn what_is_lost_with_deleted_files_is_reported() {
+    let mut story = LogStory::new();
+    for lines in [1, 2] {
+        story.write("x.log", lines);
+        story.look();
+        story.remove("x.log");
+    }
+    assert!(story.follower.give_up_deleted_file());
+    story.look();
+    story.restart();
+    story.write("x.log", 1);
+    story.catch_up();
+    assert_eq!(story.read, b"line 0000003\n");
+    assert_eq!(story.losses.iter().map(|loss| loss.bytes).collect::<Vec<_>>(), [13, 26]);
+    assert_eq!(story.losses[0].cause, LossCause::GivenUp);
+}
+
+#[test]
+fn a_damaged_rotated_file_is_reported_and_passed() {
+    let mut story = LogStory::new();
+    story.write("x.log.1", 50_000);
+    story.compress("x.log.1", true);
+    File::options().write(true).open(story.path("x.log.1.gz")).and_then(|file| file.set_len(90_000)).unwrap();
+    story.write("x.log", 1);
+    story.catch_up();
+    assert!(story.read.starts_with(b"line 0000000\n") && story.read.ends_with(b"line 0050000\n"));
+    assert_eq!(story.losses, [FollowLoss { cause: LossCause::Unreadable, bytes: 0 }]);
+}
+
+#[test]
+fn a_hole_is_skipped() {
+    let mut story = LogStory::new();
+    File::create(story.path("x.log")).and_then(|file| file.write_all_at(b"after\n", 1 << 30)).unwrap();
+    story.catch_up();
+    assert!(story.read.ends_with(b"after\n") && story.read.len() < 4 << 20);
+}
+
+#[test]
+fn rotated_files_are_found_next_to_the_target_of_a_link() {
+    let mut story = LogStory::new();
+    std::fs::create_dir(story.path("pod")).unwrap();
+    std::os::unix::fs::symlink("pod/0.log", story.path("x.log")).unwrap();
+    story.write("pod/0.log", 5);
+    story.assert_complete();
+    for name in ["pod/0.log.20261226-101010", "pod/0.log.20261226-101020"] {
+        story.write("pod/0.log", 5);
+        story.rename("pod/0.log", name);
+    }
+    story.restart();
+    story.assert_complete();
+}
+
+#[test]
+fn the_log_of_another_process_is_not_taken_for_a_rotated_file() {
+    let mut story = story_with(5);
+    std::fs::write(story.path("x-2.log"), "other\n").unwrap();
+    story.rename("x.log", "x.log.1");
+    story.write("x.log", 5);
+    story.assert_complete();
+}
+
+#[test]
+fn a_named_pipe_is_refused_without_waiting() {
+    let mut story = LogStory::new();
+    rustix::fs::mkfifoat(rustix::fs::CWD, story.path("x.log"), rustix::fs::Mode::RWXU).unwrap();
+    assert!(matches!(story.follower.look_ahead(&|_| None), Err(FollowError::NotAFile)));
+}
