@@ -11,7 +11,7 @@ mod problems;
 mod senders;
 mod statsd;
 
-pub use listener::ListenError;
+pub use listener::ReceiverBindError;
 pub use otlp::OtlpReceiver;
 pub use statsd::StatsdReceiver;
 

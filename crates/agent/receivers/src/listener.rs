@@ -7,15 +7,15 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 #[derive(Debug, thiserror::Error)]
 #[error("cannot listen on {address} ({key}): {cause}")]
-pub struct ListenError {
+pub struct ReceiverBindError {
     key: &'static str,
     address: String,
     cause: io::Error,
 }
 
-impl ListenError {
-    pub(crate) fn new(key: &'static str, address: impl Display, cause: io::Error) -> ListenError {
-        ListenError { key, address: address.to_string(), cause }
+impl ReceiverBindError {
+    pub(crate) fn new(key: &'static str, address: impl Display, cause: io::Error) -> ReceiverBindError {
+        ReceiverBindError { key, address: address.to_string(), cause }
     }
 }
 

@@ -12,31 +12,31 @@ const BUDGET_BYTES: usize = 24 << 20;
 const REQUEST_BYTES: usize = 64 << 10;
 
 #[derive(Default)]
-pub struct RequestBudget {
+pub struct OtlpBudget {
     state: Mutex<BudgetState>,
     check_turn: Arc<AsyncMutex<()>>,
 }
 
 #[derive(Default)]
 struct BudgetState {
-    tenants: HashMap<Option<TenantId>, TenantShare>,
+    tenants: HashMap<Option<TenantId>, BudgetShare>,
     used_bytes: usize,
 }
 
 #[derive(Default)]
-struct TenantShare {
+struct BudgetShare {
     used_bytes: usize,
     check_turn: Arc<AsyncMutex<()>>,
 }
 
 /// The memory of one request, until it is dropped.
 pub struct BudgetClaim<'b> {
-    budget: &'b RequestBudget,
+    budget: &'b OtlpBudget,
     tenant: Option<TenantId>,
     bytes: usize,
 }
 
-impl RequestBudget {
+impl OtlpBudget {
     pub fn claim(&self, tenant: Option<&TenantId>) -> Result<BudgetClaim<'_>, OtlpError> {
         let mut claim = BudgetClaim { budget: self, tenant: tenant.cloned(), bytes: 0 };
         claim.grow(REQUEST_BYTES)?;
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn greedy_tenants_leave_room_for_others() {
-        let budget = RequestBudget::default();
+        let budget = OtlpBudget::default();
         let fill = |name| {
             let tenant = TenantId::new(name).ok();
             std::iter::from_fn(|| budget.claim(tenant.as_ref()).ok()).collect::<Vec<_>>()

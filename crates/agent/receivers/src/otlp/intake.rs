@@ -1,6 +1,6 @@
 //! Takes a request from its sender to the queue on disk.
 
-use super::budget::{BudgetClaim, RequestBudget};
+use super::budget::{BudgetClaim, OtlpBudget};
 use super::error::OtlpError;
 use super::request::RequestFormat;
 use super::row_count::{RowCount, count_rows};
@@ -30,7 +30,7 @@ pub struct OtlpIntake {
     context: SourceContext,
     directory: SenderDirectory,
     trusts_tenant_header: bool,
-    budget: RequestBudget,
+    budget: OtlpBudget,
     waiting_for_pods: Semaphore,
     pub problems: TenantProblems,
 }
@@ -49,7 +49,7 @@ impl OtlpIntake {
             context: context.clone(),
             directory,
             trusts_tenant_header,
-            budget: RequestBudget::default(),
+            budget: OtlpBudget::default(),
             waiting_for_pods: Semaphore::new(MAX_WAITING_FOR_PODS),
             problems: TenantProblems::new(&context.status, "otlp"),
         }

@@ -2,7 +2,7 @@
 
 use super::intake::OtlpIntake;
 use super::routes::router;
-use crate::listener::{ListenError, read_address};
+use crate::listener::{ReceiverBindError, read_address};
 use crate::senders::{HostSenders, SenderDirectory};
 use discovery::PodIndex;
 use http_server::{HttpServer, HttpSettings};
@@ -50,12 +50,12 @@ impl OtlpReceiver {
         self,
         context: &SourceContext,
         pods: Option<watch::Receiver<PodIndex>>,
-    ) -> Result<(), ListenError> {
+    ) -> Result<(), ReceiverBindError> {
         let directory = SenderDirectory::new(pods, context.tenants.clone(), self.host_senders);
         let intake = Arc::new(OtlpIntake::new(context, directory, self.trusts_tenant_header));
         for (key, address) in [("otlp.listen", self.listen), ("otlp.grpc_listen", self.grpc_listen)] {
             if let Some(address) = address {
-                serve(address, &intake, context).await.map_err(|error| ListenError::new(key, address, error))?;
+                serve(address, &intake, context).await.map_err(|error| ReceiverBindError::new(key, address, error))?;
             }
         }
         context.node.spawn_until_stop("otlp problems", async move {

@@ -1,8 +1,8 @@
 //! Turns the datagrams of known senders into the samples of their tenants. No I/O.
 
 use super::line::{LineError, parse_line};
-use super::series_labels::SeriesLabeler;
-use super::series_table::{FlushInterval, SampleRequest, SeriesSettings, SeriesTable};
+use super::series_labels::LineLabeler;
+use super::series_table::{FlushInterval, SampleRequest, SeriesSettings, TenantSeriesTable};
 use crate::senders::{KnownSender, SenderAddress};
 use model::{Labels, TenantId};
 use std::collections::HashMap;
@@ -19,16 +19,16 @@ pub struct StatsdSender {
 pub type TenantRequests = Vec<(Option<TenantId>, Vec<SampleRequest>)>;
 
 pub struct StatsdAggregator {
-    labeler: SeriesLabeler,
+    labeler: LineLabeler,
     settings: SeriesSettings,
-    tenants: HashMap<Option<TenantId>, SeriesTable>,
+    tenants: HashMap<Option<TenantId>, TenantSeriesTable>,
     /// The current interval, whose end is not set yet.
     interval: FlushInterval,
 }
 
 impl StatsdAggregator {
     /// All times are in Unix milliseconds.
-    pub fn new(labeler: SeriesLabeler, settings: SeriesSettings, interval: Duration, start: i64) -> StatsdAggregator {
+    pub fn new(labeler: LineLabeler, settings: SeriesSettings, interval: Duration, start: i64) -> StatsdAggregator {
         let interval = FlushInterval { start, end: start, number: 0, nominal_length: interval };
         StatsdAggregator { labeler, settings, tenants: HashMap::new(), interval }
     }
@@ -79,7 +79,7 @@ impl StatsdAggregator {
 /// Returns the remote write requests for one datagram.
 pub fn aggregate_datagram(datagram: &[u8]) -> Vec<Vec<u8>> {
     let rules = RelabelRules::default();
-    let labeler = SeriesLabeler { agent_labels: Labels::empty(), external_labels: Labels::empty(), rules };
+    let labeler = LineLabeler { agent_labels: Labels::empty(), external_labels: Labels::empty(), rules };
     let settings = SeriesSettings { max_series: 100, expire_after: Duration::MAX, has_gauge_deltas: true };
     let mut aggregator = StatsdAggregator::new(labeler, settings, Duration::from_secs(1), 0);
     let sender = aggregator.describe_sender(SenderAddress::Socket, KnownSender::default());

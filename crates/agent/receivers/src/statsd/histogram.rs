@@ -13,7 +13,7 @@ const ZERO_THRESHOLD: f64 = 2.938_735_877_055_719e-39;
 
 /// Counts are floats, because a sampled value stands for a fractional number of events.
 #[derive(Debug, Clone)]
-pub struct NativeHistogram {
+pub struct CumulativeHistogram {
     schema: i32,
     count: f64,
     sum: f64,
@@ -23,14 +23,21 @@ pub struct NativeHistogram {
     negative: Vec<(i32, f64)>,
 }
 
-impl Default for NativeHistogram {
-    fn default() -> NativeHistogram {
+impl Default for CumulativeHistogram {
+    fn default() -> CumulativeHistogram {
         let schema = FINEST_SCHEMA;
-        NativeHistogram { schema, count: 0.0, sum: 0.0, zero_count: 0.0, positive: Vec::new(), negative: Vec::new() }
+        CumulativeHistogram {
+            schema,
+            count: 0.0,
+            sum: 0.0,
+            zero_count: 0.0,
+            positive: Vec::new(),
+            negative: Vec::new(),
+        }
     }
 }
 
-impl NativeHistogram {
+impl CumulativeHistogram {
     /// `value` must be finite.
     pub fn observe(&mut self, value: f64, weight: f64) {
         self.count += weight;
@@ -104,8 +111,8 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn observe_all(values: impl IntoIterator<Item = f64>) -> NativeHistogram {
-        let mut histogram = NativeHistogram::default();
+    fn observe_all(values: impl IntoIterator<Item = f64>) -> CumulativeHistogram {
+        let mut histogram = CumulativeHistogram::default();
         values.into_iter().for_each(|value| histogram.observe(value, 1.0));
         histogram
     }

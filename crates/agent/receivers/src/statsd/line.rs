@@ -4,7 +4,7 @@
 const MIN_SAMPLE_RATE: f64 = 1e-9;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum MetricKind {
+pub enum StatsdKind {
     Counter,
     Gauge,
     /// A gauge whose values have their own times.
@@ -32,7 +32,7 @@ pub struct StatsdLine<'l> {
     /// SignalFx's tags can be in the middle of the name.
     pub name: [&'l str; 2],
     pub tags: Vec<(&'l str, &'l str)>,
-    pub kind: MetricKind,
+    pub kind: StatsdKind,
     pub measurements: Vec<Measurement<'l>>,
     /// Unix milliseconds.
     pub time: Option<i64>,
@@ -115,7 +115,7 @@ impl<'l> StatsdLine<'l> {
             Some((name, rest)) => ([name, ""], &rest[1..], if rest.starts_with(';') { ';' } else { ',' }),
         };
         let mut line =
-            StatsdLine { name, tags: Vec::new(), kind: MetricKind::Gauge, measurements: Vec::new(), time: None };
+            StatsdLine { name, tags: Vec::new(), kind: StatsdKind::Gauge, measurements: Vec::new(), time: None };
         line.add_tags(tags, separator, '=');
         if name == ["", ""] { Err(LineError::Syntax) } else { Ok(line) }
     }
@@ -135,13 +135,13 @@ impl<'l> StatsdLine<'l> {
         if std::mem::replace(&mut self.kind, kind) != kind && !self.measurements.is_empty() {
             return Err(LineError::TypeConflict);
         }
-        if kind == MetricKind::Set {
+        if kind == StatsdKind::Set {
             self.measurements.push(Measurement::Member(values));
             return Ok(());
         }
         for value in values.split(':') {
             match parse_number(value, weight)? {
-                Measurement::Number { value: ..0.0, .. } if kind == MetricKind::Counter => {
+                Measurement::Number { value: ..0.0, .. } if kind == StatsdKind::Counter => {
                     return Err(LineError::NegativeCounter);
                 }
                 number => self.measurements.push(number),
@@ -170,14 +170,14 @@ impl<'l> StatsdLine<'l> {
     }
 }
 
-fn parse_kind(code: &str, has_time: bool) -> Result<MetricKind, LineError> {
+fn parse_kind(code: &str, has_time: bool) -> Result<StatsdKind, LineError> {
     match code {
-        "c" => Ok(MetricKind::Counter),
-        "g" if has_time => Ok(MetricKind::TimedGauge),
-        "g" => Ok(MetricKind::Gauge),
-        "s" => Ok(MetricKind::Set),
-        "ms" => Ok(MetricKind::Timer),
-        "h" | "d" => Ok(MetricKind::Histogram),
+        "c" => Ok(StatsdKind::Counter),
+        "g" if has_time => Ok(StatsdKind::TimedGauge),
+        "g" => Ok(StatsdKind::Gauge),
+        "s" => Ok(StatsdKind::Set),
+        "ms" => Ok(StatsdKind::Timer),
+        "h" | "d" => Ok(StatsdKind::Histogram),
         _ => Err(LineError::UnknownType),
     }
 }

@@ -1,7 +1,7 @@
 //! The aggregated value of one series.
 
-use super::histogram::NativeHistogram;
-use super::line::{Measurement, MetricKind, StatsdLine};
+use super::histogram::CumulativeHistogram;
+use super::line::{Measurement, StatsdKind, StatsdLine};
 use model::Histogram;
 use std::collections::{BTreeMap, HashSet};
 use std::hash::BuildHasher;
@@ -17,30 +17,30 @@ pub enum SeriesValue {
     /// Hashes of the members of this interval.
     Set(HashSet<u64>),
     /// In seconds.
-    Timer(Box<NativeHistogram>),
-    Histogram(Box<NativeHistogram>),
+    Timer(Box<CumulativeHistogram>),
+    Histogram(Box<CumulativeHistogram>),
 }
 
 impl SeriesValue {
-    pub fn new(kind: MetricKind) -> SeriesValue {
+    pub fn new(kind: StatsdKind) -> SeriesValue {
         match kind {
-            MetricKind::Counter => SeriesValue::Counter(0.0),
-            MetricKind::Gauge => SeriesValue::Gauge(0.0),
-            MetricKind::TimedGauge => SeriesValue::TimedGauge(BTreeMap::new()),
-            MetricKind::Set => SeriesValue::Set(HashSet::new()),
-            MetricKind::Timer => SeriesValue::Timer(Box::default()),
-            MetricKind::Histogram => SeriesValue::Histogram(Box::default()),
+            StatsdKind::Counter => SeriesValue::Counter(0.0),
+            StatsdKind::Gauge => SeriesValue::Gauge(0.0),
+            StatsdKind::TimedGauge => SeriesValue::TimedGauge(BTreeMap::new()),
+            StatsdKind::Set => SeriesValue::Set(HashSet::new()),
+            StatsdKind::Timer => SeriesValue::Timer(Box::default()),
+            StatsdKind::Histogram => SeriesValue::Histogram(Box::default()),
         }
     }
 
-    pub fn kind(&self) -> MetricKind {
+    pub fn kind(&self) -> StatsdKind {
         match self {
-            SeriesValue::Counter(_) => MetricKind::Counter,
-            SeriesValue::Gauge(_) => MetricKind::Gauge,
-            SeriesValue::TimedGauge(_) => MetricKind::TimedGauge,
-            SeriesValue::Set(_) => MetricKind::Set,
-            SeriesValue::Timer(_) => MetricKind::Timer,
-            SeriesValue::Histogram(_) => MetricKind::Histogram,
+            SeriesValue::Counter(_) => StatsdKind::Counter,
+            SeriesValue::Gauge(_) => StatsdKind::Gauge,
+            SeriesValue::TimedGauge(_) => StatsdKind::TimedGauge,
+            SeriesValue::Set(_) => StatsdKind::Set,
+            SeriesValue::Timer(_) => StatsdKind::Timer,
+            SeriesValue::Histogram(_) => StatsdKind::Histogram,
         }
     }
 

@@ -18,14 +18,14 @@ const INTERNAL_TAG_PREFIX: &str = "dd.internal.";
 type LabelPairs<'l> = Vec<(Cow<'l, str>, Cow<'l, str>)>;
 
 #[derive(Debug, Clone)]
-pub struct SeriesLabeler {
+pub struct LineLabeler {
     /// `job` and `instance`.
     pub agent_labels: Labels,
     pub external_labels: Labels,
     pub rules: RelabelRules,
 }
 
-impl SeriesLabeler {
+impl LineLabeler {
     /// The labels of all series of a sender. The processes of the agent's own host share their series.
     pub fn sender_labels(&self, address: SenderAddress, sender: &KnownSender) -> Labels {
         let mut labels = LabelsBuilder::from(&self.agent_labels);

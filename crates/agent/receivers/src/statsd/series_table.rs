@@ -1,6 +1,6 @@
 //! The series of one tenant, within its limits.
 
-use super::line::{LineError, MetricKind, StatsdLine};
+use super::line::{LineError, StatsdKind, StatsdLine};
 use super::series::SeriesValue;
 use model::Labels;
 use model::rows::STALE_NAN_BITS;
@@ -50,7 +50,7 @@ pub struct SampleRequest {
 }
 
 #[derive(Default)]
-pub struct SeriesTable {
+pub struct TenantSeriesTable {
     series: HashMap<Labels, TrackedSeries>,
     held_values: usize,
 }
@@ -64,7 +64,7 @@ struct TrackedSeries {
     idle_intervals: u32,
 }
 
-impl SeriesTable {
+impl TenantSeriesTable {
     pub fn is_empty(&self) -> bool {
         self.series.is_empty()
     }
@@ -77,7 +77,7 @@ impl SeriesTable {
         time: i64,
         settings: &SeriesSettings,
     ) -> Result<(), LineError> {
-        if matches!(line.kind, MetricKind::Set | MetricKind::TimedGauge) && self.held_values >= MAX_HELD_VALUES {
+        if matches!(line.kind, StatsdKind::Set | StatsdKind::TimedGauge) && self.held_values >= MAX_HELD_VALUES {
             return Err(LineError::ValueLimit { limit: MAX_HELD_VALUES });
         }
         let is_full = self.series.len() >= settings.max_series;
@@ -106,7 +106,7 @@ impl SeriesTable {
         settings: &SeriesSettings,
         has_pod_ended: impl Fn(&str) -> bool,
     ) -> Vec<SampleRequest> {
-        let mut encoder = RequestEncoder::default();
+        let mut encoder = IntervalEncoder::default();
         self.series.retain(|labels, series| {
             let is_expired = interval.nominal_length * series.idle_intervals >= settings.expire_after;
             if series.idle_intervals > 0 && (is_expired || series.pod_uid.as_deref().is_some_and(&has_pod_ended)) {
@@ -135,7 +135,7 @@ impl TrackedSeries {
 
     fn end(&self, out: &mut Vec<u8>, interval: FlushInterval) -> u64 {
         // A marker at the agent's time would put the sender's next values out of order.
-        if self.value.kind() == MetricKind::TimedGauge {
+        if self.value.kind() == StatsdKind::TimedGauge {
             return 0;
         }
         put_sample(out, interval.end, f64::from_bits(STALE_NAN_BITS));
@@ -144,13 +144,13 @@ impl TrackedSeries {
 }
 
 #[derive(Default)]
-struct RequestEncoder {
+struct IntervalEncoder {
     requests: Vec<SampleRequest>,
     typed_metrics: HashSet<String>,
     message: Vec<u8>,
 }
 
-impl RequestEncoder {
+impl IntervalEncoder {
     fn add_series(&mut self, labels: &Labels, put_samples: impl FnOnce(&mut Vec<u8>) -> u64) {
         self.message.clear();
         put_labels(&mut self.message, labels);
@@ -161,14 +161,14 @@ impl RequestEncoder {
     }
 
     /// The names of StatsD's counters do not end in `_total`, so only this tells users that they need `rate()`.
-    fn add_type(&mut self, metric: &str, kind: MetricKind) {
+    fn add_type(&mut self, metric: &str, kind: StatsdKind) {
         if !self.typed_metrics.insert(metric.to_owned()) {
             return;
         }
         let code = match kind {
-            MetricKind::Counter => 1,
-            MetricKind::Gauge | MetricKind::TimedGauge | MetricKind::Set => 2,
-            MetricKind::Timer | MetricKind::Histogram => 3,
+            StatsdKind::Counter => 1,
+            StatsdKind::Gauge | StatsdKind::TimedGauge | StatsdKind::Set => 2,
+            StatsdKind::Timer | StatsdKind::Histogram => 3,
         };
         self.message.clear();
         put_uint(&mut self.message, TYPE_FIELD, code);

@@ -1,11 +1,11 @@
 //! The section `statsd`.
 
 use super::aggregator::StatsdAggregator;
-use super::series_labels::SeriesLabeler;
+use super::series_labels::LineLabeler;
 use super::series_table::SeriesSettings;
 use super::sockets::StatsdSockets;
 use super::task::StatsdTask;
-use crate::listener::{ListenError, read_address};
+use crate::listener::{ReceiverBindError, read_address};
 use crate::senders::{HostSenders, SenderDirectory};
 use discovery::PodIndex;
 use job_config::ConfigValue;
@@ -71,7 +71,11 @@ impl StatsdReceiver {
     }
 
     /// With `pods`, only they and `host_senders` may send. Without, all lines belong to the default tenant.
-    pub fn start(self, context: &SourceContext, pods: Option<watch::Receiver<PodIndex>>) -> Result<(), ListenError> {
+    pub fn start(
+        self,
+        context: &SourceContext,
+        pods: Option<watch::Receiver<PodIndex>>,
+    ) -> Result<(), ReceiverBindError> {
         let sockets = StatsdSockets::bind(self.listen, self.socket.as_deref())?;
         let directory = SenderDirectory::new(pods, context.tenants.clone(), self.host_senders.clone());
         let aggregator = self.build_aggregator(&context.external_labels, unix_millis());
@@ -82,7 +86,7 @@ impl StatsdReceiver {
     pub(super) fn build_aggregator(&self, external_labels: &Labels, now: i64) -> StatsdAggregator {
         let host_name = || rustix::system::uname().nodename().to_string_lossy().into_owned();
         let instance = self.instance.clone().unwrap_or_else(host_name);
-        let labeler = SeriesLabeler {
+        let labeler = LineLabeler {
             agent_labels: Labels::from_pairs([("job", &self.job), ("instance", &instance)]),
             external_labels: external_labels.clone(),
             rules: self.rules.clone(),

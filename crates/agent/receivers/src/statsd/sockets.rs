@@ -1,6 +1,6 @@
 //! The UDP socket and the Unix socket.
 
-use crate::listener::ListenError;
+use crate::listener::ReceiverBindError;
 use crate::senders::SenderAddress;
 use std::fs::Permissions;
 use std::future::poll_fn;
@@ -28,9 +28,10 @@ pub struct StatsdSockets {
 }
 
 impl StatsdSockets {
-    pub fn bind(address: Option<SocketAddr>, path: Option<&Path>) -> Result<StatsdSockets, ListenError> {
-        let udp = address.map(|at| bind_udp(at).map_err(|error| ListenError::new("statsd.listen", at, error)));
-        let unix = path.map(|at| bind_unix(at).map_err(|error| ListenError::new("statsd.socket", at.display(), error)));
+    pub fn bind(address: Option<SocketAddr>, path: Option<&Path>) -> Result<StatsdSockets, ReceiverBindError> {
+        let udp = address.map(|at| bind_udp(at).map_err(|error| ReceiverBindError::new("statsd.listen", at, error)));
+        let unix =
+            path.map(|at| bind_unix(at).map_err(|error| ReceiverBindError::new("statsd.socket", at.display(), error)));
         Ok(StatsdSockets { udp: udp.transpose()?, unix: unix.transpose()?, is_unix_first: false, reported_drops: 0 })
     }
 

@@ -192,11 +192,12 @@ fn the_type_of_a_metric_is_sent_once() {
     assert_eq!(types.map(|it| format!("{} {}", it.family, it.kind)).collect::<Vec<_>>(), ["a counter"]);
 }
 
+const NEARLY_VALID_LINES: &str =
+    r"((_sc\||[aé_1\[\],;#=]{0,4}:)[-+0-9.e:]{1,5}\|(c|g|s|ms|h|é)(\|[@#Té][0-9.:a_,|]{0,6}){0,2}\n){0,20}";
+
 proptest! {
     #[test]
-    fn any_datagram_gives_valid_requests(
-        text in r"((_sc\||[aé_1\[\],;#=]{0,4}:)[-+0-9.e:]{1,5}\|(c|g|s|ms|h|é)(\|[@#Té][0-9.:a_,|]{0,6}){0,2}\n){0,20}",
-    ) {
+    fn any_datagram_gives_valid_requests(text in NEARLY_VALID_LINES) {
         for request in aggregate_datagram(text.as_bytes()) {
             prop_assert!(wire::prometheus::series(&request, RemoteWriteVersion::V1)
                 .all(|series| series.is_ok_and(|series| !describe(&series).is_empty())));
