@@ -116,3 +116,13 @@ proptest! {
         prop_assert!(check(&text).iter().all(|finding| finding.starts_with("a.yml:")));
     }
 }
+
+#[test]
+fn brackets_and_quotes_may_have_any_indentation() {
+    let file = ConfigFile::parse("f", "a:\n  list: [\n  'x',\ny\n  ]\n  text: 'one\n\n two\nthree'\n  other: 1\n");
+    let section = file.root().get("a");
+    assert_eq!(section.get("list").texts(), ["x", "y"]);
+    assert_eq!(section.get("text").text(), Some("one\ntwo three"));
+    assert_eq!(file.finish()[0].to_string(), "f:10: error: a.other: this key is not supported");
+    assert!(ConfigFile::parse("f", "a:\n  list: [x\n  b: 1\nc: 2\n").finish()[0].text.starts_with("invalid YAML"));
+}

@@ -1,12 +1,17 @@
 //! Parses YAML into a tree with line numbers, with aliases and merge keys resolved.
 
 use saphyr_parser::{Event, Parser, ScalarStyle};
+use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 
 const MAX_DEPTH: usize = 64;
 /// Most bytes that anchors and aliases may copy, which bounds what a small file can expand to.
 const MAX_COPIED_BYTES: usize = 64 << 20;
+/// Most bytes that are parsed again because of lines with too little indentation.
+const MAX_REPARSED_BYTES: usize = 16 << 20;
+/// The spaces that such a line gets.
+const ADDED_INDENTATION: usize = 128;
 
 #[derive(Debug, Clone)]
 pub struct YamlNode {
@@ -63,9 +68,40 @@ impl YamlNode {
 }
 
 /// Parses a text with at most one document that is not empty.
+///
+/// Go's parser takes any indentation inside brackets and quotes, where it has no meaning. The standard and our parser
+/// do not, so such lines are indented here. Their numbers stay the same.
 pub fn parse_yaml(text: &str) -> Result<YamlNode, YamlError> {
+    let mut text = Cow::Borrowed(text.trim_start_matches('\u{feff}'));
+    let mut reparsed_bytes = 0;
+    loop {
+        let error = match parse_standard_yaml(&text) {
+            Ok(root) => return Ok(root),
+            Err(error) => error,
+        };
+        reparsed_bytes += text.len();
+        let offset =
+            find_line_to_indent(&text, &error).filter(|_| reparsed_bytes <= MAX_REPARSED_BYTES).ok_or(error)?;
+        text.to_mut().insert_str(offset, &" ".repeat(ADDED_INDENTATION));
+    }
+}
+
+/// Returns the offset of the line. The parser tells its errors apart only by their texts.
+fn find_line_to_indent(text: &str, error: &YamlError) -> Option<usize> {
+    let lines_before = match error.text.as_str() {
+        "invalid indentation" | "invalid indentation in flow construct" => error.line.checked_sub(1)?,
+        // This error has the line of the opening quote.
+        "invalid indentation in quoted scalar" => error.line,
+        _ => return None,
+    };
+    let starts = std::iter::once(0).chain(text.match_indices('\n').map(|(offset, _)| offset + 1));
+    let indentation = " ".repeat(ADDED_INDENTATION);
+    starts.skip(lines_before).find(|start| !text[*start..].starts_with(&indentation))
+}
+
+fn parse_standard_yaml(text: &str) -> Result<YamlNode, YamlError> {
     let mut builder = TreeBuilder::default();
-    for event in Parser::new_from_str(text.trim_start_matches('\u{feff}')) {
+    for event in Parser::new_from_str(text) {
         let (event, span) =
             event.map_err(|error| YamlError { line: error.marker().line(), text: error.info().to_owned() })?;
         builder.add_event(event, span.start.line())?;
