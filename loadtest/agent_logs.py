@@ -23,6 +23,7 @@ import time
 import urllib.request
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from server import LoadtestError, free_port, process_cpu_seconds
@@ -86,7 +87,8 @@ class PodLogs:
             "level": chance.choice(["info", "info", "warn"]), "msg": "request finished", "method": chance.choice(["GET", "POST"]),
             "path": f"/api/v1/items/{chance.randrange(10**6)}", "status": chance.choice([200, 200, 404, 500]),
             "duration_ms": round(chance.random() * 300, 3), "trace_id": f"{chance.getrandbits(128):032x}",
-            "client": f"10.1.{chance.randrange(256)}.{chance.randrange(256)}", "bytes": chance.randrange(10**5), "user": chance.randrange(10**6),
+            "client": f"10.1.{chance.randrange(256)}.{chance.randrange(256)}", "bytes": chance.randrange(10**5),
+            "user": chance.randrange(10**6),
         }, separators=(",", ":")) for _ in range(50_000)]
         self.lines = 0
         for path in self.paths:
@@ -200,7 +202,7 @@ def main() -> None:
     if not shutil.which("/usr/sbin/rsyslogd"):
         raise LoadtestError("rsyslog is not installed")
     results = {}
-    collectors: dict[str, Callable[[Path], Collector]] = {"ouro": lambda folder: start_agent(args.bin / "ouro", folder), "rsyslog": start_rsyslog}
+    collectors: dict[str, Callable[[Path], Collector]] = {"ouro": partial(start_agent, args.bin / "ouro"), "rsyslog": start_rsyslog}
     for load, lines, seconds in [("backlog", args.lines, 0), ("steady", 0, args.seconds)]:
         for name, start in collectors.items():
             result = results[name, load] = measure(start, lines, seconds)

@@ -47,8 +47,10 @@ class DockerDaemon:
             "--cgroup-parent", "/ouro-test-docker", "--storage-driver", "vfs",
             "--bridge", "none", "--iptables=false", "--ip-forward=false", "--ip-masq=false")
         self.child.patience = 30
-        responds = lambda: subprocess.run(["docker", "version"], env=self.env, capture_output=True, check=False).returncode == 0
-        wait_for("the daemon", lambda: not self.child.lives() or responds())
+        story.ready(self.child, "the daemon", self.responds)
+
+    def responds(self) -> bool:
+        return subprocess.run(["docker", "version"], env=self.env, capture_output=True, check=False).returncode == 0
 
     def call(self, *args: str | Path) -> str:
         return subprocess.run(["docker", *args], env=self.env, stdout=subprocess.PIPE, text=True, check=True, timeout=60).stdout
@@ -124,7 +126,6 @@ def main() -> None:
     install({"dockerd": "docker.io", "/usr/share/doc/busybox-static": "busybox-static"})
     with tempfile.TemporaryDirectory() as run_folder, Story("agent_docker", __doc__) as story:
         docker = DockerDaemon(story, Path(run_folder))
-        story.check("the daemon runs", docker.child.lives())
         docker.import_image(story.folder)
         ouro = story.ouro()
         config = story.write("agent.yaml", f"docker: {{host: '{docker.host}'}}")

@@ -1,0 +1,58 @@
+//! Which logs a job has, and what their lines become.
+
+mod description;
+mod folder_scan;
+mod glob;
+mod pods;
+mod targets;
+
+pub use description::{LogDescription, LogStreams, LogVerdict};
+pub use folder_scan::{FolderScan, FolderWatch};
+pub use glob::PathGlob;
+pub use pods::PodFinder;
+pub use targets::{PATH_EXCLUDE_LABEL, PATH_LABEL, TargetFinder};
+
+use crate::docker::ContainerFiles;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use tokio::sync::watch;
+
+pub enum LogFinder {
+    Targets(TargetFinder),
+    Pods(PodFinder),
+    Docker(watch::Receiver<ContainerFiles>),
+}
+
+impl LogFinder {
+    /// Takes in the news of discovery. Returns whether a verdict may have changed.
+    pub fn update(&mut self) -> bool {
+        match self {
+            LogFinder::Targets(finder) => finder.update(),
+            LogFinder::Pods(finder) => finder.update(),
+            LogFinder::Docker(files) => files.borrow_and_update().has_changed(),
+        }
+    }
+
+    /// The files that exist now. Rotated ones may be among them.
+    pub fn find_paths(&self, scan: &mut FolderScan<'_>) -> BTreeSet<PathBuf> {
+        match self {
+            LogFinder::Targets(finder) => finder.find_paths(scan),
+            LogFinder::Pods(finder) => finder.find_paths(scan),
+            LogFinder::Docker(files) => files.borrow().find_paths(scan),
+        }
+    }
+
+    /// The path need not exist.
+    pub fn judge(&self, path: &Path) -> LogVerdict {
+        match self {
+            LogFinder::Targets(finder) => finder.judge(path),
+            LogFinder::Pods(finder) => finder.judge(path),
+            LogFinder::Docker(files) => files.borrow().judge(path),
+        }
+    }
+
+    /// Whether a new log begins with its oldest rotated file.
+    pub fn reads_history(&self) -> bool {
+        !matches!(self, LogFinder::Targets(_))
+    }
+}
