@@ -34,7 +34,7 @@ impl DiscoveryConfig {
         }
     }
 
-    /// The role `pod`. Like the next two, it covers the whole cluster if the agent has no node name.
+    /// The role `pod`. Like `own_node`, it covers the whole cluster if the agent has no node name.
     pub fn node_pods() -> DiscoveryConfig {
         DiscoveryConfig::with_role(KubernetesRole::Pod)
     }
@@ -44,12 +44,7 @@ impl DiscoveryConfig {
         DiscoveryConfig::with_role(KubernetesRole::Node)
     }
 
-    /// The role `endpoints`.
-    pub fn node_endpoints() -> DiscoveryConfig {
-        DiscoveryConfig::with_role(KubernetesRole::Endpoints)
-    }
-
-    /// All containers of a Docker daemon. Without `host`, it uses the default socket and is silent while that is missing.
+    /// All containers of a daemon. Without `host`, it uses the default socket and is silent while that is missing.
     pub fn docker(host: Option<&str>) -> DiscoveryConfig {
         DiscoveryConfig { docker: vec![DockerDiscovery::built_in(host)], ..DiscoveryConfig::default() }
     }
