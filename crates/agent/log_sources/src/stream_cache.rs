@@ -1,9 +1,8 @@
 //! Finds the stream of each line of a source whose lines have labels of their own.
 
-use log_stages::{LogJob, LogTargetError};
+use log_stages::LogJob;
 use model::{Labels, LabelsBuilder};
-use source_context::{LogStream, SourceContext, TenantPolicy, TenantPolicyError};
-use source_status::StatusBoard;
+use source_context::{LogStream, SourceContext, TenantPolicy};
 use std::collections::HashMap;
 use tenancy::RelabelAction;
 
@@ -15,10 +14,10 @@ pub struct StreamCache {
     job: LogJob,
     job_labels: Labels,
     tenants: TenantPolicy,
-    status: StatusBoard,
     /// The labels that the job's rules read; `None` if they may read any.
     used_names: Option<Vec<String>>,
-    streams: HashMap<Vec<u8>, Result<LogStream, LogTargetError>>,
+    /// `None` for labels that the rules drop.
+    streams: HashMap<Vec<u8>, Option<LogStream>>,
     cache_bytes: usize,
     key: Vec<u8>,
 }
@@ -32,7 +31,6 @@ impl StreamCache {
             job: job.clone(),
             job_labels: job_labels.clone(),
             tenants: context.tenants.clone(),
-            status: context.status.clone(),
             used_names: (!maps_labels).then(|| names.filter(|name| name.starts_with("__")).cloned().collect()),
             streams: HashMap::new(),
             cache_bytes: 0,
@@ -58,11 +56,7 @@ impl StreamCache {
         if !self.streams.contains_key(&self.key) {
             self.insert(labels.iter().map(|(name, value)| (name.as_ref(), value.as_ref())).collect());
         }
-        let stream = self.streams.get(&self.key)?;
-        if let Err(LogTargetError::Tenant(TenantPolicyError::Invalid(_))) = stream {
-            self.status.count_lost_rows(None, "invalid_tenant", 1);
-        }
-        stream.as_ref().ok()
+        self.streams.get(&self.key)?.as_ref()
     }
 
     fn insert(&mut self, labels: Vec<(&str, &str)>) {
@@ -70,7 +64,7 @@ impl StreamCache {
         for (name, value) in labels.into_iter().chain(&self.job_labels) {
             discovered.set(name, value);
         }
-        let stream = self.job.stream_of(&discovered.build(), &self.tenants).map(|(stream, _)| stream);
+        let stream = self.job.stream_of(&discovered.build(), &self.tenants).ok().map(|(stream, _)| stream);
         if self.cache_bytes >= MAX_CACHE_BYTES {
             self.streams.clear();
             self.cache_bytes = 0;
@@ -88,9 +82,9 @@ mod tests {
     use source_fixture::AgentFixture;
 
     #[tokio::test]
-    async fn the_cache_is_bounded_and_invalid_tenants_are_counted() {
+    async fn the_cache_is_bounded_and_knows_the_labels_of_the_rules() {
         let fixture = AgentFixture::start().await;
-        let text = "{job_name: a, relabel_configs: [{source_labels: [__from], target_label: __tenant_id__}]}";
+        let text = "{job_name: a, relabel_configs: [{source_labels: [__from], regex: debug, action: drop}]}";
         let job = LogJob::read(&ConfigFile::parse("job.yaml", text).root());
         let mut cache = StreamCache::new(&job, &Labels::from_pairs([("job", "a")]), &fixture.context);
         assert!(cache.uses_label("__", "FROM") && !cache.uses_label("__", "pid"));
@@ -99,7 +93,6 @@ mod tests {
             assert!(cache.stream_of(&[("__from", number.to_string()), ("__other", padding.clone())]).is_some());
         }
         assert!(cache.streams.len() <= MAX_CACHE_BYTES / padding.len());
-        assert_eq!(cache.stream_of(&[("__from", "a/b")]), None);
-        assert_eq!(fixture.lost_rows("invalid_tenant"), 1);
+        assert_eq!(cache.stream_of(&[("__from", "debug")]), None);
     }
 }

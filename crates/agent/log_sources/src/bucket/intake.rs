@@ -11,6 +11,7 @@ use objects::{ListedObject, ObjectStorage, ObjectStorageError};
 use outbox::OverflowPolicy;
 use source_context::{LogWriter, SourceContext};
 use source_status::{SourceStatus, StatusBoard};
+use wire::lines::{LineNotices, NoticeKind};
 
 const KEY_LABEL: &str = "__bucket_key";
 
@@ -25,6 +26,7 @@ pub struct ObjectIntake {
     /// Shows the errors of single objects and folders, which the success of others must not hide.
     failure_status: Option<SourceStatus>,
     has_poll_failed: bool,
+    logged_notices: Vec<NoticeKind>,
 }
 
 impl ObjectIntake {
@@ -41,6 +43,7 @@ impl ObjectIntake {
             board: context.status.clone(),
             failure_status: None,
             has_poll_failed: false,
+            logged_notices: Vec::new(),
         }
     }
 
@@ -69,6 +72,7 @@ impl ObjectIntake {
             thread: &self.thread,
             rows: 0,
             unread_bytes: object.bytes,
+            notices: LineNotices::default(),
         };
         let failure = reader.read(store, &config.line_options).err();
         let loss_reason = failure.as_ref().and_then(loss_reason);
@@ -78,13 +82,11 @@ impl ObjectIntake {
         } else {
             reader.suspend()
         }
-        let ObjectReader { run, rows, unread_bytes, .. } = reader;
+        let ObjectReader { run, rows, unread_bytes, notices, .. } = reader;
         if let Some(reason) = loss_reason {
             self.board.count_lost_bytes(stream.tenant.as_ref(), reason, unread_bytes);
         }
-        if rows > 0 {
-            self.status.record_success(rows);
-        }
+        self.show_lines(object, rows, &notices);
         match failure {
             None => {}
             Some(ObjectFailure::Stopped) => return Err(SourceStopped),
@@ -116,6 +118,19 @@ impl ObjectIntake {
 
     pub fn commit(&mut self) -> Result<(), SourceStopped> {
         Ok(self.writer.commit_blocking()?)
+    }
+
+    /// Logs each kind of notice once, since all objects of a job usually have the same format.
+    fn show_lines(&mut self, object: &ListedObject, rows: u64, notices: &LineNotices) {
+        if rows > 0 {
+            self.status.record_success(rows);
+        }
+        for notice in notices.iter() {
+            if !self.logged_notices.contains(&notice.kind) {
+                self.logged_notices.push(notice.kind);
+                tracing::warn!(job = self.job.name(), object = object.name, %notice, "unusual lines in an object");
+            }
+        }
     }
 
     fn commit_if_due(&mut self) -> Result<(), SourceStopped> {

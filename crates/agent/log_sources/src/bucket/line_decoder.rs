@@ -3,7 +3,9 @@
 use model::clock::since_epoch;
 use objects::ListedObject;
 use wire::error::DecodeError;
-use wire::lines::{HTTP_WINDOW_LOG, InputCompression, LineDecoder, LineEntry, LineOptions, StreamInflater};
+use wire::lines::{
+    HTTP_WINDOW_LOG, InputCompression, LineDecoder, LineEntry, LineNotices, LineOptions, StreamInflater,
+};
 
 /// The same object gives the same lines and times in each reading.
 pub struct ObjectDecoder {
@@ -44,6 +46,10 @@ impl ObjectDecoder {
     /// After an error, appends the complete lines that are still held back.
     pub fn salvage(&mut self, entries: &mut Vec<LineEntry>) {
         self.lines.flush(entries);
+    }
+
+    pub fn take_notices(&mut self) -> LineNotices {
+        self.lines.take_notices()
     }
 
     /// Must be called for each entry in order.

@@ -10,7 +10,7 @@ use log_stages::PipelineRun;
 use objects::{ListedObject, ObjectStorage, ObjectStorageError};
 use source_context::{LogStream, LogWriter};
 use wire::error::DecodeError;
-use wire::lines::{LineEntry, LineOptions};
+use wire::lines::{LineEntry, LineNotices, LineOptions};
 
 const RANGE_BYTES: u64 = 1 << 20;
 /// The structured metadata with an object's key. It keeps equal lines of different objects distinct.
@@ -40,6 +40,7 @@ pub struct ObjectReader<'r> {
     pub rows: u64,
     /// The bytes of the object that are not decoded yet.
     pub unread_bytes: u64,
+    pub notices: LineNotices,
 }
 
 impl ObjectReader<'_> {
@@ -52,6 +53,7 @@ impl ObjectReader<'_> {
         if let Err(ObjectFailure::Damaged(_)) = result {
             decoder.salvage(&mut entries);
         }
+        self.notices = decoder.take_notices();
         self.push_entries(&mut decoder, &mut entries)?;
         result
     }

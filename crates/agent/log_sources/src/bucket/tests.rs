@@ -121,6 +121,15 @@ async fn times_are_detected_and_equal_lines_stay_distinct() {
 }
 
 #[tokio::test]
+async fn time_format_finds_a_time_within_a_line() {
+    let fixture = AgentFixture::start().await;
+    put(&fixture, now() - 1, "a.log.gz", &gzip("download|Wed, 01 Jan 2020 00:00:00 GMT|US|/a.whl\n"));
+    start(&fixture, "time_format: '%a, %d %b %Y %H:%M:%S GMT'");
+    assert_eq!(fixture.wait_for_lines(1).await[0].time, 1_577_836_800_000_000_000);
+    fixture.stop().await;
+}
+
+#[tokio::test]
 async fn a_crash_in_the_middle_of_an_object_repeats_and_loses_nothing() {
     const LINES: usize = 1500;
     let mut fixture = AgentFixture::start().await;

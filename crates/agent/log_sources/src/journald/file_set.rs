@@ -87,7 +87,9 @@ impl JournalFileSet {
 
     /// Looks for new files and new entries.
     pub fn scan(&mut self) -> ScanReport {
-        self.close_finished();
+        self.collect_progress();
+        // They are opened once more, since a file also ends when another one is written over it.
+        self.followers.retain(|follower| !follower.is_finished());
         let FolderListing { files, mut failures } = FolderListing::read(&self.folders);
         let was_finished = std::mem::take(&mut self.finished);
         for listed in &files {
@@ -142,13 +144,6 @@ impl JournalFileSet {
         for follower in &mut self.followers {
             self.positions.set(follower.file_id(), follower.position());
             self.losses.extend(follower.losses.drain(..).map(|loss| (follower.listed.path.clone(), loss)));
-        }
-    }
-
-    fn close_finished(&mut self) {
-        self.collect_progress();
-        for follower in self.followers.extract_if(.., |follower| follower.is_finished()) {
-            self.finished.insert(follower.listed.clone(), follower.file_id());
         }
     }
 

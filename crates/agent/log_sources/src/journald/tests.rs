@@ -80,6 +80,17 @@ async fn entries_that_journald_copies_from_run_to_var_are_read_once() {
 }
 
 #[tokio::test]
+async fn a_file_that_is_overwritten_in_place_is_a_new_file() {
+    let fixture = AgentFixture::start().await;
+    let mut files = open_files(&fixture);
+    for (file_id, message) in [(1, "old"), (2, "new")] {
+        let mut journal = TestJournal::create(&path(&fixture, "var/system.journal"), file_id, true);
+        journal.append(1, 1, &[&format!("MESSAGE={message}")]);
+        assert_eq!([read_messages(&mut files), read_messages(&mut files)].concat(), [message]);
+    }
+}
+
+#[tokio::test]
 async fn large_fields_are_truncated() {
     let fixture = AgentFixture::start().await;
     let mut journal = TestJournal::create(&path(&fixture, "var/system.journal"), 1, true);
