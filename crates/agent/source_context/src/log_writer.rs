@@ -82,10 +82,9 @@ impl LogWriter {
     /// Sets where a source continues after a restart; `None` forgets the key.
     pub fn set_position(&mut self, key: &str, position: Option<Vec<u8>>) {
         self.first_change.get_or_insert_with(Instant::now);
-        let bytes = key.len() + position.as_ref().map_or(0, Vec::len);
-        if self.positions.insert(key.to_owned(), position).is_none() {
-            self.bytes += bytes;
-        }
+        let size = |position: &Option<Vec<u8>>| key.len() + position.as_ref().map_or(0, Vec::len);
+        self.bytes += size(&position);
+        self.bytes -= self.positions.insert(key.to_owned(), position).as_ref().map_or(0, size);
     }
 
     /// Whether the tenant's queues take more lines. If not, a source that can wait must not read on for this tenant.
