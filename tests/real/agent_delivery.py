@@ -123,7 +123,11 @@ def main() -> None:
         story.check("the status page says why", "answered 429" in request(agent.url)[1])
 
         check_outage(installation, quiet)
+        story.check("nothing is counted as lost", agent.status()["losses"] == [], str(agent.status()["losses"]))
 
+        # The reload below also ends the wait for `Retry-After`.
+        story.write("ouro.yaml", (story.folder / "ouro.yaml").read_text().split("tenants: {loud")[0])
+        installation.server.restart()
         story.write("agent.yaml", "logs: {")
         agent.child.process.send_signal(signal.SIGHUP)
         wait_for("a refused reload", lambda: "keeping the previous one" in agent.child.output())
@@ -134,11 +138,7 @@ def main() -> None:
         installation.check_exactly_once("a reload starts a new job", late)
         quiet.write()
         installation.check_exactly_once("and repeats nothing of an old one", quiet)
-
-        story.write("ouro.yaml", (story.folder / "ouro.yaml").read_text().split("tenants: {loud")[0])
-        installation.server.restart()
         installation.check_exactly_once("without its limit, the loud tenant catches up", loud)
-        story.check("nothing is counted as lost", agent.status()["losses"] == [], str(agent.status()["losses"]))
         own_lines = installation.value("/prometheus", "infra", 'count(ouro_agent_sent_lines_total{job="ouro-agent"})')
         story.check("the agent's own metrics are in the default tenant", own_lines == 1)
         agent.stop()

@@ -136,10 +136,10 @@ async fn start_builtin(sources: BuiltinSources, context: &SourceContext, hub: &D
         source.start(context, hub)?;
     }
     if let Some(source) = host_metrics {
-        source.start(context)?;
+        source.on_node(hub.node_name()).start(context)?;
     }
     if let Some(receiver) = statsd {
-        receiver.start(context, pods())?;
+        receiver.on_node(hub.node_name()).start(context, pods())?;
     }
     if let Some(receiver) = otlp {
         receiver.start(context, pods()).await?;
