@@ -2,9 +2,12 @@
 //!
 //! The labels `id` and `name` are new for each start of a container, so they are dropped. For a while after a restart,
 //! cAdvisor has both the old and the new cgroup; the one that started later wins.
+//!
+//! Where cAdvisor cannot ask the runtime, as with cri-dockerd or a moved socket of containerd, the series of containers
+//! have no `pod`. The ids in the status of the pods name them then.
 
 use super::cgroup_tree::container_id;
-use super::container_series::{START_SERIES, agent_labels};
+use super::container_series::{START_SERIES, agent_labels, container_ids};
 use crate::series::SeriesSet;
 use discovery::{Pod, PodIndex};
 use exposition::{ExpositionError, ExpositionItem, LabelBuffer, SampleValue};
@@ -12,6 +15,7 @@ use model::labels::METRIC_NAME;
 use model::{Labels, TenantId};
 use source_context::{NAMESPACE_LABEL, SourceContext};
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 /// A full node has about 15,000 with the default names.
 const MAX_SAMPLES: usize = 500_000;
@@ -53,7 +57,8 @@ impl CadvisorResponse {
         let label = |wanted| self.buffer.iter().find(|(name, _)| *name == wanted).map_or("", |(_, value)| value);
         let name = label(METRIC_NAME);
         let is_kept = kept_names.contains(name);
-        if !(is_kept || name == START_SERIES) || label("pod").is_empty() || label("namespace").is_empty() {
+        let has_owner = || !label("pod").is_empty() || container_in(label("id")).is_some();
+        if !((is_kept || name == START_SERIES) && has_owner()) {
             return Ok(());
         }
         self.samples += 1;
@@ -74,19 +79,31 @@ impl CadvisorResponse {
     pub fn into_report(self, pods: &PodIndex, context: &SourceContext, node: &str) -> CadvisorReport {
         let mut cgroups: Vec<_> = self.cgroups.into_iter().collect();
         cgroups.sort_by(|a, b| a.1.start_seconds.total_cmp(&b.1.start_seconds).then_with(|| b.0.cmp(&a.0)));
+        let of_pod = |pod| container_ids(pod).map(move |(id, container)| (id, (pod, container)));
+        let containers: HashMap<_, _> = pods.iter().map(Arc::as_ref).flat_map(of_pod).collect();
         let mut report = CadvisorReport::default();
         for (path, CgroupSamples { samples, .. }) in cgroups {
             let Some((first, _)) = samples.first() else { continue };
-            let pod = find_pod(pods, first, &path);
+            let known = container_in(&path).and_then(|id| containers.get(id));
+            let (pod, container) = match known {
+                Some((pod, container)) => (Some(*pod), *container),
+                None if first.get("pod").is_none() || first.get("namespace").is_none() => continue,
+                None => (find_pod(pods, first, &path), first.value("container")),
+            };
             let Some(tenant) = choose_tenant(pod, first.value("namespace"), samples.len(), context) else { continue };
-            let own = agent_labels(node, pod, first.value("container"));
-            for (labels, value) in samples {
-                report.series.values.insert((tenant.clone(), with_labels(&labels, &own)), value);
+            let own = agent_labels(node, pod, container);
+            for (labels, value) in &samples {
+                report.series.values.insert((tenant.clone(), with_labels(labels, &own)), *value);
             }
-            report.container_ids.extend(path.rsplit('/').find_map(container_id).map(str::to_owned));
+            report.container_ids.extend(container_in(&path).map(str::to_owned));
         }
         report
     }
+}
+
+fn container_in(path: &str) -> Option<&str> {
+    // CRI-O has the processes one level below the container's scope.
+    container_id(path.trim_end_matches("/container").rsplit('/').next()?)
 }
 
 /// A StatefulSet reuses the names of its pods, so the uid in the path must fit too.
@@ -95,7 +112,7 @@ fn find_pod<'p>(pods: &'p PodIndex, series: &Labels, path: &str) -> Option<&'p P
     let name = series.value("pod");
     let is_in_path = |uid: &str| path.contains(uid) || path.contains(&uid.replace('-', "_"));
     let mut named = pods.iter().filter(|pod| pod.metadata.name == name && pod.metadata.namespace == namespace);
-    named.find(|pod| is_in_path(&pod.metadata.uid) || pod.mirror_uid().is_some_and(is_in_path)).map(|pod| &**pod)
+    named.find(|pod| is_in_path(&pod.metadata.uid) || pod.mirror_uid().is_some_and(is_in_path)).map(Arc::as_ref)
 }
 
 /// Returns `None` if the samples go nowhere.

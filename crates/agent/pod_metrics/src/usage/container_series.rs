@@ -1,6 +1,6 @@
 //! The names and labels that cAdvisor's series and those from cgroups share.
 
-use discovery::Pod;
+use discovery::{ContainerStatus, Pod};
 use model::Labels;
 use model::labels::METRIC_NAME;
 use std::collections::HashSet;
@@ -40,14 +40,29 @@ pub fn default_names() -> HashSet<String> {
 
 /// The labels that the agent sets, whatever cAdvisor says. The image is that of the pod's specification, because the
 /// runtime's name for it is not known before cAdvisor reports the container.
-pub fn agent_labels<'l>(node: &'l str, pod: Option<&'l Pod>, container: &str) -> Vec<(&'static str, &'l str)> {
-    let image = pod.and_then(|pod| pod.container(container)).map(|container| ("image", container.image.as_str()));
-    [("job", USAGE_JOB), ("instance", node), ("node", node)].into_iter().chain(image).collect()
+pub fn agent_labels<'l>(node: &'l str, pod: Option<&'l Pod>, container: &'l str) -> Vec<(&'static str, &'l str)> {
+    let mut labels = vec![("job", USAGE_JOB), ("instance", node), ("node", node), ("container", container)];
+    if let Some(pod) = pod {
+        labels.extend([("namespace", pod.metadata.namespace.as_str()), ("pod", &pod.metadata.name)]);
+        labels.extend(pod.container(container).map(|container| ("image", container.image.as_str())));
+    }
+    labels
 }
 
 pub fn container_series(name: &str, node: &str, pod: &Pod, container: &str) -> Labels {
-    let metadata = &pod.metadata;
-    let own =
-        [(METRIC_NAME, name), ("namespace", &metadata.namespace), ("pod", &metadata.name), ("container", container)];
-    Labels::from_pairs(own.into_iter().chain(agent_labels(node, Some(pod), container)))
+    Labels::from_pairs(agent_labels(node, Some(pod), container).into_iter().chain([(METRIC_NAME, name)]))
+}
+
+pub fn statuses(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
+    let status = &pod.status;
+    status.init_container_statuses.iter().chain(&status.container_statuses).chain(&status.ephemeral_container_statuses)
+}
+
+/// The ids of the current and the previous run of each container, with its name.
+pub fn container_ids(pod: &Pod) -> impl Iterator<Item = (&str, &str)> {
+    statuses(pod).flat_map(|status| {
+        let previous = status.last_state.terminated.as_ref().map(|state| &state.container_id);
+        let ids = previous.into_iter().chain([&status.container_id]).filter_map(|id| id.split_once("://"));
+        ids.map(|(_, id)| (id, status.name.as_str()))
+    })
 }

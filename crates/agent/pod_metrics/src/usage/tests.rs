@@ -56,6 +56,17 @@ async fn series_are_filtered_and_do_not_collide() {
 }
 
 #[tokio::test]
+async fn containers_that_cadvisor_cannot_name_get_their_names_from_the_pod() {
+    let agent = AgentFixture::start().await;
+    let unnamed = |run| format!("container_threads{{id=\"/{POD_CGROUP}/{}\",pod=\"\"}} 2\n", run_id(run));
+    let status = json!({"name": "app", "containerID": format!("docker://{}", run_id('a'))});
+    let pods = index_of(&[pod("docs", json!({"status": {"containerStatuses": [status]}}))]);
+    let report = report_of(&(unnamed('a') + &unnamed('b')), &pods, &agent.context);
+    let expected = ["docs container=app,image=web:1,namespace=docs,pod=web-1 2"];
+    assert_eq!(report.series.lines("container_threads", &["job", "instance", "node"]), expected);
+}
+
+#[tokio::test]
 async fn a_tenant_that_depends_on_the_pod_is_never_guessed() {
     let mut agent = AgentFixture::start().await;
     let tenants = |pods: &[Value], context: &SourceContext| {

@@ -2,7 +2,7 @@
 
 use super::cadvisor::CadvisorReport;
 use super::cgroups::{Cgroup, NodeCgroups};
-use super::container_series::{CPU_SERIES, MEMORY_SERIES, container_series};
+use super::container_series::{CPU_SERIES, MEMORY_SERIES, container_ids, container_series, statuses};
 use super::runs::{ContainerRun, HOLD_MILLIS, YOUNG_MILLIS};
 use discovery::{ContainerStatus, Pod};
 use model::TenantId;
@@ -137,18 +137,4 @@ impl TrackedPod {
         let is_waiting = |status: &ContainerStatus| status.state.waiting.is_some();
         self.pod.status.phase != "Running" || statuses(&self.pod).any(is_waiting)
     }
-}
-
-fn statuses(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
-    let status = &pod.status;
-    status.init_container_statuses.iter().chain(&status.container_statuses).chain(&status.ephemeral_container_statuses)
-}
-
-/// The ids of the current and the previous run of each container, with its name.
-fn container_ids(pod: &Pod) -> impl Iterator<Item = (&str, &str)> {
-    statuses(pod).flat_map(|status| {
-        let previous = status.last_state.terminated.as_ref().map(|state| &state.container_id);
-        let ids = previous.into_iter().chain([&status.container_id]).filter_map(|id| id.split_once("://"));
-        ids.map(|(_, id)| (id, status.name.as_str()))
-    })
 }
