@@ -32,9 +32,11 @@ impl<'m> Field<'m> {
 pub(crate) struct FieldMap {
     text: String,
     fields: Vec<FieldRanges>,
+    /// Whether `text` may have values that were replaced since.
+    has_stale_text: bool,
 }
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct FieldRanges {
     name: Range<usize>,
     value: Range<usize>,
@@ -45,6 +47,7 @@ impl FieldMap {
     pub fn clear(&mut self) {
         self.text.clear();
         self.fields.clear();
+        self.has_stale_text = false;
     }
 
     pub fn bytes(&self) -> usize {
@@ -73,6 +76,7 @@ impl FieldMap {
         let Some(index) = self.position(name) else { return self.push(name, value, origin) };
         self.fields[index].value = self.append(value);
         self.fields[index].origin = origin;
+        self.has_stale_text = true;
     }
 
     /// Adds a field without looking for one of the same name.
@@ -95,6 +99,7 @@ impl FieldMap {
             if !keep(self.text.get(field.name.clone()).unwrap_or_default()) {
                 field.value = 0..0;
                 field.origin = FieldOrigin::Removed;
+                self.has_stale_text = true;
             }
         }
     }
@@ -118,6 +123,9 @@ impl FieldMap {
 
 impl PartialEq for FieldMap {
     fn eq(&self, other: &FieldMap) -> bool {
-        self.iter().eq(other.iter())
+        match self.has_stale_text || other.has_stale_text {
+            true => self.iter().eq(other.iter()),
+            false => self.text == other.text && self.fields == other.fields,
+        }
     }
 }

@@ -33,7 +33,7 @@ impl CriStage {
         entry.time = parsed.time;
         entry.label_changes.set_with_origin(OUTPUT_LABEL, parsed.output, FieldOrigin::Trusted);
         if !is_last {
-            let time = entry.line.split(' ').next().unwrap_or_default();
+            let time = &entry.line[..memchr::memchr(b' ', entry.line.as_bytes()).unwrap_or(0)];
             let fields = [("time", time), ("timestamp", time), (OUTPUT_LABEL, parsed.output), ("flags", "F")];
             fields.iter().for_each(|(name, value)| entry.extracted.set(name, value));
         }

@@ -12,7 +12,7 @@ pub(super) fn find_members(
     let mut scanner = JsonScanner::new(text.as_bytes());
     let mut buffer = String::new();
     scanner.read_raw_object(|scanner, name| {
-        let value = skip_value(scanner)?;
+        let value = skip_value(scanner, text)?;
         let name = match name.has_escapes {
             true => decode_string(&text[name.range.start - 1..name.range.end + 1], &mut buffer),
             false => text.get(name.range),
@@ -50,19 +50,26 @@ pub(super) fn find_item(array: &str, index: isize) -> Option<&str> {
 fn visit_items(array: &str, mut visit: impl FnMut(usize, Range<usize>)) -> Option<usize> {
     let mut count = 0;
     let read = JsonScanner::new(array.as_bytes()).read_array(|scanner| {
-        visit(count, skip_value(scanner)?);
+        visit(count, skip_value(scanner, array)?);
         count += 1;
         Ok(())
     });
     read.ok().map(|()| count)
 }
 
-fn skip_value(scanner: &mut JsonScanner<'_>) -> JsonResult<Range<usize>> {
+fn skip_value(scanner: &mut JsonScanner<'_>, text: &str) -> JsonResult<Range<usize>> {
     let first = scanner.peek().ok_or(scanner.error(JsonExpected::Value))?;
     let start = scanner.offset();
     match first {
         // The scanner's own way would decode the string.
         b'"' => scanner.read_raw_string().map(drop)?,
+        // And it would convert the number.
+        b'0'..=b'9' => {
+            let word = &text.as_bytes()[scanner.read_word()];
+            if !word.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'.' | b'e' | b'E' | b'+' | b'-')) {
+                return Err(scanner.error(JsonExpected::Value));
+            }
+        }
         _ => scanner.skip_value().map(drop)?,
     }
     Ok(start..scanner.offset())
@@ -72,7 +79,7 @@ fn skip_value(scanner: &mut JsonScanner<'_>) -> JsonResult<Range<usize>> {
 pub(super) fn decode_string<'t>(value: &'t str, buffer: &'t mut String) -> Option<&'t str> {
     let mut rest = value.strip_prefix('"')?.strip_suffix('"')?;
     buffer.clear();
-    while let Some(offset) = rest.find('\\') {
+    while let Some(offset) = memchr::memchr(b'\\', rest.as_bytes()) {
         let (decoded, length) = decode_escape(&rest.as_bytes()[offset..]).ok()?;
         buffer.push_str(&rest[..offset]);
         buffer.push(decoded);

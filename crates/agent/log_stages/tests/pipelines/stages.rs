@@ -70,6 +70,7 @@ fn json_reads_a_source_and_can_drop_malformed_lines() {
             (r#"{"extra":"{\"user-id\":7}"}"#, r#"{app=web,user=7} {"extra":"{\"user-id\":7}"}"#),
             (r#"{"extra":"plain"}"#, r#"{app=web} {"extra":"plain"}"#),
             (r#"{"extra":1} and more"#, "dropped by pipeline_stages[0].json"),
+            (r#"{"extra":1st}"#, "dropped by pipeline_stages[0].json"),
             ("[1]", "dropped by pipeline_stages[0].json"),
             ("", "dropped by pipeline_stages[0].json"),
         ],

@@ -114,6 +114,12 @@ fn metadata_stays_within_the_limit_of_the_server() {
 }
 
 #[test]
+fn a_label_that_is_removed_again_does_not_separate_blocks() {
+    let stages = format!("{HOST_LABEL}, labeldrop: [host], multiline: {{firstline: first}}");
+    assert_eq!(run_stages(&stages, &["host=a first", "host=b"]).len(), 1);
+}
+
+#[test]
 fn lines_of_one_stream_share_their_labels() {
     let lines =
         ["stdout", "stderr", "stdout", "stderr"].map(|output| format!("2026-11-30T22:31:58Z {output} F host=a"));
