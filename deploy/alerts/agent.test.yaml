@@ -8,10 +8,12 @@ tests:
       - {series: 'ouro_agent_losses_total{instance="a", tenant="first", reason="queue_full"}', values: '_x30 1x60'}
       - {series: 'ouro_agent_lost_rows_total{instance="a", tenant="again", reason="queue_full"}', values: '5x30 9x60'}
       - {series: 'ouro_agent_lost_rows_total{instance="a", tenant="unread", reason="file_deleted"}', values: '_x30 0x60'}
-      - {series: 'ouro_agent_losses_total{instance="a", tenant="unread", reason="file_deleted"}', values: '_x30 1x60'}
+      - {series: 'ouro_agent_losses_total{instance="a", tenant="unread", reason="file_deleted"}', values: '_x30 2x60'}
+      - {series: 'ouro_agent_losses_total{instance="a", tenant="replaced", reason="file_deleted"}', values: '_x30 1x60'}
       - {series: 'ouro_agent_queue_age_seconds{instance="a", tenant="limited"}', values: '0x20 60+60x30 0x40'}
       - {series: 'ouro_agent_queue_age_seconds{instance="a", tenant="busy"}', values: '30x90'}
       - {series: 'ouro_agent_sources_failing{instance="a", kind="file"}', values: '1x50 0x40'}
+      - {series: 'ouro_agent_sources_failing{instance="a", kind="monitor"}', values: '1x90'}
       - {series: 'ouro_agent_sources_failing{instance="removed", kind="file"}', values: '0x10'}
     promql_expr_test:
       - expr: count(ALERTS{alertstate="firing"})

@@ -20,6 +20,7 @@ groups:
             About {{ $value | printf "%.0f" }} lines or samples of the last 15 minutes will never arrive.
           runbook: docs/runbook.md#ouroagentlosingrows
 
+      # One deleted file is normal: Kubernetes removes the log of an agent's pod before the next agent starts.
       - alert: OuroAgentLosingData
         expr: |
           sum by (cluster, instance, tenant, reason) (
@@ -27,6 +28,7 @@ groups:
               or increase(ouro_agent_losses_total[15m])
           ) > 0
           unless sum by (cluster, instance, tenant, reason) (ouro_agent_lost_rows_total) > 0
+          unless sum by (cluster, instance, tenant, reason) (ouro_agent_losses_total{reason="file_deleted"}) == 1
         labels: {severity: warning}
         annotations:
           summary: 'the agent on {{ $labels.instance }} lost data of tenant {{ $labels.tenant }}: {{ $labels.reason }}'
@@ -44,8 +46,9 @@ groups:
             The server refuses or limits them. Nothing is lost until the queue is full.
           runbook: docs/runbook.md#ouroagentqueuestuck
 
+      # A refused ServiceMonitor is its tenant's mistake, and the agent tells that tenant.
       - alert: OuroAgentSourceFailing
-        expr: max by (cluster, instance, kind) (ouro_agent_sources_failing) > 0
+        expr: max by (cluster, instance, kind) (ouro_agent_sources_failing{kind!="monitor"}) > 0
         for: 30m
         labels: {severity: warning}
         annotations:

@@ -207,7 +207,7 @@ agent:
   config:
     # The tenant of all that has no namespace, such as the agent's own metrics. A namespace of this name shares it.
     tenant: kube-system
-    # Its parts logs, cadvisor, pod_state, annotated_pods and monitors are on; `false` turns one off.
+    # Its parts logs, cadvisor, pod_state, cluster_state, annotated_pods and monitors are on; `false` turns one off.
     kubernetes: {}
   # A Promtail file and a prometheus.yml, as texts (--set-file). The chart replaces their URLs. Every node runs them, so
   # jobs whose targets belong to no node go under `central`.

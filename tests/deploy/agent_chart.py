@@ -15,15 +15,15 @@ Json = dict[str, Any]
 # Takes values and the existing objects.
 Renderer = Callable[[Json, list[Json]], list[Json]]
 
-FEATURES = ["logs", "cadvisor", "pod_state", "annotated_pods", "monitors"]
-OF_ENDPOINTS = {"pods", "services", "endpointslices"}
+FEATURES = ["logs", "cadvisor", "pod_state", "cluster_state", "annotated_pods", "monitors"]
 # What the DaemonSet may read with only this feature: resources of the API, and folders of the node.
 NEEDS = {
     "logs": ({"pods"}, {"/var/log/pods"}),
     "cadvisor": ({"pods", "nodes", "nodes/metrics"}, set()),
     "pod_state": ({"pods"}, {"/sys/fs/cgroup"}),
     "annotated_pods": ({"pods"}, set()),
-    "monitors": (OF_ENDPOINTS | {"servicemonitors", "podmonitors"}, set()),
+    "cluster_state": ({"pods", "nodes", "deployments", "replicasets", "statefulsets", "daemonsets", "jobs"}, set()),
+    "monitors": ({"pods", "services", "servicemonitors", "podmonitors"}, set()),
     "none": (set(), set()),
 }
 
@@ -101,7 +101,7 @@ def check_least_rights(render: Renderer) -> None:
     for feature, needs in NEEDS.items():
         expect(f"the feature {feature}", needs_of(feature) == needs, f"gets {needs_of(feature)}")
     job = needs_of("none", prometheus="scrape_configs: [{job_name: a, kubernetes_sd_configs: [{role: 'endpoints'}]}]")
-    expect("a job with the role endpoints", job == (OF_ENDPOINTS, set()), f"gets {job}")
+    expect("a job with the role endpoints", job == ({"pods", "services", "endpointslices"}, set()), f"gets {job}")
     expect("StatsD", needs_of("none", statsd={"enabled": True}) == ({"pods"}, set()), "must know the pods of its senders")
 
 

@@ -12,7 +12,7 @@
 {{/* agent.yaml, as JSON. (root, part) */}}
 {{- define "ouro.agent.config" -}}
 {{- $agent := .root.Values.agent -}}
-{{- $config := dict "address" (include "ouro.agent.address" .root) "status" (dict "listen" "0.0.0.0:3110") -}}
+{{- $config := dict "address" (include "ouro.agent.address" .root) "status" (dict "listen" "0.0.0.0:3110") "log" (dict "format" "json") -}}
 {{- if include "ouro.agent.tokenSecret" .root -}}
 {{- $_ := set $config "token_file" "/etc/ouro/token" -}}
 {{- end -}}
@@ -39,7 +39,9 @@
 {{- define "ouro.agent.nodeConfig" -}}
 {{- $config := dict "kubernetes" (dict "node" "${NODE_NAME}" "pod_state" (dict "cgroup_path" "/node/cgroup")) -}}
 {{- if include "ouro.agent.isOn" (list .config "host_metrics") -}}
-{{- $_ := set $config "host_metrics" (dict "root" "/host") -}}
+{{- /* The devices and mounts of pods come and go. */ -}}
+{{- $mounts := "^/(dev|proc|sys|run/(credentials|containerd|k3s)/.+|var/lib/(docker|containers|kubelet)/.+)($|/)" -}}
+{{- $_ := set $config "host_metrics" (dict "root" "/host" "exclude_network_devices" "^(veth|cali|lxc)" "exclude_mount_points" $mounts) -}}
 {{- end -}}
 {{- with .statsd -}}
 {{- if .enabled -}}
@@ -68,6 +70,9 @@
 {{- if ne (get $section $name | toString) "false" -}}
 {{- $features = append $features $name -}}
 {{- end -}}
+{{- end -}}
+{{- if or (include "ouro.agent.isOn" (list $section "cluster_state")) (and (has "pod_state" $features) (not (hasKey $section "cluster_state"))) -}}
+{{- $features = append $features "cluster_state" -}}
 {{- end -}}
 {{- end -}}
 {{- toJson $features -}}

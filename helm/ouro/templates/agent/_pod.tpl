@@ -58,10 +58,6 @@
 {{- $args = append $args (printf "--%s=/etc/ouro/%s" $flag $file) -}}
 {{- end -}}
 {{- end -}}
-{{- if or $own.promtail $own.prometheus -}}
-{{- /* Replaces the URLs in these files. */ -}}
-{{- $args = append $args (printf "--address=%s" (include "ouro.agent.address" $root)) -}}
-{{- end -}}
 {{- if or $isOnNodes $values.agent.expandEnv -}}
 {{- $args = append $args "--expand-env" -}}
 {{- end -}}
@@ -127,6 +123,13 @@ spec:
             fieldRef:
               fieldPath: spec.nodeName
         {{- end }}
+        {{- if $own.hostNetwork }}
+        # The agent finds its own pod by this name.
+        - name: HOSTNAME
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        {{- end }}
         {{- with $pod.env }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -159,7 +162,15 @@ spec:
         - {name: settings, mountPath: /etc/ouro, readOnly: true}
         - {name: data, mountPath: /data}
         {{- range $i, $path := keys $folders | sortAlpha }}
-        - {name: node-{{ $i }}, mountPath: {{ $path | quote }}, readOnly: true, recursiveReadOnly: IfPossible}
+        - name: node-{{ $i }}
+          mountPath: {{ $path | quote }}
+          readOnly: true
+          {{- if eq $path "/host" }}
+          # Follows the node's mounts. A private copy would keep the volumes of deleted pods in use.
+          mountPropagation: HostToContainer
+          {{- else }}
+          recursiveReadOnly: IfPossible
+          {{- end }}
         {{- end }}
         {{- range $i, $secret := $pod.secrets }}
         - {name: secret-{{ $i }}, mountPath: /secrets/{{ $secret }}, readOnly: true}

@@ -10,7 +10,7 @@
 {{- $uses = append $uses "pod" -}}
 {{- end -}}
 {{- range $text := include "ouro.agent.files" . | fromJson -}}
-{{- range regexFindAll "\\brole[\"']?:\\s*[\"']?\\w+" $text -1 -}}
+{{- range regexFindAll "\\brole[\"']?:\\s*[\"']?\\w+|attach_metadata" $text -1 -}}
 {{- $uses = append $uses (regexFind "\\w+$" . | lower) -}}
 {{- end -}}
 {{- end -}}
@@ -20,7 +20,9 @@
   "pod_state" (list "/pods")
   "annotated_pods" (list "/pods")
   "cadvisor" (list "/pods" "/nodes")
-  "monitors" (concat $ofEndpoints (list "monitoring.coreos.com/servicemonitors" "monitoring.coreos.com/podmonitors"))
+  "cluster_state" (list "/pods" "/nodes" "apps/deployments" "apps/replicasets" "apps/statefulsets" "apps/daemonsets" "batch/jobs")
+  "monitors" (list "/pods" "/services" "monitoring.coreos.com/servicemonitors" "monitoring.coreos.com/podmonitors")
+  "attach_metadata" (list "/nodes" "/namespaces")
   "pod" (list "/pods")
   "node" (list "/nodes")
   "service" (list "/services")
