@@ -20,8 +20,6 @@ AGENTS = f"-n {NAMESPACE} -l app.kubernetes.io/component=agent"
 DEFAULT_TENANT = "kube-system"
 # These panels list problems, and show a text while there is none.
 PROBLEM_LISTS = {"Restarts by pod", "Waiting containers"}
-# These need kube-state-metrics, since nodes and Deployments belong to no pod.
-CLUSTER_PANELS = {"Replicas unavailable"}
 
 
 def eventually(what: str, condition: Callable[[], object]) -> None:
@@ -58,7 +56,7 @@ def run_short_pod(tenant: TenantView) -> None:
 
 
 def check_dashboard(tenant: TenantView, dashboard: Json) -> None:
-    panels = [panel for panel in dashboard["panels"] if panel.get("targets") and panel["title"] not in PROBLEM_LISTS | CLUSTER_PANELS]
+    panels = [panel for panel in dashboard["panels"] if panel.get("targets") and panel["title"] not in PROBLEM_LISTS]
     check("the dashboard has panels", len(panels) >= 7, panels)
     for panel in panels:
         queries = [re.sub(r"\$__\w+", "4m", target["expr"]).replace("$namespace", ".+") for target in panel["targets"]]

@@ -43,7 +43,7 @@ def wait_for(what: str, condition: Callable[[], bool], seconds: int = 300) -> No
     deadline = time.monotonic() + seconds
     while not condition():
         if time.monotonic() > deadline:
-            raise Failed(f"waited {seconds} s for {what}; see the *.log files in the cluster's folder")
+            raise Failed(f"waited {seconds} s for {what}")
         time.sleep(0.5)
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from commands import run
-from harness import ROOT, Failed, request
+from harness import ROOT, Failed, request, wait_for
 
 Json = dict[str, Any]
 NAMESPACE = "ouro"
@@ -37,6 +37,7 @@ def install_chart(values: Path) -> None:
     chart = ROOT / "helm/ouro"
     files = [f"--values={chart}/profiles/small.yaml", f"--values={values}"]
     run("helm", "install", "ouro", chart, f"--namespace={NAMESPACE}", *files, "--set=image.tag=test", "--wait", "--timeout=2m")
+    wait_for("the Service", lambda: request(f"{URL}/ready")[0] == 200)
 
 
 def sign_in() -> str:

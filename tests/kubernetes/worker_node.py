@@ -56,6 +56,9 @@ def start_containerd(node: Path) -> None:
     """
     start(node / "containerd.log", "containerd", "--config", write(node / "containerd.toml", config))
     wait_for("containerd", (node / "containerd.sock").exists)
+    # cAdvisor looks here. Without it, its series of containers have no names, and those of networks are missing.
+    Path("/run/containerd").mkdir(exist_ok=True)
+    Path("/run/containerd/containerd.sock").symlink_to(node / "containerd.sock")
     import_image(node, build_image("pause:1", Path("/bin/busybox"), "sleep", "2147483647"))
 
 
