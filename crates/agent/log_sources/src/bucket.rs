@@ -1,9 +1,9 @@
 //! Reads the log files that a service puts into a bucket. Nothing is written there.
 //!
 //! Fastly names an object after the time at which it began, and uploads it up to a period later. Continuing after the
-//! last key would therefore skip objects. Instead, `poller` lists all folders of a window, which `folder_pattern` names,
-//! and the `ledger` remembers what is read. `intake` takes each new object, which `object_reader` streams through
-//! `line_decoder`.
+//! last key would therefore skip objects. Instead, `poller` lists all folders of a window, which `folder_pattern`
+//! names, and the `ledger` remembers what is read. `intake` takes each new object, which `object_reader` streams
+//! through `line_decoder`.
 
 mod config;
 mod folder_pattern;

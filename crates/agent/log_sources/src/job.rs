@@ -60,15 +60,6 @@ impl SourceJob {
         &self.job
     }
 
-    /// The key of the job's section: `journal`, `syslog` or `bucket`.
-    pub fn kind(&self) -> &'static str {
-        match self.source {
-            SourceConfig::Journal(_) => "journal",
-            SourceConfig::Syslog(_) => "syslog",
-            SourceConfig::Bucket(_) => "bucket",
-        }
-    }
-
     /// The labels that all lines of the job have before relabeling.
     pub fn labels(&self) -> &Labels {
         match &self.source {

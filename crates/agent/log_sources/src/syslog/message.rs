@@ -12,7 +12,8 @@ const SEVERITIES: [&str; 8] =
 #[rustfmt::skip]
 const FACILITIES: [&str; 24] = [
     "kern", "user", "mail", "daemon", "auth", "syslog", "lpr", "news", "uucp", "cron", "authpriv", "ftp", "ntp",
-    "security", "console", "solaris-cron", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7",
+    "security", "console", "solaris-cron", "local0", "local1", "local2", "local3", "local4", "local5", "local6",
+    "local7",
 ];
 /// The names that the parser gives to the fields of a header, and their labels.
 const HEADER_LABELS: [(&str, &str); 4] = [
