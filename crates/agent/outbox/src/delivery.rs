@@ -24,6 +24,8 @@ use tokio::time::{Instant, sleep};
 const MAX_DESTINATION_REQUESTS: usize = 16;
 /// Requests in flight for a queue of log lines. Samples must arrive in order, so their queues send one at a time.
 const MAX_LOG_REQUESTS: usize = 4;
+/// Each read takes a thread, which keeps its memory for a while. A commit wakes the queues of many tenants at once.
+const MAX_DISK_READS: usize = 2;
 const MIN_BACKOFF: Duration = Duration::from_millis(250);
 const MAX_BACKOFF: Duration = Duration::from_secs(10);
 const MAX_REPLY_BYTES: usize = 16 << 10;
@@ -37,6 +39,7 @@ pub struct DeliveryContext {
     pub sent_lines: AtomicU64,
     pub sent_samples: AtomicU64,
     reader: BodyReader,
+    disk_reads: Semaphore,
     destinations: HashMap<Arc<str>, (Destination, Semaphore)>,
     runtime: Handle,
     closing: watch::Sender<bool>,
@@ -52,6 +55,7 @@ impl DeliveryContext {
             sent_lines: AtomicU64::new(0),
             sent_samples: AtomicU64::new(0),
             reader,
+            disk_reads: Semaphore::new(MAX_DISK_READS),
             destinations: destinations.into_iter().map(with_permits).collect(),
             runtime: Handle::current(),
             closing: watch::Sender::new(false),
@@ -199,6 +203,7 @@ impl QueueDelivery {
     /// Returns `None` if the body has left the queue.
     async fn read_body(&self, id: BodyId) -> Option<BodyPart> {
         let find = || self.context.state.lock().queues.find(&self.key, id);
+        let _permit = self.context.disk_reads.acquire().await;
         loop {
             let queued = find()?;
             let reader = self.context.reader.clone();
