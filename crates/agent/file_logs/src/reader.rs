@@ -6,6 +6,7 @@
 mod followed_log;
 mod job_logs;
 mod line_splitter;
+mod log_context;
 mod log_lines;
 mod spare_positions;
 
@@ -15,7 +16,7 @@ pub use line_splitter::LineSplitter;
 use crate::finder::{FolderScan, FolderWatch};
 use crate::saved_log::SavedLog;
 use crate::start::FileLimits;
-use followed_log::ReadResources;
+use log_context::ReadResources;
 use node::StopSignal;
 use outbox::OutboxError;
 use source_context::LogWriter;

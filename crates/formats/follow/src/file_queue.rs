@@ -74,6 +74,8 @@ pub struct QueuedFile {
     pub path: PathBuf,
     pub is_compressed: bool,
     pub is_copy: bool,
+    /// Whether it is a copy without some text that the original had.
+    pub is_cut: bool,
 }
 
 pub struct FileQueue {
@@ -89,7 +91,7 @@ impl QueuedFile {
         let mut mark = FileMark::of(&file);
         mark.offset = if file.is_compressed { offset } else { offset.min(mark.length) };
         let OpenFile { path, file, is_compressed, .. } = file;
-        QueuedFile { mark, state: FileState::Open(file), path, is_compressed, is_copy: false }
+        QueuedFile { mark, state: FileState::Open(file), path, is_compressed, is_copy: false, is_cut: false }
     }
 
     pub fn file(&self) -> Option<&File> {
@@ -133,6 +135,7 @@ impl FileQueue {
             path: PathBuf::new(),
             is_compressed: false,
             is_copy: false,
+            is_cut: false,
         };
         let LogPosition { unfinished, finished, since } = position;
         FileQueue { files: unfinished.into_iter().map(closed).collect(), finished, since, losses: Vec::new() }
@@ -169,6 +172,7 @@ impl FileQueue {
         let is_deleted = file.deleted_bytes().is_some();
         let end = match file.file() {
             None => FileEnd::Lost,
+            Some(_) if file.is_cut => FileEnd::Lost,
             Some(_) if file.is_copy => FileEnd::Copied,
             Some(_) if is_deleted => FileEnd::Deleted,
             Some(_) => FileEnd::Renamed,
@@ -197,8 +201,8 @@ impl FileQueue {
     }
 
     fn remember(&mut self, mark: FileMark) {
+        let since = self.since.unwrap_or(i64::MIN).min(mark.modified);
         self.finished.push(mark);
-        let since = self.since.unwrap_or(i64::MIN);
         let mut later = self.finished.len();
         self.finished.retain(|mark| {
             later -= 1;

@@ -3,6 +3,7 @@
 use crate::copies::is_distinctive;
 use crate::file_queue::{FileClaim, FileEnd, FileQueue, FileState, FollowLoss, LossCause, QueuedFile};
 use crate::file_reader::FileReader;
+use crate::folder_cache::FolderCache;
 use crate::log_file::FileIdentity;
 use crate::open_file::{FollowError, OpenFile, modified_nanos};
 use crate::path_stamp::PathStamp;
@@ -57,6 +58,7 @@ pub struct CurrentFile<'a> {
 pub struct LogFollower {
     path: PathBuf,
     policy: MissingLogPolicy,
+    folders: FolderCache,
     queue: FileQueue,
     reader: FileReader,
     /// The file at the path, at the last look.
@@ -75,6 +77,7 @@ impl LogFollower {
         LogFollower {
             path,
             policy,
+            folders: FolderCache::default(),
             queue: FileQueue::new(position),
             reader: FileReader::default(),
             live: None,
@@ -83,6 +86,11 @@ impl LogFollower {
             is_started: false,
             quiet_since: None,
         }
+    }
+
+    /// For one of many followers.
+    pub fn with_folders(self, folders: &FolderCache) -> LogFollower {
+        LogFollower { folders: folders.clone(), ..self }
     }
 
     /// Notices new text, rotations and truncations. Returns whether the position may have changed.
@@ -166,11 +174,6 @@ impl LogFollower {
         };
         let is_own_copy = || has_rotated_name(&self.path, &file.path) && self.queue.files.back().is_some_and(is_copy);
         self.queue.claim_on(file).or_else(|| is_own_copy().then_some(FileClaim::Reading))
-    }
-
-    /// Whether there was no file at the path at the last look.
-    pub fn is_missing(&self) -> bool {
-        self.live.is_none()
     }
 
     /// Whether all text that is known has been read, and no file is about to end.
@@ -257,7 +260,7 @@ impl LogFollower {
             live.as_ref().map(|live| live.about.clone()).or_else(|| self.live.take().filter(|_| failure.is_some()));
         let empty_file = live.as_ref().filter(|live| live.head.is_empty()).and_then(|live| live.file.try_clone().ok());
         let formerly_empty = self.find_formerly_empty_file()?;
-        let search = FileSearch { path: &self.path, queue: &mut self.queue, others };
+        let search = FileSearch { path: &self.path, queue: &mut self.queue, folders: &self.folders, others };
         let is_complete = match search.run(live, formerly_empty) {
             Ok(is_complete) => is_complete,
             Err(SearchError::RotationUnderWay) => return Ok(None),

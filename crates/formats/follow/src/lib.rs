@@ -5,13 +5,15 @@
 //!
 //! - `log_file` and `open_file` read plain and compressed files.
 //! - `position` has the marks by which files are recognized after they were renamed, copied or compressed.
-//! - `rotation` lists the rotated files of a log, and `copies` tells copies from files with equal lines.
+//! - `rotation` lists the rotated files of a log, with a `folder_cache`.
+//! - `copies` tells copies from files with equal lines.
 //! - `file_queue` has the files that are still to be read, and `search` finds them on disk.
 //! - `follower` reads them in turn with a `file_reader`, and searches again when the `path_stamp` changes.
 
 mod copies;
 mod file_queue;
 mod file_reader;
+mod folder_cache;
 mod follower;
 mod log_file;
 mod open_file;
@@ -22,6 +24,7 @@ mod search;
 
 pub use copies::PreviousFile;
 pub use file_queue::{FileClaim, FileEnd, FollowLoss, LossCause};
+pub use folder_cache::FolderCache;
 pub use follower::{CurrentFile, FollowEvent, LogFollower, MissingLogPolicy};
 pub use log_file::{FileIdentity, LogFile};
 pub use open_file::{FollowError, OpenFile};

@@ -1,5 +1,6 @@
 //! Finds rotated log files by their names.
 
+use crate::folder_cache::FolderCache;
 use crate::open_file::modified_nanos;
 use std::cmp::Reverse;
 use std::os::unix::fs::MetadataExt;
@@ -24,10 +25,10 @@ pub struct RotatedFile {
 }
 
 /// Returns the rotated files of a log, oldest first. They may be next to it or, for a link, next to its target.
-pub fn list_rotated(log: &Path) -> Vec<RotatedFile> {
+pub fn list_rotated(log: &Path, folders: &FolderCache) -> Vec<RotatedFile> {
     let follow_link = |path: &PathBuf| Some(folder_of(path).join(std::fs::read_link(path).ok()?));
     let names = std::iter::successors(Some(log.to_owned()), follow_link).take(MAX_LINKS);
-    let mut files: Vec<RotatedFile> = names.flat_map(|name| list_next_to(&name)).collect();
+    let mut files: Vec<RotatedFile> = names.flat_map(|name| list_next_to(&name, folders)).collect();
     // While a file is being compressed, only the plain one is complete.
     files.sort_by(|a, b| a.path.cmp(&b.path));
     files.dedup_by(|file, before| is_compressed_name(&file.path) && file.path.with_extension("") == before.path);
@@ -41,8 +42,8 @@ pub fn list_rotated(log: &Path) -> Vec<RotatedFile> {
 }
 
 /// Returns whether the log or one of its rotated files may still exist.
-pub fn has_files(log: &Path) -> bool {
-    log.try_exists().unwrap_or(true) || !list_rotated(log).is_empty()
+pub fn has_files(log: &Path, folders: &FolderCache) -> bool {
+    log.try_exists().unwrap_or(true) || !list_rotated(log, folders).is_empty()
 }
 
 pub fn is_compressed_name(path: &Path) -> bool {
@@ -74,24 +75,19 @@ pub fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-fn list_next_to(log: &Path) -> Vec<RotatedFile> {
+fn list_next_to(log: &Path, folders: &FolderCache) -> Vec<RotatedFile> {
     let Some(name) = log.file_name().and_then(|name| name.to_str()) else { return Vec::new() };
-    let describe = |entry: std::fs::DirEntry| {
-        let other = entry.file_name().into_string().ok()?;
+    let describe = |other: String| {
         let mark = find_mark(name, &other)?;
-        let about = entry.metadata().ok().filter(|about| about.is_file())?;
+        let path = log.with_file_name(&other);
+        let about = path.symlink_metadata().ok().filter(|about| about.is_file())?;
         let digits: String = mark.chars().filter(char::is_ascii_digit).collect();
         let is_doubtful =
             !other.starts_with(name) && strip_compression(&other) == other && digits.len() < MIN_DATE_DIGITS;
-        Some(RotatedFile {
-            path: entry.path(),
-            inode: about.ino(),
-            modified: modified_nanos(&about),
-            is_doubtful,
-            digits,
-        })
+        Some(RotatedFile { path, inode: about.ino(), modified: modified_nanos(&about), is_doubtful, digits })
     };
-    std::fs::read_dir(folder_of(log)).into_iter().flatten().flatten().filter_map(describe).collect()
+    let stem = name.rsplit_once('.').map_or(name, |(stem, _)| stem);
+    folders.find_names(folder_of(log), stem).into_iter().filter_map(describe).collect()
 }
 
 fn strip_compression(name: &str) -> &str {
@@ -148,7 +144,10 @@ mod tests {
         for (name, age) in files.iter().copied().chain(ignored.iter().map(|name| (*name, 0))) {
             File::create(folder.path().join(name)).unwrap().set_modified(now - Duration::from_secs(age)).unwrap();
         }
-        let listed: Vec<_> = list_rotated(&folder.path().join("0.log")).into_iter().map(|file| file.path).collect();
+        let listed: Vec<_> = list_rotated(&folder.path().join("0.log"), &FolderCache::default())
+            .into_iter()
+            .map(|file| file.path)
+            .collect();
         assert_eq!(listed, files.iter().map(|(name, _)| folder.path().join(name)).collect::<Vec<_>>());
     }
 

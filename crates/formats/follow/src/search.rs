@@ -5,9 +5,10 @@
 
 use crate::copies::is_distinctive;
 use crate::file_queue::{FileClaim, FileQueue, FileState, FollowLoss, LossCause, QueuedFile};
+use crate::folder_cache::FolderCache;
 use crate::open_file::{FollowError, OpenFile, modified_nanos};
 use crate::position::FileMark;
-use crate::rotation::{RotatedFile, folder_of, list_rotated};
+use crate::rotation::{RotatedFile, list_rotated};
 use model::clock::unix_nanos;
 use rustix::io::Errno;
 use std::io::{self, ErrorKind};
@@ -16,6 +17,8 @@ use std::path::Path;
 
 /// How much older than its original a copy may look. Some programs keep whole seconds only.
 const COPY_TIME_SLACK_NANOS: i64 = 2_000_000_000;
+/// How long a truncation may take to follow its copy, which logrotate syncs first.
+const MAX_COPY_AGE_NANOS: i64 = 60_000_000_000;
 
 /// Tells whether another follower has a file. Each file is then read once, even if it moves between their paths.
 pub type OtherClaims<'a> = &'a dyn Fn(&OpenFile) -> Option<FileClaim>;
@@ -35,6 +38,7 @@ impl From<io::Error> for SearchError {
 pub struct FileSearch<'a> {
     pub path: &'a Path,
     pub queue: &'a mut FileQueue,
+    pub folders: &'a FolderCache,
     pub others: OtherClaims<'a>,
 }
 
@@ -65,15 +69,12 @@ impl FileSearch<'_> {
         if let Some(next) = next.filter(|next| self.first_unread_offset(next) == Some(0)) {
             self.queue.files.push_back(QueuedFile::new(next, 0));
         }
-        let listed = if self.may_have_rotated_files() { Some(list_rotated(self.path)) } else { None };
-        let rotated = listed.as_deref().unwrap_or_default();
+        let rotated = &list_rotated(self.path, self.folders);
         let missing = self.find_known_files(live.as_ref(), rotated)?;
         let later = self.find_later_files(live.as_ref(), rotated)?;
         let places =
             |files: &[RotatedFile]| files.iter().map(|file| (file.path.clone(), file.inode)).collect::<Vec<_>>();
-        if listed.is_some() && places(rotated) != places(&list_rotated(self.path))
-            || !self.is_unchanged(live.as_ref())?
-        {
+        if places(rotated) != places(&list_rotated(self.path, self.folders)) || !self.is_unchanged(live.as_ref())? {
             return Err(SearchError::RotationUnderWay);
         }
         missing.into_iter().for_each(|index| self.report_missing(index));
@@ -97,13 +98,6 @@ impl FileSearch<'_> {
         }
     }
 
-    /// Spares a folder with thousands of logs from being listed for each of them at the first start.
-    fn may_have_rotated_files(&self) -> bool {
-        let is_new = self.queue.files.is_empty() && self.queue.finished.is_empty();
-        let is_old = |about| self.queue.since.is_some_and(|since| modified_nanos(&about) < since);
-        !is_new || self.path.is_symlink() || !std::fs::metadata(folder_of(self.path)).is_ok_and(is_old)
-    }
-
     /// Opens the files of the queue that are closed or truncated. Returns the indexes of those that are not found.
     fn find_known_files(
         &mut self,
@@ -113,7 +107,7 @@ impl FileSearch<'_> {
         let mut missing = Vec::new();
         for index in 0..self.queue.files.len() {
             if self.queue.files[index].needs_search() {
-                match self.find_known_file(&self.queue.files[index], live, rotated)? {
+                match self.find_known_file(index, live, rotated)? {
                     Some(file) => self.reopen(index, file),
                     None => missing.push(index),
                 }
@@ -124,10 +118,11 @@ impl FileSearch<'_> {
 
     fn find_known_file(
         &self,
-        known: &QueuedFile,
+        index: usize,
         live: Option<&OpenFile>,
         rotated: &[RotatedFile],
     ) -> Result<Option<OpenFile>, SearchError> {
+        let known = &self.queue.files[index];
         let mark = &known.mark;
         let is_closed = matches!(known.state, FileState::Closed);
         let renamed = rotated.iter().filter(|file| is_closed && file.inode == mark.identity.inode);
@@ -142,14 +137,19 @@ impl FileSearch<'_> {
             return Ok(Some(live.try_clone()?));
         }
         let since = mark.modified.saturating_sub(COPY_TIME_SLACK_NANOS);
-        let recent = || rotated.iter().filter(move |file| has_text && file.modified >= since);
+        let recent = rotated.iter().filter(|file| has_text && file.modified >= since);
         let is_other = |file: &OpenFile| {
             let mut others = self.queue.files.iter().map(|queued| &queued.mark).chain(&self.queue.finished);
             others.any(|other| other.identity != mark.identity && other.is_same_as(file))
         };
-        match open_first(recent(), |file| mark.is_contained_in(file) && !is_other(file))? {
+        match open_first(recent, |file| mark.is_contained_in(file) && !is_other(file))? {
             None if matches!(known.state, FileState::Truncated) || self.is_at_path(mark) => {
-                open_first(recent(), |file| mark.has_early_copy_in(file) && !is_other(file))
+                // Earlier files can be shorter and begin alike, as all do that begin with a hole.
+                let earlier = self.queue.files.range(..index).map(|queued| &queued.mark).chain(&self.queue.finished);
+                let since =
+                    earlier.map(|mark| mark.modified).fold(mark.modified.saturating_sub(MAX_COPY_AGE_NANOS), i64::max);
+                let later = rotated.iter().filter(|file| has_text && file.modified >= since);
+                open_first(later, |file| mark.has_early_copy_in(file) && !is_other(file))
             }
             found => Ok(found),
         }
@@ -162,9 +162,10 @@ impl FileSearch<'_> {
     fn reopen(&mut self, index: usize, file: OpenFile) {
         let known = &self.queue.files[index];
         let is_copy = known.is_copy || file.path != self.path && self.is_at_path(&known.mark);
-        let found = QueuedFile { is_copy, ..QueuedFile::new(file, known.mark.offset) };
+        let mut found = QueuedFile { is_copy, ..QueuedFile::new(file, known.mark.offset) };
         let cut_bytes = known.mark.length.saturating_sub(found.mark.length.max(known.mark.offset));
-        if cut_bytes > 0 && !found.is_compressed {
+        found.is_cut = cut_bytes > 0 && !found.is_compressed;
+        if found.is_cut {
             self.queue.losses.push(FollowLoss { cause: LossCause::Truncated, bytes: cut_bytes });
         }
         self.queue.since.get_or_insert(found.mark.modified.saturating_add(1));

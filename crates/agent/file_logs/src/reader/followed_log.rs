@@ -1,15 +1,15 @@
 //! One log of a job: its follower, its stages and its status.
 
 use super::line_splitter::LineSplitter;
+use super::log_context::{JobOutput, ReadResources};
 use super::log_lines::LogLines;
 use crate::finder::{LogDescription, LogVerdict};
 use crate::saved_log::{SavedLog, encode};
 use crate::start::FileLimits;
-use follow::{FileEnd, FollowEvent, LogFollower, LossCause, MissingLogPolicy, OtherClaims};
-use log_stages::LogJob;
+use follow::{FileEnd, FollowEvent, LogFollower, LossCause, OtherClaims};
 use model::TenantId;
 use source_context::LogWriter;
-use source_status::{SourceStatus, StatusBoard};
+use source_status::SourceStatus;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -19,25 +19,6 @@ const TURN_EVENTS: usize = 4;
 const END_WAIT: Duration = Duration::from_secs(2);
 /// A log that was quiet for this long makes room for others when many files are open.
 const IDLE_TIME: Duration = Duration::from_secs(10);
-
-/// What all logs of all jobs share.
-pub struct ReadResources {
-    pub buffer: Vec<u8>,
-    pub open_files: usize,
-    pub limits: FileLimits,
-}
-
-/// What all logs of a job share.
-pub struct JobOutput {
-    /// Unique in the agent.
-    pub name: String,
-    pub log_job: LogJob,
-    pub traefik_job: Option<LogJob>,
-    /// Whether a line may go on in the next file after a rename. Other programs end their line with their file.
-    pub reads_containers: bool,
-    pub writer: LogWriter,
-    pub board: StatusBoard,
-}
 
 pub struct FollowedLog {
     pub path: PathBuf,
@@ -72,7 +53,7 @@ impl FollowedLog {
         let path = PathBuf::from(saved.path);
         let resume = |description| job.start_lines(description, Some(&saved.run));
         FollowedLog {
-            follower: LogFollower::new(path.clone(), saved.position, MissingLogPolicy::Finish),
+            follower: job.start_follower(&path, saved.position),
             path,
             is_blocked: false,
             key,
@@ -186,10 +167,10 @@ impl FollowedLog {
     }
 
     /// Returns whether all files are gone, and nothing more can be read from them.
-    pub fn is_obsolete(&self, limits: &FileLimits) -> bool {
+    pub fn is_obsolete(&self, job: &JobOutput, limits: &FileLimits) -> bool {
         let is_overdue = self.lines.is_none() && self.last_activity.elapsed() >= limits.max_pod_wait;
         let is_done = !self.is_wanted() || self.follower.current_file().is_none() || is_overdue;
-        is_done && !follow::has_files(&self.path)
+        is_done && !follow::has_files(&self.path, &job.folders)
     }
 
     pub fn forget(mut self, job: &mut JobOutput, resources: &mut ReadResources) {
@@ -226,7 +207,7 @@ impl FollowedLog {
             self.is_changed = true;
         }
         self.status = None;
-        self.follower = LogFollower::new(self.path.clone(), self.follower.position(), MissingLogPolicy::Finish);
+        self.follower = job.start_follower(&self.path, self.follower.position());
     }
 
     fn read_events(&mut self, others: OtherClaims<'_>, job: &mut JobOutput, buffer: &mut Vec<u8>) -> TurnEnd {
@@ -299,7 +280,9 @@ impl FollowedLog {
     }
 
     fn count_losses(&mut self, job: &JobOutput) {
-        for loss in self.follower.take_losses() {
+        // The file of a container that has ended cannot have had more than is known.
+        let has_ended = self.lines.as_ref().is_some_and(|lines| lines.description.has_ended);
+        for loss in self.follower.take_losses().into_iter().filter(|loss| loss.bytes > 0 || !has_ended) {
             let reason = match loss.cause {
                 LossCause::Deleted => "file_deleted",
                 LossCause::Truncated => "file_truncated",
@@ -313,12 +296,5 @@ impl FollowedLog {
         if cut_bytes > 0 {
             job.board.count_lost_bytes(self.tenant(), "line_too_long", cut_bytes);
         }
-    }
-}
-
-impl JobOutput {
-    fn start_lines(&self, description: LogDescription, saved: Option<&[u8]>) -> LogLines {
-        let job = self.traefik_job.as_ref().filter(|_| description.is_traefik).unwrap_or(&self.log_job);
-        LogLines::new(description, job.start_run(saved))
     }
 }

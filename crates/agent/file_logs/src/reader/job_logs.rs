@@ -1,11 +1,12 @@
 //! All logs of one job.
 
-use super::followed_log::{FollowedLog, JobOutput, ReadResources, TurnEnd};
+use super::followed_log::{FollowedLog, TurnEnd};
+use super::log_context::{JobOutput, ReadResources};
 use super::spare_positions::SparePositions;
 use crate::finder::{FolderScan, LogFinder};
 use crate::job::{FileJob, JobKind};
 use crate::saved_log::{SavedLog, decode, encode};
-use follow::{FileClaim, LogPosition, OpenFile, OtherClaims, is_compressed_name, live_names};
+use follow::{FileClaim, FolderCache, LogPosition, OpenFile, OtherClaims, is_compressed_name, live_names};
 use model::clock::unix_nanos;
 use outbox::{OutboxError, OverflowPolicy};
 use source_context::SourceContext;
@@ -39,7 +40,15 @@ impl JobLogs {
         let traefik_job = if let JobKind::Pods(pods) = &job.kind { pods.traefik_job.clone() } else { None };
         let reads_containers = job.reads_containers();
         let log_job = job.log_job.clone();
-        let output = JobOutput { name, log_job, traefik_job, reads_containers, writer, board: context.status };
+        let output = JobOutput {
+            name,
+            log_job,
+            traefik_job,
+            reads_containers,
+            writer,
+            board: context.status,
+            folders: FolderCache::default(),
+        };
         let logs: Vec<_> = saved.into_iter().map(|saved| FollowedLog::new(saved, &output)).collect();
         let paths = logs.iter().map(|log| log.path.clone()).collect();
         let mut job = JobLogs { output, finder, logs, paths, first_start };
@@ -90,7 +99,7 @@ impl JobLogs {
             self.commit_if_full()?;
         }
         let limits = resources.limits;
-        let is_obsolete = |log: &mut FollowedLog| !found.contains(&log.path) && log.is_obsolete(&limits);
+        let is_obsolete = |log: &mut FollowedLog| !found.contains(&log.path) && log.is_obsolete(&self.output, &limits);
         for log in self.logs.extract_if(.., is_obsolete).collect::<Vec<_>>() {
             self.paths.remove(&log.path);
             spare.forget(&log.path);

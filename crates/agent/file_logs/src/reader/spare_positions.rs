@@ -3,7 +3,7 @@
 
 use super::line_splitter::LineSplitter;
 use crate::saved_log::SavedLog;
-use follow::LogPosition;
+use follow::{FolderCache, LogPosition};
 use outbox::OutboxError;
 use source_context::LogWriter;
 use std::collections::HashMap;
@@ -26,7 +26,8 @@ impl SparePositions {
     }
 
     pub fn forget_missing_logs(&mut self) -> Result<(), OutboxError> {
-        for (_, log) in self.logs.extract_if(|path, _| !follow::has_files(path)) {
+        let folders = FolderCache::default();
+        for (_, log) in self.logs.extract_if(|path, _| !follow::has_files(path, &folders)) {
             self.writer.set_position(&log.key(), None);
         }
         self.writer.commit_blocking()

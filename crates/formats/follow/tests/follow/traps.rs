@@ -198,3 +198,31 @@ fn a_named_pipe_is_refused_without_waiting() {
     rustix::fs::mkfifoat(rustix::fs::CWD, story.path("x.log"), rustix::fs::Mode::RWXU).unwrap();
     assert!(matches!(story.follower.look_ahead(&|_| None), Err(FollowError::NotAFile)));
 }
+
+#[test]
+fn an_early_copy_with_a_hole_is_told_from_the_copies_before_it() {
+    let mut story = LogStory::new();
+    let writer = File::create(story.path("x.log")).unwrap();
+    let mut offset = 0;
+    let mut write = |text: &str| {
+        writer.write_all_at(text.as_bytes(), offset).unwrap();
+        offset += text.len() as u64;
+    };
+    let mut expected = String::new();
+    for round in 0..12 {
+        let text: String = (0..200).map(|number| format!("{round} {number}\n")).collect();
+        write(&text);
+        story.look();
+        story.copy("x.log", &format!("x.log.{}", 20 - round));
+        // It is seen, but not read before the truncation.
+        write("lost\n");
+        story.look();
+        story.truncate();
+        story.read_now();
+        expected += &text;
+    }
+    story.read.retain(|byte| *byte != 0);
+    assert_eq!(story.read, expected.as_bytes());
+    assert_eq!(story.losses, [FollowLoss { cause: LossCause::Truncated, bytes: 5 }; 12]);
+    assert_eq!(story.ends, [FileEnd::Lost; 12]);
+}
