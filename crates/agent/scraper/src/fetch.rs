@@ -13,6 +13,7 @@ use reqwest::{Method, Response, StatusCode};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Mutex as AsyncMutex;
 
 const TIMEOUT_HEADER: &str = "x-prometheus-scrape-timeout-seconds";
 const MAX_LOCAL_REDIRECTS: usize = 3;
@@ -73,6 +74,7 @@ impl TargetFetcher {
         let mut inflater = header(&response, CONTENT_ENCODING).eq_ignore_ascii_case("gzip").then(GzipInflater::new);
         let mut body = BodyReader {
             parser: self.parser_for(&response),
+            parse_turn: Arc::clone(&series.share.parse_turn),
             series,
             read_bytes: 0,
             limit: self.settings.limits.body_size_limit,
@@ -111,6 +113,7 @@ fn header(response: &Response, name: HeaderName) -> &str {
 
 struct BodyReader<'a> {
     parser: ExpositionParser,
+    parse_turn: Arc<AsyncMutex<()>>,
     series: &'a mut TargetSeries,
     read_bytes: u64,
     limit: ByteSize,
@@ -121,7 +124,8 @@ impl BodyReader<'_> {
     async fn read_compressed(&mut self, inflater: &mut GzipInflater, mut chunk: &[u8]) -> Result<(), ScrapeError> {
         while let Some(output) = inflater.inflate(&mut chunk)? {
             self.read(output).await?;
-            // The output may be empty.
+            // An empty output has taken time too.
+            let _turn = self.parse_turn.lock().await;
             self.time_slice.yield_if_used().await;
         }
         Ok(())
@@ -133,6 +137,7 @@ impl BodyReader<'_> {
             return Err(ScrapeError::BodySize(self.limit));
         }
         for piece in bytes.chunks(PARSE_PIECE_BYTES) {
+            let _turn = self.parse_turn.lock().await;
             self.parser.push(piece, |item| self.series.add(item))?;
             self.series.check_memory()?;
             self.time_slice.yield_if_used().await;

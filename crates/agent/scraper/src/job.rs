@@ -138,7 +138,7 @@ impl ScrapeJob {
     }
 }
 
-/// Before version 3.8, Prometheus turned native histograms on by a flag, which its file does not show.
+/// Older versions of Prometheus turn native histograms on by a flag, which their file does not show.
 fn warn_of_unused_native_histograms(job: &ConfigValue<'_>, settings: &ScrapeSettings) {
     let expects_them =
         settings.protocols.first() == Some(&ScrapeProtocol::Protobuf) || settings.always_scrape_classic_histograms;

@@ -8,6 +8,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
+use tokio::sync::Mutex as AsyncMutex;
 
 /// Unchanged metadata is sent at most this often.
 pub(crate) const METADATA_INTERVAL: Duration = Duration::from_secs(600);
@@ -62,7 +63,7 @@ impl TargetRegistry {
         lock(&self.holders).contains_key(&id)
     }
 
-    /// The default tenant is the operator's, and has no limit of its own.
+    /// The default tenant is the operator's, and has no limits of its own.
     pub fn join_tenant(&self, tenant: Option<&TenantId>) -> TenantShare {
         let mut tenants = lock(&self.tenants);
         let usage = tenants.get(&tenant.cloned()).and_then(Weak::upgrade).unwrap_or_else(|| {
@@ -72,13 +73,15 @@ impl TargetRegistry {
             usage
         });
         let memory_limit = if tenant.is_some() { self.tenant_memory_limit } else { ByteSize(u64::MAX) };
-        TenantShare { usage, memory_limit, memory_bytes: 0 }
+        let parse_turn = if tenant.is_some() { Arc::clone(&usage.parse_turn) } else { Arc::default() };
+        TenantShare { usage, parse_turn, memory_limit, memory_bytes: 0 }
     }
 }
 
 #[derive(Debug, Default)]
 struct TenantUsage {
     memory_bytes: AtomicU64,
+    parse_turn: Arc<AsyncMutex<()>>,
     /// The start of the current interval, and the hashes of the metadata that was sent in it.
     sent_metadata: Mutex<Option<(Instant, HashSet<u64>)>>,
 }
@@ -86,6 +89,8 @@ struct TenantUsage {
 /// The part of one target in the usage of its tenant.
 pub(crate) struct TenantShare {
     usage: Arc<TenantUsage>,
+    /// Held while a piece of a response is parsed, so that many targets of a tenant get no more CPU than one.
+    pub parse_turn: Arc<AsyncMutex<()>>,
     memory_limit: ByteSize,
     memory_bytes: u64,
 }

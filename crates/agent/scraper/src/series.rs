@@ -37,7 +37,7 @@ pub(crate) struct TargetSeries {
     tenant: Option<TenantId>,
     series_tenants: Option<SeriesTenants>,
     registry: Arc<TargetRegistry>,
-    share: TenantShare,
+    pub share: TenantShare,
     labeler: SeriesLabeler,
     /// Begins with the series of the report.
     table: SeriesTable,

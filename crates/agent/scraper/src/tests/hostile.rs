@@ -17,6 +17,10 @@ async fn check(keys: &str, response: impl Into<ScriptedResponse>, key: &str) {
     assert_eq!(test.finish().await, ["up 0 @1", "a 1 @2", "up 1 @2"]);
 }
 
+fn of_tenant(tenant: &str) -> String {
+    format!("relabel_configs: [{{target_label: __tenant_id__, replacement: {tenant}}}]")
+}
+
 fn new_series(piece: u64) -> Vec<u8> {
     (0..100).flat_map(|line| format!("a{{n=\"{piece}.{line}\"}} 1\n").into_bytes()).collect()
 }
@@ -78,7 +82,6 @@ async fn series_that_change_in_each_scrape_do_not_add_up() {
 #[tokio::test]
 async fn the_targets_of_a_tenant_share_its_memory() {
     let mut test = ScrapeTest::start("tenant_memory_limit: 25KB").await;
-    let of_tenant = |tenant| format!("relabel_configs: [{{target_label: __tenant_id__, replacement: {tenant}}}]");
     let [mut first, mut second, mut other] = ["a", "a", "b"].map(|tenant| test.target(&of_tenant(tenant)));
     let response = || ScriptedResponse::with_head("200 OK", new_series(0));
     assert_eq!(test.scrape(&mut first, response()).await, "");
@@ -88,6 +91,16 @@ async fn the_targets_of_a_tenant_share_its_memory() {
     drop(first);
     assert_eq!(test.scrape(&mut second, response()).await, "");
     assert!(test.agent.lost_rows("scrape_failed") > 0);
+}
+
+#[tokio::test]
+async fn the_targets_of_a_tenant_take_turns_at_parsing() {
+    let mut test = ScrapeTest::start("").await;
+    let busy = test.target(&of_tenant("a"));
+    let _turn = busy.series.share.parse_turn.lock().await;
+    assert_eq!(test.scrape(&mut test.target(&of_tenant("b")), "a 1").await, "");
+    let mut waiting = test.target(&format!("scrape_timeout: 200ms, {}", of_tenant("a")));
+    assert!(test.scrape(&mut waiting, "a 1").await.ends_with("(scrape_timeout)"));
 }
 
 /// The test has one thread, and the whole response is in one small chunk.
