@@ -28,6 +28,7 @@ from server import LoadtestError, Server, free_port
 
 INTERVAL_SECONDS = 5
 WARM_UP_SECONDS = 20
+MAX_DELIVERY_SECONDS = 30
 BODY_VARIANTS = 4
 # The labels of the series of a family.
 FAMILY_SHAPES = [
@@ -77,6 +78,11 @@ def serve_targets(series: int) -> ThreadingHTTPServer:
     class Exporter(BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
 
+        def handle(self) -> None:
+            # The senders are killed at the end.
+            with contextlib.suppress(ConnectionError):
+                super().handle()
+
         def do_GET(self) -> None:
             body = bodies[int(time.time() / INTERVAL_SECONDS) % BODY_VARIANTS]
             self.send_response_only(200)
@@ -99,32 +105,39 @@ def start_sender(name: str, binary: Path, folder: Path, groups: str, push_url: s
     jobs = JOBS.format(interval=INTERVAL_SECONDS, sender=name, groups=groups)
     # vmagent takes its destination as a flag.
     file.write_text(jobs if name == "vmagent" else f"{jobs}remote_write: [{{url: {push_url}}}]\n")
-    command, ready = {
+    commands: dict[str, tuple[list[str | Path], str]] = {
         "ouro": ([binary, "agent", "--prometheus", file, "--data", data, "--listen", listen], "/ready"),
         "prometheus": (["prometheus", "--enable-feature=agent", f"--config.file={file}", f"--storage.agent.path={data}",
                         f"--web.listen-address={listen}"], "/-/ready"),
         "vmagent": (["vmagent", f"-promscrape.config={file}", f"-remoteWrite.url={push_url}", f"-remoteWrite.tmpDataPath={data}",
                      f"-httpListenAddr={listen}", "-promscrape.maxScrapeSize=256MB"], "/health"),
-    }[name]
+    }
+    command, ready = commands[name]
     return Server([str(part) for part in command], port, folder / f"{name}.log", ready)
 
 
-def stored_samples(server: Ouro, sender: str, end: float, seconds: int) -> int:
-    query = f'sum(sum_over_time(scrape_samples_scraped{{sender="{sender}"}}[{seconds}s]))'
-    result = json.loads(server.send(f"/prometheus/api/v1/query?{urllib.parse.urlencode({'query': query, 'time': end})}"))["data"]["result"]
+def query_number(server: Ouro, query: str, at: float) -> int:
+    result = json.loads(server.send(f"/prometheus/api/v1/query?{urllib.parse.urlencode({'query': query, 'time': at})}"))["data"]["result"]
     return int(float(result[0]["value"][1])) if result else 0
 
 
-def stored_series(server: Ouro, sender: str) -> int:
-    query = urllib.parse.urlencode({"query": f'count({{sender="{sender}", __name__=~"node_.*"}})'})
-    result = json.loads(server.send(f"/prometheus/api/v1/query?{query}"))["data"]["result"]
-    return int(result[0]["value"][1]) if result else 0
+def wait_for_samples(server: Ouro, sender: str, args: argparse.Namespace, end: float) -> int:
+    """Returns the samples of the measured time, once the server has them. A sender that skips work would seem cheap."""
+    series = args.series // args.targets * args.targets
+    deadline = time.monotonic() + MAX_DELIVERY_SECONDS
+    while True:
+        samples = query_number(server, f'sum(sum_over_time(scrape_samples_scraped{{sender="{sender}"}}[{args.seconds}s]))', end)
+        is_complete = samples >= 0.99 * series * (args.seconds // INTERVAL_SECONDS)
+        if is_complete and query_number(server, f'count({{sender="{sender}", __name__=~"node_.*"}})', end) == series:
+            return samples
+        if time.monotonic() > deadline:
+            raise LoadtestError(f"the server lacks series or samples of {sender}; it has {samples} samples")
+        time.sleep(1)
 
 
 def measure(args: argparse.Namespace, folder: Path) -> dict[str, SenderCost]:
-    series_per_target = args.series // args.targets
     with contextlib.ExitStack() as stack:
-        exporter = serve_targets(series_per_target)
+        exporter = serve_targets(args.series // args.targets)
         stack.callback(exporter.shutdown)
         server = Ouro(args.bin, folder / "server")
         stack.callback(server.kill)
@@ -139,12 +152,7 @@ def measure(args: argparse.Namespace, folder: Path) -> dict[str, SenderCost]:
         time.sleep(args.seconds)
         end = time.time()
         used = {name: (sender.cpu() - before[name], sender.memory("VmHWM")) for name, sender in senders.items()}
-        # Prometheus holds samples for up to five seconds.
-        time.sleep(INTERVAL_SECONDS + 2)
-        for name in senders:
-            if (found := stored_series(server, name)) != series_per_target * args.targets:
-                raise LoadtestError(f"the server has {found} series of {name}")
-        return {name: SenderCost(*used[name], stored_samples(server, name, end, args.seconds)) for name in senders}
+        return {name: SenderCost(*used[name], wait_for_samples(server, name, args, end)) for name in senders}
 
 
 def main() -> None:

@@ -88,8 +88,8 @@ class Comparison:
 
     def series(self, tenant: str, query: str, with_values: bool = False) -> set[str]:
         found = self.get(tenant, "query", {"query": query})["result"]
-        describe = lambda one: [one["metric"], (one.get("value") or one["histogram"])[1] if with_values else None]
-        return {json.dumps(describe(one), sort_keys=True) for one in found}
+        values = [(one.get("value") or one["histogram"])[1] if with_values else None for one in found]
+        return {json.dumps([one["metric"], value], sort_keys=True) for one, value in zip(found, values)}
 
     def exemplars(self, tenant: str) -> set[str]:
         form = {"query": '{job="app", format="text"}', "start": str(time.time() - 600), "end": str(time.time())}
