@@ -11,9 +11,10 @@ pub const POD_IP: &str = "10.0.1.5";
 /// The running pod `web-1`, with the changes of a JSON merge patch.
 pub fn pod(namespace: &str, patch: Value) -> Value {
     let ports = json!([{"name": "http", "containerPort": 8000}, {"name": "metrics", "containerPort": 9100}]);
+    let labels = json!({"app": "web", "team": "a"});
     let pod = json!({
         "kind": "Pod",
-        "metadata": {"namespace": namespace, "name": "web-1", "uid": "12ab-34cd", "labels": {"app": "web", "team": "a"}},
+        "metadata": {"namespace": namespace, "name": "web-1", "uid": "12ab-34cd", "labels": labels},
         "spec": {"nodeName": "node-1", "containers": [{"name": "app", "image": "web:1", "ports": ports}]},
         "status": {"phase": "Running", "podIP": POD_IP, "hostIP": "10.0.0.1"},
     });
@@ -47,6 +48,7 @@ pub fn read_settings<T>(text: &str, read: impl FnOnce(&ConfigValue<'_>) -> T) ->
 
 /// Pods with the label `team: a` belong to the tenant of their namespace, all others to `infra`.
 pub fn tenants_by_label() -> TenantPolicy {
-    let rule = "{source_labels: [__meta_kubernetes_pod_label_team], regex: '[^a]?', target_label: __tenant_id__, replacement: infra}";
+    let rule = "{source_labels: [__meta_kubernetes_pod_label_team], regex: '[^a]?', \
+                target_label: __tenant_id__, replacement: infra}";
     read_settings(&format!("relabel_configs: [{rule}]"), TenantPolicy::read)
 }

@@ -22,7 +22,7 @@ pub async fn serve(routes: Router) -> String {
     url
 }
 
-/// Lists a pod, a deployment and an unreadable monitor. A watch of the pods reports the deletion when the channel changes.
+/// Lists a pod, a deployment and an unreadable monitor. The pod is deleted when the channel changes.
 async fn answer_api(uri: Uri, mut deletion: watch::Receiver<()>) -> String {
     let query = uri.query().unwrap_or_default();
     let is_node_pods = uri.path() == "/api/v1/pods" && query.contains("node-1");
@@ -54,7 +54,8 @@ async fn a_pod_has_usage_and_state_under_its_tenant_until_it_is_deleted() {
         let status = if is_deleted.has_changed().unwrap() { StatusCode::FORBIDDEN } else { StatusCode::OK };
         (
             status,
-            "chosen{id=\"/a\",namespace=\"docs\",pod=\"web-1\"} 7 1000\ncontainer_threads{namespace=\"docs\",pod=\"web-1\"} 1\n",
+            "chosen{id=\"/a\",namespace=\"docs\",pod=\"web-1\"} 7 1000\n\
+             container_threads{namespace=\"docs\",pod=\"web-1\"} 1\n",
         )
     };
     let url = serve(
@@ -62,7 +63,8 @@ async fn a_pod_has_usage_and_state_under_its_tenant_until_it_is_deleted() {
     )
     .await;
     let settings = format!(
-        "{{node: node-1, api_server: '{url}', pod_state: {{cgroups: false}}, cluster_state: {{elect: false, interval: 50ms}},
+        "{{node: node-1, api_server: '{url}', pod_state: {{cgroups: false}},
+          cluster_state: {{elect: false, interval: 50ms}},
           cadvisor: {{url: '{url}', bearer_token: secret, interval: 50ms, keep: [chosen], volumes: false}}}}"
     );
     let (access, metrics) = read_settings(&settings, |section| {

@@ -5,7 +5,6 @@
 
 use discovery::{ObjectCondition, ObjectMeta};
 use serde::Deserialize;
-use std::path::Path;
 
 const NAMESPACE_FILE: &str = "/var/run/secrets/kubernetes.io/serviceaccount/namespace";
 
@@ -42,10 +41,14 @@ impl PodName {
         if let Some((namespace, name)) = written.and_then(|text| text.split_once('/')) {
             return Ok(PodName { namespace: namespace.to_owned(), name: name.to_owned() });
         }
-        let namespace = std::fs::read_to_string(Path::new(NAMESPACE_FILE)).ok();
+        let namespace = std::fs::read_to_string(NAMESPACE_FILE).ok();
         let name = written.map(str::to_owned).or_else(|| std::env::var("HOSTNAME").ok());
         let own = namespace.zip(name).map(|(namespace, name)| PodName { namespace: namespace.trim().to_owned(), name });
-        own.ok_or_else(|| "the agent does not run in a pod; set kubernetes.cluster_state.elect to false on one agent, and kubernetes.cluster_state to false on the others".into())
+        own.ok_or_else(|| {
+            "the agent does not run in a pod; set kubernetes.cluster_state.elect to false on one agent, \
+             and kubernetes.cluster_state to false on the others"
+                .to_owned()
+        })
     }
 
     /// Among the pods with the same controller, the ready one on the first node wins. The choice therefore moves only

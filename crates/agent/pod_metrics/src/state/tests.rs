@@ -29,7 +29,10 @@ fn a_crashing_pod_has_the_series_of_the_shipped_alerts() {
     let set = pod_series(
         "",
         json!({
-            "metadata": {"ownerReferences": [{"kind": "ReplicaSet", "name": "web", "controller": true}], "labels": {"a.io/myKey": "1"}},
+            "metadata": {
+                "ownerReferences": [{"kind": "ReplicaSet", "name": "web", "controller": true}],
+                "labels": {"a.io/myKey": "1"},
+            },
             "spec": {"containers": [{"name": "app", "resources": resources}]},
             "status": {"containerStatuses": [status]},
         }),

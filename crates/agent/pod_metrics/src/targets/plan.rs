@@ -204,7 +204,8 @@ impl<'i> NamespacePlanner<'i> {
             Ok(Some(target)) if self.plan.targets.len() < max_targets => self.plan.targets.push(target),
             Ok(Some(_)) => {
                 let reason = format!(
-                    "the namespace has {max_targets} targets on this node already (kubernetes.namespace_limits.max_targets)"
+                    "the namespace has {max_targets} targets on this node already \
+                     (kubernetes.namespace_limits.max_targets)"
                 );
                 self.refuse_pod(pod, &endpoint.job, &reason);
             }

@@ -63,7 +63,10 @@ mod tests {
 
     #[test]
     fn all_terms_must_hold() {
-        let term = |key: &str, operator: &str| json!({"matchExpressions": [{"key": key, "operator": operator, "values": ["web"]}]});
+        let term = |key: &str, operator: &str| {
+            let expression = json!({"key": key, "operator": operator, "values": ["web"]});
+            json!({"matchExpressions": [expression]})
+        };
         let cases = [
             (json!({}), true),
             (json!({"matchLabels": {"app": "web"}}), true),

@@ -61,7 +61,10 @@ fn annotations_give_the_url() {
         (json!({"prometheus.io/scrape": "false"}), vec![]),
         (json!({"prometheus.io/port": "metrics"}), vec!["http://10.0.1.5:9100/metrics"]),
         (
-            json!({"prometheus.io/port": "7000", "prometheus.io/path": "a b", "prometheus.io/scheme": "https", "prometheus.io/param_f": "x&y"}),
+            json!({
+                "prometheus.io/port": "7000", "prometheus.io/path": "a b",
+                "prometheus.io/scheme": "https", "prometheus.io/param_f": "x&y",
+            }),
             vec!["https://10.0.1.5:7000/a%20b?f=x%26y"],
         ),
     ];
@@ -131,7 +134,10 @@ fn targets_have_the_labels_of_prometheus_operator() {
     );
     let rules = json!([
         {"sourceLabels": ["__meta_kubernetes_pod_node_name"], "targetLabel": "instance"},
-        {"sourceLabels": ["__meta_kubernetes_endpoint_port_name", "__meta_kubernetes_service_label_app"], "targetLabel": "x"},
+        {
+            "sourceLabels": ["__meta_kubernetes_endpoint_port_name", "__meta_kubernetes_service_label_app"],
+            "targetLabel": "x",
+        },
         {"action": "LabelDrop", "regex": "container|endpoint|namespace|pod|service"},
     ]);
     let spec = json!({"jobLabel": "app", "targetLabels": ["a.b/owner"], "podTargetLabels": ["team"]});
@@ -145,10 +151,14 @@ fn targets_have_the_labels_of_prometheus_operator() {
 fn the_fields_of_an_endpoint_become_settings() {
     let endpoint = json!({
         "port": "metrics", "path": "/probe", "scheme": "HTTPS", "params": {"m": ["a", "b"]},
-        "interval": "30s", "scrapeTimeout": "7s", "honorLabels": true, "tlsConfig": {"insecureSkipVerify": true, "ca": {}},
+        "interval": "30s", "scrapeTimeout": "7s", "honorLabels": true,
+        "tlsConfig": {"insecureSkipVerify": true, "ca": {}},
         "bearerTokenSecret": {"key": "", "name": ""}, "metricRelabelings": [{"action": "drop", "sourceLabels": ["a"]}],
         "relabelings": [
-            {"sourceLabels": ["__address__"], "regex": "(.*):.*", "replacement": "$1:9200", "targetLabel": "__address__"},
+            {
+                "sourceLabels": ["__address__"], "regex": "(.*):.*",
+                "replacement": "$1:9200", "targetLabel": "__address__",
+            },
             {"targetLabel": "__param_m", "replacement": "c"},
         ],
     });

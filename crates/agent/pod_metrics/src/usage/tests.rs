@@ -40,7 +40,8 @@ async fn series_are_filtered_and_do_not_collide() {
     let agent = AgentFixture::start().await;
     let of_pod = |path: &str, image: &str, value| {
         format!(
-            "{MEMORY_SERIES}{{container=\"\",id=\"/{POD_CGROUP}{path}\",image=\"{image}\",namespace=\"docs\",pod=\"web-1\"}} {value}\n"
+            "{MEMORY_SERIES}{{container=\"\",id=\"/{POD_CGROUP}{path}\",image=\"{image}\",\
+             namespace=\"docs\",pod=\"web-1\"}} {value}\n"
         )
     };
     let mut body =

@@ -200,7 +200,11 @@ fn the_work_of_a_namespace_is_limited() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn no_text_changes_the_host(
@@ -228,13 +232,10 @@ async fn what_a_pod_serves_changes_neither_host_nor_tenant() {
         crate::tests::serve(axum::Router::new().route("/metrics", get(metrics)).route("/moved", get(redirect))).await;
 
     let rules = json!([{"targetLabel": "__tenant_id__", "replacement": "b"}]);
-    let endpoints = json!([{"port": "metrics", "honorLabels": true, "metricRelabelings": rules}, {"port": "http", "path": "/moved"}]);
-    let endpoints: Vec<_> = endpoints
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|endpoint| merge(endpoint.clone(), json!({"interval": "200ms"})))
-        .collect();
+    let endpoints = json!([
+        {"port": "metrics", "interval": "200ms", "honorLabels": true, "metricRelabelings": rules},
+        {"port": "http", "interval": "200ms", "path": "/moved"},
+    ]);
     let objects = [pod("docs", json!({})), monitor("PodMonitor", json!({}), json!({"podMetricsEndpoints": endpoints}))];
     let mut targets = targets_of_objects(&objects, &policy("namespace_limits: {min_interval: 10ms}"));
     for target in &mut targets {
