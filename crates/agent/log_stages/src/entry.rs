@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 /// A run fills the same entry for each line, so its buffers are allocated once.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct LogEntry {
-    #[serde(with = "SavedStream")]
+pub(crate) struct StageEntry {
+    #[serde(with = "SavedLogStream")]
     pub source: LogStream,
     /// Unix nanoseconds.
     pub time: i64,
@@ -23,14 +23,14 @@ pub(crate) struct LogEntry {
 
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "LogStream")]
-struct SavedStream {
+struct SavedLogStream {
     tenant: Option<TenantId>,
     labels: Labels,
 }
 
-impl LogEntry {
-    pub fn new(source: &LogStream) -> LogEntry {
-        LogEntry {
+impl StageEntry {
+    pub fn new(source: &LogStream) -> StageEntry {
+        StageEntry {
             source: source.clone(),
             time: 0,
             line: String::new(),

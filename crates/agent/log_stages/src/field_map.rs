@@ -16,13 +16,13 @@ pub(crate) enum FieldOrigin {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Field<'m> {
+pub(crate) struct MapField<'m> {
     pub name: &'m str,
     pub value: &'m str,
     pub origin: FieldOrigin,
 }
 
-impl<'m> Field<'m> {
+impl<'m> MapField<'m> {
     pub fn value_if_set(self) -> Option<&'m str> {
         (self.origin != FieldOrigin::Removed).then_some(self.value)
     }
@@ -54,12 +54,12 @@ impl FieldMap {
         self.text.len()
     }
 
-    pub fn get(&self, name: &str) -> Option<Field<'_>> {
+    pub fn get(&self, name: &str) -> Option<MapField<'_>> {
         self.position(name).map(|index| self.resolve(&self.fields[index]))
     }
 
     /// In the order in which they were first set.
-    pub fn iter(&self) -> impl Iterator<Item = Field<'_>> {
+    pub fn iter(&self) -> impl Iterator<Item = MapField<'_>> {
         self.fields.iter().map(|ranges| self.resolve(ranges))
     }
 
@@ -115,9 +115,9 @@ impl FieldMap {
     }
 
     /// The ranges may come from a damaged position, so they are checked.
-    fn resolve(&self, ranges: &FieldRanges) -> Field<'_> {
+    fn resolve(&self, ranges: &FieldRanges) -> MapField<'_> {
         let text = |range: &Range<usize>| self.text.get(range.clone()).unwrap_or_default();
-        Field { name: text(&ranges.name), value: text(&ranges.value), origin: ranges.origin }
+        MapField { name: text(&ranges.name), value: text(&ranges.value), origin: ranges.origin }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The keys that all jobs for logs share, whatever their source.
 
 use crate::label_cap::{DEFAULT_MAX_LABEL_VALUES, LabelValueCap};
-use crate::pipeline::Pipeline;
+use crate::pipeline::StagePipeline;
 use crate::run::PipelineRun;
 use job_config::{ConfigFile, ConfigValue};
 use model::tenant::OURO_TENANT;
@@ -14,7 +14,7 @@ use tenancy::{RelabelRules, RelabelSettings};
 #[derive(Debug, Clone)]
 pub struct LogJob {
     rules: RelabelRules,
-    pipeline: Arc<Pipeline>,
+    pipeline: Arc<StagePipeline>,
 }
 
 /// Why a target has no stream.
@@ -37,7 +37,7 @@ impl LogJob {
     pub fn built_in(name: &str, defaults: &str, section: &ConfigValue<'_>) -> LogJob {
         let defaults = ConfigFile::parse(name, defaults);
         let limit = section.get("max_label_values").parse().unwrap_or(DEFAULT_MAX_LABEL_VALUES);
-        let mut pipeline = Pipeline::new(name, LabelValueCap::new(limit));
+        let mut pipeline = StagePipeline::new(name, LabelValueCap::new(limit));
         pipeline.read_stages(&defaults.root().get("pipeline_stages"), "built-in pipeline_stages");
         pipeline.read_stages(&section.get("pipeline_stages"), "pipeline_stages");
         let read_rules = |job: &ConfigValue<'_>| job.get("relabel_configs").relabel_rules().settings().to_vec();

@@ -6,14 +6,14 @@ use crate::stages::{LineSelector, StageAction};
 use job_config::ConfigValue;
 
 #[derive(Debug)]
-pub(crate) struct Pipeline {
+pub(crate) struct StagePipeline {
     pub job_name: String,
-    pub stages: Vec<Stage>,
+    pub stages: Vec<NamedStage>,
     pub label_cap: LabelValueCap,
 }
 
 #[derive(Debug)]
-pub(crate) struct Stage {
+pub(crate) struct NamedStage {
     /// Such as `json`.
     pub name: String,
     /// Such as `pipeline_stages[2].json`.
@@ -21,9 +21,9 @@ pub(crate) struct Stage {
     pub action: StageAction,
 }
 
-impl Pipeline {
-    pub fn new(job_name: &str, label_cap: LabelValueCap) -> Pipeline {
-        Pipeline { job_name: job_name.to_owned(), stages: Vec::new(), label_cap }
+impl StagePipeline {
+    pub fn new(job_name: &str, label_cap: LabelValueCap) -> StagePipeline {
+        StagePipeline { job_name: job_name.to_owned(), stages: Vec::new(), label_cap }
     }
 
     pub fn find_stage(&self, name: &str) -> Option<usize> {
@@ -74,13 +74,13 @@ impl Pipeline {
         match selector {
             Some(selector) => {
                 let action = StageAction::Match { selector, nested_stages: self.stages.len() - start };
-                self.stages.insert(start, Stage { name: "match".into(), key, action });
+                self.stages.insert(start, NamedStage { name: "match".into(), key, action });
             }
             None => self.stages.truncate(start),
         }
     }
 
     fn push(&mut self, name: &str, key: String, action: Option<StageAction>) {
-        self.stages.extend(action.map(|action| Stage { name: name.to_owned(), key, action }));
+        self.stages.extend(action.map(|action| NamedStage { name: name.to_owned(), key, action }));
     }
 }

@@ -5,8 +5,8 @@ mod split_characters;
 mod stream_cache;
 mod stream_rules;
 
-use crate::entry::LogEntry;
-use crate::pipeline::Pipeline;
+use crate::entry::StageEntry;
+use crate::pipeline::StagePipeline;
 use crate::sink::LineSink;
 use crate::stages::{LastTimes, LinePart, StageBuffers, StageOutcome, StageState};
 use held_lines::{HeldLine, HeldLines};
@@ -15,7 +15,7 @@ use source_context::{DistinctTimes, LogStream, LogWriter};
 use split_characters::SplitCharacters;
 use std::sync::Arc;
 use std::time::Instant;
-use stream_cache::StreamCache;
+use stream_cache::RecentStreams;
 
 /// The first byte of what [`PipelineRun::save`] returns.
 const SAVED_FORMAT: u8 = 1;
@@ -28,9 +28,9 @@ type SavedRun = (u8, DistinctTimes, LastTimes, SplitCharacters, HeldLines);
 
 #[derive(Debug)]
 pub struct PipelineRun {
-    pipeline: Arc<Pipeline>,
+    pipeline: Arc<StagePipeline>,
     /// The entry of the last line, for its buffers.
-    spare_entry: Option<Box<LogEntry>>,
+    spare_entry: Option<Box<StageEntry>>,
     state: RunState,
     /// `None` without a `cri` stage.
     split_characters: Option<SplitCharacters>,
@@ -41,12 +41,12 @@ struct RunState {
     stages: StageState,
     held: HeldLines,
     times: DistinctTimes,
-    streams: StreamCache,
+    streams: RecentStreams,
     dropped_lines: u64,
 }
 
 impl PipelineRun {
-    pub(crate) fn start(pipeline: Arc<Pipeline>, saved: Option<&[u8]>) -> PipelineRun {
+    pub(crate) fn start(pipeline: Arc<StagePipeline>, saved: Option<&[u8]>) -> PipelineRun {
         let saved = saved.and_then(|bytes| postcard::from_bytes::<SavedRun>(bytes).ok());
         let saved = saved.filter(|(format, ..)| *format == SAVED_FORMAT);
         let (_, times, last_times, split_characters, mut held) = saved.unwrap_or_default();
@@ -142,7 +142,7 @@ impl PipelineRun {
         metadata: &[(&str, &str)],
         sink: &mut dyn LineSink,
     ) {
-        let entry = self.spare_entry.get_or_insert_with(|| Box::new(LogEntry::new(stream)));
+        let entry = self.spare_entry.get_or_insert_with(|| Box::new(StageEntry::new(stream)));
         entry.reset(stream, time, line, metadata);
         self.state.run_stages(&self.pipeline, 0, entry, sink);
         while let Some(held) = self.state.held.take_excess() {
@@ -158,7 +158,7 @@ impl PipelineRun {
 }
 
 impl RunState {
-    fn run_stages(&mut self, pipeline: &Pipeline, start: usize, entry: &mut LogEntry, sink: &mut dyn LineSink) {
+    fn run_stages(&mut self, pipeline: &StagePipeline, start: usize, entry: &mut StageEntry, sink: &mut dyn LineSink) {
         let mut index = start;
         while let Some(stage) = pipeline.stages.get(index) {
             match stage.action.apply(entry, &mut self.stages, index + 1 == pipeline.stages.len()) {
@@ -184,10 +184,10 @@ impl RunState {
     /// Returns whether the entry has become part of another line, or is held.
     fn join(
         &mut self,
-        pipeline: &Pipeline,
+        pipeline: &StagePipeline,
         stage: usize,
         part: LinePart,
-        entry: &LogEntry,
+        entry: &StageEntry,
         sink: &mut dyn LineSink,
     ) -> bool {
         let outcome = self.held.join(stage, &pipeline.stages[stage].name, part, entry);
@@ -198,7 +198,7 @@ impl RunState {
     }
 
     /// Runs the remaining stages for a line that is joined as far as it will be.
-    fn release(&mut self, pipeline: &Pipeline, mut held: HeldLine, sink: &mut dyn LineSink) {
+    fn release(&mut self, pipeline: &StagePipeline, mut held: HeldLine, sink: &mut dyn LineSink) {
         if let Some(stage) = held.stage {
             extract_joined(pipeline, stage, held.prefix_bytes, &mut held.entry);
         }
@@ -206,7 +206,7 @@ impl RunState {
     }
 }
 
-fn extract_joined(pipeline: &Pipeline, stage: usize, prefix_bytes: usize, entry: &mut LogEntry) {
+fn extract_joined(pipeline: &StagePipeline, stage: usize, prefix_bytes: usize, entry: &mut StageEntry) {
     if let Some(name) = pipeline.stages[stage].action.joined_field().filter(|_| stage + 1 < pipeline.stages.len()) {
         entry.extracted.set(name, entry.line.get(prefix_bytes..).unwrap_or_default());
     }

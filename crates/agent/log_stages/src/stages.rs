@@ -1,12 +1,15 @@
 //! The stages by name, and what a run does after each.
 
+mod buffers;
 mod container;
 mod filter;
 mod jmespath;
 mod json;
 mod json_text;
+mod keys;
 mod labels;
 mod multiline;
+mod outcome;
 mod pack;
 mod rate_limit;
 mod replace;
@@ -14,13 +17,14 @@ mod template;
 mod text;
 mod timestamp;
 
+pub(crate) use buffers::StageBuffers;
 pub(crate) use container::OUTPUT_LABEL;
 pub(crate) use filter::LineSelector;
+pub(crate) use outcome::{LinePart, PartRole, StageOutcome};
 pub(crate) use timestamp::LastTimes;
 
-use crate::entry::LogEntry;
+use crate::entry::StageEntry;
 use job_config::ConfigValue;
-use std::ops::Range;
 use std::time::Duration;
 
 #[derive(Debug)]
@@ -45,52 +49,11 @@ pub(crate) enum StageAction {
     Limit(rate_limit::LimitStage),
 }
 
-pub(crate) enum StageOutcome {
-    Continue,
-    Skip { stages: usize },
-    Drop,
-    Join(LinePart),
-}
-
-/// A line that belongs together with others.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct LinePart {
-    pub role: PartRole,
-    /// The length of a prefix that only the first part keeps.
-    pub prefix_bytes: usize,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum PartRole {
-    /// A container's line that continues.
-    Partial,
-    /// A container's whole line, or its last part.
-    Final,
-    BlockStart,
-    BlockContinuation {
-        max_lines: usize,
-    },
-}
-
 /// What stages keep between the lines of a run.
 #[derive(Debug, Default)]
 pub(crate) struct StageState {
     pub last_times: LastTimes,
     pub buffers: StageBuffers,
-}
-
-/// Their content means nothing outside one stage.
-#[derive(Debug, Default)]
-pub(crate) struct StageBuffers {
-    input: String,
-    output: String,
-    json_members: Vec<Option<Range<usize>>>,
-}
-
-impl StageBuffers {
-    pub fn capacity(&self) -> usize {
-        self.input.capacity().max(self.output.capacity())
-    }
 }
 
 impl StageAction {
@@ -126,7 +89,7 @@ impl StageAction {
     }
 
     /// `is_last` tells that no stage will read the extracted values.
-    pub fn apply(&self, entry: &mut LogEntry, state: &mut StageState, is_last: bool) -> StageOutcome {
+    pub fn apply(&self, entry: &mut StageEntry, state: &mut StageState, is_last: bool) -> StageOutcome {
         let buffers = &mut state.buffers;
         let drop_if = |is_dropped| if is_dropped { StageOutcome::Drop } else { StageOutcome::Continue };
         match self {
@@ -179,17 +142,4 @@ fn unsupported_text(name: &str) -> &'static str {
         }
         _ => "this stage is not supported; docs/agent/stages.md lists those that are",
     }
-}
-
-/// Reads the optional key `source` of a parsing stage.
-fn read_source(config: &ConfigValue<'_>) -> Option<String> {
-    config.get("source").non_empty_text().map(str::to_owned)
-}
-
-fn read_required<'f, T, E: std::fmt::Display>(
-    value: &ConfigValue<'f>,
-    convert: impl FnOnce(&'f str) -> Result<T, E>,
-) -> Option<T> {
-    value.required_text()?;
-    value.convert(convert)
 }

@@ -1,7 +1,7 @@
 //! Partial lines and multi-line blocks that wait for their rest.
 
-use crate::entry::LogEntry;
-use crate::pipeline::Pipeline;
+use crate::entry::StageEntry;
+use crate::pipeline::StagePipeline;
 use crate::stages::{LinePart, OUTPUT_LABEL, PartRole};
 use serde::{Deserialize, Serialize};
 use source_context::MAX_LINE_BYTES;
@@ -22,7 +22,7 @@ pub(super) struct HeldLine {
     pub stage: Option<usize>,
     stage_name: String,
     /// The first part, with the text of all.
-    pub entry: LogEntry,
+    pub entry: StageEntry,
     pub prefix_bytes: usize,
     parts: usize,
     /// `None` until the input has been idle after the last part.
@@ -43,7 +43,7 @@ impl HeldLines {
     }
 
     /// Finds the stages of saved lines, since the configuration may have changed.
-    pub fn adapt_to(&mut self, pipeline: &Pipeline) {
+    pub fn adapt_to(&mut self, pipeline: &StagePipeline) {
         for held in &mut self.0 {
             let is_same =
                 |index: &usize| pipeline.stages.get(*index).is_some_and(|stage| stage.name == held.stage_name);
@@ -51,7 +51,7 @@ impl HeldLines {
         }
     }
 
-    pub fn join(&mut self, stage: usize, stage_name: &str, part: LinePart, entry: &LogEntry) -> JoinOutcome {
+    pub fn join(&mut self, stage: usize, stage_name: &str, part: LinePart, entry: &StageEntry) -> JoinOutcome {
         let mut released = None;
         if let Some(index) = self.0.iter().position(|held| held.stage == Some(stage) && held.shares_key(part, entry)) {
             let is_appended = self.0[index].try_append(part, entry);
@@ -87,7 +87,7 @@ impl HeldLines {
     }
 
     /// Starts the timers that do not run yet, and takes a line whose timer has expired.
-    pub fn take_expired(&mut self, pipeline: &Pipeline, now: Instant) -> Option<HeldLine> {
+    pub fn take_expired(&mut self, pipeline: &StagePipeline, now: Instant) -> Option<HeldLine> {
         for held in &mut self.0 {
             let wait = held.stage.map_or(Duration::ZERO, |stage| pipeline.stages[stage].action.max_wait());
             held.expiry.get_or_insert(now + wait);
@@ -114,7 +114,7 @@ impl HeldLines {
 
 impl HeldLine {
     /// Whether `entry` continues or ends this line. Lines of different tenants never mix.
-    fn shares_key(&self, part: LinePart, entry: &LogEntry) -> bool {
+    fn shares_key(&self, part: LinePart, entry: &StageEntry) -> bool {
         let own = &self.entry;
         match part.role {
             // The labels of a container may change between two parts, for example with its file.
@@ -127,7 +127,7 @@ impl HeldLine {
         }
     }
 
-    fn try_append(&mut self, part: LinePart, entry: &LogEntry) -> bool {
+    fn try_append(&mut self, part: LinePart, entry: &StageEntry) -> bool {
         let separator = match part.role {
             PartRole::Partial | PartRole::Final => "",
             PartRole::BlockContinuation { max_lines } if max_lines == 0 || self.parts < max_lines => "\n",

@@ -1,9 +1,9 @@
 //! The streams that a run has used last. With them, a line costs neither a new label set nor a hash.
 
 use super::stream_rules::{FinalStream, build_stream, fit_metadata};
-use crate::entry::LogEntry;
+use crate::entry::StageEntry;
 use crate::field_map::FieldMap;
-use crate::pipeline::Pipeline;
+use crate::pipeline::StagePipeline;
 use crate::sink::LineSink;
 use model::TenantId;
 use source_context::LogStream;
@@ -18,7 +18,7 @@ const CAP_DECISION_LIFETIME: Duration = Duration::from_secs(10);
 const MAX_TENANTS: usize = 1000;
 
 #[derive(Debug, Default)]
-pub(super) struct StreamCache {
+pub(super) struct RecentStreams {
     /// Newest first.
     streams: VecDeque<CachedStream>,
     tenants: Vec<Option<TenantId>>,
@@ -33,13 +33,13 @@ struct CachedStream {
     expiry: Option<Instant>,
 }
 
-impl StreamCache {
+impl RecentStreams {
     pub fn tenants(&self) -> &[Option<TenantId>] {
         &self.tenants
     }
 
     /// Gives the sink a line that has passed all stages.
-    pub fn write(&mut self, pipeline: &Pipeline, entry: &LogEntry, sink: &mut dyn LineSink) {
+    pub fn write(&mut self, pipeline: &StagePipeline, entry: &StageEntry, sink: &mut dyn LineSink) {
         let is_wanted =
             |cached: &CachedStream| cached.label_changes == entry.label_changes && entry.has_source(&cached.source);
         if let Some(index) = self.streams.iter().position(is_wanted) {
@@ -71,7 +71,7 @@ impl StreamCache {
     }
 }
 
-fn write_line(result: &FinalStream, entry: &LogEntry, sink: &mut dyn LineSink) {
+fn write_line(result: &FinalStream, entry: &StageEntry, sink: &mut dyn LineSink) {
     if entry.metadata.bytes() + result.metadata.bytes() == 0 {
         return sink.push_line(&result.stream, entry.time, &entry.line, &[]);
     }

@@ -1,9 +1,9 @@
 //! Makes a stream that the server accepts with its default limits. What cannot be a label becomes structured metadata,
 //! so that no line is lost for its labels.
 
-use crate::entry::LogEntry;
+use crate::entry::StageEntry;
 use crate::field_map::{FieldMap, FieldOrigin};
-use crate::pipeline::Pipeline;
+use crate::pipeline::StagePipeline;
 use model::tenant::OURO_TENANT;
 use model::{Labels, TenantId};
 use source_context::{LogStream, TENANT_LABEL};
@@ -32,7 +32,7 @@ pub(super) struct FinalStream {
     pub depends_on_cap: bool,
 }
 
-pub(super) fn build_stream(pipeline: &Pipeline, entry: &LogEntry, now: Instant) -> FinalStream {
+pub(super) fn build_stream(pipeline: &StagePipeline, entry: &StageEntry, now: Instant) -> FinalStream {
     let mut metadata = FieldMap::default();
     let tenant = choose_tenant(pipeline, entry, now).unwrap_or_else(|name| {
         metadata.set(REFUSED_TENANT, name);
@@ -63,7 +63,11 @@ pub(super) fn build_stream(pipeline: &Pipeline, entry: &LogEntry, now: Instant) 
 
 /// The error is the name that was refused. Each tenant costs a queue, so lines can choose only as many as a label can
 /// have values.
-fn choose_tenant<'e>(pipeline: &Pipeline, entry: &'e LogEntry, now: Instant) -> Result<Option<TenantId>, &'e str> {
+fn choose_tenant<'e>(
+    pipeline: &StagePipeline,
+    entry: &'e StageEntry,
+    now: Instant,
+) -> Result<Option<TenantId>, &'e str> {
     let Some(choice) = entry.label_changes.get(TENANT_LABEL).filter(|choice| !choice.value.is_empty()) else {
         return Ok(entry.source.tenant.clone());
     };
@@ -74,7 +78,7 @@ fn choose_tenant<'e>(pipeline: &Pipeline, entry: &'e LogEntry, now: Instant) -> 
     if choice.origin == FieldOrigin::Trusted || is_admitted() { Ok(Some(tenant)) } else { Err(name) }
 }
 
-fn remove_invalid_labels(labels: &mut BTreeMap<&str, &str>, entry: &LogEntry, metadata: &mut FieldMap) {
+fn remove_invalid_labels(labels: &mut BTreeMap<&str, &str>, entry: &StageEntry, metadata: &mut FieldMap) {
     labels.retain(|name, _| !name.starts_with("__"));
     let is_invalid = |name: &&str, value: &mut &str| {
         !is_label_name(name) || name.len() > MAX_NAME_BYTES || value.len() > MAX_VALUE_BYTES

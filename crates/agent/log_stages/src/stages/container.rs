@@ -1,9 +1,10 @@
 //! The stages `cri` and `docker`, which unwrap what a container runtime has written.
 
+use super::buffers::StageBuffers;
 use super::json_text::{decode_string, find_members};
+use super::outcome::{LinePart, PartRole, StageOutcome};
 use super::timestamp::parse_rfc3339;
-use super::{LinePart, PartRole, StageBuffers, StageOutcome};
-use crate::entry::LogEntry;
+use crate::entry::StageEntry;
 use crate::field_map::FieldOrigin;
 use job_config::ConfigValue;
 use std::ops::Range;
@@ -28,7 +29,7 @@ impl CriStage {
         CriStage { keeps_prefix: config.get("keep_prefix").boolean().unwrap_or(false) }
     }
 
-    pub fn apply(&self, entry: &mut LogEntry, is_last: bool) -> StageOutcome {
+    pub fn apply(&self, entry: &mut StageEntry, is_last: bool) -> StageOutcome {
         let Some(parsed) = parse_cri_line(&entry.line) else { return StageOutcome::Continue };
         entry.time = parsed.time;
         entry.label_changes.set_with_origin(OUTPUT_LABEL, parsed.output, FieldOrigin::Trusted);
@@ -53,7 +54,7 @@ impl CriStage {
 }
 
 /// Docker's json-file driver marks a complete line by its line break, which is removed here.
-pub(super) fn unwrap_docker(entry: &mut LogEntry, buffers: &mut StageBuffers) -> StageOutcome {
+pub(super) fn unwrap_docker(entry: &mut StageEntry, buffers: &mut StageBuffers) -> StageOutcome {
     let mut members = [None, None, None];
     let is_object = find_members(&entry.line, &["log", "stream", "time"], &mut members).is_ok();
     let raw = |member: Option<Range<usize>>| member.and_then(|range| entry.line.get(range));

@@ -1,7 +1,8 @@
 //! The conditions of the stages `match`, `drop` and `sampling`.
 
-use super::{StageBuffers, read_required};
-use crate::entry::LogEntry;
+use super::buffers::StageBuffers;
+use super::keys::{read_required, read_source};
+use crate::entry::StageEntry;
 use job_config::ConfigValue;
 use logql::ast::PipelineStage;
 use logql::{CompiledLineFilter, LogqlExpr};
@@ -42,7 +43,7 @@ impl LineSelector {
         Ok(LineSelector { matchers: log.matchers.into_iter().skip(placeholders).collect(), filters })
     }
 
-    pub fn matches(&self, entry: &LogEntry) -> bool {
+    pub fn matches(&self, entry: &StageEntry) -> bool {
         self.matchers.iter().all(|matcher| matcher.matches(entry.label(&matcher.name)))
             && self.filters.iter().all(|filter| filter.keeps(&entry.line))
     }
@@ -64,7 +65,7 @@ impl DropStage {
         config.get("drop_counter_reason").text();
         let source = config.get("source");
         let stage = DropStage {
-            sources: if source.is_list() { source.texts() } else { Vec::from_iter(super::read_source(config)) },
+            sources: if source.is_list() { source.texts() } else { Vec::from_iter(read_source(config)) },
             separator: config.get("separator").text().unwrap_or(";").to_owned(),
             expression: config.get("expression").convert(GoRegex::new),
             value: config.get("value").text().map(str::to_owned),
@@ -80,7 +81,7 @@ impl DropStage {
         stage
     }
 
-    pub fn drops(&self, entry: &LogEntry, buffers: &mut StageBuffers) -> bool {
+    pub fn drops(&self, entry: &StageEntry, buffers: &mut StageBuffers) -> bool {
         let is_older = |age: Duration| i128::from(unix_nanos()) - i128::from(entry.time) > age.as_nanos() as i128;
         let matches = |text: &str| {
             self.value.as_ref().is_none_or(|value| value == text)
@@ -92,7 +93,7 @@ impl DropStage {
     }
 
     /// Returns the text to test; `None` if none of the sources was extracted.
-    fn join_sources<'t>(&self, entry: &'t LogEntry, joined: &'t mut String) -> Option<&'t str> {
+    fn join_sources<'t>(&self, entry: &'t StageEntry, joined: &'t mut String) -> Option<&'t str> {
         if self.sources.is_empty() {
             return Some(&entry.line);
         }

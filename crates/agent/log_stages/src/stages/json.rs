@@ -1,9 +1,11 @@
 //! The stage `json`.
 
-use super::jmespath::{JsonOperand, PathStep, parse_jmespath};
+use super::buffers::StageBuffers;
+use super::jmespath::{JsonOperand, JsonPathStep, parse_jmespath};
 use super::json_text::{decode_string, find_item, find_member, find_members};
-use super::{StageBuffers, StageOutcome, read_source};
-use crate::entry::LogEntry;
+use super::keys::read_source;
+use super::outcome::StageOutcome;
+use crate::entry::StageEntry;
 use job_config::ConfigValue;
 use std::fmt::Write;
 use std::ops::Range;
@@ -29,7 +31,7 @@ impl JsonStage {
         let mut top_fields = Vec::new();
         for operand in expressions.iter().flat_map(|(_, operands)| operands) {
             if let JsonOperand::Path(steps) = operand
-                && let Some(PathStep::Field(name)) = steps.first()
+                && let Some(JsonPathStep::Field(name)) = steps.first()
                 && !top_fields.contains(name)
             {
                 top_fields.push(name.clone());
@@ -39,7 +41,7 @@ impl JsonStage {
         JsonStage { source: read_source(config), drops_malformed, expressions, top_fields }
     }
 
-    pub fn apply(&self, entry: &mut LogEntry, buffers: &mut StageBuffers) -> StageOutcome {
+    pub fn apply(&self, entry: &mut StageEntry, buffers: &mut StageBuffers) -> StageOutcome {
         let StageBuffers { input, output, json_members } = buffers;
         let Some(document) = entry.copy_input(self.source.as_deref(), input) else { return StageOutcome::Continue };
         json_members.clear();
@@ -72,7 +74,7 @@ impl JsonStage {
         let (start, steps) = match operand {
             JsonOperand::Literal(json) => return Some(json),
             JsonOperand::Path(steps) => match steps.as_slice() {
-                [PathStep::Field(name), steps @ ..] => {
+                [JsonPathStep::Field(name), steps @ ..] => {
                     let index = self.top_fields.iter().position(|field| field == name)?;
                     (document.get(members[index].clone()?)?, steps)
                 }
@@ -80,8 +82,8 @@ impl JsonStage {
             },
         };
         steps.iter().try_fold(start, |value, step| match step {
-            PathStep::Field(name) => find_member(value, name),
-            PathStep::Index(index) => find_item(value, *index),
+            JsonPathStep::Field(name) => find_member(value, name),
+            JsonPathStep::Index(index) => find_item(value, *index),
         })
     }
 }
@@ -90,9 +92,9 @@ impl JsonStage {
 fn read_expression(name: &str, value: &ConfigValue<'_>) -> Option<Vec<JsonOperand>> {
     match value.non_empty_text() {
         Some(_) => value.convert(parse_jmespath),
-        None => {
-            Some(parse_jmespath(name).unwrap_or_else(|_| vec![JsonOperand::Path(vec![PathStep::Field(name.into())])]))
-        }
+        None => Some(
+            parse_jmespath(name).unwrap_or_else(|_| vec![JsonOperand::Path(vec![JsonPathStep::Field(name.into())])]),
+        ),
     }
 }
 

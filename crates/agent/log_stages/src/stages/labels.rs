@@ -1,7 +1,7 @@
 //! The stages that change labels, structured metadata or the tenant.
 
-use super::StageBuffers;
-use crate::entry::LogEntry;
+use super::buffers::StageBuffers;
+use crate::entry::StageEntry;
 use crate::field_map::FieldOrigin;
 use job_config::ConfigValue;
 use source_context::TENANT_LABEL;
@@ -55,7 +55,7 @@ impl LabelStage {
         }
     }
 
-    pub fn apply(&self, entry: &mut LogEntry, buffers: &mut StageBuffers) {
+    pub fn apply(&self, entry: &mut StageEntry, buffers: &mut StageBuffers) {
         match self {
             LabelStage::SetExtracted(pairs) => set_extracted(pairs, entry, &mut buffers.input),
             LabelStage::SetStatic(pairs) => {
@@ -91,7 +91,7 @@ fn read_pairs(config: &ConfigValue<'_>, default: fn(&str) -> Option<&str>) -> Ve
     config.entries().into_iter().filter_map(read_pair).collect()
 }
 
-fn set_extracted(pairs: &[(String, String)], entry: &mut LogEntry, buffer: &mut String) {
+fn set_extracted(pairs: &[(String, String)], entry: &mut StageEntry, buffer: &mut String) {
     for (name, source) in pairs {
         if let Some(value) = entry.copy_input(Some(source), buffer) {
             entry.label_changes.set(name, value);
@@ -100,7 +100,7 @@ fn set_extracted(pairs: &[(String, String)], entry: &mut LogEntry, buffer: &mut 
 }
 
 /// A label that becomes metadata is no label any more.
-fn set_metadata(pairs: &[(String, String)], entry: &mut LogEntry, buffer: &mut String) {
+fn set_metadata(pairs: &[(String, String)], entry: &mut StageEntry, buffer: &mut String) {
     for (name, source) in pairs {
         let label = entry.label(source);
         let is_label = !label.is_empty();

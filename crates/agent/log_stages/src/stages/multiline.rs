@@ -1,7 +1,8 @@
 //! The stage `multiline`. It only tells first lines from others; the run joins them.
 
-use super::{LinePart, PartRole, StageOutcome, read_required};
-use crate::entry::LogEntry;
+use super::keys::read_required;
+use super::outcome::{LinePart, PartRole, StageOutcome};
+use crate::entry::StageEntry;
 use job_config::ConfigValue;
 use model::GoRegex;
 use std::time::Duration;
@@ -24,7 +25,7 @@ impl MultilineStage {
         Some(MultilineStage { first_line: read_required(&config.get("firstline"), GoRegex::new)?, max_lines, max_wait })
     }
 
-    pub fn apply(&self, entry: &LogEntry) -> StageOutcome {
+    pub fn apply(&self, entry: &StageEntry) -> StageOutcome {
         let role = match self.first_line.is_match(&entry.line) {
             true => PartRole::BlockStart,
             false => PartRole::BlockContinuation { max_lines: self.max_lines },

@@ -1,6 +1,6 @@
 //! The stage `pack`, which moves labels into the line. LogQL's `unpack` reverses it.
 
-use crate::entry::LogEntry;
+use crate::entry::StageEntry;
 use job_config::ConfigValue;
 use model::clock::unix_nanos;
 use serde_json::Value;
@@ -20,7 +20,7 @@ impl PackStage {
         PackStage { names, sets_time: config.get("ingest_timestamp").boolean().unwrap_or(true) }
     }
 
-    pub fn apply(&self, entry: &mut LogEntry) {
+    pub fn apply(&self, entry: &mut StageEntry) {
         let mut members = String::new();
         for name in &self.names {
             let label = Some(entry.label(name)).filter(|value| !value.is_empty());

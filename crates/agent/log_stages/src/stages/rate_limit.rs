@@ -1,7 +1,7 @@
 //! The stage `limit` with `drop: true`: token buckets that all runs of a job share.
 
-use super::read_required;
-use crate::entry::LogEntry;
+use super::keys::read_required;
+use crate::entry::StageEntry;
 use job_config::ConfigValue;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
@@ -19,11 +19,11 @@ pub(crate) struct LimitStage {
     max_buckets: usize,
     hasher: RandomState,
     /// By the hash of the label's value.
-    buckets: Mutex<HashMap<u64, TokenBucket>>,
+    buckets: Mutex<HashMap<u64, LineTokenBucket>>,
 }
 
 #[derive(Debug)]
-struct TokenBucket {
+struct LineTokenBucket {
     tokens: f64,
     filled_at: Instant,
 }
@@ -51,7 +51,7 @@ impl LimitStage {
         })
     }
 
-    pub fn admits(&self, entry: &LogEntry) -> bool {
+    pub fn admits(&self, entry: &StageEntry) -> bool {
         match self.label.as_ref().map(|name| entry.label(name)) {
             Some("") => true,
             value => self.take_token(self.hasher.hash_one(value), Instant::now()),
@@ -63,11 +63,11 @@ impl LimitStage {
         if buckets.len() >= self.max_buckets && !buckets.contains_key(&key) {
             buckets.clear();
         }
-        let bucket = buckets.entry(key).or_insert(TokenBucket { tokens: self.burst_lines, filled_at: now });
+        let bucket = buckets.entry(key).or_insert(LineTokenBucket { tokens: self.burst_lines, filled_at: now });
         let earned = now.duration_since(bucket.filled_at).as_secs_f64() * self.lines_per_second;
         let tokens = (bucket.tokens + earned).min(self.burst_lines);
         let is_admitted = tokens >= 1.0;
-        *bucket = TokenBucket { tokens: if is_admitted { tokens - 1.0 } else { tokens }, filled_at: now };
+        *bucket = LineTokenBucket { tokens: if is_admitted { tokens - 1.0 } else { tokens }, filled_at: now };
         is_admitted
     }
 }

@@ -1,8 +1,9 @@
 //! The stage `replace`, which replaces the groups of each match and keeps the rest of it.
 
+use super::buffers::StageBuffers;
+use super::keys::{read_required, read_source};
 use super::template::EntryTemplate;
-use super::{StageBuffers, read_required, read_source};
-use crate::entry::LogEntry;
+use crate::entry::StageEntry;
 use go_template::MAX_TEXT_BYTES;
 use job_config::ConfigValue;
 use model::GoRegex;
@@ -33,7 +34,7 @@ impl ReplaceStage {
         Some(ReplaceStage { source, regex, group_names, replacement })
     }
 
-    pub fn apply(&self, entry: &mut LogEntry, buffers: &mut StageBuffers) {
+    pub fn apply(&self, entry: &mut StageEntry, buffers: &mut StageBuffers) {
         let StageBuffers { input, output, .. } = buffers;
         let input = entry.copy_input(self.source.as_deref(), input);
         let Some(input) = input.filter(|input| self.regex.is_match(*input)) else { return };
@@ -47,7 +48,7 @@ impl ReplaceStage {
 
     /// The stage often hides secrets. So a template that fails gives an empty text, and a result that grows too long
     /// is cut: neither leaves the original.
-    fn replace_groups(&self, entry: &mut LogEntry, input: &str, output: &mut String) {
+    fn replace_groups(&self, entry: &mut StageEntry, input: &str, output: &mut String) {
         let mut copied = 0;
         for (match_number, groups) in self.regex.captures_iter(input).enumerate() {
             for (number, name) in self.group_names.iter().enumerate().skip(1) {

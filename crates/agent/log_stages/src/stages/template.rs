@@ -1,7 +1,7 @@
 //! The stage `template`, and the templates of `replace`.
 
-use super::read_required;
-use crate::entry::LogEntry;
+use super::keys::read_required;
+use crate::entry::StageEntry;
 use job_config::ConfigValue;
 use logql::{TemplateScope, TextTemplate};
 use model::clock::unix_nanos;
@@ -22,7 +22,7 @@ impl EntryTemplate {
     }
 
     /// The template sees `value` as `.Value`, the line as `.Entry`, and all extracted values. `None` if it fails.
-    pub fn render(&self, entry: &LogEntry, value: Option<&str>) -> Option<Cow<'_, str>> {
+    pub fn render(&self, entry: &StageEntry, value: Option<&str>) -> Option<Cow<'_, str>> {
         let template = match self {
             EntryTemplate::Literal(text) => return Some(Cow::Borrowed(text)),
             EntryTemplate::Parsed(template) => template,
@@ -65,7 +65,7 @@ impl TemplateStage {
         Some(TemplateStage { source: source?.to_owned(), template })
     }
 
-    pub fn apply(&self, entry: &mut LogEntry) {
+    pub fn apply(&self, entry: &mut StageEntry) {
         match self.template.render(entry, entry.extracted_value(&self.source)).as_deref() {
             Some("") => entry.extracted.remove(&self.source),
             Some(text) => entry.extracted.set(&self.source, text),

@@ -1,7 +1,8 @@
 //! The stages `regex`, `logfmt`, `output` and `decolorize`.
 
-use super::{StageBuffers, read_required, read_source};
-use crate::entry::LogEntry;
+use super::buffers::StageBuffers;
+use super::keys::{read_required, read_source};
+use crate::entry::StageEntry;
 use job_config::ConfigValue;
 use logql::{LogfmtMode, parse_logfmt};
 use model::GoRegex;
@@ -29,7 +30,7 @@ impl RegexStage {
         Some(RegexStage { source, regex, groups })
     }
 
-    pub fn apply(&self, entry: &mut LogEntry, buffers: &mut StageBuffers) {
+    pub fn apply(&self, entry: &mut StageEntry, buffers: &mut StageBuffers) {
         let input = entry.copy_input(self.source.as_deref(), &mut buffers.input);
         let Some(captures) = input.and_then(|input| self.regex.captures(input)) else { return };
         for (number, name) in &self.groups {
@@ -60,7 +61,7 @@ impl LogfmtStage {
         LogfmtStage { source: read_source(config), mapping }
     }
 
-    pub fn apply(&self, entry: &mut LogEntry, buffers: &mut StageBuffers) {
+    pub fn apply(&self, entry: &mut StageEntry, buffers: &mut StageBuffers) {
         let Some(input) = entry.copy_input(self.source.as_deref(), &mut buffers.input) else { return };
         // Only the strict mode fails.
         let _ = parse_logfmt(input, LOGFMT_MODE, &mut |key, value| {
@@ -71,13 +72,13 @@ impl LogfmtStage {
     }
 }
 
-pub(super) fn set_output(source: &str, entry: &mut LogEntry, buffers: &mut StageBuffers) {
+pub(super) fn set_output(source: &str, entry: &mut StageEntry, buffers: &mut StageBuffers) {
     if let Some(line) = entry.copy_input(Some(source), &mut buffers.input) {
         entry.set_line(line);
     }
 }
 
-pub(super) fn decolorize(entry: &mut LogEntry, buffers: &mut StageBuffers) {
+pub(super) fn decolorize(entry: &mut StageEntry, buffers: &mut StageBuffers) {
     if !entry.line.contains('\x1b') {
         return;
     }

@@ -1,6 +1,6 @@
 //! The stage `timestamp`. All times are in Unix nanoseconds.
 
-use crate::entry::LogEntry;
+use crate::entry::StageEntry;
 use go_template::time_layout::parse_time;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
@@ -65,7 +65,7 @@ impl TimestampStage {
         Some(TimestampStage { source: source?.to_owned(), formats, zone, fudges: fudges.unwrap_or(true) })
     }
 
-    pub fn apply(&self, entry: &mut LogEntry, last_times: &mut LastTimes) {
+    pub fn apply(&self, entry: &mut StageEntry, last_times: &mut LastTimes) {
         let text = entry.extracted_value(&self.source);
         let mut time = text.and_then(|text| self.formats.iter().find_map(|format| format.parse(text, &self.zone)));
         if self.fudges {
