@@ -34,12 +34,18 @@ impl JobGroup {
     }
 
     /// Reads a list like Promtail's `scrape_configs`.
-    pub fn read_log_jobs(&mut self, list: &ConfigValue<'_>) {
-        for job in list.items() {
-            match SourceJob::read(&job) {
-                Some(source) => self.source_jobs.push(source),
-                None => self.file_jobs.push(FileJob::read(&job)),
+    pub fn read_log_jobs(&mut self, list: &ConfigValue<'_>, of_other_files: &[SourceJob]) {
+        for section in list.items() {
+            let Some(job) = SourceJob::read(&section) else {
+                self.file_jobs.push(FileJob::read(&section));
+                continue;
+            };
+            let shares_position =
+                |other: &SourceJob| other.kind() == job.kind() && other.log_job().name() == job.log_job().name();
+            if of_other_files.iter().chain(&self.source_jobs).any(shares_position) {
+                section.get("job_name").error(format!("another {} job has this name", job.kind()));
             }
+            self.source_jobs.push(job);
         }
     }
 

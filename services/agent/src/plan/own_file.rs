@@ -60,7 +60,7 @@ pub fn read(root: &ConfigValue<'_>, args: &AgentArgs, server: &MainServer) -> Ag
         .extend(cluster.as_ref().and_then(|cluster| cluster.get("logs").feature(true)).as_ref().map(FileJob::pods));
     own.file_jobs.extend(feature("docker").as_ref().map(FileJob::docker));
     own.source_jobs.extend(feature("journal").as_ref().map(SourceJob::journal));
-    own.read_log_jobs(&root.get("logs"));
+    own.read_log_jobs(&root.get("logs"), &[]);
     own.read_scrape_jobs(&root.get("metrics"), &defaults, &kubernetes);
     let builtin = BuiltinSources {
         pod_metrics: cluster.as_ref().map(|cluster| PodMetrics::read(cluster, &defaults)),

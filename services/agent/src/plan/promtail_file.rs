@@ -47,7 +47,7 @@ pub fn read(root: &ConfigValue<'_>, server: &MainServer, plan: &mut AgentPlan) {
     if group.routes.is_empty() {
         group.routes.push(OutputRoute { stream_labels: own_labels.clone(), ..OutputRoute::to(MAIN_DESTINATION) });
     }
-    group.read_log_jobs(&root.get("scrape_configs"));
+    group.read_log_jobs(&root.get("scrape_configs"), &plan.own.source_jobs);
     plan.imported.push(group);
 }
 

@@ -99,6 +99,13 @@ fn mistakes_in_all_files_are_named_with_their_lines() {
 }
 
 #[test]
+fn two_jobs_cannot_share_a_position() {
+    let promtail = "scrape_configs: [{job_name: journal, journal: {}}]";
+    let (_, findings) = read(&[("config", "journal: true"), ("promtail", promtail)], AgentArgs::default());
+    assert!(findings.iter().any(|finding| finding.ends_with("another journal job has this name")), "{findings:?}");
+}
+
+#[test]
 fn a_daemon_set_is_warned_of_targets_that_belong_to_no_node() {
     let (_, findings) = read(&[("config", "kubernetes: {node: n1}"), ("prometheus", PROMETHEUS)], AgentArgs::default());
     let [warning] = &findings[..] else { panic!("{findings:#?}") };
