@@ -240,7 +240,7 @@ agent:
   # A Deployment with one replica, for buckets and for targets that belong to no node.
   central:
     enabled: false
-    # Its agent.yaml. It inherits tenant, labels, tenants and global from agent.config.
+    # Its agent.yaml. It inherits tenant, labels, tenants and global from agent.config. The parts of `kubernetes` are off.
     config: {}
     promtail: ""
     prometheus: ""

@@ -134,6 +134,11 @@ def check_changes(render: Renderer) -> None:
 
     for change in ({"config": {"labels": {"cluster": "a"}}}, {"prometheus": "global: {}"}):
         expect(change, changed_by(change) == {"DaemonSet ouro-agent"}, f"restarts {changed_by(change)}")
+    central = {"enabled": True, "config": {"kubernetes": {"cluster_state": {"elect": False}}}}
+    documents = render({"agent": {"enabled": True, "central": central}}, [])
+    [deployment] = of(agent_workloads(documents), "Deployment")
+    section = yaml.safe_load(files_of(documents, deployment)["agent.yaml"])["kubernetes"]
+    expect("the central agent", [name for name in FEATURES if section.get(name, True)] == ["cluster_state"], f"has {section}")
     expect("the defaults", not any(map(is_of_agent, render({}, []))), "have an agent")
     alone = render({"mode": "agent", "agent": {"address": "https://other.example.org"}}, [])
     expect("the mode agent", all(map(is_of_agent, alone)), f"has {[title(document) for document in alone]}")

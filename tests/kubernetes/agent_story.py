@@ -152,6 +152,7 @@ def main(folder: Path) -> None:
     check_pod(pyladies, "site", begun)
     run_short_pod(pyladies)
     check_dashboard(pyladies, json.loads((folder / "dashboard.json").read_text()))
+    print(f"      the dashboard was complete {time.monotonic() - begun:.0f} s after `helm install` began", flush=True)
     check_targets(pyladies)
     check_receivers(pyladies, tenants["mallory"])
     check_hostile_monitors(tenants["mallory"], [view for name, view in tenants.items() if name != "mallory"])

@@ -31,6 +31,10 @@
 {{- end -}}
 {{- else -}}
 {{- $given = mergeOverwrite (pick $given "tenant" "labels" "tenants" "global") (deepCopy $agent.central.config) -}}
+{{- /* These are on by default, and would repeat what the DaemonSet sends. */ -}}
+{{- if kindIs "map" $given.kubernetes -}}
+{{- $_ := set $config "kubernetes" (dict "logs" false "cadvisor" false "pod_state" false "annotated_pods" false "monitors" false) -}}
+{{- end -}}
 {{- end -}}
 {{- mergeOverwrite $config $given | toJson -}}
 {{- end }}

@@ -11,7 +11,8 @@
 {{- end -}}
 {{- if include "ouro.agent.isOn" (list $config "journal") -}}
 {{- $path := ternary $config.journal dict (kindIs "map" $config.journal) | dig "path" "" -}}
-{{- $paths = concat $paths (ternary (list $path) (list "/var/log/journal" "/run/log/journal") (ne $path "")) -}}
+{{- /* The runtime creates a missing folder, and /var/log/journal would make journald write to the disk. */ -}}
+{{- $paths = concat $paths (ternary (list $path) (list "/var/log" "/run/log") (ne $path "")) -}}
 {{- end -}}
 {{- $folders := dict -}}
 {{- range $paths -}}
