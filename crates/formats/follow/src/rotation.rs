@@ -66,7 +66,13 @@ pub fn live_names(path: &Path) -> Vec<PathBuf> {
     names.iter().filter(|live| find_mark(live, name).is_some()).map(|live| path.with_file_name(live)).collect()
 }
 
+/// It is called for each pair of logs, so it first compares bytes without taking the paths apart.
 pub fn has_rotated_name(log: &Path, other: &Path) -> bool {
+    let bytes = log.as_os_str().as_encoded_bytes();
+    let stem_end = bytes.iter().rposition(|byte| matches!(byte, b'.' | b'/')).filter(|end| bytes[*end] == b'.');
+    if !other.as_os_str().as_encoded_bytes().starts_with(&bytes[..stem_end.unwrap_or(bytes.len())]) {
+        return false;
+    }
     let names = log.file_name().and_then(|name| name.to_str()).zip(other.file_name().and_then(|name| name.to_str()));
     log.parent() == other.parent() && names.is_some_and(|(name, other)| find_mark(name, other).is_some())
 }

@@ -175,7 +175,7 @@ impl FollowedLog {
 
     pub fn forget(mut self, job: &mut JobOutput, resources: &mut ReadResources) {
         if self.is_wanted() && self.follower.lag_bytes() > 0 {
-            job.board.count_lost_bytes(None, "pod_unknown", self.follower.lag_bytes());
+            job.board.count_lost_bytes(None, "unknown_pod", self.follower.lag_bytes());
         }
         self.release_held_lines(&mut job.writer);
         job.writer.set_position(&self.key, None);

@@ -145,9 +145,12 @@ impl JobLogs {
     }
 
     fn judge_all(&mut self) {
-        for log in &mut self.logs {
+        for index in 0..self.logs.len() {
+            let log = &mut self.logs[index];
             log.apply_verdict(self.finder.judge(&log.path), &mut self.output);
             log.save(&mut self.output);
+            // Positions include held lines, so they can be large. The next turn notices a closed outbox too.
+            let _ = self.commit_if_full();
         }
     }
 

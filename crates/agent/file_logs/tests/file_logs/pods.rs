@@ -94,7 +94,7 @@ async fn the_deleted_log_of_a_pod_that_never_becomes_known_is_counted() {
     agent.start();
     agent.wait_for_file(LOG, |file| file.lag_bytes > 0).await;
     std::fs::remove_dir_all(agent.path("pods/shop_web-1_u1")).unwrap();
-    assert_eq!(agent.wait_for_loss("pod_unknown").await, (None, cri("F", "whose").len() as u64));
+    assert_eq!(agent.wait_for_loss("unknown_pod").await, (None, cri("F", "whose").len() as u64));
     agent.wait_for_positions("file/", 0).await;
 }
 
