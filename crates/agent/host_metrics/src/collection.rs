@@ -5,7 +5,7 @@ use crate::sample_set::SampleSet;
 use model::clock::unix_millis;
 use model::rows::STALE_NAN_BITS;
 use model::{Labels, LabelsBuilder};
-use source_context::{SAMPLE_BATCH_BYTES, SampleWriter};
+use source_context::{SAMPLE_BATCH_BYTES, SERIES_FIELD, SampleWriter};
 use source_status::SourceStatus;
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
@@ -13,9 +13,6 @@ use tenancy::RelabelRules;
 use tokio::time::MissedTickBehavior;
 use wire::prometheus::write::{put_labels, put_sample};
 use wire::protobuf::put_bytes;
-
-/// The field of `WriteRequest`.
-const SERIES_FIELD: u32 = 1;
 
 pub struct HostCollection {
     collectors: HostCollectors,

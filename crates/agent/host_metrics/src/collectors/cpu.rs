@@ -30,7 +30,7 @@ pub struct CpuTimes(HashMap<String, Vec<f64>>);
 impl CpuTimes {
     pub fn collect(&mut self, files: &HostFiles, out: &mut SampleSet) -> io::Result<()> {
         let text = files.read("/proc/stat")?;
-        let ticks_per_second = procfs::ticks_per_second() as f64;
+        let ticks_per_second = rustix::param::clock_ticks_per_second() as f64;
         let earlier = std::mem::take(&mut self.0);
         for (cpu, ticks) in cpu_lines(&text) {
             let mut times: Vec<f64> = ticks.iter().map(|ticks| ticks / ticks_per_second).collect();

@@ -51,7 +51,7 @@ pub fn collect_sockets(files: &HostFiles, out: &mut SampleSet) -> io::Result<()>
             let Ok(value) = value.parse::<f64>() else { continue };
             out.add(&format!("node_sockstat_{protocol}_{counter}"), &[], value);
             if *counter == "mem" {
-                out.add(&format!("node_sockstat_{protocol}_mem_bytes"), &[], value * procfs::page_size() as f64);
+                out.add(&format!("node_sockstat_{protocol}_mem_bytes"), &[], value * rustix::param::page_size() as f64);
             }
         }
     }
