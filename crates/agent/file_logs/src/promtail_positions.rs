@@ -34,18 +34,24 @@ pub fn import_positions(path: &Path, outbox: &Outbox) -> io::Result<ImportedPosi
     }
     imported.changes.push((DONE_KEY.to_owned(), Vec::new()));
     let text = match std::fs::read_to_string(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(imported),
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            tracing::warn!(file = %path.display(), "Promtail's positions do not exist; reading all files from their start");
+            return Ok(imported);
+        }
         text => text?,
     };
+    let noted = path.metadata()?.modified()?;
     for (name, number) in parse_positions(&text)? {
         if let Some(id) = name.strip_prefix(CONTAINER_PREFIX) {
             let position = DaemonPosition::after_second(number);
             imported.changes.push((DaemonPosition::key("", id), encode(&position)));
             imported.containers.insert(id.to_owned(), position);
-        } else if let Ok(position) = LogPosition::in_live_file(Path::new(&name), number) {
+        } else if let Some(position) = LogPosition::from_foreign_offset(Path::new(&name), number, noted) {
             let log = SavedLog::new("", name.into(), position);
             imported.changes.push((log.key(), encode(&log)));
             imported.logs.push(log);
+        } else if Path::new(&name).exists() {
+            tracing::warn!(file = name, offset = number, "Promtail's position fits no file; reading from the start");
         }
     }
     tracing::info!(file = %path.display(), files = imported.logs.len(), "took over Promtail's positions");

@@ -32,7 +32,7 @@ const MIN_SCAN_PAUSE: Duration = Duration::from_millis(5);
 /// How long reading goes on after the stop signal. Deleted files cannot be opened again.
 const MAX_DRAIN_TIME: Duration = Duration::from_millis(500);
 
-pub struct FileReader {
+pub struct ReaderThread {
     jobs: Vec<JobLogs>,
     spare: SparePositions,
     resources: ReadResources,
@@ -42,7 +42,7 @@ pub struct FileReader {
     earliest_scan: Instant,
 }
 
-impl FileReader {
+impl ReaderThread {
     /// `spare` are the positions of no running job. `writer` stores what becomes of them.
     pub fn new(
         jobs: Vec<JobLogs>,
@@ -50,9 +50,9 @@ impl FileReader {
         writer: LogWriter,
         limits: FileLimits,
         watch: Arc<FolderWatch>,
-    ) -> FileReader {
+    ) -> ReaderThread {
         let now = Instant::now();
-        FileReader {
+        ReaderThread {
             jobs,
             spare: SparePositions::new(spare, writer),
             resources: ReadResources { buffer: Vec::new(), open_files: 0, limits },

@@ -4,7 +4,7 @@ use crate::docker::{ContainerFiles, DockerJob};
 use crate::finder::{FolderWatch, LogFinder, PodFinder, TargetFinder};
 use crate::job::{FileJob, JobKind};
 use crate::promtail_positions::{ImportedPositions, import_positions};
-use crate::reader::{FileReader, JobLogs};
+use crate::reader::{JobLogs, ReaderThread};
 use crate::saved_log::SavedLog;
 use discovery::DiscoveryHub;
 use model::ByteSize;
@@ -81,7 +81,7 @@ pub fn start_file_jobs_with_limits(
         let own = saved.extract_if(.., |log| log.job == name).collect();
         running.push(JobLogs::new(name, &job, context, finder, own));
     }
-    let reader = FileReader::new(running, saved, writer, limits, Arc::clone(&watch));
+    let reader = ReaderThread::new(running, saved, writer, limits, Arc::clone(&watch));
     spawn_reader(reader, &context, watch)
 }
 
@@ -130,7 +130,7 @@ fn start_finder(
     }
 }
 
-fn spawn_reader(reader: FileReader, context: &SourceContext, watch: Arc<FolderWatch>) -> Result<(), FileLogsError> {
+fn spawn_reader(reader: ReaderThread, context: &SourceContext, watch: Arc<FolderWatch>) -> Result<(), FileLogsError> {
     let (end_sender, end) = oneshot::channel::<()>();
     let mut stop = context.node.stop_signal();
     let thread_stop = stop.clone();

@@ -9,12 +9,14 @@
 //! - `copies` tells copies from files with equal lines.
 //! - `file_queue` has the files that are still to be read, and `search` finds them on disk.
 //! - `follower` reads them in turn with a `file_reader`, and searches again when the `path_stamp` changes.
+//! - `foreign_offset` takes over where another program has stopped.
 
 mod copies;
 mod file_queue;
 mod file_reader;
 mod folder_cache;
 mod follower;
+mod foreign_offset;
 mod log_file;
 mod open_file;
 mod path_stamp;

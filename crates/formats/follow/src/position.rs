@@ -1,14 +1,12 @@
 //! Where a follower is in a log. The order of the fields is part of the agent's format on disk.
 
 use crate::log_file::{FileIdentity, HEAD_BYTES};
-use crate::open_file::{FollowError, OpenFile, TAIL_BYTES, modified_nanos, read_range, tail_range};
-use model::clock::unix_nanos;
+use crate::open_file::{OpenFile, TAIL_BYTES, modified_nanos, read_range, tail_range};
 use model::labels::batch_id;
 use serde::{Deserialize, Serialize};
 use std::fs::{File, Metadata};
 use std::io;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
 use std::time::UNIX_EPOCH;
 
 /// At most this much of a compressed file is decompressed to compare its end.
@@ -35,16 +33,6 @@ impl LogPosition {
     pub fn in_file(identity: FileIdentity, offset: u64) -> LogPosition {
         let mark = FileMark { identity, offset, length: offset, ..FileMark::default() };
         LogPosition { unfinished: vec![mark], ..LogPosition::default() }
-    }
-
-    /// A position in the file that is at `path` now. If that is shorter, it is a new one, and this is its start.
-    pub fn in_live_file(path: &Path, offset: u64) -> Result<LogPosition, FollowError> {
-        let mut mark = FileMark::of(&OpenFile::open_live(path)?);
-        if offset <= mark.length {
-            mark.offset = offset;
-        }
-        let unfinished = if mark.length > 0 { vec![mark] } else { Vec::new() };
-        Ok(LogPosition { unfinished, ..LogPosition::start(unix_nanos()) })
     }
 }
 

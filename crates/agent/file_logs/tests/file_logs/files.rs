@@ -127,6 +127,20 @@ async fn promtails_positions_are_taken_over_once_and_survive_a_new_job_name() {
 }
 
 #[tokio::test]
+async fn a_log_may_be_rotated_between_promtails_stop_and_the_takeover() {
+    let mut agent = FileAgent::with_pattern("*.log").await;
+    agent.append("x.log", "sent\n0\n");
+    agent.append("positions.yaml", format!("positions: {{'{}': '5'}}", agent.path("x.log").display()));
+    let positions = std::fs::File::options().write(true).open(agent.path("positions.yaml")).unwrap();
+    positions.set_modified(std::time::SystemTime::now() - std::time::Duration::from_secs(60)).unwrap();
+    agent.rename("x.log", "x.log.2");
+    agent.write("x.log.1", 1..5);
+    agent.write("x.log", 5..20);
+    agent.start();
+    agent.stop_with_numbers(20).await;
+}
+
+#[tokio::test]
 async fn a_position_is_forgotten_with_the_last_file_of_its_log() {
     let mut agent = FileAgent::with_pattern("*.log").await;
     agent.write("a.log", 0..1);
