@@ -3,13 +3,10 @@
 use model::labels::METRIC_NAME;
 use model::rows::STALE_NAN_BITS;
 use model::{Labels, LabelsBuilder, TenantId};
-use source_context::{SAMPLE_BATCH_BYTES, SampleWriter, SourceContext};
+use source_context::{SAMPLE_BATCH_BYTES, SERIES_FIELD, SampleWriter, SourceContext};
 use std::collections::HashMap;
 use wire::prometheus::write::{put_labels, put_sample};
 use wire::protobuf::put_bytes;
-
-/// The field of `WriteRequest` that holds a series.
-const SERIES_FIELD: u32 = 1;
 
 /// A series and its tenant; `None` is the default tenant.
 pub type SeriesKey = (Option<TenantId>, Labels);

@@ -9,7 +9,7 @@ use std::time::Duration;
 const DEFAULT_POD_LABELS: [&str; 2] = ["app", "app.kubernetes.io/name"];
 /// These bound the text that a tenant's `metricRelabelings` get to read.
 const MAX_BODY_SIZE: ByteSize = ByteSize::mib(32);
-const MAX_LINE_SIZE: ByteSize = ByteSize(64 << 10);
+const MAX_LINE_SIZE: ByteSize = ByteSize(16 << 10);
 
 #[derive(Debug, Clone)]
 pub struct TargetPolicy {

@@ -14,6 +14,8 @@ const INPUT_BYTES: usize = 1024;
 const MAX_RESULT_BYTES: usize = 32 * INPUT_BYTES;
 /// What all rules of a list may read together for one target or series.
 const MAX_READ_BYTES: usize = 256 * INPUT_BYTES;
+/// What all rules of a list may write together, including the copies that `labelmap` makes of it.
+const MAX_WRITTEN_BYTES: usize = 256 * INPUT_BYTES;
 /// Each `labelmap` can double the number of labels.
 const MAX_LABEL_MAPS: usize = 3;
 
@@ -28,6 +30,7 @@ struct LabelSizes<'r> {
     /// Holds for every label, since a rule can compute the name of its target.
     any_value: usize,
     any_name: usize,
+    written_bytes: usize,
 }
 
 impl Default for RuleBudget {
@@ -54,12 +57,14 @@ fn check_growth(rules: &[RelabelSettings]) -> Result<(), String> {
     if rules.iter().filter(|rule| rule.action == RelabelAction::LabelMap).count() > MAX_LABEL_MAPS {
         return Err(format!("at most {MAX_LABEL_MAPS} rules can have the action labelmap"));
     }
-    let mut sizes = LabelSizes { values: HashMap::new(), any_value: INPUT_BYTES, any_name: INPUT_BYTES };
+    let mut sizes =
+        LabelSizes { values: HashMap::new(), any_value: INPUT_BYTES, any_name: INPUT_BYTES, written_bytes: 0 };
     let mut read_bytes: usize = 0;
     for (number, rule) in (1..).zip(rules) {
         read_bytes = read_bytes.saturating_add(sizes.source_bytes(rule));
         sizes.apply(rule);
-        if read_bytes > MAX_READ_BYTES || sizes.largest_value().max(sizes.any_name) > MAX_RESULT_BYTES {
+        let largest = sizes.largest_value().max(sizes.any_name);
+        if read_bytes > MAX_READ_BYTES || sizes.written_bytes > MAX_WRITTEN_BYTES || largest > MAX_RESULT_BYTES {
             return Err(format!("rule {number} could make labels too long; use fewer source labels and groups"));
         }
     }
@@ -69,6 +74,14 @@ fn check_growth(rules: &[RelabelSettings]) -> Result<(), String> {
 impl<'r> LabelSizes<'r> {
     fn apply(&mut self, rule: &'r RelabelSettings) {
         let source = self.source_bytes(rule);
+        let written_bytes = match rule.action {
+            RelabelAction::Replace | RelabelAction::Lowercase | RelabelAction::Uppercase => {
+                expanded_bytes(&rule.replacement, source).saturating_add(expanded_bytes(&rule.target_label, source))
+            }
+            RelabelAction::LabelMap => expanded_bytes(&rule.replacement, self.any_name).max(self.written_bytes),
+            _ => 0,
+        };
+        self.written_bytes = self.written_bytes.saturating_add(written_bytes);
         match rule.action {
             RelabelAction::Replace if rule.target_label.contains('$') => {
                 self.any_name = self.any_name.max(expanded_bytes(&rule.target_label, source));
@@ -138,6 +151,8 @@ mod tests {
         }
         let map = RelabelSettings { action: RelabelAction::LabelMap, ..replace(&[], "", "x$1") };
         assert!(refusal(vec![map.clone(); 4]).contains("labelmap"));
+        let copies = (0..20).map(|number| replace(&["a"], &format!("c{number}"), &"$1".repeat(31)));
+        assert!(refusal(copies.collect()).contains("too long"));
         let through_map = [replace(&["xa"], "a", "$1$1$1$1"), map];
         assert!(refusal([&through_map[..]; 3].concat()).contains("too long"));
     }
