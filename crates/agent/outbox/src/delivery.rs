@@ -2,13 +2,15 @@
 
 use crate::body::{BodyEncoding, BodyFormat, QueueKey};
 use crate::destination::Destination;
-use crate::disk_log::{BodyReader, SharedState};
+use crate::disk_log::{BodyHeader, BodyReader, DiskLogError, SharedState};
 use crate::queue_table::BodyId;
 use crate::reply::{PushOutcome, PushReply};
 use crate::split::split_body;
 use bytes::Bytes;
 use futures::future::join_all;
 use job_config::describe_request_error;
+use journal::JournalError;
+use model::clock::unix_seconds;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use source_status::StatusBoard;
 use std::collections::HashMap;
@@ -28,6 +30,12 @@ const MAX_LOG_REQUESTS: usize = 4;
 const MAX_DISK_READS: usize = 2;
 const MIN_BACKOFF: Duration = Duration::from_millis(250);
 const MAX_BACKOFF: Duration = Duration::from_secs(10);
+/// Halves repeat what their rows share, so splitting could multiply a body. It ends when this many times the body's
+/// size, and a megabyte, have been refused as too large.
+const MAX_SPLIT_FACTOR: usize = 32;
+const MIN_SPLIT_BUDGET_BYTES: usize = 1 << 20;
+/// How long bodies wait for a destination that is missing from the configuration.
+const MAX_ORPHAN_SECONDS: u64 = 7 * 86_400;
 const MAX_REPLY_BYTES: usize = 16 << 10;
 /// Refusals are logged at most this often. The agent's own log is usually among what it sends.
 const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
@@ -104,6 +112,7 @@ struct BodyProgress {
     /// The parts that are left, the next one last.
     parts: Vec<BodyPart>,
     lost_rows: u64,
+    split_budget_bytes: usize,
 }
 
 struct BodyPart {
@@ -130,8 +139,10 @@ impl QueueDelivery {
                 }
                 queues.oldest_ids(&self.key, width)
             };
-            let mut bodies: Vec<_> =
-                ids.into_iter().map(|id| BodyProgress { id, parts: Vec::new(), lost_rows: 0 }).collect();
+            let mut bodies: Vec<_> = ids
+                .into_iter()
+                .map(|id| BodyProgress { id, parts: Vec::new(), lost_rows: 0, split_budget_bytes: 0 })
+                .collect();
             let attempts = join_all(bodies.iter_mut().map(|body| self.attempt(body))).await;
             for (mut body, attempt) in bodies.into_iter().zip(attempts) {
                 if let Err(failure) = attempt {
@@ -173,17 +184,19 @@ impl QueueDelivery {
     /// Sends what is left of a body, and removes it from the queue unless it must be tried again.
     async fn attempt(&self, body: &mut BodyProgress) -> Result<(), FailedAttempt> {
         let Some((destination, permits)) = self.context.destinations.get(&self.key.destination) else {
-            return Err(FailedAttempt { why: "this destination is no longer configured".into(), retry_after: None });
+            return self.expire_orphan(body.id);
         };
         let _permit = permits.acquire().await;
         if body.parts.is_empty() {
-            body.parts.extend(self.read_body(body.id).await);
+            let Some(whole) = self.read_body(body.id).await? else { return Ok(()) };
+            body.split_budget_bytes = MAX_SPLIT_FACTOR * whole.bytes.len() + MIN_SPLIT_BUDGET_BYTES;
+            body.parts.push(whole);
         }
         while let Some(part) = body.parts.pop() {
             match self.push(destination, &part).await {
                 PushOutcome::Stored => {}
                 PushOutcome::Refused { rows, why } => self.give_up(body, "refused", rows.unwrap_or(part.rows), &why),
-                PushOutcome::TooLarge { why } => match self.split(&part).await {
+                PushOutcome::TooLarge { why } => match self.split(&part, &mut body.split_budget_bytes).await {
                     Some(halves) => body.parts.extend(halves.into_iter().rev()),
                     None => self.give_up(body, "too_large", part.rows.max(1), &why),
                 },
@@ -200,34 +213,51 @@ impl QueueDelivery {
         Ok(())
     }
 
-    /// Returns `None` if the body has left the queue.
-    async fn read_body(&self, id: BodyId) -> Option<BodyPart> {
-        let find = || self.context.state.lock().queues.find(&self.key, id);
-        let _permit = self.context.disk_reads.acquire().await;
-        loop {
-            let queued = find()?;
-            let reader = self.context.reader.clone();
-            match spawn_blocking(move || reader.read(queued.index)).await.expect("reading does not panic") {
-                Ok((header, bytes)) => {
-                    return Some(BodyPart {
-                        bytes,
-                        encoding: header.encoding,
-                        rows: header.rows.into(),
-                        is_whole: true,
-                    });
-                }
-                // Cleaning has moved it meanwhile.
-                Err(_) if find() != Some(queued) => {}
-                Err(error) => {
-                    tracing::error!(%error, rows = queued.rows, "cannot read a queued body; its rows are lost");
-                    self.context.state.lock().queues.finish(&self.key, id);
-                    self.context.status.count_lost_rows(self.key.tenant.as_ref(), "queue_damaged", queued.rows.into());
-                }
-            }
+    fn expire_orphan(&self, id: BodyId) -> Result<(), FailedAttempt> {
+        let queued = self.context.state.lock().queues.find(&self.key, id);
+        if queued.is_some_and(|queued| unix_seconds() < u64::from(queued.queued_at) + MAX_ORPHAN_SECONDS) {
+            let why = "this destination is no longer configured; its rows are kept for seven days".into();
+            return Err(FailedAttempt { why, retry_after: None });
+        }
+        self.discard(id, "destination_removed");
+        Ok(())
+    }
+
+    fn discard(&self, id: BodyId, reason: &'static str) {
+        let discarded = self.context.state.lock().queues.finish(&self.key, id);
+        if let Some(body) = discarded {
+            self.context.status.count_lost_rows(self.key.tenant.as_ref(), reason, body.rows.into());
         }
     }
 
-    async fn split(&self, part: &BodyPart) -> Option<[BodyPart; 2]> {
+    /// Returns `None` if the body has left the queue.
+    async fn read_body(&self, id: BodyId) -> Result<Option<BodyPart>, FailedAttempt> {
+        let _permit = self.context.disk_reads.acquire().await;
+        let find = || self.context.state.lock().queues.find(&self.key, id);
+        while let Some(queued) = find() {
+            let reader = self.context.reader.clone();
+            // Fails only while the runtime shuts down.
+            let read = spawn_blocking(move || reader.read(queued.index)).await;
+            match read.map_err(|error| FailedAttempt { why: error.to_string(), retry_after: None })? {
+                Ok((BodyHeader { encoding, rows, .. }, bytes)) => {
+                    return Ok(Some(BodyPart { bytes, encoding, rows: rows.into(), is_whole: true }));
+                }
+                // Cleaning has moved it meanwhile.
+                Err(_) if find() != Some(queued) => {}
+                Err(DiskLogError::Journal(error @ JournalError::Io { .. })) => {
+                    return Err(FailedAttempt { why: error.to_string(), retry_after: None });
+                }
+                Err(error) => {
+                    tracing::error!(%error, rows = queued.rows, "cannot read a queued body; its rows are lost");
+                    self.discard(id, "queue_damaged");
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    async fn split(&self, part: &BodyPart, budget_bytes: &mut usize) -> Option<[BodyPart; 2]> {
+        *budget_bytes = budget_bytes.checked_sub(part.bytes.len())?;
         let BodyPart { encoding, rows, .. } = *part;
         let bytes = part.bytes.clone();
         let format = self.key.format;

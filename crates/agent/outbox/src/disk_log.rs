@@ -7,11 +7,11 @@
 use crate::body::{BodyEncoding, OutboxCommit, PushBody, QueueKey};
 use crate::queue_table::{BodyId, QueueTable, QueuedBody};
 use bytes::Bytes;
-use journal::{Journal, JournalError, JournalReader, JournalRound, JournalSettings};
+use journal::{DiskSpace, Journal, JournalError, JournalReader, JournalRound, JournalSettings};
 use model::{ByteSize, GroupId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 const LOG: GroupId = GroupId(1);
@@ -20,8 +20,8 @@ const BODY_ENTRY: u8 = 1;
 const STATE_ENTRY: u8 = 2;
 /// Files of the journal that may be there in addition to twice the needed bytes, before cleaning begins.
 const SPARE_FILES: u64 = 2;
-/// Positions are rewritten in entries of this fraction of a file.
-const SNAPSHOT_PART_DIVISOR: u64 = 16;
+/// Positions are written in entries of about this fraction of a file.
+const STATE_PART_DIVISOR: u64 = 16;
 
 /// What precedes a body in its entry.
 #[derive(Serialize, Deserialize)]
@@ -65,6 +65,8 @@ pub enum DiskLogError {
 pub struct DiskLog {
     journal: Journal,
     state: SharedState,
+    folder: PathBuf,
+    max_size: ByteSize,
     file_bytes: u64,
     /// The entries from here on have all positions.
     snapshot_index: u64,
@@ -76,19 +78,26 @@ pub struct DiskLog {
 impl DiskLog {
     /// Opens the log, which takes at most about `max_size` in files of `file_bytes`, and reads it.
     pub fn open(folder: &Path, max_size: ByteSize, file_bytes: u64) -> Result<DiskLog, DiskLogError> {
-        let settings = JournalSettings {
-            segment_size: ByteSize(file_bytes),
-            max_size,
-            reserve: ByteSize(file_bytes / 2),
-            sync: true,
-        };
+        let settings =
+            JournalSettings { segment_size: ByteSize(file_bytes), max_size, reserve: ByteSize(file_bytes), sync: true };
         let journal = Journal::open(folder, settings)?.journal;
-        let max_queued_bytes = max_size.0.saturating_sub(2 * SPARE_FILES * file_bytes) / 2;
-        let state = read_state(&journal, max_queued_bytes)?;
-        let snapshot_bytes = state.positions.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum();
+        let state = read_state(&journal)?;
+        let snapshot_bytes = count_bytes(&state.positions);
         let snapshot_index = journal.first_index(LOG);
         let state = SharedState(Arc::new(Mutex::new(state)));
-        Ok(DiskLog { journal, state, file_bytes, snapshot_index, snapshot_bytes, finished: Vec::new() })
+        let folder = folder.to_owned();
+        let log = DiskLog {
+            journal,
+            state,
+            folder,
+            max_size,
+            file_bytes,
+            snapshot_index,
+            snapshot_bytes,
+            finished: Vec::new(),
+        };
+        log.update_quota();
+        Ok(log)
     }
 
     pub fn state(&self) -> SharedState {
@@ -111,18 +120,21 @@ impl DiskLog {
             round.push_entry(LOG, index, index, BODY_ENTRY, payload);
             bodies.push((&body.queue, queued));
         }
-        let change = StateChange { positions: commit.positions.clone(), finished: self.finished.clone() };
-        if !change.positions.is_empty() || !change.finished.is_empty() {
-            round.push_entry(LOG, first_index + bodies.len() as u64, 0, STATE_ENTRY, encode(&change).into());
+        let mut changes = self.divide_positions(commit.positions.iter().cloned());
+        if !self.finished.is_empty() {
+            changes.push(StateChange { positions: Vec::new(), finished: self.finished.clone() });
+        }
+        for (index, change) in (first_index + bodies.len() as u64..).zip(&changes) {
+            round.push_entry(LOG, index, 0, STATE_ENTRY, encode(change).into());
         }
         self.journal.append(round)?;
         self.finished.clear();
         let mut state = self.state.lock();
-        apply_positions(&mut state.positions, change.positions);
+        changes.into_iter().for_each(|change| apply_positions(&mut state.positions, change.positions));
         Ok(bodies.into_iter().filter_map(|(key, body)| state.queues.insert(key, body.index, body)).collect())
     }
 
-    /// Frees space if more than half of the log is no longer needed, or `is_urgent`. Moves at most half a file, so call
+    /// Frees space if more than half of the log is no longer needed, or `is_urgent`. Moves a quarter of a file, so call
     /// it after each round. Returns the queues and rows of bodies that were damaged.
     pub fn clean(&mut self, is_urgent: bool) -> Result<Vec<(Arc<QueueKey>, u64)>, JournalError> {
         if is_urgent || self.is_wasteful() {
@@ -138,7 +150,21 @@ impl DiskLog {
 
     /// Gives back the space of a log that is rarely written. Call it every few seconds.
     pub fn shrink(&mut self) -> Result<(), JournalError> {
+        self.update_quota();
         self.journal.reclaim_space()
+    }
+
+    /// Changes when cleaning has released something.
+    pub fn first_index(&self) -> u64 {
+        self.journal.first_index(LOG)
+    }
+
+    /// Queues must become full before the disk does, because a full disk stops all tenants.
+    fn update_quota(&self) {
+        let own = self.journal.stats();
+        let free_bytes = DiskSpace::measure(&self.folder).map_or(self.max_size.0, |disk| disk.free_bytes);
+        let usable_bytes = self.max_size.0.min(free_bytes + own.bytes + own.spare_bytes);
+        self.state.lock().queues.set_max_bytes(usable_bytes.saturating_sub(2 * SPARE_FILES * self.file_bytes) / 2);
     }
 
     fn next_index(&self) -> u64 {
@@ -161,16 +187,27 @@ impl DiskLog {
         Ok(())
     }
 
+    /// An entry cannot be larger than a file.
+    fn divide_positions(&self, positions: impl Iterator<Item = (String, Option<Vec<u8>>)>) -> Vec<StateChange> {
+        let mut parts: Vec<StateChange> = Vec::new();
+        let mut part_bytes = 0;
+        for (key, value) in positions {
+            if parts.is_empty() || part_bytes >= self.file_bytes / STATE_PART_DIVISOR {
+                parts.push(StateChange::default());
+                part_bytes = 0;
+            }
+            part_bytes += (key.len() + value.as_ref().map_or(0, Vec::len)) as u64;
+            let last = parts.len() - 1;
+            parts[last].positions.push((key, value));
+        }
+        parts
+    }
+
     fn write_snapshot(&mut self) -> Result<(), JournalError> {
         let first_index = self.next_index();
-        let mut parts = vec![StateChange::default()];
-        let mut bytes = 0;
-        for (key, value) in &self.state.lock().positions {
-            bytes += (key.len() + value.len()) as u64;
-            let part = (bytes / (self.file_bytes / SNAPSHOT_PART_DIVISOR)) as usize;
-            parts.resize_with(part + 1, StateChange::default);
-            parts[part].positions.push((key.clone(), Some(value.clone())));
-        }
+        let positions = self.state.lock().positions.clone();
+        let bytes = count_bytes(&positions);
+        let parts = self.divide_positions(positions.into_iter().map(|(key, value)| (key, Some(value))));
         for part in parts {
             let mut round = JournalRound::new();
             round.urgent();
@@ -191,14 +228,17 @@ impl DiskLog {
         let mut damaged = Vec::new();
         let mut bytes = 0;
         for index in indexes {
-            let Ok(entry) = self.journal.read(LOG, index) else {
-                damaged.extend(self.state.lock().queues.finish_at(index));
-                continue;
+            let entry = match self.journal.read(LOG, index) {
+                Err(JournalError::Corrupt { .. }) => {
+                    damaged.extend(self.state.lock().queues.finish_at(index));
+                    continue;
+                }
+                entry => entry?,
             };
             bytes += entry.payload.len() as u64;
             round.push_entry(LOG, first_index + moved.len() as u64, entry.term, BODY_ENTRY, entry.payload);
             moved.push(index);
-            if bytes >= self.file_bytes / 2 {
+            if bytes >= self.file_bytes / 4 {
                 break;
             }
         }
@@ -221,7 +261,7 @@ impl BodyReader {
     }
 }
 
-fn read_state(journal: &Journal, max_queued_bytes: u64) -> Result<StoredState, DiskLogError> {
+fn read_state(journal: &Journal) -> Result<StoredState, DiskLogError> {
     let mut positions = BTreeMap::new();
     let mut keys = BTreeMap::new();
     // A body that was moved may be in the log twice.
@@ -248,9 +288,13 @@ fn read_state(journal: &Journal, max_queued_bytes: u64) -> Result<StoredState, D
         }
     }
     finished.iter().for_each(|id| drop(bodies.remove(id)));
-    let mut queues = QueueTable::new(max_queued_bytes);
+    let mut queues = QueueTable::default();
     bodies.into_iter().for_each(|(id, (key, body))| drop(queues.insert(&key, id, body)));
     Ok(StoredState { queues, positions })
+}
+
+fn count_bytes(positions: &BTreeMap<String, Vec<u8>>) -> u64 {
+    positions.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum()
 }
 
 fn apply_positions(positions: &mut BTreeMap<String, Vec<u8>>, changes: Vec<(String, Option<Vec<u8>>)>) {

@@ -63,8 +63,9 @@ impl QueuedBody {
 }
 
 impl QueueTable {
-    pub fn new(max_bytes: u64) -> QueueTable {
-        QueueTable { max_bytes, ..QueueTable::default() }
+    /// Sets the space that all queues share.
+    pub fn set_max_bytes(&mut self, max_bytes: u64) {
+        self.max_bytes = max_bytes;
     }
 
     /// Adds a body. Returns the key of its queue if that is new, and needs a delivery task.
@@ -208,7 +209,7 @@ pub(crate) mod tests {
 
     #[test]
     fn stuck_queues_leave_room_for_others() {
-        let mut table = QueueTable::new(100 * u64::from(BODY_BYTES));
+        let mut table = QueueTable { max_bytes: 100 * u64::from(BODY_BYTES), ..QueueTable::default() };
         let mut fill = |tenant: &str| {
             let key = queue_key(tenant, OverflowPolicy::PauseSource);
             std::iter::from_fn(|| table.has_room(&key).then(|| add(&mut table, &key))).count()
@@ -219,7 +220,7 @@ pub(crate) mod tests {
 
     #[test]
     fn a_full_queue_of_scrapes_drops_its_oldest_bodies() {
-        let mut table = QueueTable::new(10 * u64::from(BODY_BYTES));
+        let mut table = QueueTable { max_bytes: 10 * u64::from(BODY_BYTES), ..QueueTable::default() };
         let key = queue_key("a", OverflowPolicy::DropOldest);
         let mut dropped_rows = 0;
         for _ in 0..20 {

@@ -52,7 +52,11 @@ impl PushReply<'_> {
             413 => PushOutcome::TooLarge { why },
             _ => {
                 let after = self.retry_after.parse().ok().map(Duration::from_secs);
-                PushOutcome::Retry { why, after: after.map(|after| after.min(MAX_RETRY_AFTER)) }
+                let advice = match self.status {
+                    401 | 403 => " (the agent takes its token from --token-file, and its default tenant from --tenant)",
+                    _ => "",
+                };
+                PushOutcome::Retry { why: why + advice, after: after.map(|after| after.min(MAX_RETRY_AFTER)) }
             }
         }
     }

@@ -89,9 +89,17 @@ impl OutboxWriter {
             match self.log.append(commit, unix_seconds() as u32) {
                 Err(JournalError::Full { disk, .. }) if !self.delivery.is_closing() => {
                     let status = status.get_or_insert_with(|| self.delivery.status.register("queue", "", "disk", None));
-                    status.record_error(if disk { "the disk is full" } else { "queue.max_size is reached" });
+                    status.record_error(if disk {
+                        "the disk of --data is full; the queue needs 40 MiB"
+                    } else {
+                        "queue.max_size is reached"
+                    });
+                    let first_index = self.log.first_index();
+                    let has_bodies = self.delivery.state.lock().queues.charged_bytes() > 0;
                     self.clean(true)?;
-                    std::thread::sleep(FULL_DISK_PAUSE);
+                    if !has_bodies || self.log.first_index() == first_index {
+                        std::thread::sleep(FULL_DISK_PAUSE);
+                    }
                 }
                 result => return result,
             }

@@ -6,6 +6,7 @@ use outbox::OverflowPolicy;
 use source_context::{LogStream, OutputRoute, SampleWriter};
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use wire::prometheus::write::{put_labels, put_sample};
 
 fn stream(tenant: &str) -> LogStream {
@@ -104,6 +105,24 @@ async fn a_body_is_split_after_413_and_given_up_after_400() {
         (agent.lost_rows("refused"), agent.lost_rows("too_large"), agent.context.outbox.sent_lines()),
         (7, 5, 200)
     );
+}
+
+#[tokio::test]
+async fn splitting_cannot_multiply_a_body() {
+    let agent = AgentFixture::start().await;
+    let requests = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&requests);
+    agent.server.answer_with(move |_| {
+        counted.fetch_add(1, Ordering::Relaxed);
+        413
+    });
+    let mut writer = agent.context.log_writer(OverflowPolicy::PauseSource);
+    let stream = LogStream { tenant: None, labels: Labels::from_pairs([("shared", noise(1, 100_000))]) };
+    (0..2000).for_each(|time| writer.push(&stream, time, "", &[]));
+    writer.commit().await.expect("commits");
+    agent.stop().await;
+    assert_eq!(agent.lost_rows("too_large"), 2000);
+    assert!(requests.load(Ordering::Relaxed) < 200);
 }
 
 #[tokio::test]

@@ -59,6 +59,14 @@ fn a_stuck_queue_does_not_keep_the_files_of_a_busy_one() {
     assert_eq!(log.state().lock().positions["idle"], [9]);
 }
 
+#[test]
+fn the_positions_of_a_commit_may_be_larger_than_a_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let positions = (0..40).map(|number| (number.to_string(), Some(vec![number; 5000]))).collect();
+    open(folder.path()).append(&OutboxCommit { bodies: Vec::new(), positions }, 0).unwrap();
+    assert_eq!(open(folder.path()).state().lock().positions.len(), 40);
+}
+
 #[derive(Debug, Clone)]
 enum Step {
     Push(usize, usize),
