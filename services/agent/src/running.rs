@@ -7,27 +7,28 @@ use discovery::DiscoveryHub;
 use node::ProcessNode;
 use outbox::{Outbox, OutboxError};
 use source_context::{SampleWriter, SourceContext};
-use source_status::StatusBoard;
+use source_status::{SourceStatus, StatusBoard};
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 /// How long sources may take to commit what they have.
 const SOURCE_STOP_TIME: Duration = Duration::from_secs(10);
 /// How long a server that answers gets the remaining rows. Kubernetes kills a pod after 30 s.
 const DRAIN_TIME: Duration = Duration::from_secs(5);
-/// After a restart, the previous process may need a moment to exit.
-const LOCK_TRIES: u32 = 50;
-const LOCK_PAUSE: Duration = Duration::from_millis(100);
+/// After a restart, the previous process may need a moment to exit. Each try waits about a second.
+const LOCK_TRIES: u32 = 4;
 
 pub struct RunningAgent {
     node: ProcessNode,
     outbox: Outbox,
     status: StatusBoard,
     sample_writers: Vec<SampleWriter>,
+    /// Is there while the files differ from what runs.
+    reload_status: Option<SourceStatus>,
 }
 
 impl RunningAgent {
@@ -36,8 +37,9 @@ impl RunningAgent {
         let created = DirBuilder::new().recursive(true).mode(0o700).create(folder);
         created.with_context(|| format!("cannot create {}; choose another folder with --data", folder.display()))?;
         let status = StatusBoard::default();
-        let outbox = open_outbox(&plan, folder, &status).await?;
-        let mut agent = RunningAgent { node: ProcessNode::new(1), outbox, status, sample_writers: Vec::new() };
+        let outbox = open_outbox(&plan, folder, &status)?;
+        let mut agent =
+            RunningAgent { node: ProcessNode::new(1), outbox, status, sample_writers: Vec::new(), reload_status: None };
         match agent.start_sources(plan).await {
             Ok(()) => Ok(agent),
             Err(error) => {
@@ -54,6 +56,15 @@ impl RunningAgent {
             error = self.outbox.ended() => error.into(),
             () = stop.wait() => anyhow!("a task has failed"),
         }
+    }
+
+    /// Shows on the status page why the last reload failed; `None` if it did not.
+    pub fn set_reload_error(&mut self, error: Option<&str>) {
+        self.reload_status = error.map(|error| {
+            let status = self.status.register("configuration", "", "reload", None);
+            status.record_error(format!("keeping the previous configuration: {error}"));
+            status
+        });
     }
 
     pub async fn stop(self) {
@@ -116,11 +127,11 @@ impl RunningAgent {
     }
 }
 
-async fn open_outbox(plan: &AgentPlan, folder: &Path, status: &StatusBoard) -> Result<Outbox, OutboxError> {
+fn open_outbox(plan: &AgentPlan, folder: &Path, status: &StatusBoard) -> Result<Outbox, OutboxError> {
     let open = || Outbox::open(&folder.join("queue"), plan.queue_size, plan.destinations.clone(), status.clone());
     for _ in 0..LOCK_TRIES {
         match open() {
-            Err(OutboxError::Locked { .. }) => sleep(LOCK_PAUSE).await,
+            Err(OutboxError::Locked { .. }) => {}
             result => return result,
         }
     }

@@ -7,6 +7,7 @@ use base64::prelude::BASE64_STANDARD;
 use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use reqwest::redirect::Policy;
 use reqwest::{Client, Method, NoProxy, Proxy, RequestBuilder};
+use rustls::CertificateError;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -133,5 +134,19 @@ pub fn describe_request_error(error: &reqwest::Error) -> String {
     while let Some(deeper) = cause.source() {
         cause = deeper;
     }
-    if error.is_connect() { format!("cannot connect: {cause}") } else { cause.to_string() }
+    if error.is_connect() { format!("cannot connect: {cause}{}", tls_advice(cause)) } else { cause.to_string() }
+}
+
+fn tls_advice(mut cause: &(dyn std::error::Error + 'static)) -> &'static str {
+    while let Some(inner) = cause.downcast_ref::<std::io::Error>().and_then(std::io::Error::get_ref) {
+        cause = inner;
+    }
+    match cause.downcast_ref::<rustls::Error>() {
+        Some(rustls::Error::InvalidMessage(_)) => "; the port may serve http, and not https",
+        Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) => "; name its authority in ca_file",
+        Some(rustls::Error::InvalidCertificate(CertificateError::Other(_))) => {
+            "; a server's certificate must be of version 3, and not that of an authority (CA:TRUE)"
+        }
+        _ => "",
+    }
 }

@@ -25,7 +25,7 @@ enum SourceConfig {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("job {job}: {source}")]
+#[error("job {job}")]
 pub struct SourceJobError {
     job: String,
     source: ListenError,
@@ -58,6 +58,15 @@ impl SourceJob {
 
     pub fn log_job(&self) -> &LogJob {
         &self.job
+    }
+
+    /// The key of the job's section. Jobs of one kind and name would share their position.
+    pub fn kind(&self) -> &'static str {
+        match self.source {
+            SourceConfig::Journal(_) => "journal",
+            SourceConfig::Syslog(_) => "syslog",
+            SourceConfig::Bucket(_) => "bucket",
+        }
     }
 
     /// The labels that all lines of the job have before relabeling.

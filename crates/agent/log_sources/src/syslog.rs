@@ -26,7 +26,7 @@ use udp::UdpReceiver;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ListenError {
-    #[error("cannot listen on {address} (syslog.listen_address): {source}")]
+    #[error("cannot listen on {address} (syslog.listen_address)")]
     Bind { address: String, source: io::Error },
     #[error("syslog.tls_config: {0}")]
     Tls(String),

@@ -42,7 +42,6 @@ struct RunState {
     held: HeldLines,
     times: DistinctTimes,
     streams: RecentStreams,
-    dropped_lines: u64,
 }
 
 impl PipelineRun {
@@ -128,11 +127,6 @@ impl PipelineRun {
         self.tenants().iter().all(|tenant| writer.has_room(tenant.as_ref()))
     }
 
-    /// Returns the number of lines that stages have dropped since the last call.
-    pub fn take_dropped_lines(&mut self) -> u64 {
-        std::mem::take(&mut self.state.dropped_lines)
-    }
-
     /// Not generic, so that the stages are compiled once, with this crate's optimization.
     fn push_line(
         &mut self,
@@ -165,7 +159,6 @@ impl RunState {
                 StageOutcome::Continue => {}
                 StageOutcome::Skip { stages } => index += stages,
                 StageOutcome::Drop => {
-                    self.dropped_lines += 1;
                     return sink.drop_line(&entry.source, entry.time, &entry.line, &stage.key);
                 }
                 StageOutcome::Join(part) => {

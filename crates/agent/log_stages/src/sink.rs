@@ -7,12 +7,16 @@ pub trait LineSink {
     fn push_line(&mut self, stream: &LogStream, time: i64, line: &str, metadata: &[(&str, &str)]);
 
     /// Learns of a line that `stage`, such as `pipeline_stages[2].drop`, has dropped. `stream` is that of its source.
-    fn drop_line(&mut self, _stream: &LogStream, _time: i64, _line: &str, _stage: &str) {}
+    fn drop_line(&mut self, stream: &LogStream, time: i64, line: &str, stage: &str);
 }
 
 impl LineSink for LogWriter {
     fn push_line(&mut self, stream: &LogStream, time: i64, line: &str, metadata: &[(&str, &str)]) {
         self.push(stream, time, line, metadata);
+    }
+
+    fn drop_line(&mut self, _: &LogStream, _: i64, _: &str, _: &str) {
+        self.count_filtered_line();
     }
 }
 

@@ -33,7 +33,10 @@ pub struct KnownSender {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SenderError {
     /// The pod may still become known.
-    #[error("the sender {0} is no pod of this node; if it belongs to the host, add it to host_senders")]
+    #[error(
+        "the sender {0} is no pod of this node. If the network hides pods behind this address, let them send to the \
+         agent's Service. Add it to host_senders only if no pod can have it"
+    )]
     Unknown(SenderAddress),
     #[error("the sending pod has no tenant: {0}")]
     NoTenant(#[from] TenantPolicyError),

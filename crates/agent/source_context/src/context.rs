@@ -26,6 +26,6 @@ pub struct SourceContext {
 
 impl SourceContext {
     pub fn log_writer(&self, overflow: OverflowPolicy) -> LogWriter {
-        LogWriter::new(self.outbox.clone(), Arc::clone(&self.routes), overflow)
+        LogWriter::new(self.outbox.clone(), self.status.clone(), Arc::clone(&self.routes), overflow)
     }
 }

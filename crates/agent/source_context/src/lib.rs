@@ -17,5 +17,5 @@ pub use context::SourceContext;
 pub use distinct_times::DistinctTimes;
 pub use log_writer::{LOG_BATCH_WAIT, LogStream, LogWriter, MAX_LINE_BYTES};
 pub use route::OutputRoute;
-pub use sample_writer::{SAMPLE_BATCH_BYTES, SampleWriter};
+pub use sample_writer::{SAMPLE_BATCH_BYTES, SERIES_FIELD, SampleWriter};
 pub use tenant_policy::{NAMESPACE_LABEL, TENANT_LABEL, TenantPolicy, TenantPolicyError};

@@ -3,6 +3,7 @@
 use crate::route::OutputRoute;
 use model::{Labels, TenantId};
 use outbox::{BodyEncoding, BodyFormat, Outbox, OutboxCommit, OutboxError, OverflowPolicy, PushBody};
+use source_status::StatusBoard;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -28,6 +29,7 @@ pub struct LogStream {
 /// positions are exactly behind the lines that it has pushed.
 pub struct LogWriter {
     outbox: Outbox,
+    status: StatusBoard,
     routes: Arc<[OutputRoute]>,
     overflow: OverflowPolicy,
     streams: Vec<StreamEntries>,
@@ -46,9 +48,15 @@ struct StreamEntries {
 }
 
 impl LogWriter {
-    pub(crate) fn new(outbox: Outbox, routes: Arc<[OutputRoute]>, overflow: OverflowPolicy) -> LogWriter {
+    pub(crate) fn new(
+        outbox: Outbox,
+        status: StatusBoard,
+        routes: Arc<[OutputRoute]>,
+        overflow: OverflowPolicy,
+    ) -> LogWriter {
         LogWriter {
             outbox,
+            status,
             routes,
             overflow,
             streams: Vec::new(),
@@ -77,6 +85,11 @@ impl LogWriter {
         put_entry(entries, time, line, metadata);
         *rows += 1;
         self.bytes += entries.len() - bytes_before;
+    }
+
+    /// Counts a line that the operator's stages have dropped.
+    pub fn count_filtered_line(&self) {
+        self.status.count_filtered_line();
     }
 
     /// Sets where a source continues after a restart; `None` forgets the key.

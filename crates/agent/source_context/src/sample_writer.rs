@@ -16,8 +16,9 @@ use wire::protobuf::{field_len, for_each_field, put_bytes, put_header};
 pub const SAMPLE_BATCH_BYTES: usize = 512 << 10;
 /// How long a sample may wait for others.
 const SAMPLE_BATCH_WAIT: Duration = Duration::from_secs(1);
-/// Fields of `WriteRequest`, `TimeSeries` and `Label`.
-const SERIES_FIELD: u32 = 1;
+/// The field of a `WriteRequest` that holds a series.
+pub const SERIES_FIELD: u32 = 1;
+/// Fields of `TimeSeries` and `Label`.
 const LABEL_FIELD: u32 = 1;
 const NAME_FIELD: u32 = 1;
 const VALUE_FIELD: u32 = 2;

@@ -17,6 +17,7 @@ pub struct StatusBoard(Arc<Mutex<BoardState>>);
 struct BoardState {
     sources: Vec<Weak<Mutex<SourceReport>>>,
     losses: BTreeMap<(Option<TenantId>, &'static str), LossCount>,
+    filtered_lines: u64,
 }
 
 /// What a tenant has lost for one reason since the start of the agent.
@@ -54,6 +55,15 @@ impl StatusBoard {
     /// Counts a loss whose rows are unknown. `bytes` is 0 if its size is unknown too.
     pub fn count_lost_bytes(&self, tenant: Option<&TenantId>, reason: &'static str, bytes: u64) {
         self.count_loss(tenant, reason, 0, bytes);
+    }
+
+    /// Counts a line that was dropped on purpose, which is no loss.
+    pub fn count_filtered_line(&self) {
+        self.lock().filtered_lines += 1;
+    }
+
+    pub fn filtered_lines(&self) -> u64 {
+        self.lock().filtered_lines
     }
 
     /// All sources, by kind, job and name.

@@ -8,6 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Longest error text in bytes. A target may put its own text into it.
 const MAX_ERROR_BYTES: usize = 500;
+/// A source that fails again within this many milliseconds is not logged again.
+const LOG_INTERVAL_MILLIS: i64 = 60_000;
 
 /// The state of a source at one moment. Times are in Unix milliseconds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -25,6 +27,9 @@ pub struct SourceReport {
     pub lag_bytes: u64,
     pub last_success: Option<i64>,
     pub last_error: Option<SourceError>,
+    /// When a failure was last logged.
+    #[serde(skip)]
+    pub(crate) logged_at: Option<i64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -54,7 +59,9 @@ impl SourceStatus {
         report.last_success = Some(unix_millis());
         if let Some(error) = report.last_error.as_mut().filter(|error| !error.is_resolved) {
             error.is_resolved = true;
-            tracing::info!(kind = report.kind, job = report.job, name = report.name, "source works again");
+            if report.logged_at == Some(error.since) {
+                tracing::info!(kind = report.kind, job = report.job, name = report.name, "source works again");
+            }
         }
     }
 
@@ -63,10 +70,11 @@ impl SourceStatus {
         let mut text = error.to_string();
         text.truncate(text.floor_char_boundary(MAX_ERROR_BYTES));
         let mut report = self.lock();
-        let since = report.current_error().map(|error| error.since).unwrap_or_else(|| {
+        let since = report.current_error().map_or_else(unix_millis, |error| error.since);
+        if report.logged_at.is_none_or(|logged_at| since - logged_at >= LOG_INTERVAL_MILLIS) {
             tracing::warn!(kind = report.kind, job = report.job, name = report.name, error = text, "source failed");
-            unix_millis()
-        });
+            report.logged_at = Some(since);
+        }
         report.last_error = Some(SourceError { text, since, is_resolved: false });
     }
 

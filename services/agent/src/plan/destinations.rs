@@ -78,13 +78,18 @@ impl MainServer {
         tenant_key: Option<&str>,
     ) -> Vec<FileEndpoint<'f>> {
         let mut endpoints = Vec::new();
+        let is_single = sections.len() == 1 || self.is_given();
         for (index, section) in sections.into_iter().enumerate() {
             if index > 0 && self.is_given() {
                 section.ignore("the agent's address replaces all of these");
             } else if index >= MAX_ENDPOINTS {
                 section.refuse(format!("the agent sends to at most {MAX_ENDPOINTS} endpoints"));
             } else {
-                endpoints.push(self.read_endpoint(&format!("{kind}-{index}"), section, tenant_key));
+                let name = if is_single { kind.to_owned() } else { name_endpoint(kind, &section, tenant_key) };
+                if endpoints.iter().any(|other: &FileEndpoint<'_>| *other.destination.name == name) {
+                    section.get("url").error("another item has the same URL and tenant; give each a `name`");
+                }
+                endpoints.push(self.read_endpoint(&name, section, tenant_key));
             }
         }
         endpoints
@@ -109,6 +114,17 @@ impl MainServer {
         };
         FileEndpoint { section, destination, names_tenant }
     }
+}
+
+/// Names one of several endpoints so that its waiting bodies never go to another, whatever is added or removed.
+fn name_endpoint(kind: &str, section: &ConfigValue<'_>, tenant_key: Option<&str>) -> String {
+    if let Some(name) = section.get("name").non_empty_text() {
+        return format!("{kind}-{name}");
+    }
+    let tenant = tenant_key.and_then(|key| section.get(key).tenant());
+    let tenant = tenant.or_else(|| read_headers(&section.get("headers"), &mut HttpClientConfig::default()));
+    let url = DestinationUrl::Endpoint(section.get("url").text().unwrap_or_default().to_owned()).redacted();
+    format!("{kind} {url} {}", tenant.as_ref().map_or("", TenantId::as_str)).trim_end().to_owned()
 }
 
 /// Adds the headers to `http`, except for that of the tenant, which it returns.

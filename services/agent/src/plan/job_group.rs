@@ -61,6 +61,11 @@ impl JobGroup {
             if self.scrape_jobs.iter().any(|other| other.name() == job.name()) {
                 section.get("job_name").error("another job has this name");
             }
+            for target in job.discovery().static_targets() {
+                if let Err(error) = job.preview_target(&target, &self.tenants) {
+                    section.get("static_configs").warn(format!("a target cannot be scraped: {error}"));
+                }
+            }
             warn_of_shared_targets(&section, job.discovery(), kubernetes);
             self.scrape_jobs.push(job);
         }

@@ -39,7 +39,7 @@ fn read(files: &[(&str, &str)], mut args: AgentArgs) -> (AgentPlan, Vec<String>)
             _ => {}
         }
     }
-    let (plan, findings) = AgentPlan::read(&args, &|_| None);
+    let (plan, findings) = AgentPlan::read(&args, &|_| None, &mut PlanFiles::default());
     let prefix = format!("{}/", folder.path().display());
     (plan, findings.iter().map(|finding| finding.to_string().replace(&prefix, "")).collect())
 }
@@ -69,6 +69,17 @@ fn a_file_keeps_its_server_unless_an_address_replaces_it() {
 }
 
 #[test]
+fn the_queue_of_an_endpoint_never_passes_to_another() {
+    let names = |clients: &str| {
+        let (plan, _) = read(&[("promtail", &format!("clients: [{clients}]"))], AgentArgs::default());
+        plan.destinations[1..].iter().map(|destination| destination.name.to_string()).collect::<Vec<_>>()
+    };
+    let all = names("{url: 'http://a/push'}, {url: 'http://a/push', tenant_id: t}, {url: 'http://b/push', name: b}");
+    assert_eq!(all, ["promtail http://a/push", "promtail http://a/push t", "promtail-b"]);
+    assert_eq!(names("{url: 'http://b/push'}"), ["promtail"]);
+}
+
+#[test]
 fn mistakes_in_all_files_are_named_with_their_lines() {
     let files = [
         (
@@ -79,7 +90,10 @@ fn mistakes_in_all_files_are_named_with_their_lines() {
             "promtail",
             "clients:\n- url: ${LOKI}/push\nscrape_configs:\n- job_name: a\n  kafka: {}\n  static_configs: []",
         ),
-        ("prometheus", "rule_files: [a]\nscrape_configs: [{job_name: a}]\nscrape_config_files: ['more*']"),
+        (
+            "prometheus",
+            "rule_files: [a]\nscrape_configs: [{job_name: a, static_configs: [{targets: [a/b]}]}]\nscrape_config_files: ['more*']",
+        ),
         ("more.yml", "scrape_configs:\n- job_name: a\n  ec2_sd_configs: []"),
     ];
     let (_, findings) = read(&files, AgentArgs::default());
@@ -91,6 +105,7 @@ fn mistakes_in_all_files_are_named_with_their_lines() {
         "promtail:2: error: clients[0].url: the URL has a variable; start the agent with --expand-env",
         "promtail:5: error: scrape_configs[0].kafka: ",
         "prometheus:1: notice: rule_files: ignored",
+        "prometheus:2: warning: scrape_configs[0].static_configs: a target cannot be scraped",
         "more.yml:2: error: scrape_configs[0].job_name: another job has this name",
         "more.yml:3: error: scrape_configs[0].ec2_sd_configs: ",
     ] {

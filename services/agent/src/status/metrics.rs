@@ -11,6 +11,7 @@ pub fn summarize(snapshot: &StatusSnapshot) -> Exposition {
     telemetry::write_process_metrics(&mut out);
     out.counter("ouro_agent_sent_lines_total", "Lines that a server has stored.", &[], snapshot.sent_lines);
     out.counter("ouro_agent_sent_samples_total", "Samples that a server has stored.", &[], snapshot.sent_samples);
+    out.counter("ouro_agent_filtered_lines_total", "Lines that stages have dropped.", &[], snapshot.filtered_lines);
     for loss in &snapshot.losses {
         let labels = [("tenant", tenant_name(&loss.tenant)), ("reason", loss.reason)];
         out.counter("ouro_agent_losses_total", "How often the agent lost something.", &labels, loss.events);

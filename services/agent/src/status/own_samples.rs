@@ -2,13 +2,11 @@
 
 use model::Labels;
 use model::rows::STALE_NAN_BITS;
+use source_context::SERIES_FIELD;
 use std::collections::HashSet;
 use telemetry::{ExposedKind, Exposition};
 use wire::prometheus::write::{put_labels, put_sample};
 use wire::protobuf::put_bytes;
-
-/// The field of a remote write request with its series.
-const SERIES_FIELD: u32 = 1;
 
 pub struct OwnSamples {
     /// Added to each series.

@@ -21,6 +21,8 @@ pub struct StatusSnapshot {
     pub addresses: Vec<String>,
     pub sent_lines: u64,
     pub sent_samples: u64,
+    /// Lines that stages have dropped.
+    pub filtered_lines: u64,
     pub sources: Vec<SourceReport>,
     pub queues: Vec<QueueReport>,
     pub losses: Vec<LossCount>,
@@ -33,6 +35,7 @@ impl StatusSource {
             addresses: self.addresses.clone(),
             sent_lines: self.outbox.sent_lines(),
             sent_samples: self.outbox.sent_samples(),
+            filtered_lines: self.board.filtered_lines(),
             sources: self.board.sources(),
             queues: self.outbox.queues(),
             losses: self.board.losses(),

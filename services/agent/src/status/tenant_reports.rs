@@ -17,8 +17,8 @@ const MAX_LINES_PER_TENANT: usize = 20;
 pub struct TenantReports {
     labels: Labels,
     /// When each failing source was last reported, in Unix milliseconds, by its tenant, job and name.
-    failures: HashMap<(TenantId, String, String), i64>,
-    losses: HashMap<(TenantId, &'static str), ReportedLoss>,
+    failures: HashMap<(Option<TenantId>, String, String), i64>,
+    losses: HashMap<(Option<TenantId>, &'static str), ReportedLoss>,
 }
 
 #[derive(Default)]
@@ -38,38 +38,40 @@ impl TenantReports {
         }
     }
 
-    /// Returns the lines that are due. The default tenant gets none: it has the agent's log and metrics.
+    /// Returns the lines that are due.
     pub fn new_lines(&mut self, snapshot: &StatusSnapshot) -> Vec<(LogStream, String)> {
         let mut lines = self.report_losses(snapshot);
         self.report_failures(snapshot, &mut lines);
         let mut result = Vec::new();
         for (tenant, lines) in lines {
-            let stream = LogStream { tenant: Some(tenant), labels: self.labels.clone() };
+            let stream = LogStream { tenant, labels: self.labels.clone() };
             result.extend(lines.into_iter().map(|line| (stream.clone(), line)));
         }
         result
     }
 
-    fn report_failures(&mut self, snapshot: &StatusSnapshot, lines: &mut HashMap<TenantId, Vec<String>>) {
+    fn report_failures(&mut self, snapshot: &StatusSnapshot, lines: &mut HashMap<Option<TenantId>, Vec<String>>) {
         self.failures.retain(|_, time| snapshot.seconds_since(*time) < REPEAT_SECONDS);
         for source in &snapshot.sources {
-            let (Some(tenant), Some(error)) = (&source.tenant, source.current_error()) else { continue };
+            let Some(error) = source.current_error() else { continue };
+            let tenant = &source.tenant;
             let key = (tenant.clone(), source.job.clone(), source.name.clone());
             let lines = lines.entry(tenant.clone()).or_default();
             let is_due =
                 snapshot.seconds_since(error.since) >= MIN_FAILURE_SECONDS && !self.failures.contains_key(&key);
             if is_due && lines.len() < MAX_LINES_PER_TENANT {
-                let message = format!("{} {} fails: {}", source.kind, source.name, error.text);
-                lines.push(format_line(&message, &[("source_job", &source.job)]));
+                let job = if source.job.is_empty() { String::new() } else { format!(" of job {}", source.job) };
+                let message = format!("{}{job} fails: {}", source.kind, error.text);
+                lines.push(format_line(&message, &[("source", &source.name)]));
                 self.failures.insert(key, snapshot.time);
             }
         }
     }
 
-    fn report_losses(&mut self, snapshot: &StatusSnapshot) -> HashMap<TenantId, Vec<String>> {
-        let mut lines: HashMap<TenantId, Vec<String>> = HashMap::new();
+    fn report_losses(&mut self, snapshot: &StatusSnapshot) -> HashMap<Option<TenantId>, Vec<String>> {
+        let mut lines: HashMap<Option<TenantId>, Vec<String>> = HashMap::new();
         for loss in &snapshot.losses {
-            let Some(tenant) = &loss.tenant else { continue };
+            let tenant = &loss.tenant;
             let reported = self.losses.entry((tenant.clone(), loss.reason)).or_default();
             if loss.events > reported.events && snapshot.seconds_since(reported.time) >= REPEAT_SECONDS {
                 let rows = (loss.rows - reported.rows).to_string();
@@ -115,10 +117,11 @@ mod tests {
             let snapshot =
                 StatusSnapshot { time, sources: board.sources(), losses: board.losses(), ..Default::default() };
             let lines = reports.new_lines(&snapshot);
-            assert!(lines.iter().all(|(stream, _)| stream.tenant == tenant));
-            lines.into_iter().map(|(_, line)| line).collect::<Vec<_>>()
+            assert!(lines.iter().all(|(stream, line)| stream.tenant.is_none() == line.contains("10.0.0.2")));
+            lines.into_iter().filter(|(stream, _)| stream.tenant == tenant).map(|(_, line)| line).collect::<Vec<_>>()
         };
-        let failure = r#"level=error msg="target http://10.0.0.1/metrics fails: connection refused" source_job="pods""#;
+        let failure =
+            r#"level=error msg="target of job pods fails: connection refused" source="http://10.0.0.1/metrics""#;
         assert_eq!([5, 30, 45, 90].map(&mut lines_after), [vec![], vec![failure], vec![], vec![failure]]);
         target.record_success(1);
         board.count_lost_rows(tenant.as_ref(), "queue_full", 7);

@@ -57,6 +57,10 @@ impl LineSink for TenantNotingSink {
         }
         self.writer.push(stream, time, line, metadata);
     }
+
+    fn drop_line(&mut self, stream: &LogStream, time: i64, line: &str, stage: &str) {
+        self.writer.drop_line(stream, time, line, stage);
+    }
 }
 
 impl SyslogIntake {

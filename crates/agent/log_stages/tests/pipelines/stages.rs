@@ -227,7 +227,6 @@ fn drop_needs_all_its_conditions() {
         let output = push_all(&mut run, &app_stream(), &lines);
         let dropped: Vec<_> = output.iter().map(|line| u64::from(line.dropped_by.is_some())).collect();
         assert_eq!(dropped, expected, "{stage}");
-        assert_eq!([run.take_dropped_lines(), run.take_dropped_lines()], [expected.iter().sum(), 0]);
     }
 }
 

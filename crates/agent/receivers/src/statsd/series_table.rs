@@ -4,7 +4,7 @@ use super::line::{LineError, StatsdKind, StatsdLine};
 use super::series::SeriesValue;
 use model::Labels;
 use model::rows::STALE_NAN_BITS;
-use source_context::SAMPLE_BATCH_BYTES;
+use source_context::{SAMPLE_BATCH_BYTES, SERIES_FIELD};
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -17,7 +17,6 @@ pub const MAX_HELD_VALUES: usize = 100_000;
 /// The types of all metrics are repeated once in this many intervals.
 const METADATA_PERIOD: u64 = 20;
 /// Fields of `WriteRequest` and `MetricMetadata`.
-const SERIES_FIELD: u32 = 1;
 const METADATA_FIELD: u32 = 3;
 const TYPE_FIELD: u32 = 1;
 const FAMILY_FIELD: u32 = 2;

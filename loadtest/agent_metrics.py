@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the CPU time and memory for scraping 100,000 series, beside Prometheus in agent mode and vmagent.
 
-    loadtest/agent_scrape.py --bin target/release/ouro [--series 100000] [--targets 100] [--seconds 60]
+    loadtest/agent_metrics.py --bin target/release/ouro [--series 100000] [--targets 100] [--seconds 60]
 
 All three run at the same time with the same jobs, and write to one Ouro server. The targets serve gzipped text with
 names and labels like those of a node exporter, and with values that change. It needs Debian's packages `prometheus` and
