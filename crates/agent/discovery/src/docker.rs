@@ -15,7 +15,7 @@ use crate::target_set::{TargetPublisher, TargetPurpose};
 use crate::timing::DiscoveryTiming;
 use containers::AddressRules;
 use futures::FutureExt;
-use job_config::{ConfigValue, HttpClientConfig};
+use job_config::{ConfigValue, ConnectionConfig};
 use model::Labels;
 use reqwest::Response;
 use std::collections::BTreeMap;
@@ -42,7 +42,7 @@ pub struct DockerDiscovery {
 
 impl DockerDiscovery {
     pub fn read(section: &ConfigValue<'_>) -> Option<DockerDiscovery> {
-        let config = HttpClientConfig::read(section);
+        let config = ConnectionConfig::read(section);
         let filters = read_filters(&section.get("filters"));
         let addresses = AddressRules::read(section);
         let refresh_interval = read_refresh_interval(section);
@@ -54,7 +54,7 @@ impl DockerDiscovery {
 
     pub fn built_in(host: Option<&str>) -> DockerDiscovery {
         DockerDiscovery {
-            client: DockerClient::new(host.unwrap_or(DEFAULT_DOCKER_HOST), HttpClientConfig::default()),
+            client: DockerClient::new(host.unwrap_or(DEFAULT_DOCKER_HOST), ConnectionConfig::default()),
             filters: "{}".into(),
             addresses: AddressRules::default(),
             refresh_interval: None,

@@ -6,7 +6,7 @@ use crate::response::{REQUEST_TIMEOUT, check_http_url, read_body, send_request, 
 use crate::target_groups::{parse_target_groups, targets_with_origin};
 use crate::target_set::{TargetPublisher, TargetPurpose};
 use crate::timing::DiscoveryTiming;
-use job_config::{ConfigValue, HttpClient, HttpClientConfig};
+use job_config::{ConfigValue, ConnectionConfig, HttpClient};
 use model::Labels;
 use reqwest::Method;
 use reqwest::header::ACCEPT;
@@ -17,13 +17,13 @@ const DEFAULT_REFRESH_INTERVAL: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone)]
 pub struct HttpDiscovery {
     url: String,
-    client: HttpClientConfig,
+    client: ConnectionConfig,
     refresh_interval: Duration,
 }
 
 impl HttpDiscovery {
     pub fn read(section: &ConfigValue<'_>) -> Option<HttpDiscovery> {
-        let client = HttpClientConfig::read(section);
+        let client = ConnectionConfig::read(section);
         let refresh_interval = read_refresh_interval(section).unwrap_or(DEFAULT_REFRESH_INTERVAL);
         let url = section.get("url");
         url.required_text()?;

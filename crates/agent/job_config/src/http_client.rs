@@ -1,6 +1,6 @@
 //! An HTTP client that follows changes of its tokens and certificates.
 
-use crate::http_config::{HttpAuthorization, HttpClientConfig, SecretSource};
+use crate::http_config::{ConnectionConfig, HttpAuthorization, SecretSource};
 use crate::tls::{TlsTexts, build_tls};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -30,7 +30,7 @@ pub enum HttpClientError {
 /// Cheap to clone; clones share their connections.
 #[derive(Clone)]
 pub struct HttpClient {
-    config: Arc<HttpClientConfig>,
+    config: Arc<ConnectionConfig>,
     loaded: Arc<Mutex<Option<LoadedClient>>>,
 }
 
@@ -43,7 +43,7 @@ struct LoadedClient {
 
 impl HttpClient {
     /// Reads no file yet.
-    pub fn new(config: HttpClientConfig) -> HttpClient {
+    pub fn new(config: ConnectionConfig) -> HttpClient {
         HttpClient { config: Arc::new(config), loaded: Arc::default() }
     }
 
@@ -82,7 +82,7 @@ fn read_secret(source: &SecretSource) -> Result<String, HttpClientError> {
     }
 }
 
-fn build_headers(config: &HttpClientConfig) -> Result<HeaderMap, HttpClientError> {
+fn build_headers(config: &ConnectionConfig) -> Result<HeaderMap, HttpClientError> {
     let mut texts = Vec::new();
     for (name, source) in &config.headers {
         texts.push((name.clone(), read_secret(source)?));
@@ -107,7 +107,7 @@ fn build_headers(config: &HttpClientConfig) -> Result<HeaderMap, HttpClientError
     Ok(headers)
 }
 
-fn build_client(config: &HttpClientConfig, tls: &TlsTexts) -> Result<Client, String> {
+fn build_client(config: &ConnectionConfig, tls: &TlsTexts) -> Result<Client, String> {
     let mut builder = Client::builder()
         .user_agent(USER_AGENT)
         .connect_timeout(CONNECT_TIMEOUT)

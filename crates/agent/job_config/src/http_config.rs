@@ -6,7 +6,7 @@ use std::fmt;
 use std::path::PathBuf;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct HttpClientConfig {
+pub struct ConnectionConfig {
     pub authorization: Option<HttpAuthorization>,
     pub tls: TlsClientConfig,
     pub proxy_url: Option<String>,
@@ -58,13 +58,13 @@ impl HttpAuthorization {
     }
 }
 
-impl HttpClientConfig {
+impl ConnectionConfig {
     /// Reads the keys of a connection from the section of a job, a discovery or a destination.
-    pub fn read(section: &ConfigValue<'_>) -> HttpClientConfig {
+    pub fn read(section: &ConfigValue<'_>) -> ConnectionConfig {
         if section.get("enable_http2").boolean() == Some(true) {
             section.get("enable_http2").ignore("the agent uses HTTP/1.1");
         }
-        HttpClientConfig {
+        ConnectionConfig {
             authorization: read_authorization(section),
             tls: TlsClientConfig::read(&section.get("tls_config")),
             proxy_url: read_proxy_url(&section.get("proxy_url")),

@@ -4,7 +4,7 @@
 //! mistakes instead of returning them, so that one run reports them all. A key that nobody has read is reported as
 //! unsupported. Scalars stay texts until they are read, so `regex: true` is the text `true`.
 //!
-//! The sections that many jobs share are here too: relabeling rules, and the [`HttpClientConfig`] of an [`HttpClient`].
+//! The sections that many jobs share are here too: relabeling rules, and the [`ConnectionConfig`] of an [`HttpClient`].
 
 mod file;
 mod finding;
@@ -19,7 +19,7 @@ mod yaml;
 pub use file::ConfigFile;
 pub use finding::{ConfigFinding, FindingLevel};
 pub use http_client::{HttpClient, HttpClientError, describe_request_error};
-pub use http_config::{HttpAuthorization, HttpClientConfig, SecretSource, TlsClientConfig};
+pub use http_config::{ConnectionConfig, HttpAuthorization, SecretSource, TlsClientConfig};
 pub use value::ConfigValue;
 pub use variables::expand_variables;
 

@@ -14,7 +14,7 @@ fn check(text: &str) -> Vec<String> {
         job.get("name").required_text();
         job.get("interval").duration();
         job.get("relabel_configs").relabel_rules();
-        HttpClientConfig::read(&job);
+        ConnectionConfig::read(&job);
     }
     file.finish().iter().map(ToString::to_string).collect()
 }
@@ -101,7 +101,7 @@ fn variables_are_expanded_and_groups_are_not() {
 fn a_token_is_read_from_the_folder_of_the_file_once_it_exists() {
     let folder = tempfile::tempdir().unwrap();
     let file = ConfigFile::parse(folder.path().join("a.yml"), "bearer_token_file: token");
-    let client = HttpClient::new(HttpClientConfig::read(&file.root()));
+    let client = HttpClient::new(ConnectionConfig::read(&file.root()));
     let request = || client.request(Method::GET, "http://127.0.0.1/");
     assert!(request().unwrap_err().to_string().contains("cannot read"));
     std::fs::write(folder.path().join("token"), "secret\n").unwrap();

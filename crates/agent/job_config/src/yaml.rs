@@ -41,7 +41,7 @@ pub enum NodeReading {
 }
 
 #[derive(Debug)]
-pub struct YamlError {
+pub struct YamlSyntaxError {
     pub line: usize,
     pub text: String,
 }
@@ -71,7 +71,7 @@ impl YamlNode {
 ///
 /// Go's parser takes any indentation inside brackets and quotes, where it has no meaning. The standard and our parser
 /// do not, so such lines are indented here. Their numbers stay the same.
-pub fn parse_yaml(text: &str) -> Result<YamlNode, YamlError> {
+pub fn parse_yaml(text: &str) -> Result<YamlNode, YamlSyntaxError> {
     let mut text = Cow::Borrowed(text.trim_start_matches('\u{feff}'));
     let mut reparsed_bytes = 0;
     loop {
@@ -87,7 +87,7 @@ pub fn parse_yaml(text: &str) -> Result<YamlNode, YamlError> {
 }
 
 /// Returns the offset of the line. The parser tells its errors apart only by their texts.
-fn find_line_to_indent(text: &str, error: &YamlError) -> Option<usize> {
+fn find_line_to_indent(text: &str, error: &YamlSyntaxError) -> Option<usize> {
     let lines_before = match error.text.as_str() {
         "invalid indentation" | "invalid indentation in flow construct" => error.line.checked_sub(1)?,
         // This error has the line of the opening quote.
@@ -99,11 +99,11 @@ fn find_line_to_indent(text: &str, error: &YamlError) -> Option<usize> {
     starts.skip(lines_before).find(|start| !text[*start..].starts_with(&indentation))
 }
 
-fn parse_standard_yaml(text: &str) -> Result<YamlNode, YamlError> {
+fn parse_standard_yaml(text: &str) -> Result<YamlNode, YamlSyntaxError> {
     let mut builder = TreeBuilder::default();
     for event in Parser::new_from_str(text) {
         let (event, span) =
-            event.map_err(|error| YamlError { line: error.marker().line(), text: error.info().to_owned() })?;
+            event.map_err(|error| YamlSyntaxError { line: error.marker().line(), text: error.info().to_owned() })?;
         builder.add_event(event, span.start.line())?;
     }
     Ok(builder.root.unwrap_or_else(|| YamlNode::new(1, YamlContent::Null)))
@@ -126,7 +126,7 @@ struct OpenCollection {
 }
 
 impl TreeBuilder {
-    fn add_event(&mut self, event: Event<'_>, line: usize) -> Result<(), YamlError> {
+    fn add_event(&mut self, event: Event<'_>, line: usize) -> Result<(), YamlSyntaxError> {
         match event {
             Event::Scalar(text, style, anchor, _) => {
                 let is_null = style == ScalarStyle::Plain && matches!(&*text, "" | "~" | "null" | "Null" | "NULL");
@@ -135,7 +135,8 @@ impl TreeBuilder {
             }
             Event::Alias(anchor) => {
                 let node = self.anchors.get(&anchor).cloned();
-                let node = node.ok_or_else(|| YamlError { line, text: "an alias refers to its own parent".into() })?;
+                let node =
+                    node.ok_or_else(|| YamlSyntaxError { line, text: "an alias refers to its own parent".into() })?;
                 self.count_copy(&node, line)?;
                 self.add_node(node, 0)
             }
@@ -156,7 +157,7 @@ impl TreeBuilder {
         }
     }
 
-    fn add_node(&mut self, node: YamlNode, anchor: usize) -> Result<(), YamlError> {
+    fn add_node(&mut self, node: YamlNode, anchor: usize) -> Result<(), YamlSyntaxError> {
         if anchor != 0 {
             self.count_copy(&node, node.line)?;
             self.anchors.insert(anchor, node.clone());
@@ -165,16 +166,21 @@ impl TreeBuilder {
             Some(parent) => parent.children.push(node),
             None if matches!(node.content, YamlContent::Null) => {}
             None if self.root.is_none() => self.root = Some(node),
-            None => return Err(YamlError { line: node.line, text: "a second document begins; a file has one".into() }),
+            None => {
+                return Err(YamlSyntaxError {
+                    line: node.line,
+                    text: "a second document begins; a file has one".into(),
+                });
+            }
         }
         Ok(())
     }
 
-    fn count_copy(&mut self, node: &YamlNode, line: usize) -> Result<(), YamlError> {
+    fn count_copy(&mut self, node: &YamlNode, line: usize) -> Result<(), YamlSyntaxError> {
         let (bytes, depth) = node.measure();
         self.copied_bytes += bytes;
         if self.copied_bytes > MAX_COPIED_BYTES {
-            return Err(YamlError {
+            return Err(YamlSyntaxError {
                 line,
                 text: format!("aliases expand to more than {} MiB", MAX_COPIED_BYTES >> 20),
             });
@@ -182,16 +188,16 @@ impl TreeBuilder {
         self.check_depth(depth, line)
     }
 
-    fn check_depth(&self, added: usize, line: usize) -> Result<(), YamlError> {
+    fn check_depth(&self, added: usize, line: usize) -> Result<(), YamlSyntaxError> {
         match self.open.len() + added > MAX_DEPTH {
-            true => Err(YamlError { line, text: format!("values are nested more than {MAX_DEPTH} deep") }),
+            true => Err(YamlSyntaxError { line, text: format!("values are nested more than {MAX_DEPTH} deep") }),
             false => Ok(()),
         }
     }
 }
 
 /// Turns keys and values into the entries of a section. Its own keys win over those that `<<` merges into it.
-fn pair_children(children: Vec<YamlNode>) -> Result<Vec<(String, YamlNode)>, YamlError> {
+fn pair_children(children: Vec<YamlNode>) -> Result<Vec<(String, YamlNode)>, YamlSyntaxError> {
     let mut entries = Vec::new();
     let mut merged = Vec::new();
     let mut lines = HashMap::new();
@@ -199,12 +205,18 @@ fn pair_children(children: Vec<YamlNode>) -> Result<Vec<(String, YamlNode)>, Yam
     while let Some((key, value)) = children.next().zip(children.next()) {
         let line = key.line;
         let YamlContent::Scalar(key) = key.content else {
-            return Err(YamlError { line, text: "a key must be a text; is this a template with {{ … }}?".into() });
+            return Err(YamlSyntaxError {
+                line,
+                text: "a key must be a text; is this a template with {{ … }}?".into(),
+            });
         };
         if key == "<<" {
-            collect_merged(value, &mut merged).ok_or(YamlError { line, text: "`<<` takes sections".into() })?;
+            collect_merged(value, &mut merged).ok_or(YamlSyntaxError { line, text: "`<<` takes sections".into() })?;
         } else if let Some(first) = lines.insert(key.clone(), line) {
-            return Err(YamlError { line, text: format!("`{key}` is also in line {first}; merge them into one") });
+            return Err(YamlSyntaxError {
+                line,
+                text: format!("`{key}` is also in line {first}; merge them into one"),
+            });
         } else {
             entries.push((key, YamlNode { line, ..value }));
         }

@@ -23,14 +23,14 @@ pub use follower::count_journal_entries;
 
 use crate::source_thread::{SourceThread, spawn_source};
 use log_stages::LogJob;
-use reader::JournalReader;
+use reader::JournaldReader;
 use source_context::SourceContext;
 use std::path::Path;
 
 impl JournalConfig {
     pub fn start(self, job: LogJob, context: &SourceContext, promtail_positions: Option<&Path>) {
         let name = format!("journal {}", job.name());
-        let reader = JournalReader::new(self, job, context, promtail_positions);
+        let reader = JournaldReader::new(self, job, context, promtail_positions);
         let thread = SourceThread::new(context);
         spawn_source(context, name, move || reader.run(&thread));
     }

@@ -24,7 +24,7 @@ const SAVED_TIMES: usize = 2;
 /// Larger buffers are freed after their line, since an agent has hundreds of runs.
 const MAX_IDLE_BUFFER_BYTES: usize = 8 << 10;
 
-type SavedRun = (u8, DistinctTimes, LastTimes, SplitCharacters, HeldLines);
+type SavedPipelineRun = (u8, DistinctTimes, LastTimes, SplitCharacters, HeldLines);
 
 #[derive(Debug)]
 pub struct PipelineRun {
@@ -46,7 +46,7 @@ struct RunState {
 
 impl PipelineRun {
     pub(crate) fn start(pipeline: Arc<StagePipeline>, saved: Option<&[u8]>) -> PipelineRun {
-        let saved = saved.and_then(|bytes| postcard::from_bytes::<SavedRun>(bytes).ok());
+        let saved = saved.and_then(|bytes| postcard::from_bytes::<SavedPipelineRun>(bytes).ok());
         let saved = saved.filter(|(format, ..)| *format == SAVED_FORMAT);
         let (_, times, last_times, split_characters, mut held) = saved.unwrap_or_default();
         held.adapt_to(&pipeline);

@@ -18,7 +18,7 @@ pub enum BodyFormat {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum BodyEncoding {
+pub enum RequestEncoding {
     SnappyProtobuf,
     Protobuf,
     GzipProtobuf,
@@ -47,9 +47,9 @@ pub struct QueueKey {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PushBody {
+pub struct RequestBody {
     pub queue: QueueKey,
-    pub encoding: BodyEncoding,
+    pub encoding: RequestEncoding,
     /// Lines or samples; for counting only.
     pub rows: u64,
     pub bytes: Vec<u8>,
@@ -59,7 +59,7 @@ pub struct PushBody {
 #[derive(Debug, Default)]
 pub struct OutboxCommit {
     /// At most [`MAX_BODY_BYTES`] in all.
-    pub bodies: Vec<PushBody>,
+    pub bodies: Vec<RequestBody>,
     /// `None` removes a position. A key begins with the kind of its source, as in `file/`.
     pub positions: Vec<(String, Option<Vec<u8>>)>,
 }

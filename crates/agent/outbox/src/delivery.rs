@@ -1,10 +1,10 @@
 //! Sends the bodies of a queue, each until it is stored or refused.
 
-use crate::body::{BodyEncoding, BodyFormat, QueueKey};
+use crate::body::{BodyFormat, QueueKey, RequestEncoding};
 use crate::destination::Destination;
-use crate::disk_log::{BodyHeader, BodyReader, DiskLogError, SharedState};
-use crate::queue_table::BodyId;
-use crate::reply::{PushOutcome, PushReply};
+use crate::disk_log::{BodyHeader, DiskLogError, QueuedBodyReader, SharedState};
+use crate::queue_table::QueuedBodyId;
+use crate::reply::{PushReply, ReplyOutcome};
 use crate::split::split_body;
 use bytes::Bytes;
 use futures::future::join_all;
@@ -46,7 +46,7 @@ pub struct DeliveryContext {
     pub status: StatusBoard,
     pub sent_lines: AtomicU64,
     pub sent_samples: AtomicU64,
-    reader: BodyReader,
+    reader: QueuedBodyReader,
     disk_reads: Semaphore,
     destinations: HashMap<Arc<str>, (Destination, Semaphore)>,
     runtime: Handle,
@@ -55,7 +55,12 @@ pub struct DeliveryContext {
 }
 
 impl DeliveryContext {
-    pub fn new(state: SharedState, reader: BodyReader, destinations: Vec<Destination>, status: StatusBoard) -> Self {
+    pub fn new(
+        state: SharedState,
+        reader: QueuedBodyReader,
+        destinations: Vec<Destination>,
+        status: StatusBoard,
+    ) -> Self {
         let with_permits = |to: Destination| (Arc::clone(&to.name), (to, Semaphore::new(MAX_DESTINATION_REQUESTS)));
         DeliveryContext {
             state,
@@ -107,8 +112,8 @@ struct QueueDelivery {
 }
 
 /// A body that is being sent. It stays in memory between attempts only if it was split.
-struct BodyProgress {
-    id: BodyId,
+struct BodyDelivery {
+    id: QueuedBodyId,
     /// The parts that are left, the next one last.
     parts: Vec<BodyPart>,
     lost_rows: u64,
@@ -117,7 +122,7 @@ struct BodyProgress {
 
 struct BodyPart {
     bytes: Bytes,
-    encoding: BodyEncoding,
+    encoding: RequestEncoding,
     /// An estimate after a split.
     rows: u64,
     is_whole: bool,
@@ -141,7 +146,7 @@ impl QueueDelivery {
             };
             let mut bodies: Vec<_> = ids
                 .into_iter()
-                .map(|id| BodyProgress { id, parts: Vec::new(), lost_rows: 0, split_budget_bytes: 0 })
+                .map(|id| BodyDelivery { id, parts: Vec::new(), lost_rows: 0, split_budget_bytes: 0 })
                 .collect();
             let attempts = join_all(bodies.iter_mut().map(|body| self.attempt(body))).await;
             for (mut body, attempt) in bodies.into_iter().zip(attempts) {
@@ -156,7 +161,7 @@ impl QueueDelivery {
         matches!(self.key.format, BodyFormat::LokiPush | BodyFormat::OtlpLogs)
     }
 
-    async fn retry(&self, body: &mut BodyProgress, mut failure: FailedAttempt) {
+    async fn retry(&self, body: &mut BodyDelivery, mut failure: FailedAttempt) {
         let destination = &*self.key.destination;
         let tenant = self.key.tenant.as_ref().map(ToString::to_string);
         let mut backoff = MIN_BACKOFF;
@@ -182,7 +187,7 @@ impl QueueDelivery {
     }
 
     /// Sends what is left of a body, and removes it from the queue unless it must be tried again.
-    async fn attempt(&self, body: &mut BodyProgress) -> Result<(), FailedAttempt> {
+    async fn attempt(&self, body: &mut BodyDelivery) -> Result<(), FailedAttempt> {
         let Some((destination, permits)) = self.context.destinations.get(&self.key.destination) else {
             return self.expire_orphan(body.id);
         };
@@ -194,13 +199,13 @@ impl QueueDelivery {
         }
         while let Some(part) = body.parts.pop() {
             match self.push(destination, &part).await {
-                PushOutcome::Stored => {}
-                PushOutcome::Refused { rows, why } => self.give_up(body, "refused", rows.unwrap_or(part.rows), &why),
-                PushOutcome::TooLarge { why } => match self.split(&part, &mut body.split_budget_bytes).await {
+                ReplyOutcome::Stored => {}
+                ReplyOutcome::Refused { rows, why } => self.give_up(body, "refused", rows.unwrap_or(part.rows), &why),
+                ReplyOutcome::TooLarge { why } => match self.split(&part, &mut body.split_budget_bytes).await {
                     Some(halves) => body.parts.extend(halves.into_iter().rev()),
                     None => self.give_up(body, "too_large", part.rows.max(1), &why),
                 },
-                PushOutcome::Retry { why, after } => {
+                ReplyOutcome::Retry { why, after } => {
                     body.parts.extend((!part.is_whole).then_some(part));
                     return Err(FailedAttempt { why, retry_after: after });
                 }
@@ -213,7 +218,7 @@ impl QueueDelivery {
         Ok(())
     }
 
-    fn expire_orphan(&self, id: BodyId) -> Result<(), FailedAttempt> {
+    fn expire_orphan(&self, id: QueuedBodyId) -> Result<(), FailedAttempt> {
         let queued = self.context.state.lock().queues.find(&self.key, id);
         if queued.is_some_and(|queued| unix_seconds() < u64::from(queued.queued_at) + MAX_ORPHAN_SECONDS) {
             let why = "this destination is no longer configured; its rows are kept for seven days".into();
@@ -223,7 +228,7 @@ impl QueueDelivery {
         Ok(())
     }
 
-    fn discard(&self, id: BodyId, reason: &'static str) {
+    fn discard(&self, id: QueuedBodyId, reason: &'static str) {
         let discarded = self.context.state.lock().queues.finish(&self.key, id);
         if let Some(body) = discarded {
             self.context.status.count_lost_rows(self.key.tenant.as_ref(), reason, body.rows.into());
@@ -231,7 +236,7 @@ impl QueueDelivery {
     }
 
     /// Returns `None` if the body has left the queue.
-    async fn read_body(&self, id: BodyId) -> Result<Option<BodyPart>, FailedAttempt> {
+    async fn read_body(&self, id: QueuedBodyId) -> Result<Option<BodyPart>, FailedAttempt> {
         let _permit = self.context.disk_reads.acquire().await;
         let find = || self.context.state.lock().queues.find(&self.key, id);
         while let Some(queued) = find() {
@@ -266,8 +271,8 @@ impl QueueDelivery {
         Some([half(first, rows / 2), half(second, rows - rows / 2)])
     }
 
-    async fn push(&self, destination: &Destination, part: &BodyPart) -> PushOutcome {
-        let retry = |why| PushOutcome::Retry { why, after: None };
+    async fn push(&self, destination: &Destination, part: &BodyPart) -> ReplyOutcome {
+        let retry = |why| ReplyOutcome::Retry { why, after: None };
         let request = match destination.begin_push(self.key.tenant.as_ref(), self.key.format, part.encoding) {
             Ok(request) => request.body(part.bytes.clone()),
             Err(error) => return retry(error.to_string()),
@@ -288,7 +293,7 @@ impl QueueDelivery {
             .outcome(self.key.format)
     }
 
-    fn give_up(&self, body: &mut BodyProgress, reason: &'static str, rows: u64, why: &str) {
+    fn give_up(&self, body: &mut BodyDelivery, reason: &'static str, rows: u64, why: &str) {
         body.lost_rows += rows;
         self.context.status.count_lost_rows(self.key.tenant.as_ref(), reason, rows);
         if self.context.should_log_refusal() {

@@ -1,7 +1,7 @@
 //! A server that bodies are sent to.
 
-use crate::body::{BodyEncoding, BodyFormat};
-use job_config::{HttpClient, HttpClientConfig, HttpClientError};
+use crate::body::{BodyFormat, RequestEncoding};
+use job_config::{ConnectionConfig, HttpClient, HttpClientError};
 use model::TenantId;
 use reqwest::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use reqwest::{Method, RequestBuilder};
@@ -29,9 +29,9 @@ pub enum DestinationUrl {
 }
 
 impl Destination {
-    pub fn new(name: &str, url: DestinationUrl, tenant: Option<TenantId>, http: HttpClientConfig) -> Destination {
+    pub fn new(name: &str, url: DestinationUrl, tenant: Option<TenantId>, http: ConnectionConfig) -> Destination {
         // A redirect may turn the push into a GET, whose success would lose the rows.
-        let client = HttpClient::new(HttpClientConfig { follow_redirects: false, ..http });
+        let client = HttpClient::new(ConnectionConfig { follow_redirects: false, ..http });
         Destination { name: name.into(), url, tenant, client }
     }
 
@@ -39,7 +39,7 @@ impl Destination {
         &self,
         tenant: Option<&TenantId>,
         format: BodyFormat,
-        encoding: BodyEncoding,
+        encoding: RequestEncoding,
     ) -> Result<RequestBuilder, HttpClientError> {
         let mut request = self.client.request(Method::POST, &self.url.for_format(format))?.timeout(REQUEST_TIMEOUT);
         if let Some(tenant) = tenant.or(self.tenant.as_ref()) {
@@ -48,10 +48,10 @@ impl Destination {
         if format == BodyFormat::RemoteWrite {
             request = request.header(CONTENT_ENCODING, "snappy").header("X-Prometheus-Remote-Write-Version", "0.1.0");
         }
-        if matches!(encoding, BodyEncoding::GzipProtobuf | BodyEncoding::GzipJson) {
+        if matches!(encoding, RequestEncoding::GzipProtobuf | RequestEncoding::GzipJson) {
             request = request.header(CONTENT_ENCODING, "gzip");
         }
-        let is_json = matches!(encoding, BodyEncoding::Json | BodyEncoding::GzipJson);
+        let is_json = matches!(encoding, RequestEncoding::Json | RequestEncoding::GzipJson);
         Ok(request.header(CONTENT_TYPE, if is_json { "application/json" } else { "application/x-protobuf" }))
     }
 }

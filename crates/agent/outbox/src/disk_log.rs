@@ -4,8 +4,8 @@
 //! the log. What is still needed there is written to the end again: the positions, and the bodies of stuck queues,
 //! which would otherwise keep every file in which they have a few bytes.
 
-use crate::body::{BodyEncoding, OutboxCommit, PushBody, QueueKey};
-use crate::queue_table::{BodyId, QueueTable, QueuedBody};
+use crate::body::{OutboxCommit, QueueKey, RequestBody, RequestEncoding};
+use crate::queue_table::{QueueTable, QueuedBody, QueuedBodyId};
 use bytes::Bytes;
 use journal::{DiskSpace, Journal, JournalError, JournalReader, JournalRound, JournalSettings};
 use model::{ByteSize, GroupId};
@@ -27,7 +27,7 @@ const STATE_PART_DIVISOR: u64 = 16;
 #[derive(Serialize, Deserialize)]
 pub struct BodyHeader {
     pub queue: QueueKey,
-    pub encoding: BodyEncoding,
+    pub encoding: RequestEncoding,
     pub rows: u32,
     /// Unix seconds.
     pub queued_at: u32,
@@ -36,7 +36,7 @@ pub struct BodyHeader {
 #[derive(Default, Serialize, Deserialize)]
 struct StateChange {
     positions: Vec<(String, Option<Vec<u8>>)>,
-    finished: Vec<BodyId>,
+    finished: Vec<QueuedBodyId>,
 }
 
 /// What the log holds, in memory.
@@ -72,7 +72,7 @@ pub struct DiskLog {
     snapshot_index: u64,
     snapshot_bytes: u64,
     /// Finished bodies that the next round must record.
-    finished: Vec<BodyId>,
+    finished: Vec<QueuedBodyId>,
 }
 
 impl DiskLog {
@@ -104,8 +104,8 @@ impl DiskLog {
         self.state.clone()
     }
 
-    pub fn reader(&self) -> BodyReader {
-        BodyReader(self.journal.reader())
+    pub fn reader(&self) -> QueuedBodyReader {
+        QueuedBodyReader(self.journal.reader())
     }
 
     /// Stores a commit, and which bodies have finished, with one sync. Returns the queues that are new. After an
@@ -253,9 +253,9 @@ impl DiskLog {
 
 /// Reads bodies from any thread.
 #[derive(Clone)]
-pub struct BodyReader(JournalReader);
+pub struct QueuedBodyReader(JournalReader);
 
-impl BodyReader {
+impl QueuedBodyReader {
     pub fn read(&self, index: u64) -> Result<(BodyHeader, Bytes), DiskLogError> {
         decode_body(&self.0.read(LOG, index)?.payload).ok_or(DiskLogError::UnknownEntry { index })
     }
@@ -310,7 +310,7 @@ fn encode(value: &impl Serialize) -> Vec<u8> {
     postcard::to_stdvec(value).expect("these types can be written to a vector")
 }
 
-fn encode_body(body: &PushBody, index: u64, queued_at: u32) -> (Bytes, QueuedBody) {
+fn encode_body(body: &RequestBody, index: u64, queued_at: u32) -> (Bytes, QueuedBody) {
     let rows = u32::try_from(body.rows).unwrap_or(u32::MAX);
     let header = encode(&BodyHeader { queue: body.queue.clone(), encoding: body.encoding, rows, queued_at });
     let payload = [header.as_slice(), &body.bytes].concat();

@@ -19,7 +19,7 @@ mod reply;
 mod split;
 mod writer;
 
-pub use body::{BodyEncoding, BodyFormat, MAX_BODY_BYTES, OutboxCommit, OverflowPolicy, PushBody, QueueKey};
+pub use body::{BodyFormat, MAX_BODY_BYTES, OutboxCommit, OverflowPolicy, QueueKey, RequestBody, RequestEncoding};
 pub use destination::{Destination, DestinationUrl};
 pub use outbox::{DEFAULT_MAX_SIZE, MIN_MAX_SIZE, Outbox, OutboxError};
 pub use queue_table::QueueReport;

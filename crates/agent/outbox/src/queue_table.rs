@@ -10,7 +10,7 @@ use std::sync::Arc;
 const MIN_CHARGED_BYTES: u64 = 2048;
 
 /// Orders the bodies of a queue: the index at which a body was first written to the journal.
-pub type BodyId = u64;
+pub type QueuedBodyId = u64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct QueuedBody {
@@ -24,7 +24,7 @@ pub struct QueuedBody {
 
 #[derive(Default)]
 struct BodyQueue {
-    bodies: BTreeMap<BodyId, QueuedBody>,
+    bodies: BTreeMap<QueuedBodyId, QueuedBody>,
     charged_bytes: u64,
     error: Option<String>,
 }
@@ -33,9 +33,9 @@ struct BodyQueue {
 pub struct QueueTable {
     /// A queue stays here until its delivery task has found it empty.
     queues: HashMap<Arc<QueueKey>, BodyQueue>,
-    by_index: BTreeMap<u64, (Arc<QueueKey>, BodyId)>,
+    by_index: BTreeMap<u64, (Arc<QueueKey>, QueuedBodyId)>,
     /// The bodies that were removed, and are not yet recorded as finished on disk.
-    finished: Vec<BodyId>,
+    finished: Vec<QueuedBodyId>,
     charged_bytes: u64,
     max_bytes: u64,
 }
@@ -69,7 +69,7 @@ impl QueueTable {
     }
 
     /// Adds a body. Returns the key of its queue if that is new, and needs a delivery task.
-    pub fn insert(&mut self, key: &QueueKey, id: BodyId, body: QueuedBody) -> Option<Arc<QueueKey>> {
+    pub fn insert(&mut self, key: &QueueKey, id: QueuedBodyId, body: QueuedBody) -> Option<Arc<QueueKey>> {
         let known = self.queues.get_key_value(key).map(|(known, _)| Arc::clone(known));
         let is_new = known.is_none();
         let key = known.unwrap_or_else(|| Arc::new(key.clone()));
@@ -82,7 +82,7 @@ impl QueueTable {
     }
 
     /// Removes a body that was delivered or given up. Returns `None` if it is already gone.
-    pub fn finish(&mut self, key: &QueueKey, id: BodyId) -> Option<QueuedBody> {
+    pub fn finish(&mut self, key: &QueueKey, id: QueuedBodyId) -> Option<QueuedBody> {
         let queue = self.queues.get_mut(key)?;
         let body = queue.bodies.remove(&id)?;
         queue.charged_bytes -= body.charged_bytes();
@@ -109,11 +109,11 @@ impl QueueTable {
         rows
     }
 
-    pub fn oldest_ids(&self, key: &QueueKey, count: usize) -> Vec<BodyId> {
+    pub fn oldest_ids(&self, key: &QueueKey, count: usize) -> Vec<QueuedBodyId> {
         self.queues.get(key).map_or_else(Vec::new, |queue| queue.bodies.keys().copied().take(count).collect())
     }
 
-    pub fn find(&self, key: &QueueKey, id: BodyId) -> Option<QueuedBody> {
+    pub fn find(&self, key: &QueueKey, id: QueuedBodyId) -> Option<QueuedBody> {
         self.queues.get(key)?.bodies.get(&id).copied()
     }
 
@@ -136,7 +136,7 @@ impl QueueTable {
         self.queues.keys().cloned().collect()
     }
 
-    pub fn take_finished(&mut self) -> Vec<BodyId> {
+    pub fn take_finished(&mut self) -> Vec<QueuedBodyId> {
         std::mem::take(&mut self.finished)
     }
 
@@ -201,7 +201,7 @@ pub(crate) mod tests {
         QueueKey { destination: "main".into(), tenant, format: BodyFormat::LokiPush, overflow }
     }
 
-    fn add(table: &mut QueueTable, key: &QueueKey) -> BodyId {
+    fn add(table: &mut QueueTable, key: &QueueKey) -> QueuedBodyId {
         let index = table.indexes().last().unwrap_or(0) + 1;
         table.insert(key, index, QueuedBody { index, bytes: BODY_BYTES, rows: 7, queued_at: 0 });
         index

@@ -9,7 +9,7 @@ use wire::push_reply::{first_line, refused_rows};
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum PushOutcome {
+pub enum ReplyOutcome {
     Stored,
     /// These rows are invalid, and the others are stored. `None` if the server does not say how many.
     Refused {
@@ -35,7 +35,7 @@ pub struct PushReply<'r> {
 
 impl PushReply<'_> {
     /// Only 400 and 422 give up rows. A wrong token or address can be corrected, so all else is retried.
-    pub fn outcome(&self, format: BodyFormat) -> PushOutcome {
+    pub fn outcome(&self, format: BodyFormat) -> ReplyOutcome {
         let is_page = self.content_type.starts_with("text/html");
         let is_protobuf = self.content_type == "application/x-protobuf";
         // OTLP's errors are a `google.rpc.Status`, whose second field is the message.
@@ -47,30 +47,30 @@ impl PushReply<'_> {
             200..300 if is_protobuf && matches!(format, BodyFormat::OtlpLogs | BodyFormat::OtlpMetrics) => {
                 read_partial_success(self.body)
             }
-            200..300 if !is_page => PushOutcome::Stored,
-            400 | 422 if !is_page => PushOutcome::Refused { rows: refused_rows(text), why },
-            413 => PushOutcome::TooLarge { why },
+            200..300 if !is_page => ReplyOutcome::Stored,
+            400 | 422 if !is_page => ReplyOutcome::Refused { rows: refused_rows(text), why },
+            413 => ReplyOutcome::TooLarge { why },
             _ => {
                 let after = self.retry_after.parse().ok().map(Duration::from_secs);
                 let advice = match self.status {
                     401 | 403 => " (the agent takes its token from --token-file, and its default tenant from --tenant)",
                     _ => "",
                 };
-                PushOutcome::Retry { why: why + advice, after: after.map(|after| after.min(MAX_RETRY_AFTER)) }
+                ReplyOutcome::Retry { why: why + advice, after: after.map(|after| after.min(MAX_RETRY_AFTER)) }
             }
         }
     }
 }
 
 /// Reads `partial_success` of an OTLP response: the number of rejected rows, and a message.
-fn read_partial_success(body: &[u8]) -> PushOutcome {
+fn read_partial_success(body: &[u8]) -> ReplyOutcome {
     let partial = find_bytes(body, 1);
     let mut rows = 0;
     for_each_field(partial, |field, _| {
         rows += field.varint().ok().filter(|_| field.number == 1).unwrap_or(0).min(1 << 32)
     });
     let why = first_line(&String::from_utf8_lossy(find_bytes(partial, 2))).to_owned();
-    if rows == 0 { PushOutcome::Stored } else { PushOutcome::Refused { rows: Some(rows), why } }
+    if rows == 0 { ReplyOutcome::Stored } else { ReplyOutcome::Refused { rows: Some(rows), why } }
 }
 
 fn find_bytes(message: &[u8], number: u32) -> &[u8] {
@@ -83,26 +83,26 @@ fn find_bytes(message: &[u8], number: u32) -> &[u8] {
 mod tests {
     use super::*;
 
-    fn outcome(status: u16, content_type: &str, body: &[u8]) -> PushOutcome {
+    fn outcome(status: u16, content_type: &str, body: &[u8]) -> ReplyOutcome {
         PushReply { status, content_type, retry_after: "7", body }.outcome(BodyFormat::OtlpLogs)
     }
 
     #[test]
     fn only_invalid_rows_are_given_up() {
-        assert_eq!(outcome(204, "", b""), PushOutcome::Stored);
-        assert_eq!(outcome(200, "application/x-protobuf", b""), PushOutcome::Stored);
-        let refused = |rows, why: &str| PushOutcome::Refused { rows, why: why.into() };
+        assert_eq!(outcome(204, "", b""), ReplyOutcome::Stored);
+        assert_eq!(outcome(200, "application/x-protobuf", b""), ReplyOutcome::Stored);
+        let refused = |rows, why: &str| ReplyOutcome::Refused { rows, why: why.into() };
         assert_eq!(outcome(200, "application/x-protobuf", b"\x0a\x07\x08\x03\x12\x03old"), refused(Some(3), "old"));
         assert_eq!(outcome(400, "", b"bad"), refused(None, "the server answered 400: bad"));
-        assert!(matches!(outcome(400, "", b"old (3 of 9 rows refused)"), PushOutcome::Refused { rows: Some(3), .. }));
-        assert!(matches!(outcome(413, "text/html", b"<html>"), PushOutcome::TooLarge { .. }));
+        assert!(matches!(outcome(400, "", b"old (3 of 9 rows refused)"), ReplyOutcome::Refused { rows: Some(3), .. }));
+        assert!(matches!(outcome(413, "text/html", b"<html>"), ReplyOutcome::TooLarge { .. }));
         let pages = [200, 400].map(|status| (status, "text/html"));
         for (status, content_type) in
             [301, 401, 403, 404, 429, 500, 503].map(|status| (status, "")).into_iter().chain(pages)
         {
             let after = Some(Duration::from_secs(7));
             assert!(
-                matches!(outcome(status, content_type, b""), PushOutcome::Retry { after: a, .. } if a == after),
+                matches!(outcome(status, content_type, b""), ReplyOutcome::Retry { after: a, .. } if a == after),
                 "{status}"
             );
         }

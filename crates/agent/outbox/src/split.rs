@@ -1,6 +1,6 @@
 //! Halves a body that a server or proxy has found too large.
 
-use crate::body::{BodyEncoding, BodyFormat};
+use crate::body::{BodyFormat, RequestEncoding};
 use bytes::Bytes;
 use wire::protobuf::{for_each_field, put_bytes};
 
@@ -8,7 +8,7 @@ use wire::protobuf::{for_each_field, put_bytes};
 const MAX_INFLATED_BYTES: usize = 64 << 20;
 
 /// Returns `None` for a single row, and for JSON.
-pub fn split_body(body: &[u8], format: BodyFormat, encoding: BodyEncoding) -> Option<[Bytes; 2]> {
+pub fn split_body(body: &[u8], format: BodyFormat, encoding: RequestEncoding) -> Option<[Bytes; 2]> {
     // The numbers of the repeated fields, from the request down to its rows.
     let path: &[u32] = match format {
         BodyFormat::LokiPush => &[1, 2],
@@ -16,16 +16,16 @@ pub fn split_body(body: &[u8], format: BodyFormat, encoding: BodyEncoding) -> Op
         BodyFormat::OtlpLogs | BodyFormat::OtlpMetrics => &[1, 2, 2],
     };
     let halves = match encoding {
-        BodyEncoding::Protobuf => split_message(body, path)?,
-        BodyEncoding::SnappyProtobuf => {
+        RequestEncoding::Protobuf => split_message(body, path)?,
+        RequestEncoding::SnappyProtobuf => {
             let message = wire::snappy::decompress(body, MAX_INFLATED_BYTES).ok()?;
             split_message(&message, path)?.map(|half| wire::snappy::compress(&half))
         }
-        BodyEncoding::GzipProtobuf => {
+        RequestEncoding::GzipProtobuf => {
             let message = wire::gzip::decompress(body, MAX_INFLATED_BYTES).ok()?;
             split_message(&message, path)?.map(|half| wire::gzip::compress(&half))
         }
-        BodyEncoding::Json | BodyEncoding::GzipJson => return None,
+        RequestEncoding::Json | RequestEncoding::GzipJson => return None,
     };
     Some(halves.map(Bytes::from))
 }

@@ -13,7 +13,7 @@ pub type SeriesKey = (Option<TenantId>, Labels);
 
 /// All series of a job at one moment.
 #[derive(Debug, Default)]
-pub struct SeriesSet {
+pub struct ObjectSeriesSet {
     pub values: HashMap<SeriesKey, f64>,
     /// Samples that were taken since the last set, oldest first, with times in Unix milliseconds.
     pub earlier: HashMap<SeriesKey, Vec<(i64, f64)>>,
@@ -21,12 +21,12 @@ pub struct SeriesSet {
 
 /// Adds the series of one object, which share a tenant and some labels.
 pub struct ObjectSeries<'s> {
-    set: &'s mut SeriesSet,
+    set: &'s mut ObjectSeriesSet,
     tenant: Option<TenantId>,
     shared: LabelsBuilder,
 }
 
-impl SeriesSet {
+impl ObjectSeriesSet {
     pub fn object(&mut self, tenant: Option<TenantId>, shared: &[(&str, &str)]) -> ObjectSeries<'_> {
         let shared = LabelsBuilder::from(&Labels::from_pairs(shared.iter().copied()));
         ObjectSeries { set: self, tenant, shared }
@@ -68,7 +68,7 @@ pub struct SeriesWriter {
 }
 
 #[derive(Default)]
-struct PendingRequest {
+struct TenantRequest {
     bytes: Vec<u8>,
     samples: u64,
 }
@@ -84,16 +84,16 @@ impl SeriesWriter {
     }
 
     /// Writes all series at `time`, in Unix milliseconds. Returns the number of samples.
-    pub async fn write_all(&mut self, set: SeriesSet, time: i64) -> u64 {
+    pub async fn write_all(&mut self, set: ObjectSeriesSet, time: i64) -> u64 {
         self.write(set, time, true).await
     }
 
     /// Writes only the series that are new, have changed or have ended.
-    pub async fn write_changes(&mut self, set: SeriesSet, time: i64) -> u64 {
+    pub async fn write_changes(&mut self, set: ObjectSeriesSet, time: i64) -> u64 {
         self.write(set, time, false).await
     }
 
-    async fn write(&mut self, set: SeriesSet, time: i64, repeats_values: bool) -> u64 {
+    async fn write(&mut self, set: ObjectSeriesSet, time: i64, repeats_values: bool) -> u64 {
         // Two samples of a series must not have the same time.
         let time = if time == self.last_time { time + 1 } else { time };
         let is_wanted = |(key, value): &(&SeriesKey, &f64)| repeats_values || self.last_values.get(key) != Some(value);
@@ -105,7 +105,7 @@ impl SeriesWriter {
 
         let mut total = 0;
         for rows in rows.chunk_by(|a, b| a.0.0 == b.0.0) {
-            let mut request = PendingRequest::default();
+            let mut request = TenantRequest::default();
             for (at, (key, value)) in rows.iter().enumerate() {
                 let earlier = set.earlier.get(key).map_or(&[][..], Vec::as_slice);
                 self.encode_series(&mut request, &key.1, earlier, (time, *value));
@@ -120,7 +120,7 @@ impl SeriesWriter {
         total
     }
 
-    fn encode_series(&self, request: &mut PendingRequest, labels: &Labels, earlier: &[(i64, f64)], last: (i64, f64)) {
+    fn encode_series(&self, request: &mut TenantRequest, labels: &Labels, earlier: &[(i64, f64)], last: (i64, f64)) {
         let mut series = Vec::new();
         match self.external_labels.is_empty() {
             true => put_labels(&mut series, labels),
@@ -146,8 +146,8 @@ mod tests {
     use super::*;
     use source_fixture::AgentFixture;
 
-    fn set_of(values: &[(&str, f64)]) -> SeriesSet {
-        let mut set = SeriesSet::default();
+    fn set_of(values: &[(&str, f64)]) -> ObjectSeriesSet {
+        let mut set = ObjectSeriesSet::default();
         let mut object = set.object(Some(TenantId::new("docs").unwrap()), &[("cluster", "own")]);
         values.iter().for_each(|(name, value)| object.add(name, &[], *value));
         set

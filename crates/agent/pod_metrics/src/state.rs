@@ -11,7 +11,7 @@ mod workloads;
 
 pub use cluster::ClusterStateJob;
 
-use crate::series::{SeriesSet, SeriesWriter};
+use crate::series::{ObjectSeriesSet, SeriesWriter};
 use crate::timing::{CHANGE_DELAY, changed, read_interval, ticks};
 use discovery::{DiscoveryHub, PodIndex};
 use job_config::ConfigValue;
@@ -57,7 +57,7 @@ impl PodStateJob {
                 () = changed(Some(&mut pods)) => false,
             };
             let index = pods.borrow_and_update().clone();
-            let mut set = SeriesSet::default();
+            let mut set = ObjectSeriesSet::default();
             index.live().for_each(|pod| self.add_pod(&mut set, pod, &context.tenants));
             let samples = match is_tick {
                 true => writer.write_all(set, unix_millis()).await,

@@ -3,8 +3,8 @@
 use crate::config::ScrapeSettings;
 use crate::error::ScrapeError;
 use crate::inflate::GzipInflater;
-use crate::schedule::TimeSlice;
-use crate::series::TargetSeries;
+use crate::schedule::ParsingSlice;
+use crate::series::ScrapedSeries;
 use exposition::{ExpositionParser, ParserOptions};
 use job_config::HttpClient;
 use model::ByteSize;
@@ -42,7 +42,7 @@ impl TargetFetcher {
     }
 
     /// Adds the samples of one response to `series`. Returns its size after decompression.
-    pub async fn fetch(&self, series: &mut TargetSeries) -> Result<u64, ScrapeError> {
+    pub async fn fetch(&self, series: &mut ScrapedSeries) -> Result<u64, ScrapeError> {
         let fetch = async { self.read_response(self.request().await?, series).await };
         tokio::time::timeout(self.timeout, fetch).await.map_err(|_| ScrapeError::Timeout(self.timeout))?
     }
@@ -70,7 +70,7 @@ impl TargetFetcher {
         Ok(request.send().await?)
     }
 
-    async fn read_response(&self, mut response: Response, series: &mut TargetSeries) -> Result<u64, ScrapeError> {
+    async fn read_response(&self, mut response: Response, series: &mut ScrapedSeries) -> Result<u64, ScrapeError> {
         let mut inflater = header(&response, CONTENT_ENCODING).eq_ignore_ascii_case("gzip").then(GzipInflater::new);
         let mut body = BodyReader {
             parser: self.parser_for(&response),
@@ -78,7 +78,7 @@ impl TargetFetcher {
             series,
             read_bytes: 0,
             limit: self.settings.limits.body_size_limit,
-            time_slice: TimeSlice::begin(),
+            time_slice: ParsingSlice::begin(),
         };
         let mut received_bytes = 0;
         while let Some(chunk) = response.chunk().await? {
@@ -114,10 +114,10 @@ fn header(response: &Response, name: HeaderName) -> &str {
 struct BodyReader<'a> {
     parser: ExpositionParser,
     parse_turn: Arc<AsyncMutex<()>>,
-    series: &'a mut TargetSeries,
+    series: &'a mut ScrapedSeries,
     read_bytes: u64,
     limit: ByteSize,
-    time_slice: TimeSlice,
+    time_slice: ParsingSlice,
 }
 
 impl BodyReader<'_> {

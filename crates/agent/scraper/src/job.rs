@@ -6,7 +6,7 @@ pub use relabeling::TargetError;
 
 use crate::config::{ScrapeDefaults, ScrapeProtocol, ScrapeSettings};
 use crate::pool::start_targets;
-use crate::schedule::TimeSlice;
+use crate::schedule::ParsingSlice;
 use crate::scrape_loop::STATUS_KIND;
 use crate::target::{ScrapeTarget, without_secrets};
 use discovery::{DiscoveryConfig, DiscoveryHub, TargetSet};
@@ -98,7 +98,7 @@ impl ScrapeJob {
     ) -> (Vec<ScrapeTarget>, HashSet<InvalidTarget>) {
         let mut targets = Vec::new();
         let mut invalid = HashSet::new();
-        let mut time_slice = TimeSlice::begin();
+        let mut time_slice = ParsingSlice::begin();
         for labels in discovered {
             match self.relabeling.build_target(labels, tenants) {
                 Ok(target) => targets.extend(target),

@@ -3,7 +3,7 @@
 use crate::config::ScrapeDefaults;
 use crate::scrape_loop::ScrapeLoop;
 use crate::target::ScrapeTarget;
-use job_config::{HttpClient, HttpClientConfig};
+use job_config::{ConnectionConfig, HttpClient};
 use model::{Labels, TenantId};
 use source_context::SourceContext;
 use std::collections::HashMap;
@@ -37,7 +37,7 @@ struct ScrapePool {
     context: SourceContext,
     defaults: ScrapeDefaults,
     running: HashMap<TargetKey, RunningTarget>,
-    clients: Vec<(HttpClientConfig, HttpClient)>,
+    clients: Vec<(ConnectionConfig, HttpClient)>,
     loops: JoinSet<()>,
 }
 
@@ -75,7 +75,7 @@ impl ScrapePool {
         RunningTarget { target: target.clone(), _end: end }
     }
 
-    fn client_for(&mut self, config: &HttpClientConfig) -> HttpClient {
+    fn client_for(&mut self, config: &ConnectionConfig) -> HttpClient {
         if let Some((_, client)) = self.clients.iter().find(|(known, _)| known == config) {
             return client.clone();
         }

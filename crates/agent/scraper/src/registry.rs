@@ -21,7 +21,7 @@ pub(crate) struct TargetRegistry {
     hasher: RandomState,
     /// How many running targets have each series.
     holders: Mutex<HashMap<u64, u32>>,
-    tenants: Mutex<HashMap<Option<TenantId>, Weak<TenantUsage>>>,
+    tenants: Mutex<HashMap<Option<TenantId>, Weak<TenantScrapes>>>,
     tenant_memory_limit: ByteSize,
 }
 
@@ -79,7 +79,7 @@ impl TargetRegistry {
 }
 
 #[derive(Debug, Default)]
-struct TenantUsage {
+struct TenantScrapes {
     memory_bytes: AtomicU64,
     parse_turn: Arc<AsyncMutex<()>>,
     /// The start of the current interval, and the hashes of the metadata that was sent in it.
@@ -88,7 +88,7 @@ struct TenantUsage {
 
 /// The part of one target in the usage of its tenant.
 pub(crate) struct TenantShare {
-    usage: Arc<TenantUsage>,
+    usage: Arc<TenantScrapes>,
     /// Held while a piece of a response is parsed, so that many targets of a tenant get no more CPU than one.
     pub parse_turn: Arc<AsyncMutex<()>>,
     memory_limit: ByteSize,

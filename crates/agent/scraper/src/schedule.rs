@@ -60,11 +60,11 @@ impl ScrapeSchedule {
 }
 
 /// Lets other tasks run during long work.
-pub(crate) struct TimeSlice(Instant);
+pub(crate) struct ParsingSlice(Instant);
 
-impl TimeSlice {
-    pub fn begin() -> TimeSlice {
-        TimeSlice(Instant::now())
+impl ParsingSlice {
+    pub fn begin() -> ParsingSlice {
+        ParsingSlice(Instant::now())
     }
 
     pub async fn yield_if_used(&mut self) {

@@ -4,7 +4,7 @@ use crate::config::ScrapeDefaults;
 use crate::error::ScrapeError;
 use crate::fetch::TargetFetcher;
 use crate::schedule::ScrapeSchedule;
-use crate::series::TargetSeries;
+use crate::series::ScrapedSeries;
 use crate::target::ScrapeTarget;
 use job_config::HttpClient;
 use model::clock::unix_millis;
@@ -23,7 +23,7 @@ pub(crate) struct ScrapeLoop {
     context: SourceContext,
     fetcher: TargetFetcher,
     schedule: ScrapeSchedule,
-    series: TargetSeries,
+    series: ScrapedSeries,
     refusal: Option<String>,
     status: SourceStatus,
 }
@@ -41,7 +41,7 @@ impl ScrapeLoop {
         ScrapeLoop {
             context: context.clone(),
             schedule: ScrapeSchedule::new(&target, &external_labels, unix_millis()),
-            series: TargetSeries::new(&target, external_labels, Arc::clone(&defaults.registry)),
+            series: ScrapedSeries::new(&target, external_labels, Arc::clone(&defaults.registry)),
             fetcher: TargetFetcher::new(client, target.url, target.settings),
             refusal: target.refusal,
             status,

@@ -32,7 +32,7 @@ const MAX_OUTPUT_FACTOR: u64 = 4;
 /// relabeled in each scrape.
 const MEMORY_BYTES_PER_KEY: usize = 256;
 
-pub(crate) struct TargetSeries {
+pub(crate) struct ScrapedSeries {
     settings: Arc<ScrapeSettings>,
     tenant: Option<TenantId>,
     series_tenants: Option<SeriesTenants>,
@@ -45,15 +45,15 @@ pub(crate) struct TargetSeries {
     metadata_sent_at: Option<Instant>,
 }
 
-impl TargetSeries {
-    pub fn new(target: &ScrapeTarget, external_labels: Labels, registry: Arc<TargetRegistry>) -> TargetSeries {
+impl ScrapedSeries {
+    pub fn new(target: &ScrapeTarget, external_labels: Labels, registry: Arc<TargetRegistry>) -> ScrapedSeries {
         let mut table = SeriesTable::new(target.labels.iter().chain(&external_labels));
         let labeler = SeriesLabeler::new(target, external_labels);
         for name in report::metric_names(&target.settings) {
             let labels = labeler.report_labels(name);
             table.add_series(registry.series_id(target.tenant.as_ref(), &labels), &target.tenant, &labels);
         }
-        TargetSeries {
+        ScrapedSeries {
             settings: Arc::clone(&target.settings),
             tenant: target.tenant.clone(),
             series_tenants: target.series_tenants.clone(),

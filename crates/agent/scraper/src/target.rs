@@ -64,11 +64,11 @@ pub enum SeriesTenant {
     Dropped,
 }
 
-type TenantChoice = dyn Fn(&Labels) -> SeriesTenant + Send + Sync;
+type SeriesTenantChoice = dyn Fn(&Labels) -> SeriesTenant + Send + Sync;
 
 /// Chooses the tenant of each series. Only clones are equal.
 #[derive(Clone)]
-pub struct SeriesTenants(Arc<TenantChoice>);
+pub struct SeriesTenants(Arc<SeriesTenantChoice>);
 
 impl SeriesTenants {
     /// `choose` gets the labels after `metric_relabel_configs`. Its answer is kept for as long as the series exists.

@@ -8,7 +8,7 @@ mod scripted_target;
 mod staleness;
 
 use crate::fetch::TargetFetcher;
-use crate::series::TargetSeries;
+use crate::series::ScrapedSeries;
 use crate::{ScrapeDefaults, ScrapeJob, ScrapeTarget};
 use job_config::{ConfigFile, HttpClient};
 use model::Labels;
@@ -44,7 +44,7 @@ struct ScrapeTest {
 
 struct ManualTarget {
     fetcher: TargetFetcher,
-    series: TargetSeries,
+    series: ScrapedSeries,
 }
 
 impl ScrapeTest {
@@ -65,7 +65,7 @@ impl ScrapeTest {
         change(&mut target);
         let registry = Arc::clone(&self.defaults.registry);
         ManualTarget {
-            series: TargetSeries::new(&target, self.defaults.external_labels.clone(), registry),
+            series: ScrapedSeries::new(&target, self.defaults.external_labels.clone(), registry),
             fetcher: TargetFetcher::new(HttpClient::new(target.settings.http.clone()), target.url, target.settings),
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::route::OutputRoute;
 use model::{Labels, TenantId};
-use outbox::{BodyEncoding, BodyFormat, Outbox, OutboxCommit, OutboxError, OverflowPolicy, PushBody};
+use outbox::{BodyFormat, Outbox, OutboxCommit, OutboxError, OverflowPolicy, RequestBody, RequestEncoding};
 use source_status::StatusBoard;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub struct LogWriter {
     status: StatusBoard,
     routes: Arc<[OutputRoute]>,
     overflow: OverflowPolicy,
-    streams: Vec<StreamEntries>,
+    streams: Vec<PendingStream>,
     stream_indexes: HashMap<LogStream, usize>,
     /// The stream of the last line, which the next one usually has too.
     last_index: usize,
@@ -41,7 +41,7 @@ pub struct LogWriter {
     first_change: Option<Instant>,
 }
 
-struct StreamEntries {
+struct PendingStream {
     stream: LogStream,
     entries: Vec<u8>,
     rows: u64,
@@ -76,11 +76,11 @@ impl LogWriter {
             return self.push(stream, time, &line[..line.floor_char_boundary(MAX_LINE_BYTES)], &metadata);
         }
         let is_last =
-            |last: &StreamEntries| last.stream.labels.ptr_eq(&stream.labels) && last.stream.tenant == stream.tenant;
+            |last: &PendingStream| last.stream.labels.ptr_eq(&stream.labels) && last.stream.tenant == stream.tenant;
         if !self.streams.get(self.last_index).is_some_and(is_last) {
             self.last_index = self.find_stream(stream);
         }
-        let StreamEntries { entries, rows, .. } = &mut self.streams[self.last_index];
+        let PendingStream { entries, rows, .. } = &mut self.streams[self.last_index];
         let bytes_before = entries.len();
         put_entry(entries, time, line, metadata);
         *rows += 1;
@@ -138,7 +138,7 @@ impl LogWriter {
         self.first_change.get_or_insert_with(Instant::now);
         self.bytes += stream.labels.packed().len();
         self.stream_indexes.insert(stream.clone(), self.streams.len());
-        self.streams.push(StreamEntries { stream: stream.clone(), entries: Vec::new(), rows: 0 });
+        self.streams.push(PendingStream { stream: stream.clone(), entries: Vec::new(), rows: 0 });
         self.streams.len() - 1
     }
 
@@ -155,15 +155,15 @@ impl LogWriter {
     }
 
     /// `streams` are of one tenant, and at least one.
-    fn build_body(&self, route: &OutputRoute, streams: &[StreamEntries]) -> PushBody {
-        let size = |part: &StreamEntries| part.entries.len() + 2 * part.stream.labels.packed().len();
+    fn build_body(&self, route: &OutputRoute, streams: &[PendingStream]) -> RequestBody {
+        let size = |part: &PendingStream| part.entries.len() + 2 * part.stream.labels.packed().len();
         let mut body = Vec::with_capacity(streams.iter().map(size).sum());
-        for StreamEntries { stream, entries, .. } in streams {
+        for PendingStream { stream, entries, .. } in streams {
             put_stream(&mut body, &route.stream_text(&stream.labels), entries);
         }
-        PushBody {
+        RequestBody {
             queue: route.queue(streams[0].stream.tenant.as_ref(), BodyFormat::LokiPush, self.overflow),
-            encoding: BodyEncoding::SnappyProtobuf,
+            encoding: RequestEncoding::SnappyProtobuf,
             rows: streams.iter().map(|part| part.rows).sum(),
             bytes: wire::snappy::compress(&body),
         }

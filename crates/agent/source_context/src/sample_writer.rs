@@ -3,7 +3,7 @@
 use crate::route::OutputRoute;
 use model::TenantId;
 use node::StopSignal;
-use outbox::{BodyEncoding, BodyFormat, Outbox, OutboxCommit, OverflowPolicy, PushBody};
+use outbox::{BodyFormat, Outbox, OutboxCommit, OverflowPolicy, RequestBody, RequestEncoding};
 use source_status::StatusBoard;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -100,7 +100,7 @@ impl SampleWriter {
         self.commit(bodies).await;
     }
 
-    async fn commit(&self, bodies: Vec<PushBody>) {
+    async fn commit(&self, bodies: Vec<RequestBody>) {
         if !bodies.is_empty() {
             // This fails only if the outbox has ended, and then the agent stops.
             let _ = self.0.outbox.commit(OutboxCommit { bodies, positions: Vec::new() }).await;
@@ -112,12 +112,12 @@ impl SampleWriter {
     }
 }
 
-fn build_body(route: &OutputRoute, tenant: Option<&TenantId>, batch: &SampleBatch) -> Option<PushBody> {
+fn build_body(route: &OutputRoute, tenant: Option<&TenantId>, batch: &SampleBatch) -> Option<RequestBody> {
     let relabeled = (!route.sample_rules.is_empty()).then(|| relabel_batch(batch, &route.sample_rules));
     let SampleBatch { request, samples } = relabeled.as_ref().unwrap_or(batch);
-    (!request.is_empty()).then(|| PushBody {
+    (!request.is_empty()).then(|| RequestBody {
         queue: route.queue(tenant, BodyFormat::RemoteWrite, OverflowPolicy::DropOldest),
-        encoding: BodyEncoding::SnappyProtobuf,
+        encoding: RequestEncoding::SnappyProtobuf,
         rows: *samples,
         bytes: wire::snappy::compress(request),
     })

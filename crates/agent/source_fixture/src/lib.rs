@@ -4,7 +4,7 @@ mod recorder;
 
 pub use recorder::{PushRecorder, RecordedLine, RecordedPush, RecordedSample};
 
-use job_config::HttpClientConfig;
+use job_config::ConnectionConfig;
 use model::Labels;
 use node::ProcessNode;
 use outbox::{Destination, DestinationUrl, MIN_MAX_SIZE, Outbox};
@@ -84,7 +84,7 @@ pub async fn wait_for<T>(what: &str, mut find: impl FnMut() -> Option<T>) -> T {
 }
 
 fn open_context(folder: &Path, server: &PushRecorder) -> SourceContext {
-    let destination = Destination::new("main", DestinationUrl::Server(server.url()), None, HttpClientConfig::default());
+    let destination = Destination::new("main", DestinationUrl::Server(server.url()), None, ConnectionConfig::default());
     let status = StatusBoard::default();
     let outbox = Outbox::open(&folder.join("queue"), MIN_MAX_SIZE, vec![destination], status.clone());
     let outbox = outbox.expect("the queue opens");

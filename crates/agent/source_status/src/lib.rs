@@ -7,4 +7,4 @@ mod board;
 mod source;
 
 pub use board::{LossCount, StatusBoard};
-pub use source::{SourceError, SourceReport, SourceStatus};
+pub use source::{SourceFailure, SourceReport, SourceStatus};

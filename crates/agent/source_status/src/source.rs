@@ -26,14 +26,14 @@ pub struct SourceReport {
     /// Bytes that are written and not read yet.
     pub lag_bytes: u64,
     pub last_success: Option<i64>,
-    pub last_error: Option<SourceError>,
+    pub last_error: Option<SourceFailure>,
     /// When a failure was last logged.
     #[serde(skip)]
     pub(crate) logged_at: Option<i64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct SourceError {
+pub struct SourceFailure {
     pub text: String,
     /// The first of the failures in a row.
     pub since: i64,
@@ -42,7 +42,7 @@ pub struct SourceError {
 
 impl SourceReport {
     /// The last error, unless the source has worked since.
-    pub fn current_error(&self) -> Option<&SourceError> {
+    pub fn current_error(&self) -> Option<&SourceFailure> {
         self.last_error.as_ref().filter(|error| !error.is_resolved)
     }
 }
@@ -75,7 +75,7 @@ impl SourceStatus {
             tracing::warn!(kind = report.kind, job = report.job, name = report.name, error = text, "source failed");
             report.logged_at = Some(since);
         }
-        report.last_error = Some(SourceError { text, since, is_resolved: false });
+        report.last_error = Some(SourceFailure { text, since, is_resolved: false });
     }
 
     pub fn set_lag_bytes(&self, bytes: u64) {

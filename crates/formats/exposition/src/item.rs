@@ -15,7 +15,7 @@ pub enum ExpositionItem<'a> {
 #[derive(Debug)]
 pub struct ServedSample<'a> {
     pub series: ServedSeries<'a>,
-    pub value: SampleValue<'a>,
+    pub value: ExposedValue<'a>,
     /// Unix milliseconds.
     pub time: Option<i64>,
     /// The type of its family; `None` if it belongs to none.
@@ -24,7 +24,7 @@ pub struct ServedSample<'a> {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub enum SampleValue<'a> {
+pub enum ExposedValue<'a> {
     Float(f64),
     Histogram(&'a Histogram),
 }

@@ -18,7 +18,7 @@ mod text;
 
 pub use bounds::{BUCKET_LABEL, QUANTILE_LABEL, write_bound};
 pub use error::{ExpositionError, ExpositionFault};
-pub use item::{ExemplarList, ExpositionItem, MetricFamily, MetricKind, SampleValue, ServedSample};
+pub use item::{ExemplarList, ExposedValue, ExpositionItem, MetricFamily, MetricKind, ServedSample};
 pub use label_buffer::{LabelBuffer, is_legacy_label_name, is_legacy_metric_name};
 pub use parser::{ExpositionFormat, ExpositionParser, ParserOptions};
 pub use series::ServedSeries;

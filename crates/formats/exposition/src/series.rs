@@ -10,13 +10,13 @@ use model::labels::METRIC_NAME;
 pub struct ServedSeries<'a> {
     /// A hash of the series as it is written. It is the same in each body with the same format and seed.
     pub key: u64,
-    pub(crate) source: SeriesSource<'a>,
+    pub(crate) source: ExposedSeries<'a>,
     /// The number of the line or family.
     pub(crate) position: u64,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum SeriesSource<'a> {
+pub(crate) enum ExposedSeries<'a> {
     Text(&'a [u8]),
     Protobuf(&'a ProtobufSeries<'a>),
 }
@@ -29,8 +29,8 @@ impl ServedSeries<'_> {
     pub fn read_labels(&self, labels: &mut LabelBuffer) -> Result<(), ExpositionError> {
         labels.clear();
         let (unit, read) = match self.source {
-            SeriesSource::Text(series) => (text::POSITION_UNIT, text::read_series(series, labels)),
-            SeriesSource::Protobuf(series) => (protobuf::POSITION_UNIT, series.read_labels(labels)),
+            ExposedSeries::Text(series) => (text::POSITION_UNIT, text::read_series(series, labels)),
+            ExposedSeries::Protobuf(series) => (protobuf::POSITION_UNIT, series.read_labels(labels)),
         };
         read.and_then(|()| check_labels(labels)).map_err(|fault| ExpositionError { unit, number: self.position, fault })
     }

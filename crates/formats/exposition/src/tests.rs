@@ -22,8 +22,8 @@ fn describe(item: ExpositionItem<'_>) -> Result<String, ExpositionError> {
     sample.series.read_labels(&mut labels)?;
     let mut text = join_labels(labels.iter()).replace("__name__=", "");
     text += &match sample.value {
-        SampleValue::Float(value) => format!(" {value}"),
-        SampleValue::Histogram(value) => {
+        ExposedValue::Float(value) => format!(" {value}"),
+        ExposedValue::Histogram(value) => {
             let spans: Vec<_> = value.positive_spans.iter().map(|span| (span.offset, span.length)).collect();
             format!(" {}/{} schema {} {spans:?} {:?}", value.sum, value.count, value.schema, value.positive)
         }

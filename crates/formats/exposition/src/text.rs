@@ -10,9 +10,9 @@ mod sample_line;
 pub(crate) use labels::read_series;
 
 use crate::error::{ExpositionFault, ParseStop};
-use crate::item::{ExemplarList, ExpositionItem, MetricFamily, SampleValue, ServedSample};
+use crate::item::{ExemplarList, ExposedValue, ExpositionItem, MetricFamily, ServedSample};
 use crate::parser::ParserOptions;
-use crate::series::{SeriesSource, ServedSeries};
+use crate::series::{ExposedSeries, ServedSeries};
 use comment::FamilyComment;
 use sample_line::SampleLine;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -135,8 +135,8 @@ impl TextParser {
         let SampleLine { series, value, time } = SampleLine::parse(line, self.is_open_metrics, &mut self.exemplars)?;
         let key = xxh3_64_with_seed(series, self.options.key_seed);
         let sample = ServedSample {
-            series: ServedSeries { key, source: SeriesSource::Text(series), position: self.line_number },
-            value: SampleValue::Float(value),
+            series: ServedSeries { key, source: ExposedSeries::Text(series), position: self.line_number },
+            value: ExposedValue::Float(value),
             time,
             kind: (!self.family.name.is_empty()).then_some(self.family.kind),
             exemplars: &self.exemplars,

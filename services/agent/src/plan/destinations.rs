@@ -1,7 +1,7 @@
 //! The servers that rows go to: the main one, and the endpoints that Promtail's and Prometheus's files name.
 
 use crate::args::{AgentArgs, VariableLookup};
-use job_config::{ConfigValue, HttpAuthorization, HttpClientConfig, SecretSource, TlsClientConfig};
+use job_config::{ConfigValue, ConnectionConfig, HttpAuthorization, SecretSource, TlsClientConfig};
 use model::TenantId;
 use outbox::{Destination, DestinationUrl};
 use reqwest::Url;
@@ -18,7 +18,7 @@ pub struct MainServer {
     /// `None` if neither the arguments nor the own file give one.
     address: Option<String>,
     tenant: Option<TenantId>,
-    http: HttpClientConfig,
+    http: ConnectionConfig,
 }
 
 /// An item of `clients` or `remote_write`.
@@ -49,11 +49,11 @@ impl MainServer {
         MainServer {
             address: address.and_then(|address| normalize_address(address).map_err(|why| key.error(why)).ok()),
             tenant: args.tenant.clone().or(root.get("tenant").tenant()),
-            http: HttpClientConfig {
+            http: ConnectionConfig {
                 authorization: token.map(HttpAuthorization::bearer),
                 tls,
                 proxy_from_environment: true,
-                ..HttpClientConfig::default()
+                ..ConnectionConfig::default()
             },
         }
     }
@@ -97,7 +97,7 @@ impl MainServer {
 
     fn read_endpoint<'f>(&self, name: &str, section: ConfigValue<'f>, tenant_key: Option<&str>) -> FileEndpoint<'f> {
         section.get("name").text();
-        let mut http = HttpClientConfig::read(&section);
+        let mut http = ConnectionConfig::read(&section);
         let in_header = read_headers(&section.get("headers"), &mut http);
         let tenant = tenant_key.and_then(|key| section.get(key).tenant()).or(in_header);
         let names_tenant = tenant.is_some();
@@ -122,13 +122,13 @@ fn name_endpoint(kind: &str, section: &ConfigValue<'_>, tenant_key: Option<&str>
         return format!("{kind}-{name}");
     }
     let tenant = tenant_key.and_then(|key| section.get(key).tenant());
-    let tenant = tenant.or_else(|| read_headers(&section.get("headers"), &mut HttpClientConfig::default()));
+    let tenant = tenant.or_else(|| read_headers(&section.get("headers"), &mut ConnectionConfig::default()));
     let url = DestinationUrl::Endpoint(section.get("url").text().unwrap_or_default().to_owned()).redacted();
     format!("{kind} {url} {}", tenant.as_ref().map_or("", TenantId::as_str)).trim_end().to_owned()
 }
 
 /// Adds the headers to `http`, except for that of the tenant, which it returns.
-fn read_headers(section: &ConfigValue<'_>, http: &mut HttpClientConfig) -> Option<TenantId> {
+fn read_headers(section: &ConfigValue<'_>, http: &mut ConnectionConfig) -> Option<TenantId> {
     let mut tenant = None;
     for (name, value) in section.entries() {
         match name.parse::<HeaderName>() {

@@ -9,7 +9,7 @@ const PAGE_HEAD: &str = include_str!("page.html");
 /// Longer cells may be wrapped.
 const MAX_SHORT_CELL_CHARS: usize = 32;
 
-struct TableRow {
+struct StatusRow {
     is_failing: bool,
     cells: Vec<String>,
 }
@@ -29,7 +29,7 @@ pub fn render(snapshot: &StatusSnapshot) -> String {
     page + &render_table("Sources", &columns, sources)
 }
 
-fn queue_row(snapshot: &StatusSnapshot, queue: &QueueReport) -> TableRow {
+fn queue_row(snapshot: &StatusSnapshot, queue: &QueueReport) -> StatusRow {
     let kind = match queue.format {
         BodyFormat::LokiPush => "lines",
         BodyFormat::RemoteWrite => "samples",
@@ -50,18 +50,18 @@ fn queue_row(snapshot: &StatusSnapshot, queue: &QueueReport) -> TableRow {
         describe_seconds(snapshot.queue_age_seconds(queue)),
         format!("{overflow}{}", queue.error.as_deref().unwrap_or("sending")),
     ];
-    TableRow { is_failing: queue.is_full || queue.error.is_some(), cells }
+    StatusRow { is_failing: queue.is_full || queue.error.is_some(), cells }
 }
 
-fn loss_row(loss: &LossCount) -> TableRow {
+fn loss_row(loss: &LossCount) -> StatusRow {
     let counts = [loss.events.to_string(), loss.rows.to_string(), describe_bytes(loss.bytes)];
-    TableRow {
+    StatusRow {
         is_failing: true,
         cells: [describe_tenant(&loss.tenant), loss.reason.into()].into_iter().chain(counts).collect(),
     }
 }
 
-fn source_row(snapshot: &StatusSnapshot, source: &SourceReport) -> TableRow {
+fn source_row(snapshot: &StatusSnapshot, source: &SourceReport) -> StatusRow {
     let age = |time| describe_seconds(snapshot.seconds_since(time));
     let error = source.last_error.as_ref().map(|error| match error.is_resolved {
         true => format!("{} ago, resolved: {}", age(error.since), error.text),
@@ -77,11 +77,11 @@ fn source_row(snapshot: &StatusSnapshot, source: &SourceReport) -> TableRow {
         source.last_success.map_or("none yet".into(), |time| format!("{} ago", age(time))),
         error.unwrap_or_default(),
     ];
-    TableRow { is_failing: source.current_error().is_some(), cells }
+    StatusRow { is_failing: source.current_error().is_some(), cells }
 }
 
 /// Failing rows come first.
-fn render_table(title: &str, columns: &[&str], mut rows: Vec<TableRow>) -> String {
+fn render_table(title: &str, columns: &[&str], mut rows: Vec<StatusRow>) -> String {
     if rows.is_empty() {
         return format!("<h2>{title}</h2>\n<p>Nothing.</p>\n");
     }

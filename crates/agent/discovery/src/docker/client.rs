@@ -4,7 +4,7 @@ use super::containers::{ContainerSummary, NetworkSummary};
 use super::log_stream::ContainerLogStream;
 use crate::error::DiscoveryError;
 use crate::response::{REQUEST_TIMEOUT, read_body, send_request, without_credentials};
-use job_config::{HttpClient, HttpClientConfig};
+use job_config::{ConnectionConfig, HttpClient};
 use reqwest::{Method, Response};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -71,7 +71,7 @@ struct InspectedState {
 
 impl DockerClient {
     /// Does no I/O. If `check_host` refuses the host, all requests fail.
-    pub fn new(host: &str, mut config: HttpClientConfig) -> DockerClient {
+    pub fn new(host: &str, mut config: ConnectionConfig) -> DockerClient {
         config.unix_socket = host.strip_prefix("unix://").map(PathBuf::from);
         let has_tls = config.tls != Default::default();
         let base_url = match host.strip_prefix("tcp://") {

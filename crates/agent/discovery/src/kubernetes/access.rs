@@ -3,7 +3,7 @@
 use super::kubeconfig::read_kubeconfig;
 use crate::meta_labels::join_host_port;
 use crate::response::check_http_url;
-use job_config::{ConfigValue, HttpAuthorization, HttpClientConfig, SecretSource, TlsClientConfig};
+use job_config::{ConfigValue, ConnectionConfig, HttpAuthorization, SecretSource, TlsClientConfig};
 use std::path::{Path, PathBuf};
 
 /// Where Kubernetes mounts the credentials of a pod.
@@ -27,7 +27,7 @@ pub enum ApiLocation {
 #[derive(Debug, Clone, PartialEq)]
 pub struct ApiEndpoint {
     pub url: String,
-    pub client: HttpClientConfig,
+    pub client: ConnectionConfig,
 }
 
 impl KubernetesAccess {
@@ -46,7 +46,7 @@ impl KubernetesAccess {
 
     /// An API server that needs no credentials, such as `kubectl proxy`.
     pub fn at_url(url: &str, node: Option<&str>) -> KubernetesAccess {
-        let endpoint = ApiEndpoint { url: url.to_owned(), client: HttpClientConfig::default() };
+        let endpoint = ApiEndpoint { url: url.to_owned(), client: ConnectionConfig::default() };
         KubernetesAccess { node: node.map(str::to_owned), location: ApiLocation::Server(Box::new(endpoint)) }
     }
 
@@ -58,11 +58,11 @@ impl KubernetesAccess {
 impl ApiLocation {
     /// Returns `None` if the section names no server.
     pub fn read(section: &ConfigValue<'_>) -> Option<ApiLocation> {
-        let client = HttpClientConfig::read(section);
+        let client = ConnectionConfig::read(section);
         let server = section.get("api_server");
         let kubeconfig = section.get("kubeconfig_file").path();
         if server.non_empty_text().is_none() {
-            if client != (HttpClientConfig { follow_redirects: client.follow_redirects, ..Default::default() }) {
+            if client != (ConnectionConfig { follow_redirects: client.follow_redirects, ..Default::default() }) {
                 section.warn("credentials, tls_config and proxy_url have no effect without api_server");
             }
             return kubeconfig.map(ApiLocation::Kubeconfig);
@@ -97,10 +97,10 @@ fn in_cluster_endpoint() -> Option<ApiEndpoint> {
     let host = std::env::var("KUBERNETES_SERVICE_HOST").ok()?;
     let port = std::env::var("KUBERNETES_SERVICE_PORT").ok().and_then(|port| port.parse().ok()).unwrap_or(443);
     let file = |name| SecretSource::File(Path::new(SERVICE_ACCOUNT_FOLDER).join(name));
-    let client = HttpClientConfig {
+    let client = ConnectionConfig {
         authorization: Some(HttpAuthorization::bearer(file("token"))),
         tls: TlsClientConfig { ca: Some(file("ca.crt")), ..TlsClientConfig::default() },
-        ..HttpClientConfig::default()
+        ..ConnectionConfig::default()
     };
     Some(ApiEndpoint { url: format!("https://{}", join_host_port(&host, port)), client })
 }

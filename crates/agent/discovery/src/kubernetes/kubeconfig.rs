@@ -4,7 +4,7 @@ use super::access::ApiEndpoint;
 use crate::response::check_http_url;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use job_config::{ConfigFile, ConfigValue, HttpAuthorization, HttpClientConfig, SecretSource, TlsClientConfig};
+use job_config::{ConfigFile, ConfigValue, ConnectionConfig, HttpAuthorization, SecretSource, TlsClientConfig};
 use std::path::Path;
 
 /// The agent runs no programs, and does not act as another user.
@@ -26,7 +26,7 @@ fn read_current_context(root: &ConfigValue<'_>) -> Result<ApiEndpoint, String> {
     let current = root.get("current-context").non_empty_text().ok_or("current-context is not set")?;
     let context = find_named(root, "context", current)?;
     let cluster = find_named(root, "cluster", context.get("cluster").text().unwrap_or_default())?;
-    let mut client = HttpClientConfig {
+    let mut client = ConnectionConfig {
         tls: TlsClientConfig {
             ca: read_pem(&cluster, "certificate-authority"),
             server_name: cluster.get("tls-server-name").non_empty_text().map(str::to_owned),
@@ -34,7 +34,7 @@ fn read_current_context(root: &ConfigValue<'_>) -> Result<ApiEndpoint, String> {
             ..TlsClientConfig::default()
         },
         proxy_url: cluster.get("proxy-url").non_empty_text().map(str::to_owned),
-        ..HttpClientConfig::default()
+        ..ConnectionConfig::default()
     };
     if let Some(name) = context.get("user").non_empty_text() {
         add_credentials(&find_named(root, "user", name)?, &mut client)?;
@@ -43,7 +43,7 @@ fn read_current_context(root: &ConfigValue<'_>) -> Result<ApiEndpoint, String> {
     Ok(ApiEndpoint { url, client })
 }
 
-fn add_credentials(user: &ConfigValue<'_>, client: &mut HttpClientConfig) -> Result<(), String> {
+fn add_credentials(user: &ConfigValue<'_>, client: &mut ConnectionConfig) -> Result<(), String> {
     if let Some(key) = UNSUPPORTED_USER_KEYS.iter().find(|key| user.get(key).is_set()) {
         return Err(format!("`{key}` is not supported; give the user a token or a client certificate"));
     }

@@ -29,11 +29,11 @@ pub struct TargetFinder {
 #[derive(Default)]
 struct FileTarget {
     /// `None` if the target is dropped or invalid.
-    files: Option<TargetFiles>,
+    files: Option<TargetPatterns>,
     status: Option<SourceStatus>,
 }
 
-struct TargetFiles {
+struct TargetPatterns {
     stream: LogStream,
     included: PathGlob,
     excluded: Option<PathGlob>,
@@ -81,7 +81,7 @@ impl TargetFinder {
     pub fn judge(&self, path: &Path) -> LogVerdict {
         let mut targets = self.targets.values().filter_map(|target| target.files.as_ref());
         match targets.find(|files| files.included.is_match(path) && files.allows(path)) {
-            Some(TargetFiles { stream, has_ended, .. }) => {
+            Some(TargetPatterns { stream, has_ended, .. }) => {
                 let labels = stream.labels.with("filename", &path.to_string_lossy());
                 let streams = LogStreams::one(LogStream { tenant: stream.tenant.clone(), labels });
                 LogVerdict::Read(LogDescription { streams, is_traefik: false, has_ended: *has_ended })
@@ -115,11 +115,11 @@ impl TargetFinder {
         // A pod has no file before it starts, and none on other nodes.
         let status = namespace.is_none().then(|| register(pattern, stream.tenant.clone()));
         let has_ended = matches!(discovered.value("__meta_kubernetes_pod_phase"), "Succeeded" | "Failed");
-        FileTarget { files: Some(TargetFiles { stream, included, excluded, namespace, has_ended }), status }
+        FileTarget { files: Some(TargetPatterns { stream, included, excluded, namespace, has_ended }), status }
     }
 }
 
-impl TargetFiles {
+impl TargetPatterns {
     fn allows(&self, path: &Path) -> bool {
         self.excluded.as_ref().is_none_or(|excluded| !excluded.is_match(path))
             && self.namespace.as_ref().is_none_or(|namespace| may_belong_to(path, namespace))

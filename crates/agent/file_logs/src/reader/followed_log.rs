@@ -20,7 +20,7 @@ const END_WAIT: Duration = Duration::from_secs(2);
 /// A log that was quiet for this long makes room for others when many files are open.
 const IDLE_TIME: Duration = Duration::from_secs(10);
 
-pub struct FollowedLog {
+pub struct JobLog {
     pub path: PathBuf,
     pub follower: LogFollower,
     /// Whether another log of the job has the file at this path.
@@ -47,12 +47,12 @@ pub enum TurnEnd {
     FileEnded,
 }
 
-impl FollowedLog {
-    pub fn new(saved: SavedLog, job: &JobOutput) -> FollowedLog {
+impl JobLog {
+    pub fn new(saved: SavedLog, job: &JobOutput) -> JobLog {
         let key = saved.key();
         let path = PathBuf::from(saved.path);
         let resume = |description| job.start_lines(description, Some(&saved.run));
-        FollowedLog {
+        JobLog {
             follower: job.start_follower(&path, saved.position),
             path,
             is_blocked: false,

@@ -1,6 +1,6 @@
 //! All logs of one job.
 
-use super::followed_log::{FollowedLog, TurnEnd};
+use super::followed_log::{JobLog, TurnEnd};
 use super::log_context::{JobOutput, ReadResources};
 use super::spare_positions::SparePositions;
 use crate::finder::{FolderScan, LogFinder};
@@ -18,7 +18,7 @@ use std::time::Instant;
 pub struct JobLogs {
     output: JobOutput,
     finder: LogFinder,
-    logs: Vec<FollowedLog>,
+    logs: Vec<JobLog>,
     paths: HashSet<PathBuf>,
     /// When the job first ran, in Unix nanoseconds. Files that were rotated before are not read.
     first_start: i64,
@@ -49,7 +49,7 @@ impl JobLogs {
             board: context.status,
             folders: FolderCache::default(),
         };
-        let logs: Vec<_> = saved.into_iter().map(|saved| FollowedLog::new(saved, &output)).collect();
+        let logs: Vec<_> = saved.into_iter().map(|saved| JobLog::new(saved, &output)).collect();
         let paths = logs.iter().map(|log| log.path.clone()).collect();
         let mut job = JobLogs { output, finder, logs, paths, first_start };
         job.finder.update();
@@ -57,7 +57,7 @@ impl JobLogs {
         job
     }
 
-    pub fn logs_mut(&mut self) -> &mut [FollowedLog] {
+    pub fn logs_mut(&mut self) -> &mut [JobLog] {
         &mut self.logs
     }
 
@@ -99,7 +99,7 @@ impl JobLogs {
             self.commit_if_full()?;
         }
         let limits = resources.limits;
-        let is_obsolete = |log: &mut FollowedLog| !found.contains(&log.path) && log.is_obsolete(&self.output, &limits);
+        let is_obsolete = |log: &mut JobLog| !found.contains(&log.path) && log.is_obsolete(&self.output, &limits);
         for log in self.logs.extract_if(.., is_obsolete).collect::<Vec<_>>() {
             self.paths.remove(&log.path);
             spare.forget(&log.path);
@@ -166,7 +166,7 @@ impl JobLogs {
         let start = || (LogPosition::start(if reads_history { 0 } else { self.first_start }), Default::default());
         let (position, splitter) = spare.take(path, &mut self.output.writer).unwrap_or_else(start);
         let saved = SavedLog { splitter, ..SavedLog::new(&self.output.name, path.to_owned(), position) };
-        let mut log = FollowedLog::new(saved, &self.output);
+        let mut log = JobLog::new(saved, &self.output);
         log.apply_verdict(self.finder.judge(path), &mut self.output);
         log.save(&mut self.output);
         self.paths.insert(path.to_owned());
@@ -192,7 +192,7 @@ impl JobLogs {
     }
 
     /// Calls `action` with a log and the claims of all others. Returns whether it has met a file that one still reads.
-    fn visit(&mut self, index: usize, action: impl FnOnce(&mut FollowedLog, OtherClaims<'_>, &mut JobOutput)) -> bool {
+    fn visit(&mut self, index: usize, action: impl FnOnce(&mut JobLog, OtherClaims<'_>, &mut JobOutput)) -> bool {
         let (before, rest) = self.logs.split_at_mut(index);
         let Some((log, after)) = rest.split_first_mut() else { return false };
         let is_blocked = Cell::new(false);

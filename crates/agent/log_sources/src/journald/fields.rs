@@ -1,6 +1,6 @@
 //! Reads and decompresses the fields of entries.
 
-use super::file::{JournalFile, JournalObject};
+use super::file::{JournalObject, JournaldFile};
 use super::format::{DATA_OBJECT, EntryHeader, JournalFileError, read_number};
 use std::sync::Arc;
 use wire::lines::{HTTP_WINDOW_LOG, InputCompression, StreamInflater};
@@ -18,14 +18,14 @@ const ZSTD_FLAG: u8 = 4;
 
 /// An entry with its fields.
 #[derive(Debug, Clone, Default)]
-pub struct JournalEntry {
+pub struct JournaldEntry {
     /// Unix nanoseconds.
     pub time: i64,
     /// Each is `NAME=value`.
     pub fields: Vec<Arc<str>>,
 }
 
-impl JournalEntry {
+impl JournaldEntry {
     /// The names and values. A name can occur several times.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.fields.iter().filter_map(|field| field.split_once('='))
@@ -51,9 +51,9 @@ struct CachedField {
 
 impl FieldReader {
     /// Leaves out a field that cannot be decoded, unless it may be the message.
-    pub fn read_entry(&mut self, file: &JournalFile, header: &EntryHeader) -> Result<JournalEntry, JournalFileError> {
+    pub fn read_entry(&mut self, file: &JournaldFile, header: &EntryHeader) -> Result<JournaldEntry, JournalFileError> {
         let time = i64::try_from(header.realtime).unwrap_or(i64::MAX).saturating_mul(1000);
-        let mut entry = JournalEntry { time, fields: Vec::with_capacity(header.field_offsets.len()) };
+        let mut entry = JournaldEntry { time, fields: Vec::with_capacity(header.field_offsets.len()) };
         let mut entry_bytes = 0;
         let mut failure = None;
         for offset in &header.field_offsets {
@@ -73,7 +73,7 @@ impl FieldReader {
         }
     }
 
-    fn read_field(&mut self, file: &JournalFile, offset: u64, max_bytes: usize) -> Result<Arc<str>, JournalFileError> {
+    fn read_field(&mut self, file: &JournaldFile, offset: u64, max_bytes: usize) -> Result<Arc<str>, JournalFileError> {
         self.slots.resize(CACHE_SLOTS, None);
         let file_id = file.header.file_id;
         let slot = &mut self.slots[(offset / 8) as usize % CACHE_SLOTS];

@@ -17,7 +17,7 @@ const MAX_ENTRY_OBJECT_BYTES: usize = 32 << 10;
 /// Each entry array is at least twice as large as the one before, so no valid file has this many.
 const MAX_ARRAYS: usize = 128;
 
-pub struct JournalFile {
+pub struct JournaldFile {
     file: File,
     pub header: FileHeader,
     /// The chain of entry arrays, as far as it has been followed.
@@ -38,10 +38,10 @@ pub struct JournalObject {
     pub size: u64,
 }
 
-impl JournalFile {
-    pub fn open(file: File) -> Result<JournalFile, JournalFileError> {
+impl JournaldFile {
+    pub fn open(file: File) -> Result<JournaldFile, JournalFileError> {
         let header = FileHeader::parse(&read_up_to(&file, 0, HEADER_BYTES)?)?;
-        Ok(JournalFile { file, header, arrays: Vec::new() })
+        Ok(JournaldFile { file, header, arrays: Vec::new() })
     }
 
     /// Reads the header again, which shows new entries.

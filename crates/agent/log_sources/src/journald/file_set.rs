@@ -1,7 +1,7 @@
 //! Merges the entries of all files of a job, while journald creates, renames and deletes them.
 
-use super::fields::{FieldReader, JournalEntry};
-use super::file::JournalFile;
+use super::fields::{FieldReader, JournaldEntry};
+use super::file::JournaldFile;
 use super::folders::{FolderListing, JournalFolder, ListedFile};
 use super::follower::{EntryLoss, FileFollower};
 use super::format::{EntryHeader, JournalFileError};
@@ -112,7 +112,7 @@ impl JournalFileSet {
     }
 
     /// Returns the oldest unread entry among those that the last scan has found.
-    pub fn next_entry(&mut self) -> Option<JournalEntry> {
+    pub fn next_entry(&mut self) -> Option<JournaldEntry> {
         loop {
             let headers = self.followers.iter().enumerate();
             let headers = headers.filter_map(|(index, follower)| Some((index, follower.next_header()?)));
@@ -177,11 +177,11 @@ impl JournalFileSet {
 }
 
 /// Returns `None` if the file was renamed or deleted after the listing.
-fn open_listed(listed: &ListedFile) -> Result<Option<JournalFile>, JournalFileError> {
+fn open_listed(listed: &ListedFile) -> Result<Option<JournaldFile>, JournalFileError> {
     let file = match File::open(&listed.path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         result => result?,
     };
     let metadata = file.metadata()?;
-    ((metadata.dev(), metadata.ino()) == listed.inode).then(|| JournalFile::open(file)).transpose()
+    ((metadata.dev(), metadata.ino()) == listed.inode).then(|| JournaldFile::open(file)).transpose()
 }

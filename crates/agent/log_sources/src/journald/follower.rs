@@ -1,7 +1,7 @@
 //! Reads one journal file from its position to its current end.
 
-use super::fields::{FieldReader, JournalEntry};
-use super::file::JournalFile;
+use super::fields::{FieldReader, JournaldEntry};
+use super::file::JournaldFile;
 use super::folders::ListedFile;
 use super::format::{EntryHeader, JournalFileError};
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,7 @@ pub struct EntryLoss {
 
 pub struct FileFollower {
     pub listed: ListedFile,
-    file: JournalFile,
+    file: JournaldFile,
     read_entries: u64,
     /// The entry at `read_entries`.
     next: Option<EntryHeader>,
@@ -36,7 +36,7 @@ pub struct FileFollower {
 }
 
 impl FileFollower {
-    pub fn new(listed: ListedFile, file: JournalFile, read_entries: u64) -> FileFollower {
+    pub fn new(listed: ListedFile, file: JournaldFile, read_entries: u64) -> FileFollower {
         FileFollower { listed, file, read_entries, next: None, is_closed: false, transient_error: None, losses: vec![] }
     }
 
@@ -75,7 +75,7 @@ impl FileFollower {
     }
 
     /// Takes the entry of [`next_header`](Self::next_header). Returns `None` if it cannot be read.
-    pub fn take_entry(&mut self, fields: &mut FieldReader) -> Option<JournalEntry> {
+    pub fn take_entry(&mut self, fields: &mut FieldReader) -> Option<JournaldEntry> {
         let header = self.next.take()?;
         let result = fields.read_entry(&self.file, &header);
         let entry = result.map_err(|error| self.skip_unreadable(1, error)).ok();
@@ -123,7 +123,7 @@ impl FileFollower {
 
 /// Reads a whole file, and returns the number of its readable entries.
 pub fn count_journal_entries(file: std::fs::File) -> usize {
-    let Ok(file) = JournalFile::open(file) else { return 0 };
+    let Ok(file) = JournaldFile::open(file) else { return 0 };
     let listed = ListedFile { path: Default::default(), inode: (0, 0), is_volatile: false };
     let mut follower = FileFollower::new(listed, file, 0);
     let mut fields = FieldReader::default();

@@ -1,6 +1,6 @@
 //! The labels and metadata of the built-in job.
 
-use super::fields::JournalEntry;
+use super::fields::JournaldEntry;
 use std::borrow::Cow;
 use std::collections::HashSet;
 
@@ -20,7 +20,7 @@ pub struct HostLabels {
 
 impl HostLabels {
     /// Returns `host`, `unit` and `service_name`. Some may be empty.
-    pub fn labels_of<'e>(&mut self, entry: &'e JournalEntry) -> [(&'static str, Cow<'e, str>); 3] {
+    pub fn labels_of<'e>(&mut self, entry: &'e JournaldEntry) -> [(&'static str, Cow<'e, str>); 3] {
         let unit = without_serial(unit_of(entry));
         let service_name = service_of(entry, &unit).to_owned();
         let host = entry.get("_HOSTNAME").unwrap_or_default();
@@ -39,7 +39,7 @@ impl HostLabels {
 }
 
 /// Returns what would make too many streams as labels.
-pub fn metadata_of(entry: &JournalEntry) -> Vec<(&'static str, &str)> {
+pub fn metadata_of(entry: &JournaldEntry) -> Vec<(&'static str, &str)> {
     let unit = Some(unit_of(entry)).filter(|unit| without_serial(unit) != *unit);
     let metadata = [
         ("level", level_of(entry)),
@@ -52,14 +52,14 @@ pub fn metadata_of(entry: &JournalEntry) -> Vec<(&'static str, &str)> {
 }
 
 /// All output of a service has priority 6 by default. Without a level here, Ouro finds the level in the text.
-fn level_of(entry: &JournalEntry) -> Option<&'static str> {
+fn level_of(entry: &JournaldEntry) -> Option<&'static str> {
     let priority: usize = entry.get("PRIORITY")?.parse().ok()?;
     let is_default = priority == 6 && (entry.get("_TRANSPORT") == Some("stdout"));
     LEVELS.get(priority).copied().filter(|_| !is_default)
 }
 
 /// What systemd says about a service belongs to that service, as in `journalctl -u`.
-fn unit_of(entry: &JournalEntry) -> &str {
+fn unit_of(entry: &JournaldEntry) -> &str {
     let subject = entry.get("UNIT").filter(|unit| entry.get("_PID") == Some("1") && unit.ends_with(".service"));
     subject.or_else(|| entry.get("_SYSTEMD_UNIT")).unwrap_or_default()
 }
@@ -78,7 +78,7 @@ fn without_serial(unit: &str) -> Cow<'_, str> {
     format!("{}.{kind}", words.join("-")).into()
 }
 
-fn service_of<'e>(entry: &'e JournalEntry, unit: &'e str) -> &'e str {
+fn service_of<'e>(entry: &'e JournaldEntry, unit: &'e str) -> &'e str {
     let service = unit.strip_suffix(".service").and_then(|stem| stem.split('@').next());
     // These two run any program.
     let service = service.filter(|name| !matches!(*name, "user" | "run"));
@@ -90,8 +90,8 @@ fn service_of<'e>(entry: &'e JournalEntry, unit: &'e str) -> &'e str {
 mod tests {
     use super::*;
 
-    fn entry(fields: &str) -> JournalEntry {
-        JournalEntry { time: 0, fields: fields.split(' ').map(Into::into).collect() }
+    fn entry(fields: &str) -> JournaldEntry {
+        JournaldEntry { time: 0, fields: fields.split(' ').map(Into::into).collect() }
     }
 
     #[test]

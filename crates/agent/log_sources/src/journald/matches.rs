@@ -1,6 +1,6 @@
 //! The key `matches`, which selects entries by their fields.
 
-use super::fields::JournalEntry;
+use super::fields::JournaldEntry;
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
@@ -9,7 +9,7 @@ use std::str::FromStr;
 pub struct FieldMatches(BTreeMap<String, Vec<String>>);
 
 impl FieldMatches {
-    pub fn accepts(&self, entry: &JournalEntry) -> bool {
+    pub fn accepts(&self, entry: &JournaldEntry) -> bool {
         self.0.values().all(|wanted| wanted.iter().any(|wanted| entry.fields.iter().any(|field| **field == **wanted)))
     }
 }
@@ -37,7 +37,7 @@ mod tests {
 
     #[test]
     fn names_are_all_required_and_values_are_alternatives() {
-        let entry = JournalEntry { time: 0, fields: vec!["A=1".into(), "B=2".into()] };
+        let entry = JournaldEntry { time: 0, fields: vec!["A=1".into(), "B=2".into()] };
         for (text, is_accepted) in [("", true), ("A=1 B=2", true), ("A=0 A=1", true), ("A=1 B=1", false), ("C=", false)]
         {
             assert_eq!(text.parse::<FieldMatches>().unwrap().accepts(&entry), is_accepted, "{text}");

@@ -1,7 +1,7 @@
 //! Passes the entries of a job's journal files to its pipeline, and commits them with their positions.
 
 use super::config::JournalConfig;
-use super::fields::JournalEntry;
+use super::fields::JournaldEntry;
 use super::file_set::{FileSetState, JournalFileSet, ScanReport};
 use super::host_labels::{HostLabels, metadata_of};
 use super::positions::FilePositions;
@@ -30,7 +30,7 @@ struct SavedJob {
     pipeline: Vec<u8>,
 }
 
-pub struct JournalReader {
+pub struct JournaldReader {
     config: JournalConfig,
     job: LogJob,
     job_key: String,
@@ -47,8 +47,13 @@ pub struct JournalReader {
     failure_status: Option<SourceStatus>,
 }
 
-impl JournalReader {
-    pub fn new(config: JournalConfig, job: LogJob, context: &SourceContext, positions: Option<&Path>) -> JournalReader {
+impl JournaldReader {
+    pub fn new(
+        config: JournalConfig,
+        job: LogJob,
+        context: &SourceContext,
+        positions: Option<&Path>,
+    ) -> JournaldReader {
         let key_prefix =
             if config.is_built_in { "journal/host".to_owned() } else { format!("journal/{:?}", job.name()) };
         let job_key = format!("{key_prefix}/job");
@@ -58,7 +63,7 @@ impl JournalReader {
         // Makes the first round commit, which saves the start even if there is no file yet.
         writer.set_position(&job_key, None);
         let file_positions = FilePositions::load(&context.outbox, format!("{key_prefix}/file/"));
-        JournalReader {
+        JournaldReader {
             files: JournalFileSet::new(config.folders.clone(), state, file_positions),
             streams: StreamCache::new(&job, &config.labels, context),
             host_labels: HostLabels::default(),
@@ -103,7 +108,7 @@ impl JournalReader {
         thread.sleep(next_scan.saturating_duration_since(Instant::now()))
     }
 
-    fn push_entry(&mut self, entry: &JournalEntry) {
+    fn push_entry(&mut self, entry: &JournaldEntry) {
         if !self.config.matches.accepts(entry) {
             return;
         }
@@ -116,7 +121,7 @@ impl JournalReader {
         self.uncommitted_rows += 1;
     }
 
-    fn labels_of<'e>(&mut self, entry: &'e JournalEntry) -> Vec<(Cow<'static, str>, Cow<'e, str>)> {
+    fn labels_of<'e>(&mut self, entry: &'e JournaldEntry) -> Vec<(Cow<'static, str>, Cow<'e, str>)> {
         let keyword = entry.get("PRIORITY").map(|priority| {
             let keyword = priority.parse().ok().and_then(|number: usize| PRIORITY_KEYWORDS.get(number).copied());
             ("PRIORITY_KEYWORD", keyword.unwrap_or(priority))

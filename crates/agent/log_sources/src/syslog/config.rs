@@ -1,6 +1,6 @@
 //! The section `syslog` of a job.
 
-use super::tls::TlsFiles;
+use super::tls::ListenerTlsFiles;
 use job_config::ConfigValue;
 use log_stages::LogJob;
 use model::{ByteSize, Labels};
@@ -25,7 +25,7 @@ pub struct SyslogConfig {
     /// `host:port` or `:port`.
     pub(super) address: String,
     pub(super) is_udp: bool,
-    pub(super) tls: Option<TlsFiles>,
+    pub(super) tls: Option<ListenerTlsFiles>,
     pub(super) idle_timeout: Duration,
     pub(super) max_message_bytes: usize,
     pub(super) max_connections: usize,
@@ -46,7 +46,7 @@ impl SyslogConfig {
             labels: section.get("labels").labels(),
             address: read_address(&section.get("listen_address")),
             is_udp: read_choice(&section.get("listen_protocol"), &["tcp", "udp"]) == "udp",
-            tls: TlsFiles::read(&section.get("tls_config")),
+            tls: ListenerTlsFiles::read(&section.get("tls_config")),
             idle_timeout: section
                 .get("idle_timeout")
                 .duration()

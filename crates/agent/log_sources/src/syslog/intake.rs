@@ -27,7 +27,7 @@ pub const FINAL_SILENCE: Duration = Duration::from_millis(50);
 /// …but no longer than this.
 pub const MAX_FINAL_READ_TIME: Duration = Duration::from_secs(1);
 
-pub struct MessageBatch {
+pub struct SyslogBatch {
     pub messages: Vec<(IpAddr, SyslogFrame)>,
     /// Gets the tenants of the lines, so that the sender can wait while one of their queues is full.
     pub tenants: Option<oneshot::Sender<Vec<Option<TenantId>>>>,
@@ -70,7 +70,7 @@ impl SyslogIntake {
         job: &LogJob,
         context: &SourceContext,
         status: SourceStatus,
-    ) -> mpsc::Sender<MessageBatch> {
+    ) -> mpsc::Sender<SyslogBatch> {
         let position_key = format!("syslog/{}/{}", config.scheme(), job.name());
         let overflow = if config.is_udp { OverflowPolicy::DropOldest } else { OverflowPolicy::PauseSource };
         let intake = SyslogIntake {
@@ -89,7 +89,7 @@ impl SyslogIntake {
         sender
     }
 
-    async fn run(mut self, mut batches: mpsc::Receiver<MessageBatch>) -> Result<(), OutboxError> {
+    async fn run(mut self, mut batches: mpsc::Receiver<SyslogBatch>) -> Result<(), OutboxError> {
         loop {
             let release = batches.is_empty().then(|| self.run.flush_idle(Instant::now(), &mut self.sink)).flatten();
             if self.sink.writer.is_due() {
@@ -109,7 +109,7 @@ impl SyslogIntake {
         self.commit().await
     }
 
-    async fn push_batch(&mut self, batch: MessageBatch) -> Result<(), OutboxError> {
+    async fn push_batch(&mut self, batch: SyslogBatch) -> Result<(), OutboxError> {
         self.sink.tenants.clear();
         for (sender, frame) in &batch.messages {
             self.push_message(*sender, frame);

@@ -2,7 +2,7 @@
 
 use super::config::SyslogConfig;
 use super::framing::{FrameSplitter, SyslogFrame};
-use super::intake::{FINAL_SILENCE, MAX_FINAL_READ_TIME, MessageBatch};
+use super::intake::{FINAL_SILENCE, MAX_FINAL_READ_TIME, SyslogBatch};
 use super::tls::ListenerTls;
 use crate::source_thread::ROOM_POLL_INTERVAL;
 use model::TenantId;
@@ -38,7 +38,7 @@ pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 /// What the connections of a listener share.
 pub struct TcpReceiver {
     config: SyslogConfig,
-    intake: mpsc::Sender<MessageBatch>,
+    intake: mpsc::Sender<SyslogBatch>,
     /// Only asked for room.
     queues: LogWriter,
     status: SourceStatus,
@@ -49,7 +49,7 @@ impl TcpReceiver {
     pub fn new(
         config: &SyslogConfig,
         context: &SourceContext,
-        intake: mpsc::Sender<MessageBatch>,
+        intake: mpsc::Sender<SyslogBatch>,
         status: SourceStatus,
     ) -> Arc<TcpReceiver> {
         let queues = context.log_writer(OverflowPolicy::PauseSource);
@@ -139,7 +139,7 @@ impl TcpReceiver {
         let (reply, tenants) = oneshot::channel();
         let messages = frames.into_iter().map(|frame| (sender, frame)).collect();
         // Both fail only after a failure of the queue, which ends the agent.
-        let _ = self.intake.send(MessageBatch { messages, tenants: Some(reply) }).await;
+        let _ = self.intake.send(SyslogBatch { messages, tenants: Some(reply) }).await;
         let tenants: Vec<Option<TenantId>> = tenants.await.unwrap_or_default();
         while !self.stop.is_set() && !tenants.iter().all(|tenant| self.queues.has_room(tenant.as_ref())) {
             sleep(ROOM_POLL_INTERVAL).await;

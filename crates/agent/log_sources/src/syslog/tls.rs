@@ -11,7 +11,7 @@ use tokio_rustls::TlsAcceptor;
 
 /// The section `tls_config`.
 #[derive(Debug, Clone)]
-pub struct TlsFiles {
+pub struct ListenerTlsFiles {
     cert: PathBuf,
     key: PathBuf,
     /// If set, clients need a certificate from one of these authorities.
@@ -26,19 +26,19 @@ struct PemTexts {
 }
 
 pub struct ListenerTls {
-    files: TlsFiles,
+    files: ListenerTlsFiles,
     texts: PemTexts,
     acceptor: TlsAcceptor,
 }
 
-impl TlsFiles {
+impl ListenerTlsFiles {
     /// Returns `None` if the section names no file.
-    pub fn read(section: &ConfigValue<'_>) -> Option<TlsFiles> {
+    pub fn read(section: &ConfigValue<'_>) -> Option<ListenerTlsFiles> {
         for name in ["server_name", "insecure_skip_verify"] {
             section.get(name).ignore("it is a setting of clients");
         }
         match (section.get("cert_file").path(), section.get("key_file").path(), section.get("ca_file").path()) {
-            (Some(cert), Some(key), ca) => return Some(TlsFiles { cert, key, ca }),
+            (Some(cert), Some(key), ca) => return Some(ListenerTlsFiles { cert, key, ca }),
             (None, None, None) => {}
             _ => section.error("TLS needs both cert_file and key_file"),
         }
@@ -52,7 +52,7 @@ impl TlsFiles {
 }
 
 impl ListenerTls {
-    pub fn load(files: TlsFiles) -> Result<ListenerTls, String> {
+    pub fn load(files: ListenerTlsFiles) -> Result<ListenerTls, String> {
         let texts = files.load()?;
         Ok(ListenerTls { acceptor: build_acceptor(&texts)?, files, texts })
     }

@@ -2,7 +2,7 @@
 
 use super::config::SyslogConfig;
 use super::framing::SyslogFrame;
-use super::intake::{MAX_FINAL_READ_TIME, MessageBatch};
+use super::intake::{MAX_FINAL_READ_TIME, SyslogBatch};
 use node::StopSignal;
 use source_context::SourceContext;
 use source_status::{SourceStatus, StatusBoard};
@@ -34,7 +34,7 @@ pub struct UdpReceiver {
     socket: UdpSocket,
     buffer: Vec<u8>,
     max_message_bytes: usize,
-    intake: mpsc::Sender<MessageBatch>,
+    intake: mpsc::Sender<SyslogBatch>,
     counted_drops: u32,
     board: StatusBoard,
     status: SourceStatus,
@@ -46,7 +46,7 @@ impl UdpReceiver {
         socket: UdpSocket,
         config: &SyslogConfig,
         context: &SourceContext,
-        intake: mpsc::Sender<MessageBatch>,
+        intake: mpsc::Sender<SyslogBatch>,
         status: SourceStatus,
     ) -> UdpReceiver {
         UdpReceiver {
@@ -98,7 +98,7 @@ impl UdpReceiver {
             tokio::task::consume_budget().await;
         } else {
             // This fails only after a failure of the queue, which ends the agent.
-            let _ = self.intake.send(MessageBatch { messages, tenants: None }).await;
+            let _ = self.intake.send(SyslogBatch { messages, tenants: None }).await;
         }
         batch_bytes >= BATCH_BYTES
     }

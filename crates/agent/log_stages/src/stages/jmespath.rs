@@ -8,13 +8,13 @@ use json_scanner::{JsonScanner, find_closing_quote};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum JsonOperand {
     /// Without steps, the whole document.
-    Path(Vec<JsonPathStep>),
+    Path(Vec<JmespathStep>),
     /// As JSON.
     Literal(String),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum JsonPathStep {
+pub(super) enum JmespathStep {
     Field(String),
     Index(isize),
 }
@@ -71,7 +71,7 @@ fn read_operand(rest: &mut &str) -> Result<JsonOperand, String> {
     }
 }
 
-fn read_field(rest: &mut &str) -> Result<JsonPathStep, String> {
+fn read_field(rest: &mut &str) -> Result<JmespathStep, String> {
     *rest = rest.trim_start();
     let is_quoted = rest.starts_with('"');
     let length = match is_quoted {
@@ -85,15 +85,15 @@ fn read_field(rest: &mut &str) -> Result<JsonPathStep, String> {
     *rest = after;
     let mut buffer = String::new();
     let name = if is_quoted { decode_string(name, &mut buffer).ok_or("a name has an invalid escape")? } else { name };
-    Ok(JsonPathStep::Field(name.to_owned()))
+    Ok(JmespathStep::Field(name.to_owned()))
 }
 
-fn read_index(rest: &mut &str) -> Result<Option<JsonPathStep>, String> {
+fn read_index(rest: &mut &str) -> Result<Option<JmespathStep>, String> {
     let Some((inner, after)) = rest.strip_prefix('[').and_then(|rest| rest.split_once(']')) else { return Ok(None) };
     let is_slice = inner.contains(':') && !inner.starts_with('?');
     let index = inner.trim().parse().map_err(|_| describe_unexpected(if is_slice { ":" } else { rest }))?;
     *rest = after;
-    Ok(Some(JsonPathStep::Index(index)))
+    Ok(Some(JmespathStep::Index(index)))
 }
 
 fn read_until<'e>(rest: &mut &'e str, quote: char) -> Result<&'e str, String> {

@@ -1,7 +1,7 @@
 //! The stage `json`.
 
 use super::buffers::StageBuffers;
-use super::jmespath::{JsonOperand, JsonPathStep, parse_jmespath};
+use super::jmespath::{JmespathStep, JsonOperand, parse_jmespath};
 use super::json_text::{decode_string, find_item, find_member, find_members};
 use super::keys::read_source;
 use super::outcome::StageOutcome;
@@ -31,7 +31,7 @@ impl JsonStage {
         let mut top_fields = Vec::new();
         for operand in expressions.iter().flat_map(|(_, operands)| operands) {
             if let JsonOperand::Path(steps) = operand
-                && let Some(JsonPathStep::Field(name)) = steps.first()
+                && let Some(JmespathStep::Field(name)) = steps.first()
                 && !top_fields.contains(name)
             {
                 top_fields.push(name.clone());
@@ -74,7 +74,7 @@ impl JsonStage {
         let (start, steps) = match operand {
             JsonOperand::Literal(json) => return Some(json),
             JsonOperand::Path(steps) => match steps.as_slice() {
-                [JsonPathStep::Field(name), steps @ ..] => {
+                [JmespathStep::Field(name), steps @ ..] => {
                     let index = self.top_fields.iter().position(|field| field == name)?;
                     (document.get(members[index].clone()?)?, steps)
                 }
@@ -82,8 +82,8 @@ impl JsonStage {
             },
         };
         steps.iter().try_fold(start, |value, step| match step {
-            JsonPathStep::Field(name) => find_member(value, name),
-            JsonPathStep::Index(index) => find_item(value, *index),
+            JmespathStep::Field(name) => find_member(value, name),
+            JmespathStep::Index(index) => find_item(value, *index),
         })
     }
 }
@@ -93,7 +93,7 @@ fn read_expression(name: &str, value: &ConfigValue<'_>) -> Option<Vec<JsonOperan
     match value.non_empty_text() {
         Some(_) => value.convert(parse_jmespath),
         None => Some(
-            parse_jmespath(name).unwrap_or_else(|_| vec![JsonOperand::Path(vec![JsonPathStep::Field(name.into())])]),
+            parse_jmespath(name).unwrap_or_else(|_| vec![JsonOperand::Path(vec![JmespathStep::Field(name.into())])]),
         ),
     }
 }

@@ -19,7 +19,8 @@ fn key(tenant: &str) -> QueueKey {
 
 /// Queues a body that begins with `number`, and makes that the tenant's position.
 fn push(log: &mut DiskLog, tenant: &str, number: u8, len: usize) {
-    let body = PushBody { queue: key(tenant), encoding: BodyEncoding::Protobuf, rows: 1, bytes: vec![number; len] };
+    let body =
+        RequestBody { queue: key(tenant), encoding: RequestEncoding::Protobuf, rows: 1, bytes: vec![number; len] };
     log.append(&OutboxCommit { bodies: vec![body], positions: vec![(tenant.into(), Some(vec![number]))] }, 0).unwrap();
     assert!(log.clean(false).unwrap().is_empty());
 }
@@ -68,19 +69,19 @@ fn the_positions_of_a_commit_may_be_larger_than_a_file() {
 }
 
 #[derive(Debug, Clone)]
-enum Step {
+enum LogStep {
     Push(usize, usize),
     Finish(usize),
     Forget(usize),
     Restart,
 }
 
-fn any_step() -> impl Strategy<Value = Step> {
+fn any_step() -> impl Strategy<Value = LogStep> {
     prop_oneof![
-        8 => (0..3usize, 1..50_000usize).prop_map(|(tenant, len)| Step::Push(tenant, len)),
-        8 => (0..2usize).prop_map(Step::Finish),
-        1 => (0..3usize).prop_map(Step::Forget),
-        1 => Just(Step::Restart),
+        8 => (0..3usize, 1..50_000usize).prop_map(|(tenant, len)| LogStep::Push(tenant, len)),
+        8 => (0..2usize).prop_map(LogStep::Finish),
+        1 => (0..3usize).prop_map(LogStep::Forget),
+        1 => Just(LogStep::Restart),
     ]
 }
 
@@ -96,22 +97,22 @@ proptest! {
         let mut positions = BTreeMap::new();
         for (number, step) in (0..).zip(steps) {
             match step {
-                Step::Push(tenant, len) => {
+                LogStep::Push(tenant, len) => {
                     // The last tenant is stuck, and has small bodies.
                     push(&mut log, tenants[tenant], number, if tenant == 2 { 1 + len / 100 } else { len });
                     queues[tenant].push_back(number);
                     positions.insert(tenants[tenant].to_owned(), vec![number]);
                 }
-                Step::Finish(tenant) => {
+                LogStep::Finish(tenant) => {
                     finish_oldest(&log, tenants[tenant]);
                     queues[tenant].pop_front();
                 }
-                Step::Forget(tenant) => {
+                LogStep::Forget(tenant) => {
                     let commit = OutboxCommit { bodies: Vec::new(), positions: vec![(tenants[tenant].into(), None)] };
                     log.append(&commit, 0).unwrap();
                     positions.remove(tenants[tenant]);
                 }
-                Step::Restart => {
+                LogStep::Restart => {
                     log.append(&OutboxCommit::default(), 0).unwrap();
                     drop(log);
                     log = open(folder.path());

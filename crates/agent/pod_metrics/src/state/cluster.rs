@@ -2,9 +2,9 @@
 
 use super::election::{PeerPod, PodName};
 use super::nodes::add_nodes;
-use super::workloads::{Workload, WorkloadKind};
+use super::workloads::{Workload, WorkloadResource};
 use super::{DEFAULT_INTERVAL, PodStateJob};
-use crate::series::{SeriesSet, SeriesWriter};
+use crate::series::{ObjectSeriesSet, SeriesWriter};
 use crate::timing::{CHANGE_DELAY, changed, read_interval, ticks};
 use discovery::{DiscoveryHub, Node, ObjectSet, Pod};
 use job_config::ConfigValue;
@@ -29,7 +29,7 @@ pub struct ClusterStateJob {
 
 struct ClusterWatches {
     nodes: watch::Receiver<ObjectSet<Node>>,
-    workloads: [(WorkloadKind, watch::Receiver<ObjectSet<Workload>>); 5],
+    workloads: [(WorkloadResource, watch::Receiver<ObjectSet<Workload>>); 5],
     unscheduled: Option<(PodStateJob, watch::Receiver<ObjectSet<Pod>>)>,
 }
 
@@ -78,7 +78,7 @@ impl ClusterStateJob {
         let pod_state = self.pod_state.clone().filter(|_| hub.node_name().is_some());
         let watches = ClusterWatches {
             nodes: hub.watch_objects("/api/v1/nodes", None),
-            workloads: WorkloadKind::ALL.map(|kind| (kind, hub.watch_objects(kind.api_path(), None))),
+            workloads: WorkloadResource::ALL.map(|kind| (kind, hub.watch_objects(kind.api_path(), None))),
             unscheduled: pod_state.map(|job| (job, hub.watch_objects("/api/v1/pods", Some("spec.nodeName=")))),
         };
         let mut writer = SeriesWriter::new(context);
@@ -116,8 +116,8 @@ async fn wait_for_election(
 }
 
 impl ClusterWatches {
-    fn collect(&self, tenants: &TenantPolicy, now_seconds: i64) -> SeriesSet {
-        let mut set = SeriesSet::default();
+    fn collect(&self, tenants: &TenantPolicy, now_seconds: i64) -> ObjectSeriesSet {
+        let mut set = ObjectSeriesSet::default();
         for (kind, watch) in &self.workloads {
             let workloads = watch.borrow().clone();
             workloads.iter().for_each(|workload| workload.add_series(*kind, &mut set, tenants));

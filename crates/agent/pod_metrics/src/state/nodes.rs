@@ -2,13 +2,13 @@
 
 use super::STATE_JOB;
 use super::pod_series::{add_condition, resource_unit};
-use crate::series::SeriesSet;
+use crate::series::ObjectSeriesSet;
 use discovery::{Node, sanitize_label_name};
 use std::collections::BTreeSet;
 
 /// Nodes belong to the default tenant. The tenants that are in `set` by now get only the number of those that are not
 /// ready: it explains their own failures, names no node, and fires none of the operator's alerts.
-pub fn add_nodes(set: &mut SeriesSet, nodes: &[&Node]) {
+pub fn add_nodes(set: &mut ObjectSeriesSet, nodes: &[&Node]) {
     let is_ready =
         |node: &Node| node.status.conditions.iter().any(|state| state.kind == "Ready" && state.status == "True");
     let not_ready = nodes.iter().filter(|node| !is_ready(node)).count();
@@ -19,7 +19,7 @@ pub fn add_nodes(set: &mut SeriesSet, nodes: &[&Node]) {
     nodes.iter().for_each(|node| add_node(set, node));
 }
 
-fn add_node(set: &mut SeriesSet, node: &Node) {
+fn add_node(set: &mut ObjectSeriesSet, node: &Node) {
     let series = &mut set.object(None, &[STATE_JOB, ("node", &node.metadata.name)]);
     series.add("kube_node_spec_unschedulable", &[], node.spec.unschedulable);
     for condition in &node.status.conditions {

@@ -1,7 +1,7 @@
 //! The `kube_pod_*` series of one pod.
 
 use super::{PodStateJob, STATE_JOB};
-use crate::series::{ObjectSeries, SeriesSet};
+use crate::series::{ObjectSeries, ObjectSeriesSet};
 use discovery::{ContainerStatus, ObjectCondition, ObjectMeta, Pod, PodContainer, sanitize_label_name};
 use source_context::TenantPolicy;
 
@@ -10,7 +10,7 @@ const PHASES: [&str; 5] = ["Pending", "Running", "Succeeded", "Failed", "Unknown
 const MAX_POD_LABELS: usize = 25;
 
 impl PodStateJob {
-    pub(super) fn add_pod(&self, set: &mut SeriesSet, pod: &Pod, tenants: &TenantPolicy) {
+    pub(super) fn add_pod(&self, set: &mut ObjectSeriesSet, pod: &Pod, tenants: &TenantPolicy) {
         let Ok(tenant) = tenants.tenant_of(&pod.discovery_labels()) else { return };
         let ObjectMeta { namespace, name, uid, .. } = &pod.metadata;
         let series = &mut set.object(tenant, &[STATE_JOB, ("namespace", namespace), ("pod", name), ("uid", uid)]);

@@ -2,7 +2,7 @@
 
 use super::election::{PeerPod, PodName};
 use super::nodes::add_nodes;
-use super::workloads::{Workload, WorkloadKind};
+use super::workloads::{Workload, WorkloadResource};
 use super::*;
 use crate::test_objects::{pod, read_settings, tenants_by_label};
 use discovery::{Node, Pod};
@@ -12,8 +12,8 @@ use source_context::TenantPolicy;
 
 const SHARED_LABELS: [&str; 4] = ["job", "namespace", "pod", "uid"];
 
-fn pod_series(settings: &str, patch: Value) -> SeriesSet {
-    let mut set = SeriesSet::default();
+fn pod_series(settings: &str, patch: Value) -> ObjectSeriesSet {
+    let mut set = ObjectSeriesSet::default();
     let pod = Pod::deserialize(pod("docs", patch)).unwrap();
     read_settings(settings, PodStateJob::read).add_pod(&mut set, &pod, &TenantPolicy::default());
     set
@@ -59,15 +59,15 @@ fn a_crashing_pod_has_the_series_of_the_shipped_alerts() {
 
 #[test]
 fn a_workload_goes_to_the_tenant_of_its_pods_and_a_node_to_the_operator() {
-    let mut set = SeriesSet::default();
+    let mut set = ObjectSeriesSet::default();
     let mut add = |kind, team: &str, status: Value| {
         let spec = json!({"template": {"metadata": {"labels": {"team": team}}}});
         let object = json!({"metadata": {"namespace": "docs", "name": "w"}, "spec": spec, "status": status});
         Workload::deserialize(object).unwrap().add_series(kind, &mut set, &tenants_by_label());
     };
-    add(WorkloadKind::Deployment, "a", json!({"unavailableReplicas": 2}));
-    add(WorkloadKind::Job, "b", json!({"conditions": [{"type": "Failed", "status": "True"}]}));
-    add(WorkloadKind::ReplicaSet, "a", json!({}));
+    add(WorkloadResource::Deployment, "a", json!({"unavailableReplicas": 2}));
+    add(WorkloadResource::Job, "b", json!({"conditions": [{"type": "Failed", "status": "True"}]}));
+    add(WorkloadResource::ReplicaSet, "a", json!({}));
     let node = json!({"metadata": {"name": "n"}, "status": {"conditions": [{"type": "Ready", "status": "Unknown"}]}});
     add_nodes(&mut set, &[&Node::deserialize(node).unwrap()]);
 

@@ -2,14 +2,14 @@
 
 use super::STATE_JOB;
 use super::pod_series::{add_condition, add_owner};
-use crate::series::{ObjectSeries, SeriesSet};
+use crate::series::{ObjectSeries, ObjectSeriesSet};
 use discovery::{ObjectCondition, ObjectMeta, Pod};
 use serde::Deserialize;
 use source_context::TenantPolicy;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum WorkloadKind {
+pub enum WorkloadResource {
     Deployment,
     ReplicaSet,
     StatefulSet,
@@ -62,41 +62,41 @@ struct WorkloadStatus {
     conditions: Vec<ObjectCondition>,
 }
 
-impl WorkloadKind {
-    pub const ALL: [WorkloadKind; 5] = [
-        WorkloadKind::Deployment,
-        WorkloadKind::ReplicaSet,
-        WorkloadKind::StatefulSet,
-        WorkloadKind::DaemonSet,
-        WorkloadKind::Job,
+impl WorkloadResource {
+    pub const ALL: [WorkloadResource; 5] = [
+        WorkloadResource::Deployment,
+        WorkloadResource::ReplicaSet,
+        WorkloadResource::StatefulSet,
+        WorkloadResource::DaemonSet,
+        WorkloadResource::Job,
     ];
 
     pub fn api_path(self) -> &'static str {
         match self {
-            WorkloadKind::Deployment => "/apis/apps/v1/deployments",
-            WorkloadKind::ReplicaSet => "/apis/apps/v1/replicasets",
-            WorkloadKind::StatefulSet => "/apis/apps/v1/statefulsets",
-            WorkloadKind::DaemonSet => "/apis/apps/v1/daemonsets",
-            WorkloadKind::Job => "/apis/batch/v1/jobs",
+            WorkloadResource::Deployment => "/apis/apps/v1/deployments",
+            WorkloadResource::ReplicaSet => "/apis/apps/v1/replicasets",
+            WorkloadResource::StatefulSet => "/apis/apps/v1/statefulsets",
+            WorkloadResource::DaemonSet => "/apis/apps/v1/daemonsets",
+            WorkloadResource::Job => "/apis/batch/v1/jobs",
         }
     }
 
     fn name_label(self) -> &'static str {
         match self {
-            WorkloadKind::Deployment => "deployment",
-            WorkloadKind::ReplicaSet => "replicaset",
-            WorkloadKind::StatefulSet => "statefulset",
-            WorkloadKind::DaemonSet => "daemonset",
-            WorkloadKind::Job => "job_name",
+            WorkloadResource::Deployment => "deployment",
+            WorkloadResource::ReplicaSet => "replicaset",
+            WorkloadResource::StatefulSet => "statefulset",
+            WorkloadResource::DaemonSet => "daemonset",
+            WorkloadResource::Job => "job_name",
         }
     }
 }
 
 impl Workload {
     /// A workload belongs to the tenant of the pods that it makes.
-    pub fn add_series(&self, kind: WorkloadKind, set: &mut SeriesSet, tenants: &TenantPolicy) {
+    pub fn add_series(&self, kind: WorkloadResource, set: &mut ObjectSeriesSet, tenants: &TenantPolicy) {
         // A Deployment keeps ten old ReplicaSets.
-        if kind == WorkloadKind::ReplicaSet && self.spec.replicas == 0 && self.status.replicas == 0 {
+        if kind == WorkloadResource::ReplicaSet && self.spec.replicas == 0 && self.status.replicas == 0 {
             return;
         }
         let Ok(tenant) = tenants.tenant_of(&self.template_pod().discovery_labels()) else { return };
@@ -106,8 +106,8 @@ impl Workload {
             series.add(name, &[], count);
         }
         match kind {
-            WorkloadKind::ReplicaSet => add_owner(series, "kube_replicaset_owner", &self.metadata),
-            WorkloadKind::Job => self.add_job_results(series),
+            WorkloadResource::ReplicaSet => add_owner(series, "kube_replicaset_owner", &self.metadata),
+            WorkloadResource::Job => self.add_job_results(series),
             _ => {}
         }
     }
@@ -120,27 +120,27 @@ impl Workload {
         Pod { metadata, ..Pod::default() }
     }
 
-    fn counts(&self, kind: WorkloadKind) -> Vec<(&'static str, u32)> {
+    fn counts(&self, kind: WorkloadResource) -> Vec<(&'static str, u32)> {
         let status = &self.status;
         match kind {
-            WorkloadKind::Deployment => vec![
+            WorkloadResource::Deployment => vec![
                 ("kube_deployment_spec_replicas", self.spec.replicas),
                 ("kube_deployment_status_replicas", status.replicas),
                 ("kube_deployment_status_replicas_available", status.available_replicas),
                 ("kube_deployment_status_replicas_unavailable", status.unavailable_replicas),
                 ("kube_deployment_status_replicas_updated", status.updated_replicas),
             ],
-            WorkloadKind::ReplicaSet => vec![("kube_replicaset_status_replicas", status.replicas)],
-            WorkloadKind::StatefulSet => vec![
+            WorkloadResource::ReplicaSet => vec![("kube_replicaset_status_replicas", status.replicas)],
+            WorkloadResource::StatefulSet => vec![
                 ("kube_statefulset_replicas", self.spec.replicas),
                 ("kube_statefulset_status_replicas_ready", status.ready_replicas),
             ],
-            WorkloadKind::DaemonSet => vec![
+            WorkloadResource::DaemonSet => vec![
                 ("kube_daemonset_status_desired_number_scheduled", status.desired_number_scheduled),
                 ("kube_daemonset_status_number_ready", status.number_ready),
                 ("kube_daemonset_status_number_unavailable", status.number_unavailable),
             ],
-            WorkloadKind::Job => {
+            WorkloadResource::Job => {
                 vec![("kube_job_status_active", status.active), ("kube_job_status_succeeded", status.succeeded)]
             }
         }

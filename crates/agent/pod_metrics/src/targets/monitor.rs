@@ -1,7 +1,7 @@
 //! Checks a ServiceMonitor or PodMonitor, and compiles its endpoints.
 
 use super::endpoint::{TenantEndpoint, read_duration};
-use super::objects::{EndpointSpec, MonitorObject, MonitorSpec, RuleSpec};
+use super::objects::{EndpointSpec, MonitorObject, MonitorSpec, RelabelingSpec};
 use super::policy::TargetPolicy;
 use super::rule_budget::RuleBudget;
 use job_config::TlsClientConfig;
@@ -135,7 +135,7 @@ fn compile_endpoint(
         requires_tls_13: spec.tls_config.min_version == "TLS13",
         ..TlsClientConfig::default()
     };
-    let mut compile_rules = |field: &str, rules: &[RuleSpec]| {
+    let mut compile_rules = |field: &str, rules: &[RelabelingSpec]| {
         let rules = rules.iter().map(read_rule).collect::<Result<Vec<_>, _>>();
         rules.and_then(|rules| budget.compile(rules)).map_err(|why| format!("{field}: {why}"))
     };
@@ -184,7 +184,7 @@ fn is_set(value: &Value) -> bool {
     }
 }
 
-fn read_rule(rule: &RuleSpec) -> Result<RelabelSettings, String> {
+fn read_rule(rule: &RelabelingSpec) -> Result<RelabelSettings, String> {
     let defaults = RelabelSettings::default();
     let action = match rule.action.to_ascii_lowercase() {
         name if name.is_empty() => defaults.action,

@@ -59,8 +59,8 @@ pub struct EndpointSpec {
     pub honor_timestamps: Option<bool>,
     pub track_timestamps_staleness: bool,
     pub follow_redirects: Option<bool>,
-    pub relabelings: Vec<RuleSpec>,
-    pub metric_relabelings: Vec<RuleSpec>,
+    pub relabelings: Vec<RelabelingSpec>,
+    pub metric_relabelings: Vec<RelabelingSpec>,
     pub tls_config: TlsSpec,
     /// Credentials and proxies are among these.
     #[serde(flatten)]
@@ -79,7 +79,7 @@ pub struct TlsSpec {
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub struct RuleSpec {
+pub struct RelabelingSpec {
     pub source_labels: Vec<String>,
     pub separator: Option<String>,
     pub target_label: String,

@@ -8,9 +8,9 @@
 
 use super::cgroup_tree::container_id;
 use super::container_series::{START_SERIES, agent_labels, container_ids};
-use crate::series::SeriesSet;
+use crate::series::ObjectSeriesSet;
 use discovery::{Pod, PodIndex};
-use exposition::{ExpositionError, ExpositionItem, LabelBuffer, SampleValue};
+use exposition::{ExposedValue, ExpositionError, ExpositionItem, LabelBuffer};
 use model::labels::METRIC_NAME;
 use model::{Labels, TenantId};
 use source_context::{NAMESPACE_LABEL, SourceContext};
@@ -36,7 +36,7 @@ struct CgroupSamples {
 
 #[derive(Default)]
 pub struct CadvisorReport {
-    pub series: SeriesSet,
+    pub series: ObjectSeriesSet,
     /// The containers that `series` covers.
     pub container_ids: HashSet<String>,
 }
@@ -52,7 +52,7 @@ pub enum CadvisorError {
 impl CadvisorResponse {
     pub fn add(&mut self, item: ExpositionItem<'_>, kept_names: &HashSet<String>) -> Result<(), CadvisorError> {
         let ExpositionItem::Sample(sample) = item else { return Ok(()) };
-        let SampleValue::Float(value) = sample.value else { return Ok(()) };
+        let ExposedValue::Float(value) = sample.value else { return Ok(()) };
         sample.series.read_labels(&mut self.buffer)?;
         let label = |wanted| self.buffer.iter().find(|(name, _)| *name == wanted).map_or("", |(_, value)| value);
         let name = label(METRIC_NAME);

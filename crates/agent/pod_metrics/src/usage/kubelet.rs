@@ -7,7 +7,7 @@ use crate::timing::changed;
 use discovery::{DiscoveryHub, Node, ObjectSet};
 use exposition::{ExpositionFormat, ExpositionParser, ParserOptions};
 use job_config::{
-    ConfigValue, HttpAuthorization, HttpClient, HttpClientConfig, HttpClientError, SecretSource, describe_request_error,
+    ConfigValue, ConnectionConfig, HttpAuthorization, HttpClient, HttpClientError, SecretSource, describe_request_error,
 };
 use reqwest::{Method, StatusCode, Url};
 use scraper::ScrapeDefaults;
@@ -31,7 +31,7 @@ pub const PARSER_OPTIONS: ParserOptions = ParserOptions {
 pub struct KubeletConfig {
     /// Without a path. By default, the node's object has the address.
     url: Option<String>,
-    pub http: HttpClientConfig,
+    pub http: ConnectionConfig,
     scrapes_volumes: bool,
 }
 
@@ -62,7 +62,7 @@ enum KubeletError {
 impl KubeletConfig {
     /// Reads the section `cadvisor`.
     pub fn read(section: &ConfigValue<'_>) -> KubeletConfig {
-        let mut http = HttpClientConfig { follow_redirects: false, ..HttpClientConfig::read(section) };
+        let mut http = ConnectionConfig { follow_redirects: false, ..ConnectionConfig::read(section) };
         if http.authorization.is_none() && http.tls.cert.is_none() {
             http.authorization = Some(HttpAuthorization::bearer(SecretSource::File(TOKEN_FILE.into())));
         }

@@ -2,7 +2,7 @@
 
 use crate::timing::changed;
 use discovery::{DiscoveryHub, PodIndex};
-use job_config::HttpClientConfig;
+use job_config::ConnectionConfig;
 use model::Labels;
 use scraper::{ScrapeDefaults, ScrapeSettings, ScrapeTarget, SeriesTenant, SeriesTenants};
 use source_context::{SourceContext, TenantPolicy};
@@ -17,7 +17,7 @@ const KEPT_NAMES: [&str; 5] = ["available_bytes", "capacity_bytes", "used_bytes"
 
 pub fn start_volume_scrapes(
     mut url: watch::Receiver<Option<String>>,
-    http: HttpClientConfig,
+    http: ConnectionConfig,
     node: &str,
     context: &SourceContext,
     hub: &DiscoveryHub,

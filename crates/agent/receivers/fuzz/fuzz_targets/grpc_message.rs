@@ -2,14 +2,14 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use outbox::BodyEncoding;
+use outbox::RequestEncoding;
 use receivers::parsers::{count_rows, split_grpc_message};
 use wire::otlp::OtlpSignal;
 
 fuzz_target!(|body: &[u8]| {
     let Ok((message, is_gzip)) = split_grpc_message(body, true) else { return };
     assert_eq!(message, &body[5..]);
-    let encoding = if is_gzip { BodyEncoding::GzipProtobuf } else { BodyEncoding::Protobuf };
+    let encoding = if is_gzip { RequestEncoding::GzipProtobuf } else { RequestEncoding::Protobuf };
     for signal in [OtlpSignal::Logs, OtlpSignal::Metrics] {
         if let Ok(rows) = count_rows(message, signal, encoding) {
             assert!(is_gzip || rows.valid <= message.len() as u64 / 2);

@@ -11,7 +11,7 @@ use http::HeaderMap;
 use http_body_util::BodyExt;
 use model::clock::unix_seconds;
 use model::{ByteSize, TenantId};
-use outbox::{BodyEncoding, BodyFormat, MAX_BODY_BYTES, OutboxCommit, OverflowPolicy, PushBody, QueueKey};
+use outbox::{BodyFormat, MAX_BODY_BYTES, OutboxCommit, OverflowPolicy, QueueKey, RequestBody, RequestEncoding};
 use source_context::{SourceContext, TenantPolicyError};
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -112,7 +112,7 @@ impl OtlpIntake {
         let (body, rows) = check_body(body, signal, encoding, &claim).await?;
         if rows.valid > 0 {
             for (queue, bytes) in queues.iter().zip(std::iter::repeat_n(body, queues.len())) {
-                let bodies = vec![PushBody { queue: queue.clone(), encoding, rows: rows.valid, bytes }];
+                let bodies = vec![RequestBody { queue: queue.clone(), encoding, rows: rows.valid, bytes }];
                 let commit = OutboxCommit { bodies, positions: Vec::new() };
                 self.context.outbox.commit(commit).await.map_err(|_| OtlpError::Stopping)?;
             }
@@ -162,11 +162,11 @@ async fn read_body(body: &mut Body, claim: &mut BudgetClaim<'_>) -> Result<Vec<u
 async fn check_body(
     body: Vec<u8>,
     signal: OtlpSignal,
-    encoding: BodyEncoding,
+    encoding: RequestEncoding,
     claim: &BudgetClaim<'_>,
 ) -> Result<(Vec<u8>, RowCount), OtlpError> {
     let is_quick =
-        body.len() <= MAX_INLINE_CHECK_BYTES && matches!(encoding, BodyEncoding::Protobuf | BodyEncoding::Json);
+        body.len() <= MAX_INLINE_CHECK_BYTES && matches!(encoding, RequestEncoding::Protobuf | RequestEncoding::Json);
     let check = move || count_rows(&body, signal, encoding).map(|rows| (body, rows));
     if is_quick {
         return check();

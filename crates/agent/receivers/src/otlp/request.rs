@@ -2,7 +2,7 @@
 
 use super::error::OtlpError;
 use http::{HeaderMap, header};
-use outbox::BodyEncoding;
+use outbox::RequestEncoding;
 
 /// A flag for compression, and the length.
 const GRPC_HEADER_BYTES: usize = 5;
@@ -47,17 +47,17 @@ impl RequestFormat {
     }
 
     /// Removes the framing from a body, and returns the encoding of what is left.
-    pub fn unframe(self, body: &mut Vec<u8>) -> Result<BodyEncoding, OtlpError> {
+    pub fn unframe(self, body: &mut Vec<u8>) -> Result<RequestEncoding, OtlpError> {
         let mut is_gzip = self.is_gzip;
         if self.protocol == OtlpProtocol::Grpc {
             is_gzip = split_grpc_message(body, is_gzip).map_err(|why| OtlpError::Malformed(why.into()))?.1;
             body.drain(..GRPC_HEADER_BYTES);
         }
         Ok(match (self.protocol, is_gzip) {
-            (OtlpProtocol::Json, false) => BodyEncoding::Json,
-            (OtlpProtocol::Json, true) => BodyEncoding::GzipJson,
-            (_, false) => BodyEncoding::Protobuf,
-            (_, true) => BodyEncoding::GzipProtobuf,
+            (OtlpProtocol::Json, false) => RequestEncoding::Json,
+            (OtlpProtocol::Json, true) => RequestEncoding::GzipJson,
+            (_, false) => RequestEncoding::Protobuf,
+            (_, true) => RequestEncoding::GzipProtobuf,
         })
     }
 }

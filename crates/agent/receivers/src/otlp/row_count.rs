@@ -2,7 +2,7 @@
 
 use super::error::OtlpError;
 use model::ByteSize;
-use outbox::BodyEncoding;
+use outbox::RequestEncoding;
 use std::borrow::Cow;
 use wire::error::DecodeError;
 use wire::otlp::{OtlpSignal, from_json};
@@ -24,13 +24,13 @@ pub struct RowCount {
 }
 
 /// The contents of attributes, and the tenant's limits, are left to the server.
-pub fn count_rows(body: &[u8], signal: OtlpSignal, encoding: BodyEncoding) -> Result<RowCount, OtlpError> {
+pub fn count_rows(body: &[u8], signal: OtlpSignal, encoding: RequestEncoding) -> Result<RowCount, OtlpError> {
     let mut message = Cow::from(body);
     let mut count = RowCount::default();
-    if matches!(encoding, BodyEncoding::GzipProtobuf | BodyEncoding::GzipJson) {
+    if matches!(encoding, RequestEncoding::GzipProtobuf | RequestEncoding::GzipJson) {
         message = wire::gzip::decompress(body, MAX_INFLATED_SIZE.as_usize()).map_err(to_refusal)?.into();
     }
-    if matches!(encoding, BodyEncoding::Json | BodyEncoding::GzipJson) {
+    if matches!(encoding, RequestEncoding::Json | RequestEncoding::GzipJson) {
         let converted = from_json(&message, signal).map_err(|error| OtlpError::Malformed(error.to_string()))?;
         count = RowCount { valid: 0, invalid: converted.refused, first_error: converted.first_error };
         message = converted.body.into();
@@ -65,13 +65,13 @@ mod tests {
         let kinds = ["gauge", "sum", "histogram", "exponentialHistogram", "summary"];
         let metrics = kinds.map(|kind| format!(r#"{{"name": "m", "{kind}": {{"dataPoints": [{{}}, {{}}]}}}}"#));
         let json = format!(r#"{{"resourceMetrics": [{{"scopeMetrics": [{{"metrics": [{}]}}]}}]}}"#, metrics.join(","));
-        assert_eq!(count_rows(json.as_bytes(), OtlpSignal::Metrics, BodyEncoding::Json).unwrap().valid, 10);
+        assert_eq!(count_rows(json.as_bytes(), OtlpSignal::Metrics, RequestEncoding::Json).unwrap().valid, 10);
     }
 
     #[test]
     fn a_compressed_body_is_limited() {
         let bomb = wire::gzip::compress(&[0; 1 << 20]).repeat(21);
-        let error = count_rows(&bomb, OtlpSignal::Logs, BodyEncoding::GzipProtobuf).unwrap_err();
+        let error = count_rows(&bomb, OtlpSignal::Logs, RequestEncoding::GzipProtobuf).unwrap_err();
         assert_eq!(error, OtlpError::TooLarge { limit: MAX_INFLATED_SIZE, state: "once decompressed" });
     }
 }

@@ -15,7 +15,7 @@ const OWN_LABELS: [&str; 5] = ["instance", "job", "namespace", "pod", "sender"];
 /// Tags that Datadog's clients address to its agent.
 const INTERNAL_TAG_PREFIX: &str = "dd.internal.";
 
-type LabelPairs<'l> = Vec<(Cow<'l, str>, Cow<'l, str>)>;
+type SeriesLabelPairs<'l> = Vec<(Cow<'l, str>, Cow<'l, str>)>;
 
 #[derive(Debug, Clone)]
 pub struct LineLabeler {
@@ -56,7 +56,7 @@ impl LineLabeler {
 }
 
 /// The name and the tags, the last tag first.
-fn read_pairs<'l>(line: &StatsdLine<'l>) -> Result<LabelPairs<'l>, LineError> {
+fn read_pairs<'l>(line: &StatsdLine<'l>) -> Result<SeriesLabelPairs<'l>, LineError> {
     let tags = line.tags.iter().rev().filter(|(name, _)| !name.starts_with(INTERNAL_TAG_PREFIX));
     if tags.clone().count() > MAX_TAGS {
         return Err(LineError::TooLarge { what: "tags", limit: MAX_TAGS });
@@ -65,7 +65,7 @@ fn read_pairs<'l>(line: &StatsdLine<'l>) -> Result<LabelPairs<'l>, LineError> {
     if line.name[0].len() + line.name[1].len() + tag_bytes > MAX_SERIES_BYTES {
         return Err(LineError::TooLarge { what: "bytes in its name and tags", limit: MAX_SERIES_BYTES });
     }
-    let mut pairs = LabelPairs::with_capacity(line.tags.len() + 8);
+    let mut pairs = SeriesLabelPairs::with_capacity(line.tags.len() + 8);
     let name = match line.name {
         [name, ""] => escape_name(name),
         parts => escape_name(&parts.concat()).into_owned().into(),
@@ -92,7 +92,7 @@ fn escape_name(name: &str) -> Cow<'_, str> {
 }
 
 /// Of pairs with the same name, the first wins.
-fn build_labels(mut pairs: LabelPairs<'_>) -> Labels {
+fn build_labels(mut pairs: SeriesLabelPairs<'_>) -> Labels {
     pairs.sort_by(|(one, _), (other, _)| one.cmp(other));
     pairs.dedup_by(|(name, _), (kept, _)| name == kept);
     Labels::from_sorted(pairs.iter().map(|(name, value)| (&**name, &**value))).unwrap_or_else(Labels::empty)

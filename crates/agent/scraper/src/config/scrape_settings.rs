@@ -2,7 +2,7 @@
 
 use super::limits::ScrapeLimits;
 use super::protocol::{NameEscaping, ScrapeProtocol};
-use job_config::{ConfigValue, HttpClientConfig};
+use job_config::{ConfigValue, ConnectionConfig};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tenancy::RelabelRules;
@@ -20,7 +20,7 @@ pub struct ScrapeSettings {
     /// The time for the whole response. No more than `interval` is used.
     pub timeout: Duration,
     /// Targets with an equal value share a client. Its `follow_redirects` allows redirects to any host.
-    pub http: HttpClientConfig,
+    pub http: ConnectionConfig,
     /// Follows redirects that keep the scheme, host and port, such as from `/metrics` to `/metrics/`.
     pub follows_local_redirects: bool,
     /// Asks for gzip.
@@ -62,7 +62,7 @@ impl Default for ScrapeSettings {
         ScrapeSettings {
             interval: DEFAULT_INTERVAL,
             timeout: DEFAULT_TIMEOUT,
-            http: HttpClientConfig::default(),
+            http: ConnectionConfig::default(),
             follows_local_redirects: true,
             enable_compression: true,
             protocols: Vec::new(),
@@ -100,7 +100,7 @@ impl ScrapeSettings {
 
     pub(crate) fn with_job_keys(self, job: &ConfigValue<'_>) -> ScrapeSettings {
         let mut settings = self.with_global_keys(job);
-        settings.http = HttpClientConfig::read(job);
+        settings.http = ConnectionConfig::read(job);
         settings.follows_local_redirects = settings.http.follow_redirects;
         read_flag(job, "enable_compression", &mut settings.enable_compression);
         read_flag(job, "honor_labels", &mut settings.honor_labels);

@@ -1,6 +1,6 @@
 //! Writes the result of a scrape, and the staleness markers of the series that have ended.
 
-use super::TargetSeries;
+use super::ScrapedSeries;
 use super::output::SampleOutput;
 use super::pending::PendingScrape;
 use super::report;
@@ -11,7 +11,7 @@ use source_context::{SampleWriter, SourceContext};
 use source_status::StatusBoard;
 use std::time::{Duration, Instant};
 
-impl TargetSeries {
+impl ScrapedSeries {
     /// Ends the scrape, and returns the number of served samples that it has stored. `outcome` is the size of the
     /// response.
     pub async fn commit(

@@ -1,7 +1,7 @@
 //! Encodes samples for remote write 1.0, and hands them to the `SampleWriter` in pieces.
 
 use super::table::SeriesTable;
-use crate::schedule::TimeSlice;
+use crate::schedule::ParsingSlice;
 use source_context::SampleWriter;
 use wire::prometheus::write::put_sample;
 use wire::protobuf::{field_len, put_header, varint_len};
@@ -18,7 +18,7 @@ pub struct SampleOutput<'a> {
     /// For each tenant of the table.
     pieces: Vec<RequestPiece>,
     buffered_bytes: usize,
-    time_slice: TimeSlice,
+    time_slice: ParsingSlice,
 }
 
 #[derive(Clone, Default)]
@@ -30,7 +30,7 @@ struct RequestPiece {
 impl<'a> SampleOutput<'a> {
     pub fn new(table: &'a SeriesTable, writer: &'a SampleWriter) -> SampleOutput<'a> {
         let pieces = vec![RequestPiece::default(); table.tenant_count()];
-        SampleOutput { table, writer, pieces, buffered_bytes: 0, time_slice: TimeSlice::begin() }
+        SampleOutput { table, writer, pieces, buffered_bytes: 0, time_slice: ParsingSlice::begin() }
     }
 
     /// `float` is a time and a value. `further_fields` are fields of `TimeSeries`.

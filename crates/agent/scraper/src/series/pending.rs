@@ -5,7 +5,7 @@ use super::packing::put_label;
 use super::table::{CachedSeries, SeriesState};
 use crate::config::ScrapeSettings;
 use crate::error::ScrapeError;
-use exposition::{ExemplarList, MetricFamily, SampleValue, ServedSample};
+use exposition::{ExemplarList, ExposedValue, MetricFamily, ServedSample};
 use wire::protobuf::{put_bytes, put_double, put_uint};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -98,8 +98,8 @@ impl PendingScrape {
             self.add_exemplars(sample.exemplars, series, time);
         }
         let (value, is_float) = match sample.value {
-            SampleValue::Float(value) => (value, true),
-            SampleValue::Histogram(histogram) => {
+            ExposedValue::Float(value) => (value, true),
+            ExposedValue::Histogram(histogram) => {
                 put_histogram(&mut self.further_fields, time, histogram, settings)?;
                 (0.0, false)
             }

@@ -4,9 +4,9 @@ use super::native::{self, COUNT, FLOAT_COUNT, SUM};
 use super::series::{LABEL, ProtobufSeries, read_exemplar};
 use crate::bounds::{BUCKET_LABEL, QUANTILE_LABEL};
 use crate::error::{ExpositionFault, ParseStop};
-use crate::item::{ExemplarList, ExpositionItem, MetricFamily, MetricKind, SampleValue, ServedSample};
+use crate::item::{ExemplarList, ExposedValue, ExpositionItem, MetricFamily, MetricKind, ServedSample};
 use crate::parser::ParserOptions;
-use crate::series::{SeriesSource, ServedSeries};
+use crate::series::{ExposedSeries, ServedSeries};
 use model::Histogram;
 use wire::error::DecodeError;
 use wire::protobuf::ProtobufFields;
@@ -49,7 +49,7 @@ pub struct MetricReader<'a> {
 struct MetricPart<'a> {
     suffix: &'static str,
     bound: Option<(&'static str, f64)>,
-    value: SampleValue<'a>,
+    value: ExposedValue<'a>,
 }
 
 impl<'a> MetricReader<'a> {
@@ -97,7 +97,7 @@ impl<'a> MetricReader<'a> {
             MetricKind::Summary => self.report_classic(exemplars, each),
             MetricKind::Histogram | MetricKind::GaugeHistogram => self.report_histogram(exemplars, histogram, each),
             _ => {
-                let value = SampleValue::Float(read_single_value(self.content, exemplars)?);
+                let value = ExposedValue::Float(read_single_value(self.content, exemplars)?);
                 self.report(MetricPart { suffix: "", bound: None, value }, exemplars, each)
             }
         }
@@ -119,7 +119,11 @@ impl<'a> MetricReader<'a> {
                 read_bucket(bucket?, exemplars)?;
             }
         }
-        self.report(MetricPart { suffix: "", bound: None, value: SampleValue::Histogram(histogram) }, exemplars, each)?;
+        self.report(
+            MetricPart { suffix: "", bound: None, value: ExposedValue::Histogram(histogram) },
+            exemplars,
+            each,
+        )?;
         if self.options.always_reads_classic_histograms && self.parts().next().is_some() {
             self.report_classic(exemplars, each)?;
         }
@@ -173,7 +177,7 @@ impl<'a> MetricReader<'a> {
             key = xxh3_64_with_seed(&bound.to_le_bytes(), key);
         }
         let series = ProtobufSeries { family: &self.family.name, suffix, metric: self.metric, bound };
-        let series = ServedSeries { key, source: SeriesSource::Protobuf(&series), position: self.family_number };
+        let series = ServedSeries { key, source: ExposedSeries::Protobuf(&series), position: self.family_number };
         let sample = ServedSample { series, value, time: self.time, kind: Some(self.family.kind), exemplars };
         each(ExpositionItem::Sample(&sample)).map_err(ParseStop::Caller)
     }
@@ -181,11 +185,11 @@ impl<'a> MetricReader<'a> {
 
 impl MetricPart<'_> {
     fn total(suffix: &'static str, value: f64) -> MetricPart<'static> {
-        MetricPart { suffix, bound: None, value: SampleValue::Float(value) }
+        MetricPart { suffix, bound: None, value: ExposedValue::Float(value) }
     }
 
     fn bucket(bound: f64, count: f64) -> MetricPart<'static> {
-        MetricPart { suffix: "_bucket", bound: Some((BUCKET_LABEL, bound)), value: SampleValue::Float(count) }
+        MetricPart { suffix: "_bucket", bound: Some((BUCKET_LABEL, bound)), value: ExposedValue::Float(count) }
     }
 }
 
@@ -226,7 +230,7 @@ fn read_quantile(mut fields: ProtobufFields<'_>) -> Result<MetricPart<'static>, 
             _ => {}
         }
     }
-    Ok(MetricPart { suffix: "", bound: Some((QUANTILE_LABEL, quantile)), value: SampleValue::Float(value) })
+    Ok(MetricPart { suffix: "", bound: Some((QUANTILE_LABEL, quantile)), value: ExposedValue::Float(value) })
 }
 
 fn read_bucket(

@@ -4,7 +4,7 @@ use super::*;
 use crate::test_objects::{POD_IP, tenants_by_label};
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::get;
-use job_config::{HttpAuthorization, HttpClientConfig, SecretSource};
+use job_config::{ConnectionConfig, HttpAuthorization, SecretSource};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use source_fixture::{AgentFixture, wait_for};
@@ -127,11 +127,11 @@ fn credentials_files_and_proxies_are_refused() {
 fn nothing_of_the_operators_connection_is_inherited() {
     let authorization = Some(HttpAuthorization::bearer(SecretSource::Text("secret".into())));
     let http =
-        HttpClientConfig { authorization, follow_redirects: true, proxy_from_environment: true, ..Default::default() };
+        ConnectionConfig { authorization, follow_redirects: true, proxy_from_environment: true, ..Default::default() };
     let defaults = ScrapeSettings { http, ..ScrapeSettings::default() };
     let policy = read_settings("", |section| TargetPolicy::read(section, &defaults));
     let objects = [pod("docs", json!({})), pod_monitor(json!({"followRedirects": true}))];
-    assert_eq!(targets_of_objects(&objects, &policy)[0].settings.http, HttpClientConfig::default());
+    assert_eq!(targets_of_objects(&objects, &policy)[0].settings.http, ConnectionConfig::default());
 }
 
 #[test]
