@@ -254,6 +254,8 @@ impl LogFollower {
         let (live, failure) = match OpenFile::open_live(&self.path) {
             Ok(live) => (Some(live), None),
             Err(FollowError::Io(error)) if error.kind() == ErrorKind::NotFound => (None, None),
+            // A search would take the known file for lost, and read it again once it can be opened.
+            Err(error @ FollowError::Io(_)) if self.may_know_live_file() => return Err(error),
             Err(error) => (None, Some(error)),
         };
         self.live =
@@ -268,6 +270,10 @@ impl LogFollower {
         };
         self.empty_file = empty_file;
         failure.map_or(Ok(Some(is_complete)), Err)
+    }
+
+    fn may_know_live_file(&self) -> bool {
+        self.live.as_ref().is_none_or(|live| self.queue.files.iter().any(|file| file.mark.has_inode_of(live)))
     }
 
     /// Returns the file that was empty at the last look, if it has got text and has left the path since.

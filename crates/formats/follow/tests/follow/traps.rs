@@ -193,6 +193,21 @@ fn the_log_of_another_process_is_not_taken_for_a_rotated_file() {
 }
 
 #[test]
+fn a_log_that_cannot_be_opened_for_a_while_is_not_read_again() {
+    let mut story = story_with(5);
+    story.assert_complete();
+    story.restart();
+    // A loop of links fails even for root.
+    story.rename("x.log", "aside");
+    std::os::unix::fs::symlink("x.log", story.path("x.log")).unwrap();
+    assert!(matches!(story.follower.look_ahead(&|_| None), Err(FollowError::Io(_))));
+    story.rename("aside", "x.log");
+    story.write("x.log", 5);
+    story.assert_complete();
+    assert_eq!(story.losses, []);
+}
+
+#[test]
 fn a_named_pipe_is_refused_without_waiting() {
     let mut story = LogStory::new();
     rustix::fs::mkfifoat(rustix::fs::CWD, story.path("x.log"), rustix::fs::Mode::RWXU).unwrap();
