@@ -58,7 +58,8 @@ fn routes() -> impl Iterator<Item = (String, &'static str)> {
 
 /// Collects the routes that source files register, except in tests. Routes before a `nest` are those that it nests.
 fn find_routes(path: &Path, found: &mut BTreeSet<String>) {
-    if ["tests", "tests.rs", "fuzz", "examples", "ui", "dist"].iter().any(|skipped| path.ends_with(skipped)) {
+    // The agent has ports of its own.
+    if ["agent", "tests", "tests.rs", "fuzz", "examples", "ui", "dist"].iter().any(|skipped| path.ends_with(skipped)) {
         return;
     }
     std::fs::read_dir(path)

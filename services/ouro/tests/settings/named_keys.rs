@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 
 /// File names that look like keys.
 const KEY_LIKE_FILES: [&str; 4] = ["tls.crt", "memory.max", "memory.high", "memory.limit_in_bytes"];
+/// The agent has a file of its own, with other keys.
+const SKIPPED_FOLDERS: [&str; 6] = ["agent", "tests", "examples", "benches", "fuzz", "target"];
 
 /// Returns the keys that do not exist in any of these settings, with their location.
 pub fn find_unknown_keys(settings: &[toml::Table]) -> Vec<String> {
@@ -46,7 +48,7 @@ fn collect_keys(table: &toml::Table, within: &str, keys: &mut BTreeSet<String>, 
 fn collect_source_files(folder: &Path, files: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path()) {
         let name = entry.file_name().and_then(|name| name.to_str()).unwrap_or_default().to_owned();
-        if entry.is_dir() && !["tests", "examples", "benches", "fuzz", "target"].contains(&name.as_str()) {
+        if entry.is_dir() && !SKIPPED_FOLDERS.contains(&name.as_str()) {
             collect_source_files(&entry, files);
         } else if name.ends_with(".rs") && name != "tests.rs" {
             files.push(entry);

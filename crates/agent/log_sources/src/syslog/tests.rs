@@ -145,8 +145,9 @@ async fn a_used_port_and_a_missing_certificate_prevent_the_start() {
     let address = start(&fixture, "", "");
     for (keys, text) in [("", "cannot listen on"), ("tls_config: {cert_file: no.pem, key_file: no.pem}", "no.pem")] {
         let job = read_job(&format!("{{job_name: t, syslog: {{listen_address: '{address}', {keys}}}}}"));
-        let error = job.start(&fixture.context, None).unwrap_err().to_string();
-        assert!(error.contains(text), "{error}");
+        let error = job.start(&fixture.context, None).unwrap_err();
+        let cause = std::error::Error::source(&error).unwrap().to_string();
+        assert!(cause.contains(text), "{error}: {cause}");
     }
     fixture.stop().await;
 }
