@@ -22,6 +22,8 @@ impl Signal {
     pub const Logs: Signal = Signal(1);
     /// Float and histogram samples.
     pub const Metrics: Signal = Signal(2);
+    /// Spans. The time of a row is the start of its span.
+    pub const Traces: Signal = Signal(3);
 }
 
 impl Signal {

@@ -18,6 +18,7 @@ mod rate_limit;
 mod refusal_log;
 mod relabel;
 mod retention;
+mod traces;
 
 pub use admit::{
     ManageAccess, ReadAccess, TenantAccess, WriteAccess, admit_manage, admit_reads, admit_write, join_tenants,
@@ -34,3 +35,4 @@ pub use rate_limit::RateLimitStatus;
 pub use refusal_log::{REFUSAL_HOURS, RefusalEntry, RefusalLog};
 pub use relabel::{LabelPair, RelabelAction, RelabelOutcome, RelabelRules, RelabelSettings};
 pub use retention::{RetentionSettings, ShorterRetention};
+pub use traces::{TraceLimits, TraceSamplingSettings};

@@ -6,6 +6,7 @@ use crate::otlp::{DiscoverySettings, OtlpSettings};
 use crate::rate_limit::RateLimitStatus;
 use crate::relabel::RelabelRules;
 use crate::retention::RetentionSettings;
+use crate::traces::TraceLimits;
 use model::ByteSize;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -70,6 +71,8 @@ pub struct TenantLimits {
     pub otlp: OtlpSettings,
     /// `limits.discover`: what is derived from log lines, such as their level.
     pub discover: DiscoverySettings,
+    /// `limits.traces`: the size of spans, their metrics, and the sampling of old traces.
+    pub traces: TraceLimits,
     /// `limits.retention`: how long rows are kept.
     pub retention: RetentionSettings,
     /// `limits.deletion`: allow delete requests of the tenant.
@@ -134,6 +137,7 @@ impl Default for TenantLimits {
             relabel: RelabelRules::default(),
             otlp: OtlpSettings::default(),
             discover: DiscoverySettings::default(),
+            traces: TraceLimits::default(),
             retention: RetentionSettings::default(),
             deletion: false,
             max_concurrent_pushes: Some(1000),

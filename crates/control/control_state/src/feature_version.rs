@@ -26,8 +26,10 @@ impl FeatureVersion {
     pub const ENCRYPTED_CONFIGS: FeatureVersion = FeatureVersion(3);
     /// Rulers spread groups over their interval.
     pub const SPREAD_RULE_GROUPS: FeatureVersion = FeatureVersion(3);
+    /// Ingesters hold shards of traces.
+    pub const TRACES: FeatureVersion = FeatureVersion(4);
     /// The highest one of this program.
-    pub const SUPPORTED: FeatureVersion = FeatureVersion::ENCRYPTED_CONFIGS;
+    pub const SUPPORTED: FeatureVersion = FeatureVersion::TRACES;
 
     /// Returns the text by which a member tells others its release and what it supports, such as `0.1.0+features.2`.
     /// Gossip has no other field that older releases pass on.

@@ -23,6 +23,7 @@ mod value;
 pub use json::{OtlpJsonBody, OtlpJsonError, OtlpSignal, from_json};
 pub(crate) use names::push_label;
 pub use sanitize::sanitize;
+pub use value::{AttributeValue, read_attribute};
 
 #[cfg(test)]
 mod tests;

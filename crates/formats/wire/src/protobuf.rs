@@ -230,8 +230,34 @@ pub fn put_sint(out: &mut Vec<u8>, number: u32, value: i64) {
 
 /// Writes a double field, even if it is zero.
 pub fn put_double(out: &mut Vec<u8>, number: u32, value: f64) {
+    put_fixed64(out, number, value.to_bits());
+}
+
+/// Writes a `fixed64` field, even if it is zero.
+pub fn put_fixed64(out: &mut Vec<u8>, number: u32, value: u64) {
     put_varint(out, u64::from(number) << 3 | 1);
-    out.extend_from_slice(&value.to_bits().to_le_bytes());
+    out.extend_from_slice(&value.to_le_bytes());
+}
+
+/// Writes a `fixed32` field, even if it is zero.
+pub fn put_fixed32(out: &mut Vec<u8>, number: u32, value: u32) {
+    put_varint(out, u64::from(number) << 3 | 5);
+    out.extend_from_slice(&value.to_le_bytes());
+}
+
+/// Writes a message field whose fields `write` appends. They are moved once if they have 128 bytes or more.
+pub fn put_message(out: &mut Vec<u8>, number: u32, write: impl FnOnce(&mut Vec<u8>)) {
+    put_header(out, number, 0);
+    let start = out.len();
+    write(out);
+    let len = out.len() - start;
+    if len < 0x80 {
+        out[start - 1] = len as u8;
+    } else {
+        put_varint(out, len as u64);
+        out[start - 1] = out.remove(start + len);
+        out[start..].rotate_right(varint_len(len as u64) - 1);
+    }
 }
 
 /// Writes a packed field of doubles. Writes nothing if there are none.

@@ -1,0 +1,138 @@
+//! Sorts the attributes of a batch into columns.
+
+use crate::columns::{AttributeColumn, AttributeKey, AttributeShapes, AttributeType, AttributeValues};
+use crate::dictionary::{DictionaryBuilder, DictionaryColumn};
+use crate::fields::RowLevel;
+use hashbrown::HashMap;
+use wire::error::DecodeError;
+use wire::protobuf::ProtobufFields;
+
+#[derive(Default)]
+pub(super) struct AttributeBuilder {
+    keys: Vec<AttributeKey>,
+    columns: Vec<GrowingColumn>,
+    levels: [GrowingLevel; RowLevel::ALL.len()],
+}
+
+pub(super) struct BatchAttributes {
+    pub keys: Vec<AttributeKey>,
+    pub columns: Vec<AttributeColumn>,
+    pub shapes: [AttributeShapes; RowLevel::ALL.len()],
+}
+
+#[derive(Default)]
+struct GrowingColumn {
+    rows: Vec<u32>,
+    numbers: Vec<i64>,
+    dictionary: DictionaryBuilder,
+    codes: Vec<u32>,
+}
+
+#[derive(Default)]
+struct GrowingLevel {
+    /// For each type, the positions of keys by their names.
+    keys: [HashMap<Box<[u8]>, u32>; AttributeType::ALL.len()],
+    shape_codes: HashMap<Vec<u32>, u32>,
+    shapes: AttributeShapes,
+    /// The keys of the row that is being added.
+    open_shape: Vec<u32>,
+}
+
+/// A value as its column takes it.
+enum ColumnValue<'m> {
+    Number(i64),
+    Bytes(&'m [u8]),
+}
+
+impl AttributeBuilder {
+    pub fn key_count(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// Adds a message `KeyValue` to the next row of a level.
+    pub fn add(&mut self, level: RowLevel, message: &[u8]) -> Result<(), DecodeError> {
+        let mut name: &[u8] = &[];
+        let mut any_value: &[u8] = &[];
+        for field in ProtobufFields::new(message) {
+            let field = field?;
+            match field.number {
+                1 => name = field.bytes()?,
+                2 => any_value = field.bytes()?,
+                _ => {}
+            }
+        }
+        let (value_type, value) = read_value(any_value)?;
+        let key = self.find_key(level, name, value_type)?;
+        let level = &mut self.levels[level as usize];
+        let row = level.shapes.codes.len() as u32;
+        let column = &mut self.columns[key as usize];
+        if column.rows.last() == Some(&row) {
+            return Ok(());
+        }
+        level.open_shape.push(key);
+        column.rows.push(row);
+        match value {
+            ColumnValue::Number(number) => column.numbers.push(number),
+            ColumnValue::Bytes(bytes) => column.codes.push(column.dictionary.intern(bytes)),
+        }
+        Ok(())
+    }
+
+    fn find_key(&mut self, level: RowLevel, name: &[u8], value_type: AttributeType) -> Result<u32, DecodeError> {
+        let known = &mut self.levels[level as usize].keys[value_type as usize];
+        if let Some(key) = known.get(name) {
+            return Ok(*key);
+        }
+        let key = self.keys.len() as u32;
+        let text = std::str::from_utf8(name).map_err(|_| DecodeError::Utf8)?;
+        known.insert(name.into(), key);
+        self.keys.push(AttributeKey { level, name: text.into(), value_type });
+        self.columns.push(GrowingColumn::default());
+        Ok(key)
+    }
+
+    pub fn end_row(&mut self, level: RowLevel) {
+        let GrowingLevel { shape_codes, shapes, open_shape, .. } = &mut self.levels[level as usize];
+        let code = shape_codes.get(open_shape).copied().unwrap_or_else(|| {
+            let code = shapes.shapes.len() as u32;
+            shapes.shapes.push(open_shape.clone());
+            shape_codes.insert(open_shape.clone(), code);
+            code
+        });
+        shapes.codes.push(code);
+        open_shape.clear();
+    }
+
+    pub fn finish(self) -> BatchAttributes {
+        let columns = self.columns.into_iter().zip(&self.keys).map(|(column, key)| column.finish(key.value_type));
+        BatchAttributes { columns: columns.collect(), keys: self.keys, shapes: self.levels.map(|level| level.shapes) }
+    }
+}
+
+impl GrowingColumn {
+    fn finish(self, value_type: AttributeType) -> AttributeColumn {
+        let values = if value_type.has_dictionary() {
+            AttributeValues::Dictionary(DictionaryColumn { values: self.dictionary.finish(), codes: self.codes })
+        } else {
+            AttributeValues::Numbers(self.numbers)
+        };
+        AttributeColumn { value_type, rows: self.rows, values }
+    }
+}
+
+/// Reads an `AnyValue`. As protobuf specifies, the last of its alternatives counts.
+fn read_value(message: &[u8]) -> Result<(AttributeType, ColumnValue<'_>), DecodeError> {
+    let mut value = (AttributeType::Encoded, ColumnValue::Bytes(message));
+    for field in ProtobufFields::new(message) {
+        let field = field?;
+        value = match field.number {
+            1 => (AttributeType::Text, ColumnValue::Bytes(field.bytes()?)),
+            2 => (AttributeType::Bool, ColumnValue::Number((field.varint()? != 0).into())),
+            3 => (AttributeType::Int, ColumnValue::Number(field.int()?)),
+            4 => (AttributeType::Double, ColumnValue::Number(field.fixed64()? as i64)),
+            5..=7 => (AttributeType::Encoded, ColumnValue::Bytes(message)),
+            _ => continue,
+        };
+    }
+    Ok(value)
+}

@@ -1,0 +1,1 @@
+//! Counts of spans and of calls between services.

@@ -1,0 +1,1 @@
+//! Queries over the stored parts of traces.

@@ -1,0 +1,1 @@
+//! Spans inside the store.
