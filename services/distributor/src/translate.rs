@@ -128,6 +128,7 @@ fn translate_valid_otlp(
                 RefusalSummary::from_reason(DiscardReason::NotTranslated, translated.refused, translated.first_error);
             Ok(TranslatedPush::new(PushKind::RemoteWrite(RemoteWriteVersion::V2), translated.body, refused))
         }
+        OtlpSignal::Traces => Err(DecodeError::Protobuf { why: "spans are not converted" }),
     }
 }
 

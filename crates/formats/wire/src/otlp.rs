@@ -1,4 +1,4 @@
-//! Converts OTLP requests: logs to Loki pushes, and metrics to remote write 2.0.
+//! Converts OTLP requests: logs to Loki pushes, and metrics to remote write 2.0. Spans stay in OTLP.
 //!
 //! - `json` converts OTLP/JSON to protobuf with the tables of `schema`, so that only protobuf has to be translated.
 //! - `sanitize` replaces invalid UTF-8. `value` reads attribute values.

@@ -2,12 +2,12 @@
 //!
 //! It follows protobuf's JSON mapping with OTLP's changes, and accepts common deviations of senders: ids are
 //! hexadecimal (or base64), enums are numbers (or names), names are in lower camel case (or snake case), and 64-bit
-//! integers may be strings. Unknown fields are skipped. Invalid log records and data points are skipped and reported;
-//! the others are kept.
+//! integers may be strings. Unknown fields are skipped. Invalid log records, data points and spans are skipped and
+//! reported; the others are kept.
 
-use super::schema::{FieldKind, LOGS, METRICS, MessageSchema};
+use super::schema::{FieldKind, LOGS, METRICS, MessageSchema, TRACES};
 use super::value::decode_base64;
-use crate::protobuf::{put_bytes, put_double, put_sint, put_uint};
+use crate::protobuf::{put_bytes, put_double, put_sint, put_uint, varint_len};
 use crate::varint::put_varint;
 use json_scanner::{JsonScanner, JsonSyntaxError};
 
@@ -23,6 +23,7 @@ pub struct OtlpJsonError {
 pub enum OtlpSignal {
     Logs,
     Metrics,
+    Traces,
 }
 
 impl OtlpSignal {
@@ -30,6 +31,7 @@ impl OtlpSignal {
         match self {
             OtlpSignal::Logs => &LOGS,
             OtlpSignal::Metrics => &METRICS,
+            OtlpSignal::Traces => &TRACES,
         }
     }
 }
@@ -39,7 +41,7 @@ impl OtlpSignal {
 pub struct OtlpJsonBody {
     /// The request in protobuf.
     pub body: Vec<u8>,
-    /// The number of invalid log records or data points.
+    /// The number of invalid log records, data points or spans.
     pub refused: u64,
     /// The error of the first of them.
     pub first_error: Option<String>,
@@ -68,6 +70,9 @@ struct JsonTranscoder {
 /// A message's length is known only after it is written. Five bytes are reserved for it, as a padded varint of up to 32
 /// GiB.
 const LENGTH_BYTES: usize = 5;
+/// A shorter message is moved to remove the padding, so that equal values have equal bytes in JSON and protobuf. Moving
+/// longer ones at each level of nesting would take long.
+const MAX_MOVED_BYTES: usize = 16 << 10;
 
 impl JsonTranscoder {
     fn write_fields(
@@ -119,14 +124,16 @@ impl JsonTranscoder {
         self.result.body.extend_from_slice(&[0; LENGTH_BYTES]);
         self.write_fields(scanner, message)?;
         let len = self.result.body.len() - start - LENGTH_BYTES;
-        let room = self.result.body.get_mut(start..start + LENGTH_BYTES).unwrap_or_default();
+        let used = if len < MAX_MOVED_BYTES { varint_len(len as u64) } else { LENGTH_BYTES };
+        let room = self.result.body.get_mut(start..start + used).unwrap_or_default();
         for (at, byte) in room.iter_mut().enumerate() {
-            *byte = (len >> (7 * at)) as u8 & 0x7f | if at + 1 < LENGTH_BYTES { 0x80 } else { 0 };
+            *byte = (len >> (7 * at)) as u8 & 0x7f | if at + 1 < used { 0x80 } else { 0 };
         }
+        self.result.body.drain(start + used..start + LENGTH_BYTES);
         Ok(())
     }
 
-    /// Writes a log record or a data point, and removes it again if it is invalid.
+    /// Writes a log record, a data point or a span, and removes it again if it is invalid.
     fn write_row(
         &mut self,
         scanner: &mut JsonScanner<'_>,

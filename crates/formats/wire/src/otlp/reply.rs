@@ -12,6 +12,7 @@ pub fn encode_success(request: OtlpSignal, refused: u64, why: Option<&str>, json
         let name = match request {
             OtlpSignal::Logs => "rejectedLogRecords",
             OtlpSignal::Metrics => "rejectedDataPoints",
+            OtlpSignal::Traces => "rejectedSpans",
         };
         let partial = serde_json::json!({"partialSuccess": {name: refused.to_string(), "errorMessage": why}});
         return partial.to_string().into_bytes();

@@ -21,7 +21,7 @@ pub enum FieldKind {
     Fixed32,
     Double,
     Nested(&'static MessageSchema),
-    /// A log record or a data point. An invalid one is skipped, and the others are kept.
+    /// A log record, a data point or a span. An invalid one is skipped, and the others are kept.
     NestedRow(&'static MessageSchema),
 }
 
@@ -156,6 +156,48 @@ static EXEMPLAR: MessageSchema = MessageSchema(&[
     ("filteredAttributes", 7, Nested(&ATTRIBUTE)),
 ]);
 
+pub static TRACES: MessageSchema = MessageSchema(&[("resourceSpans", 1, Nested(&RESOURCE_SPANS))]);
+static RESOURCE_SPANS: MessageSchema = MessageSchema(&[
+    ("resource", 1, Nested(&RESOURCE)),
+    ("scopeSpans", 2, Nested(&SCOPE_SPANS)),
+    ("schemaUrl", 3, Text),
+]);
+static SCOPE_SPANS: MessageSchema =
+    MessageSchema(&[("scope", 1, Nested(&SCOPE)), ("spans", 2, NestedRow(&SPAN)), ("schemaUrl", 3, Text)]);
+static SPAN: MessageSchema = MessageSchema(&[
+    ("traceId", 1, Hex),
+    ("spanId", 2, Hex),
+    ("traceState", 3, Text),
+    ("parentSpanId", 4, Hex),
+    ("name", 5, Text),
+    ("kind", 6, Enum(parse_span_kind)),
+    ("startTimeUnixNano", 7, Fixed64),
+    ("endTimeUnixNano", 8, Fixed64),
+    ("attributes", 9, Nested(&ATTRIBUTE)),
+    ("droppedAttributesCount", 10, Int),
+    ("events", 11, Nested(&EVENT)),
+    ("droppedEventsCount", 12, Int),
+    ("links", 13, Nested(&LINK)),
+    ("droppedLinksCount", 14, Int),
+    ("status", 15, Nested(&STATUS)),
+    ("flags", 16, Fixed32),
+]);
+static EVENT: MessageSchema = MessageSchema(&[
+    ("timeUnixNano", 1, Fixed64),
+    ("name", 2, Text),
+    ("attributes", 3, Nested(&ATTRIBUTE)),
+    ("droppedAttributesCount", 4, Int),
+]);
+static LINK: MessageSchema = MessageSchema(&[
+    ("traceId", 1, Hex),
+    ("spanId", 2, Hex),
+    ("traceState", 3, Text),
+    ("attributes", 4, Nested(&ATTRIBUTE)),
+    ("droppedAttributesCount", 5, Int),
+    ("flags", 6, Fixed32),
+]);
+static STATUS: MessageSchema = MessageSchema(&[("message", 2, Text), ("code", 3, Enum(parse_status_code))]);
+
 impl FieldKind {
     /// Describes valid values, for error texts.
     pub fn expected(self) -> &'static str {
@@ -204,6 +246,20 @@ fn parse_temporality(name: &str) -> Option<u64> {
         "AGGREGATION_TEMPORALITY_CUMULATIVE" => Some(2),
         _ => None,
     }
+}
+
+fn parse_span_kind(name: &str) -> Option<u64> {
+    find_enum_value(name, "SPAN_KIND_", &["UNSPECIFIED", "INTERNAL", "SERVER", "CLIENT", "PRODUCER", "CONSUMER"])
+}
+
+fn parse_status_code(name: &str) -> Option<u64> {
+    find_enum_value(name, "STATUS_CODE_", &["UNSET", "OK", "ERROR"])
+}
+
+/// Senders that write JSON by hand often omit the prefix.
+fn find_enum_value(name: &str, prefix: &str, names: &[&str]) -> Option<u64> {
+    let name = name.strip_prefix(prefix).unwrap_or(name);
+    names.iter().position(|known| known.eq_ignore_ascii_case(name)).map(|value| value as u64)
 }
 
 /// Whether `key` is the name `camel` in snake case.
