@@ -1,4 +1,4 @@
-//! Ouro's own log, metrics and traces. Log and metrics can also be stored in Ouro, as tenant `ouro`.
+//! Ouro's own log, metrics and traces. They can also be stored in Ouro, as tenant `ouro`.
 
 mod audit;
 mod exposition;

@@ -7,7 +7,7 @@ use crate::span_capture::SpanLayer;
 use crate::traces::SPAN_TARGET;
 use serde::{Deserialize, Serialize};
 use std::io::IsTerminal;
-use tracing_subscriber::{EnvFilter, Layer, layer::SubscriberExt, util::SubscriberInitExt};
+use tracing_subscriber::{EnvFilter, Layer, filter::filter_fn, layer::SubscriberExt, util::SubscriberInitExt};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -65,6 +65,9 @@ pub fn start_log(settings: &LogSettings) -> Result<CapturedLog, LogSetupError> {
         LogFormat::Json => lines.json().flatten_event(true).boxed(),
         LogFormat::Text => lines.compact().with_target(false).with_ansi(std::io::stderr().is_terminal()).boxed(),
     };
-    let started = tracing_subscriber::registry().with(filter).with(printed).with(layer).with(SpanLayer).try_init();
+    // A line looks the same whether or not its request is traced.
+    let printed = printed.with_filter(filter_fn(|metadata| metadata.is_event()));
+    // Only as the last layer does `filter` set the maximum level, below which events cost nothing.
+    let started = tracing_subscriber::registry().with(printed).with(layer).with(SpanLayer).with(filter).try_init();
     started.map(|()| captured).map_err(|_| LogSetupError::AlreadyStarted)
 }

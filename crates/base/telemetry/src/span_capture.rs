@@ -74,7 +74,7 @@ impl CapturedSpans {
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {
-        out.counter("ouro_spans_total", "Spans of traced requests.", &[], self.finished.load(Relaxed));
+        out.counter("ouro_spans_total", "Spans of traced requests and tasks.", &[], self.finished.load(Relaxed));
         out.counter("ouro_spans_dropped_total", "Spans that could not be exported.", &[], self.dropped.load(Relaxed));
     }
 
@@ -91,7 +91,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for SpanLayer {
     fn on_new_span(&self, attributes: &Attributes<'_>, id: &Id, context: Context<'_, S>) {
         let Some(span) = context.span(id).filter(|span| span.metadata().target() == SPAN_TARGET) else { return };
         let parent = span.parent().and_then(|parent| parent.extensions().get().map(CapturedSpan::context));
-        if let Some(parent) = parent {
+        if let Some(parent) = parent.or_else(|| attributes.is_root().then(|| TraceContext::start(true))) {
             let mut captured = CapturedSpan::start(parent, span.name().to_owned());
             attributes.record(&mut captured);
             span.extensions_mut().insert(captured);
@@ -117,12 +117,12 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for SpanLayer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::traces::TraceSampler;
+    use crate::traces::{TaskFrequency, TraceSampler};
     use tracing_subscriber::layer::SubscriberExt;
 
     #[test]
-    fn only_sampled_requests_have_spans_and_their_number_is_limited() {
-        let buffer = traces::start_tracing(TraceSampler { ratio: 0.0, follows_clients: true });
+    fn only_sampled_requests_and_tasks_have_spans_and_their_number_is_limited() {
+        let buffer = traces::start_tracing(TraceSampler { ratio: f64::MIN_POSITIVE, follows_clients: true });
         let _subscriber = tracing::subscriber::set_default(tracing_subscriber::registry().with(SpanLayer));
         let serve = |parent| {
             let request = TraceContext::for_client(parent).server_span(format_args!("GET /"));
@@ -132,6 +132,10 @@ mod tests {
         [None, Some(TraceContext { is_sampled: false, ..client }), Some(client)].into_iter().for_each(serve);
         let [step, request] = <[_; 2]>::try_from(buffer.take()).expect("the spans of one request");
         assert_eq!((request.parent, step.parent, step.numbers), (client, request.context(), vec![("rows", 3)]));
+        drop(crate::task_span!(TaskFrequency::Frequent, "evaluate"));
+        crate::task_span!(TaskFrequency::Rare, "flush", rows = 2_u64).in_scope(|| drop(crate::child_span!("upload")));
+        let [upload, flush] = <[_; 2]>::try_from(buffer.take()).expect("the spans of one task");
+        assert_eq!((flush.parent.span_id, upload.parent, flush.numbers[0]), (0, flush.context(), ("rows", 2)));
         (0..=MAX_BUFFERED_SPANS / 2).for_each(|_| serve(Some(client)));
         assert_eq!((buffer.take().len(), buffer.dropped.load(Relaxed)), (MAX_BUFFERED_SPANS, 2));
     }

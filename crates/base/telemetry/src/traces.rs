@@ -1,4 +1,4 @@
-//! Decides which requests are traced, and continues traces across processes by W3C Trace Context.
+//! Decides which requests and tasks are traced, and continues traces across processes by W3C Trace Context.
 //!
 //! Only sampled requests have spans. For all others, [`child_span!`](crate::child_span) costs one thread-local lookup.
 
@@ -11,6 +11,8 @@ use tracing_subscriber::registry::{LookupSpan, Registry};
 
 pub const TRACEPARENT_HEADER: &str = "traceparent";
 pub const REQUEST_ID_HEADER: &str = "x-request-id";
+/// A request with this header is not traced. Pushes of own telemetry have it, or each would cause another.
+pub const UNTRACED_HEADER: &str = "x-ouro-untraced";
 /// The `tracing` target of exported spans. It is enabled at every `log.level`.
 pub const SPAN_TARGET: &str = "traces";
 
@@ -26,6 +28,33 @@ macro_rules! child_span {
             None => ::tracing::Span::none(),
         }
     };
+}
+
+/// Starts a trace for work that no request causes, if it is sampled. Takes a [`TaskFrequency`], a name and fields.
+#[macro_export]
+macro_rules! task_span {
+    ($frequency:expr, $($name_and_fields:tt)+) => {
+        match $crate::traces::sample_task($frequency) {
+            true => ::tracing::info_span!(target: $crate::traces::SPAN_TARGET, parent: None, $($name_and_fields)+),
+            false => ::tracing::Span::none(),
+        }
+    };
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TaskFrequency {
+    /// Each run is traced, unless the sampler's ratio is 0.
+    Rare,
+    /// Runs are sampled like requests.
+    Frequent,
+}
+
+/// Decides whether a run of a task is traced.
+pub fn sample_task(frequency: TaskFrequency) -> bool {
+    TRACER.get().is_some_and(|(sampler, _)| match frequency {
+        TaskFrequency::Rare => sampler.ratio > 0.0,
+        TaskFrequency::Frequent => rand::random::<f64>() < sampler.ratio,
+    })
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -71,10 +100,13 @@ impl TraceContext {
         is_valid.then_some(TraceContext { trace_id, span_id, is_sampled: flags & 1 == 1 })
     }
 
+    pub(crate) fn start(is_sampled: bool) -> TraceContext {
+        TraceContext { trace_id: rand::random(), span_id: 0, is_sampled }
+    }
+
     /// Continues the trace of a client or starts one, and decides whether it is sampled.
     pub fn for_client(parent: Option<TraceContext>) -> TraceContext {
-        let context =
-            parent.unwrap_or_else(|| TraceContext { trace_id: rand::random(), span_id: 0, is_sampled: false });
+        let context = parent.unwrap_or_else(|| TraceContext::start(false));
         let is_sampled = TRACER.get().is_some_and(|(sampler, _)| {
             context.is_sampled && sampler.follows_clients || rand::random::<f64>() < sampler.ratio
         });
@@ -106,7 +138,7 @@ impl TraceContext {
         span.with_subscriber(|(id, dispatch)| {
             if let Some(span) = dispatch.downcast_ref::<Registry>().and_then(|registry| registry.span(id)) {
                 span.extensions_mut()
-                    .insert(CapturedSpan { is_server: true, ..CapturedSpan::start(self, name.to_string()) });
+                    .replace(CapturedSpan { is_server: true, ..CapturedSpan::start(self, name.to_string()) });
             }
         });
         span

@@ -12,7 +12,7 @@ use std::convert::Infallible;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
-use telemetry::traces::{REQUEST_ID_HEADER, TRACEPARENT_HEADER, TraceContext};
+use telemetry::traces::{REQUEST_ID_HEADER, TRACEPARENT_HEADER, TraceContext, UNTRACED_HEADER};
 use telemetry::{DurationHistogram, Exposition};
 use tower::Service;
 use tracing::{Instrument, Span};
@@ -129,7 +129,8 @@ impl ObservedRequest {
     fn start(route: Arc<RouteMetrics>, request: &mut Request) -> ObservedRequest {
         let parent = request.headers().get(TRACEPARENT).and_then(|header| TraceContext::parse(header.as_bytes()));
         let mut trace = TraceContext::for_client(parent);
-        trace.is_sampled = trace.is_sampled && route.class != RouteClass::OTHER;
+        trace.is_sampled =
+            trace.is_sampled && route.class != RouteClass::OTHER && !request.headers().contains_key(UNTRACED_HEADER);
         let given = request.headers().get(REQUEST_ID).filter(|id| is_valid_id(id.as_bytes())).cloned();
         let id = given.unwrap_or_else(|| format_id(trace.trace_id));
         request.headers_mut().insert(REQUEST_ID, id.clone());
