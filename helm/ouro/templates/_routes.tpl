@@ -10,6 +10,8 @@
   "/api/v1/otlp/v1/metrics" "/prometheus/api/v1/otlp/v1/metrics"
   "/opentelemetry.proto.collector.logs.v1.LogsService/Export"
   "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export"
+  "/otlp/v1/traces" "/v1/traces" "/api/v2/spans" "/zipkin/api/v2/spans"
+  "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
   "/ingest/lines" "/.well-known/fastly/logging/challenge" -}}
 {{- $paths := list -}}
 {{- range $push -}}

@@ -87,6 +87,7 @@ pub fn classify_route(route: &str) -> RouteClass {
     };
     let signal = route.split(['/', '.']).find_map(|word| match word {
         "loki" | "prom" | "logs" | "lines" => Some("logs"),
+        "tempo" | "tempopb" | "traces" | "trace" | "spans" => Some("traces"),
         "ouro" | "tenant" => Some("none"),
         _ => None,
     });
@@ -102,6 +103,8 @@ mod tests {
         for (route, kind, signal) in [
             ("/api/prom/push", "push", "logs"),
             ("/opentelemetry.proto.collector.logs.v1.LogsService/Export", "push", "logs"),
+            ("/opentelemetry.proto.collector.trace.v1.TraceService/Export", "push", "traces"),
+            ("/api/v2/spans", "push", "traces"),
             ("/api/v1/write", "push", "metrics"),
             ("/loki/api/v1/label/{name}/values", "query", "logs"),
             ("/prometheus/api/v1/query", "query", "metrics"),

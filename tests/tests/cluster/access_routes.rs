@@ -25,6 +25,8 @@ const ROUTES: &[(&str, &str, &str)] = &[
     (VALID_CREDENTIALS, "/prometheus/api/v1/", "format_query parse_query status/buildinfo"),
     ("writer admin", "", "/loki/api/v1/push /api/prom/push /ingest/lines"),
     ("writer admin", "", "/otlp/v1/logs /otlp/v1/metrics /v1/logs /v1/metrics"),
+    ("writer admin", "", "/otlp/v1/traces /v1/traces /api/v2/spans /zipkin/api/v2/spans"),
+    ("writer admin", "", "/opentelemetry.proto.collector.trace.v1.TraceService/Export"),
     ("writer admin", "/api/v1/", "push write otlp/v1/metrics"),
     ("writer admin", "/prometheus/api/v1/", "push write otlp/v1/metrics"),
     ("writer admin", "/opentelemetry.proto.collector.", "logs.v1.LogsService/Export metrics.v1.MetricsService/Export"),

@@ -113,6 +113,8 @@ fn other_route_policy(route: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
     match route {
         "/api/prom/push" | "/ingest/lines" => (Tenant(Write), PUSH),
         "/otlp/v1/logs" | "/otlp/v1/metrics" | "/v1/logs" | "/v1/metrics" => (Tenant(Write), PUSH),
+        "/otlp/v1/traces" | "/v1/traces" | "/api/v2/spans" | "/zipkin/api/v2/spans" => (Tenant(Write), PUSH),
+        "/opentelemetry.proto.collector.trace.v1.TraceService/Export" => (Tenant(Write), PUSH),
         "/opentelemetry.proto.collector.logs.v1.LogsService/Export" => (Tenant(Write), PUSH),
         "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export" => (Tenant(Write), PUSH),
         "/config/tenant/v1/limits" => (Tenant(Read), LOOKUP),

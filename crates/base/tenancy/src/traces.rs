@@ -13,6 +13,8 @@ pub struct TraceLimits {
     pub max_value_size: ByteSize,
     /// `limits.traces.max_attributes`: maximum number of attributes of a span, including those of its events and links.
     pub max_attributes: u32,
+    /// `limits.traces.max_attribute_keys`: maximum number of distinct attribute keys in one push. Each key is a column.
+    pub max_attribute_keys: u32,
     /// `limits.traces.max_duration`: how far before and after its range a query looks for other spans of a trace. Longer
     /// traces are stored whole, and found whole by their id.
     #[serde(with = "settings::duration")]
@@ -29,6 +31,7 @@ impl Default for TraceLimits {
             max_span_size: ByteSize::mib(4),
             max_value_size: ByteSize(256 << 10),
             max_attributes: 4096,
+            max_attribute_keys: 10_000,
             max_duration: Duration::from_secs(6 * 3600),
             dimensions: Vec::new(),
             sampling: TraceSamplingSettings::default(),
