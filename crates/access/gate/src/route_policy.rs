@@ -70,6 +70,7 @@ impl RoutePolicy {
         let editor = Tenant(if method.is_safe() { Read } else { Manage });
         let (access, mut cost) = match apis.iter().find_map(|api| route.strip_prefix(api)) {
             _ if let Some(access) = alerting_access(route, editor) => (access, ALERTING),
+            _ if let Some(policy) = trace_query_policy(route) => policy,
             Some(endpoint) => endpoint_policy(endpoint, editor),
             None => other_route_policy(route, editor),
         };
@@ -94,6 +95,7 @@ fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "status/tsdb" | "status/config" | "status/flags" | "features" | "drilldown-limits" => (Tenant(Read), LOOKUP),
         "format_query" | "parse_query" | "ouro/usage" => (Authenticated, LOOKUP),
         "ouro/changes/fields" | "ouro/usage/applications" => (Tenant(Read), QUERY),
+        "ouro/traces/operations" | "ouro/traces/export" => (Tenant(Read), QUERY),
         "ouro/usage/links" => (Tenant(Manage), DOCUMENT),
         "status/buildinfo" => (Authenticated, CONSTANT),
         "ouro/refused" => (Tenant(Read), ACCOUNT),
@@ -134,6 +136,33 @@ fn other_route_policy(route: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
     }
 }
 
+/// The routes of Tempo's and Jaeger's query APIs.
+fn trace_query_policy(route: &str) -> Option<(AccessPolicy, CostPolicy)> {
+    let cost = if let Some(endpoint) = route.strip_prefix("/tempo/api/") {
+        match endpoint.strip_prefix("v2/").unwrap_or(endpoint) {
+            "status/buildinfo" => return Some((Authenticated, CONSTANT)),
+            // Grafana tests a data source with it, which should fail for a token that cannot read.
+            "echo" => CONSTANT,
+            "search" | "traces/{id}" | "metrics/query" | "metrics/query_range" => QUERY,
+            "search/tags" | "search/tag/{name}/values" => LOOKUP,
+            _ => return None,
+        }
+    } else if let Some(method) = route.strip_prefix("/tempopb.StreamingQuerier/") {
+        match method {
+            "Search" | "MetricsQueryRange" | "MetricsQueryInstant" => QUERY,
+            "SearchTags" | "SearchTagsV2" | "SearchTagValues" | "SearchTagValuesV2" => LOOKUP,
+            _ => return None,
+        }
+    } else {
+        match route.strip_prefix("/jaeger/api/")? {
+            "traces" | "traces/{id}" | "dependencies" | "v3/trace-summaries" => QUERY,
+            "services" | "services/{name}/operations" | "operations" | "v3/services" | "v3/operations" => LOOKUP,
+            _ => return None,
+        }
+    };
+    Some((Tenant(Read), cost))
+}
+
 /// Who may call a route of the ruler.
 fn alerting_access(route: &str, editor: AccessPolicy) -> Option<AccessPolicy> {
     let route = route.strip_prefix("/alertmanager").unwrap_or(route);
@@ -172,7 +201,7 @@ mod tests {
 
     #[test]
     fn a_new_route_is_closed() {
-        for route in ["/new", "/auth/new", "/loki/api/v1/new", "/api/v1/ouro/new", ""] {
+        for route in ["/new", "/auth/new", "/loki/api/v1/new", "/api/v1/ouro/new", "/tempo/api/new", ""] {
             assert_eq!(RoutePolicy::for_route(route, &Method::GET).access, Administrator, "{route}");
         }
     }
