@@ -95,7 +95,7 @@ fn signal_rows(field: &SettingsField, section: &str, defaults: Option<&Value>) -
     let row = |signal: model::Signal| {
         let default = match defaults {
             Some(defaults) => Some(defaults.get(signal.name())?),
-            None if signal.is_initial() => None,
+            None if model::Signal::BUILT_IN.contains(&signal) => None,
             None => return None,
         };
         let meaning = sentence(&field.doc, section).replace("the signal", signal.name());

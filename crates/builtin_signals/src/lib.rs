@@ -26,7 +26,7 @@ pub fn default_registry() -> SignalRegistry {
 
 /// Checks the limits that depend on signals.
 pub fn check_limits(limits: &TenantLimits) -> Result<(), String> {
-    default_registry().check_retention(&limits.retention)
+    default_registry().check_limits(limits)
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ use objects::ObjectStorage;
 use signals::{MergeRequest, MergedParts, RegisteredSignal, SignalRegistry};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use tenancy::LimitTable;
+use tenancy::{LimitTable, TenantLimits};
 
 /// Parts up to this size are read completely.
 const MAX_WHOLE_READ_BYTES: u64 = 4 << 20;
@@ -128,6 +128,7 @@ impl BlockMerger {
             signal,
             inputs: inputs.clone(),
             tenant: tenant.clone(),
+            limits: self.limits.tenant_limits(tenant),
             range: TimeRange::new(oldest, i64::MAX),
             deletes: without.iter().chain(&passed).cloned().collect(),
             block_bytes: self.settings.block_bytes.0,
@@ -215,6 +216,7 @@ struct TenantMerge {
     signal: Arc<dyn RegisteredSignal>,
     inputs: Arc<Vec<SegmentReader>>,
     tenant: TenantId,
+    limits: Arc<TenantLimits>,
     /// The times within the tenant's retention.
     range: TimeRange,
     deletes: Vec<Arc<DeleteRequest>>,
@@ -224,7 +226,7 @@ struct TenantMerge {
 impl TenantMerge {
     /// Opens the tenant's parts of the inputs. Blocks.
     fn begin(self, scratch: &Path) -> Result<MergedParts, CompactorError> {
-        let TenantMerge { signal, inputs, tenant, range, deletes, block_bytes } = self;
+        let TenantMerge { signal, inputs, tenant, limits, range, deletes, block_bytes } = self;
         let entries: Vec<_> = inputs.iter().filter_map(|input| input.directory().part(&tenant)).collect();
         // Create blocks of similar size, rather than full ones and a small rest.
         let raw_bytes: u64 = entries.iter().map(|part| part.raw_bytes).sum();
@@ -234,7 +236,15 @@ impl TenantMerge {
         let expected_rows = keeps_all.then(|| entries.iter().map(|part| part.rows).sum());
         let sections = inputs.iter().map(|input| input.load_sections(&tenant, MAX_WHOLE_READ_BYTES, scratch));
         let sections = sections.filter_map(Result::transpose).collect::<Result<_, _>>()?;
-        let request = MergeRequest { tenant: &tenant, range, deletes: &deletes, part_bytes, expected_rows };
+        let request = MergeRequest {
+            tenant: &tenant,
+            limits: &limits,
+            range,
+            deletes: &deletes,
+            part_bytes,
+            expected_rows,
+            sampling_neighbours: None,
+        };
         let parts = signal.merge(sections, &request);
         parts.map_err(|source| CompactorError::Merge { signal: signal.profile().signal, tenant, source })
     }

@@ -72,7 +72,7 @@ impl<T: fmt::Debug> fmt::Debug for PerSignal<T> {
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for PerSignal<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<PerSignal<T>, D::Error> {
-        const KEYS: &[&str] = &[Signal::INITIAL[0].name(), Signal::INITIAL[1].name()];
+        const KEYS: &[&str] = &[Signal::Logs.name(), Signal::Metrics.name(), Signal::Traces.name()];
         PerSignal::deserialize_with_field::<D, IgnoredAny>(deserializer, KEYS).map(|(values, _)| values)
     }
 }

@@ -328,7 +328,7 @@ mod tests {
         let changes = [
             concat!(
                 r#"limits.retention: {"logs":"7d","metrics":"30d","shorter":[]} "#,
-                r#"instead of {"logs":"7d","metrics":"unlimited","shorter":[]}"#
+                r#"instead of {"logs":"7d","metrics":"unlimited","traces":"unlimited","shorter":[]}"#
             ),
             r#"tenants.a.retention: {"logs":"1d"} instead of nothing"#,
             "tenants.a.shards: nothing instead of 2",

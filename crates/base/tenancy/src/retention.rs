@@ -18,7 +18,8 @@ pub struct RetentionSettings {
 /// A shorter retention for the rows of a selector.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShorterRetention {
-    /// Exactly one must be set: `logs: '{app="a"} |= "debug"'`, or `metrics: '{__name__=~"[^:]+"}'`.
+    /// Exactly one must be set: `logs: '{app="a"} |= "debug"'`, `metrics: '{__name__=~"[^:]+"}'`, or
+    /// `traces: '{ name = "GET /health" }'`.
     pub selectors: PerSignal<String>,
     /// How long these rows are kept; 0 applies the normal retention.
     pub keep: Duration,
@@ -78,7 +79,7 @@ impl Serialize for RetentionSettings {
         let mut map = serializer.serialize_map(None)?;
         for signal in Signal::all() {
             let period = self.periods.get(signal).copied();
-            if signal.is_initial() || period.is_some() {
+            if Signal::BUILT_IN.contains(&signal) || period.is_some() {
                 map.serialize_entry(signal.name(), &PeriodText(period))?;
             }
         }
@@ -89,7 +90,7 @@ impl Serialize for RetentionSettings {
 
 impl<'de> Deserialize<'de> for RetentionSettings {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<RetentionSettings, D::Error> {
-        let keys = &["logs", "metrics", "shorter"];
+        let keys = &["logs", "metrics", "traces", "shorter"];
         let (periods, shorter) = PerSignal::<PeriodText>::deserialize_with_field(deserializer, keys)?;
         let periods = periods.iter().filter_map(|(signal, period)| Some((signal, period.0?))).collect();
         Ok(RetentionSettings { periods, shorter: shorter.unwrap_or_default() })
@@ -109,7 +110,7 @@ impl Serialize for ShorterRetention {
 
 impl<'de> Deserialize<'de> for ShorterRetention {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<ShorterRetention, D::Error> {
-        let keys = &["logs", "metrics", "keep"];
+        let keys = &["logs", "metrics", "traces", "keep"];
         let (selectors, keep) = PerSignal::<Option<String>>::deserialize_with_field(deserializer, keys)?;
         let DurationText(keep) = keep.ok_or_else(|| de::Error::missing_field("keep"))?;
         let selectors = selectors.iter().filter_map(|(signal, selector)| Some((signal, selector.clone()?))).collect();
@@ -129,12 +130,12 @@ mod tests {
             (Err(error), Err(want)) => assert!(error.to_string().contains(want), "{error}"),
             (found, _) => panic!("{json}: {found:?}"),
         };
-        check("{}", Ok(r#"{"logs":"unlimited","metrics":"unlimited","shorter":[]}"#));
+        check("{}", Ok(r#"{"logs":"unlimited","metrics":"unlimited","traces":"unlimited","shorter":[]}"#));
         check(
             r#"{"shorter": [{"keep": "1h", "logs": null, "metrics": "up"}], "traces": "3h", "logs": "2h", "metrics": null}"#,
             Ok(r#"{"logs":"2h","metrics":"unlimited","traces":"3h","shorter":[{"metrics":"up","keep":"1h"}]}"#),
         );
-        check(r#"{"log": "2h"}"#, Err("unknown field `log`, expected one of `logs`, `metrics`, `shorter`"));
+        check(r#"{"log": "2h"}"#, Err("unknown field `log`, expected one of `logs`, `metrics`, `traces`, `shorter`"));
         check(r#"{"shorter": [{"metrics": "up"}]}"#, Err("missing field `keep`"));
     }
 }

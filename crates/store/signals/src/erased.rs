@@ -6,7 +6,7 @@ use crate::error::SignalError;
 use crate::head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};
 use crate::query::{EmitReply, QueryResources, ShardQuery};
 use crate::store::{SignalProfile, SignalStore};
-use crate::stored_parts::{MergeRequest, PartContents};
+use crate::stored_parts::{MergeRequest, PartContents, SamplingRule};
 use block::{HeadPart, PartSections, TenantPart};
 use model::{Matcher, TenantId};
 use std::any::Any;
@@ -27,6 +27,8 @@ pub trait RegisteredSignal: Send + Sync {
     fn merge(&self, inputs: Vec<Arc<dyn PartSections>>, request: &MergeRequest<'_>)
     -> Result<MergedParts, SignalError>;
     fn parse_selector(&self, selector: &str) -> Result<Vec<Matcher>, SignalError>;
+    fn check_limits(&self, limits: &TenantLimits) -> Result<(), String>;
+    fn sampling_rule(&self, limits: &TenantLimits) -> Option<SamplingRule>;
 }
 
 /// The recent rows of one shard.
@@ -105,6 +107,14 @@ impl<S: SignalStore> RegisteredSignal for ErasedSignal<S> {
 
     fn parse_selector(&self, selector: &str) -> Result<Vec<Matcher>, SignalError> {
         S::parse_selector(selector).map_err(Into::into)
+    }
+
+    fn check_limits(&self, limits: &TenantLimits) -> Result<(), String> {
+        S::check_limits(limits)
+    }
+
+    fn sampling_rule(&self, limits: &TenantLimits) -> Option<SamplingRule> {
+        S::sampling_rule(limits)
     }
 }
 

@@ -22,4 +22,4 @@ pub use head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadS
 pub use query::{EmitReply, HeadReply, QueryResources, ShardQuery, ValueEmitter, emit_labels, emit_tenants};
 pub use registry::SignalRegistry;
 pub use store::{SignalProfile, SignalStore};
-pub use stored_parts::{MergeRequest, PartContents};
+pub use stored_parts::{MergeRequest, PartContents, SamplingRule};

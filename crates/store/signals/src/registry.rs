@@ -6,7 +6,7 @@ use crate::store::SignalStore;
 use control_state::FeatureVersion;
 use model::{PerSignal, ShardCounts, Signal};
 use std::sync::Arc;
-use tenancy::{RetentionSettings, ShorterRetention};
+use tenancy::{RetentionSettings, ShorterRetention, TenantLimits};
 
 /// Cheap to clone.
 #[derive(Clone, Default)]
@@ -45,6 +45,12 @@ impl SignalRegistry {
     /// Checks that the setting `shards` names only signals of this registry. The error names the key.
     pub fn check_shards(&self, shards: ShardCounts) -> Result<(), String> {
         shards.by_signal.signals().try_for_each(|signal| self.check_key("shards", signal))
+    }
+
+    /// Checks the limits that depend on signals. The error names the key.
+    pub fn check_limits(&self, limits: &TenantLimits) -> Result<(), String> {
+        self.check_retention(&limits.retention)?;
+        self.iter().try_for_each(|signal| signal.check_limits(limits))
     }
 
     /// Checks the signals and selectors in `limits.retention`. The error names the key.

@@ -3,7 +3,7 @@
 use crate::error::SignalError;
 use crate::head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};
 use crate::query::{EmitReply, QueryResources, ShardQuery};
-use crate::stored_parts::{MergeRequest, PartContents};
+use crate::stored_parts::{MergeRequest, PartContents, SamplingRule};
 use block::{HeadPart, PartSections, TenantPart};
 use control_state::FeatureVersion;
 use model::{Matcher, Signal, TenantId};
@@ -141,4 +141,16 @@ pub trait SignalStore: Send + Sync + 'static {
     /// Checks the selector of a delete request or a shorter retention. Returns matchers that all its rows satisfy. An
     /// empty selector selects all rows.
     fn parse_selector(selector: &str) -> Result<Vec<Matcher>, Self::Error>;
+
+    // Limits of a tenant.
+
+    /// Checks the limits that only this signal understands. The error names the key.
+    fn check_limits(_limits: &TenantLimits) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Returns `None` if all rows are kept until they expire.
+    fn sampling_rule(_limits: &TenantLimits) -> Option<SamplingRule> {
+        None
+    }
 }

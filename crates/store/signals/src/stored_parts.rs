@@ -1,12 +1,16 @@
 //! The types for merging and describing a tenant's parts of segments and blocks.
 
+use block::PartSections;
 use deletes::DeleteRequest;
 use model::{TenantId, TimeRange};
 use std::sync::Arc;
+use std::time::Duration;
+use tenancy::TenantLimits;
 
 /// Which of a tenant's rows a merge keeps, and how it divides them.
 pub struct MergeRequest<'a> {
     pub tenant: &'a TenantId,
+    pub limits: &'a TenantLimits,
     /// Rows outside of it have expired.
     pub range: TimeRange,
     /// The rows that these select are left out. An empty selector selects all rows in the request's range.
@@ -15,6 +19,20 @@ pub struct MergeRequest<'a> {
     pub part_bytes: u64,
     /// The number of rows in the inputs, if `range` and `deletes` remove none of them.
     pub expected_rows: Option<u64>,
+    /// Set if the signal's [`SamplingRule`] is to be applied. It has the tenant's parts of all other objects within the
+    /// rule's `reach`.
+    pub sampling_neighbours: Option<&'a [Arc<dyn PartSections>]>,
+}
+
+/// Tells the compactor to rewrite each block of a tenant once, so that the signal can keep only a sample of its rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SamplingRule {
+    /// Identifies what the rule keeps. Blocks record it, and are rewritten again for another one.
+    pub version: u64,
+    /// The age at which a block is rewritten.
+    pub after: Duration,
+    /// Rows that are this far apart in time may have to be kept or dropped together.
+    pub reach: Duration,
 }
 
 /// What `ouro inspect` shows of a part.
