@@ -327,7 +327,7 @@ mod tests {
         assert_eq!(of("b"), (Some(7 * day), None));
         let changes = [
             concat!(
-                r#"limits.retention: {"logs":"7d","metrics":"30d","shorter":[]} "#,
+                r#"limits.retention: {"logs":"7d","metrics":"30d","traces":"unlimited","shorter":[]} "#,
                 r#"instead of {"logs":"7d","metrics":"unlimited","traces":"unlimited","shorter":[]}"#
             ),
             r#"tenants.a.retention: {"logs":"1d"} instead of nothing"#,
