@@ -1,0 +1,138 @@
+"""Reads files of OTLP spans, and repeats them as later traces or converts them to Zipkin's JSON."""
+
+import json
+import random
+import struct
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+
+ZIPKIN_KINDS = {2: "SERVER", 3: "CLIENT", 4: "PRODUCER", 5: "CONSUMER"}
+STATUS_ERROR = 2
+
+
+@dataclass
+class Span:
+    trace_id: bytes
+    span_id: bytes
+    parent_id: bytes
+    service: str
+    name: str
+    kind: int
+    has_failed: bool
+    start_ns: int
+    end_ns: int
+    attributes: dict[str, str]
+
+
+@dataclass
+class SpanRequest:
+    body: bytes
+    spans: list[Span] = field(default_factory=list)
+    # The positions in the body of all trace ids, and of all times.
+    id_positions: list[int] = field(default_factory=list)
+    time_positions: list[int] = field(default_factory=list)
+
+    def shifted(self, copy: int, nanoseconds: int) -> bytes:
+        """Returns the body with the trace ids of a copy, and later times."""
+        body = bytearray(self.body)
+        mask = id_mask(copy)
+        for position in self.id_positions:
+            struct.pack_into(">Q", body, position, struct.unpack_from(">Q", body, position)[0] ^ mask)
+        for position in self.time_positions:
+            struct.pack_into("<Q", body, position, struct.unpack_from("<Q", body, position)[0] + nanoseconds)
+        return bytes(body)
+
+    def zipkin(self, nanoseconds: int) -> bytes:
+        """Returns the spans with later times, without events and with only the service of their resource."""
+        return json.dumps([zipkin_span(span, nanoseconds) for span in self.spans]).encode()
+
+
+def id_mask(copy: int) -> int:
+    return random.Random(copy).getrandbits(64) if copy else 0
+
+
+def copied_id(trace_id: bytes, copy: int) -> str:
+    return f"{int.from_bytes(trace_id) ^ id_mask(copy) << 64:032x}"
+
+
+def zipkin_span(span: Span, nanoseconds: int) -> dict[str, object]:
+    converted: dict[str, object] = {
+        "traceId": span.trace_id.hex(), "id": span.span_id.hex(), "name": span.name,
+        "timestamp": (span.start_ns + nanoseconds) // 1000, "duration": max(1, (span.end_ns - span.start_ns) // 1000),
+        "localEndpoint": {"serviceName": span.service}, "tags": span.attributes | ({"error": "true"} if span.has_failed else {}),
+    }
+    if span.parent_id:
+        converted["parentId"] = span.parent_id.hex()
+    if span.kind in ZIPKIN_KINDS:
+        converted["kind"] = ZIPKIN_KINDS[span.kind]
+    return converted
+
+
+def read_varint(body: bytes, position: int) -> tuple[int, int]:
+    """Returns the number and the position after it."""
+    number = shift = 0
+    while body[position] & 0x80:
+        number |= (body[position] & 0x7F) << shift
+        shift += 7
+        position += 1
+    return number | body[position] << shift, position + 1
+
+
+def read_fields(body: bytes, message: slice) -> Iterator[tuple[int, slice]]:
+    """Yields the number of each field of a protobuf message, and where its value is."""
+    position = message.start
+    while position < message.stop:
+        tag, position = read_varint(body, position)
+        if tag & 7 == 0:
+            end = read_varint(body, position)[1]
+        elif tag & 7 == 2:
+            length, position = read_varint(body, position)
+            end = position + length
+        else:
+            end = position + (8 if tag & 7 == 1 else 4)
+        yield tag >> 3, slice(position, end)
+        position = end
+
+
+def find_fields(body: bytes, message: slice, number: int) -> list[slice]:
+    return [value for found, value in read_fields(body, message) if found == number]
+
+
+def read_attributes(body: bytes, message: slice, number: int) -> dict[str, str]:
+    """Returns the attributes that are texts or integers."""
+    attributes = {}
+    for attribute in find_fields(body, message, number):
+        fields = dict(read_fields(body, attribute))
+        for kind, value in read_fields(body, fields.get(2, slice(0, 0))):
+            if kind in (1, 3):
+                attributes[body[fields[1]].decode()] = body[value].decode() if kind == 1 else str(read_varint(body, value.start)[0])
+    return attributes
+
+
+def add_span(request: SpanRequest, message: slice, service: str) -> None:
+    body = request.body
+    fields = dict(read_fields(body, message))
+    values = {number: body[value] for number, value in fields.items()}
+    codes = [body[code][0] for code in find_fields(body, fields.get(15, slice(0, 0)), 3)]
+    request.spans.append(Span(
+        trace_id=values[1], span_id=values[2], parent_id=values.get(4, b""), service=service, name=values.get(5, b"").decode(),
+        kind=values.get(6, b"\0")[0], has_failed=codes == [STATUS_ERROR], attributes=read_attributes(body, message, 9),
+        start_ns=int.from_bytes(values[7], "little"), end_ns=int.from_bytes(values[8], "little"),
+    ))
+    event_times = [time for event in find_fields(body, message, 11) for time in find_fields(body, event, 1)]
+    request.id_positions.append(fields[1].start)
+    request.time_positions += [time.start for time in [fields[7], fields[8], *event_times]]
+
+
+def read_request(path: Path) -> SpanRequest:
+    """Reads an `ExportTraceServiceRequest` in protobuf."""
+    request = SpanRequest(path.read_bytes())
+    body = request.body
+    for resource_spans in find_fields(body, slice(0, len(body)), 1):
+        resources = [read_attributes(body, resource, 1) for resource in find_fields(body, resource_spans, 1)]
+        service = resources[0].get("service.name", "") if resources else ""
+        for scope_spans in find_fields(body, resource_spans, 2):
+            for span in find_fields(body, scope_spans, 2):
+                add_span(request, span, service)
+    return request
