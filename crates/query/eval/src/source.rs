@@ -308,6 +308,9 @@ pub struct LogSelection {
     /// All lines that the query can use contain each of these texts. The engine filters again, so a source may ignore
     /// this.
     pub contains: Vec<String>,
+    /// All rows that the query can use have this id in their line, or as the value of a stream label or of structured
+    /// metadata. It consists of hexadecimal digits and dashes. A source may ignore this.
+    pub mentioned_id: Option<String>,
     /// Whether the query uses the text of lines. Otherwise a source may return empty lines.
     pub needs_lines: bool,
     pub direction: LogDirection,

@@ -75,6 +75,7 @@ pub fn select_entries(
         matchers: log.matchers.clone(),
         range,
         contains: pipeline.contains(),
+        mentioned_id: pipeline.mentioned_id(),
         needs_lines: true,
         direction,
         // Filters may drop lines, so the source must not stop at `limit`.

@@ -6,7 +6,8 @@
 //!   [`completion`] asks the parser what can follow the start of a query.
 //! - `pipeline` compiles the stages and runs them over the rows of pages. Where log lines are stored as templates and
 //!   variables, `template_fields` finds the columns that a parser would extract, so that lines need not be rebuilt.
-//!   `classify` and `term_search` are the two stages that Loki does not have.
+//!   `classify` and `term_search` are the two stages that Loki does not have. `id_search` recognises label filters that
+//!   look for an id.
 //! - [`entries`] evaluates log queries, and [`metric`] metric queries, with the shared operators of the crate `eval`.
 //! - [`detected_fields`] and [`patterns`] analyze lines for Loki's APIs of the same names.
 
@@ -24,6 +25,7 @@ pub mod patterns;
 mod capture_pattern;
 mod classify;
 mod display;
+mod id_search;
 mod ip;
 mod label_filter;
 mod lexer;

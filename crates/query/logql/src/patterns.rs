@@ -52,6 +52,7 @@ pub fn mine_patterns(
         matchers: log.matchers.clone(),
         range,
         contains: pipeline.contains(),
+        mentioned_id: pipeline.mentioned_id(),
         needs_lines: true,
         direction: LogDirection::Backward,
         limit: None,

@@ -4,6 +4,7 @@ use crate::ast::{FormatValue, LabelExtraction, LabelSelector, PipelineStage};
 use crate::capture_pattern::CapturePattern;
 use crate::classify;
 use crate::error::LogqlParseError;
+use crate::id_search::IdSearch;
 use crate::label_filter::CompiledLabelFilter;
 use crate::line_filter::{CompiledLineFilter, candidate_rows, required_text};
 use crate::line_parsers::{json, logfmt};
@@ -31,6 +32,7 @@ pub(crate) struct LogPipeline {
     search: Option<TermSearch>,
     steps: Vec<PipelineStep>,
     contains: Vec<String>,
+    id_search: Option<IdSearch>,
     /// The value of `now` in templates, in Unix nanoseconds.
     now: i64,
     /// The labels that the query uses, if known. Parsers skip all others, and stop once they have found these.
@@ -104,7 +106,16 @@ impl LogPipeline {
                 step => steps.push(step),
             }
         }
-        Ok(LogPipeline { line_filters, search, steps, contains, now: 0, wanted_labels: None, wants_errors: false })
+        Ok(LogPipeline {
+            line_filters,
+            search,
+            steps,
+            contains,
+            id_search: IdSearch::find(stages),
+            now: 0,
+            wanted_labels: None,
+            wants_errors: false,
+        })
     }
 
     /// Sets the value of `now` in templates.
@@ -156,6 +167,11 @@ impl LogPipeline {
     /// Returns strings that every line must contain to pass.
     pub(crate) fn contains(&self) -> Vec<String> {
         self.contains.clone()
+    }
+
+    /// Returns an id that every row must have in its line or in a label to pass.
+    pub(crate) fn mentioned_id(&self) -> Option<String> {
+        self.id_search.as_ref().map(|search| search.id().to_owned())
     }
 
     /// Returns whether there are no stages.
@@ -211,6 +227,11 @@ impl LogPipeline {
     /// Runs the stages after the first one, whose labels the row already has. Returns whether the row passes.
     pub(crate) fn run_after_parser(&self, row: &mut PipelineRow<'_>) -> bool {
         self.steps.iter().skip(1).all(|step| step.run(row, self))
+    }
+
+    /// Returns the rows that may have the id that label filters look for; `None` if all may.
+    pub(crate) fn rows_with_id(&self, page: &LogPage) -> Option<Vec<usize>> {
+        self.id_search.as_ref()?.candidate_rows(page)
     }
 
     /// Returns the rows that may pass the leading line filters; `None` if all may.

@@ -14,7 +14,7 @@ const WILDCARD: &str = "<_>";
 /// Each term takes a pass over the text, and a bit of a `TermSet`.
 const MAX_SEARCH_TERMS: usize = 64;
 /// Queriers add this guess to the metadata of some queries only, so searching it would make their results disagree.
-const DETECTED_LEVEL: &str = "detected_level";
+pub(crate) const DETECTED_LEVEL: &str = "detected_level";
 
 /// Has one bit for each term.
 type TermSet = u64;

@@ -136,6 +136,11 @@ impl FilterProbes {
         for_each_id(needle, |id| self.ids.push(id));
     }
 
+    /// Returns probes for an id in the pool, whether it is in a line or in structured metadata.
+    pub fn for_pooled_id(id: u128) -> FilterProbes {
+        FilterProbes { words: vec![hash_id(id)], ids: Vec::new() }
+    }
+
     pub fn is_empty(&self) -> bool {
         self.words.is_empty() && self.ids.is_empty()
     }

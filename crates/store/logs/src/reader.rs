@@ -3,6 +3,7 @@
 mod column;
 mod column_values;
 mod filter_lookup;
+mod id_mention;
 mod layout_cache;
 mod lines;
 mod pages;

@@ -4,6 +4,8 @@
 mod filters;
 #[path = "contract/head_parts.rs"]
 mod head_parts;
+#[path = "contract/id_mentions.rs"]
+mod id_mentions;
 
 use block::{HeadPartPool, MemorySections, PartSections, TenantPart};
 use bytes::Bytes;

@@ -189,6 +189,7 @@ impl SignalReader for LogReader {
             matchers: matchers.to_vec(),
             range,
             contains: Vec::new(),
+            mentioned_id: None,
             needs_lines: false,
             direction: LogDirection::Forward,
             limit: None,
@@ -234,7 +235,7 @@ impl LogSource for LogReader {
         let heads = single_scan(head_pages(snapshot.heads, cutoff.clone()));
         let stored = OrderedPages::new(
             &self.rows,
-            PageSelection { selection: wanted, order, limit, cutoff },
+            PageSelection { selection: wanted, mentioned_id: selection.mentioned_id.clone(), order, limit, cutoff },
             objects.into_iter(),
         );
         let scans: PageScans<'_> = match order {

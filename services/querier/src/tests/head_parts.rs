@@ -26,6 +26,7 @@ fn all_lines() -> LogSelection {
         matchers: Vec::new(),
         range: TimeRange::ALL,
         contains: Vec::new(),
+        mentioned_id: None,
         needs_lines: true,
         direction: LogDirection::Forward,
         limit: None,

@@ -114,6 +114,7 @@ fn rows_are_counted_per_tick_without_reading_times() {
             matchers,
             range,
             contains,
+            mentioned_id: None,
             needs_lines,
             direction,
             limit,

@@ -66,6 +66,7 @@ impl MetricEvaluation<'_> {
             matchers: aggregation.log.matchers.clone(),
             range: times,
             contains: sampler.pipeline.contains(),
+            mentioned_id: None,
             needs_lines: sampler.reads_lines(),
             direction: LogDirection::Forward,
             limit: None,

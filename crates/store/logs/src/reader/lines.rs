@@ -417,6 +417,19 @@ impl<'a> PageLines<'a> {
         Ok(())
     }
 
+    /// Restricts the rows to those whose line or metadata may contain an id. `is_outside_pool` says that the id has 32
+    /// hexadecimal digits, and that the pool does not have it.
+    pub fn restrict_to_mention(&mut self, finder: &Finder<'_>, is_outside_pool: bool) -> Result<(), LogStoreError> {
+        let mut rows = Vec::new();
+        for channel in std::iter::once(&mut self.lines).chain(&mut self.metadata) {
+            rows.extend(channel.search_id(&self.searched_rows, finder, is_outside_pool)?);
+        }
+        rows.sort_unstable();
+        rows.dedup();
+        self.candidate_rows = Some(rows);
+        Ok(())
+    }
+
     /// Applies a filter to the rows of the page. Later calls return the first result.
     pub fn match_fragments(&mut self, filter: &FragmentFilter<'_>) -> Result<&FragmentMatches, LogStoreError> {
         if self.fragment_matches.is_none() {

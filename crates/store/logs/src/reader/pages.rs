@@ -1,6 +1,7 @@
 //! Reads the selected rows of one row group after the other, and prefetches what comes next.
 
 use super::LogPartReader;
+use super::id_mention::{IdMention, IdPresence};
 use super::row_group::RowGroupReader;
 use super::row_part::RowPart;
 use crate::error::LogStoreError;
@@ -10,7 +11,7 @@ use crate::index::{FILTERS_SECTION, IDS_SECTION, RowGroupEntry};
 use crate::row_counts::{self, CountInterval};
 use crate::selection::{LineSelection, RowQuota};
 use memchr::memmem::Finder;
-use model::{LogPage, StreamRowCounts, TimeCutoff, TimeGrid, TimeRange};
+use model::{LogPage, PackedLabels, StreamRowCounts, TimeCutoff, TimeGrid, TimeRange};
 use std::collections::VecDeque;
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
@@ -30,6 +31,7 @@ pub struct LogPageIter {
     range: TimeRange,
     probes: FilterProbes,
     finders: Vec<Finder<'static>>,
+    mention: Option<IdMention>,
     needs_lines: bool,
     /// Row groups in reading order, and the index of the next one.
     order: Vec<usize>,
@@ -81,6 +83,8 @@ struct PlannedGroup {
     parts: Vec<(u32, Range<u32>)>,
     /// The selected rows contain this id in a column of ids.
     pool_id: Option<u128>,
+    /// The row group has the id of `mention` at most in texts.
+    is_outside_pool: bool,
     /// Number of pages read.
     pages_read: usize,
 }
@@ -120,9 +124,8 @@ impl LogPageIter {
     ) -> LogPageIter {
         let mut probes = FilterProbes::default();
         selection.contains.iter().for_each(|text| probes.add(text.as_bytes()));
-        if let (false, Some(first), Some(last)) = (probes.is_empty(), order.iter().min(), order.iter().max()) {
-            let groups = &reader.0.index.groups;
-            reader.0.prefetch(FILTERS_SECTION, groups[*first].filter.start..groups[*last].filter.end);
+        if !probes.is_empty() {
+            prefetch_filters(&reader, &order);
         }
         let finders = selection.contains.iter().map(|text| Finder::new(text.as_bytes()).into_owned()).collect();
         LogPageIter {
@@ -131,6 +134,7 @@ impl LogPageIter {
             range: selection.range,
             probes,
             finders,
+            mention: None,
             needs_lines: selection.needs_lines,
             order,
             next: 0,
@@ -150,6 +154,21 @@ impl LogPageIter {
     /// Returns only rows that are within the cutoff when they are read.
     pub fn with_cutoff(self, cutoff: TimeCutoff) -> LogPageIter {
         LogPageIter { cutoff: Some(cutoff), ..self }
+    }
+
+    /// Leaves out rows that have an id neither in their line, nor in their structured metadata, nor as the value of a
+    /// stream label. Some of those may remain. The id consists of hexadecimal digits and dashes.
+    pub fn with_mentioned_id(self, id: &str) -> LogPageIter {
+        let streams = &self.reader.0.index.streams;
+        let has_id = |labels: PackedLabels<'_>| labels.iter().any(|(_, value)| value == id);
+        if streams.iter().zip(self.wanted.iter()).any(|(labels, is_wanted)| *is_wanted && has_id(labels)) {
+            return self;
+        }
+        let mention = IdMention::new(id);
+        if mention.uses_filters() {
+            prefetch_filters(&self.reader, &self.order);
+        }
+        LogPageIter { mention: Some(mention), ..self }
     }
 
     /// Frees decoded columns after each page. For callers that read many row groups at the same time.
@@ -293,7 +312,7 @@ impl LogPageIter {
             None => reader.times(&inner, page, until(&parts))?,
         };
         // Without a search in lines, the quota can count all rows before any line is built.
-        let all_count = self.finders.is_empty() && position.is_none();
+        let all_count = self.finders.is_empty() && self.mention.is_none() && position.is_none();
         if let Some(quota) = self.quota.as_mut().filter(|_| all_count) {
             let times = parts.iter().flat_map(|(_, rows)| &times[local(rows)]);
             times.filter(|time| range.contains(**time)).for_each(|time| quota.add_row(*time));
@@ -342,7 +361,7 @@ impl LogPageIter {
             &inner,
             page,
             (&times, until(&parts)),
-            (rounded.is_some(), position.is_some() || take.is_some() && without_metadata),
+            (rounded.is_some(), position.is_some() || current.is_outside_pool || take.is_some() && without_metadata),
         )?;
         lines.search_in(parts.iter().map(|(_, rows)| local(rows)).collect());
         if let Some(take) = take.filter(|_| without_metadata) {
@@ -360,6 +379,9 @@ impl LogPageIter {
         let longest = self.finders.iter().map(|finder| (finder.needle().len(), finder)).max_by_key(|(len, _)| *len);
         match (position, longest) {
             (Some(position), _) => _ = lines.restrict_to_id(position)?,
+            (None, _) if let Some(mention) = &self.mention => {
+                lines.restrict_to_mention(&mention.finder, current.is_outside_pool)?;
+            }
             (None, Some((MIN_SEARCHED_BYTES.., longest))) => lines.restrict_to_text(longest)?,
             (None, _) => {}
         }
@@ -466,6 +488,7 @@ impl LogPageIter {
             wanted: self.wanted.clone(),
             probes: self.probes.clone(),
             finders: self.finders.clone(),
+            mention: self.mention.clone(),
             order: Vec::new(),
             quota: None,
             cutoff: self.cutoff.clone(),
@@ -546,6 +569,11 @@ impl LogPageIter {
                     FilterVerdict::Possible => {}
                 }
             }
+            let presence = self.mention.as_ref().map(|mention| mention.look_up(&inner, number)).transpose()?;
+            if presence == Some(IdPresence::Absent) {
+                continue;
+            }
+            let is_outside_pool = presence == Some(IdPresence::OnlyInTexts);
             // Another thread may have moved the cutoff meanwhile.
             let parts: Vec<_> = self.needed_runs(group).collect();
             let Some((first, last)) = parts.first().zip(parts.last()).map(|(first, last)| (first.1.start, last.1.end))
@@ -560,16 +588,25 @@ impl LogPageIter {
             };
             let rounded = self.find_rounded_times(group);
             let columns = self.needs_lines || !self.finders.is_empty();
-            inner.prefetch_rows(number, rows, rounded, (columns, columns && (self.needs_ids || pool_id.is_some())));
+            let ids = columns && !is_outside_pool && (self.needs_ids || pool_id.is_some());
+            inner.prefetch_rows(number, rows, rounded, (columns, ids));
             self.planned_groups.push_back(PlannedGroup {
                 group: number,
                 reader: None,
                 rounded,
                 parts,
                 pool_id,
+                is_outside_pool,
                 pages_read: 0,
             });
         }
         Ok(())
+    }
+}
+
+fn prefetch_filters(reader: &LogPartReader, group_numbers: &[usize]) {
+    if let (Some(first), Some(last)) = (group_numbers.iter().min(), group_numbers.iter().max()) {
+        let groups = &reader.0.index.groups;
+        reader.0.prefetch(FILTERS_SECTION, groups[*first].filter.start..groups[*last].filter.end);
     }
 }

@@ -37,9 +37,24 @@ pub enum TemplateHit {
 struct TextSearch<'s> {
     finder: &'s Finder<'s>,
     filter: Option<&'s FragmentFilter<'s>>,
+    /// The text is an id of 32 hexadecimal digits that the pool does not have.
+    is_outside_pool: bool,
 }
 
 impl TextSearch<'_> {
+    /// Returns whether a value that is not an exception can contain the search text.
+    fn can_be_in(self, column: &TypedColumn) -> bool {
+        let (prefix, suffix) = column.affixes();
+        let adds_digits = |affix: &[u8], neighbour: Option<&u8>| {
+            neighbour.is_some_and(u8::is_ascii_hexdigit) || self.finder.find(affix).is_some()
+        };
+        let is_excluded = self.is_outside_pool
+            && matches!(column.form, ValueForm::Hex(_) | ValueForm::Uuid | ValueForm::Hex32)
+            && !adds_digits(prefix, prefix.last())
+            && !adds_digits(suffix, suffix.first());
+        !is_excluded && column.can_contain(self.finder.needle())
+    }
+
     /// Tests a value that contains the search text.
     fn test(self, position: usize, text: &[u8]) -> Result<ValueHit, LogStoreError> {
         let passes = match self.filter {
@@ -73,7 +88,24 @@ impl PageChannel<'_> {
         finder: &Finder<'_>,
         filter: Option<&FragmentFilter<'_>>,
     ) -> Result<FragmentMatches, LogStoreError> {
-        let search = TextSearch { finder, filter };
+        self.run_search(searched, TextSearch { finder, filter, is_outside_pool: false })
+    }
+
+    /// Returns the rows that may contain an id.
+    pub fn search_id(
+        &mut self,
+        searched: &[Range<usize>],
+        finder: &Finder<'_>,
+        is_outside_pool: bool,
+    ) -> Result<Vec<usize>, LogStoreError> {
+        Ok(self.run_search(searched, TextSearch { finder, filter: None, is_outside_pool })?.undecided)
+    }
+
+    fn run_search(
+        &mut self,
+        searched: &[Range<usize>],
+        search: TextSearch<'_>,
+    ) -> Result<FragmentMatches, LogStoreError> {
         let mut found = FragmentMatches::default();
         let mut is_searched = vec![false; self.columns().len()];
         let mut has_whole_templates = false;
@@ -135,7 +167,7 @@ impl PageChannel<'_> {
     fn value_hits(&mut self, column: u32, search: TextSearch<'_>) -> Result<Vec<ValueHit>, LogStoreError> {
         let may_contain = match &*self.columns()[column as usize] {
             ColumnKind::Constant(value) => search.finder.find(value).is_some(),
-            ColumnKind::Typed(typed) => typed.has_exceptions || typed.can_contain(search.finder.needle()),
+            ColumnKind::Typed(typed) => typed.has_exceptions || search.can_be_in(typed),
             ColumnKind::Dictionary(dictionary) => match &mut self.column_mut(column)?.dictionary_hits {
                 Some(hits) => !hits.is_empty(),
                 none => !none.insert(search.hits_in(dictionary.entries()?)?).is_empty(),
@@ -204,7 +236,7 @@ impl ColumnReader {
             ColumnKind::Texts if self.page.numbers[0].is_empty() => search.hits_in(&self.page.texts),
             ColumnKind::Texts => Ok(self.hits_by_code(&search.hits_in(&self.page.texts)?)),
             ColumnKind::Dictionary(_) => Ok(self.hits_by_code(self.dictionary_hits.as_deref().unwrap_or_default())),
-            ColumnKind::Typed(typed) if !typed.can_contain(search.finder.needle()) => {
+            ColumnKind::Typed(typed) if !search.can_be_in(typed) => {
                 self.test_values(self.page.exceptions.iter().map(|(position, _)| *position as usize), search)
             }
             ColumnKind::Constant(_) | ColumnKind::Typed(_) => self.test_values(0..self.page.count, search),

@@ -71,6 +71,7 @@ fn for_each_page(
         matchers: matchers.to_vec(),
         range,
         contains: Vec::new(),
+        mentioned_id: None,
         needs_lines: sample.is_some(),
         direction: LogDirection::Backward,
         limit: sample,
