@@ -23,6 +23,9 @@ pub struct QuerierSettings {
     /// Memory for counts of log patterns, from which the home page, "What changed?" and `ouro errors` are answered.
     /// Increase it if these stay slow when they are repeated.
     pub summaries: ByteSize,
+    /// Memory for decoded columns of spans and for trace indexes, which the queries of a dashboard share. Increase it if
+    /// searches and TraceQL metrics stay slow when they are repeated.
+    pub spans: ByteSize,
     /// The maximum age of the copy of the catalog before a query asks for a newer one. This plus the longest query must
     /// be shorter than `compactor.grace`, after which replaced objects are deleted.
     #[serde(with = "settings::duration")]
@@ -72,6 +75,7 @@ impl Default for QuerierSettings {
             disk_cache: DiskCacheSettings::default(),
             results: ByteSize::mib(128),
             summaries: ByteSize::mib(128),
+            spans: ByteSize::mib(256),
             catalog_age: Duration::from_secs(60),
             slow_query: Some(Duration::from_secs(5)),
         }

@@ -27,7 +27,7 @@ pub enum MemoryLimit {
 
 /// Settings whose default is at most `memory / divisor` in a process with all roles. A process with one role gets twice
 /// as much for each.
-const MEMORY_SHARES: [(&str, u64); 9] = [
+const MEMORY_SHARES: [(&str, u64); 10] = [
     ("ingester.memory.heads", 4),
     ("ingester.memory.parts", 8),
     ("ingester.memory.in_flight", 16),
@@ -37,6 +37,7 @@ const MEMORY_SHARES: [(&str, u64); 9] = [
     ("querier.indexes", 16),
     ("querier.results", 32),
     ("querier.summaries", 32),
+    ("querier.spans", 16),
 ];
 
 impl MemoryLimit {
