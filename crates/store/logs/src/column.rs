@@ -4,12 +4,12 @@
 pub mod dictionary;
 pub mod form;
 pub mod id_pool;
-pub mod ints;
 pub mod relation;
 pub mod text_list;
 
 use crate::error::LogStoreError;
-use crate::frame::FrameCompressor;
+use codecs::frame::FrameCompressor;
+use codecs::ints;
 use dictionary::TextDictionary;
 use form::ValueForm;
 use id_pool::IdPool;

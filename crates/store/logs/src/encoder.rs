@@ -1,7 +1,6 @@
 //! Encodes one tenant's rows as its part of a segment, one row group at a time.
 
 use crate::error::LogStoreError;
-use crate::frame::FrameCompressor;
 use crate::group_rows::GroupRows;
 use crate::head::{EncodedBatches, TenantBatches};
 use crate::index::{DATA_SECTION, INDEX_SECTION, LogPartIndex, PerSection, ROW_GROUP_SECTIONS, RowGroupEntry};
@@ -10,6 +9,7 @@ use crate::row_group::{self, EncoderBuffers, SectionBuffers};
 use crate::settings::LogStoreSettings;
 use crate::sorted_streams::SortedStreams;
 use block::{MemorySections, TenantPart};
+use codecs::frame::FrameCompressor;
 use model::{Labels, PackedLabels, TenantId, TimeRange};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

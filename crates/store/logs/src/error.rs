@@ -1,5 +1,6 @@
 //! Errors of storing and reading log rows.
 
+use codecs::StoreCodecError;
 use model::Reason;
 use wire::cursor::CursorError;
 
@@ -31,6 +32,16 @@ impl From<CursorError> for LogStoreError {
     #[cold]
     fn from(error: CursorError) -> LogStoreError {
         LogStoreError::Corrupt { why: error.message() }
+    }
+}
+
+impl From<StoreCodecError> for LogStoreError {
+    #[cold]
+    fn from(error: StoreCodecError) -> LogStoreError {
+        match error {
+            StoreCodecError::Corrupt { why } => LogStoreError::Corrupt { why },
+            StoreCodecError::Encode { what, why } => LogStoreError::Encode { what, why },
+        }
     }
 }
 

@@ -1,9 +1,9 @@
 //! The index of one tenant's part: its streams, and the position of each row group.
 
 use crate::error::LogStoreError;
-use crate::frame::{self, FrameCompressor};
 use crate::group_rows::GroupRun;
 use crate::row_counts::CountInterval;
+use codecs::frame::{self, FrameCompressor};
 use model::{LabelSets, PackedLabels, TimeRange};
 use std::ops::Range;
 use std::sync::Arc;

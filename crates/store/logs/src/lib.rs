@@ -10,7 +10,6 @@ mod column;
 mod encoder;
 mod error;
 mod filter;
-mod frame;
 mod frozen;
 mod group_rows;
 mod head;

@@ -13,9 +13,7 @@ mod runs;
 mod search;
 mod summaries;
 
-use crate::column::ints;
 use crate::error::LogStoreError;
-use crate::frame;
 use crate::group_rows::GroupRows;
 use crate::index::{
     DATA_SECTION, FILTERS_SECTION, IDS_SECTION, INDEX_SECTION, LogPartIndex, PerSection, RowGroupEntry, TIMES_SECTION,
@@ -24,6 +22,8 @@ use crate::row_counts::{self, CountInterval};
 use crate::selection::{LineSelection, RowQuota};
 use block::PartSections;
 use bytes::Bytes;
+use codecs::frame;
+use codecs::ints;
 use filter_lookup::KnownFilters;
 pub use layout_cache::LayoutCache;
 use layout_cache::PartLayouts;
@@ -341,13 +341,13 @@ impl LogPartState {
     ) -> Result<(), LogStoreError> {
         let frame = self.read(TIMES_SECTION, frame)?;
         let bytes = if decoder.has_pages() { frame::open(&frame)? } else { &[] };
-        decoder.decode_prefix(bytes, stored, count, times)
+        Ok(decoder.decode_prefix(bytes, stored, count, times)?)
     }
 
     /// Reads the row counts of a row group, which must exist.
     fn read_row_counts(&self, group: &RowGroupEntry, interval: CountInterval) -> Result<Vec<u8>, LogStoreError> {
         let frame = self.read(self.index.row_counts_section(), group.row_counts[interval as usize].clone())?;
-        frame::unpack(frame::open(&frame)?)
+        Ok(frame::unpack(frame::open(&frame)?)?)
     }
 
     /// Reads the filter of a row group. Empty if there is none.

@@ -1,11 +1,10 @@
 //! Encodes one row group: its times, the templates and columns of its lines and metadata, and its filter.
 
+use crate::column::EncodedColumn;
 use crate::column::id_pool::{IDS_PER_CHUNK, IdPool};
 use crate::column::relation::{self, NumberRelation, RelationCandidate};
-use crate::column::{EncodedColumn, ints};
 use crate::error::LogStoreError;
 use crate::filter::{self, FilterKeys};
-use crate::frame::{self, FrameCompressor};
 use crate::group_rows::{GroupRows, LogRow};
 use crate::index::{
     COUNTS_SECTION, DATA_SECTION, FILTERS_SECTION, IDS_SECTION, PerSection, ROW_GROUP_SECTIONS, RowGroupEntry,
@@ -13,6 +12,8 @@ use crate::index::{
 };
 use crate::line_splitter::LineSplitter;
 use crate::row_counts::{self, CountInterval};
+use codecs::frame::{self, FrameCompressor};
+use codecs::ints;
 use std::collections::HashMap;
 use std::ops::Range;
 use wire::varint;

@@ -2,8 +2,8 @@
 //! and does not interpret them.
 
 use crate::error::LogStoreError;
-use crate::frame::{self, CHECKSUM_BYTES, FrameCompressor};
 use block::{PartSections, TenantPart};
+use codecs::frame::{self, CHECKSUM_BYTES, FrameCompressor};
 use std::ops::Range;
 use wire::cursor::ByteCursor;
 use wire::varint;

@@ -1,9 +1,9 @@
 //! Encoded lists of byte strings: the pages of text columns, and the entries of dictionaries.
 
 use super::dictionary::TextDictionary;
-use super::ints;
 use crate::error::LogStoreError;
-use crate::frame::{self, FrameCompressor};
+use codecs::frame::{self, FrameCompressor};
+use codecs::ints;
 use memchr::memmem::Finder;
 use std::sync::OnceLock;
 use wire::cursor::ByteCursor;
@@ -38,7 +38,7 @@ pub fn pack<'a>(
         values.for_each(|value| scratch.extend_from_slice(value));
     }
     out.push(if newline { LAYOUT_LENGTHS } else { LAYOUT_NEWLINES });
-    compressor.pack(out, scratch)
+    Ok(compressor.pack(out, scratch)?)
 }
 
 /// Appends the values of a page. If at most half of them are distinct, stores each text once.

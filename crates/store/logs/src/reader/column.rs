@@ -5,10 +5,11 @@ use super::search::ValueHit;
 use crate::column::form::ValueForm;
 use crate::column::relation::{self, RelationTerm};
 use crate::column::text_list::TextList;
-use crate::column::{KIND_CONSTANT, KIND_DICTIONARY, KIND_TEXTS, KIND_TYPED, ints};
+use crate::column::{KIND_CONSTANT, KIND_DICTIONARY, KIND_TEXTS, KIND_TYPED};
 use crate::error::LogStoreError;
-use crate::frame;
 use bytes::Bytes;
+use codecs::frame;
+use codecs::ints;
 use std::sync::{Arc, OnceLock};
 use wire::cursor::ByteCursor;
 

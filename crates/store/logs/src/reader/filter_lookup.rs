@@ -5,8 +5,9 @@
 
 use super::LogPartState;
 use crate::error::LogStoreError;
-use crate::filter::{FilterLayout, FilterProbes, FilterVerdict};
+use crate::filter::{FilterProbes, FilterVerdict};
 use crate::index::{FILTERS_SECTION, RowGroupEntry};
+use codecs::fuse::FilterLayout;
 use std::sync::OnceLock;
 
 const PIECE_BYTES: usize = 1 << 10;

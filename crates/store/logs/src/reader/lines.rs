@@ -3,10 +3,10 @@
 use super::LogPartState;
 use super::column::{ColumnKind, ColumnReader};
 use super::row_group::{ChannelLayout, ChannelReader, PageRegion, StoredTemplate};
-use crate::column::ints;
 use crate::column::relation::{RelationTerm, TIME_UNITS, TermSource};
 use crate::error::LogStoreError;
-use crate::frame;
+use codecs::frame;
+use codecs::ints;
 use memchr::memmem::Finder;
 use model::{FragmentFilter, FragmentMatches, Labels, LogPage, TextColumn, TimeRange};
 use std::ops::Range;

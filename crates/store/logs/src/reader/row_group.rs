@@ -6,12 +6,12 @@ use super::lines::{ExactTimes, PageChannel, PageLines};
 use super::pages::RoundedTimes;
 use super::search::TemplateHit;
 use crate::column::id_pool::{IDS_PER_CHUNK, IdPacking, PackedIds};
-use crate::column::ints;
 use crate::error::LogStoreError;
-use crate::frame;
 use crate::index::{DATA_SECTION, IDS_SECTION, LogPartIndex, RowGroupEntry};
 use crate::row_counts;
 use bytes::Bytes;
+use codecs::frame;
+use codecs::ints;
 use model::TimeGrid;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
@@ -93,7 +93,7 @@ impl RowGroupLayout {
                 .split_at_checked(len)
                 .ok_or(LogStoreError::Corrupt { why: "a dictionary extends past its section" })?;
             rest = after;
-            frame::open(frame)
+            frame::open(frame).map_err(LogStoreError::from)
         };
         let mut channels = Vec::new();
         for _ in 0..cursor.read_u8()? {

@@ -2,12 +2,12 @@
 //! row groups.
 
 use super::{LogPageIter, LogPartReader, LogPartState};
-use crate::column::ints;
 use crate::error::LogStoreError;
-use crate::frame;
 use crate::head::stream_key;
 use crate::index::{DATA_SECTION, RowGroupEntry};
 use crate::selection::LineSelection;
+use codecs::frame;
+use codecs::ints;
 use model::TimeRange;
 use std::ops::Range;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Frames: bytes followed by their CRC-32C, so that a range read from the middle of a section can be checked.
 
-use crate::error::LogStoreError;
+use crate::error::StoreCodecError;
 use wire::cursor::ByteCursor;
 use wire::varint;
 
@@ -15,11 +15,11 @@ pub fn seal(out: &mut Vec<u8>, start: usize) {
 
 /// Checks the checksum of a frame and returns the bytes before it. Fuzzing builds accept every checksum.
 #[allow(unexpected_cfgs)] // cargo-fuzz sets `fuzzing`
-pub fn open(frame: &[u8]) -> Result<&[u8], LogStoreError> {
+pub fn open(frame: &[u8]) -> Result<&[u8], StoreCodecError> {
     let (data, sum) =
-        frame.split_last_chunk::<CHECKSUM_BYTES>().ok_or(LogStoreError::Corrupt { why: "a frame ends too early" })?;
+        frame.split_last_chunk::<CHECKSUM_BYTES>().ok_or(StoreCodecError::Corrupt { why: "a frame ends too early" })?;
     if !cfg!(fuzzing) && crc32c::crc32c(data) != u32::from_le_bytes(*sum) {
-        return Err(LogStoreError::corrupt("a frame's checksum does not match"));
+        return Err(StoreCodecError::corrupt("a frame's checksum does not match"));
     }
     Ok(data)
 }
@@ -34,25 +34,25 @@ pub struct FrameCompressor {
 const ZSTD_LEVEL: i32 = 1;
 
 /// Readers refuse frames that inflate to more than this.
-const MAX_FRAME_BYTES: usize = 1 << 30;
+pub const MAX_FRAME_BYTES: usize = 1 << 30;
 
 impl FrameCompressor {
-    pub fn new() -> Result<FrameCompressor, LogStoreError> {
+    pub fn new() -> Result<FrameCompressor, StoreCodecError> {
         let zstd = zstd::bulk::Compressor::new(ZSTD_LEVEL)
-            .map_err(|e| LogStoreError::Encode { what: "a frame", why: e.to_string() })?;
+            .map_err(|e| StoreCodecError::Encode { what: "a frame", why: e.to_string() })?;
         Ok(FrameCompressor { zstd, scratch: Vec::new() })
     }
 
     /// Appends `varint length, 0, bytes` or `varint length, 1, zstd bytes`, whichever is smaller. The reader must know
     /// where the frame ends.
-    pub fn pack(&mut self, out: &mut Vec<u8>, data: &[u8]) -> Result<(), LogStoreError> {
+    pub fn pack(&mut self, out: &mut Vec<u8>, data: &[u8]) -> Result<(), StoreCodecError> {
         varint::put_varint(out, data.len() as u64);
         if data.len() > 48 {
             self.scratch.clear();
             self.scratch.reserve(zstd::zstd_safe::compress_bound(data.len()));
             self.zstd
                 .compress_to_buffer(data, &mut self.scratch)
-                .map_err(|e| LogStoreError::Encode { what: "a frame", why: e.to_string() })?;
+                .map_err(|e| StoreCodecError::Encode { what: "a frame", why: e.to_string() })?;
             if self.scratch.len() < data.len() {
                 out.push(1);
                 out.extend_from_slice(&self.scratch);
@@ -71,7 +71,7 @@ pub fn unpacked_len(data: &[u8]) -> usize {
 }
 
 /// Reads what `pack` wrote. All of `data` must belong to it.
-pub fn unpack(data: &[u8]) -> Result<Vec<u8>, LogStoreError> {
+pub fn unpack(data: &[u8]) -> Result<Vec<u8>, StoreCodecError> {
     let mut cursor = ByteCursor::new(data);
     let len = cursor.read_at_most(MAX_FRAME_BYTES)?;
     let kind = cursor.read_u8()?;
@@ -82,16 +82,16 @@ pub fn unpack(data: &[u8]) -> Result<Vec<u8>, LogStoreError> {
             // memory.
             let stated = zstd::zstd_safe::get_frame_content_size(cursor.rest()).ok().flatten();
             if stated != Some(len as u64) || len as u64 / (1 << 15) > cursor.len() as u64 {
-                return Err(LogStoreError::corrupt("a compressed frame states the wrong length"));
+                return Err(StoreCodecError::corrupt("a compressed frame states the wrong length"));
             }
             let inflated = block::decompress(cursor.rest(), len)
-                .map_err(|_| LogStoreError::corrupt("a compressed frame cannot be inflated"))?;
+                .map_err(|_| StoreCodecError::corrupt("a compressed frame cannot be inflated"))?;
             if inflated.len() != len {
-                return Err(LogStoreError::corrupt("a compressed frame does not have its stated length"));
+                return Err(StoreCodecError::corrupt("a compressed frame does not have its stated length"));
             }
             Ok(inflated)
         }
-        _ => Err(LogStoreError::corrupt("a frame has an unknown compression method")),
+        _ => Err(StoreCodecError::corrupt("a frame has an unknown compression method")),
     }
 }
 

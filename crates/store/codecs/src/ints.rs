@@ -1,9 +1,9 @@
 //! Columns of integers, encoded page by page.
 //!
 //! A column is constant, packed or pco. Each packed page is constant, run-length encoded or bit-packed. Pco pages share
-//! one description of the numbers. See FORMAT.md.
+//! one description of the numbers. See FORMAT.md in the crate `logs`.
 
-use crate::error::LogStoreError;
+use crate::error::StoreCodecError;
 use pco::wrapped::{ChunkDecompressor, FileCompressor, FileDecompressor};
 use pco::{ChunkConfig, DecompressorScratch, DeltaSpec, FULL_BATCH_N, ModeSpec, PagingSpec};
 use std::cell::RefCell;
@@ -33,7 +33,7 @@ const MIN_PCO_VALUES: usize = 128;
 const PCO_LEVEL: usize = 4;
 
 /// Encodes numbers. `ends` has the end of each page.
-pub fn encode(values: &[i64], ends: &[u32]) -> Result<EncodedInts, LogStoreError> {
+pub fn encode(values: &[i64], ends: &[u32]) -> Result<EncodedInts, StoreCodecError> {
     let Some(first) = values.first() else {
         return Ok(EncodedInts { descriptor: vec![KIND_CONSTANT, 0], pages: Vec::new() });
     };
@@ -133,9 +133,9 @@ fn unpack_bits(
     (min, width): (i64, usize),
     (stored, count): (usize, usize),
     out: &mut Vec<i64>,
-) -> Result<(), LogStoreError> {
+) -> Result<(), StoreCodecError> {
     if data.len() != (stored * width).div_ceil(8) || width > 64 {
-        return Err(LogStoreError::corrupt("a bit-packed page has the wrong length"));
+        return Err(StoreCodecError::corrupt("a bit-packed page has the wrong length"));
     }
     let mask = if width == 64 { u64::MAX } else { (1u64 << width) - 1 };
     // Sixteen bytes contain any number completely, whatever its first bit.
@@ -164,8 +164,8 @@ fn unpack_bits(
     Ok(())
 }
 
-fn encode_pco(values: &[i64], ends: &[u32]) -> Result<EncodedInts, LogStoreError> {
-    let error = |e: pco::errors::PcoError| LogStoreError::Encode { what: "a column of numbers", why: e.to_string() };
+fn encode_pco(values: &[i64], ends: &[u32]) -> Result<EncodedInts, StoreCodecError> {
+    let error = |e: pco::errors::PcoError| StoreCodecError::Encode { what: "a column of numbers", why: e.to_string() };
     let sizes: Vec<usize> = page_slices(values, ends).map(<[i64]>::len).collect();
     let delta = if gains_by_delta(values) { DeltaSpec::TryConsecutive(1) } else { DeltaSpec::NoOp };
     let config = ChunkConfig::default()
@@ -224,13 +224,13 @@ thread_local! {
 }
 
 impl IntDecoder {
-    pub fn new(descriptor: &[u8]) -> Result<IntDecoder, LogStoreError> {
+    pub fn new(descriptor: &[u8]) -> Result<IntDecoder, StoreCodecError> {
         let mut cursor = ByteCursor::new(descriptor);
         match cursor.read_u8()? {
             KIND_CONSTANT => Ok(IntDecoder::Constant(cursor.read_signed()?)),
             KIND_PACKED => Ok(IntDecoder::Packed),
             KIND_PCO => Ok(IntDecoder::Pco(cursor.rest().to_vec(), OnceLock::new())),
-            _ => Err(LogStoreError::corrupt("a column of numbers has an unknown encoding")),
+            _ => Err(StoreCodecError::corrupt("a column of numbers has an unknown encoding")),
         }
     }
 
@@ -256,7 +256,7 @@ impl IntDecoder {
     }
 
     /// Replaces `out` with the `count` numbers of a page.
-    pub fn decode_page(&self, page: &[u8], count: usize, out: &mut Vec<i64>) -> Result<(), LogStoreError> {
+    pub fn decode_page(&self, page: &[u8], count: usize, out: &mut Vec<i64>) -> Result<(), StoreCodecError> {
         self.decode_prefix(page, count, count, out)
     }
 
@@ -267,7 +267,7 @@ impl IntDecoder {
         stored: usize,
         count: usize,
         out: &mut Vec<i64>,
-    ) -> Result<(), LogStoreError> {
+    ) -> Result<(), StoreCodecError> {
         if !matches!(self, IntDecoder::Pco(..)) || count == 0 {
             out.clear();
         }
@@ -283,7 +283,7 @@ impl IntDecoder {
                         chunk.get_or_init(|| read)
                     }
                 };
-                let error = |_| LogStoreError::Corrupt { why: "a pco page cannot be decoded" };
+                let error = |_| StoreCodecError::Corrupt { why: "a pco page cannot be decoded" };
                 let decoded = count.next_multiple_of(FULL_BATCH_N).min(stored); // only the last batch may be shorter
                 if out.capacity() < decoded {
                     *out = Vec::with_capacity(stored); // enough for later pages, and no old contents to copy
@@ -293,7 +293,7 @@ impl IntDecoder {
                     .with_borrow_mut(|scratch| chunk.page_decompressor_with_scratch(page, stored, scratch)?.read(out));
                 let progress = progress.map_err(error)?;
                 if progress.n_processed != decoded {
-                    return Err(LogStoreError::corrupt("a pco page has too few numbers"));
+                    return Err(StoreCodecError::corrupt("a pco page has too few numbers"));
                 }
             }
         }
@@ -302,15 +302,15 @@ impl IntDecoder {
     }
 }
 
-fn read_description(description: &[u8]) -> Result<Box<ChunkDecompressor<i64>>, LogStoreError> {
-    let error = |_| LogStoreError::Corrupt { why: "a column's pco description cannot be read" };
+fn read_description(description: &[u8]) -> Result<Box<ChunkDecompressor<i64>>, StoreCodecError> {
+    let error = |_| StoreCodecError::Corrupt { why: "a column's pco description cannot be read" };
     let (file, rest) = FileDecompressor::new(description).map_err(error)?;
     let (chunk, _) = file.chunk_decompressor::<i64, _>(rest).map_err(error)?;
     Ok(Box::new(chunk))
 }
 
 /// Appends at least the first `count` of the `stored` numbers that `pack_page` wrote. `out` must be empty.
-pub fn unpack_page(page: &[u8], (stored, count): (usize, usize), out: &mut Vec<i64>) -> Result<(), LogStoreError> {
+pub fn unpack_page(page: &[u8], (stored, count): (usize, usize), out: &mut Vec<i64>) -> Result<(), StoreCodecError> {
     let mut cursor = ByteCursor::new(page);
     match cursor.read_u8()? {
         PAGE_CONSTANT => out.resize(count, cursor.read_signed()?),
@@ -322,7 +322,7 @@ pub fn unpack_page(page: &[u8], (stored, count): (usize, usize), out: &mut Vec<i
                 out.resize(out.len() + len, value);
             }
             if out.len() != stored {
-                return Err(LogStoreError::corrupt("the runs of a page have too few numbers"));
+                return Err(StoreCodecError::corrupt("the runs of a page have too few numbers"));
             }
         }
         PAGE_BITS => {
@@ -330,7 +330,7 @@ pub fn unpack_page(page: &[u8], (stored, count): (usize, usize), out: &mut Vec<i
             let min = cursor.read_signed()?;
             unpack_bits(cursor.rest(), (min, width), (stored, count), out)?;
         }
-        _ => return Err(LogStoreError::corrupt("a page of numbers has an unknown encoding")),
+        _ => return Err(StoreCodecError::corrupt("a page of numbers has an unknown encoding")),
     }
     Ok(())
 }
