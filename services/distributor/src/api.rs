@@ -1,7 +1,8 @@
 //! The HTTP routes for pushes by Loki and Prometheus agents, and the answers to them.
 
 use crate::body::{
-    BodyEncoding, PushContent, loki_content, loki_encoding, remote_write_content, remote_write_encoding,
+    BodyEncoding, PushContent, content_encoding, loki_content, loki_encoding, remote_write_content,
+    remote_write_encoding, zipkin_content,
 };
 use crate::checked_push::WrittenCounts;
 use crate::counters::add_to_counter;
@@ -21,8 +22,8 @@ use tenancy::{RateLimitStatus, RequestCaller};
 use wire::prometheus::RemoteWriteVersion;
 
 /// Routes: `POST /loki/api/v1/push` and its older name `/api/prom/push`; `POST /api/v1/push` and `/api/v1/write` for
-/// remote write, also under `/prometheus`, the usual prefix of Grafana's data sources; and the routes of plain lines
-/// and OTLP.
+/// remote write, also under `/prometheus`, the usual prefix of Grafana's data sources; `POST /api/v2/spans` for
+/// Zipkin, also under `/zipkin`; and the routes of plain lines and OTLP.
 pub fn router(distributor: Arc<Distributor>) -> Router {
     Router::new()
         .route("/loki/api/v1/push", post(push_logs))
@@ -31,6 +32,8 @@ pub fn router(distributor: Arc<Distributor>) -> Router {
         .route("/api/v1/write", post(push_metrics))
         .route("/prometheus/api/v1/push", post(push_metrics))
         .route("/prometheus/api/v1/write", post(push_metrics))
+        .route("/api/v2/spans", post(push_zipkin))
+        .route("/zipkin/api/v2/spans", post(push_zipkin))
         .with_state(distributor.clone())
         .merge(lines::router(distributor.clone()))
         .merge(otlp::router(distributor))
@@ -46,6 +49,14 @@ async fn push_metrics(State(distributor): State<Arc<Distributor>>, request: Requ
     let parse = |headers: &HeaderMap| Ok((remote_write_content(headers)?, remote_write_encoding(headers)?));
     let (content, pushed) = handle_push(&distributor, request, parse).await;
     build_response(&distributor, pushed, content == Some(PushContent::RemoteWrite(RemoteWriteVersion::V2)))
+}
+
+/// Zipkin's senders expect 202.
+async fn push_zipkin(State(distributor): State<Arc<Distributor>>, request: Request) -> Response {
+    let parse = |headers: &HeaderMap| Ok((zipkin_content(headers)?, otlp::parse_encoding(&content_encoding(headers))?));
+    let (_, pushed) = handle_push(&distributor, request, parse).await;
+    let response = build_response(&distributor, pushed, false);
+    if response.status().is_success() { StatusCode::ACCEPTED.into_response() } else { response }
 }
 
 /// Handles a push. Returns its content type, if the headers were valid, and the result.
@@ -85,7 +96,9 @@ fn limit_status(setting: RateLimitStatus, content: &PushContent) -> StatusCode {
         PushContent::RemoteWrite(_) | PushContent::Otlp { .. } | PushContent::OtlpGrpc { .. } => {
             StatusCode::SERVICE_UNAVAILABLE
         }
-        PushContent::LokiJson | PushContent::LokiProtobuf | PushContent::Lines => StatusCode::TOO_MANY_REQUESTS,
+        PushContent::LokiJson | PushContent::LokiProtobuf | PushContent::Lines | PushContent::Zipkin => {
+            StatusCode::TOO_MANY_REQUESTS
+        }
     };
     setting.status().and_then(|status| StatusCode::from_u16(status).ok()).unwrap_or(by_protocol)
 }

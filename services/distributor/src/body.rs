@@ -35,6 +35,8 @@ pub enum PushContent {
     },
     /// Plain lines, already converted to an uncompressed Loki push.
     Lines,
+    /// A list of spans in Zipkin's JSON v2.
+    Zipkin,
 }
 
 impl PushContent {
@@ -51,10 +53,7 @@ impl PushContent {
 
     /// Whether a body without `Content-Encoding` is uncompressed.
     fn is_plain_by_default(&self) -> bool {
-        matches!(
-            self,
-            PushContent::LokiJson | PushContent::Otlp { .. } | PushContent::OtlpGrpc { .. } | PushContent::Lines
-        )
+        !matches!(self, PushContent::LokiProtobuf | PushContent::RemoteWrite(_))
     }
 }
 
@@ -92,6 +91,17 @@ pub fn loki_encoding(headers: &HeaderMap) -> Result<BodyEncoding, PushError> {
         "gzip" => Ok(BodyEncoding::Gzip),
         "deflate" => Ok(BodyEncoding::Deflate),
         found => Err(PushError::ContentEncoding { found: found.into(), expected: "snappy, gzip or deflate" }),
+    }
+}
+
+/// Reads the content type of Zipkin's spans. Like Zipkin, it takes all but its binary formats for JSON.
+pub fn zipkin_content(headers: &HeaderMap) -> Result<PushContent, PushError> {
+    let (found, media, _) = media_type(headers);
+    match media.as_str() {
+        "application/x-protobuf" | "application/x-thrift" => {
+            Err(PushError::ContentType { found, expected: "application/json, with Zipkin's JSON v2" })
+        }
+        _ => Ok(PushContent::Zipkin),
     }
 }
 

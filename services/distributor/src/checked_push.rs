@@ -1,4 +1,4 @@
-//! The result of checking a push, and types that the checks of both signals share.
+//! The result of checking a push, and types that the checks of all signals share.
 
 use crate::counters::DistributorCounters;
 use crate::discard::{DiscardReason, DiscardedRows};

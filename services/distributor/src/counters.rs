@@ -24,6 +24,8 @@ pub struct DistributorCounters {
     pub(crate) rows_stored: StoredRowCounters,
     /// Truncated lines.
     pub lines_truncated: AtomicU64,
+    /// Truncated texts and byte strings in spans.
+    pub span_values_truncated: AtomicU64,
     /// Rows of all signals that a distributor or a shard's leader refused.
     pub rows_refused: AtomicU64,
     /// Bytes of bodies as received.
@@ -58,8 +60,13 @@ impl DistributorCounters {
         }
         self.rows_stored.write_metrics(out);
         for (name, help, counter) in [
-            ("ouro_rows_refused_total", "Lines and samples refused.", &self.rows_refused),
+            ("ouro_rows_refused_total", "Lines, samples and spans refused.", &self.rows_refused),
             ("ouro_lines_truncated_total", "Lines truncated (limits.line_truncate).", &self.lines_truncated),
+            (
+                "ouro_span_values_truncated_total",
+                "Values in spans that were truncated (limits.traces.max_value_size).",
+                &self.span_values_truncated,
+            ),
             ("ouro_push_received_bytes_total", "Bytes of pushes as received.", &self.bytes_received),
             ("ouro_push_decompressed_bytes_total", "Bytes of pushes after decompression.", &self.bytes_inflated),
             (
@@ -103,7 +110,12 @@ impl StoredRowCounters {
         for (signal, counter) in self.0.iter() {
             let rows = counter.load(Ordering::Relaxed);
             if rows > 0 || signal.is_initial() {
-                out.counter("ouro_rows_stored_total", "Lines and samples stored.", &[("signal", signal.name())], rows);
+                out.counter(
+                    "ouro_rows_stored_total",
+                    "Lines, samples and spans stored.",
+                    &[("signal", signal.name())],
+                    rows,
+                );
             }
         }
     }

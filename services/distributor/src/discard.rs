@@ -35,10 +35,15 @@ pub enum DiscardReason {
     InvalidEntry,
     /// No query would return the row, because it is older than the retention.
     BeyondRetention,
+    /// A span is malformed or lacks an id.
+    InvalidSpan,
+    SpanTooLarge,
+    TooManyAttributes,
+    TooManyAttributeKeys,
 }
 
 /// In the order of the enum's variants.
-const REASON_NAMES: [&str; 22] = [
+const REASON_NAMES: [&str; 26] = [
     "invalid_labels",
     "missing_labels",
     "max_label_names_per_series",
@@ -61,6 +66,10 @@ const REASON_NAMES: [&str; 22] = [
     "relabel_configuration",
     "invalid_entry",
     "beyond_retention",
+    "invalid_span",
+    "span_too_large",
+    "too_many_attributes",
+    "too_many_attribute_keys",
 ];
 
 impl DiscardReason {
@@ -127,7 +136,7 @@ impl DiscardCounters {
     pub fn write_metrics(&self, out: &mut Exposition) {
         for (name, counter) in REASON_NAMES.iter().zip(&self.0) {
             let rows = counter.load(Ordering::Relaxed);
-            let help = "Lines and samples that were not stored, by reason.";
+            let help = "Lines, samples and spans that were not stored, by reason.";
             out.counter("ouro_distributor_discarded_rows_total", help, &[("reason", name)], rows);
         }
     }

@@ -17,7 +17,7 @@ use crate::shorter_retentions::ShorterRetentions;
 use crate::tenant_states::{TenantState, TenantStates};
 use crate::time_rules::TimeRules;
 use crate::translate::{PushKind, TranslatedPush, translate};
-use crate::{loki_check, remote_write_check};
+use crate::{loki_check, remote_write_check, span_check};
 use axum::body::{Body, Bytes};
 use futures::future::join_all;
 use http::HeaderMap;
@@ -322,10 +322,7 @@ impl Distributor {
         let batches = match checked.is_empty {
             true => Vec::new(),
             false => {
-                let total = self.shard_queues.shards().count(signal);
-                if total == 0 {
-                    return Err(PushError::NoShards { signal });
-                }
+                let total = self.count_shards(signal)?;
                 let shards = ring::tenant_shards(admitted.tenant(), signal, total, admitted.limits().shards);
                 let compression = self.settings.compression;
                 BatchBuilder { admitted, compression, queues: &self.shard_queues }.build_batches(&shards, checked)?
@@ -333,6 +330,16 @@ impl Distributor {
         };
         claim.shrink_to(batches.iter().map(|(_, batch)| batch.payload.len() as u64).sum());
         Ok((claim, PreparedPush { tenant: admitted.tenant().clone(), batches, signal, rows, bytes, written, refused }))
+    }
+
+    fn count_shards(&self, signal: Signal) -> Result<u32, PushError> {
+        let counts = self.shard_queues.shards();
+        let has_initial_shards = || Signal::INITIAL.iter().any(|initial| counts.count(*initial) > 0);
+        match counts.count(signal) {
+            0 if !signal.is_initial() && has_initial_shards() => Err(PushError::SignalNotStarted { signal }),
+            0 => Err(PushError::NoShards { signal }),
+            total => Ok(total),
+        }
     }
 
     fn enforce_rate(
@@ -367,6 +374,7 @@ impl Distributor {
             PushKind::NoLines => CheckedPush::without_lines(),
             PushKind::Loki => loki_check::check(body, payload, &rules)?,
             PushKind::RemoteWrite(version) => remote_write_check::check(body, payload, version, &rules)?,
+            PushKind::Spans => span_check::check(body, payload, &rules)?,
         };
         checked.refused.merge_earlier(refused);
         Ok(checked)

@@ -31,6 +31,8 @@ pub enum PushError {
     Json(#[from] LokiJsonError),
     #[error(transparent)]
     OtlpJson(#[from] wire::otlp::OtlpJsonError),
+    #[error(transparent)]
+    Zipkin(#[from] span_requests::zipkin::ZipkinError),
     #[error("the lines cannot be stored: {why}")]
     InvalidLines { why: String },
     #[error("at least one valid stream is required for ingestion")]
@@ -63,6 +65,10 @@ pub enum PushError {
     ElectionFailed { why: String },
     #[error("no shard of {signal} is known yet: no ingester is running, or none can be reached")]
     NoShards { signal: Signal },
+    #[error(
+        "the cluster has no shards of {signal} yet: it adds them once all its members run a version that stores {signal}"
+    )]
+    SignalNotStarted { signal: Signal },
     #[error("{}", .0.text)]
     Append(AppendError),
     #[error("{0}")]
@@ -79,7 +85,9 @@ impl PushError {
             PushError::ContentType { .. } | PushError::ContentEncoding { .. } => Reason::UnsupportedMedia,
             PushError::TooLarge { .. } | PushError::TranslatedTooLarge { .. } => Reason::TooLarge,
             PushError::Body(error) => error.reason(),
-            PushError::Json(_) | PushError::OtlpJson(_) | PushError::Incomplete { .. } => Reason::BadInput,
+            PushError::Json(_) | PushError::OtlpJson(_) | PushError::Zipkin(_) | PushError::Incomplete { .. } => {
+                Reason::BadInput
+            }
             PushError::InvalidLines { .. } | PushError::ReplicaName { .. } | PushError::TooManyClusters { .. } => {
                 Reason::BadInput
             }
@@ -90,7 +98,8 @@ impl PushError {
             PushError::TenantBusy { .. }
             | PushError::TooManyUploads { .. }
             | PushError::Busy { .. }
-            | PushError::NoShards { .. } => Reason::Unavailable,
+            | PushError::NoShards { .. }
+            | PushError::SignalNotStarted { .. } => Reason::Unavailable,
             PushError::ReadTimeout { .. } => Reason::Timeout,
             PushError::Append(error) => error.reason,
             PushError::Internal(_) => Reason::Internal,

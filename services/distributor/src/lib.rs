@@ -2,14 +2,14 @@
 //!
 //! The modules, in the order in which a push passes them:
 //!
-//! - `api`, `otlp` and `lines` have the routes of Loki and Prometheus agents, of OTLP senders, and of plain lines.
+//! - `api`, `otlp` and `lines` have the routes of Loki, Prometheus and Zipkin senders, of OTLP, and of plain lines.
 //! - `body` reads and decompresses a body within the `budget` for pushes in flight. `rate` enforces the tenant's
 //!   ingestion rate, and `shared_rates` extends it to all distributors.
-//! - `translate` converts every format to a Loki push or a remote write.
+//! - `translate` converts every format to a Loki push, a remote write or OTLP's spans.
 //! - `ha_election` deduplicates the samples of Prometheus replicas.
-//! - `loki` and `remote_write` check the rows, with `label_limits`, `known_series` (a cache of checked label sets),
-//!   `time_rules` and `shorter_retentions`. `discard` has the reasons for refused rows, and `refusals` notes them for
-//!   the tenant.
+//! - `loki_check`, `remote_write_check` and `span_check` check the rows, with `label_limits`, `known_series` (a cache
+//!   of checked label sets), `time_rules` and `shorter_retentions`. `discard` has the reasons for refused rows, and
+//!   `refusals` notes them for the tenant.
 //! - `shard_batches` divides the accepted rows into batches for shards.
 //! - `shard_queues` combines batches of concurrent pushes, which `linger` lets wait for each other, and
 //!   `leader_appender` sends them to the shards' leaders.
@@ -40,6 +40,7 @@ mod shard_batches;
 pub mod shard_queues;
 mod shared_rates;
 mod shorter_retentions;
+mod span_check;
 mod tenant_counters;
 mod tenant_states;
 mod time_rules;

@@ -24,18 +24,21 @@ const JSON: &str = "application/json";
 const PROTOBUF: &str = "application/x-protobuf";
 const GRPC: &str = "application/grpc";
 
-/// Routes: `POST /otlp/v1/logs` and `/otlp/v1/metrics`; the same under `/v1/…`, for senders that are configured with
-/// only a host, and under the paths of Prometheus; and gRPC's `LogsService` and `MetricsService`.
+/// Routes: `POST /otlp/v1/logs`, `/otlp/v1/metrics` and `/otlp/v1/traces`; the same under `/v1/…`, for senders that are
+/// configured with only a host; the paths of Prometheus; and gRPC's `LogsService`, `MetricsService` and `TraceService`.
 pub fn router(distributor: Arc<Distributor>) -> Router {
     Router::new()
         .route("/otlp/v1/logs", post(push_logs))
         .route("/otlp/v1/metrics", post(push_metrics))
+        .route("/otlp/v1/traces", post(push_traces))
         .route("/v1/logs", post(push_logs))
         .route("/v1/metrics", post(push_metrics))
+        .route("/v1/traces", post(push_traces))
         .route("/api/v1/otlp/v1/metrics", post(push_metrics))
         .route("/prometheus/api/v1/otlp/v1/metrics", post(push_metrics))
         .route("/opentelemetry.proto.collector.logs.v1.LogsService/Export", post(push_logs_grpc))
         .route("/opentelemetry.proto.collector.metrics.v1.MetricsService/Export", post(push_metrics_grpc))
+        .route("/opentelemetry.proto.collector.trace.v1.TraceService/Export", post(push_traces_grpc))
         .with_state(distributor)
 }
 
@@ -47,12 +50,20 @@ async fn push_metrics(State(distributor): State<Arc<Distributor>>, request: Requ
     push_over_http(&distributor, otlp::OtlpSignal::Metrics, request).await
 }
 
+async fn push_traces(State(distributor): State<Arc<Distributor>>, request: Request) -> Response {
+    push_over_http(&distributor, otlp::OtlpSignal::Traces, request).await
+}
+
 async fn push_logs_grpc(State(distributor): State<Arc<Distributor>>, request: Request) -> Response {
     push_over_grpc(&distributor, otlp::OtlpSignal::Logs, request).await
 }
 
 async fn push_metrics_grpc(State(distributor): State<Arc<Distributor>>, request: Request) -> Response {
     push_over_grpc(&distributor, otlp::OtlpSignal::Metrics, request).await
+}
+
+async fn push_traces_grpc(State(distributor): State<Arc<Distributor>>, request: Request) -> Response {
+    push_over_grpc(&distributor, otlp::OtlpSignal::Traces, request).await
 }
 
 /// Responds in the request's content type: 200 with the refused rows, if any, or the error's status with a
@@ -90,7 +101,7 @@ async fn push_over_http(distributor: &Arc<Distributor>, signal: otlp::OtlpSignal
 }
 
 /// Parses the names that HTTP, gRPC and the settings of the OpenTelemetry Collector use.
-fn parse_encoding(name: &str) -> Result<BodyEncoding, PushError> {
+pub fn parse_encoding(name: &str) -> Result<BodyEncoding, PushError> {
     match name {
         "" | "identity" | "none" => Ok(BodyEncoding::None),
         "gzip" => Ok(BodyEncoding::Gzip),

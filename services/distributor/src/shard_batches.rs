@@ -5,7 +5,8 @@ use crate::error::PushError;
 use crate::shard_queues::ShardQueues;
 use bytes::Bytes;
 use model::labels::batch_id;
-use model::{ShardId, TimeRange};
+use model::{ShardId, Signal, TimeRange};
+use spans::TraceId;
 use tenancy::{TenantAccess, WriteAccess};
 use wire::batch::{BatchHeader, BodyFormat, ShardBatch, StreamHeader};
 use wire::loki::{LokiPushBuilder, streams};
@@ -32,10 +33,13 @@ impl BatchBuilder<'_> {
         mut checked: CheckedPush,
     ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
         let format = checked.format;
-        let stream_keys = checked.streams.iter().map(|stream| stream.key);
-        let keys: Vec<u128> = stream_keys.chain(checked.series.iter().map(|series| series.key)).collect();
         let first = *shards.first().ok_or(PushError::Internal("the tenant has no shards"))?;
         let shard_of = |key: &u128| ring::series_shard(*key, shards).unwrap_or(first);
+        if format.signal() == Signal::Traces && shards.len() > 1 {
+            return self.build_span_batches(&checked, |trace| shard_of(&(u128::from(trace.stable_hash()) << 64)));
+        }
+        let stream_keys = checked.streams.iter().map(|stream| stream.key);
+        let keys: Vec<u128> = stream_keys.chain(checked.series.iter().map(|series| series.key)).collect();
         let whole = shards.len() == 1 || keys.windows(2).all(|two| shard_of(&two[0]) == shard_of(&two[1]));
         if whole {
             let shard = ShardId::new(format.signal(), keys.first().map_or(first, shard_of));
@@ -54,6 +58,20 @@ impl BatchBuilder<'_> {
             }
         }
         Ok(batches)
+    }
+
+    fn build_span_batches(
+        &self,
+        checked: &CheckedPush,
+        shard_of: impl Fn(TraceId) -> u32,
+    ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
+        let batches = span_requests::split_request(&checked.body, shard_of).map(|part| {
+            let shard = ShardId::new(Signal::Traces, part.shard);
+            let received = checked.payload.clone().filter(|_| part.spans == checked.rows);
+            let contents = (part.spans, part.starts, Vec::new());
+            Ok((shard, self.build_batch(shard, checked.format, &part.body, received, contents)?))
+        });
+        batches.collect()
     }
 
     /// `received` is the body as the agent compressed it, if it is unchanged.

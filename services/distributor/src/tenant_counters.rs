@@ -23,11 +23,11 @@ impl TenantPushCounters {
         for (signal, (bytes, rows)) in &self.stored {
             let labels = [("tenant", tenant), ("signal", signal.name())];
             out.counter("ouro_tenant_pushed_bytes_total", "Uncompressed bytes of stored pushes.", &labels, *bytes);
-            out.counter("ouro_tenant_rows_total", "Lines and samples stored.", &labels, *rows);
+            out.counter("ouro_tenant_rows_total", "Lines, samples and spans stored.", &labels, *rows);
         }
         for (name, help, by_reason) in [
             ("ouro_tenant_refused_pushes_total", "Pushes that failed as a whole.", &self.refused_pushes),
-            ("ouro_tenant_refused_rows_total", "Lines and samples refused within other pushes.", &self.refused_rows),
+            ("ouro_tenant_refused_rows_total", "Rows refused within other pushes.", &self.refused_rows),
         ] {
             for (reason, count) in by_reason {
                 out.counter(name, help, &[("tenant", tenant), ("reason", reason)], *count);

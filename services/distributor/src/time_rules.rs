@@ -126,9 +126,9 @@ impl TimeRules {
     fn likely_unit(&self, time: i64, oldest: i128) -> Option<TimeUnit> {
         // The time may have been rounded when it was converted to the stored unit, so check the whole range of possible
         // originals.
-        let factor = self.stored_unit.nanos() / self.sent_unit.nanos();
-        let first = i128::from(time) * factor;
-        self.unit_of(first..=first + factor - 1, oldest).filter(|unit| *unit != self.sent_unit)
+        let first = i128::from(time) * self.stored_unit.nanos() / self.sent_unit.nanos();
+        let count = (self.stored_unit.nanos() / self.sent_unit.nanos()).max(1);
+        self.unit_of(first..=first + count - 1, oldest).filter(|unit| *unit != self.sent_unit)
     }
 
     /// Finds the unit in which one of `numbers` is a time between `oldest` and tomorrow.
@@ -196,7 +196,10 @@ mod tests {
             let logs = rules(&limits, Signal::Logs, TimeUnit::Nanoseconds);
             let write = rules(&limits, Signal::Metrics, TimeUnit::Milliseconds);
             let otlp = rules(&limits, Signal::Metrics, TimeUnit::Nanoseconds);
+            let zipkin = rules(&limits, Signal::Traces, TimeUnit::Microseconds);
             for (rules, time, meant, expected) in [
+                // Multiplied by 1,000.
+                (&zipkin, NOW * 1_000_000, "milliseconds", "microseconds"),
                 (&logs, NOW, "seconds", "nanoseconds"),
                 (&logs, (NOW - 3600) * 1_000, "milliseconds", "nanoseconds"),
                 (&logs, (NOW + 60) * 1_000_000, "microseconds", "nanoseconds"),

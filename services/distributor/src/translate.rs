@@ -1,4 +1,4 @@
-//! Converts every format to one of the two that shards store: a Loki push or a remote write.
+//! Converts every format to one that shards store: a Loki push, a remote write, or spans in OTLP's protobuf.
 
 use crate::body::{InflatedBody, PushContent};
 use crate::checked_push::RefusalSummary;
@@ -6,8 +6,10 @@ use crate::discard::DiscardReason;
 use crate::error::PushError;
 use crate::time_rules::TimeUnit;
 use bytes::Bytes;
+use model::Signal;
 use model::clock::unix_nanos;
-use tenancy::{TenantAccess, WriteAccess};
+use span_requests::zipkin;
+use tenancy::{TenantAccess, TenantLimits, WriteAccess};
 use wire::batch::BodyFormat;
 use wire::error::DecodeError;
 use wire::loki::LokiJsonBody;
@@ -34,6 +36,7 @@ pub enum PushKind {
     /// The conversion had an empty result. There is nothing to store, and that is not an error.
     NoLines,
     RemoteWrite(RemoteWriteVersion),
+    Spans,
 }
 
 impl PushKind {
@@ -42,6 +45,7 @@ impl PushKind {
         match self {
             PushKind::Loki | PushKind::NoLines => BodyFormat::LokiPush,
             PushKind::RemoteWrite(version) => version.format(),
+            PushKind::Spans => BodyFormat::Opaque(Signal::Traces),
         }
     }
 }
@@ -70,18 +74,13 @@ pub fn translate(
             TranslatedPush { payload, sent_unit, is_new: false, ..new(PushKind::RemoteWrite(version), body) }
         }
         PushContent::Lines => translate_lines(&body, admitted)?,
-        PushContent::Otlp { signal, json: true } => {
-            let OtlpJsonBody { body, refused, first_error } = otlp::from_json(&body, signal)?;
-            let mut translated = translate_otlp(signal, &body, admitted)?;
-            translated.refused.merge_earlier(RefusalSummary::from_reason(
-                DiscardReason::InvalidEntry,
-                refused,
-                first_error,
-            ));
-            translated
-        }
+        PushContent::Otlp { signal, json: true } => translate_json(signal, otlp::from_json(&body, signal)?, admitted)?,
         PushContent::Otlp { signal, json: false } | PushContent::OtlpGrpc { signal } => {
-            translate_otlp(signal, &body, admitted)?
+            translate_otlp(signal, InflatedBody { body, payload }, admitted)?
+        }
+        PushContent::Zipkin => {
+            let translated = translate_json(OtlpSignal::Traces, zipkin::translate(&body, unix_nanos())?, admitted)?;
+            TranslatedPush { sent_unit: TimeUnit::Microseconds, ..translated }
         }
     })
 }
@@ -93,43 +92,53 @@ impl TranslatedPush {
     }
 }
 
-/// Converts an OTLP request. Invalid UTF-8 is replaced: senders written in C and C++ do not check it.
-fn translate_otlp(
+/// Converts an OTLP request that was made from JSON.
+fn translate_json(
     signal: OtlpSignal,
-    body: &[u8],
+    OtlpJsonBody { body, refused, first_error }: OtlpJsonBody,
     admitted: &TenantAccess<WriteAccess>,
 ) -> Result<TranslatedPush, PushError> {
-    let made = match translate_valid_otlp(signal, body, admitted) {
-        Err(DecodeError::Utf8) => {
-            otlp::sanitize(body, signal).and_then(|body| translate_valid_otlp(signal, &body, admitted))
+    let mut translated = translate_otlp(signal, InflatedBody { body, payload: None }, admitted)?;
+    let reason = if signal == OtlpSignal::Traces { DiscardReason::InvalidSpan } else { DiscardReason::InvalidEntry };
+    translated.refused.merge_earlier(RefusalSummary::from_reason(reason, refused, first_error));
+    Ok(TranslatedPush { is_new: true, ..translated })
+}
+
+/// Converts an OTLP request. Invalid UTF-8 is replaced: senders written in C and C++ do not check it. Spans need no
+/// conversion, and their check replaces it.
+fn translate_otlp(
+    signal: OtlpSignal,
+    InflatedBody { body, payload }: InflatedBody,
+    admitted: &TenantAccess<WriteAccess>,
+) -> Result<TranslatedPush, PushError> {
+    let convert = match signal {
+        OtlpSignal::Logs => translate_otlp_logs,
+        OtlpSignal::Metrics => translate_otlp_metrics,
+        OtlpSignal::Traces => {
+            let spans = TranslatedPush::new(PushKind::Spans, body, RefusalSummary::default());
+            return Ok(TranslatedPush { payload, is_new: false, ..spans });
         }
+    };
+    let made = match convert(&body, admitted.limits()) {
+        Err(DecodeError::Utf8) => otlp::sanitize(&body, signal).and_then(|body| convert(&body, admitted.limits())),
         made => made,
     };
     made.map_err(|error| translation_error(error, admitted))
 }
 
-fn translate_valid_otlp(
-    signal: OtlpSignal,
-    body: &[u8],
-    admitted: &TenantAccess<WriteAccess>,
-) -> Result<TranslatedPush, DecodeError> {
-    let limits = admitted.limits();
+fn translate_otlp_logs(body: &[u8], limits: &TenantLimits) -> Result<TranslatedPush, DecodeError> {
     let limit = limits.max_push_inflated.as_usize();
-    match signal {
-        OtlpSignal::Logs => {
-            let mapping = logs::LogMapping { otlp: &limits.otlp, discover: &limits.discover, now: unix_nanos(), limit };
-            let body = logs::translate(body, mapping)?;
-            let kind = if body.is_empty() { PushKind::NoLines } else { PushKind::Loki };
-            Ok(TranslatedPush::new(kind, body, RefusalSummary::default()))
-        }
-        OtlpSignal::Metrics => {
-            let translated = otlp::metrics::translate(body, &limits.otlp, unix_nanos() / 1_000_000, limit)?;
-            let refused =
-                RefusalSummary::from_reason(DiscardReason::NotTranslated, translated.refused, translated.first_error);
-            Ok(TranslatedPush::new(PushKind::RemoteWrite(RemoteWriteVersion::V2), translated.body, refused))
-        }
-        OtlpSignal::Traces => Err(DecodeError::Protobuf { why: "spans are not converted" }),
-    }
+    let mapping = logs::LogMapping { otlp: &limits.otlp, discover: &limits.discover, now: unix_nanos(), limit };
+    let body = logs::translate(body, mapping)?;
+    let kind = if body.is_empty() { PushKind::NoLines } else { PushKind::Loki };
+    Ok(TranslatedPush::new(kind, body, RefusalSummary::default()))
+}
+
+fn translate_otlp_metrics(body: &[u8], limits: &TenantLimits) -> Result<TranslatedPush, DecodeError> {
+    let limit = limits.max_push_inflated.as_usize();
+    let translated = otlp::metrics::translate(body, &limits.otlp, unix_nanos() / 1_000_000, limit)?;
+    let refused = RefusalSummary::from_reason(DiscardReason::NotTranslated, translated.refused, translated.first_error);
+    Ok(TranslatedPush::new(PushKind::RemoteWrite(RemoteWriteVersion::V2), translated.body, refused))
 }
 
 fn translate_lines(body: &[u8], admitted: &TenantAccess<WriteAccess>) -> Result<TranslatedPush, PushError> {

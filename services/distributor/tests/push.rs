@@ -27,3 +27,5 @@ mod retention;
 mod shards;
 #[path = "push/times.rs"]
 mod times;
+#[path = "push/traces.rs"]
+mod traces;

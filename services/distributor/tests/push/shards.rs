@@ -1,10 +1,10 @@
 //! Fake shards that record appended batches and return prepared results.
 
 use futures::future::BoxFuture;
-use model::{ShardCounts, ShardId};
+use model::{ShardCounts, ShardId, Signal};
 use ouro_distributor::{AppendError, AppendOutcome, ShardAppender};
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -19,6 +19,7 @@ pub struct RecordingShards {
     pub append_permits: Semaphore,
     pub is_remote: AtomicBool,
     pub accepts_zstd: AtomicBool,
+    pub trace_shards: AtomicU32,
 }
 
 impl RecordingShards {
@@ -33,6 +34,7 @@ impl RecordingShards {
             append_permits: Semaphore::new(open),
             is_remote: AtomicBool::new(false),
             accepts_zstd: AtomicBool::new(true),
+            trace_shards: AtomicU32::new(4),
         })
     }
 
@@ -60,7 +62,7 @@ impl RecordingShards {
 
 impl ShardAppender for RecordingShards {
     fn shards(&self) -> ShardCounts {
-        ShardCounts::default()
+        ShardCounts::default().with_count(Signal::Traces, self.trace_shards.load(Relaxed))
     }
 
     fn is_remote(&self) -> bool {

@@ -1,0 +1,28 @@
+//! Checks arbitrary bytes as spans, in protobuf and JSON. Columns can be made of all that is kept, whole and split.
+#![no_main]
+
+use libfuzzer_sys::fuzz_target;
+use model::ByteSize;
+use span_requests::{check_request, split_request};
+use spans::SpanBatch;
+use tenancy::TraceLimits;
+use wire::otlp::{OtlpSignal, from_json};
+
+fn check(body: &[u8]) {
+    let limits = TraceLimits { max_value_size: ByteSize(8), max_attribute_keys: 4, ..TraceLimits::default() };
+    let Ok(checked) = check_request(body, &limits, |_| true, |span| drop(span.explain())) else { return };
+    let kept = checked.rewritten.as_deref().unwrap_or(body);
+    SpanBatch::table_of(kept).expect("what is kept can be stored");
+    let mut batch = SpanBatch::default();
+    for part in split_request(kept, |trace| trace.0 as u32 % 3) {
+        batch.add_request(&part.body).expect("each part can be stored");
+    }
+    assert_eq!(batch.span_count(), checked.spans as usize);
+}
+
+fuzz_target!(|body: &[u8]| {
+    check(body);
+    if let Ok(read) = from_json(body, OtlpSignal::Traces) {
+        check(&read.body);
+    }
+});

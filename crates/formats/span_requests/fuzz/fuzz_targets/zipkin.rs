@@ -1,0 +1,12 @@
+//! Translates arbitrary bytes as Zipkin's JSON. The result must be a request whose size is in proportion.
+#![no_main]
+
+use libfuzzer_sys::fuzz_target;
+use spans::SpanBatch;
+
+fuzz_target!(|json: &[u8]| {
+    if let Ok(translated) = span_requests::zipkin::translate(json, 1) {
+        assert!(translated.body.len() <= 8 * json.len());
+        SpanBatch::table_of(&translated.body).expect("the request is well-formed");
+    }
+});

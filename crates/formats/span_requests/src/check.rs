@@ -1,0 +1,121 @@
+//! Decides for each span of a request whether it is stored.
+
+use crate::copy::{MEMBERS_FIELD, ORIGIN_FIELD, SCHEMA_URL_FIELD, copy_spans};
+use crate::inspect::SpanInspector;
+use crate::refusal::{RefusedSpan, SpanDefect};
+use crate::repair::{put_repaired, repair_text};
+use crate::schema::SpanMessage;
+use model::TimeRange;
+use spans::otlp::{SpanGroup, resources};
+use tenancy::TraceLimits;
+use wire::error::DecodeError;
+use wire::protobuf::{put_bytes, put_message};
+
+/// The accepted spans of a request.
+#[derive(Debug, Clone, PartialEq)]
+pub struct CheckedSpans {
+    /// A new request, unless the original can be stored as it is.
+    pub rewritten: Option<Vec<u8>>,
+    pub spans: u32,
+    /// Unix nanoseconds.
+    pub starts: TimeRange,
+    pub truncated_values: u64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum SpanAction {
+    Copy,
+    Repair,
+    Remove,
+}
+
+/// Checks an `ExportTraceServiceRequest`, and calls `on_refusal` for each span that it removes.
+///
+/// Fails only if the lists of resources, scopes and spans are malformed.
+pub fn check_request<'a>(
+    body: &'a [u8],
+    limits: &'a TraceLimits,
+    allows_start: impl Fn(i64) -> bool,
+    mut on_refusal: impl FnMut(RefusedSpan<'_>),
+) -> Result<CheckedSpans, DecodeError> {
+    let mut check = SpanRequestCheck::new(limits);
+    for resource in resources(body) {
+        let resource = resource?;
+        let resource_defect = check.find_origin_defect(SpanMessage::Resource, &resource);
+        for scope in resource.scopes() {
+            let scope = scope?;
+            let origin_defect =
+                resource_defect.clone().or_else(|| check.find_origin_defect(SpanMessage::Scope, &scope));
+            for span in scope.spans() {
+                let span = span?;
+                if let Some((source, defect)) = origin_defect.clone().or_else(|| check.accept(span, &allows_start)) {
+                    check.actions.push(SpanAction::Remove);
+                    on_refusal(RefusedSpan { defect: &defect, source, span });
+                }
+            }
+        }
+    }
+    Ok(check.finish(body, limits.max_value_size.as_usize()))
+}
+
+struct SpanRequestCheck<'a> {
+    inspector: SpanInspector<'a>,
+    /// One for each span.
+    actions: Vec<SpanAction>,
+    has_changed_origins: bool,
+    checked: CheckedSpans,
+}
+
+impl<'a> SpanRequestCheck<'a> {
+    fn new(limits: &'a TraceLimits) -> SpanRequestCheck<'a> {
+        SpanRequestCheck {
+            inspector: SpanInspector::new(limits),
+            actions: Vec::new(),
+            has_changed_origins: false,
+            checked: CheckedSpans { rewritten: None, spans: 0, starts: TimeRange::EMPTY, truncated_values: 0 },
+        }
+    }
+
+    fn find_origin_defect(&mut self, kind: SpanMessage, group: &SpanGroup<'a>) -> Option<(SpanMessage, SpanDefect)> {
+        let inspected = self.inspector.inspect_origin(kind, group);
+        self.has_changed_origins |= inspected.as_ref().map_or(true, |origin| origin.needs_repair);
+        self.checked.truncated_values += inspected.as_ref().map_or(0, |origin| origin.long_values);
+        inspected.err().map(|defect| (kind, defect))
+    }
+
+    /// Adds a span, or returns its defect.
+    fn accept(&mut self, span: &'a [u8], allows_start: impl Fn(i64) -> bool) -> Option<(SpanMessage, SpanDefect)> {
+        let inspected = match self.inspector.inspect_span(span, allows_start) {
+            Ok(inspected) => inspected,
+            Err(defect) => return Some((SpanMessage::Span, defect)),
+        };
+        let start = inspected.head.start;
+        self.actions.push(if inspected.needs_repair { SpanAction::Repair } else { SpanAction::Copy });
+        self.checked.spans += 1;
+        self.checked.starts = self.checked.starts.union(TimeRange::new(start, start));
+        self.checked.truncated_values += inspected.long_values;
+        None
+    }
+
+    fn finish(self, body: &[u8], max_value_bytes: usize) -> CheckedSpans {
+        let is_changed = self.has_changed_origins || self.actions.iter().any(|action| *action != SpanAction::Copy);
+        CheckedSpans { rewritten: is_changed.then(|| rewrite(body, &self.actions, max_value_bytes)), ..self.checked }
+    }
+}
+
+fn rewrite(body: &[u8], actions: &[SpanAction], max_value_bytes: usize) -> Vec<u8> {
+    copy_spans(
+        body,
+        |out, position, span| match actions[position] {
+            SpanAction::Copy => put_bytes(out, MEMBERS_FIELD, span),
+            SpanAction::Repair => {
+                put_message(out, MEMBERS_FIELD, |out| put_repaired(out, SpanMessage::Span, span, max_value_bytes));
+            }
+            SpanAction::Remove => {}
+        },
+        |out, kind, group| {
+            put_message(out, ORIGIN_FIELD, |out| put_repaired(out, kind, group.origin, max_value_bytes));
+            put_bytes(out, SCHEMA_URL_FIELD, repair_text(group.schema_url, max_value_bytes).as_bytes());
+        },
+    )
+}

@@ -1,0 +1,95 @@
+//! Translates a list of spans in Zipkin's JSON v2 to an `ExportTraceServiceRequest`.
+//!
+//! A server span that shares the id of its client keeps it: `spans` puts such a span below the client's.
+
+mod fields;
+
+use crate::copy::{MEMBERS_FIELD, ORIGIN_FIELD, RESOURCES_FIELD};
+use fields::{ZipkinSpan, put_text_attribute};
+use hashbrown::HashMap;
+use json_scanner::{JsonScanner, JsonSyntaxError};
+use spans::{SERVICE_NAME, TraceId};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use wire::otlp::OtlpJsonBody;
+use wire::protobuf::{put_bytes, put_message};
+
+/// As in OpenTelemetry's SDKs.
+const UNKNOWN_SERVICE: &str = "unknown_service";
+
+/// The reason for which a whole request is refused.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("the body is not a list of spans in Zipkin's JSON v2: {why}")]
+pub struct ZipkinError {
+    why: String,
+}
+
+/// Skips and reports invalid spans.
+///
+/// A span without any time starts with the first span of its trace in the list, or else at `now` (Unix nanoseconds).
+pub fn translate(json: &[u8], now: i64) -> Result<OtlpJsonBody, ZipkinError> {
+    let read = |trace_starts| {
+        let mut translation = ZipkinTranslation { now, trace_starts, ..ZipkinTranslation::default() };
+        translation.add_list(json).map(|()| translation).map_err(|error| ZipkinError { why: error.to_string() })
+    };
+    let first = read(HashMap::new())?;
+    // The spans that have a time may follow those that need it.
+    let complete = if first.has_untimed_spans { read(first.trace_starts)? } else { first };
+    Ok(complete.finish())
+}
+
+#[derive(Default)]
+struct ZipkinTranslation<'a> {
+    now: i64,
+    trace_starts: HashMap<TraceId, i64>,
+    has_untimed_spans: bool,
+    /// The spans as fields, by their service and the name and version of their scope.
+    groups: BTreeMap<[Cow<'a, str>; 3], Vec<u8>>,
+    result: OtlpJsonBody,
+}
+
+impl<'a> ZipkinTranslation<'a> {
+    fn add_list(&mut self, json: &'a [u8]) -> Result<(), JsonSyntaxError> {
+        let mut scanner = JsonScanner::new(json);
+        scanner.read_array(|scanner| ZipkinSpan::read(scanner).map(|span| self.add_span(span)))?;
+        scanner.expect_end()
+    }
+
+    fn add_span(&mut self, span: ZipkinSpan<'a>) {
+        if let Some(defect) = span.find_defect() {
+            self.result.refused += 1;
+            self.result.first_error.get_or_insert_with(|| span.explain_refusal(defect));
+            return;
+        }
+        let start = self.find_start(&span);
+        let spans = self.groups.entry(span.origin()).or_default();
+        put_message(spans, MEMBERS_FIELD, |out| span.write(out, start));
+    }
+
+    fn find_start(&mut self, span: &ZipkinSpan<'_>) -> i64 {
+        let Some(start) = span.start() else {
+            self.has_untimed_spans = true;
+            return self.trace_starts.get(&span.trace_id()).copied().unwrap_or(self.now);
+        };
+        let earliest = self.trace_starts.entry(span.trace_id()).or_insert(start);
+        *earliest = start.min(*earliest);
+        start
+    }
+
+    fn finish(mut self) -> OtlpJsonBody {
+        for ([service, scope_name, scope_version], spans) in &self.groups {
+            let service = if service.is_empty() { UNKNOWN_SERVICE } else { service };
+            put_message(&mut self.result.body, RESOURCES_FIELD, |out| {
+                put_message(out, ORIGIN_FIELD, |out| put_text_attribute(out, 1, SERVICE_NAME, service));
+                put_message(out, MEMBERS_FIELD, |out| {
+                    put_message(out, ORIGIN_FIELD, |out| {
+                        put_bytes(out, 1, scope_name.as_bytes());
+                        put_bytes(out, 2, scope_version.as_bytes());
+                    });
+                    out.extend_from_slice(spans);
+                });
+            });
+        }
+        self.result
+    }
+}
