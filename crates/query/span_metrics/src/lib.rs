@@ -1,1 +1,22 @@
-//! Counts of spans and of calls between services.
+//! Counts of spans and of calls between services. FORMAT.md describes how they are stored.
+//!
+//! - [`SpanCountsBuilder`] counts tables of spans, and joins other counts. Its result is [`SpanCounts`].
+//! - Counts consist of series. A series has a key (`keys`), and a cell for each 15 seconds with spans (`cells`).
+//! - `cardinality` bounds the number of series.
+//! - `open_ends` pairs the two spans of a call if they are in different tables.
+
+mod builder;
+mod cardinality;
+mod cells;
+mod counting;
+mod counts;
+mod durations;
+mod encoding;
+mod keys;
+mod open_ends;
+mod series_table;
+mod weight;
+
+pub use builder::SpanCountsBuilder;
+pub use counts::SpanCounts;
+pub use encoding::SpanCountsError;

@@ -1,0 +1,136 @@
+//! Counts the rows of a table. Texts are looked at once for each series; rows are told apart by their codes.
+
+mod calls;
+mod dimensions;
+mod peers;
+
+use crate::cells::interval_of;
+use crate::durations::{elapsed_nanos, span_class};
+use crate::keys::{CountKey, KeyFolding, MAX_NAME_BYTES, SpanCountKey, bounded_name, overflow_name};
+use crate::series_table::{CountSlot, SeriesTable, SlowestSpan};
+use crate::weight::parse_threshold;
+use dimensions::DimensionColumns;
+use hashbrown::HashMap;
+use spans::{
+    AttributeValue, ColumnResult, DictionaryColumn, NumberField, RowLevel, SERVICE_NAME, SpanId, SpanKind, SpanStatus,
+    SpanTable, TextField, TraceFragment,
+};
+use std::sync::Arc;
+
+/// The columns that counts are made of.
+pub struct CountedColumns<'t> {
+    table: &'t dyn SpanTable,
+    fragments: &'t [TraceFragment],
+    ids: &'t [i64],
+    parent_ids: &'t [i64],
+    pub starts: &'t [i64],
+    durations: &'t [i64],
+    kinds: &'t [i64],
+    statuses: &'t [i64],
+    resources: &'t [i64],
+    names: &'t DictionaryColumn,
+    trace_states: &'t [u32],
+    /// For each code of a trace state.
+    thresholds: Vec<u64>,
+    /// For each resource.
+    services: Vec<Option<Arc<str>>>,
+}
+
+impl<'t> CountedColumns<'t> {
+    pub fn read(table: &'t dyn SpanTable) -> ColumnResult<CountedColumns<'t>> {
+        let states = table.texts(TextField::TraceState)?;
+        Ok(CountedColumns {
+            table,
+            fragments: table.fragments()?,
+            ids: table.numbers(NumberField::SpanId)?,
+            parent_ids: table.numbers(NumberField::ParentId)?,
+            starts: table.numbers(NumberField::Start)?,
+            durations: table.numbers(NumberField::Duration)?,
+            kinds: table.numbers(NumberField::Kind)?,
+            statuses: table.numbers(NumberField::Status)?,
+            resources: table.numbers(NumberField::Resource)?,
+            names: table.texts(TextField::Name)?,
+            trace_states: &states.codes,
+            thresholds: (0..states.values.len() as u32).map(|code| parse_threshold(states.values.text(code))).collect(),
+            services: resource_names(table, SERVICE_NAME)?,
+        })
+    }
+
+    pub fn count_spans(
+        &self,
+        dimensions: &[Arc<str>],
+        has_exemplars: bool,
+        counted: &mut SeriesTable<SpanCountKey>,
+    ) -> ColumnResult<()> {
+        let dimensions = DimensionColumns::read(self.table, dimensions)?;
+        let dimension_codes = dimensions.span_codes(self.starts.len());
+        let mut positions: HashMap<u128, u32> = HashMap::new();
+        for fragment in self.fragments {
+            for row in fragment.rows.clone().map(|row| row as usize) {
+                let series = *positions
+                    .entry(self.key_codes(row, dimension_codes[row]))
+                    .or_insert_with(|| counted.position_of(&self.key(row, &dimensions)));
+                let start = self.starts[row];
+                let nanos = elapsed_nanos(self.durations[row]);
+                let threshold = self.threshold(row);
+                let slot = CountSlot { series, interval: interval_of(start), threshold, class: span_class(nanos) };
+                let span = SlowestSpan { nanos, start, trace_id: fragment.id, span_id: SpanId(self.ids[row] as u64) };
+                counted.count(slot, nanos, has_exemplars.then_some(span));
+            }
+        }
+        Ok(())
+    }
+
+    /// Rows with equal codes have equal keys.
+    fn key_codes(&self, row: usize, dimension_code: u32) -> u128 {
+        let flags =
+            (self.kind(row) as u32) << 3 | (self.status(row) as u32) << 1 | u32::from(self.parent_ids[row] == 0);
+        let codes = [self.resources[row] as u32, self.names.codes[row], dimension_code, flags];
+        codes.into_iter().fold(0, |packed, code| packed << 32 | u128::from(code))
+    }
+
+    fn key(&self, row: usize, dimensions: &DimensionColumns<'_>) -> SpanCountKey {
+        let resource = self.resources[row] as u32;
+        let key = SpanCountKey {
+            service: self.services[resource as usize].clone(),
+            name: bounded_name(self.names.text_at(row)),
+            kind: self.kind(row),
+            status: self.status(row),
+            is_root: self.parent_ids[row] == 0,
+            dimensions: dimensions.values(row as u32, resource),
+        };
+        let is_too_long = key.dimensions.iter().any(|dimension| dimension.value.len() > MAX_NAME_BYTES);
+        if is_too_long { key.fold(KeyFolding::Details) } else { key }
+    }
+
+    fn kind(&self, row: usize) -> SpanKind {
+        SpanKind::from_code(self.kinds[row])
+    }
+
+    fn status(&self, row: usize) -> SpanStatus {
+        SpanStatus::from_code(self.statuses[row])
+    }
+
+    fn threshold(&self, row: usize) -> u64 {
+        self.thresholds[self.trace_states[row] as usize]
+    }
+}
+
+/// Returns an attribute of each resource. A value that is no text cannot be a name.
+fn resource_names(table: &dyn SpanTable, attribute: &str) -> ColumnResult<Vec<Option<Arc<str>>>> {
+    let mut names = vec![None; table.row_count(RowLevel::Resource)?];
+    for (position, key) in table.attribute_keys().iter().enumerate() {
+        if key.level != RowLevel::Resource || &*key.name != attribute {
+            continue;
+        }
+        let column = table.attribute(position)?;
+        for (at, row) in column.rows.iter().enumerate() {
+            let name = &mut names[*row as usize];
+            match column.value_at(at) {
+                AttributeValue::Text(text) => *name = Some(bounded_name(text)),
+                _ => *name = name.take().or_else(|| Some(overflow_name())),
+            }
+        }
+    }
+    Ok(names)
+}

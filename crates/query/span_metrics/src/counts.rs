@@ -1,0 +1,78 @@
+//! The counts of one part.
+
+use crate::keys::{CallCountKey, CountKey, DimensionValue, SpanCountKey};
+use crate::open_ends::{CallerEnd, OpenEnds};
+use crate::series_table::{CountedSeries, SlowestSpan};
+use model::TimeRange;
+use std::sync::Arc;
+
+/// The counts of the spans that a part stores, and of those that sampling has removed from it.
+///
+/// They are kept apart, because a merge counts its rows again but can only carry the others over.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SpanCounts {
+    pub(crate) stored: CountSet,
+    pub(crate) sampled_out: CountSet,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CountSet {
+    /// Of the starts of its spans.
+    pub times: TimeRange,
+    /// The dimensions by which all its spans were counted, sorted.
+    pub dimensions: Vec<Arc<str>>,
+    pub spans: Vec<CountedSeries<SpanCountKey>>,
+    pub calls: Vec<CountedSeries<CallCountKey>>,
+    pub ends: OpenEnds,
+}
+
+impl Default for CountSet {
+    fn default() -> CountSet {
+        CountSet {
+            times: TimeRange::EMPTY,
+            dimensions: Vec::new(),
+            spans: Vec::new(),
+            calls: Vec::new(),
+            ends: OpenEnds::default(),
+        }
+    }
+}
+
+impl SpanCounts {
+    /// Returns the range of the starts of all counted spans, in Unix nanoseconds.
+    pub fn time_range(&self) -> TimeRange {
+        self.stored.times.union(self.sampled_out.times)
+    }
+
+    pub fn has_sampled_out(&self) -> bool {
+        !self.sampled_out.spans.is_empty()
+    }
+
+    /// Returns the number of counted spans that the part stores.
+    pub fn stored_spans(&self) -> u64 {
+        self.stored.spans.iter().map(|series| series.cells.total_count()).fold(0, u64::saturating_add)
+    }
+
+    pub fn memory_bytes(&self) -> usize {
+        size_of::<SpanCounts>() + self.sets().into_iter().map(CountSet::memory_bytes).sum::<usize>()
+    }
+
+    pub(crate) fn sets(&self) -> [&CountSet; 2] {
+        [&self.stored, &self.sampled_out]
+    }
+}
+
+impl CountSet {
+    fn memory_bytes(&self) -> usize {
+        let dimension_bytes = |dimension: &DimensionValue| size_of::<DimensionValue>() + dimension.value.len();
+        let key_bytes = |key: &SpanCountKey| key.name.len() + key.dimensions.iter().map(dimension_bytes).sum::<usize>();
+        let spans: usize = self.spans.iter().map(|series| series_bytes(series) + key_bytes(&series.key)).sum();
+        let calls: usize = self.calls.iter().map(|series| series_bytes(series) + series.key.server.name.len()).sum();
+        spans + calls + self.ends.count() * size_of::<CallerEnd>()
+    }
+}
+
+fn series_bytes<K: CountKey>(series: &CountedSeries<K>) -> usize {
+    let exemplar_bytes = series.exemplars.len() * size_of::<SlowestSpan>();
+    size_of::<CountedSeries<K>>() + series.key.service().len() + series.cells.as_bytes().len() + exemplar_bytes
+}

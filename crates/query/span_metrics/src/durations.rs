@@ -1,0 +1,43 @@
+//! The classes by which durations are counted. Stored counts depend on them, so they never change.
+
+/// The upper bounds of `traces_spanmetrics_latency`.
+pub const LATENCY_BOUNDS: DoublingBounds = DoublingBounds { first_nanos: 2_000_000, len: 14 };
+/// The upper bounds of the histograms of the service graph. The class of a call is its bucket.
+pub const CALL_BOUNDS: DoublingBounds = DoublingBounds { first_nanos: 100_000_000, len: 8 };
+
+/// All classes are below this.
+pub const CLASS_COUNT: usize = 128;
+
+/// The first latency bound is just below 2 to this power.
+const FIRST_LATENCY_EXPONENT: u8 = 21;
+
+/// Inclusive upper bounds, each twice the one before.
+#[derive(Debug, Clone, Copy)]
+pub struct DoublingBounds {
+    first_nanos: u64,
+    pub len: u8,
+}
+
+impl DoublingBounds {
+    pub fn nanos(self, bucket: u8) -> u64 {
+        self.first_nanos << bucket
+    }
+
+    /// Returns `len` for a duration above all bounds.
+    pub fn bucket_of(self, nanos: u64) -> u8 {
+        (0..self.len).find(|bucket| nanos <= self.nanos(*bucket)).unwrap_or(self.len)
+    }
+}
+
+/// A span that ends before it starts took no time.
+pub fn elapsed_nanos(duration: i64) -> u64 {
+    duration.max(0) as u64
+}
+
+/// Returns twice the exponent of the next power of two. Where a latency bound divides the durations with that exponent,
+/// those above it get one more.
+pub fn span_class(nanos: u64) -> u8 {
+    let exponent = (u64::BITS - nanos.saturating_sub(1).leading_zeros()) as u8;
+    let bucket = exponent.wrapping_sub(FIRST_LATENCY_EXPONENT);
+    2 * exponent + u8::from(bucket < LATENCY_BOUNDS.len && nanos > LATENCY_BOUNDS.nanos(bucket))
+}

@@ -1,0 +1,51 @@
+//! The stored form of counts, which FORMAT.md describes.
+
+mod reader;
+mod writer;
+
+use crate::counts::SpanCounts;
+
+const VERSION: u8 = 1;
+
+/// The codes of `CallerState` and `CalleeParent`.
+mod end_code {
+    pub const PAIRED: u8 = 0;
+    pub const UNKNOWN_PEER: u8 = 1;
+    pub const DATABASE: u8 = 2;
+    pub const VIRTUAL_NODE: u8 = 3;
+
+    pub const ROOT: u8 = 0;
+    pub const NO_CALLER: u8 = 1;
+    pub const MISSING: u8 = 2;
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum SpanCountsError {
+    #[error("the span counts have version {0}; this program reads version {VERSION}")]
+    Version(u8),
+    #[error("the span counts do not match their checksum")]
+    Checksum,
+    #[error("the span counts are malformed")]
+    Malformed,
+}
+
+impl SpanCounts {
+    pub fn encode(&self) -> Vec<u8> {
+        let mut out = vec![VERSION];
+        writer::write_body(self, &mut out);
+        out.extend(crc32c::crc32c(&out).to_le_bytes());
+        out
+    }
+
+    pub fn decode(bytes: &[u8]) -> Result<SpanCounts, SpanCountsError> {
+        let (content, checksum) = bytes.split_last_chunk().ok_or(SpanCountsError::Malformed)?;
+        if crc32c::crc32c(content) != u32::from_le_bytes(*checksum) {
+            return Err(SpanCountsError::Checksum);
+        }
+        match content {
+            [VERSION, body @ ..] => reader::read_body(body).ok_or(SpanCountsError::Malformed),
+            [version, ..] => Err(SpanCountsError::Version(*version)),
+            [] => Err(SpanCountsError::Malformed),
+        }
+    }
+}

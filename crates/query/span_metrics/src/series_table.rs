@@ -1,0 +1,179 @@
+//! Collects the series of spans or of calls.
+
+use crate::cardinality::{MAX_SERIES, MAX_SERIES_PER_SERVICE, SeriesAdmission};
+use crate::cells::{CellList, CountCell, interval_of, put_class};
+use crate::keys::{CountKey, KeyFolding};
+use hashbrown::HashMap;
+use model::TimeRange;
+use spans::{SpanId, TraceId};
+use std::cmp::Reverse;
+
+/// A series keeps the slowest span of this many intervals as an exemplar.
+const INTERVALS_PER_EXEMPLAR: i64 = 8;
+/// Counts are moved from the hash table to their series when it has this many.
+const MAX_PENDING_COUNTS: usize = 16_384;
+
+/// The slowest of some spans. The order of the fields makes it the greatest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SlowestSpan {
+    pub nanos: u64,
+    pub start: i64,
+    pub trace_id: TraceId,
+    pub span_id: SpanId,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CountedSeries<K> {
+    pub key: K,
+    pub cells: CellList,
+    pub exemplars: Vec<SlowestSpan>,
+}
+
+impl<K> CountedSeries<K> {
+    fn compact(&mut self) {
+        let window = |span: &SlowestSpan| (interval_of(span.start) - 1).div_euclid(INTERVALS_PER_EXEMPLAR);
+        self.cells.compact();
+        self.exemplars.sort_by_key(|span| (window(span), Reverse(*span)));
+        self.exemplars.dedup_by_key(|span| window(span));
+    }
+}
+
+/// Where a span or a call is counted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct CountSlot {
+    /// See [`SeriesTable::position_of`].
+    pub series: u32,
+    pub interval: i64,
+    pub threshold: u64,
+    pub class: u8,
+}
+
+#[derive(Default)]
+struct PendingCount {
+    count: u64,
+    nanos: u64,
+    slowest: Option<SlowestSpan>,
+}
+
+pub struct SeriesTable<K> {
+    positions: HashMap<K, u32>,
+    series: Vec<CountedSeries<K>>,
+    /// For each series, the size of its cells when they were last compacted.
+    compacted_bytes: Vec<usize>,
+    pending: HashMap<CountSlot, PendingCount>,
+    /// The number of series after they were last folded.
+    folded_len: usize,
+}
+
+impl<K> Default for SeriesTable<K> {
+    fn default() -> SeriesTable<K> {
+        SeriesTable {
+            positions: HashMap::new(),
+            series: Vec::new(),
+            compacted_bytes: Vec::new(),
+            pending: HashMap::new(),
+            folded_len: 0,
+        }
+    }
+}
+
+impl<K: CountKey> SeriesTable<K> {
+    /// Returns the position of a series, which is valid until [`Self::bound_memory`]. Something must be counted in it.
+    pub fn position_of(&mut self, key: &K) -> u32 {
+        if let Some(position) = self.positions.get(key) {
+            return *position;
+        }
+        let position = self.series.len() as u32;
+        self.positions.insert(key.clone(), position);
+        self.series.push(CountedSeries { key: key.clone(), cells: CellList::default(), exemplars: Vec::new() });
+        self.compacted_bytes.push(0);
+        position
+    }
+
+    #[inline]
+    pub fn count(&mut self, slot: CountSlot, nanos: u64, exemplar: Option<SlowestSpan>) {
+        let pending = self.pending.entry(slot).or_default();
+        pending.count += 1;
+        pending.nanos = pending.nanos.saturating_add(nanos);
+        pending.slowest = pending.slowest.max(exemplar);
+        if self.pending.len() >= MAX_PENDING_COUNTS {
+            self.write_pending();
+        }
+    }
+
+    /// Adds what a finished series has in some intervals to the series with `key`.
+    pub fn add_series(&mut self, key: &K, series: &CountedSeries<K>, intervals: TimeRange) {
+        let mut cells = series.cells.within(intervals).peekable();
+        if cells.peek().is_none() {
+            return;
+        }
+        let position = self.position_of(key) as usize;
+        let own = &mut self.series[position];
+        cells.for_each(|cell| own.cells.push(cell));
+        own.exemplars.extend(series.exemplars.iter().filter(|span| intervals.contains(interval_of(span.start))));
+        self.compact_if_doubled(position);
+    }
+
+    /// Folds series if there are far too many.
+    pub fn bound_memory(&mut self) {
+        if self.series.len() > 2 * self.folded_len.max(MAX_SERIES) {
+            *self = std::mem::take(self).fold();
+        }
+    }
+
+    /// Returns the series within the limits, sorted by their keys.
+    pub fn finish(self) -> Vec<CountedSeries<K>> {
+        self.fold().into_series()
+    }
+
+    /// Returns all series, sorted by their keys.
+    pub fn into_series(mut self) -> Vec<CountedSeries<K>> {
+        self.write_pending();
+        self.series.iter_mut().for_each(CountedSeries::compact);
+        self.series.sort_unstable_by(|a, b| a.key.cmp(&b.key));
+        self.series
+    }
+
+    /// Keeps the series with the most spans. In a service with too many, a name that occurs once probably has an id in it.
+    fn fold(self) -> SeriesTable<K> {
+        let mut all = self.into_series();
+        all.sort_by_key(|series| Reverse(series.cells.total_count()));
+        let mut by_service: HashMap<Box<str>, usize> = HashMap::new();
+        all.iter().for_each(|series| *by_service.entry_ref(series.key.service()).or_default() += 1);
+        let mut admission = SeriesAdmission::default();
+        let mut folded = SeriesTable::default();
+        for series in all {
+            let is_rare = series.cells.total_count() == 1 && by_service[series.key.service()] > MAX_SERIES_PER_SERVICE;
+            let key = if is_rare { series.key.fold(KeyFolding::Details) } else { series.key.clone() };
+            folded.add_series(&admission.admit(key), &series, TimeRange::ALL);
+        }
+        folded.folded_len = folded.series.len();
+        folded
+    }
+
+    fn write_pending(&mut self) {
+        let mut pending: Vec<(CountSlot, PendingCount)> = self.pending.drain().collect();
+        pending.sort_unstable_by_key(|(slot, _)| *slot);
+        let cell_of = |slot: &CountSlot| (slot.series, slot.interval, slot.threshold);
+        let mut encoded = Vec::new();
+        for classes in pending.chunk_by(|a, b| cell_of(&a.0) == cell_of(&b.0)) {
+            let CountSlot { series, interval, threshold, .. } = classes[0].0;
+            encoded.clear();
+            classes.iter().for_each(|(slot, pending)| put_class(&mut encoded, slot.class, pending.count));
+            let count = classes.iter().map(|(_, pending)| pending.count).sum();
+            let nanos = classes.iter().map(|(_, pending)| pending.nanos).fold(0, u64::saturating_add);
+            let own = &mut self.series[series as usize];
+            own.cells.push(CountCell { interval, threshold, count, nanos, encoded_classes: &encoded });
+            own.exemplars.extend(classes.iter().filter_map(|(_, pending)| pending.slowest).max());
+            self.compact_if_doubled(series as usize);
+        }
+    }
+
+    fn compact_if_doubled(&mut self, position: usize) {
+        let series = &mut self.series[position];
+        if series.cells.as_bytes().len() > 2 * self.compacted_bytes[position] + 256 {
+            series.compact();
+            self.compacted_bytes[position] = series.cells.as_bytes().len();
+        }
+    }
+}
