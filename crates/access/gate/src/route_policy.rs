@@ -141,6 +141,7 @@ fn trace_query_policy(route: &str) -> Option<(AccessPolicy, CostPolicy)> {
     let cost = if let Some(endpoint) = route.strip_prefix("/tempo/api/") {
         match endpoint.strip_prefix("v2/").unwrap_or(endpoint) {
             "status/buildinfo" => return Some((Authenticated, CONSTANT)),
+            "delete" => return Some((Tenant(Manage), DOCUMENT)),
             // Grafana tests a data source with it, which should fail for a token that cannot read.
             "echo" => CONSTANT,
             "search" | "traces/{id}" | "metrics/query" | "metrics/query_range" => QUERY,
