@@ -1,0 +1,24 @@
+//! Settings of the encoding of spans.
+
+use model::ByteSize;
+use serde::{Deserialize, Serialize};
+
+/// How spans are encoded. These settings affect new segments and blocks only; readers take what they need from the
+/// data itself.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct TraceStoreSettings {
+    /// Size of the spans of one row group as OTLP, in bytes. Reading a trace decodes its whole row group, so smaller
+    /// ones make that cheaper; larger ones compress better.
+    pub row_group: ByteSize,
+    /// Maximum number of spans in one row group. The last batch or trace may exceed it.
+    pub group_rows: u32,
+    /// Decode every row group after encoding it and compare the spans. Turn it on to look for encoder bugs.
+    pub verify: bool,
+}
+
+impl Default for TraceStoreSettings {
+    fn default() -> TraceStoreSettings {
+        TraceStoreSettings { row_group: ByteSize::mib(8), group_rows: 16_384, verify: cfg!(debug_assertions) }
+    }
+}
