@@ -3,6 +3,9 @@
 use model::ByteSize;
 use serde::{Deserialize, Serialize};
 
+/// A row group ends at this many attribute keys, each of which is a column. It is twice the default limit of one span.
+pub(crate) const MAX_GROUP_KEYS: usize = 8192;
+
 /// How spans are encoded. These settings affect new segments and blocks only; readers take what they need from the
 /// data itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,0 +1,129 @@
+//! One tenant's batches in a generation. Queries, background tasks and the flush share the work of encoding them.
+
+use super::batch_group::{BatchGroup, LoggedBatch};
+use super::lock;
+use super::part_encoder::{SpanEncoder, SpanPartBuilder, wait_for_query_turn};
+use crate::error::TraceStoreError;
+use crate::settings::TraceStoreSettings;
+use block::{HeadPart, TenantPart};
+use model::{Signal, TenantId, TimeRange};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+
+pub(super) struct TenantSpans {
+    pub tenant: TenantId,
+    /// Is held only briefly, since `apply` needs it.
+    groups: Mutex<Vec<BatchGroup>>,
+    /// Is held while one part is planned, encoded and added.
+    encoding: Mutex<()>,
+    /// The flush has encoded all batches, or a task has failed. Only queries encode parts then.
+    skips_tasks: AtomicBool,
+}
+
+/// All spans of a group at one moment.
+pub(super) struct GroupContents {
+    pub parts: Vec<Arc<HeadPart>>,
+    pub pending: Vec<Arc<LoggedBatch>>,
+}
+
+impl TenantSpans {
+    pub fn new(tenant: TenantId) -> TenantSpans {
+        TenantSpans { tenant, groups: Mutex::default(), encoding: Mutex::default(), skips_tasks: false.into() }
+    }
+
+    /// Returns whether a group became full.
+    pub fn push(&self, batch: LoggedBatch, settings: &TraceStoreSettings) -> bool {
+        let mut groups = lock(&self.groups);
+        let mut has_filled = false;
+        if !groups.last().is_some_and(|group| group.has_room_for(&batch, settings)) {
+            has_filled = groups.last_mut().is_some_and(|group| !std::mem::replace(&mut group.is_full, true));
+            groups.push(BatchGroup::empty());
+        }
+        let last = groups.len() - 1;
+        groups[last].push(batch, settings);
+        has_filled || groups[last].is_full
+    }
+
+    pub fn has_starts_in(&self, range: TimeRange) -> bool {
+        lock(&self.groups).iter().any(|group| group.has_starts_in(range))
+    }
+
+    pub fn part_bytes(&self) -> u64 {
+        lock(&self.groups).iter().flat_map(BatchGroup::parts).map(|part| part.size()).sum()
+    }
+
+    /// Returns the full groups that are not one part yet.
+    pub fn due_groups(&self) -> Vec<usize> {
+        let groups = lock(&self.groups);
+        (0..groups.len()).filter(|group| self.is_due(&groups[*group])).collect()
+    }
+
+    fn is_due(&self, group: &BatchGroup) -> bool {
+        group.is_full && group.whole_part().is_none() && !self.skips_tasks.load(Relaxed)
+    }
+
+    pub fn encode_full_group(&self, group: usize, encoder: &SpanEncoder) -> Result<(), TraceStoreError> {
+        let _encoding = lock(&self.encoding);
+        if !self.is_due(&lock(&self.groups)[group]) || !encoder.pool.has_room() {
+            return Ok(());
+        }
+        self.encode_part(group, encoder).inspect_err(|_| self.skips_tasks.store(true, Relaxed))
+    }
+
+    /// Returns the groups with spans that start in the range, each with its current number of batches.
+    pub fn groups_in(&self, range: TimeRange) -> Vec<(usize, usize)> {
+        let groups = lock(&self.groups);
+        let overlapping = groups.iter().enumerate().filter(|(_, group)| group.starts.overlaps(range));
+        overlapping.map(|(position, group)| (position, group.batches().len())).collect()
+    }
+
+    /// Makes sure that the first `batches` of a group are in parts, unless the pool is full.
+    pub fn encode_for_query(&self, group: usize, batches: usize, encoder: &SpanEncoder) -> Result<(), TraceStoreError> {
+        let is_needed = || lock(&self.groups)[group].encoded_batches() < batches && encoder.pool.has_room();
+        if !is_needed() {
+            return Ok(());
+        }
+        let _encoding = lock(&self.encoding);
+        // Another query may have encoded them meanwhile.
+        if !is_needed() {
+            return Ok(());
+        }
+        let _turn = wait_for_query_turn();
+        self.encode_part(group, encoder)
+    }
+
+    /// The caller holds `encoding`.
+    fn encode_part(&self, group: usize, encoder: &SpanEncoder) -> Result<(), TraceStoreError> {
+        let plan = lock(&self.groups)[group].plan_part();
+        let part = encoder.encode_batches(&self.tenant, &plan.batches)?;
+        let after = plan.batches.first().map_or(0, |batch| batch.index.saturating_sub(1));
+        let part = encoder.pool.add(Signal::Traces, after, part);
+        lock(&self.groups)[group].add_part(&plan, part);
+        Ok(())
+    }
+
+    /// Returns the parts of a group, and those of its first `batches` that are in none.
+    pub fn contents(&self, group: usize, batches: usize) -> GroupContents {
+        let group = &lock(&self.groups)[group];
+        let pending = group.batches().get(group.encoded_batches()..batches).unwrap_or_default();
+        GroupContents { parts: group.parts().cloned().collect(), pending: pending.to_vec() }
+    }
+
+    /// Returns all spans as the tenant's part of a segment. Groups that are one head part are copied.
+    pub fn encode_for_flush(&self, encoder: &SpanEncoder) -> Result<TenantPart, TraceStoreError> {
+        self.skips_tasks.store(true, Relaxed);
+        let mut builder = SpanPartBuilder::new(encoder, &self.tenant);
+        let group_count = lock(&self.groups).len();
+        for group in 0..group_count {
+            let whole_part = lock(&self.groups)[group].whole_part().cloned();
+            match whole_part {
+                Some(part) => builder.copy_part(part)?,
+                None => {
+                    let batches = lock(&self.groups)[group].batches().to_vec();
+                    builder.add_batches(&batches)?;
+                }
+            }
+        }
+        builder.finish()
+    }
+}

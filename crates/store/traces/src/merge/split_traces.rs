@@ -1,0 +1,98 @@
+//! Finds the traces that have fragments in several row groups of a merge.
+
+use crate::TracePartReader;
+use crate::error::TraceStoreError;
+use crate::settings::TraceStoreSettings;
+use spans::{SpanTable, TraceId};
+use std::collections::HashMap;
+
+/// With more fragments than this, the ids are read several times, each time for a share of the hashes.
+const MAX_FRAGMENTS_PER_PASS: u64 = 2 << 20;
+/// Further traces are not joined. The map then takes about 35 MiB.
+const MAX_SPLIT_TRACES: usize = 3 << 19;
+/// A trace stays in fragments if it has more spans than this many row groups.
+const MAX_TRACE_GROUPS: u64 = 2;
+
+/// Two traces with the same hash count as one, which only delays one of them.
+#[derive(Default)]
+pub(super) struct SplitTraces {
+    by_hash: HashMap<u64, SplitTrace>,
+    /// Some split traces are not listed.
+    is_truncated: bool,
+}
+
+#[derive(Clone, Copy)]
+struct SplitTrace {
+    /// The position of its last row group.
+    last_position: u32,
+    is_joined: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct FragmentEntry {
+    hash: u64,
+    position: u32,
+    spans: u32,
+}
+
+impl SplitTraces {
+    pub fn find(
+        groups: &[(TracePartReader, usize)],
+        settings: &TraceStoreSettings,
+    ) -> Result<SplitTraces, TraceStoreError> {
+        let fragments: u64 = groups.iter().map(|(input, group)| u64::from(input.row_groups()[*group].traces)).sum();
+        let passes = fragments.div_ceil(MAX_FRAGMENTS_PER_PASS);
+        let max_spans = MAX_TRACE_GROUPS * u64::from(settings.group_rows);
+        let mut found = SplitTraces::default();
+        for pass in 0..passes {
+            let entries = read_fragments(groups, |hash| hash % passes == pass)?;
+            for of_trace in entries.chunk_by(|a, b| a.hash == b.hash) {
+                if let [_, .., last] = of_trace {
+                    let spans: u64 = of_trace.iter().map(|entry| u64::from(entry.spans)).sum();
+                    found.insert(last.hash, SplitTrace { last_position: last.position, is_joined: spans <= max_spans });
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    fn insert(&mut self, hash: u64, trace: SplitTrace) {
+        if self.by_hash.len() < MAX_SPLIT_TRACES {
+            self.by_hash.insert(hash, trace);
+        } else {
+            self.is_truncated = true;
+        }
+    }
+
+    /// Returns the position at which the fragments of a trace are joined. `None` if they need not wait.
+    pub fn last_position(&self, id: TraceId) -> Option<usize> {
+        let trace = self.by_hash.get(&id.stable_hash())?;
+        trace.is_joined.then_some(trace.last_position as usize)
+    }
+
+    pub fn mark_not_joined(&mut self, id: TraceId) {
+        self.by_hash.entry(id.stable_hash()).and_modify(|trace| trace.is_joined = false);
+    }
+
+    pub fn is_joined(&self, id: TraceId) -> bool {
+        self.by_hash.get(&id.stable_hash()).map_or(!self.is_truncated, |trace| trace.is_joined)
+    }
+}
+
+/// Returns the fragments with a wanted hash, sorted.
+fn read_fragments(
+    groups: &[(TracePartReader, usize)],
+    is_wanted: impl Fn(u64) -> bool,
+) -> Result<Vec<FragmentEntry>, TraceStoreError> {
+    let mut entries = Vec::new();
+    for (position, (input, group)) in (0..).zip(groups) {
+        for fragment in input.row_group(*group)?.fragments()? {
+            let hash = fragment.id.stable_hash();
+            if is_wanted(hash) {
+                entries.push(FragmentEntry { hash, position, spans: fragment.rows.len() as u32 });
+            }
+        }
+    }
+    entries.sort_unstable();
+    Ok(entries)
+}
