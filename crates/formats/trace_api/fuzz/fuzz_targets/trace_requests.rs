@@ -1,0 +1,26 @@
+//! Reads any bytes as a gRPC call, as tags, and as a trace.
+
+#![no_main]
+
+use libfuzzer_sys::fuzz_target;
+use trace_api::grpc::{TempoCallKind, read_frame};
+use trace_api::tag_search::{DurationBounds, parse_logfmt_tags, tempo_query};
+use trace_api::{OtlpJsonDialect, OtlpJsonWriter, SpanWalker, parse_trace_id};
+
+fuzz_target!(|data: &[u8]| {
+    for encoding in ["gzip", "snappy", "zstd"] {
+        drop(read_frame(data, encoding));
+    }
+    for kind in [TempoCallKind::Search, TempoCallKind::TagNames, TempoCallKind::TagValues, TempoCallKind::Metrics] {
+        drop(kind.decode_params(data));
+    }
+    let text = String::from_utf8_lossy(data);
+    drop(parse_trace_id(&text));
+    drop(parse_logfmt_tags(&text).and_then(|tags| tempo_query(&tags, DurationBounds::default())));
+
+    let mut writer = OtlpJsonWriter::new(OtlpJsonDialect::Tempo);
+    let mut json = Vec::new();
+    for step in SpanWalker::new(data.to_vec().into()).flatten() {
+        writer.write_step(&mut json, &step).expect("every span has JSON");
+    }
+});
