@@ -32,7 +32,7 @@ pub use expr::FieldExpr;
 pub use field::{Intrinsic, SpanField};
 pub use filter::{FilterInput, SpanFilter};
 pub use operators::{ArithmeticOp, RelationalOp};
-pub use parse::{parse, parse_attribute_name, parse_lenient};
+pub use parse::{parse, parse_attribute_name, parse_lenient, parse_lenient_with_budget, parse_with_budget};
 pub use pipeline::{
     AggregateExpr, RelationOutput, SpanRelation, SpansetAggregate, SpansetExpr, SpansetOp, SpansetPipeline,
     SpansetStage,
