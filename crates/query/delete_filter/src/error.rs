@@ -7,4 +7,8 @@ pub enum SelectorError {
     Invalid(String),
     #[error("a delete request supports only a stream selector and line filters: {query}")]
     UnsupportedStages { query: String },
+    #[error(
+        "spans are deleted by filters of single spans, such as {{ resource.service.name = \"a\" }} or {{ trace:id = \"…\" }}"
+    )]
+    NotSingleSpans,
 }

@@ -1,0 +1,106 @@
+//! The spans that some requests of one tenant select.
+
+use crate::error::SelectorError;
+use deletes::DeleteRequest;
+use eval::budget::EvalBudget;
+use model::TimeRange;
+use spans::{ColumnResult, NumberField, SpanColumnError, SpanRun, SpanTable};
+use traceql::{RowSet, SpansetPipeline, TraceqlBody, TraceqlError};
+
+/// Spans are counted in intervals of this many nanoseconds. A shorter request would leave an interval on both its sides.
+const COUNT_INTERVAL_NANOS: i64 = 15_000_000_000;
+
+/// Spans that must not be returned by queries or written by merges. A span's time is its start.
+#[derive(Default)]
+pub struct HiddenSpans {
+    selections: Vec<(SpansetPipeline, TimeRange)>,
+}
+
+impl HiddenSpans {
+    pub fn from_requests<'a>(
+        requests: impl IntoIterator<Item = &'a DeleteRequest>,
+    ) -> Result<HiddenSpans, SelectorError> {
+        let read = |request: &DeleteRequest| parse_span_selector(&request.query).map(|own| (own, request.range()));
+        Ok(HiddenSpans { selections: requests.into_iter().map(read).collect::<Result<_, _>>()? })
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.selections.is_empty()
+    }
+
+    /// Whether spans that start within a range may be hidden.
+    pub fn may_hide(&self, starts: TimeRange) -> bool {
+        self.selections.iter().any(|(_, range)| range.overlaps(starts))
+    }
+
+    /// Returns the rows that start within `retained` and are not hidden, as runs of source 0. `None` if that is all rows.
+    pub fn visible_runs(&self, table: &dyn SpanTable, retained: TimeRange) -> ColumnResult<Option<Vec<SpanRun>>> {
+        let hidden = self.hidden_rows(table, retained)?;
+        if hidden.is_empty() {
+            return Ok(None);
+        }
+        let mut runs = Vec::new();
+        for fragment in table.fragments()? {
+            let mut start = fragment.rows.start;
+            for end in hidden.iter_range(fragment.rows.clone()).chain([fragment.rows.end]) {
+                if start < end {
+                    runs.push(SpanRun { source: 0, trace_id: fragment.id, rows: start..end });
+                }
+                start = end + 1;
+            }
+        }
+        Ok(Some(runs))
+    }
+
+    fn hidden_rows(&self, table: &dyn SpanTable, retained: TimeRange) -> ColumnResult<RowSet> {
+        let starts = table.numbers(NumberField::Start)?;
+        let mut hidden = RowSet::from_values(starts, |start| !retained.contains(start));
+        // The size of a row group bounds this work.
+        let budget = EvalBudget::new(usize::MAX, &|| false);
+        for (selector, range) in &self.selections {
+            let mut selected = RowSet::from_values(starts, |start| range.contains(start));
+            if !selected.is_empty() {
+                selected.intersect(&selector.matching_rows(table, &budget).map_err(column_error)?);
+                hidden.unite(&selected);
+            }
+        }
+        Ok(hidden)
+    }
+
+    /// Returns the parts of a range that no request for all spans covers. Counts of spans that were sampled out cannot
+    /// be matched with a selector, so only such requests remove them.
+    pub fn counted_ranges(&self, range: TimeRange) -> Vec<TimeRange> {
+        let mut ranges = vec![range];
+        let is_long = |own: &TimeRange| own.max.saturating_sub(own.min) >= COUNT_INTERVAL_NANOS;
+        for (_, deleted) in self.selections.iter().filter(|(selector, own)| selector.matches_all() && is_long(own)) {
+            let before = deleted.min.checked_sub(1).map(|max| TimeRange::new(i64::MIN, max));
+            let after = deleted.max.checked_add(1).map(|min| TimeRange::new(min, i64::MAX));
+            let cut = |range: TimeRange| [before, after].into_iter().flatten().map(move |side| side.intersect(range));
+            ranges = ranges.into_iter().flat_map(cut).filter(|range| !range.is_empty()).collect();
+        }
+        ranges
+    }
+}
+
+fn column_error(error: TraceqlError) -> SpanColumnError {
+    match error {
+        TraceqlError::Column(error) => error,
+        TraceqlError::Eval(error) => SpanColumnError(error.into()),
+    }
+}
+
+/// Checks the TraceQL of a delete request or a shorter retention. An empty text selects all spans.
+pub fn check_span_selector(query: &str) -> Result<(), SelectorError> {
+    parse_span_selector(query).map(drop)
+}
+
+/// Whether a span is selected must not depend on the other spans of its trace, which other objects may have.
+fn parse_span_selector(query: &str) -> Result<SpansetPipeline, SelectorError> {
+    if query.is_empty() {
+        return Ok(SpansetPipeline::default());
+    }
+    match traceql::parse(query).map_err(|error| SelectorError::Invalid(error.to_string()))?.body {
+        TraceqlBody::Search(pipeline) if !pipeline.needs_whole_traces() => Ok(pipeline),
+        _ => Err(SelectorError::NotSingleSpans),
+    }
+}
