@@ -33,6 +33,8 @@ pub struct PlainSpan {
     pub duration: i64,
     pub resource: PlainAttributes,
     pub scope_name: String,
+    pub scope_version: String,
+    pub scope_attributes: PlainAttributes,
     pub attributes: PlainAttributes,
     /// Each has its nanoseconds since the start, and its name.
     pub events: Vec<(i64, String, PlainAttributes)>,
@@ -57,6 +59,16 @@ impl PlainSpan {
     pub fn with(mut self, key: &str, value: PlainValue) -> PlainSpan {
         self.attributes.push((key.into(), value));
         self
+    }
+
+    fn scope(&self) -> (&str, &str, &PlainAttributes) {
+        (&self.scope_name, &self.scope_version, &self.scope_attributes)
+    }
+
+    fn write_scope(&self, out: &mut Vec<u8>) {
+        put_text(out, 1, &self.scope_name);
+        put_text(out, 2, &self.scope_version);
+        put_attributes(out, 3, &self.scope_attributes);
     }
 
     fn write(&self, out: &mut Vec<u8>) {
@@ -95,11 +107,11 @@ impl PlainSpan {
 /// Returns an `ExportTraceServiceRequest`. Neighbours with the same resource and scope share them.
 pub fn encode_request(spans: &[PlainSpan]) -> Vec<u8> {
     let mut out = Vec::new();
-    for spans in spans.chunk_by(|a, b| a.resource == b.resource && a.scope_name == b.scope_name) {
+    for spans in spans.chunk_by(|a, b| a.resource == b.resource && a.scope() == b.scope()) {
         put_message(&mut out, 1, |out| {
             put_message(out, 1, |out| put_attributes(out, 1, &spans[0].resource));
             put_message(out, 2, |out| {
-                put_message(out, 1, |out| put_text(out, 1, &spans[0].scope_name));
+                put_message(out, 1, |out| spans[0].write_scope(out));
                 spans.iter().for_each(|span| put_message(out, 2, |out| span.write(out)));
             });
         });
