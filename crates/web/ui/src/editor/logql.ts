@@ -1,7 +1,6 @@
 // Colours of LogQL, and checks and completion by the server's own parser.
 
 import type { CompletionContext, CompletionResult } from "@codemirror/autocomplete";
-import { StreamLanguage } from "@codemirror/language";
 import { type Diagnostic, linter } from "@codemirror/lint";
 import { ApiError, request, requestJson } from "../api/http";
 import { getOuro } from "../api/ouro";
@@ -11,23 +10,15 @@ import { LOKI_API } from "../logs/api";
 import { quote } from "../logs/query";
 import { wordsInsteadOfQuery } from "../logs/search";
 import { errorSpan } from "./errorSpan";
+import { tokenLanguage } from "./tokenLanguage";
 
-const TOKEN_STYLES = Object.entries({
+const language = tokenLanguage({
   comment: /^#.*/,
   string: /^(?:"(?:[^"\\]|\\.)*"?|`[^`]*`?)/,
   number: /^\d[\w.]*/,
   labelName: /^\w+(?=\s*[=!<>,)])/,
   keyword: /^\w+/,
   operator: /^[|=!~<>+*/%^-]+/,
-});
-
-const language = StreamLanguage.define({
-  languageData: { closeBrackets: { brackets: ["(", "[", "{", '"', "`"] } },
-  token(stream) {
-    const style = TOKEN_STYLES.find(([, pattern]) => stream.match(pattern))?.[0];
-    if (!style) stream.next();
-    return style ?? null;
-  },
 });
 
 async function namesFromData({ expects, name, selector }: Completion, range: Interval, signal: AbortSignal) {
