@@ -21,6 +21,9 @@ interface Recipe {
 
 export const TOKEN_FILE = "agent.token";
 
+/** A package does nothing unless its driver is installed. */
+const DATABASES = ["psycopg", "psycopg2", "sqlite3"];
+
 export const RECIPES: Record<string, Recipe> = {
   line: {
     title: "One line",
@@ -44,19 +47,24 @@ export const RECIPES: Record<string, Recipe> = {
   django: {
     title: "Django",
     steps: (target) => [
-      step("Install OpenTelemetry.", installOpenTelemetry("django", "celery")),
+      step("Install OpenTelemetry.", installOpenTelemetry(["django", "celery"], DATABASES)),
       step("Add this to the end of mysite/wsgi.py. The site also works without it.", [
         "import logging",
+        "from django.urls import is_valid_path",
         "from opentelemetry.instrumentation.wsgi import OpenTelemetryMiddleware",
         "from opentelemetry.metrics import NoOpMeterProvider",
         "",
+        "def name_by_route(span, environ, *response):",
+        '    match = is_valid_path(environ["PATH_INFO"])',
+        '    span.update_name(environ["REQUEST_METHOD"] + (f" /{match.route}" if match else ""))',
+        "",
         '# Lines that Django writes outside its middleware, such as "Not Found", get the request id too.',
-        "application = OpenTelemetryMiddleware(application, meter_provider=NoOpMeterProvider())",
+        "application = OpenTelemetryMiddleware(application, response_hook=name_by_route, meter_provider=NoOpMeterProvider())",
         "# Without this, OpenTelemetry writes a warning for each of Django's lines.",
         'logging.getLogger("opentelemetry.attributes").setLevel(logging.ERROR)',
       ]),
       step(
-        "Start the site. OpenTelemetry sends Django's log and metrics; the pipe sends gunicorn's starts and crashes.",
+        "Start the site. OpenTelemetry sends Django's log, metrics and traces; the pipe sends gunicorn's starts and crashes.",
         [
           ...openTelemetryVariables("my-app", target),
           "export DJANGO_SETTINGS_MODULE=mysite.settings",
@@ -69,7 +77,7 @@ export const RECIPES: Record<string, Recipe> = {
   celery: {
     title: "Celery",
     steps: (target) => [
-      step("Install OpenTelemetry.", installOpenTelemetry("celery")),
+      step("Install OpenTelemetry.", installOpenTelemetry(["celery"], DATABASES)),
       step("Add this to mysite/celery.py. Without it, Celery removes OpenTelemetry's log handler.", [
         "import logging",
         "from celery.signals import setup_logging",
@@ -90,8 +98,8 @@ export const RECIPES: Record<string, Recipe> = {
     title: "Python",
     steps: (target) => [
       step(
-        "Install OpenTelemetry. For request metrics, add opentelemetry-instrumentation-fastapi or -flask.",
-        installOpenTelemetry("exceptions"),
+        "Install OpenTelemetry. For request metrics and traces, add opentelemetry-instrumentation-fastapi or -flask.",
+        installOpenTelemetry(["exceptions"]),
       ),
       step("Start the program. Its log and its uncaught exceptions are sent.", [
         ...openTelemetryVariables("my-app", target),
@@ -160,15 +168,20 @@ function push(options: string, { url, tenant, needsToken }: PushTarget, indent =
   return `${indent}ouro push ${options} \\\n${indent}  ${token}--address ${quote(url)} --tenant ${quote(tenant)}`;
 }
 
-function installOpenTelemetry(...libraries: string[]): string[] {
-  const packages = ["logging", ...libraries].map((library) => `opentelemetry-instrumentation-${library}`);
-  return ["pip install 'opentelemetry-distro[otlp]>=0.66b0' \\", `  ${packages.join(" ")}`];
+function installOpenTelemetry(libraries: string[], databases: string[] = []): string[] {
+  const packages = (names: string[]) => names.map((name) => `opentelemetry-instrumentation-${name}`).join(" ");
+  const lines = [
+    "pip install 'opentelemetry-distro[otlp]>=0.66b0'",
+    packages(["logging", ...libraries]),
+    packages(databases),
+  ];
+  return [lines.filter(Boolean).join(" \\\n  ")];
 }
 
 function openTelemetryVariables(service: string, { url, tenant, needsToken }: PushTarget): string[] {
   const token = needsToken ? `,"authorization=Bearer%20$(cat ${TOKEN_FILE})"` : "";
   return [
-    `export OTEL_SERVICE_NAME=${service} OTEL_TRACES_EXPORTER=none OTEL_SEMCONV_STABILITY_OPT_IN=http`,
+    `export OTEL_SERVICE_NAME=${service} OTEL_SEMCONV_STABILITY_OPT_IN=http`,
     `export OTEL_EXPORTER_OTLP_ENDPOINT=${quote(url)} OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf`,
     `export OTEL_EXPORTER_OTLP_HEADERS=x-scope-orgid=${quote(tenant)}${token}`,
   ];
