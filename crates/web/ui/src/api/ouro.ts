@@ -15,6 +15,7 @@ interface Responses {
   dashboards: api.DashboardSummary[];
   links: api.PublicLink[];
   "public/dashboard": api.PublicDashboard;
+  "traces/operations": api.Operations;
   usage: api.Usage;
 }
 

@@ -176,6 +176,44 @@ export interface Completion {
   selector: string | null;
 }
 
+/** A database statement that an operation runs again and again. */
+export interface RepeatedStatement {
+  /** Literals are replaced by `?`. */
+  statement: string;
+  /** The most times in one request. */
+  max_count: number;
+  /** How many requests repeat it. */
+  requests: number;
+  seconds_mean: number;
+  /** The worst example. */
+  trace_id: string;
+  span_id: string;
+}
+
+/** A view or a task: the root, server or consumer spans of one service and name. */
+export interface Operation {
+  service: string;
+  name: string;
+  kind: string;
+  count: number;
+  errors: number;
+  seconds_p50: number;
+  seconds_p95: number;
+  seconds_total: number;
+  /** Database queries in one request. */
+  queries_mean: number;
+  queries_max: number;
+  query_seconds_mean: number;
+  slowest_trace_id: string;
+  repeated: RepeatedStatement[];
+}
+
+/** `GET traces/operations?start&end[&service]`. Those with the most total time come first. */
+export interface Operations {
+  operations: Operation[];
+  is_complete: boolean;
+}
+
 /** `GET dashboards` lists these. `GET`, `PUT` and `DELETE dashboards/{id}` have Grafana's JSON as the body. */
 export interface DashboardSummary {
   /** 1 to 64 letters, digits, `-` and `_`. */

@@ -5,11 +5,14 @@ import { formatLabels } from "../format/labels";
 import { findingBadge } from "../home/health";
 import { pageUrl } from "../shell/router";
 import { rangeParams } from "../shell/timeRange";
+import { serviceTracesUrl } from "../traces/links";
+import { useServices } from "../traces/useServices";
 
 /** Links show this much of the time before a finding. */
 const LEAD_SECONDS = 1800;
 
 export function Findings({ changes: { findings, end } }: { changes: Changes }) {
+  const { data: tracedServices = [] } = useServices();
   return (
     <section class="card findings" aria-label="Health">
       {findings.map((finding) => {
@@ -22,6 +25,11 @@ export function Findings({ changes: { findings, end } }: { changes: Changes }) {
             <span class="grow">
               <strong>{application}</strong>: {text}
             </span>
+            {tracedServices.includes(application) && (
+              <a class={kind === "slowdown" ? "button small" : "small"} href={serviceTracesUrl(application, finding)}>
+                {kind === "slowdown" ? "Find the slow operation" : "Traces"}
+              </a>
+            )}
             <a class="small" href={pageUrl("logs", { ...range, query: formatLabels({ service_name: application }) })}>
               {kind === "silence" ? "Last lines" : "Lines"}
             </a>

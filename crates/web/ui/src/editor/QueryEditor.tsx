@@ -3,13 +3,18 @@
 import "./editor.css";
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { isAddressOrId, searchLogs } from "../shell/logSearch";
+import { isAddressOrId, openSearch } from "../shell/logSearch";
 import { useTimeRange } from "../shell/timeRange";
 import type { RichEditor } from "./richEditor";
 
 const LANGUAGES = {
   logql: { label: "LogQL query", placeholder: '{app="web"} |= "error"', load: () => import("./logql") },
   promql: { label: "PromQL query", placeholder: "rate(http_requests_total[5m])", load: () => import("./promql") },
+  traceql: {
+    label: "TraceQL query",
+    placeholder: "A trace id, or { duration > 1s }",
+    load: () => import("./traceql"),
+  },
 };
 
 interface QueryEditorProps {
@@ -31,7 +36,7 @@ export function QueryEditor({ language, value, onRun, onEdit, children }: QueryE
 
   function run() {
     const typed = (rich ?? plain.current!).value.trim();
-    if (!onEdit && language === "promql" && isAddressOrId(typed)) searchLogs(typed);
+    if (!onEdit && language === "promql" && isAddressOrId(typed)) openSearch(typed);
     else onRun(typed);
   }
 

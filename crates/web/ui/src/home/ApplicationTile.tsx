@@ -1,4 +1,4 @@
-// The health of one application. The whole tile is a link to "What changed?".
+// The health of one application. The whole tile is a link to "What changed?", or to Traces if it has only spans.
 
 import { useState } from "preact/hooks";
 import { ApplicationAlertButton } from "../alerts/AlertButton";
@@ -11,6 +11,7 @@ import { formatAgo, formatDuration } from "../format/time";
 import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
 import { OWN_TENANT } from "../shell/tenants";
+import { serviceTracesUrl } from "../traces/links";
 import { healthBadge, isQuiet, setDismissed } from "./health";
 
 interface TileProps {
@@ -18,27 +19,36 @@ interface TileProps {
   /** The time of the verdict. */
   now: number;
   isDismissed: boolean;
+  hasSpans: boolean;
   onChange: () => void;
 }
 
 export function ApplicationTile(props: TileProps) {
-  const { application, now } = props;
+  const { application, now, hasSpans } = props;
   const { name, selector: query, health, finding, newest_error, release, settings_url } = application;
   const { tone, text } = healthBadge(application, now);
   const dashboard =
     useSession().tenant === OWN_TENANT ? { id: "ouro" } : { id: "application", "var-application": name };
+  const tracesUrl = serviceTracesUrl(name, finding);
+  const link =
+    hasSpans && application.lines === 0
+      ? { href: tracesUrl, title: `The traces of ${name}` }
+      : { href: pageUrl("changes", { query, find: true }), title: `What changed in ${name}?` };
 
   return (
     <article class={`card tile tile-${health}`} aria-label={name}>
       <header class="row">
         <h2 class="grow truncate">
-          <a href={pageUrl("changes", { query, find: true })} title={`What changed in ${name}?`}>
-            {name}
-          </a>
+          <a {...link}>{name}</a>
         </h2>
         <span class={`badge ${tone}`}>{text}</span>
       </header>
       {finding && <p class="tile-finding">{finding.text}</p>}
+      {hasSpans && health === "slow" && (
+        <a class="button tile-traces" href={tracesUrl}>
+          Find the slow operation
+        </a>
+      )}
       <Figures {...application} />
       <Sparkline
         values={application.request_counts ?? application.line_counts}
@@ -62,6 +72,7 @@ export function ApplicationTile(props: TileProps) {
           {release && `Release ${release.name}${release.time ? `, ${formatAgo(release.time, now)}` : ""}`}
         </span>
         <a href={pageUrl("logs", { query })}>Logs</a>
+        {hasSpans && <a href={tracesUrl}>Traces</a>}
         <a href={pageUrl("dashboards", dashboard)}>Dashboard</a>
         {settings_url && <ExternalLink href={settings_url}>Settings</ExternalLink>}
         <ApplicationAlertButton name={name} selector={query} finding={finding?.kind} class="tile-action" />

@@ -13,6 +13,7 @@ import { loadSession, useSession } from "../shell/session";
 import { findActiveTenant, OWN_TENANT } from "../shell/tenants";
 import { useTimeRange } from "../shell/timeRange";
 import { usePolling } from "../shell/usePolling";
+import { useServices } from "../traces/useServices";
 import { ApplicationTile } from "./ApplicationTile";
 import { fetchDismissed, isQuiet } from "./health";
 import { Refusals } from "./Refusals";
@@ -94,6 +95,7 @@ function Summary({ applications, dismissed, now }: HomeData) {
 
 function Tiles({ applications, dismissed, now, onChange }: HomeData & { onChange: () => void }) {
   const matchesFilter = useFilter();
+  const { data: tracedServices = [] } = useServices();
   const wantsDismissed = useParams().has("dismissed");
   const isShown = ({ name }: Application) => matchesFilter(name) && (wantsDismissed || !dismissed.has(name));
   const shown = applications.filter(isShown);
@@ -117,6 +119,7 @@ function Tiles({ applications, dismissed, now, onChange }: HomeData & { onChange
         <ApplicationTile
           key={application.selector}
           isDismissed={dismissed.has(application.name)}
+          hasSpans={tracedServices.includes(application.name)}
           {...{ application, now, onChange }}
         />
       ))}

@@ -8,13 +8,13 @@ import { setParams, useParams } from "../shell/router";
 import { useSession } from "../shell/session";
 import { pushTenant, RECIPES, TOKEN_FILE } from "./recipes";
 
-const TITLES = Object.fromEntries(Object.entries(RECIPES).map(([source, { title }]) => [source, title]));
 const LOOPBACK_URL = /\/\/(localhost|127\.[\d.]+|\[::1\])([:/]|$)/;
 
-export function SendYours() {
+/** `sources` are names of recipes. The first is shown until the visitor chooses another. */
+export function SendYours({ sources = Object.keys(RECIPES) }: { sources?: string[] }) {
   const session = useSession();
   const requested = useParams().get("send") ?? "";
-  const source = Object.hasOwn(RECIPES, requested) ? requested : "line";
+  const source = sources.includes(requested) ? requested : sources[0];
   const url = (session.push_url ?? serverUrl("")).replace(/\/$/, "");
   const target = { url, tenant: pushTenant(session.tenant), needsToken: session.user !== null };
 
@@ -23,7 +23,7 @@ export function SendYours() {
       <h2>Send your data</h2>
       <Choice
         label="Source"
-        options={TITLES}
+        options={Object.fromEntries(sources.map((name) => [name, RECIPES[name].title]))}
         value={source}
         onChange={(send) => setParams({ send }, { replace: true })}
       />

@@ -3,6 +3,8 @@
 import { CopyButton } from "../components/CopyButton";
 import { IconButton } from "../editor/buttons";
 import { formatDateTime, timeZoneName } from "../format/time";
+import { findTraceInLine } from "../traces/ids";
+import { traceUrl } from "../traces/links";
 import { ColumnButton } from "./FieldPanel";
 import { listedFields } from "./fields";
 import { fractionOf, type LogLine, toSeconds } from "./line";
@@ -23,12 +25,18 @@ const MAX_VALUE_CHARACTERS = 10_000;
 
 export function LineDetails({ line, query, columns, hits }: LineDetailsProps) {
   const fields = listedFields(line);
+  const trace = findTraceInLine(line);
   return (
     <div class="log-details" role="group" aria-label="Details of the line">
       <div class="row">
         <a class="button small" href={lineUrl(line, streamQuery(query, line.labels))}>
           Show context
         </a>
+        {trace && (
+          <a class="button small" href={traceUrl(trace)}>
+            Open trace
+          </a>
+        )}
         <CopyButton class="small" label="Copy link" text={lineUrl(line, query)} />
         <CopyButton class="small" label="Copy line" text={line.text} />
         <span class="muted">

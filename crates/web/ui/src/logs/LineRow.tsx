@@ -2,6 +2,8 @@
 
 import { useMemo, useState } from "preact/hooks";
 import { formatDateTime } from "../format/time";
+import { findTraceInLine } from "../traces/ids";
+import { traceUrl } from "../traces/links";
 import { fieldValue, metadataNote } from "./fields";
 import { levelOf, type LogLine, toSeconds } from "./line";
 import { LineDetails } from "./LineDetails";
@@ -54,6 +56,7 @@ export function LineRow({ line, options, isMarked, isTabStop }: LineRowProps) {
             <span class="log-cell">{shortText(fieldValue(line, name))}</span>
           ))}
           <span class="log-text">
+            <TraceLink line={line} />
             <LogText
               text={clip(options.wraps ? line.text : foldLines(line.text), MAX_ROW_CHARACTERS)}
               hits={options.hits}
@@ -66,6 +69,12 @@ export function LineRow({ line, options, isMarked, isTabStop }: LineRowProps) {
     ),
     [line.key, options, isMarked, isTabStop, isOpen],
   );
+}
+
+/** Its word comes from the style sheet, so that it is not copied with the line. Keys reach the link of the details. */
+function TraceLink({ line }: { line: LogLine }) {
+  const trace = findTraceInLine(line);
+  return trace && <a class="log-trace" href={traceUrl(trace)} aria-label="Trace of this line" tabIndex={-1} />;
 }
 
 function MetadataNote({ line, hits }: { line: LogLine; hits?: RegExp }) {

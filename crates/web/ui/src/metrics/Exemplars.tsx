@@ -1,40 +1,33 @@
-// Exemplars as points of the graph and as a table. Each leads to the log lines of its trace.
+// Exemplars as points of the graph and as a table. Each leads to its trace, or else to the log lines with its id.
 
 import type { ChartPoint } from "../components/chart/model";
 import { formatLabels } from "../format/labels";
 import { formatPrecise, plural } from "../format/number";
 import { formatTime } from "../format/time";
-import { SERVICE_LABEL } from "../logs/line";
-import { anyValueMatcher, joinQuery, quote } from "../logs/query";
 import { navigate, pageUrl } from "../shell/router";
 import { rangeParams } from "../shell/timeRange";
+import { fullId } from "../traces/ids";
+import { traceOrLogsUrl } from "../traces/links";
 import type { Exemplar } from "./api";
 
 const MAX_POINTS = 500;
 const MAX_ROWS = 20;
 const TRACE_MARGIN_SECONDS = 300;
 
-/** OpenTelemetry puts the id into the metadata `trace_id`, and other loggers put it into the text. */
-function traceStages(id: string): string[] {
-  const template = `{{ if contains ${quote(id)} __line__ }}{{ ${quote(id)} }}{{ else }}{{ .trace_id }}{{ end }}`;
-  return [`| label_format trace_id=${quote(template)}`, `| trace_id=${quote(id)}`];
-}
-
-/** Without a trace id, these are all lines of that time. */
-function logsUrl({ labels, time }: Exemplar): string {
+/** Without a trace id, it leads to all lines of that time. */
+function exemplarUrl({ labels, time }: Exemplar): string {
   const id = Object.entries(labels).find(([name]) => /^trace_?id$/i.test(name))?.[1];
-  const query = id && joinQuery({ matchers: [anyValueMatcher(SERVICE_LABEL)], stages: traceStages(id) });
-  return pageUrl("logs", {
-    query,
-    ...rangeParams({ start: time - TRACE_MARGIN_SECONDS, end: time + TRACE_MARGIN_SECONDS }),
-  });
+  const traceId = fullId(id, 32);
+  const range = rangeParams({ start: time - TRACE_MARGIN_SECONDS, end: time + TRACE_MARGIN_SECONDS });
+  if (!traceId) return pageUrl("logs", { search: id, ...range });
+  return traceOrLogsUrl({ traceId, spanId: labels.span_id }, range);
 }
 
 export const exemplarPoints = (exemplars: Exemplar[]): ChartPoint[] =>
   exemplars.slice(0, MAX_POINTS).map((exemplar) => ({
     ...exemplar,
     label: formatLabels(exemplar.labels),
-    onClick: () => navigate(logsUrl(exemplar)),
+    onClick: () => navigate(exemplarUrl(exemplar)),
   }));
 
 export function ExemplarTable({ exemplars }: { exemplars: Exemplar[] }) {
@@ -50,7 +43,7 @@ export function ExemplarTable({ exemplars }: { exemplars: Exemplar[] }) {
           <tr>
             <th>Time</th>
             <th class="number">Value</th>
-            <th>Logs</th>
+            <th>Trace</th>
             <th>Series</th>
           </tr>
         </thead>
@@ -60,7 +53,7 @@ export function ExemplarTable({ exemplars }: { exemplars: Exemplar[] }) {
               <td>{formatTime(exemplar.time)}</td>
               <td class="number">{formatPrecise(exemplar.value)}</td>
               <td>
-                <a href={logsUrl(exemplar)}>{formatLabels(exemplar.labels)}</a>
+                <a href={exemplarUrl(exemplar)}>{formatLabels(exemplar.labels)}</a>
               </td>
               <td class="muted">{formatLabels(exemplar.series)}</td>
             </tr>

@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import type { PageEntry } from "./pages";
 import { pageUrl } from "./router";
 
-const ALWAYS_IN_BAR: string[] = ["", "logs", "metrics", "dashboards", "alerts"];
+const ALWAYS_IN_BAR: string[] = ["", "logs", "metrics", "traces", "dashboards", "alerts"];
 const IN_WIDE_BAR: string[] = ["changes", "usage"];
 
 export function PageLinks({ pages, current }: { pages: PageEntry[]; current?: PageEntry }) {

@@ -3,7 +3,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { useData } from "../api/useData";
 import { Dialog } from "../components/Dialog";
-import { logSearchUrl } from "./logSearch";
+import { logSearchUrl, typedTraceUrl } from "./logSearch";
 import type { PageEntry } from "./pages";
 import { matchEntries, type PaletteEntry, withSearchEntry } from "./paletteEntries";
 import { navigate, pageUrl } from "./router";
@@ -22,7 +22,9 @@ export function Palette({ pages, onClose }: { pages: PageEntry[]; onClose: () =>
 
   const ofPages = pages.map(({ name, title }) => ({ kind: "Page", title, url: pageUrl(name) }));
   const matches = matchEntries([...ofPages, ...(loaded.data?.entries ?? [])], typed);
-  const entries = withSearchEntry(matches, typed, logSearchUrl(typed.trim())).filter(
+  const traceUrl = typedTraceUrl(typed);
+  const ofTrace = traceUrl ? [{ kind: "Open the trace", title: typed.trim(), url: traceUrl }] : [];
+  const entries = [...ofTrace, ...withSearchEntry(matches, typed, logSearchUrl(typed.trim()))].filter(
     (entry, at, all) => all.findIndex(({ url }) => url === entry.url) === at,
   );
   const selected = Math.max(

@@ -1,5 +1,7 @@
-// Starts a search of the logs from any page.
+// Starts a search of the logs from any page, or opens the trace whose id was given.
 
+import { MIN_SHORT_ID_DIGITS, parseTypedTrace } from "../traces/ids";
+import { traceOrLogsUrl } from "../traces/links";
 import { currentUrl, navigate, pageUrl, route } from "./router";
 
 export const SEARCH_FIELD_ID = "log-search";
@@ -19,4 +21,12 @@ export const isAddressOrId = (text: string) => ADDRESSES_AND_IDS.some((pattern) 
 export const logSearchUrl = (search: string) =>
   route.value.page === "logs" ? currentUrl({ search, view: null }) : pageUrl("logs", { search });
 
-export const searchLogs = (search: string) => navigate(logSearchUrl(search));
+/** Returns `null` unless `text` is a trace id. Shorter ids count only on the Traces page. */
+export function typedTraceUrl(text: string): string | null {
+  const reference = parseTypedTrace(text, route.value.page === "traces" ? MIN_SHORT_ID_DIGITS : undefined);
+  return reference && traceOrLogsUrl(reference);
+}
+
+/** On the Logs page, a trace id finds its lines, which link to the trace. */
+export const openSearch = (text: string) =>
+  navigate((route.value.page !== "logs" && typedTraceUrl(text)) || logSearchUrl(text));

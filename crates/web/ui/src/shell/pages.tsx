@@ -28,6 +28,7 @@ export const PAGES: PageEntry[] = [
   { name: "changes", title: "What changed?", load: async () => (await import("../changes/ChangesPage")).ChangesPage },
   { name: "logs", title: "Logs", load: async () => (await import("../logs/LogsPage")).LogsPage },
   { name: "metrics", title: "Metrics", load: async () => (await import("../metrics/MetricsPage")).MetricsPage },
+  { name: "traces", title: "Traces", load: async () => (await import("../traces/TracesPage")).TracesPage },
   {
     name: "dashboards",
     title: "Dashboards",

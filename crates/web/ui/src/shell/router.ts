@@ -4,7 +4,8 @@ import { type Params, withParams } from "../api/params";
 import { Store, useStore } from "./store";
 
 /** The last segment of the path. Home has none. */
-export type PageName = "" | "changes" | "logs" | "metrics" | "dashboards" | "alerts" | "usage" | "operator" | "people";
+export type PageName =
+  "" | "changes" | "logs" | "metrics" | "traces" | "dashboards" | "alerts" | "usage" | "operator" | "people";
 
 /** Parameters that links carry from page to page. */
 const COMMON_PARAMS = ["tenant", "from", "to"];

@@ -1,7 +1,7 @@
 // The keys that work on every page, and a paste outside of fields.
 
 import { useLayoutEffect } from "preact/hooks";
-import { SEARCH_FIELD_ID, searchLogs } from "./logSearch";
+import { openSearch, SEARCH_FIELD_ID } from "./logSearch";
 
 /** A longer text was hardly copied in order to search for it. */
 const MAX_PASTED_CHARACTERS = 500;
@@ -39,7 +39,7 @@ export function useShortcuts(openPalette: () => void): void {
     const text = event.clipboardData?.getData("text/plain").trim() ?? "";
     if (!text || text.length > MAX_PASTED_CHARACTERS || isInField(event) || isTaken(event)) return;
     event.preventDefault();
-    searchLogs(text);
+    openSearch(text);
   }
 
   useLayoutEffect(() => {

@@ -1,0 +1,32 @@
+// The addresses that lead to traces, and from a trace to its log lines.
+
+import type { Params } from "../api/params";
+import type { Finding, Interval } from "../api/types";
+import { pageUrl } from "../shell/router";
+import { rangeParams } from "../shell/timeRange";
+import { SERVICE_ATTRIBUTE } from "./api";
+import type { SpanReference } from "./ids";
+
+/** Usual requests from before a slowdown are needed for a comparison. */
+const LEAD_SECONDS = 1800;
+
+export const traceUrl = ({ traceId, spanId }: SpanReference, params?: Params) =>
+  pageUrl("traces", { id: traceId, span: spanId, ...params });
+
+/** Leads on to the log lines with the id if there is no such trace: the tenant may keep its traces elsewhere. */
+export const traceOrLogsUrl = (reference: SpanReference, params?: Params) =>
+  traceUrl(reference, { else: "logs", ...params });
+
+/** A line may have the id without its zeros in front. */
+export const searchedId = (traceId: string) => traceId.replace(/^0{16}/, "").replace(/^0/, "");
+
+export const traceLogsUrl = (traceId: string, range?: Interval) =>
+  pageUrl("logs", { search: searchedId(traceId), ...(range && rangeParams(range)) });
+
+/** With a slowdown, the page begins shortly before it, and lists the slow route first. */
+export function serviceTracesUrl(service: string, finding?: Finding | null): string {
+  const query = `{ ${SERVICE_ATTRIBUTE} = ${JSON.stringify(service)} }`;
+  if (finding?.kind !== "slowdown") return pageUrl("traces", { query });
+  const { from } = rangeParams({ start: finding.since - LEAD_SECONDS, end: finding.since });
+  return pageUrl("traces", { query, from, route: finding.route });
+}

@@ -1,0 +1,75 @@
+// The search: controls, the TraceQL that they stand for, charts, and three views of the result.
+
+import { Choice } from "../../components/Choice";
+import { Empty, Loaded } from "../../components/Status";
+import { QueryEditor } from "../../editor/QueryEditor";
+import { SendYours } from "../../home/SendYours";
+import { currentUrl, navigate, setParams, useParams } from "../../shell/router";
+import { refresh } from "../../shell/timeRange";
+import { MIN_SHORT_ID_DIGITS, parseTypedTrace } from "../ids";
+import { traceUrl } from "../links";
+import { isMetricsQuery, parseFilter, type SpanFilter } from "../query";
+import { useServices } from "../useServices";
+import { MetricsChart, RequestCharts } from "./Charts";
+import { DifferenceList } from "./DifferenceList";
+import { FilterControls } from "./FilterControls";
+import { OperationTable } from "./OperationTable";
+import { TraceTable } from "./TraceTable";
+
+const VIEWS = { operations: "Views and tasks", traces: "Traces", differences: "What differs?" };
+const RECIPES_WITH_SPANS = ["django", "celery", "python"];
+
+export function TraceSearch() {
+  const query = useParams().get("query") || "{}";
+  const filter = parseFilter(query);
+  const services = useServices();
+
+  function run(typed: string) {
+    const reference = parseTypedTrace(typed, MIN_SHORT_ID_DIGITS);
+    if (reference) navigate(traceUrl(reference));
+    else if (typed === query) refresh();
+    else setParams({ query: typed || null });
+  }
+
+  return (
+    <>
+      <div class="row trace-controls">
+        <h1>Traces</h1>
+        <FilterControls filter={filter ?? { others: [] }} services={services.data ?? []} />
+      </div>
+      <QueryEditor language="traceql" value={query === "{}" ? "" : query} onRun={run} />
+      <Loaded state={services}>
+        {(names) => (names.length === 0 && query === "{}" ? <NoSpans /> : <Results query={query} filter={filter} />)}
+      </Loaded>
+    </>
+  );
+}
+
+function NoSpans() {
+  return (
+    <>
+      <Empty title="No spans in this time range">
+        Look at <a href={currentUrl({ from: "now-30d", to: null })}>the last 30 days</a>, or send spans with
+        OpenTelemetry. Its SDKs for other languages read the same variables.
+      </Empty>
+      <SendYours sources={RECIPES_WITH_SPANS} />
+    </>
+  );
+}
+
+function Results({ query, filter }: { query: string; filter: SpanFilter | null }) {
+  const requested = useParams().get("view") ?? "";
+  if (isMetricsQuery(query)) return <MetricsChart query={query} />;
+  const isNarrow = !filter || filter.operation || filter.slowerThan || filter.onlyErrors || filter.others.length > 0;
+  const defaultView = isNarrow ? "traces" : "operations";
+  const view = filter && Object.hasOwn(VIEWS, requested) ? requested : defaultView;
+  return (
+    <>
+      <RequestCharts query={query} filter={filter} />
+      {filter && <Choice label="View" options={VIEWS} value={view} onChange={(next) => setParams({ view: next })} />}
+      {view === "traces" && <TraceTable query={query} filter={filter} />}
+      {filter && view === "operations" && <OperationTable filter={filter} />}
+      {filter && view === "differences" && <DifferenceList filter={filter} />}
+    </>
+  );
+}

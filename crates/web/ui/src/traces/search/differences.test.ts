@@ -1,0 +1,67 @@
+// Which requests count as slow, and what is said to set them apart.
+
+import { expect, test } from "vitest";
+import type { SpanSeries } from "../api";
+import { keyValues } from "../fixture";
+import { valueText } from "../values";
+import { averageWork, rankDifferences, rankWork, slowThreshold } from "./differences";
+
+const series = (labels: Record<string, string>, value: number): SpanSeries => ({ labels: keyValues(labels), value });
+
+test.for<[Record<string, number>, number | null]>([
+  [{ 1: 900, 2: 60, 8: 40 }, 1],
+  [{ 1: 900, 2: 40, 8: 60 }, 2],
+  [{ 1: 999, 8: 1 }, 1],
+  [{ 1: 0, 2: 10 }, null],
+  [{}, null],
+])("the threshold of the histogram %j", ([counts, want]) => {
+  expect(slowThreshold(Object.entries(counts).map(([__bucket, count]) => series({ __bucket }, count)))).toBe(want);
+});
+
+/** Each attribute is on all `total` spans of the group. */
+const group = (__meta_type: string, total: number, attributes: Record<string, Record<string, number>>) =>
+  Object.entries(attributes).flatMap(([attribute, counts]) => [
+    series({ __meta_type: `${__meta_type}_total`, [attribute]: "nil" }, total),
+    ...Object.entries(counts).map(([value, count]) => series({ __meta_type, [attribute]: value }, count)),
+  ]);
+
+test("values are ranked, equal ones are folded, and chance and unlisted values are not reported", () => {
+  const { selected, baseline, differences } = rankDifferences([
+    ...group("selection", 40, {
+      "span.route": { cart: 30 },
+      name: { "GET cart": 30, "GET home": 10 },
+      "resource.pod": { b: 40 },
+      "span.method": { GET: 40 },
+      "span.browser": { old: 14 },
+      "span.user": { ann: 8 },
+    }),
+    ...group("baseline", 1000, {
+      "span.route": { cart: 20 },
+      name: { "GET cart": 20, "GET home": 980 },
+      "resource.pod": { a: 600, b: 400 },
+      "span.method": { GET: 1000 },
+      "span.browser": { old: 240 },
+      "span.user": { bob: 200, eve: 190 },
+    }),
+  ]);
+  expect([selected, baseline]).toEqual([40, 1000]);
+  expect(differences.map(({ values, share }) => [values.map(({ value }) => valueText(value)).join(), share])).toEqual([
+    ["GET cart,cart", 0.75],
+    ["b", 1],
+  ]);
+});
+
+test("work is ranked by the time that it adds to a request", () => {
+  const work = (requests: number, byName: Record<string, [count: number, seconds: number]>) => {
+    const column = (at: number) => Object.entries(byName).map(([name, sums]) => series({ name }, sums[at]));
+    return averageWork(column(0), column(1), requests);
+  };
+  const slow = work(2, { render: [2, 1], SELECT: [400, 0.8], retry: [2, 1.2] });
+  const usual = work(100, { render: [100, 49], SELECT: [200, 1] });
+  expect(
+    rankWork(slow, usual, 1.5).map(({ name, selected, baseline }) => [name, selected.count, baseline.count]),
+  ).toEqual([
+    ["retry", 1, 0],
+    ["SELECT", 200, 2],
+  ]);
+});

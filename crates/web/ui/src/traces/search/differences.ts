@@ -1,0 +1,170 @@
+// Ranks what sets selected spans apart from the others, from the results of TraceQL's metrics functions.
+
+import { type AnyValue, SERVICE_ATTRIBUTE, type SpanSeries } from "../api";
+import { attributeText, valueText } from "../values";
+
+export interface AttributeValue {
+  attribute: string;
+  value: AnyValue;
+}
+
+export interface ValueDifference {
+  /** Values with equal counts, such as the name and the route of a view, are one finding. */
+  values: AttributeValue[];
+  share: number;
+  baselineShare: number;
+  score: number;
+}
+
+export interface Comparison {
+  selected: number;
+  baseline: number;
+  differences: ValueDifference[];
+}
+
+/** What the spans of one name below a request amount to, on average. */
+export interface ChildWork {
+  count: number;
+  seconds: number;
+}
+
+export interface WorkDifference {
+  service: string;
+  name: string;
+  selected: ChildWork;
+  baseline: ChildWork;
+}
+
+/** The number of values of each attribute that `compare` is asked for. */
+export const TOP_VALUES = 20;
+const MIN_SLOW_SHARE = 0.05;
+const MIN_SHARE_RISE = 0.1;
+/** G² exceeds this by chance about once in a thousand values. */
+const MIN_SCORE = 10.8;
+const MIN_SHARE_OF_ADDED_TIME = 0.05;
+const META_TYPE = "__meta_type";
+
+const sum = (numbers: Iterable<number>) => [...numbers].reduce((total, number) => total + number, 0);
+const valueOf = ({ value = 0 }: SpanSeries) => Number(value) || 0;
+
+/**
+ * Returns the highest bound of a histogram of durations that at least a twentieth of the spans exceed, in seconds.
+ * Returns `null` if no bound has spans on both sides.
+ */
+export function slowThreshold(histogram: SpanSeries[]): number | null {
+  const buckets = histogram
+    .map((series) => ({ bound: Number(attributeText(series.labels, "__bucket")), count: valueOf(series) }))
+    .filter(({ count }) => count > 0)
+    .toSorted((a, b) => b.bound - a.bound);
+  const total = sum(buckets.map(({ count }) => count));
+  let slower = 0;
+  for (const { bound, count } of buckets) {
+    if (slower >= MIN_SLOW_SHARE * total) return bound;
+    slower += count;
+  }
+  return buckets.at(1)?.bound ?? null;
+}
+
+/** G² of a value that `a` of `aTotal` spans have in one group, and `b` of `bTotal` in the other. */
+function gSquared(a: number, aTotal: number, b: number, bTotal: number): number {
+  const share = (a + b) / (aTotal + bTotal);
+  const term = (count: number, expected: number) => (count > 0 ? count * Math.log(count / expected) : 0);
+  const group = (count: number, total: number) => term(count, total * share) + term(total - count, total * (1 - share));
+  return 2 * (group(a, aTotal) + group(b, bTotal));
+}
+
+interface AttributeCounts {
+  total: number;
+  /** By the value as JSON. */
+  counts: Map<string, number>;
+}
+
+function readGroup(all: SpanSeries[], group: "selection" | "baseline"): Map<string, AttributeCounts> {
+  const attributes = new Map<string, AttributeCounts>();
+  for (const series of all) {
+    const type = attributeText(series.labels, META_TYPE);
+    const label = series.labels?.find(({ key }) => !key?.startsWith("__"));
+    if (!label?.key || !type.startsWith(group)) continue;
+    const entry: AttributeCounts = attributes.get(label.key) ?? { total: 0, counts: new Map() };
+    attributes.set(label.key, entry);
+    if (type === group) entry.counts.set(JSON.stringify(label.value ?? {}), valueOf(series));
+    else entry.total = valueOf(series);
+  }
+  return attributes;
+}
+
+/** A value that is not among the most frequent may still occur, at most as often as the last of them. */
+function countAtMost(attribute: AttributeCounts | undefined, value: string): number {
+  if (!attribute) return 0;
+  const { total, counts } = attribute;
+  return counts.get(value) ?? Math.max(0, Math.min(total - sum(counts.values()), ...counts.values()));
+}
+
+/** Returns the values that are clearly more frequent in the selection of `compare`, the clearest first. */
+export function rankDifferences(series: SpanSeries[]): Comparison {
+  const inSelection = readGroup(series, "selection");
+  const inBaseline = readGroup(series, "baseline");
+  // Every span has a name.
+  const selected = inSelection.get("name")?.total ?? 0;
+  const baseline = inBaseline.get("name")?.total ?? 0;
+  const byCounts = new Map<string, ValueDifference>();
+  for (const [attribute, { counts }] of selected > 0 && baseline > 0 ? inSelection : []) {
+    for (const [value, reported] of counts) {
+      // An attribute of events can occur several times in a span.
+      const count = Math.min(reported, selected);
+      const baselineCount = Math.min(countAtMost(inBaseline.get(attribute), value), baseline);
+      const share = count / selected;
+      const baselineShare = baselineCount / baseline;
+      const score = gSquared(count, selected, baselineCount, baseline);
+      if (share - baselineShare < MIN_SHARE_RISE || score < MIN_SCORE) continue;
+      const key = `${count} ${baselineCount}`;
+      const difference: ValueDifference = byCounts.get(key) ?? { values: [], share, baselineShare, score };
+      byCounts.set(key, difference);
+      difference.values[attribute === "name" ? "unshift" : "push"]({ attribute, value: JSON.parse(value) });
+    }
+  }
+  return { selected, baseline, differences: [...byCounts.values()].toSorted((a, b) => b.score - a.score) };
+}
+
+/** `counts` and `seconds` are by service and name, over the spans below `requests` requests. */
+export function averageWork(counts: SpanSeries[], seconds: SpanSeries[], requests: number): Map<string, ChildWork> {
+  const keyOf = ({ labels }: SpanSeries) =>
+    JSON.stringify([attributeText(labels, SERVICE_ATTRIBUTE), attributeText(labels, "name")]);
+  const secondsByKey = new Map(seconds.map((series) => [keyOf(series), valueOf(series)]));
+  return new Map(
+    counts.map((series) => [
+      keyOf(series),
+      { count: valueOf(series) / requests, seconds: (secondsByKey.get(keyOf(series)) ?? 0) / requests },
+    ]),
+  );
+}
+
+/** Returns the spans that add most to a slow request, if they add a notable part of `slowSeconds`. */
+export function rankWork(slow: Map<string, ChildWork>, usual: Map<string, ChildWork>, slowSeconds: number) {
+  const added = ({ selected, baseline }: WorkDifference) => selected.seconds - baseline.seconds;
+  return [...slow]
+    .map(([key, selected]): WorkDifference => {
+      const [service, name] = JSON.parse(key);
+      return { service, name, selected, baseline: usual.get(key) ?? { count: 0, seconds: 0 } };
+    })
+    .filter((difference) => added(difference) >= MIN_SHARE_OF_ADDED_TIME * slowSeconds)
+    .toSorted((a, b) => added(b) - added(a));
+}
+
+const SUBJECTS = new Map([
+  ["name", "are"],
+  [SERVICE_ATTRIBUTE, "run in the service"],
+  ["resource.service.version", "run in the release"],
+  ["resource.host.name", "run on the host"],
+  ["resource.k8s.pod.name", "run in the pod"],
+  ["rootName", "were started by"],
+  ["rootServiceName", "were started in the service"],
+]);
+
+/** The words between `80% of the slow ones` and the value. */
+export const describeAttribute = (attribute: string) =>
+  SUBJECTS.get(attribute) ?? `have the ${attribute.replace(/^(?:span|resource)\./, "")}`;
+
+/** Kinds and statuses are keywords in TraceQL, though results have them as strings. */
+export const isKeyword = ({ attribute, value }: AttributeValue) =>
+  /^(?:kind|status)$/.test(attribute) && /^[a-z]+$/.test(valueText(value));

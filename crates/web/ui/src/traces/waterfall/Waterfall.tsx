@@ -1,0 +1,183 @@
+// The tree of spans with their bars. Only the rows in sight are in the document.
+
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import type { Interval } from "../../api/types";
+import { formatCount } from "../../format/number";
+import { formatDuration } from "../../format/time";
+import { shortText } from "../../logs/spans";
+import { abbreviateStatement } from "../statements";
+import { hasRowsBelow, visibleRows, type WaterfallRow } from "./rows";
+import { lengthOf } from "./trace";
+
+interface WaterfallProps {
+  rows: WaterfallRow[];
+  selected: WaterfallRow;
+  closed: ReadonlySet<WaterfallRow>;
+  /** The time that the width stands for. */
+  window: Interval;
+  /** By service. */
+  colors: Map<string, string>;
+  onSelect: (row?: WaterfallRow) => void;
+  onClose: (closed: ReadonlySet<WaterfallRow>) => void;
+  onZoom: (row: WaterfallRow) => void;
+}
+
+const ROW_PIXELS = 24;
+const SPARE_ROWS = 10;
+const MAX_INDENTS = 12;
+const MAX_EVENT_MARKS = 20;
+const TICKS = [0, 0.25, 0.5, 0.75];
+/** The resolution of the bar of repeated statements. */
+const BAR_COLUMNS = 1000;
+const KEY_MOVES: Record<string, number> = { ArrowDown: 1, j: 1, ArrowUp: -1, k: -1, Home: -Infinity, End: Infinity };
+const KEY_PAGES: Record<string, number> = { PageDown: 1, PageUp: -1 };
+
+const clamp = (value: number, least: number, most: number) => Math.min(Math.max(value, least), most);
+
+export function Waterfall(props: WaterfallProps) {
+  const { rows, selected, closed, window, onSelect, onClose, onZoom } = props;
+  const tree = useRef<HTMLDivElement>(null);
+  const [topRow, setTopRow] = useState(0);
+  const visible = useMemo(() => visibleRows(rows, closed), [rows, closed]);
+  const place = useMemo(() => visible.indexOf(selected), [visible, selected]);
+
+  useLayoutEffect(() => {
+    const element = tree.current!;
+    const top = place * ROW_PIXELS;
+    const nearest = clamp(element.scrollTop, top + ROW_PIXELS - element.clientHeight, top);
+    const isFar = Math.abs(nearest - element.scrollTop) > 2 * ROW_PIXELS;
+    element.scrollTop = isFar ? top - element.clientHeight / 2 : nearest;
+    setTopRow(Math.floor(element.scrollTop / ROW_PIXELS));
+  }, [selected]);
+
+  function toggle(row: WaterfallRow) {
+    const next = new Set(closed);
+    if (!next.delete(row) && hasRowsBelow(row)) next.add(row);
+    onClose(next);
+  }
+
+  function onKeyDown(event: KeyboardEvent) {
+    const { key } = event;
+    const isOpen = hasRowsBelow(selected) && !closed.has(selected);
+    const move = KEY_MOVES[key] ?? KEY_PAGES[key] * Math.floor(tree.current!.clientHeight / ROW_PIXELS);
+    if (event.ctrlKey || event.metaKey || event.altKey) return;
+    if (move) onSelect(visible[clamp(place + move, 0, visible.length - 1)]);
+    else if (key === "ArrowRight" && isOpen) onSelect(visible[place + 1]);
+    else if (key === "ArrowLeft" && !isOpen) onSelect(selected.parent);
+    else if (["ArrowRight", "ArrowLeft", "Enter", " "].includes(key)) toggle(selected);
+    else if (key === "z") onZoom(selected);
+    else return;
+    event.preventDefault();
+  }
+
+  const first = Math.max(0, topRow - SPARE_ROWS);
+  const last = Math.min(visible.length, topRow + Math.ceil(innerHeight / ROW_PIXELS) + SPARE_ROWS);
+  const inSight = Array.from({ length: Math.max(0, last - first) }, (_, offset) => first + offset);
+  // Screen readers need the selected row even when it is scrolled away.
+  const places = place < 0 || inSight.includes(place) ? inSight : [...inSight, place];
+  return (
+    <>
+      <div class="waterfall-axis muted small" aria-hidden="true">
+        <span />
+        <div>
+          {TICKS.map((tick) => (
+            <span class="truncate">{formatDuration(tick * lengthOf(window))}</span>
+          ))}
+        </div>
+      </div>
+      <div
+        ref={tree}
+        class="waterfall-rows"
+        role="tree"
+        aria-label="Spans"
+        aria-activedescendant={`span-row-${selected.index}`}
+        tabIndex={0}
+        onKeyDown={onKeyDown}
+        onScroll={(event) => setTopRow(Math.floor(event.currentTarget.scrollTop / ROW_PIXELS))}
+      >
+        <div style={{ height: `${visible.length * ROW_PIXELS}px`, "--row-height": `${ROW_PIXELS}px` }}>
+          {places.map((at) => (
+            <SpanRow key={visible[at].index} {...props} row={visible[at]} place={at} onToggle={toggle} />
+          ))}
+        </div>
+      </div>
+    </>
+  );
+}
+
+interface SpanRowProps extends WaterfallProps {
+  row: WaterfallRow;
+  place: number;
+  onToggle: (row: WaterfallRow) => void;
+}
+
+function SpanRow({ row, place, selected, closed, window, colors, onSelect, onToggle, onZoom }: SpanRowProps) {
+  const { span, repeats, depth, parent } = row;
+  const isClosed = closed.has(row);
+  const isError = isClosed || repeats ? row.hasError : span.isError;
+  const seconds = useMemo(() => (repeats ?? [span]).reduce((sum, one) => sum + lengthOf(one), 0), [row]);
+  const color = isError ? "var(--error-fill)" : colors.get(span.service);
+  return (
+    <div
+      id={`span-row-${row.index}`}
+      class="waterfall-row"
+      role="treeitem"
+      aria-level={depth + 1}
+      aria-selected={row === selected}
+      aria-expanded={hasRowsBelow(row) ? !isClosed : undefined}
+      style={{ top: `${place * ROW_PIXELS}px`, "--depth": Math.min(depth, MAX_INDENTS), "--color": color }}
+      onClick={() => onSelect(row)}
+    >
+      <div class="span-label">
+        <span class="span-toggle" onClick={() => onToggle(row)} />
+        {span.service !== parent?.span.service && <b class="span-service truncate">{shortText(span.service)}</b>}
+        {repeats && <span class="badge warning">{formatCount(repeats.length)} times</span>}
+        <span class="truncate">{shortText(abbreviateStatement(span.statement) || span.name)}</span>
+        {isError && <span class="badge error">error</span>}
+        {span.flaws.length > 0 && (
+          <span class="badge" title={span.flaws.join(" ")}>
+            ?
+          </span>
+        )}
+      </div>
+      <div class="span-track" onDblClick={() => onZoom(row)}>
+        <SpanBar row={row} window={window} />
+      </div>
+      <span class="number">{formatDuration(seconds)}</span>
+    </div>
+  );
+}
+
+function SpanBar({ row, window }: { row: WaterfallRow; window: Interval }) {
+  const { span, repeats, start, end } = row;
+  const fraction = (time: number) => clamp((time - window.start) / (lengthOf(window) || 1), 0, 1);
+  const path = useMemo(() => {
+    const column = (time: number) => Math.floor(fraction(time) * BAR_COLUMNS);
+    const inWindow = repeats?.filter((one) => one.end >= window.start && one.start <= window.end) ?? [];
+    const bars = inWindow.map((one) => `M${column(one.start)} 0H${column(one.end) + 1}`);
+    return [...new Set(bars)].join("");
+  }, [row, window]);
+
+  if (end < window.start) return <span class="muted small">← {formatDuration(window.start - end)} earlier</span>;
+  if (start > window.end) return <span class="muted small later">{formatDuration(start - window.end)} later →</span>;
+  if (repeats) {
+    return (
+      <svg viewBox={`0 -1 ${BAR_COLUMNS} 2`} preserveAspectRatio="none" aria-hidden="true">
+        <path d={path} />
+      </svg>
+    );
+  }
+  const eventTimes = (span.otlp.events ?? [])
+    .slice(0, MAX_EVENT_MARKS)
+    .map(
+      ({ timeUnixNano = 0 }) => start + Number(BigInt(timeUnixNano) - BigInt(span.otlp.startTimeUnixNano ?? 0)) / 1e9,
+    );
+  return (
+    <>
+      <i class="span-bar" style={{ "--from": fraction(start), "--to": fraction(end) }} />
+      {eventTimes.map((time) => (
+        <i class="span-event" style={{ "--from": fraction(clamp(time, start, end)) }} />
+      ))}
+    </>
+  );
+}

@@ -1,0 +1,58 @@
+// Where the time of a trace goes, and which span to show first.
+
+import { MIN_REPEATS } from "../statements";
+import { groupBy, type WaterfallRow } from "./rows";
+import { hasPlausibleLength, lengthOf, type Trace, type TraceSpan } from "./trace";
+
+/** Spans of one service with one statement or name. */
+export interface TimeConsumer {
+  /** The longest of them, or the first if they repeat a statement. */
+  span: TraceSpan;
+  count: number;
+  /** Without the time of their children. */
+  seconds: number;
+  isRepeat: boolean;
+}
+
+const MAX_CONSUMERS = 4;
+const MIN_SHARE = 0.1;
+
+/** The time in which none of its children runs. */
+export function selfSeconds(span: TraceSpan): number {
+  let seconds = lengthOf(span);
+  let coveredUntil = span.start;
+  for (const child of span.children) {
+    const end = Math.min(child.end, span.end);
+    seconds -= Math.max(0, end - Math.max(child.start, coveredUntil));
+    coveredUntil = Math.max(coveredUntil, end);
+  }
+  return Math.max(0, seconds);
+}
+
+function toConsumer(spans: TraceSpan[]): TimeConsumer {
+  const isRepeat = spans[0].statement !== "" && spans.length >= MIN_REPEATS;
+  const times = spans.map(selfSeconds);
+  const longest = times.reduce((best, time, index) => (time > times[best] ? index : best), 0);
+  const seconds = times.reduce((sum, time) => sum + time);
+  return { span: spans[isRepeat ? 0 : longest], count: spans.length, seconds, isRepeat };
+}
+
+/** Repeated statements come first: the loop around them costs time too, which counts as that of their parent. */
+export function findConsumers({ spans }: Trace): TimeConsumer[] {
+  const groups = groupBy(
+    spans.filter(hasPlausibleLength),
+    ({ service, statement, name }) => `${service}\n${statement || name}`,
+  );
+  const all = [...groups.values()].map(toConsumer).toSorted((a, b) => b.seconds - a.seconds);
+  const least = MIN_SHARE * all.reduce((sum, { seconds }) => sum + seconds, 0);
+  const repeats = all.filter(({ isRepeat }) => isRepeat).slice(0, MAX_CONSUMERS - 1);
+  const others = all.filter(({ isRepeat, seconds }) => !isRepeat && seconds >= least);
+  const isMinor = ({ seconds }: TimeConsumer) => seconds < MIN_SHARE * (others[0]?.seconds ?? 0);
+  return [...repeats.filter((one) => !isMinor(one)), ...others, ...repeats.filter(isMinor)].slice(0, MAX_CONSUMERS);
+}
+
+/** An error spreads to the callers, so the first one without a failed child is its origin. */
+export function initialRow(rows: WaterfallRow[], consumers: TimeConsumer[]): WaterfallRow {
+  const isOrigin = ({ span }: WaterfallRow) => span.isError && !span.children.some(({ isError }) => isError);
+  return rows.find(isOrigin) ?? rows.find(({ span }) => span === consumers[0]?.span) ?? rows[0];
+}
