@@ -5,16 +5,9 @@ Standard input is JSON with the texts of each recipe's steps.
 The programs' clock starts in the past and jumps a minute after each round of requests, until it reaches the present.
 """
 
-import argparse
-import contextlib
-import json
-import signal
-import sys
-import tempfile
 import time
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from typing import Any
 
 from harness import Failed, ask, wait_for
@@ -107,7 +100,8 @@ class Community:
         return ask(f"{self.address}/{path}", form, {"X-Scope-OrgID": self.tenant})["result"]
 
 
-def play(machine: Machine, community: Community) -> None:
+def play(machine: Machine, address: str, tenant: str) -> None:
+    community = Community(machine, address, tenant)
     minutes = HEALTHY_MINUTES + FAULTY_MINUTES
     machine.set_clock(-60 * minutes)
     community.start()
@@ -127,20 +121,5 @@ def play(machine: Machine, community: Community) -> None:
         community.wait_for_exports(minute, time.time() + offset)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--ouro", required=True, help="the program")
-    parser.add_argument("--address", required=True, help="the server to which the recipes send")
-    parser.add_argument("--tenant", required=True, help="the tenant of the recipes")
-    args = parser.parse_args()
-    if sys.prefix == sys.base_prefix:
-        parser.error("this Python is not that of a virtual environment")
-    recipes = json.load(sys.stdin)
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    with tempfile.TemporaryDirectory() as folder, contextlib.closing(Machine(Path(folder), args.ouro, recipes)) as machine:
-        create_project(machine)
-        play(machine, Community(machine, args.address, args.tenant))
-
-
 if __name__ == "__main__":
-    main()
+    run_story(__doc__, play)

@@ -1,8 +1,10 @@
 """Django under gunicorn, Celery and nginx, started with the recipes of the web interface, on a clock that a test sets."""
 
+import argparse
 import contextlib
 import glob
 import http.client
+import json
 import os
 import shlex
 import shutil
@@ -11,6 +13,8 @@ import sqlite3
 import subprocess
 import sys
 import sysconfig
+import tempfile
+from collections.abc import Callable
 from pathlib import Path
 
 from harness import free_ports, wait_for
@@ -61,6 +65,7 @@ class Machine:
             "SHIFTED_CLOCK": str(self.clock),
             # A minute of the clock lasts about as long as these milliseconds.
             "OTEL_BLRP_SCHEDULE_DELAY": "400",
+            "OTEL_BSP_SCHEDULE_DELAY": "400",
         }
 
     def set_clock(self, offset_seconds: int) -> None:
@@ -87,6 +92,22 @@ class Machine:
     def close(self) -> None:
         for process in list(self.processes):
             self.kill(process)
+
+
+def run_story(description: str, play: Callable[[Machine, str, str], None]) -> None:
+    """Reads the command line and the recipes, creates the project, and calls `play` with Ouro's address and the tenant."""
+    parser = argparse.ArgumentParser(description=description)
+    parser.add_argument("--ouro", required=True, help="the program")
+    parser.add_argument("--address", required=True, help="the server to which the recipes send")
+    parser.add_argument("--tenant", required=True, help="the tenant of the recipes")
+    args = parser.parse_args()
+    if sys.prefix == sys.base_prefix:
+        parser.error("this Python is not that of a virtual environment")
+    recipes = json.load(sys.stdin)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    with tempfile.TemporaryDirectory() as folder, contextlib.closing(Machine(Path(folder), args.ouro, recipes)) as machine:
+        create_project(machine)
+        play(machine, args.address, args.tenant)
 
 
 def create_project(machine: Machine) -> None:

@@ -1,7 +1,7 @@
 // The interface of a server that requires tokens.
 
 import { beforeAll, expect, test } from "vitest";
-import { openPage, startOuro } from "./harness";
+import { nowSeconds, openPage, startOuro } from "./harness";
 
 const ouro = await startOuro({ access: { mode: "tokens" } }, { "app.log": "a line of a file\n" });
 const admin = { token: ouro.run(["login", "--print-token"]) };
@@ -30,6 +30,26 @@ test("a reader sees only their own tenants", async () => {
   await page.goto(ouro.pageUrl("", { tenant: "c" }));
   await page.getByRole("alert").getByText("lacks the right read").waitFor();
   expect(await page.getByRole("article").count()).toBe(0);
+});
+
+test("a public link reaches no traces", async () => {
+  const headers = { Authorization: `Bearer ${admin.token}`, "X-Scope-OrgID": "a", "Content-Type": "application/json" };
+  function createLink(language: string, query: string) {
+    const queries = [{ language, query, step: null }];
+    const link = { title: "Status", dashboard: {}, queries, range_seconds: 3600, expires: nowSeconds() + 3600 };
+    return fetch(`${ouro.url}/api/v1/ouro/links`, { method: "POST", headers, body: JSON.stringify(link) });
+  }
+  expect((await createLink("traceql", "{}")).ok).toBe(false);
+  const { secret } = await (await createLink("promql", "up")).json();
+  const statusOf = async (path: string) =>
+    (await fetch(`${ouro.url}/${path}`, { headers: { "X-Ouro-Link": secret, "X-Scope-OrgID": "a" } })).status;
+  const paths = [
+    "api/v1/ouro/public/dashboard",
+    "api/v1/ouro/traces/operations",
+    "tempo/api/search",
+    "tempo/api/v2/traces/1",
+  ];
+  expect(await Promise.all(paths.map(statusOf))).toEqual([200, 401, 401, 401]);
 });
 
 test("a visitor signs in, sends data with the page's commands, and signs out", async () => {

@@ -4,18 +4,14 @@
 // runs them. Silence and slowness need history, so the programs' wall clock starts 51 minutes ago and jumps a minute
 // after each round of requests; OpenTelemetry exports more often to keep up. Lines, metrics and durations are not edited.
 
-import { execFile } from "node:child_process";
-import { join } from "node:path";
-import { promisify } from "node:util";
 import type { Page } from "playwright-core";
 import { beforeAll, expect, test } from "vitest";
 import type { LogStream } from "../src/api/query";
 import type { Overview } from "../src/api/types";
 import { formatCount, formatNumber, formatPercent } from "../src/format/number";
-import { RECIPES } from "../src/home/recipes";
 import { panelOf, reveal } from "./dashboards/page";
-import { nowSeconds, openPage, PROGRAM, ROOT, startOuro, TIMEOUT_MS } from "./harness";
-import { sitesPython } from "./sites/python";
+import { nowSeconds, openPage, startOuro, TIMEOUT_MS } from "./harness";
+import { runStory, STORY_TIMEOUT_MS } from "./sites/python";
 
 /** The application, the badge of its tile, and the words that name its fault. */
 const FAULTS: [string, string, RegExp][] = [
@@ -29,20 +25,12 @@ const FAULTS: [string, string, RegExp][] = [
   ["forum", "restarting", /No module named 'forum_badges'/],
 ];
 
-/** The recipes install packages. */
-const STORY_TIMEOUT_MS = 1_200_000;
-
 const tenant = "community";
 const ouro = await startOuro();
 let end: number;
 
 beforeAll(async () => {
-  const target = { url: ouro.url, tenant, needsToken: false };
-  const recipes = Object.entries(RECIPES).map(([name, { steps }]) => [name, steps(target).map(({ text }) => text)]);
-  const args = [join(ROOT, "tests/real/site_faults.py"), "--ouro", PROGRAM, "--address", ouro.url, "--tenant", tenant];
-  const running = promisify(execFile)(sitesPython(), args, { timeout: STORY_TIMEOUT_MS });
-  running.child.stdin!.end(JSON.stringify(Object.fromEntries(recipes)));
-  await running;
+  await runStory("site_faults.py", ouro, tenant);
   end = nowSeconds() + 1;
 }, STORY_TIMEOUT_MS + TIMEOUT_MS);
 

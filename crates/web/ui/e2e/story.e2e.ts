@@ -30,3 +30,9 @@ test("three clicks lead from a red tile to the missing variable and the site's s
   const seconds = (await page.evaluate(() => performance.now())) / 1000;
   console.log(`from Home to the settings: 3 clicks, ${seconds.toFixed(1)} s of browser time`);
 });
+
+test("the site's spans have the exception too", async () => {
+  const page = await openPage(ouro.pageUrl("traces", { tenant: "demo", query: "{ status = error }" }));
+  await page.getByRole("link", { name: "GET /events" }).first().click();
+  await page.getByRole("region", { name: "Span", exact: true }).getByText("DATABASE_URL").first().waitFor();
+});

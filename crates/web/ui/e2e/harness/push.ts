@@ -1,6 +1,7 @@
 // Sends test data. A time is a number of Unix seconds, or a string of nanoseconds.
 
 import type { Labels } from "../../src/api/query";
+import { hexId, resourceSpans, type TestSpan } from "../../src/traces/fixture";
 import type { OuroServer } from "./server";
 
 export type TestLine = [time: number | string, text: string, metadata?: Labels];
@@ -26,6 +27,19 @@ export async function pushLogs(ouro: OuroServer, tenant: string, stream: Labels,
 export async function pushMetrics(ouro: OuroServer, tenant: string, series: TestSeries[]): Promise<void> {
   const body = { resourceMetrics: [{ scopeMetrics: [{ metrics: series.map(otlpMetric) }] }] };
   const { partialSuccess } = await (await ouro.request("POST", "/otlp/v1/metrics", tenant, body)).json();
+  if (partialSuccess?.errorMessage) throw new Error(partialSuccess.errorMessage);
+}
+
+/** `origin` is in whole Unix seconds. */
+export type TestTrace = [id: string, origin: number, spans: TestSpan[]];
+
+export async function pushTraces(ouro: OuroServer, tenant: string, traces: TestTrace[]): Promise<void> {
+  const resources = traces.flatMap(([traceId, origin, spans]) => {
+    const withId = spans.map((span) => ({ ...span, more: { ...span.more, traceId } }));
+    return resourceSpans(withId, origin, hexId);
+  });
+  const response = await ouro.request("POST", "/otlp/v1/traces", tenant, { resourceSpans: resources });
+  const { partialSuccess } = await response.json();
   if (partialSuccess?.errorMessage) throw new Error(partialSuccess.errorMessage);
 }
 
