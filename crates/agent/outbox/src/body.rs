@@ -15,6 +15,13 @@ pub enum BodyFormat {
     RemoteWrite,
     OtlpLogs,
     OtlpMetrics,
+    OtlpTraces,
+}
+
+impl BodyFormat {
+    pub(crate) fn is_otlp(self) -> bool {
+        matches!(self, BodyFormat::OtlpLogs | BodyFormat::OtlpMetrics | BodyFormat::OtlpTraces)
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,7 +57,7 @@ pub struct QueueKey {
 pub struct RequestBody {
     pub queue: QueueKey,
     pub encoding: RequestEncoding,
-    /// Lines or samples; for counting only.
+    /// Lines, samples or spans; for counting only.
     pub rows: u64,
     pub bytes: Vec<u8>,
 }
@@ -77,3 +84,15 @@ impl OutboxCommit {
 
 /// Upper bound for what the journal adds to a body: its header, and the key of the queue.
 const RECORD_OVERHEAD_BYTES: usize = 512;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn formats_keep_their_codes_on_disk() {
+        use BodyFormat::{LokiPush, OtlpLogs, OtlpMetrics, OtlpTraces, RemoteWrite};
+        let formats = [LokiPush, RemoteWrite, OtlpLogs, OtlpMetrics, OtlpTraces];
+        assert_eq!(postcard::to_stdvec(&formats).unwrap(), [0, 1, 2, 3, 4]);
+    }
+}

@@ -24,8 +24,8 @@ use tokio::time::{Instant, sleep};
 
 /// Requests in flight to one destination, for all its queues.
 const MAX_DESTINATION_REQUESTS: usize = 16;
-/// Requests in flight for a queue of log lines. Samples must arrive in order, so their queues send one at a time.
-const MAX_LOG_REQUESTS: usize = 4;
+/// Requests in flight for a queue of lines or spans. Samples must arrive in order, so their queues send one at a time.
+const MAX_UNORDERED_REQUESTS: usize = 4;
 /// Each read takes a thread, which keeps its memory for a while. A commit wakes the queues of many tenants at once.
 const MAX_DISK_READS: usize = 2;
 const MIN_BACKOFF: Duration = Duration::from_millis(250);
@@ -46,6 +46,7 @@ pub struct DeliveryContext {
     pub status: StatusBoard,
     pub sent_lines: AtomicU64,
     pub sent_samples: AtomicU64,
+    pub sent_spans: AtomicU64,
     reader: QueuedBodyReader,
     disk_reads: Semaphore,
     destinations: HashMap<Arc<str>, (Destination, Semaphore)>,
@@ -67,6 +68,7 @@ impl DeliveryContext {
             status,
             sent_lines: AtomicU64::new(0),
             sent_samples: AtomicU64::new(0),
+            sent_spans: AtomicU64::new(0),
             reader,
             disk_reads: Semaphore::new(MAX_DISK_READS),
             destinations: destinations.into_iter().map(with_permits).collect(),
@@ -135,7 +137,7 @@ struct FailedAttempt {
 
 impl QueueDelivery {
     async fn run(&self) {
-        let width = if self.has_lines() { MAX_LOG_REQUESTS } else { 1 };
+        let width = if self.has_samples() { 1 } else { MAX_UNORDERED_REQUESTS };
         loop {
             let ids = {
                 let queues = &mut self.context.state.lock().queues;
@@ -157,8 +159,16 @@ impl QueueDelivery {
         }
     }
 
-    fn has_lines(&self) -> bool {
-        matches!(self.key.format, BodyFormat::LokiPush | BodyFormat::OtlpLogs)
+    fn has_samples(&self) -> bool {
+        matches!(self.key.format, BodyFormat::RemoteWrite | BodyFormat::OtlpMetrics)
+    }
+
+    fn sent_rows(&self) -> &AtomicU64 {
+        match self.key.format {
+            BodyFormat::LokiPush | BodyFormat::OtlpLogs => &self.context.sent_lines,
+            BodyFormat::RemoteWrite | BodyFormat::OtlpMetrics => &self.context.sent_samples,
+            BodyFormat::OtlpTraces => &self.context.sent_spans,
+        }
     }
 
     async fn retry(&self, body: &mut BodyDelivery, mut failure: FailedAttempt) {
@@ -212,8 +222,7 @@ impl QueueDelivery {
             }
         }
         if let Some(finished) = self.context.state.lock().queues.finish(&self.key, body.id) {
-            let sent = if self.has_lines() { &self.context.sent_lines } else { &self.context.sent_samples };
-            sent.fetch_add(u64::from(finished.rows).saturating_sub(body.lost_rows), Ordering::Relaxed);
+            self.sent_rows().fetch_add(u64::from(finished.rows).saturating_sub(body.lost_rows), Ordering::Relaxed);
         }
         Ok(())
     }

@@ -63,6 +63,7 @@ impl DestinationUrl {
             BodyFormat::RemoteWrite => "/api/v1/push",
             BodyFormat::OtlpLogs => "/otlp/v1/logs",
             BodyFormat::OtlpMetrics => "/otlp/v1/metrics",
+            BodyFormat::OtlpTraces => "/otlp/v1/traces",
         };
         match self {
             DestinationUrl::Server(address) => format!("{address}{path}"),

@@ -111,6 +111,10 @@ impl Outbox {
         self.delivery.sent_samples.load(Ordering::Relaxed)
     }
 
+    pub fn sent_spans(&self) -> u64 {
+        self.delivery.sent_spans.load(Ordering::Relaxed)
+    }
+
     /// Waits until no more commits can be stored, and returns why.
     pub async fn ended(&self) -> OutboxError {
         let mut end = self.end.clone();

@@ -44,9 +44,7 @@ impl PushReply<'_> {
         let why =
             format!("the server answered {}: {}", self.status, first_line(text)).trim_end_matches(": ").to_owned();
         match self.status {
-            200..300 if is_protobuf && matches!(format, BodyFormat::OtlpLogs | BodyFormat::OtlpMetrics) => {
-                read_partial_success(self.body)
-            }
+            200..300 if is_protobuf && format.is_otlp() => read_partial_success(self.body),
             200..300 if !is_page => ReplyOutcome::Stored,
             400 | 422 if !is_page => ReplyOutcome::Refused { rows: refused_rows(text), why },
             413 => ReplyOutcome::TooLarge { why },

@@ -13,7 +13,7 @@ pub fn split_body(body: &[u8], format: BodyFormat, encoding: RequestEncoding) ->
     let path: &[u32] = match format {
         BodyFormat::LokiPush => &[1, 2],
         BodyFormat::RemoteWrite => &[1],
-        BodyFormat::OtlpLogs | BodyFormat::OtlpMetrics => &[1, 2, 2],
+        BodyFormat::OtlpLogs | BodyFormat::OtlpMetrics | BodyFormat::OtlpTraces => &[1, 2, 2],
     };
     let halves = match encoding {
         RequestEncoding::Protobuf => split_message(body, path)?,

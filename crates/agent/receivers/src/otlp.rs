@@ -1,4 +1,4 @@
-//! OTLP logs and metrics over HTTP and gRPC.
+//! OTLP logs, metrics and spans over HTTP and gRPC, and Zipkin's spans, which are queued as OTLP.
 //!
 //! A unary gRPC call is a POST whose message has a header of five bytes, so both take the same way. `routes` reads the
 //! `request`'s headers and encodes the `reply`. In between, `intake` finds the tenant, reads the body within the

@@ -11,13 +11,14 @@ pub fn summarize(snapshot: &StatusSnapshot) -> Exposition {
     telemetry::write_process_metrics(&mut out);
     out.counter("ouro_agent_sent_lines_total", "Lines that a server has stored.", &[], snapshot.sent_lines);
     out.counter("ouro_agent_sent_samples_total", "Samples that a server has stored.", &[], snapshot.sent_samples);
+    out.counter("ouro_agent_sent_spans_total", "Spans that a server has stored.", &[], snapshot.sent_spans);
     out.counter("ouro_agent_filtered_lines_total", "Lines that stages have dropped.", &[], snapshot.filtered_lines);
     for loss in &snapshot.losses {
         let labels = [("tenant", tenant_name(&loss.tenant)), ("reason", loss.reason)];
         out.counter("ouro_agent_losses_total", "How often the agent lost something.", &labels, loss.events);
         out.counter(
             "ouro_agent_lost_rows_total",
-            "Lost lines and samples, where their number is known.",
+            "Lost lines, samples and spans, where their number is known.",
             &labels,
             loss.rows,
         );
@@ -61,7 +62,7 @@ pub fn write_sources(snapshot: &StatusSnapshot, out: &mut Exposition) {
     for (labels, sources) in by_labels {
         let rows = sources.iter().map(|source| source.rows).sum();
         let lag_bytes: u64 = sources.iter().map(|source| source.lag_bytes).sum();
-        out.counter("ouro_agent_source_rows_total", "Lines or samples that a source has read.", &labels, rows);
+        out.counter("ouro_agent_source_rows_total", "Lines, samples or spans that a source has read.", &labels, rows);
         out.gauge("ouro_agent_source_lag_bytes", "Bytes of a source that are not read yet.", &labels, lag_bytes as f64);
         if let Some(error) = sources.iter().find_map(|source| source.current_error()) {
             let labels = [&labels[..], &[("error", &error.text)]].concat();

@@ -15,8 +15,11 @@ struct StatusRow {
 }
 
 pub fn render(snapshot: &StatusSnapshot) -> String {
-    let StatusSnapshot { addresses, sent_lines, sent_samples, .. } = snapshot;
-    let summary = format!("Has sent {sent_lines} lines and {sent_samples} samples to {}.", addresses.join(", "));
+    let StatusSnapshot { addresses, sent_lines, sent_samples, sent_spans, .. } = snapshot;
+    let summary = format!(
+        "Has sent {sent_lines} lines, {sent_samples} samples and {sent_spans} spans to {}.",
+        addresses.join(", ")
+    );
     let links = r#"<a href="metrics">Metrics</a> · <a href="status.json">JSON</a>"#;
     let mut page = format!("{PAGE_HEAD}<p>{} {links}</p>\n", escape(&summary));
     let queues = snapshot.queues.iter().map(|queue| queue_row(snapshot, queue)).collect();
@@ -35,6 +38,7 @@ fn queue_row(snapshot: &StatusSnapshot, queue: &QueueReport) -> StatusRow {
         BodyFormat::RemoteWrite => "samples",
         BodyFormat::OtlpLogs => "OTLP logs",
         BodyFormat::OtlpMetrics => "OTLP metrics",
+        BodyFormat::OtlpTraces => "spans",
     };
     let overflow = match (queue.is_full, queue.can_drop) {
         (false, _) => "",

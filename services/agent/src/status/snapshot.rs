@@ -21,6 +21,7 @@ pub struct StatusSnapshot {
     pub addresses: Vec<String>,
     pub sent_lines: u64,
     pub sent_samples: u64,
+    pub sent_spans: u64,
     /// Lines that stages have dropped.
     pub filtered_lines: u64,
     pub sources: Vec<SourceReport>,
@@ -35,6 +36,7 @@ impl StatusSource {
             addresses: self.addresses.clone(),
             sent_lines: self.outbox.sent_lines(),
             sent_samples: self.outbox.sent_samples(),
+            sent_spans: self.outbox.sent_spans(),
             filtered_lines: self.board.filtered_lines(),
             sources: self.board.sources(),
             queues: self.outbox.queues(),

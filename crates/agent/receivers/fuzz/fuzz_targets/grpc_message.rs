@@ -10,7 +10,7 @@ fuzz_target!(|body: &[u8]| {
     let Ok((message, is_gzip)) = split_grpc_message(body, true) else { return };
     assert_eq!(message, &body[5..]);
     let encoding = if is_gzip { RequestEncoding::GzipProtobuf } else { RequestEncoding::Protobuf };
-    for signal in [OtlpSignal::Logs, OtlpSignal::Metrics] {
+    for signal in [OtlpSignal::Logs, OtlpSignal::Metrics, OtlpSignal::Traces] {
         if let Ok(rows) = count_rows(message, signal, encoding) {
             assert!(is_gzip || rows.valid <= message.len() as u64 / 2);
         }

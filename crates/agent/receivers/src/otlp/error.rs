@@ -8,9 +8,9 @@ use std::time::Duration;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum OtlpError {
-    #[error("traces are not supported yet; set OTEL_TRACES_EXPORTER=none")]
-    Traces,
-    #[error("this port takes OTLP logs and metrics: POST /v1/logs, POST /v1/metrics, and their gRPC services")]
+    #[error(
+        "this port takes POST /v1/logs, /v1/metrics and /v1/traces, their gRPC services, and Zipkin's /api/v2/spans"
+    )]
     UnknownPath,
     #[error("the content type is {0:?}; expected application/x-protobuf, application/json or application/grpc")]
     ContentType(String),
@@ -39,7 +39,7 @@ pub enum OtlpError {
 impl OtlpError {
     pub fn reason(&self) -> Reason {
         match self {
-            OtlpError::Traces | OtlpError::UnknownPath => Reason::NotFound,
+            OtlpError::UnknownPath => Reason::NotFound,
             OtlpError::ContentType(_) | OtlpError::Compression(_) => Reason::UnsupportedMedia,
             OtlpError::Malformed(_) | OtlpError::TenantHeader(_) => Reason::BadInput,
             OtlpError::TooLarge { .. } => Reason::TooLarge,

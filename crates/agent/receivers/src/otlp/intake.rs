@@ -2,8 +2,8 @@
 
 use super::budget::{BudgetClaim, OtlpBudget};
 use super::error::OtlpError;
-use super::request::RequestFormat;
-use super::row_count::{RowCount, count_rows};
+use super::request::{RequestFormat, RouteContent};
+use super::row_count::{RowCount, count_rows, translate_zipkin};
 use crate::problems::TenantProblems;
 use crate::senders::{SenderAddress, SenderDirectory, SenderError};
 use axum::body::{Body, HttpBody};
@@ -16,7 +16,6 @@ use source_context::{SourceContext, TenantPolicyError};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout, timeout_at};
-use wire::otlp::OtlpSignal;
 
 /// SDKs give up after 10 s, retries included.
 const POD_WAIT: Duration = Duration::from_secs(3);
@@ -36,8 +35,7 @@ pub struct OtlpIntake {
 }
 
 pub struct OtlpRequest<'r> {
-    /// `None` for traces.
-    pub signal: Option<OtlpSignal>,
+    pub content: RouteContent,
     pub sender: SenderAddress,
     pub headers: &'r HeaderMap,
     pub body: &'r mut Body,
@@ -97,9 +95,8 @@ impl OtlpIntake {
     }
 
     async fn store(&self, tenant: Option<&TenantId>, request: OtlpRequest<'_>) -> Result<RowCount, OtlpError> {
-        let signal = request.signal.ok_or(OtlpError::Traces)?;
         let format = RequestFormat::read(request.headers)?;
-        let queues = self.find_queues(tenant, signal)?;
+        let queues = self.find_queues(tenant, request.content.queued_format())?;
         let mut claim = self.budget.claim(tenant)?;
         let mut stop = self.context.node.stop_signal();
         let mut body = tokio::select! {
@@ -109,7 +106,7 @@ impl OtlpIntake {
             () = stop.wait() => return Err(OtlpError::Stopping),
         };
         let encoding = format.unframe(&mut body)?;
-        let (body, rows) = check_body(body, signal, encoding, &claim).await?;
+        let CheckedBody { body, encoding, rows } = check_body(body, request.content, encoding, &claim).await?;
         if rows.valid > 0 {
             for (queue, bytes) in queues.iter().zip(std::iter::repeat_n(body, queues.len())) {
                 let bodies = vec![RequestBody { queue: queue.clone(), encoding, rows: rows.valid, bytes }];
@@ -121,8 +118,7 @@ impl OtlpIntake {
     }
 
     /// One for each destination. Fails unless all have room.
-    fn find_queues(&self, tenant: Option<&TenantId>, signal: OtlpSignal) -> Result<Vec<QueueKey>, OtlpError> {
-        let format = if signal == OtlpSignal::Logs { BodyFormat::OtlpLogs } else { BodyFormat::OtlpMetrics };
+    fn find_queues(&self, tenant: Option<&TenantId>, format: BodyFormat) -> Result<Vec<QueueKey>, OtlpError> {
         let queues = self.context.routes.iter().map(|route| route.queue(tenant, format, OverflowPolicy::PauseSource));
         let with_room =
             |queue| if self.context.outbox.has_room(&queue) { Ok(queue) } else { Err(OtlpError::QueueFull) };
@@ -159,15 +155,31 @@ async fn read_body(body: &mut Body, claim: &mut BudgetClaim<'_>) -> Result<Vec<u
     Err(OtlpError::TooLarge { limit: ByteSize(MAX_BODY_BYTES as u64), state: "as it is sent" })
 }
 
+/// A body as it is queued.
+struct CheckedBody {
+    body: Vec<u8>,
+    encoding: RequestEncoding,
+    rows: RowCount,
+}
+
 async fn check_body(
     body: Vec<u8>,
-    signal: OtlpSignal,
+    content: RouteContent,
     encoding: RequestEncoding,
     claim: &BudgetClaim<'_>,
-) -> Result<(Vec<u8>, RowCount), OtlpError> {
+) -> Result<CheckedBody, OtlpError> {
     let is_quick =
         body.len() <= MAX_INLINE_CHECK_BYTES && matches!(encoding, RequestEncoding::Protobuf | RequestEncoding::Json);
-    let check = move || count_rows(&body, signal, encoding).map(|rows| (body, rows));
+    let check = move || match content {
+        RouteContent::Otlp(signal) => {
+            count_rows(&body, signal, encoding).map(|rows| CheckedBody { body, encoding, rows })
+        }
+        RouteContent::Zipkin => translate_zipkin(&body, encoding).map(|(body, rows)| CheckedBody {
+            body,
+            encoding: RequestEncoding::GzipProtobuf,
+            rows,
+        }),
+    };
     if is_quick {
         return check();
     }
@@ -187,6 +199,7 @@ mod tests {
     use axum::body::Bytes;
     use http_body_util::Full;
     use source_fixture::AgentFixture;
+    use wire::otlp::OtlpSignal;
 
     #[tokio::test(start_paused = true)]
     async fn a_body_that_never_ends_is_refused_for_a_retry() {
@@ -195,8 +208,8 @@ mod tests {
         let intake = OtlpIntake::new(&agent.context, directory, false);
         let headers = HeaderMap::from_iter([(http::header::CONTENT_TYPE, "application/json".parse().unwrap())]);
         let mut body = Body::new(Full::<Bytes>::from("{").with_trailers(std::future::pending()));
-        let signal = Some(OtlpSignal::Logs);
-        let request = OtlpRequest { signal, sender: SenderAddress::Socket, headers: &headers, body: &mut body };
+        let content = RouteContent::Otlp(OtlpSignal::Logs);
+        let request = OtlpRequest { content, sender: SenderAddress::Socket, headers: &headers, body: &mut body };
         assert_eq!(intake.accept(request).await, Err(OtlpError::SlowBody(BODY_TIMEOUT)));
     }
 }

@@ -1,7 +1,7 @@
 //! Encodes the answer to a request in the request's protocol.
 
 use super::error::OtlpError;
-use super::request::OtlpProtocol;
+use super::request::{OtlpProtocol, RouteContent};
 use super::row_count::RowCount;
 use axum::body::{Body, Bytes};
 use axum::response::{IntoResponse, Response};
@@ -10,14 +10,14 @@ use http_body_util::{BodyExt, Full};
 use model::Reason;
 use std::convert::Infallible;
 use std::time::Duration;
-use wire::otlp::OtlpSignal;
 use wire::otlp::reply::{encode_status, encode_status_details, encode_success};
 
 /// Leaves time for several attempts within an SDK's 10 s.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 const GRPC_STATUS: HeaderName = HeaderName::from_static("grpc-status");
 
-pub fn success(protocol: OtlpProtocol, signal: OtlpSignal, rows: &RowCount) -> Response {
+pub fn success(protocol: OtlpProtocol, content: RouteContent, rows: &RowCount) -> Response {
+    let RouteContent::Otlp(signal) = content else { return zipkin_success(rows) };
     let message = encode_success(signal, rows.invalid, rows.first_error.as_deref(), protocol == OtlpProtocol::Json);
     if protocol != OtlpProtocol::Grpc {
         return (common_headers(protocol), message).into_response();
@@ -26,6 +26,14 @@ pub fn success(protocol: OtlpProtocol, signal: OtlpSignal, rows: &RowCount) -> R
     let trailers = HeaderMap::from_iter([(GRPC_STATUS, HeaderValue::from(0))]);
     let body = Full::<Bytes>::from(framed).with_trailers(async { Some(Ok::<_, Infallible>(trailers)) });
     (common_headers(protocol), Body::new(body)).into_response()
+}
+
+/// Zipkin has no answer for a partial success. As on the server, it is 400, which senders do not retry.
+fn zipkin_success(rows: &RowCount) -> Response {
+    match &rows.first_error {
+        Some(error) => (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
+        None => StatusCode::ACCEPTED.into_response(),
+    }
 }
 
 pub fn refusal(protocol: OtlpProtocol, error: &OtlpError) -> Response {

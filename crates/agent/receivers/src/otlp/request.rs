@@ -2,12 +2,30 @@
 
 use super::error::OtlpError;
 use http::{HeaderMap, header};
-use outbox::RequestEncoding;
+use outbox::{BodyFormat, RequestEncoding};
+use wire::otlp::OtlpSignal;
 
 /// A flag for compression, and the length.
 const GRPC_HEADER_BYTES: usize = 5;
 /// How much of a header's value an error quotes.
 const MAX_QUOTED_CHARACTERS: usize = 100;
+
+/// What a path receives.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RouteContent {
+    Otlp(OtlpSignal),
+    Zipkin,
+}
+
+impl RouteContent {
+    pub fn queued_format(self) -> BodyFormat {
+        match self {
+            RouteContent::Otlp(OtlpSignal::Logs) => BodyFormat::OtlpLogs,
+            RouteContent::Otlp(OtlpSignal::Metrics) => BodyFormat::OtlpMetrics,
+            RouteContent::Otlp(OtlpSignal::Traces) | RouteContent::Zipkin => BodyFormat::OtlpTraces,
+        }
+    }
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OtlpProtocol {

@@ -1,9 +1,9 @@
-//! The paths of OTLP. Each port serves both HTTP and gRPC.
+//! The paths of OTLP and Zipkin. Each port serves both HTTP and gRPC.
 
 use super::error::OtlpError;
 use super::intake::{OtlpIntake, OtlpRequest};
 use super::reply;
-use super::request::OtlpProtocol;
+use super::request::{OtlpProtocol, RouteContent};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Extension, Request, State};
@@ -41,11 +41,11 @@ async fn answer(
     // A person with curl can read JSON.
     let protocol = OtlpProtocol::of_request(&head.headers).unwrap_or(OtlpProtocol::Json);
     let accepting = async {
-        let signal = find_signal(&head.method, head.uri.path())?;
-        let request = OtlpRequest { signal, sender: client.address.into(), headers: &head.headers, body: &mut body };
+        let content = find_content(&head.method, head.uri.path())?;
+        let request = OtlpRequest { content, sender: client.address.into(), headers: &head.headers, body: &mut body };
         let rows = listener.intake.accept(request).await?;
         listener.status.record_success(rows.valid);
-        Ok(reply::success(protocol, signal.ok_or(OtlpError::Traces)?, &rows))
+        Ok(reply::success(protocol, content, &rows))
     };
     match accepting.await {
         Ok(response) => response,
@@ -58,17 +58,17 @@ async fn answer(
     }
 }
 
-/// Returns `None` for traces. With the prefix `/otlp`, the agent takes the server's place in a URL.
-fn find_signal(method: &Method, path: &str) -> Result<Option<OtlpSignal>, OtlpError> {
-    match path.strip_prefix("/otlp").unwrap_or(path) {
-        _ if method != Method::POST => Err(OtlpError::UnknownPath),
-        "/v1/logs" | "/opentelemetry.proto.collector.logs.v1.LogsService/Export" => Ok(Some(OtlpSignal::Logs)),
-        "/v1/metrics" | "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export" => {
-            Ok(Some(OtlpSignal::Metrics))
-        }
-        "/v1/traces" | "/opentelemetry.proto.collector.trace.v1.TraceService/Export" => Ok(None),
-        _ => Err(OtlpError::UnknownPath),
-    }
+/// With the prefixes `/otlp` and `/zipkin`, the agent takes the server's place in a URL.
+fn find_content(method: &Method, path: &str) -> Result<RouteContent, OtlpError> {
+    let signal = match path.strip_prefix("/otlp").unwrap_or(path) {
+        _ if method != Method::POST => return Err(OtlpError::UnknownPath),
+        "/v1/logs" | "/opentelemetry.proto.collector.logs.v1.LogsService/Export" => OtlpSignal::Logs,
+        "/v1/metrics" | "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export" => OtlpSignal::Metrics,
+        "/v1/traces" | "/opentelemetry.proto.collector.trace.v1.TraceService/Export" => OtlpSignal::Traces,
+        "/api/v2/spans" | "/zipkin/api/v2/spans" => return Ok(RouteContent::Zipkin),
+        _ => return Err(OtlpError::UnknownPath),
+    };
+    Ok(RouteContent::Otlp(signal))
 }
 
 /// If the connection closed while the client still sends, it would see a broken pipe instead of the answer.

@@ -1,8 +1,10 @@
-//! Checks that a body is an OTLP request, and counts its log records or data points.
+//! Checks that a body is an OTLP request, and counts its log records, data points or spans.
 
 use super::error::OtlpError;
 use model::ByteSize;
-use outbox::RequestEncoding;
+use model::clock::unix_nanos;
+use outbox::{MAX_BODY_BYTES, RequestEncoding};
+use span_requests::zipkin;
 use std::borrow::Cow;
 use wire::error::DecodeError;
 use wire::otlp::{OtlpSignal, from_json};
@@ -10,8 +12,8 @@ use wire::protobuf::ProtobufFields;
 
 /// As in the OpenTelemetry Collector.
 const MAX_INFLATED_SIZE: ByteSize = ByteSize::mib(20);
-/// The numbers of the fields from a request down to its rows: resources, scopes, and records.
-const LOG_PATH: &[&[u32]] = &[&[1], &[2], &[2]];
+/// The numbers of the fields from a request down to its rows: resources, scopes, and log records or spans.
+const RECORD_PATH: &[&[u32]] = &[&[1], &[2], &[2]];
 /// Resources, scopes, metrics, the five kinds of data, and points.
 const METRIC_PATH: &[&[u32]] = &[&[1], &[2], &[2], &[5, 7, 9, 10, 11], &[1]];
 
@@ -25,18 +27,37 @@ pub struct RowCount {
 
 /// The contents of attributes, and the tenant's limits, are left to the server.
 pub fn count_rows(body: &[u8], signal: OtlpSignal, encoding: RequestEncoding) -> Result<RowCount, OtlpError> {
-    let mut message = Cow::from(body);
+    let mut message = decompress(body, encoding)?;
     let mut count = RowCount::default();
-    if matches!(encoding, RequestEncoding::GzipProtobuf | RequestEncoding::GzipJson) {
-        message = wire::gzip::decompress(body, MAX_INFLATED_SIZE.as_usize()).map_err(to_refusal)?.into();
-    }
     if matches!(encoding, RequestEncoding::Json | RequestEncoding::GzipJson) {
         let converted = from_json(&message, signal).map_err(|error| OtlpError::Malformed(error.to_string()))?;
         count = RowCount { valid: 0, invalid: converted.refused, first_error: converted.first_error };
         message = converted.body.into();
     }
-    let path = if signal == OtlpSignal::Logs { LOG_PATH } else { METRIC_PATH };
+    let path = if signal == OtlpSignal::Metrics { METRIC_PATH } else { RECORD_PATH };
     Ok(RowCount { valid: count_along(ProtobufFields::new(&message), path).map_err(to_refusal)?, ..count })
+}
+
+/// Returns Zipkin's spans as OTLP in [`RequestEncoding::GzipProtobuf`]. Spans without a time get it here, so that it does
+/// not depend on how long they are queued.
+pub fn translate_zipkin(body: &[u8], encoding: RequestEncoding) -> Result<(Vec<u8>, RowCount), OtlpError> {
+    let translated = zipkin::translate(&decompress(body, encoding)?, unix_nanos());
+    let translated = translated.map_err(|error| OtlpError::Malformed(error.to_string()))?;
+    let valid = count_along(ProtobufFields::new(&translated.body), RECORD_PATH).map_err(to_refusal)?;
+    let compressed = wire::gzip::compress(&translated.body);
+    if compressed.len() > MAX_BODY_BYTES {
+        return Err(OtlpError::TooLarge { limit: ByteSize(MAX_BODY_BYTES as u64), state: "as OTLP" });
+    }
+    Ok((compressed, RowCount { valid, invalid: translated.refused, first_error: translated.first_error }))
+}
+
+fn decompress(body: &[u8], encoding: RequestEncoding) -> Result<Cow<'_, [u8]>, OtlpError> {
+    match encoding {
+        RequestEncoding::GzipProtobuf | RequestEncoding::GzipJson => {
+            wire::gzip::decompress(body, MAX_INFLATED_SIZE.as_usize()).map(Cow::from).map_err(to_refusal)
+        }
+        _ => Ok(body.into()),
+    }
 }
 
 fn count_along(mut fields: ProtobufFields<'_>, path: &[&[u32]]) -> Result<u64, DecodeError> {

@@ -92,6 +92,28 @@ async fn bodies_reach_the_server_unchanged() {
 }
 
 #[tokio::test]
+async fn spans_reach_the_server_as_otlp() {
+    let agent = AgentFixture::start().await;
+    start(&agent, "", None).await;
+    let json = br#"{"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a"}, {"name": "b"}]}]}]}"#;
+    let protobuf = from_json(json, OtlpSignal::Traces).expect("valid JSON").body;
+    let zipkin = br#"[{"traceId": "1", "id": "2", "timestamp": 3}]"#;
+    let translated = span_requests::zipkin::translate(zipkin, 0).expect("a list").body;
+    let grpc_path = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
+    let cases = [
+        ("/v1/traces", JSON, json.to_vec(), "200 OK", json.to_vec()),
+        (grpc_path, GRPC, grpc_frame(0, &protobuf), "200 OK", protobuf),
+        ("/api/v2/spans", JSON, zipkin.to_vec(), "202 Accepted", wire::gzip::compress(&translated)),
+    ];
+    for (number, (path, headers, body, status, want)) in cases.into_iter().enumerate() {
+        assert_has(post(&agent, path, headers, &body).await, &[status]);
+        let push = &wait_for_pushes(&agent, number + 1).await[number];
+        assert_eq!((push.path.as_str(), push.body.to_vec()), ("/otlp/v1/traces", want));
+    }
+    wait_for("the count", || (agent.context.outbox.sent_spans() == 5).then_some(())).await;
+}
+
+#[tokio::test]
 async fn a_full_queue_asks_for_a_retry_and_what_was_acknowledged_survives_a_crash() {
     let mut agent = AgentFixture::start().await;
     agent.server.answer_with(|_| 503);
@@ -133,8 +155,8 @@ async fn bad_requests_are_refused_with_a_reason_and_never_queued() {
         ("/v1/logs", &zstd, &logs, &["415", "use gzip"]),
         (GRPC_LOGS, GRPC, &grpc_frame(1, &logs), &["grpc-status: 3", "gzip"]),
         (GRPC_LOGS, GRPC, &logs, &["grpc-status: 3", "gRPC message"]),
-        ("/v1/traces", JSON, b"{}", &["404", "traces are not supported yet"]),
-        ("/opentelemetry.proto.collector.trace.v1.TraceService/Export", GRPC, b"", &["grpc-status: 12", "traces"]),
+        ("/api/v2/spans", JSON, b"{}", &["400", "not a list of spans"]),
+        ("/opentelemetry.proto.collector.profiles.v1.ProfilesService/Export", GRPC, b"", &["grpc-status: 12"]),
         ("/", JSON, b"{}", &["404", "/v1/logs"]),
         ("/v1/logs", JSON, bad_row, &["200 OK", r#""rejectedLogRecords":"1""#]),
         ("/v1/logs", PROTOBUF, b"", &["200 OK"]),
@@ -146,7 +168,7 @@ async fn bad_requests_are_refused_with_a_reason_and_never_queued() {
     agent.stop().await;
     assert!(agent.server.pushes().is_empty());
     let losses: Vec<_> = agent.context.status.losses().into_iter().map(|loss| (loss.reason, loss.events)).collect();
-    assert_eq!(losses, [("otlp_invalid", 7), ("too_large", 1)]);
+    assert_eq!(losses, [("otlp_invalid", 8), ("too_large", 1)]);
 }
 
 #[tokio::test]
