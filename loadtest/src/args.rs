@@ -6,7 +6,8 @@ use clap::{Args as ClapArgs, Parser, Subcommand};
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Loads a log and metric store through its public APIs, and checks that every acknowledged row is stored exactly once.
+/// Loads a store of logs, metrics and traces through its public APIs, and checks that every acknowledged row is stored
+/// exactly once.
 #[derive(Debug, Parser)]
 #[command(name = "loadtest", version)]
 pub struct LoadtestArgs {
@@ -22,6 +23,8 @@ pub enum LoadtestCommand {
     Logs(LogsCommand),
     /// Push metrics by Prometheus remote write: cAdvisor and Traefik.
     Metrics(MetricsCommand),
+    /// Push spans by OTLP: requests to a web application that queries a database.
+    Traces(TracesCommand),
     /// Push historical metrics up to now, as fast as the target accepts them.
     History(HistoryCommand),
     /// Write files with push bodies for benchmarks, and push them.
@@ -66,6 +69,23 @@ pub struct MetricsCommand {
     /// Send remote write 2.0 instead of 1.0.
     #[arg(long)]
     pub rw2: bool,
+}
+
+#[derive(Debug, ClapArgs)]
+pub struct TracesCommand {
+    #[command(flatten)]
+    pub load: LoadArgs,
+    #[command(flatten)]
+    pub reading: TargetArgs,
+    /// Senders of each tenant.
+    #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=65_535))]
+    pub lanes: u32,
+    /// Spans in a push. Default: the spans of a sender in one second, at most 512.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=20_000))]
+    pub batch: Option<u32>,
+    /// Spans of a trace, if a push has that many. --verify sends one query for each trace.
+    #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=20_000))]
+    pub trace_spans: u32,
 }
 
 #[derive(Debug, ClapArgs)]

@@ -1,8 +1,9 @@
 //! The parameters of a run, and the request bodies generated from them.
 
-use crate::args::{LogsCommand, MetricsCommand};
+use crate::args::{LogsCommand, MetricsCommand, TracesCommand};
 use crate::logs::LogGenerator;
 use crate::metrics::MetricGenerator;
+use crate::traces::TraceGenerator;
 use anyhow::ensure;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -23,6 +24,7 @@ pub struct RunWorkload {
 pub enum WorkloadKind {
     Logs { streams: u32, lanes: u32, batch: u32, templates: u32 },
     Metrics { series: u32, churn: f64, rw2: bool },
+    Traces { lanes: u32, batch: u32, trace_spans: u32 },
 }
 
 /// Identifies a body: the `number`-th one of a lane of a tenant.
@@ -47,6 +49,7 @@ pub struct PushBody {
 pub enum BodyGenerator {
     Logs(LogGenerator),
     Metrics(MetricGenerator),
+    Traces(TraceGenerator),
 }
 
 impl RunWorkload {
@@ -73,6 +76,18 @@ impl RunWorkload {
         })
     }
 
+    pub fn traces(command: &TracesCommand) -> RunWorkload {
+        let TracesCommand { load, lanes, trace_spans, .. } = command;
+        let rate = if load.max { f64::INFINITY } else { load.rate };
+        let batch = command.batch.unwrap_or((rate / f64::from(load.tenants * lanes)).clamp(1.0, 512.0) as u32);
+        RunWorkload {
+            seed: load.seed,
+            tenants: load.tenants,
+            tenant_prefix: load.tenant_prefix.clone(),
+            kind: WorkloadKind::Traces { lanes: *lanes, batch, trace_spans: *trace_spans },
+        }
+    }
+
     pub fn generator(&self) -> Arc<BodyGenerator> {
         Arc::new(match self.kind {
             WorkloadKind::Logs { streams, lanes, batch, templates } => {
@@ -80,6 +95,9 @@ impl RunWorkload {
             }
             WorkloadKind::Metrics { series, churn, rw2 } => {
                 BodyGenerator::Metrics(MetricGenerator::new(self.seed, series, churn, rw2))
+            }
+            WorkloadKind::Traces { lanes, batch, trace_spans } => {
+                BodyGenerator::Traces(TraceGenerator { seed: self.seed, lanes, batch, trace_spans })
             }
         })
     }
@@ -95,6 +113,7 @@ impl BodyGenerator {
         match self {
             BodyGenerator::Logs(logs) => logs.lanes(),
             BodyGenerator::Metrics(metrics) => metrics.lanes(),
+            BodyGenerator::Traces(traces) => traces.lanes,
         }
     }
 
@@ -103,15 +122,17 @@ impl BodyGenerator {
         match self {
             BodyGenerator::Logs(logs) => logs.batch(),
             BodyGenerator::Metrics(metrics) => metrics.series(lane),
+            BodyGenerator::Traces(traces) => traces.batch,
         }
     }
 
     /// Returns the base time of the next body: `now` (Unix nanoseconds), or later if the previous body with base time
-    /// `last` requires it. The result is in nanoseconds for logs and in milliseconds for metrics.
+    /// `last` requires it. The result is in milliseconds for metrics, and otherwise in nanoseconds.
     pub fn next_base_time(&self, now: i64, last: Option<i64>) -> i64 {
         match self {
             BodyGenerator::Logs(logs) => logs.next_base_time(now, last),
             BodyGenerator::Metrics(metrics) => metrics.next_base_time(now, last),
+            BodyGenerator::Traces(_) => last.map_or(now, |last| now.max(last + 1)),
         }
     }
 
@@ -119,6 +140,7 @@ impl BodyGenerator {
         match self {
             BodyGenerator::Logs(logs) => logs.body(place, base),
             BodyGenerator::Metrics(metrics) => metrics.body(place, base),
+            BodyGenerator::Traces(traces) => traces.body(place, base),
         }
     }
 
@@ -126,12 +148,14 @@ impl BodyGenerator {
         match self {
             BodyGenerator::Logs(_) => "/loki/api/v1/push",
             BodyGenerator::Metrics(_) => "/api/v1/push",
+            BodyGenerator::Traces(_) => "/otlp/v1/traces",
         }
     }
 
     pub fn headers(&self) -> &'static [(&'static str, &'static str)] {
         match self {
             BodyGenerator::Logs(_) => &[("content-type", "application/x-protobuf")],
+            BodyGenerator::Traces(_) => &[("content-type", "application/x-protobuf"), ("content-encoding", "snappy")],
             BodyGenerator::Metrics(metrics) if metrics.rw2() => &[
                 ("content-type", "application/x-protobuf;proto=io.prometheus.write.v2.Request"),
                 ("content-encoding", "snappy"),

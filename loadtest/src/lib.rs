@@ -1,5 +1,5 @@
-//! Loads a log and metric store through its public APIs, and checks afterwards that every acknowledged row is stored
-//! exactly once.
+//! Loads a store of logs, metrics and traces through its public APIs, and checks afterwards that every acknowledged row
+//! is stored exactly once.
 //!
 //! A *lane* is one agent of one tenant, which sends one body after another. The rows of a body are a pure function of
 //! the run's seed, the tenant, the lane and the body's number. Therefore only the base time and the outcome of each
@@ -8,7 +8,7 @@
 //! The modules in the order in which a row passes them:
 //!
 //! - [`seed`]: ids and random numbers. [`draft`] and [`template`]: bodies with placeholders, and their compressed form.
-//! - [`logs`] and [`metrics`]: the generated rows. [`corpus`]: the common interface of both.
+//! - [`logs`], [`metrics`] and [`traces`]: the generated rows. [`corpus`]: their common interface.
 //! - [`send`] and [`drive`]: pushing at a given rate. [`history`]: pushing historical metrics instead.
 //! - [`state`]: the outcomes of all bodies. [`counters`] and [`report`]: statistics of a run. [`verify`]: reading back.
 //! - [`scenario`]: pushes and queries of whole installations, with objectives and killed processes.
@@ -29,6 +29,7 @@ pub mod seed;
 pub mod send;
 pub mod state;
 pub mod template;
+pub mod traces;
 pub mod urls;
 pub mod verify;
 
@@ -47,6 +48,9 @@ pub async fn run_command(args: LoadtestArgs) -> anyhow::Result<ExitCode> {
         LoadtestCommand::Logs(command) => run_load(RunWorkload::logs(&command)?, &command.load, &command.reading).await,
         LoadtestCommand::Metrics(command) => {
             run_load(RunWorkload::metrics(&command)?, &command.load, &command.reading).await
+        }
+        LoadtestCommand::Traces(command) => {
+            run_load(RunWorkload::traces(&command), &command.load, &command.reading).await
         }
         LoadtestCommand::History(command) => history::push_history(&command).await,
         LoadtestCommand::Corpus(command) => corpus_files::run_corpus_command(command).await,

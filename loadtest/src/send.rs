@@ -8,6 +8,7 @@ use crate::urls::TargetUrls;
 use anyhow::Context;
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Client, Response, StatusCode};
+use spans::otlp::repeated;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -33,6 +34,8 @@ pub struct PushSender {
     pub give_up: Duration,
     /// Whether the target must report the number of written samples (remote write 2.0).
     pub expects_written_count: bool,
+    /// Whether the target reports refused rows in a successful response.
+    pub is_otlp: bool,
 }
 
 /// The result of one attempt.
@@ -61,6 +64,7 @@ impl PushSender {
             in_flight: Semaphore::new(in_flight),
             give_up: target.give_up,
             expects_written_count: matches!(corpus, BodyGenerator::Metrics(metrics) if metrics.rw2()),
+            is_otlp: matches!(corpus, BodyGenerator::Traces(_)),
         })
     }
 
@@ -115,9 +119,16 @@ impl PushSender {
 
     async fn handle_success(&self, response: Response, body: &PushBody, start: Instant) -> AttemptResult {
         let written = response.headers().get("x-prometheus-remote-write-samples-written").cloned();
-        if let Err(error) = response.bytes().await {
-            self.counters.count_error(failure_kind(&error), &error_chain(&error));
-            return AttemptResult::Retry { pause: None, is_not_stored: false };
+        let answer = match response.bytes().await {
+            Ok(answer) => answer,
+            Err(error) => {
+                self.counters.count_error(failure_kind(&error), &error_chain(&error));
+                return AttemptResult::Retry { pause: None, is_not_stored: false };
+            }
+        };
+        if let Some(why) = find_partial_success(&answer).filter(|_| self.is_otlp) {
+            self.counters.count_error("partial success", &String::from_utf8_lossy(why));
+            return AttemptResult::Done(BodyOutcome::Maybe);
         }
         self.counters.count_push(body.rows, body.raw_len, body.payload.len(), start.elapsed());
         let written = written.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
@@ -146,6 +157,11 @@ impl PushSender {
             _ => AttemptResult::Done(BodyOutcome::Refused),
         }
     }
+}
+
+/// Returns the error text in an OTLP response: `partial_success = 1 {error_message = 2}`.
+fn find_partial_success(answer: &[u8]) -> Option<&[u8]> {
+    repeated(repeated(answer, 1).next()?.ok()?, 2).next()?.ok()
 }
 
 /// Reads the pause that the target requests, in whole seconds.

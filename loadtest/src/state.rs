@@ -22,7 +22,7 @@ pub enum BodyOutcome {
 pub struct LaneRecord {
     pub tenant: u32,
     pub lane: u32,
-    /// Ascending base times: nanoseconds for logs, milliseconds for metrics.
+    /// Ascending base times: nanoseconds for logs and spans, milliseconds for metrics.
     pub bases: Vec<i64>,
     /// The outcome for each of `bases`.
     pub outcomes: Vec<BodyOutcome>,

@@ -3,6 +3,7 @@
 mod logs;
 mod metrics;
 mod tally;
+mod traces;
 
 use crate::args::TargetArgs;
 use crate::corpus::BodyGenerator;
@@ -50,6 +51,7 @@ pub async fn verify_run(
                 BodyGenerator::Metrics(metrics) => {
                     metrics::read_lane(metrics, lane, reader, reading, &tenant, &mut tally).await?
                 }
+                BodyGenerator::Traces(traces) => traces::read_lane(traces, lane, reader, &tenant, &mut tally).await?,
             }
             bar.inc(1);
             anyhow::Ok(tally.finish())
@@ -81,12 +83,23 @@ impl TargetReader {
 
     /// Sends a GET request for a tenant.
     pub async fn get(&self, tenant: &str, path: &str, query: &[(&str, String)]) -> anyhow::Result<Bytes> {
+        self.get_as("*/*", tenant, path, query).await
+    }
+
+    /// Like [`TargetReader::get`], for an answer of this media type.
+    pub async fn get_as(
+        &self,
+        media: &str,
+        tenant: &str,
+        path: &str,
+        query: &[(&str, String)],
+    ) -> anyhow::Result<Bytes> {
         let start = Instant::now();
         let mut pause = Duration::from_millis(100);
         loop {
             let url = format!("{}{path}", self.urls.next());
-            let sent =
-                self.client.get(&url).query(query).query(&COMPLETE_RESULTS).header(TENANT_HEADER, tenant).send().await;
+            let request = self.client.get(&url).query(query).query(&COMPLETE_RESULTS);
+            let sent = request.header(TENANT_HEADER, tenant).header("accept", media).send().await;
             let (text, asked) = match sent {
                 Ok(response) if response.status().is_success() => match response.bytes().await {
                     Ok(bytes) => return Ok(bytes),

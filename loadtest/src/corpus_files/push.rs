@@ -35,6 +35,7 @@ pub async fn push_corpus_files(args: &CorpusPushArgs) -> anyhow::Result<ExitCode
         in_flight: Semaphore::new(args.files.len()),
         give_up: args.give_up,
         expects_written_count: false,
+        is_otlp: false,
     });
     let start = Instant::now();
     let mut pushes = JoinSet::new();

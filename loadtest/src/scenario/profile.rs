@@ -137,6 +137,10 @@ impl TrafficSource {
                     "topk(5, container_memory_working_set_bytes)",
                 ],
             ),
+            WorkloadKind::Traces { .. } => (
+                "/tempo/api/metrics/query_range".to_owned(),
+                ["{status = error} | rate() by (name)", "{kind = server} | quantile_over_time(duration, 0.9)"],
+            ),
         }
     }
 }

@@ -117,6 +117,15 @@ impl<'a> RowTally<'a> {
         self.describe_problem(self.findings.changed, &text);
     }
 
+    /// Compares the target's own count of the lane's rows with the number that was read.
+    pub fn record_count(&mut self, counted: u64, read: u64) {
+        self.findings.duplicate += counted.saturating_sub(read);
+        self.findings.missing += read.saturating_sub(counted);
+        if counted != read {
+            self.describe_problem(1, &format!("a query counts {counted} rows, but {read} were read"));
+        }
+    }
+
     pub fn finish(mut self) -> VerifyFindings {
         for (number, outcome) in self.lane.outcomes.iter().enumerate() {
             let start = number * self.rows as usize;

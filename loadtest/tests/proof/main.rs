@@ -60,6 +60,15 @@ async fn faults_in_metrics_are_detected() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn faults_in_spans_are_detected() {
+    let command = "traces --tenants 2 --lanes 1 --batch 250 --trace-spans 100 --rate 5000 --for 600ms --verify";
+    check_fault(command, StoreFault::None, [0, 0, 0, 0]).await;
+    check_fault(command, StoreFault::Lose, [1, 0, 0, 0]).await;
+    check_fault(command, StoreFault::Duplicate, [0, 1, 0, 0]).await;
+    check_fault(command, StoreFault::Change, [0, 0, 0, 1]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pushes_are_retried_while_the_target_is_unavailable() {
     for command in [LOGS_COMMAND, METRICS_COMMAND] {
         // The store drops repeated pushes.

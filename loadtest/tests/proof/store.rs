@@ -2,17 +2,20 @@
 
 use axum::Router;
 use axum::body::{Body, Bytes};
-use axum::extract::{Query, State};
+use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use serde_json::{Value, json};
-use std::collections::{BTreeMap, HashSet};
+use spans::TraceId;
+use spans::otlp::{repeated, resources, span_field};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::runtime::Runtime;
 use wire::prometheus::RemoteWriteVersion;
+use wire::protobuf::{for_each_field, put_bytes, put_message};
 
 /// A fault of the store. Unless stated otherwise, it affects one row of the fifth push.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -46,7 +49,10 @@ struct StoredRow {
     tenant: String,
     labels: BTreeMap<String, String>,
     time: i64,
+    /// A line, a value, or the name of a span.
     text: String,
+    /// The resource, the scope and the other fields of a span.
+    span: [Vec<u8>; 3],
 }
 
 struct FaultyStoreState {
@@ -118,6 +124,9 @@ impl StoreRestarter {
             .route("/api/v1/push", post(push_metrics))
             .route("/loki/api/v1/query_range", get(query_range))
             .route("/prometheus/api/v1/query", get(query))
+            .route("/otlp/v1/traces", post(push_spans))
+            .route("/tempo/api/v2/traces/{id}", get(read_trace))
+            .route("/tempo/api/metrics/query", get(count_spans))
             .with_state(Arc::clone(&self.inner));
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime");
@@ -152,6 +161,7 @@ async fn push_logs(State(inner): State<Arc<FaultyStoreState>>, headers: HeaderMa
                 labels: labels.clone(),
                 time: entry.time,
                 text: entry.line.into(),
+                span: Default::default(),
             });
         }
     }
@@ -172,10 +182,65 @@ async fn push_metrics(State(inner): State<Arc<FaultyStoreState>>, headers: Heade
         for sample in series.samples() {
             let sample = sample.expect("is a sample");
             let text = sample.value.to_string();
-            rows.push(StoredRow { tenant: tenant(&headers), labels: labels.clone(), time: sample.time, text });
+            let span = Default::default();
+            rows.push(StoredRow { tenant: tenant(&headers), labels: labels.clone(), time: sample.time, text, span });
         }
     }
     inner.store_push(tenant(&headers), body, rows, StatusCode::OK, v2).await
+}
+
+async fn push_spans(State(inner): State<Arc<FaultyStoreState>>, headers: HeaderMap, body: Bytes) -> Response {
+    let raw = wire::snappy::decompress(&body, 1 << 26).expect("is snappy");
+    let mut rows = Vec::new();
+    for resource in resources(&raw).flatten() {
+        for scope in resource.scopes().flatten() {
+            for span in scope.spans().flatten() {
+                let field = |number| repeated(span, number).flatten().next().expect("a field");
+                let trace = TraceId::from_bytes(field(span_field::TRACE_ID)).expect("an id");
+                let mut others = Vec::new();
+                for_each_field(span, |field, raw| {
+                    others.extend(raw.iter().filter(|_| field.number != span_field::NAME))
+                });
+                rows.push(StoredRow {
+                    tenant: tenant(&headers),
+                    labels: [("trace".into(), trace.to_string())].into(),
+                    time: 0,
+                    text: String::from_utf8_lossy(field(span_field::NAME)).into(),
+                    span: [resource.origin.to_vec(), scope.origin.to_vec(), others],
+                });
+            }
+        }
+    }
+    inner.store_push(tenant(&headers), body, rows, StatusCode::OK, false).await
+}
+
+/// Shows equal spans once, as Ouro and Tempo do.
+async fn read_trace(State(inner): State<Arc<FaultyStoreState>>, Path(id): Path<String>) -> Vec<u8> {
+    let rows = inner.rows.lock().expect("rows");
+    let spans: BTreeSet<_> =
+        rows.iter().filter(|row| row.labels["trace"] == id).map(|row| (&row.span, &row.text)).collect();
+    let mut trace = Vec::new();
+    for ([resource, scope, others], name) in spans {
+        let mut span = others.clone();
+        put_bytes(&mut span, span_field::NAME, name.as_bytes());
+        put_message(&mut trace, 1, |out| {
+            put_bytes(out, 1, resource);
+            put_message(out, 2, |out| {
+                put_bytes(out, 1, scope);
+                put_bytes(out, 2, &span);
+            });
+        });
+    }
+    let mut answer = Vec::new();
+    put_bytes(&mut answer, 1, &trace);
+    answer
+}
+
+/// Counts all spans of the tenant, which must have one lane.
+async fn count_spans(State(inner): State<Arc<FaultyStoreState>>, headers: HeaderMap) -> String {
+    let tenant = tenant(&headers);
+    let count = inner.rows.lock().expect("rows").iter().filter(|row| row.tenant == tenant).count();
+    json!({"series": [{"value": count}]}).to_string()
 }
 
 impl FaultyStoreState {

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 const TEN_MINUTES: Duration = Duration::from_secs(600);
 
-/// Runs `loadtest --verify` for both signals, with many tenants and through all distributors and queriers. Each signal
+/// Runs `loadtest --verify` for all signals, with many tenants and through all distributors and queriers. Each signal
 /// has its own thread and runtime.
 pub struct HeavyLoad(Vec<std::thread::JoinHandle<bool>>);
 
@@ -46,6 +46,7 @@ impl HeavyLoad {
         HeavyLoad(vec![
             run("logs --tenants 20 --streams 50 --rate 4000"),
             run("metrics --tenants 10 --series 2000 --rate 4000"),
+            run("traces --tenants 4 --rate 1000 --trace-spans 125"),
         ])
     }
 
