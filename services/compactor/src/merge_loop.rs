@@ -13,7 +13,11 @@ use node::StopSignal;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use telemetry::task_span;
+use telemetry::traces::TaskFrequency;
 use tokio::time::Instant;
+use tracing::Instrument;
+use tracing::field::{Empty, display};
 
 pub struct MergeLoop {
     merger: Arc<BlockMerger>,
@@ -128,7 +132,10 @@ impl MergeLoop {
         let begun = Instant::now();
         let signal = job.signal;
         let level = job.inputs.level();
-        match self.merger.run_job(job, unix_millis(), lease).await {
+        let span = task_span!(TaskFrequency::Rare, "merge", %signal, level, error = Empty);
+        let merged = self.merger.run_job(job, unix_millis(), lease).instrument(span.clone()).await;
+        span.record("error", merged.as_ref().err().map(display));
+        match merged {
             Ok(done) => {
                 self.counters.add_merge(&done);
                 self.catalog_version = done.catalog_version;

@@ -18,7 +18,9 @@ use objects::ObjectStorage;
 use signals::{MergeRequest, MergedParts, RegisteredSignal, SignalRegistry};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use telemetry::child_span;
 use tenancy::{LimitTable, TenantLimits};
+use tracing::Instrument;
 
 /// Parts up to this size are read completely.
 const MAX_WHOLE_READ_BYTES: u64 = 4 << 20;
@@ -61,14 +63,17 @@ impl BlockMerger {
     /// milliseconds.
     pub async fn run_job(&self, job: &MergeJob, now: i64, lease: &HeldLease) -> Result<MergeSummary, CompactorError> {
         let progress = self.progress.begin(job, lease.epoch);
-        let inputs = Arc::new(self.open_inputs(job).await?);
+        let inputs = Arc::new(self.open_inputs(job).instrument(child_span!("open inputs")).await?);
         let mut added = Vec::new();
         let mut without = Vec::new();
         for tenant in job.inputs.tenants() {
             let oldest = self.limits.tenant_limits(tenant).retention.oldest_time(job.signal, now);
             progress.set_tenant(tenant);
             if !job.due.deletes_everything(&job.inputs, job.signal, tenant) {
-                self.merge_tenant(job, &inputs, tenant, oldest, (lease, &progress), &mut added).await?;
+                let span = child_span!("merge tenant", %tenant);
+                self.merge_tenant(job, &inputs, tenant, oldest, (lease, &progress), &mut added)
+                    .instrument(span)
+                    .await?;
             }
             let left_out = job.due.requests_for(&job.inputs, job.signal, tenant);
             without.extend(left_out.iter().map(|request| (tenant.clone(), request.version)));
@@ -87,7 +92,7 @@ impl BlockMerger {
         let removed = job.names();
         let is_repair = job.sources.is_some();
         let replace = CatalogCommand::Replace { epoch, removed, added: added.clone(), without, is_repair };
-        let reply = self.control.propose(&replace).await;
+        let reply = self.control.propose(&replace).instrument(child_span!("commit")).await;
         fail::fail_point!("compact::after_replace");
         match reply {
             Ok(CatalogReply::Done { version }) => Ok(done(version)),
@@ -146,7 +151,8 @@ impl BlockMerger {
             let (entry, data) = self.build_block(job, part, (&without, &passed), (lease.epoch, added.len() as u32));
             fail::fail_point!("compact::before_upload");
             lease.check_valid()?;
-            self.store.put(&entry.name, data).await?;
+            let span = child_span!("upload", object = entry.name, rows = entry.rows, bytes = entry.bytes);
+            self.store.put(&entry.name, data).instrument(span).await?;
             fail::fail_point!("compact::after_upload");
             progress.add_merged_bytes(entry.raw_bytes);
             added.push(entry);

@@ -22,7 +22,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use telemetry::traces::TaskFrequency;
+use telemetry::{child_span, task_span};
 use tokio::time::{Instant, timeout};
+use tracing::Instrument;
+use tracing::field::{Empty, display};
 use wire::batch::ShardLogEntry;
 
 /// The dependencies of flushes, shared by all shards.
@@ -113,11 +117,19 @@ impl HeadFlusher {
             // An earlier attempt already added the segment to the catalog.
             return self.log_flushed(shard, known.through, known.version).await;
         }
-        let (entry, data) = self.encode_segment(shard, frozen, term).await?;
+        let span = task_span!(TaskFrequency::Rare, "flush", shard = %shard.id, error = Empty);
+        let written = self.write_segment(shard, frozen, term).instrument(span.clone()).await;
+        span.record("error", written.as_ref().err().map(display));
+        written
+    }
+
+    async fn write_segment(&self, shard: &LocalShard, frozen: Arc<FrozenRows>, term: u64) -> Result<(), IngesterError> {
+        let (entry, data) = self.encode_segment(shard, frozen, term).instrument(child_span!("encode")).await?;
         fail::fail_point!("flush::after_encode");
-        self.upload(&entry.name, data).await;
+        let span = child_span!("upload", object = entry.name, rows = entry.rows, bytes = entry.bytes);
+        self.upload(&entry.name, data).instrument(span).await;
         fail::fail_point!("flush::after_upload");
-        self.commit_segment(shard, entry).await
+        self.commit_segment(shard, entry).instrument(child_span!("commit")).await
     }
 
     /// Encodes on the pool that allows one flush at a time, to bound memory.

@@ -36,7 +36,11 @@ use notifications::PostedAlert;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
+use telemetry::traces::TaskFrequency;
+use telemetry::{child_span, task_span};
 use tokio::time::Instant;
+use tracing::Instrument;
+use tracing::field::{Empty, display};
 
 /// The lookback of queries in milliseconds: how long a series without a stale marker is visible.
 pub const LOOKBACK_MS: i64 = 5 * 60 * 1000;
@@ -100,17 +104,20 @@ impl<'r> GroupEvaluation<'r> {
     /// # Errors
     /// [`RulerError::LeaseLost`]: another ruler evaluates the group. Other errors are logged and shown with their rule.
     pub async fn evaluate(&mut self, time: i64) -> Result<EvaluationOutcome, RulerError> {
+        let RuleGroup { tenant, file, name, .. } = self.group;
+        let span = task_span!(TaskFrequency::Frequent, "evaluate rule group", %tenant, file, group = name);
+        self.evaluate_rules(time).instrument(span).await
+    }
+
+    async fn evaluate_rules(&mut self, time: i64) -> Result<EvaluationOutcome, RulerError> {
         let group = self.group;
         let rules: Vec<usize> = (0..group.rules.len()).collect();
         let mut round = self.begin_round(&rules, time);
         let mut has_gap = false;
-        for (n, rule) in group.rules.iter().enumerate() {
+        for n in 0..group.rules.len() {
             let querier_time = self.prepare_read(&mut round, n).await;
             let begun = Instant::now();
-            let evaluated = match &rule.alerting {
-                None => self.evaluate_recording(&mut round, n).await,
-                Some(alerting) => self.evaluate_alerting(&mut round, n, alerting, time).await,
-            };
+            let evaluated = self.evaluate_rule(&mut round, n, time).await;
             increment(&self.evaluator.counters.evaluations);
             let remembered = &mut self.memory.rules[n];
             let took = (querier_time + begun.elapsed()).as_secs_f64();
@@ -144,6 +151,17 @@ impl<'r> GroupEvaluation<'r> {
         }
         self.check_lease()?;
         Ok(EvaluationOutcome { due_alerts: self.take_due_alerts(time), has_gap })
+    }
+
+    async fn evaluate_rule(&mut self, round: &mut EvaluationRound<'_>, n: usize, time: i64) -> Result<(), RulerError> {
+        let rule = &self.group.rules[n];
+        let span = child_span!("evaluate rule", rule = rule.name, error = Empty);
+        let evaluated = match &rule.alerting {
+            None => self.evaluate_recording(round, n).instrument(span.clone()).await,
+            Some(alerting) => self.evaluate_alerting(round, n, alerting, time).instrument(span.clone()).await,
+        };
+        span.record("error", evaluated.as_ref().err().map(display));
+        evaluated
     }
 
     /// Evaluates the recording rules for a time that was missed. Returns false if it is worth another attempt. Other

@@ -1,20 +1,25 @@
-//! What a process reports about itself: `own_rows` stores its logs and metrics, and `span_export` exports its traces.
+//! What a process reports about itself: `own_rows` stores its logs and metrics, `span_export` exports its traces, and
+//! `own_spans` stores them.
 
 mod destination;
 mod own_rows;
+mod own_spans;
 mod span_export;
 
 use crate::settings::OuroSettings;
 use axum::Router;
 use destination::{PushDestination, PushTransport};
 use gate::{AccessPolicy, RoutePolicy};
+use http::HeaderMap;
 use http_server::RouteClass;
 use model::Role;
 use node::ProcessNode;
+use own_spans::OwnSpanWriter;
 use span_export::SpanExporter;
 use telemetry::traces::{self, TraceSampler};
 use telemetry::{CapturedLog, Exposition};
 use tenancy::TenantRight;
+use tokio::sync::mpsc;
 
 pub struct ObservedProcess {
     /// `None` for a single process.
@@ -27,48 +32,84 @@ pub struct ObservedProcess {
 
 /// Starts the tasks that the settings `observe` and `traces` ask for.
 pub fn start(settings: &OuroSettings, node: &ProcessNode, process: ObservedProcess) -> anyhow::Result<()> {
-    if settings.traces.log || !settings.traces.url.is_empty() {
-        start_span_export(settings, node, process.role)?;
+    let ObservedProcess { role, captured, exposition, distributor } = process;
+    let own_tenant = OwnTenant::find(settings, distributor)?;
+    let span_destination = own_tenant.as_ref().filter(|_| settings.observe.traces);
+    let span_destination = span_destination.map(|tenant| tenant.destination("observe.traces"));
+    if settings.traces.log || !settings.traces.url.is_empty() || span_destination.is_some() {
+        start_span_export(settings, node, role, span_destination)?;
     }
-    if settings.observe.enabled {
-        start_own_rows(settings, node, process)?;
+    if let Some(tenant) = own_tenant {
+        let setting = if tenant.instance.is_some() { "observe.push_url" } else { "observe.enabled" };
+        let destination = tenant.destination(setting);
+        let interval = settings.observe.interval;
+        let observer =
+            own_rows::SelfObserver { exposition, captured, destination, instance: tenant.instance, interval };
+        node.spawn_until_stop("observer", observer.run());
     }
     Ok(())
 }
 
-fn start_own_rows(settings: &OuroSettings, node: &ProcessNode, process: ObservedProcess) -> anyhow::Result<()> {
-    let ObservedProcess { captured, exposition, distributor, .. } = process;
-    let (transport, instance, setting) = match (settings.observe.push_url.as_str(), distributor) {
-        ("", None) => return Ok(()),
-        ("", Some(routes)) => (PushTransport::InProcess(routes), None, "observe.enabled"),
-        (url, _) => (PushTransport::remote(url)?, Some(settings.cluster.member_name()?), "observe.push_url"),
-    };
-    let mut headers = own_rows::push_headers();
-    headers.extend(settings.observe.header_map().map_err(anyhow::Error::msg)?);
-    let destination = PushDestination::new(transport, headers, setting);
-    let interval = settings.observe.interval;
-    let observer = own_rows::SelfObserver { exposition, captured, destination, instance, interval };
-    node.spawn_until_stop("observer", observer.run());
-    Ok(())
+/// The way to the tenant `ouro`.
+struct OwnTenant {
+    transport: PushTransport,
+    headers: HeaderMap,
+    /// The name of this member, if other processes may push there too.
+    instance: Option<String>,
 }
 
-fn start_span_export(settings: &OuroSettings, node: &ProcessNode, role: Option<Role>) -> anyhow::Result<()> {
+impl OwnTenant {
+    /// `None` if this process stores nothing about itself.
+    fn find(settings: &OuroSettings, distributor: Option<Router>) -> anyhow::Result<Option<OwnTenant>> {
+        let (transport, instance) = match (settings.observe.push_url.as_str(), distributor) {
+            _ if !settings.observe.enabled => return Ok(None),
+            ("", None) => return Ok(None),
+            ("", Some(routes)) => (PushTransport::InProcess(routes), None),
+            (url, _) => (PushTransport::remote(url)?, Some(settings.cluster.member_name()?)),
+        };
+        let mut headers = own_rows::push_headers();
+        headers.extend(settings.observe.header_map().map_err(anyhow::Error::msg)?);
+        Ok(Some(OwnTenant { transport, headers, instance }))
+    }
+
+    fn destination(&self, setting: &'static str) -> PushDestination {
+        PushDestination::new(self.transport.clone(), self.headers.clone(), setting)
+    }
+}
+
+fn start_span_export(
+    settings: &OuroSettings,
+    node: &ProcessNode,
+    role: Option<Role>,
+    own_tenant: Option<PushDestination>,
+) -> anyhow::Result<()> {
     let own = &settings.traces;
-    let cluster = &settings.cluster;
     let headers = own.header_map().map_err(anyhow::Error::msg)?;
     let collector = match own.url.trim_end_matches("/v1/traces") {
         "" => None,
         url => Some(PushDestination::new(PushTransport::remote(url)?, headers, "traces.url")),
     };
-    let resource = vec![
-        ("service.name", role.map_or("ouro".to_owned(), |role| format!("ouro-{role}"))),
-        ("service.namespace", cluster.name.clone()),
-        ("service.instance.id", cluster.member_name().unwrap_or_default()),
-        ("service.version", env!("CARGO_PKG_VERSION").to_owned()),
-    ];
+    let resource = describe_process(settings, role);
     let spans = traces::start_tracing(TraceSampler { ratio: own.sample_ratio, follows_clients: own.follow_clients });
-    node.spawn("traces", SpanExporter { spans, collector, logs_spans: own.log, resource }.run(node.stop_signal()));
+    let own_spans = own_tenant.map(|destination| {
+        let (sender, waiting) = mpsc::channel(own_spans::MAX_WAITING_SPANS);
+        let interval = settings.observe.interval;
+        let writer = OwnSpanWriter { waiting, counters: spans, destination, resource: resource.clone(), interval };
+        node.spawn_until_stop("own spans", writer.run());
+        sender
+    });
+    let exporter = SpanExporter { spans, collector, own_spans, logs_spans: own.log, resource };
+    node.spawn("traces", exporter.run(node.stop_signal()));
     Ok(())
+}
+
+fn describe_process(settings: &OuroSettings, role: Option<Role>) -> Vec<(&'static str, String)> {
+    vec![
+        ("service.name", role.map_or("ouro".to_owned(), |role| format!("ouro-{role}"))),
+        ("service.namespace", settings.cluster.name.clone()),
+        ("service.instance.id", settings.cluster.member_name().unwrap_or_default()),
+        ("service.version", env!("CARGO_PKG_VERSION").to_owned()),
+    ]
 }
 
 /// Writes the metrics that every process has.

@@ -118,6 +118,28 @@ async fn requests_leave_metrics_spans_and_log_lines() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn own_spans_are_stored_and_their_pushes_have_none() {
+    let roles = &[(Role::Ingester, 1), (Role::Distributor, 1), (Role::Querier, 1)];
+    let mut cluster = new_cluster(ClusterSpec { roles, ..ClusterSpec::default() });
+    let push_url = cluster.member("distributor-0").url();
+    let tables = format!("[traces]\nsample_ratio = 1\n[observe]\npush_url = '{push_url}'\ninterval = '500ms'\n");
+    (0..roles.len()).for_each(|at| cluster.write_settings(at, "replicas = 1", &tables));
+    let _running = cluster.start_all().await;
+    let distributor = cluster.distributor_client();
+    let querier = cluster.querier_client();
+    let has_span = async |name: &str| {
+        let path = format!("/tempo/api/search?q={{name=~`{name}`}}");
+        let answer = querier.send("GET", &path, &[("x-scope-orgid", "ouro")], "").await.expect("an answer");
+        answer.status == 200 && answer.text.contains("traceID")
+    };
+    wait_until("a line is stored", async || push_line(&distributor, "team", 1).await == 204).await;
+    wait_until("its push has spans", async || has_span("POST.*push").await).await;
+    querier.flush().await;
+    wait_until("the flush has spans", async || has_span("flush").await).await;
+    assert!(!has_span("POST.*traces").await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn distributors_share_the_ingestion_rate() {
     let cluster = new_cluster(ClusterSpec {
         roles: &[(Role::Ingester, 1), (Role::Distributor, 2), (Role::Querier, 1)],

@@ -5,6 +5,7 @@ use axum::body::{Body, Bytes};
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{HeaderMap, Request, StatusCode};
 use std::time::Duration;
+use telemetry::traces::UNTRACED_HEADER;
 use tower::ServiceExt;
 
 const SEND_TIMEOUT: Duration = Duration::from_secs(10);
@@ -19,6 +20,7 @@ pub struct PushDestination {
     failures_in_a_row: u64,
 }
 
+#[derive(Clone)]
 pub enum PushTransport {
     InProcess(Router),
     Remote { client: reqwest::Client, url: String },
@@ -56,6 +58,7 @@ impl PushTransport {
 impl PushDestination {
     pub fn new(transport: PushTransport, mut headers: HeaderMap, setting: &'static str) -> PushDestination {
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-protobuf"));
+        headers.insert(UNTRACED_HEADER, HeaderValue::from_static("1"));
         PushDestination { transport, headers, setting, failures_in_a_row: 0 }
     }
 

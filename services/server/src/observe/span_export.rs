@@ -1,4 +1,5 @@
-//! Exports spans by OTLP over HTTP, or as log lines. Field numbers are those of `opentelemetry.proto.trace.v1`.
+//! Exports spans by OTLP over HTTP or as log lines, and hands them to `own_spans`. Field numbers are those of
+//! `opentelemetry.proto.trace.v1`.
 
 use crate::observe::destination::PushDestination;
 use model::clock::since_epoch;
@@ -6,10 +7,11 @@ use node::StopSignal;
 use std::time::Duration;
 use telemetry::traces::SPAN_TARGET;
 use telemetry::{CapturedSpan, CapturedSpans};
-use wire::protobuf::{put_bytes, put_double, put_uint};
+use tokio::sync::mpsc;
+use wire::protobuf::{put_bytes, put_fixed64, put_message, put_uint};
 
 const EXPORT_INTERVAL: Duration = Duration::from_secs(1);
-const MAX_SPANS_PER_REQUEST: usize = 512;
+pub const MAX_SPANS_PER_REQUEST: usize = 512;
 const KIND_INTERNAL: u64 = 1;
 const KIND_SERVER: u64 = 2;
 const STATUS_ERROR: u64 = 2;
@@ -17,6 +19,7 @@ const STATUS_ERROR: u64 = 2;
 pub struct SpanExporter {
     pub spans: &'static CapturedSpans,
     pub collector: Option<PushDestination>,
+    pub own_spans: Option<mpsc::Sender<CapturedSpan>>,
     pub logs_spans: bool,
     /// The attributes of this process.
     pub resource: Vec<(&'static str, String)>,
@@ -39,6 +42,14 @@ impl SpanExporter {
         if self.logs_spans {
             spans.iter().for_each(log_span);
         }
+        self.send_to_collector(&spans).await;
+        if let Some(own_spans) = &self.own_spans {
+            let dropped = spans.into_iter().filter_map(|span| own_spans.try_send(span).err()).count();
+            self.spans.count_dropped(dropped);
+        }
+    }
+
+    async fn send_to_collector(&mut self, spans: &[CapturedSpan]) {
         let Some(collector) = &mut self.collector else { return };
         for batch in spans.chunks(MAX_SPANS_PER_REQUEST) {
             if collector.send("/v1/traces", encode_request(&self.resource, batch)).await.is_err() {
@@ -64,7 +75,7 @@ fn log_span(span: &CapturedSpan) {
 }
 
 /// `resource_spans = 1 {resource = 1 {attributes = 1}, scope_spans = 2 {spans = 2}}`.
-fn encode_request(resource: &[(&str, String)], spans: &[CapturedSpan]) -> Vec<u8> {
+pub fn encode_request(resource: &[(&str, String)], spans: &[CapturedSpan]) -> Vec<u8> {
     let mut request = Vec::new();
     put_message(&mut request, 1, |out| {
         put_message(out, 1, |out| put_text_attributes(out, 1, resource));
@@ -85,8 +96,7 @@ fn put_span(out: &mut Vec<u8>, span: &CapturedSpan) {
     put_uint(out, 6, if span.is_server { KIND_SERVER } else { KIND_INTERNAL });
     let start = since_epoch(span.start);
     for (field, time) in [(7, start), (8, start + span.duration)] {
-        // `fixed64` has the wire format of `double`.
-        put_double(out, field, f64::from_bits(time.as_nanos() as u64));
+        put_fixed64(out, field, time.as_nanos() as u64);
     }
     put_text_attributes(out, 9, &span.texts);
     span.numbers.iter().for_each(|(key, number)| put_attribute(out, 9, key, |out| put_uint(out, 3, *number)));
@@ -108,10 +118,4 @@ fn put_attribute(out: &mut Vec<u8>, field: u32, key: &str, put_value: impl FnOnc
         put_bytes(out, 1, key.as_bytes());
         put_message(out, 2, put_value);
     });
-}
-
-fn put_message(out: &mut Vec<u8>, field: u32, put_fields: impl FnOnce(&mut Vec<u8>)) {
-    let mut message = Vec::new();
-    put_fields(&mut message);
-    put_bytes(out, field, &message);
 }

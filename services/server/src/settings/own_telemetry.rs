@@ -8,8 +8,10 @@ use std::time::Duration;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ObserveSettings {
-    /// Whether to store Ouro's own logs and metrics in Ouro, as tenant `ouro`.
+    /// Whether to store Ouro's own logs, metrics and spans in Ouro, as tenant `ouro`.
     pub enabled: bool,
+    /// Whether that includes spans. The section `traces` says what is traced.
+    pub traces: bool,
     /// How often to store them.
     #[serde(with = "settings::duration")]
     pub interval: Duration,
@@ -29,7 +31,8 @@ pub struct TraceSettings {
     pub headers: BTreeMap<String, String>,
     /// Whether to write spans to the log, which needs no receiver.
     pub log: bool,
-    /// The share of pushes and queries that are traced, from 0 to 1.
+    /// The share of pushes, queries and evaluations of rule groups that are traced, from 0 to 1. Unless it is 0, each
+    /// flush and merge is traced.
     pub sample_ratio: f64,
     /// Whether to also trace each push and query with a sampled `traceparent`. Any client can send that header.
     pub follow_clients: bool,
@@ -38,7 +41,7 @@ pub struct TraceSettings {
 impl Default for ObserveSettings {
     fn default() -> ObserveSettings {
         let (push_url, headers) = Default::default();
-        ObserveSettings { enabled: true, interval: Duration::from_secs(15), push_url, headers }
+        ObserveSettings { enabled: true, traces: true, interval: Duration::from_secs(15), push_url, headers }
     }
 }
 

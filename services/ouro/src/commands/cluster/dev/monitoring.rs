@@ -8,10 +8,7 @@ const SAVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns tables for a member's settings file.
 pub fn member_settings(push_url: &str) -> String {
-    format!(
-        "[observe]\npush_url = {push_url:?}\n[traces]\nlog = true\nsample_ratio = 0\n\
-         [tenants.{OURO_TENANT}.rules]\nshipped = ['ouro']\n"
-    )
+    format!("[observe]\npush_url = {push_url:?}\n[tenants.{OURO_TENANT}.rules]\nshipped = ['ouro']\n")
 }
 
 /// Keeps an existing dashboard, which the user may have changed. The cluster also works without one.
