@@ -14,7 +14,7 @@ from typing import Any
 
 from agent_process import Agent
 from harness import TARGET, Ouro, Story, ask, exclusive, free_ports, install, near, request, virtual_environment, wait_for
-from otlp import REQUIREMENTS, check_answers
+from otlp import REQUIREMENTS, SPAN_PROTOCOLS, check_answers, check_spans, send_spans
 
 SERVICE = Path(__file__).parent / "service"
 TENANT = "applications"
@@ -120,13 +120,17 @@ def check_otlp(story: Story, ouro: Ouro, agent: Agent, python: Path, ports: dict
                              protocol, f"http://127.0.0.1:{port}", f"otlp-{protocol}")
         code = sender.process.wait(60)
         story.check(f"the SDK sends over {protocol} without errors", code == 0 and not sender.output().strip(), sender.output())
+    for protocol in SPAN_PROTOCOLS:
+        send_spans(story, python, protocol, f"http://127.0.0.1:{ports.get(protocol, ports['http'])}", f"otlp-{protocol}")
     agent.kill()
     ouro.start()
     agent.start()
-    for protocol in ports:
+    for protocol in SPAN_PROTOCOLS:
         tenant = f"otlp-{protocol}"
         wait_for("the queues", lambda: all(queue["tenant"] != tenant for queue in agent.status()["queues"]))
-        check_answers(story, ouro, tenant, "after a kill of the agent")
+        check_spans(story, ouro, protocol, tenant, "after a kill of the agent")
+        if protocol in ports:
+            check_answers(story, ouro, tenant, "after a kill of the agent")
 
 
 def to_series(labels: dict[str, str]) -> Series:

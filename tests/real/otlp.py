@@ -1,17 +1,22 @@
 #!/usr/bin/env python3
-"""OpenTelemetry's SDK for Python sends metrics and logs over HTTP and gRPC, and queries must return them.
+"""OpenTelemetry's SDK for Python sends metrics, logs and spans over HTTP and gRPC, and queries must return them.
 
-Metrics are sent once as cumulative values, and once as deltas for a tenant that stores deltas.
+Metrics are sent once as cumulative values, and once as deltas for a tenant that stores deltas. Spans are also sent by
+the exporter for Zipkin. agent_applications.py sends the same through the agent.
 """
 
+import json
 import os
 import time
+import urllib.parse
 from pathlib import Path
 
-from harness import Story, ask, virtual_environment, wait_for
+from harness import Failed, Story, ask, request, virtual_environment, wait_for
 
 # Later versions deprecate the module names for logs.
-REQUIREMENTS = ("opentelemetry-sdk>=1.40,<1.46", "opentelemetry-exporter-otlp>=1.40,<1.46")
+REQUIREMENTS = ("opentelemetry-sdk>=1.40,<1.46", "opentelemetry-exporter-otlp>=1.40,<1.46",
+                "opentelemetry-exporter-zipkin-json>=1.40,<1.46")
+SPAN_PROTOCOLS = ("http", "grpc", "zipkin")
 SETTINGS = """
 tenants: {real-otlp-delta: {otlp: {delta: keep}}}
 """
@@ -76,6 +81,36 @@ def check_answers(story, ouro, tenant, where):
         story.check(f"the line has the labels {want} {where}", got == want, labels)
 
 
+def ask_tempo(ouro, path, tenant):
+    status, text = request(f"{ouro.url}/tempo/api/{path}", headers={"X-Scope-OrgID": tenant})
+    if status != 200:
+        raise Failed(f"{path} answered {status}: {text[:500]}")
+    return json.loads(text)
+
+
+def send_spans(story, python, protocol, url, tenant):
+    sender = story.start(f"spans-{protocol}", python, "-B", "-W", "ignore::DeprecationWarning",
+                         Path(__file__).parent / "service/span_sender.py", protocol, url, tenant)
+    code = sender.process.wait(60)
+    story.check(f"the SDK sends spans by {protocol} without errors", code == 0 and not sender.output().strip(), sender.output())
+
+
+def check_spans(story, ouro, protocol, tenant, where):
+    root = '{resource.service.name="shop" && kind=server && span.http.route="/cart" && instrumentation:version="1.2"}'
+    queries = [root + ' > {name="SELECT größe" && kind=client && status=error && statusMessage="timed out"}']
+    if protocol == "zipkin":
+        queries += ['{span.items="3"}', '{event:name=~".*exception.*"}']
+    else:
+        queries += ['{span.items=3 && span.share=0.5 && span.cached=false && span.sizes="m"}',
+                    '{event.exception.type="TimeoutError" && link.why="retry"}']
+    for query in queries:
+        found = ask_tempo(ouro, f"search?q={urllib.parse.quote(query)}", tenant).get("traces", [])
+        story.check(f"{query} finds the trace of {tenant} {where}", len(found) == 1, found)
+    trace = ask_tempo(ouro, f"v2/traces/{found[0]['traceID']}", tenant)["trace"]
+    names = sorted(span["name"] for resource in trace["resourceSpans"] for scope in resource["scopeSpans"] for span in scope["spans"])
+    story.check(f"its id opens both spans {where}", names == ["GET /cart", "SELECT größe"], trace)
+
+
 def main():
     story = Story("otlp", __doc__)
     python = virtual_environment(*REQUIREMENTS)
@@ -93,11 +128,14 @@ def main():
             code = sender.process.wait(60)
             text = sender.output()
             story.check(f"the SDK sends {name} without errors", code == 0 and not text.strip(), text)
-        for name, check in checks.items():
-            check(story, ouro, f"real-otlp-{name}", "from heads")
-        ouro.flush()
-        for name, check in checks.items():
-            check(story, ouro, f"real-otlp-{name}", "from segments")
+        for protocol in SPAN_PROTOCOLS:
+            send_spans(story, python, protocol, ouro.url, f"real-otlp-{protocol}")
+        for where in ("from heads", "from segments"):
+            for name, check in checks.items():
+                check(story, ouro, f"real-otlp-{name}", where)
+            for protocol in SPAN_PROTOCOLS:
+                check_spans(story, ouro, protocol, f"real-otlp-{protocol}", where)
+            ouro.flush()
 
 
 if __name__ == "__main__":

@@ -6,7 +6,7 @@ import re
 import struct
 import time
 import urllib.parse
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -198,6 +198,36 @@ def pushes(size: int) -> Iterator[WorstRequest]:
         message = struct.pack(">BI", 0, len(body)) + body
         route = f"/opentelemetry.proto.collector.{service}/Export"
         yield WorstRequest("a resource for many rows", "POST", [route], {}, message, {"Content-Type": "application/grpc"})
+
+
+def span_pushes(size: int) -> Iterator[WorstRequest]:
+    """`size` is `limits.max_push_inflated`."""
+    now = time.time_ns()
+
+    def span(trace: int, number: int, more: bytes = b"") -> bytes:
+        ids = proto(1, struct.pack(">QQ", 1, trace)) + proto(2, struct.pack(">Q", number + 1))
+        return proto(2, ids + b"\x39" + struct.pack("<Q", now) + more)
+
+    def request(spans: Iterable[bytes], resource: bytes = b"") -> bytes:
+        return proto(1, proto(1, resource) + proto(2, b"".join(spans)))
+
+    numbers = range(size // 100)
+    chain = request(span(0, number, proto(4, struct.pack(">Q", number))) for number in numbers)
+    for name, body in [
+        ("a trace for each span", request(span(number, 0) for number in numbers)),
+        ("a chain of spans", chain),
+        ("one id for all spans", request(span(1, 0, proto(5, b"%d" % number)) for number in numbers)),
+        ("a key for each span", request(span(2, number, proto(9, proto(1, b"%d" % number))) for number in numbers)),
+        ("a resource for each span", b"".join(request([span(3, number)], attribute(b"n", b"%d" % number)) for number in numbers)),
+        ("empty links", request([span(4, 0, proto(13, b"") * (size // 3))])),
+        ("empty spans", request([proto(2, b"") * (size // 3)])),
+    ]:
+        yield WorstRequest(name, "POST", ["/otlp/v1/traces", "/v1/traces"], {}, pack(body), PROTOBUF | GZIP)
+    packed = pack(chain)
+    yield WorstRequest("a chain of spans", "POST", ["/opentelemetry.proto.collector.trace.v1.TraceService/Export"], {},
+                       struct.pack(">BI", 1, len(packed)) + packed, {"Content-Type": "application/grpc", "grpc-encoding": "gzip"})
+    untimed = b"[" + b",".join(b'{"traceId":"%x","id":"1"}' % (number + 1) for number in numbers) + b"]"
+    yield WorstRequest("spans without times", "POST", ["/api/v2/spans", "/zipkin/api/v2/spans"], {}, pack(untimed), JSON | GZIP)
 
 
 def documents() -> Iterator[WorstRequest]:
