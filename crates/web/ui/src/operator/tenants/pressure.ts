@@ -23,7 +23,10 @@ const LIMITS_BY_REASON: Record<string, string[]> = {
   greater_than_max_sample_age: ["reject_old"],
   too_far_in_future: ["creation_grace"],
   sample_too_old: ["out_of_order_window"],
-  beyond_retention: ["retention.logs", "retention.metrics"],
+  beyond_retention: ["retention.logs", "retention.metrics", "retention.traces"],
+  span_too_large: ["traces.max_span_size"],
+  too_many_attributes: ["traces.max_attributes"],
+  too_many_attribute_keys: ["traces.max_attribute_keys"],
 };
 /** Rows that a tenant wants to be dropped. */
 const INTENDED_REASONS = new Set(["replica_not_elected", "relabel_configuration"]);
