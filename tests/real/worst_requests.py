@@ -206,10 +206,10 @@ def span_pushes(size: int) -> Iterator[WorstRequest]:
 
     def span(trace: int, number: int, more: bytes = b"") -> bytes:
         ids = proto(1, struct.pack(">QQ", 1, trace)) + proto(2, struct.pack(">Q", number + 1))
-        return proto(2, ids + b"\x39" + struct.pack("<Q", now) + more)
+        return bytes(proto(2, ids + b"\x39" + struct.pack("<Q", now) + more))
 
     def request(spans: Iterable[bytes], resource: bytes = b"") -> bytes:
-        return proto(1, proto(1, resource) + proto(2, b"".join(spans)))
+        return bytes(proto(1, proto(1, resource) + proto(2, b"".join(spans))))
 
     numbers = range(size // 100)
     chain = request(span(0, number, proto(4, struct.pack(">Q", number))) for number in numbers)
