@@ -1,0 +1,91 @@
+//! Keeps what queries have decoded of parts. Parts never change, so entries are only evicted.
+
+use model::{ByteSize, TenantId};
+use quick_cache::sync::{Cache, DefaultLifecycle};
+use quick_cache::{OptionsBuilder, Weighter};
+use std::sync::Arc;
+use traces::{DecodedColumns, TraceIndex};
+
+/// About one column of a row group.
+const TYPICAL_ENTRY_BYTES: u64 = 128 << 10;
+/// The bytes of a key and of the cache's own record.
+const ENTRY_OVERHEAD_BYTES: usize = 256;
+
+/// Identifies a part.
+#[derive(Debug, PartialEq, Eq, Hash)]
+pub(crate) struct TracePartKey {
+    pub object: Arc<str>,
+    pub tenant: TenantId,
+}
+
+/// A part and a row group, or `None` for its trace index.
+type EntryKey = (Arc<TracePartKey>, Option<usize>);
+
+#[derive(Clone)]
+enum DecodedEntry {
+    /// The columns grow while they are cached, so this has the bytes at the time of insertion.
+    Columns(Arc<DecodedColumns>, usize),
+    Index(Arc<TraceIndex>),
+}
+
+#[derive(Clone)]
+struct DecodedEntryWeighter;
+
+impl Weighter<EntryKey, DecodedEntry> for DecodedEntryWeighter {
+    fn weight(&self, _: &EntryKey, entry: &DecodedEntry) -> u64 {
+        let bytes = match entry {
+            DecodedEntry::Columns(_, bytes) => *bytes,
+            DecodedEntry::Index(index) => index.memory_bytes(),
+        };
+        (bytes + ENTRY_OVERHEAD_BYTES) as u64
+    }
+}
+
+/// Decoded columns and trace indexes, shared by all queries.
+pub struct TraceCache(Cache<EntryKey, DecodedEntry, DecodedEntryWeighter>);
+
+impl TraceCache {
+    pub fn new(size: ByteSize) -> TraceCache {
+        let items = (size.0 / TYPICAL_ENTRY_BYTES) as usize + 1;
+        // With several shards, the trace index of a large block would not fit into one.
+        let options = OptionsBuilder::new().shards(1).estimated_items_capacity(items).weight_capacity(size.0).build();
+        TraceCache(match options {
+            Ok(options) => {
+                Cache::with_options(options, DecodedEntryWeighter, Default::default(), DefaultLifecycle::default())
+            }
+            Err(_) => Cache::with_weighter(items, size.0, DecodedEntryWeighter),
+        })
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Drops the entries of other objects than those for which `keeps` is true.
+    pub fn retain_objects(&self, keeps: impl Fn(&str) -> bool) {
+        self.0.retain(|(part, _), _| keeps(&part.object));
+    }
+
+    pub(crate) fn columns(&self, part: &Arc<TracePartKey>, group: usize) -> Option<Arc<DecodedColumns>> {
+        match self.0.get(&(part.clone(), Some(group)))? {
+            DecodedEntry::Columns(columns, _) => Some(columns),
+            DecodedEntry::Index(_) => None,
+        }
+    }
+
+    /// Must be called again when more columns have been decoded.
+    pub(crate) fn insert_columns(&self, part: &Arc<TracePartKey>, group: usize, columns: &Arc<DecodedColumns>) {
+        self.0.insert((part.clone(), Some(group)), DecodedEntry::Columns(columns.clone(), columns.memory_bytes()));
+    }
+
+    pub(crate) fn index(&self, part: &Arc<TracePartKey>) -> Option<Arc<TraceIndex>> {
+        match self.0.get(&(part.clone(), None))? {
+            DecodedEntry::Index(index) => Some(index),
+            DecodedEntry::Columns(..) => None,
+        }
+    }
+
+    pub(crate) fn insert_index(&self, part: &Arc<TracePartKey>, index: Arc<TraceIndex>) {
+        self.0.insert((part.clone(), None), DecodedEntry::Index(index));
+    }
+}

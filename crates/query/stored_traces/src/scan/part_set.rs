@@ -1,0 +1,211 @@
+//! The parts that one scan reads, and the threads that read them.
+
+use crate::budget::{HeldBytes, TraceBudget};
+use crate::error::ReadResult;
+use crate::part::TracePart;
+use crate::part::index_lookup::WantedTraces;
+use crate::part::readahead::SectionReadahead;
+use crate::source::{TraceJoinLimits, TraceSource};
+use eval::budget::EvalBudget;
+use eval::source::SourceError;
+use eval::threads::run_parallel;
+use model::TimeRange;
+use spans::{SpanTable, TraceId};
+use std::cmp::Reverse;
+use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use traces::SpanGroupMeta;
+
+/// How many row groups are read and prefetched together. The number grows, because a search often ends early.
+const FIRST_BATCH_GROUPS: usize = 1;
+pub(crate) const MAX_BATCH_GROUPS: usize = 64;
+pub(crate) const BATCH_GROWTH: usize = 4;
+/// Work that ends sooner is not worth starting threads.
+const SINGLE_THREAD_TIME: Duration = Duration::from_micros(500);
+
+/// What a query has inspected.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct TraceScanStats {
+    pub parts: u64,
+    pub row_groups: u64,
+    pub traces: u64,
+    pub spans: u64,
+}
+
+/// A row group of a [`PartSet`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct SpanGroupId {
+    part: u32,
+    group: u32,
+}
+
+/// The earliest start of the spans and traces that a query still needs. Its visitor raises it to end the scan.
+pub(crate) struct StartCutoff(AtomicI64);
+
+impl Default for StartCutoff {
+    fn default() -> StartCutoff {
+        StartCutoff(AtomicI64::new(i64::MIN))
+    }
+}
+
+impl StartCutoff {
+    pub fn admits(&self, start: i64) -> bool {
+        start >= self.0.load(Relaxed)
+    }
+
+    pub fn raise(&self, start: i64) {
+        self.0.fetch_max(start, Relaxed);
+    }
+}
+
+pub(crate) struct PartSet<'s> {
+    source: &'s dyn TraceSource,
+    parts: Vec<Arc<TracePart>>,
+    readahead: Arc<SectionReadahead>,
+    stats: Mutex<TraceScanStats>,
+    pub budget: Arc<dyn TraceBudget>,
+    pub eval_budget: EvalBudget<'s>,
+    pub limits: TraceJoinLimits,
+    pub cutoff: StartCutoff,
+}
+
+impl<'s> PartSet<'s> {
+    pub fn new(source: &'s dyn TraceSource, parts: Vec<Arc<TracePart>>) -> PartSet<'s> {
+        PartSet {
+            stats: Mutex::new(TraceScanStats { parts: parts.len() as u64, ..TraceScanStats::default() }),
+            readahead: Arc::default(),
+            budget: source.budget(),
+            eval_budget: source.eval_budget(),
+            limits: source.join_limits(),
+            cutoff: StartCutoff::default(),
+            source,
+            parts,
+        }
+    }
+
+    /// Opens the parts that have the spans which start in a range.
+    pub fn for_spans(source: &'s dyn TraceSource, range: TimeRange) -> ReadResult<PartSet<'s>> {
+        Ok(PartSet::new(source, source.parts(range)?))
+    }
+
+    /// Opens the parts that have any span of the traces in a range.
+    pub fn for_traces(source: &'s dyn TraceSource, range: TimeRange) -> ReadResult<PartSet<'s>> {
+        PartSet::for_spans(source, widen(range, source.max_trace_duration()))
+    }
+
+    /// Returns when the spans of a trace can start if it has one within `range`.
+    pub fn trace_window(&self, range: TimeRange) -> TimeRange {
+        widen(range, self.source.max_trace_duration())
+    }
+
+    pub fn new_charge(&self) -> HeldBytes {
+        HeldBytes::new(&self.budget)
+    }
+
+    pub fn stats(&self) -> TraceScanStats {
+        *self.stats.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn meta(&self, id: SpanGroupId) -> &SpanGroupMeta {
+        &self.parts[id.part as usize].row_groups()[id.group as usize]
+    }
+
+    pub fn count_spans(&self, groups: &[SpanGroupId]) -> usize {
+        groups.iter().map(|id| self.meta(*id).spans as usize).sum()
+    }
+
+    /// Returns the chosen row groups that the cutoff admits, those with the latest start first.
+    pub fn newest_groups(&self, is_chosen: impl Fn(&SpanGroupMeta) -> bool) -> Vec<SpanGroupId> {
+        let mut groups = Vec::new();
+        for (part, opened) in (0..).zip(&self.parts) {
+            let all = (0..).zip(opened.row_groups());
+            let chosen = all.filter(|(_, meta)| self.cutoff.admits(meta.starts.max) && is_chosen(meta));
+            groups.extend(chosen.map(|(group, _)| SpanGroupId { part, group }));
+        }
+        groups.sort_by_key(|id| Reverse(self.meta(*id).starts.max));
+        groups
+    }
+
+    /// Divides the result of [`Self::newest_groups`] into batches, up to the cutoff. Each is announced when it is taken.
+    pub fn batches<'g>(&'g self, mut groups: &'g [SpanGroupId]) -> impl Iterator<Item = &'g [SpanGroupId]> {
+        let mut size = FIRST_BATCH_GROUPS;
+        std::iter::from_fn(move || {
+            let admitted = groups.iter().take(size).take_while(|id| self.cutoff.admits(self.meta(**id).starts.max));
+            let batch = groups.split_off(..admitted.count()).filter(|batch| !batch.is_empty())?;
+            size = MAX_BATCH_GROUPS.min(size * BATCH_GROWTH);
+            self.announce(batch.to_vec());
+            self.count_inspected(batch);
+            Some(batch)
+        })
+    }
+
+    fn count_inspected(&self, groups: &[SpanGroupId]) {
+        let mut stats = self.stats.lock().unwrap_or_else(PoisonError::into_inner);
+        stats.row_groups += groups.len() as u64;
+        stats.traces += groups.iter().map(|id| u64::from(self.meta(*id).traces)).sum::<u64>();
+        stats.spans += self.count_spans(groups) as u64;
+    }
+
+    /// Tells the readahead which row groups are opened next.
+    pub fn announce(&self, mut groups: Vec<SpanGroupId>) {
+        groups.sort_unstable();
+        groups.dedup();
+        let runs = groups.chunk_by(|a, b| a.part == b.part && a.group + 1 == b.group).map(|run| {
+            let first = run[0].group as usize;
+            (self.parts[run[0].part as usize].reader().clone(), first..first + run.len())
+        });
+        self.readahead.announce(runs.collect());
+    }
+
+    /// Starts reading all columns of row groups.
+    pub fn prefetch_all_columns(&self, groups: &[SpanGroupId]) {
+        groups.iter().for_each(|id| self.parts[id.part as usize].reader().prefetch_row_group(id.group as usize));
+    }
+
+    pub fn open(&self, id: SpanGroupId) -> ReadResult<Arc<dyn SpanTable>> {
+        self.parts[id.part as usize].open_row_group(id.group as usize, &self.readahead)
+    }
+
+    /// Returns for each trace the row groups that may have it, sorted. Searches the parts that overlap `starts`.
+    pub fn locate(&self, ids: &[TraceId], starts: TimeRange) -> ReadResult<Vec<Vec<SpanGroupId>>> {
+        let wanted = WantedTraces::new(ids);
+        let parts = || (0..).zip(&self.parts).filter(|(_, part)| part.starts().overlaps(starts));
+        parts().for_each(|(_, part)| part.prefetch_traces(&wanted));
+        let memory = self.new_charge();
+        let mut located = vec![Vec::new(); ids.len()];
+        for (part, opened) in parts() {
+            let mut count = 0;
+            opened.find_traces(&wanted, &mut |position, group| {
+                located[position].push(SpanGroupId { part, group: group as u32 });
+                count += 1;
+            })?;
+            memory.add(count * size_of::<SpanGroupId>())?;
+        }
+        for groups in &mut located {
+            groups.sort_unstable();
+            groups.dedup();
+        }
+        Ok(located)
+    }
+
+    /// Calls `work` with each number below `count`, also on idle threads. Stops at the first error.
+    pub fn run_tasks(&self, count: usize, work: &(dyn Fn(usize) -> ReadResult<()> + Sync)) -> ReadResult<()> {
+        let next = AtomicUsize::new(0);
+        let take = || Some(next.fetch_add(1, Relaxed)).filter(|task| *task < count);
+        let started = Instant::now();
+        while started.elapsed() < SINGLE_THREAD_TIME {
+            let Some(task) = take() else { return Ok(()) };
+            work(task)?;
+        }
+        let remaining = count - next.load(Relaxed);
+        let split = |threads: usize| Ok::<_, SourceError>(vec![(); threads.min(remaining)]);
+        let run = |()| std::iter::from_fn(take).try_for_each(work).inspect_err(|_| next.store(count, Relaxed));
+        run_parallel(self.source.spare_threads(), split, run)?.into_iter().collect()
+    }
+}
+
+fn widen(range: TimeRange, margin: Duration) -> TimeRange {
+    let margin = i64::try_from(margin.as_nanos()).unwrap_or(i64::MAX);
+    TimeRange::new(range.min.saturating_sub(margin), range.max.saturating_add(margin))
+}

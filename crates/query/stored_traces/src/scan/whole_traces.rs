@@ -1,0 +1,224 @@
+//! Passes each trace that has a span in a range to a visitor, once and with all its spans.
+//!
+//! Row groups are scanned for candidates: fragments with a span that a match needs. The trace indexes then tell where
+//! else their traces are. The newest come first. A trace starts no later than any of its fragments, so candidates and
+//! row groups before the cutoff can be skipped.
+
+use super::join_plan::{LocatedTrace, plan_joins};
+use super::part_set::{BATCH_GROWTH, MAX_BATCH_GROUPS, PartSet, SpanGroupId};
+use crate::budget::HeldBytes;
+use crate::error::{ReadResult, column_error, traceql_error};
+use model::TimeRange;
+use spans::{NumberField, SpanTable, TraceFragment, TraceId};
+use std::cmp::Reverse;
+use std::collections::HashSet;
+use std::sync::{Mutex, PoisonError};
+use traceql::SpansetPipeline;
+
+/// Looking up all traces of a row group costs about as much as filtering this many row groups.
+const FILTERED_GROUPS_PER_LOOKUP: usize = 8;
+/// The same for a filter that has matched nothing, which text filters and attribute keys usually decide.
+const SKIPPED_GROUPS_PER_LOOKUP: usize = 32;
+/// The memory of a candidate until it has been visited.
+const CANDIDATE_BYTES: usize = 160;
+
+/// Takes a table and ascending positions of its fragments, at least one. Each is a whole trace.
+pub(crate) type WholeTraceVisitor<'v> = dyn Fn(&dyn SpanTable, &[u32]) -> ReadResult<()> + Sync + 'v;
+
+/// A fragment of a trace that may match.
+#[derive(Clone, Copy)]
+struct TraceCandidate {
+    id: TraceId,
+    times: TimeRange,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum CandidateRule {
+    /// The fragments that pass the candidate filter.
+    Filtered,
+    /// The traces in the range that continue in a row group outside of it.
+    ContinuedOutside,
+}
+
+pub(crate) struct WholeTraceScan<'s> {
+    parts: &'s PartSet<'s>,
+    /// Has a candidate filter.
+    pipeline: Option<&'s SpansetPipeline>,
+    required_id: Option<TraceId>,
+    range: TimeRange,
+    visit: &'s WholeTraceVisitor<'s>,
+    /// How many candidates are visited before the cutoff is first checked again.
+    first_candidates: usize,
+    has_candidates: bool,
+    /// The visited traces that have several fragments. Others are found only once anyway.
+    joined: HashSet<TraceId>,
+    joined_memory: HeldBytes,
+}
+
+impl<'s> WholeTraceScan<'s> {
+    /// Traces that `pipeline` cannot match may be left out. `parts` must come from [`PartSet::for_traces`].
+    pub fn new(
+        parts: &'s PartSet<'s>,
+        pipeline: Option<&'s SpansetPipeline>,
+        range: TimeRange,
+        visit: &'s WholeTraceVisitor<'s>,
+    ) -> WholeTraceScan<'s> {
+        WholeTraceScan {
+            pipeline: pipeline.filter(|pipeline| pipeline.has_candidate_filter() && !pipeline.matches_all()),
+            required_id: pipeline.and_then(SpansetPipeline::required_trace_id),
+            first_candidates: usize::MAX,
+            has_candidates: false,
+            joined: HashSet::new(),
+            joined_memory: parts.new_charge(),
+            parts,
+            range,
+            visit,
+        }
+    }
+
+    /// For a visitor that may raise the cutoff after this many traces.
+    pub fn expecting(self, traces: usize) -> WholeTraceScan<'s> {
+        WholeTraceScan { first_candidates: traces.max(1), ..self }
+    }
+
+    pub fn run(mut self) -> ReadResult<()> {
+        let range = self.range;
+        if let Some(id) = self.required_id {
+            return self.visit_candidates(vec![TraceCandidate { id, times: range }], CandidateRule::Filtered);
+        }
+        self.scan(&self.parts.newest_groups(|meta| meta.times.overlaps(range)), CandidateRule::Filtered)?;
+        if self.pipeline.is_some() {
+            self.scan_outside()?;
+        }
+        Ok(())
+    }
+
+    /// Finds the traces whose only candidate fragments are in row groups outside of the range, from the cheaper side.
+    fn scan_outside(&mut self) -> ReadResult<()> {
+        let parts = self.parts;
+        let range = self.range;
+        let window = parts.trace_window(range);
+        let inside = parts.newest_groups(|meta| meta.times.overlaps(range));
+        let outside = parts.newest_groups(|meta| !meta.times.overlaps(range) && meta.starts.overlaps(window));
+        let lookup_cost = if self.has_candidates { FILTERED_GROUPS_PER_LOOKUP } else { SKIPPED_GROUPS_PER_LOOKUP };
+        match parts.count_spans(&outside) <= parts.count_spans(&inside) * lookup_cost {
+            true => self.scan(&outside, CandidateRule::Filtered),
+            false => self.scan(&inside, CandidateRule::ContinuedOutside),
+        }
+    }
+
+    fn scan(&mut self, groups: &[SpanGroupId], rule: CandidateRule) -> ReadResult<()> {
+        let parts = self.parts;
+        for groups in parts.batches(groups) {
+            let memory = parts.new_charge();
+            let candidates = Mutex::new(Vec::new());
+            parts.run_tasks(groups.len(), &|task| {
+                let found = self.find_candidates(&*parts.open(groups[task])?, rule)?;
+                memory.add(found.len() * CANDIDATE_BYTES)?;
+                candidates.lock().unwrap_or_else(PoisonError::into_inner).extend(found);
+                Ok(())
+            })?;
+            self.visit_newest(candidates.into_inner().unwrap_or_else(PoisonError::into_inner), rule)?;
+        }
+        Ok(())
+    }
+
+    fn find_candidates(&self, table: &dyn SpanTable, rule: CandidateRule) -> ReadResult<Vec<TraceCandidate>> {
+        let rows = match self.pipeline.filter(|_| rule == CandidateRule::Filtered) {
+            Some(pipeline) => pipeline.candidate_rows(table, &self.parts.eval_budget).map_err(traceql_error)?,
+            None => None,
+        };
+        if rows.as_ref().is_some_and(|rows| rows.is_empty()) {
+            return Ok(Vec::new());
+        }
+        let is_candidate = |fragment: &&TraceFragment| match rule {
+            CandidateRule::Filtered => rows.as_ref().is_none_or(|rows| rows.has_any_in(fragment.rows.clone())),
+            CandidateRule::ContinuedOutside => fragment.times.overlaps(self.range),
+        };
+        let fragments = table.fragments().map_err(column_error)?.iter().filter(is_candidate);
+        Ok(fragments.map(|fragment| TraceCandidate { id: fragment.id, times: fragment.times }).collect())
+    }
+
+    /// Visits more and more candidates at a time, up to the cutoff.
+    fn visit_newest(&mut self, mut candidates: Vec<TraceCandidate>, rule: CandidateRule) -> ReadResult<()> {
+        self.has_candidates |= !candidates.is_empty();
+        candidates.sort_unstable_by_key(|candidate| Reverse(candidate.times.min));
+        let mut rest = &candidates[..];
+        let mut count = self.first_candidates;
+        loop {
+            let admitted = rest.partition_point(|candidate| self.parts.cutoff.admits(candidate.times.min));
+            if admitted == 0 {
+                return Ok(());
+            }
+            let (newest, older) = rest.split_at(admitted.min(count));
+            self.visit_candidates(newest.to_vec(), rule)?;
+            rest = older;
+            count = count.saturating_mul(BATCH_GROWTH);
+        }
+    }
+
+    fn visit_candidates(&mut self, candidates: Vec<TraceCandidate>, rule: CandidateRule) -> ReadResult<()> {
+        let parts = self.parts;
+        let joins = plan_joins(parts, self.locate_new_traces(candidates, rule)?)?;
+        for joins in joins.chunks(MAX_BATCH_GROUPS) {
+            parts.announce(joins.iter().flat_map(|join| &join.groups).take(2 * MAX_BATCH_GROUPS).copied().collect());
+            parts.run_tasks(joins.len(), &|task| {
+                joins[task].run(parts, |table, fragments| self.visit_in_range(table, fragments))
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Leaves out the traces that were visited before, and those that cannot have a span in the range.
+    fn locate_new_traces(
+        &mut self,
+        mut candidates: Vec<TraceCandidate>,
+        rule: CandidateRule,
+    ) -> ReadResult<Vec<LocatedTrace>> {
+        candidates.retain(|candidate| !self.joined.contains(&candidate.id));
+        candidates.sort_unstable_by_key(|candidate| candidate.id);
+        candidates.dedup_by_key(|candidate| candidate.id);
+        let ids: Vec<TraceId> = candidates.iter().map(|candidate| candidate.id).collect();
+        let Some(times) = candidates.iter().map(|candidate| candidate.times).reduce(TimeRange::union) else {
+            return Ok(Vec::new());
+        };
+        let mut traces = Vec::new();
+        for (candidate, groups) in candidates.iter().zip(self.parts.locate(&ids, self.parts.trace_window(times))?) {
+            let is_inside = |group: &SpanGroupId| self.parts.meta(*group).times.overlaps(self.range);
+            let is_needed = match rule {
+                CandidateRule::Filtered if groups.len() == 1 => candidate.times.overlaps(self.range),
+                CandidateRule::Filtered => groups.iter().any(is_inside),
+                CandidateRule::ContinuedOutside => !groups.iter().all(is_inside),
+            };
+            if is_needed {
+                traces.push(LocatedTrace { id: candidate.id, groups });
+            }
+        }
+        let before = self.joined.len();
+        self.joined.extend(traces.iter().filter(|trace| trace.groups.len() > 1).map(|trace| trace.id));
+        self.joined_memory.add((self.joined.len() - before) * 2 * size_of::<TraceId>())?;
+        Ok(traces)
+    }
+
+    fn visit_in_range(&self, table: &dyn SpanTable, positions: Vec<u32>) -> ReadResult<()> {
+        let fragments = table.fragments().map_err(column_error)?;
+        let mut in_range = Vec::with_capacity(positions.len());
+        for position in positions {
+            if has_span_in(table, &fragments[position as usize], self.range)? {
+                in_range.push(position);
+            }
+        }
+        if in_range.is_empty() { Ok(()) } else { (self.visit)(table, &in_range) }
+    }
+}
+
+/// Whether a span of the fragment overlaps the range. A pause between its spans does not count.
+fn has_span_in(table: &dyn SpanTable, fragment: &TraceFragment, range: TimeRange) -> ReadResult<bool> {
+    if range.contains(fragment.times.min) || range.contains(fragment.times.max) {
+        return Ok(true);
+    }
+    let starts = table.numbers(NumberField::Start).map_err(column_error)?;
+    let durations = table.numbers(NumberField::Duration).map_err(column_error)?;
+    let times_of = |row: usize| TimeRange::new(starts[row], starts[row].saturating_add(durations[row].max(0)));
+    Ok(fragment.rows.clone().any(|row| times_of(row as usize).overlaps(range)))
+}

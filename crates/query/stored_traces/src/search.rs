@@ -1,0 +1,96 @@
+//! Finds the newest traces that match a query.
+
+pub(crate) mod trace_match;
+
+use crate::budget::HeldBytes;
+use crate::error::{ReadResult, column_error, traceql_error};
+use crate::scan::part_set::{PartSet, TraceScanStats};
+use crate::scan::whole_traces::WholeTraceScan;
+use crate::source::TraceSource;
+use eval::source::SourceError;
+use model::TimeRange;
+use spans::{SpanTable, TraceId};
+use std::collections::{BTreeMap, HashSet};
+use std::sync::{Mutex, PoisonError};
+use trace_match::{TraceMatch, describe_traces};
+use traceql::{Spanset, SpansetPipeline};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TraceSearchOptions {
+    /// A trace is searched if one of its spans overlaps this.
+    pub range: TimeRange,
+    /// The maximum number of traces.
+    pub limit: usize,
+    pub spans_per_spanset: usize,
+}
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct TraceSearchResult {
+    /// Those that start last come first. They stay charged to the query.
+    pub traces: Vec<TraceMatch>,
+    pub stats: TraceScanStats,
+}
+
+/// Evaluates the pipeline on whole traces, and returns the matching ones that start last.
+pub fn search(
+    source: &dyn TraceSource,
+    pipeline: &SpansetPipeline,
+    options: &TraceSearchOptions,
+) -> Result<TraceSearchResult, SourceError> {
+    if options.limit == 0 {
+        return Ok(TraceSearchResult::default());
+    }
+    let parts = PartSet::for_traces(source, options.range)?;
+    let newest = NewestTraces { parts: &parts, pipeline, options, found: Mutex::default() };
+    let visit = |table: &dyn SpanTable, positions: &[u32]| newest.evaluate(table, positions);
+    WholeTraceScan::new(&parts, Some(pipeline), options.range, &visit).expecting(options.limit).run()?;
+    Ok(TraceSearchResult { traces: newest.finish(), stats: parts.stats() })
+}
+
+/// The newest matches so far.
+struct NewestTraces<'s> {
+    parts: &'s PartSet<'s>,
+    pipeline: &'s SpansetPipeline,
+    options: &'s TraceSearchOptions,
+    found: Mutex<BTreeMap<(i64, TraceId), (TraceMatch, HeldBytes)>>,
+}
+
+impl NewestTraces<'_> {
+    fn evaluate(&self, table: &dyn SpanTable, positions: &[u32]) -> ReadResult<()> {
+        let fragments = table.fragments().map_err(column_error)?;
+        let is_admitted = |position: &u32| self.parts.cutoff.admits(fragments[*position as usize].times.min);
+        let positions: Vec<u32> = positions.iter().copied().filter(is_admitted).collect();
+        let spansets = self.pipeline.evaluate(table, &positions, &self.parts.eval_budget).map_err(traceql_error)?;
+        // Fragments are in the order of their starts.
+        let by_trace = spansets.chunk_by(|a, b| a.fragment == b.fragment);
+        let traces: Vec<&[Spanset]> = by_trace.rev().take(self.options.limit).collect();
+        if traces.is_empty() {
+            return Ok(());
+        }
+        let shown = self.options.spans_per_spanset;
+        let matches = describe_traces(table, self.pipeline, &traces, shown, &self.parts.eval_budget);
+        matches.map_err(traceql_error)?.into_iter().try_for_each(|trace| self.insert(trace))
+    }
+
+    fn insert(&self, trace: TraceMatch) -> ReadResult<()> {
+        let memory = self.parts.new_charge();
+        memory.add(trace.memory_bytes())?;
+        let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
+        found.insert((trace.summary.times.min, trace.summary.id), (trace, memory));
+        if found.len() > self.options.limit {
+            found.pop_first();
+        }
+        if let Some(((oldest, _), _)) = found.first_key_value().filter(|_| found.len() == self.options.limit) {
+            self.parts.cutoff.raise(*oldest);
+        }
+        Ok(())
+    }
+
+    fn finish(self) -> Vec<TraceMatch> {
+        let found = self.found.into_inner().unwrap_or_else(PoisonError::into_inner);
+        found.values().for_each(|(_, memory)| memory.keep_for_answer());
+        // A trace that is longer than the maximum duration can be found in pieces.
+        let mut ids = HashSet::new();
+        found.into_values().rev().map(|(trace, _)| trace).filter(|trace| ids.insert(trace.summary.id)).collect()
+    }
+}

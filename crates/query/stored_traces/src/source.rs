@@ -1,0 +1,39 @@
+//! The interface from which traces are read. The querier implements it over heads and objects.
+
+use crate::budget::TraceBudget;
+use crate::part::TracePart;
+use eval::budget::EvalBudget;
+use eval::source::SourceError;
+use eval::threads::SpareThreads;
+use model::TimeRange;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The spans that one query can read.
+pub trait TraceSource: Sync {
+    /// Opens the parts that have the spans which start in a range. Each stored span is in exactly one of them.
+    fn parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError>;
+
+    /// How far apart the spans of a trace can be, and still be evaluated together.
+    fn max_trace_duration(&self) -> Duration;
+
+    fn budget(&self) -> Arc<dyn TraceBudget>;
+
+    /// Returns a budget for the working memory of TraceQL.
+    fn eval_budget(&self) -> EvalBudget<'_>;
+
+    fn spare_threads(&self) -> &SpareThreads;
+
+    fn join_limits(&self) -> TraceJoinLimits {
+        TraceJoinLimits { open_spans: 1 << 18, copied_spans: 1 << 16 }
+    }
+}
+
+/// Bounds the memory in which one thread joins fragments. No answer depends on it.
+#[derive(Debug, Clone, Copy)]
+pub struct TraceJoinLimits {
+    /// How many spans the row groups that are open together may have, unless one large trace needs more.
+    pub open_spans: usize,
+    /// How many spans are copied out of their row groups at a time. A larger trace stays in its row groups.
+    pub copied_spans: usize,
+}
