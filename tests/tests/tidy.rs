@@ -139,6 +139,8 @@ fn the_settings_page_is_current() {
     // Only debug builds verify by default.
     settings.ingester.logs.verify = false;
     settings.compactor.logs.verify = false;
+    settings.ingester.traces.verify = false;
+    settings.compactor.traces.verify = false;
     let defaults = toml::Value::try_from(&settings).expect("settings are written as TOML");
     let page = SettingsTypes::from_sources(&read_sources()).page("OuroSettings", &defaults);
     check_generated_page("docs/settings-reference.md", &page);

@@ -1,4 +1,4 @@
-//! The errors of logs and metrics.
+//! The errors of logs, metrics and traces.
 
 use model::Reason;
 use signals::SignalError;
@@ -12,6 +12,10 @@ pub enum BuiltinSignalError {
     #[error(transparent)]
     Metrics(#[from] metrics::MetricStoreError),
     #[error(transparent)]
+    Traces(#[from] traces::TraceStoreError),
+    #[error(transparent)]
+    SpanCounts(#[from] span_metrics::SpanCountsError),
+    #[error(transparent)]
     Eval(#[from] eval::EvalError),
     #[error(transparent)]
     LogQl(#[from] logql::LogqlError),
@@ -21,16 +25,32 @@ pub enum BuiltinSignalError {
     RowCountMismatch { rows: u64, found: u64 },
 }
 
+impl From<spans::SpanColumnError> for BuiltinSignalError {
+    fn from(error: spans::SpanColumnError) -> BuiltinSignalError {
+        BuiltinSignalError::Traces(error.into())
+    }
+}
+
+impl From<traceql::TraceqlError> for BuiltinSignalError {
+    fn from(error: traceql::TraceqlError) -> BuiltinSignalError {
+        match error {
+            traceql::TraceqlError::Column(error) => error.into(),
+            traceql::TraceqlError::Eval(error) => error.into(),
+        }
+    }
+}
+
 impl From<BuiltinSignalError> for SignalError {
     fn from(error: BuiltinSignalError) -> SignalError {
         let reason = match &error {
             BuiltinSignalError::MalformedBatch(error) => error.reason(),
             BuiltinSignalError::Logs(error) => error.reason(),
             BuiltinSignalError::Metrics(error) => error.reason(),
+            BuiltinSignalError::Traces(error) => error.reason(),
             BuiltinSignalError::Eval(error) => error.reason(),
             BuiltinSignalError::LogQl(error) => error.reason(),
             BuiltinSignalError::Selector(_) => Reason::BadInput,
-            BuiltinSignalError::RowCountMismatch { .. } => Reason::Internal,
+            BuiltinSignalError::SpanCounts(_) | BuiltinSignalError::RowCountMismatch { .. } => Reason::Internal,
         };
         SignalError::new(reason, error)
     }

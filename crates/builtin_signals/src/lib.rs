@@ -1,11 +1,12 @@
-//! Logs and metrics as implementations of `signals::SignalStore`, and the registry of the program.
+//! Logs, metrics and traces as implementations of `signals::SignalStore`, and the registry of the program.
 //!
-//! The crates `logs` and `metrics` have the heads and the formats. This one connects them to the protocol of heads, to
-//! the query languages for pushdown, and to delete requests.
+//! The crates `logs`, `metrics` and `traces` have the heads and the formats. This one connects them to the protocol of
+//! heads, to the query languages for pushdown and sampling, and to delete requests.
 
 mod error;
 mod log_signal;
 mod metric_signal;
+mod trace_signal;
 
 use log_signal::LogSignal;
 use logs::LogStoreSettings;
@@ -13,15 +14,20 @@ use metric_signal::MetricSignal;
 use metrics::MetricStoreSettings;
 use signals::SignalRegistry;
 use tenancy::TenantLimits;
+use trace_signal::TraceSignal;
+use traces::TraceStoreSettings;
 
 /// Returns all signals of the program. The settings say how they encode rows.
-pub fn registry(logs: &LogStoreSettings, metrics: &MetricStoreSettings) -> SignalRegistry {
-    SignalRegistry::default().with(LogSignal(logs.clone())).with(MetricSignal(*metrics))
+pub fn registry(logs: &LogStoreSettings, metrics: &MetricStoreSettings, traces: &TraceStoreSettings) -> SignalRegistry {
+    SignalRegistry::default()
+        .with(LogSignal(logs.clone()))
+        .with(MetricSignal(*metrics))
+        .with(TraceSignal(traces.clone()))
 }
 
 /// Returns all signals with their default settings, which suffice for everything but encoding.
 pub fn default_registry() -> SignalRegistry {
-    registry(&LogStoreSettings::default(), &MetricStoreSettings::default())
+    registry(&LogStoreSettings::default(), &MetricStoreSettings::default(), &TraceStoreSettings::default())
 }
 
 /// Checks the limits that depend on signals.
@@ -61,16 +67,40 @@ mod tests {
         check(shorter_retention(None, Some("")), Some("empty"));
         check(shorter_retention(Some("{app=\"a\"} | json"), None), Some("line filters"));
         check(shorter_retention(None, Some("rate(up[5m])")), Some("rate"));
+        let of_spans = |selector| ShorterRetention::new(Signal::Traces, selector, Duration::from_secs(10));
+        check(of_spans(r#"{ resource.service.name = "a" } || { trace:id = "ab" }"#), None);
+        check(of_spans("{ name = }"), Some("parse error"));
+        check(of_spans("{ trace:duration > 1s }"), Some("single spans"));
+        check(of_spans("{ kind = server } >> { status = error }"), Some("single spans"));
+        check(of_spans("{} | rate()"), Some("single spans"));
+    }
+
+    #[test]
+    fn sampling_settings_are_checked() {
+        let check = |keep: &str, share, want: Option<&str>| {
+            let mut limits = TenantLimits::default();
+            limits.traces.sampling.keep = keep.to_owned();
+            limits.traces.sampling.share = share;
+            let found = check_limits(&limits).err();
+            assert_eq!(found.is_some(), want.is_some(), "{keep}: {found:?}");
+            assert!(found.zip(want).is_none_or(|(why, want)| why.starts_with(want)), "{keep}");
+        };
+        check("{ status = error } || { trace:duration > 2s }", 0.0, None);
+        check("", 1.0, None);
+        check("{ status = }", 0.5, Some("traces.sampling.keep: { status = }: parse error"));
+        check("{} | rate()", 0.5, Some("traces.sampling.keep: {} | rate(): it must find traces"));
+        check("{}", 5.0, Some("traces.sampling.share is 5, it must be 0 to 1"));
+        check("{}", f64::NAN, Some("traces.sampling.share is NaN"));
     }
 
     #[test]
     fn settings_of_other_signals_are_refused() {
-        let traces = Signal::from_name("traces").expect("a reserved name");
+        let profiles = Signal::from_name("profiles").expect("a reserved name");
         let registry = default_registry();
         assert_eq!(registry.check_shards(ShardCounts::default()), Ok(()));
-        let shards = registry.check_shards(ShardCounts::default().with_count(traces, 1));
-        assert_eq!(shards, Err("shards.traces: this version of Ouro does not implement traces".to_owned()));
-        let retention = registry.check_retention(&RetentionSettings::default().with_period(traces, Duration::MAX));
-        assert_eq!(retention, Err("retention.traces: this version of Ouro does not implement traces".to_owned()));
+        let shards = registry.check_shards(ShardCounts::default().with_count(profiles, 1));
+        assert_eq!(shards, Err("shards.profiles: this version of Ouro does not implement profiles".to_owned()));
+        let retention = registry.check_retention(&RetentionSettings::default().with_period(profiles, Duration::MAX));
+        assert_eq!(retention, Err("retention.profiles: this version of Ouro does not implement profiles".to_owned()));
     }
 }

@@ -39,6 +39,8 @@ pub struct CompactorSettings {
     pub logs: logs::LogStoreSettings,
     /// How metrics are encoded.
     pub metrics: metrics::MetricStoreSettings,
+    /// How traces are encoded.
+    pub traces: traces::TraceStoreSettings,
 }
 
 impl Default for CompactorSettings {
@@ -55,6 +57,7 @@ impl Default for CompactorSettings {
             lease: Duration::from_secs(30),
             logs: logs::LogStoreSettings::default(),
             metrics: metrics::MetricStoreSettings::default(),
+            traces: traces::TraceStoreSettings::default(),
         }
     }
 }

@@ -36,6 +36,8 @@ pub struct IngesterSettings {
     pub logs: logs::LogStoreSettings,
     /// The encoding of metrics.
     pub metrics: metrics::MetricStoreSettings,
+    /// The encoding of traces.
+    pub traces: traces::TraceStoreSettings,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -64,8 +66,8 @@ pub struct FlushSettings {
 pub struct HeadMemorySettings {
     /// The memory limit of all heads. Above it, writes are refused with 503 until a flush has freed memory.
     pub heads: ByteSize,
-    /// Memory for recent log lines in encoded form, about a twentieth of their size. Above it, heads are flushed early,
-    /// and queries parse further lines from the journal, which takes up to 30 times as long.
+    /// Memory for recent log lines and spans in encoded form, a tenth to a twentieth of their size. Above it, heads are
+    /// flushed early, and queries parse further rows from the journal, which takes up to 30 times as long.
     pub parts: ByteSize,
     /// The memory limit of batches that are being logged and applied. Above it, writes are refused with 503.
     pub in_flight: ByteSize,
@@ -178,6 +180,7 @@ impl Default for IngesterSettings {
             consensus: consensus::ConsensusSettings::default(),
             logs: logs::LogStoreSettings::default(),
             metrics: metrics::MetricStoreSettings::default(),
+            traces: traces::TraceStoreSettings::default(),
         }
     }
 }

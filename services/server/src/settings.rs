@@ -83,7 +83,8 @@ impl Default for OuroSettings {
             tls: Default::default(),
             log: Default::default(),
             memory: Default::default(),
-            shards: ShardCounts::default(),
+            // More would cost Raft groups in every installation that has no traces.
+            shards: ShardCounts::default().with_count(model::Signal::Traces, 1),
             limits: TenantLimits::default(),
             tenants: BTreeMap::new(),
             limit_templates: BTreeMap::new(),
@@ -172,12 +173,12 @@ impl OuroSettings {
 
     /// The signals with the encoding of segments.
     pub fn ingester_signals(&self) -> SignalRegistry {
-        builtin_signals::registry(&self.ingester.logs, &self.ingester.metrics)
+        builtin_signals::registry(&self.ingester.logs, &self.ingester.metrics, &self.ingester.traces)
     }
 
     /// The signals with the encoding of blocks.
     pub fn compactor_signals(&self) -> SignalRegistry {
-        builtin_signals::registry(&self.compactor.logs, &self.compactor.metrics)
+        builtin_signals::registry(&self.compactor.logs, &self.compactor.metrics, &self.compactor.traces)
     }
 
     /// Whether other machines can act as any tenant.

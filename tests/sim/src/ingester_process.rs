@@ -83,7 +83,7 @@ async fn open_ingester(sim: &Simulation, name: &str, operations: Option<i64>) ->
     let node = ProcessNode::simulated(gate.clone());
     let shards = sim.lock().shards;
     let seat = (host.clone(), id);
-    let signals = builtin_signals::registry(&settings.logs, &settings.metrics);
+    let signals = builtin_signals::registry(&settings.logs, &settings.metrics, &settings.traces);
     let (ingester, routes) = simulated::join(seat, &mesh, settings, signals, shards, sim.bucket.open_store(), &node)?;
     let (gone, watched) = watch::channel(false);
     let process = SimulatedIngester {

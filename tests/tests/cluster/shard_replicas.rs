@@ -74,16 +74,20 @@ async fn shards_are_added_under_load() {
     let mut load = ClusterLoad::start(REPORT_FOLDER, "shards-raised", &cluster).await;
     assert_eq!(
         writable_shards(&cluster).await,
-        ShardCounts::from_iter([(model::Signal::Logs, 2), (model::Signal::Metrics, 2)])
+        ShardCounts::from_iter([(model::Signal::Logs, 2), (model::Signal::Metrics, 2), (model::Signal::Traces, 1)])
     );
-    load.begin_fault("2 shards of each signal become 5");
+    load.begin_fault("2 shards of logs and of metrics become 5");
     cluster.set_role_settings(Role::Ingester, "shards = {logs = 5, metrics = 5}\n");
     for name in cluster.ingesters() {
         restart_member(&mut cluster, &mut running, &name, PLACEMENT).await;
     }
     wait_until("the new shards are open for writes", async || {
         writable_shards(&cluster).await
-            == ShardCounts::from_iter([(model::Signal::Logs, 5), (model::Signal::Metrics, 5)])
+            == ShardCounts::from_iter([
+                (model::Signal::Logs, 5),
+                (model::Signal::Metrics, 5),
+                (model::Signal::Traces, 1),
+            ])
     })
     .await;
     cluster.wait_settled(3).await;

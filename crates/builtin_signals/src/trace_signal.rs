@@ -1,0 +1,168 @@
+//! Traces. A head is a list of batches, whose spans stay in the log, and encoded parts of them.
+
+mod counts;
+mod merge;
+mod sampling;
+mod select;
+
+use crate::error::BuiltinSignalError;
+use block::{HeadPart, PartSections, TenantPart};
+use control_state::FeatureVersion;
+use counts::TenantSpanCounter;
+use merge::TraceMerge;
+use model::{Matcher, Signal, TenantId};
+use select::TraceShardView;
+use signals::{
+    AdmittedBatch, EmitReply, HeadContext, MergeRequest, PartContents, PartTask, PayloadLocation, QueryResources,
+    SamplingRule, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
+};
+use std::sync::Arc;
+use tenancy::TenantLimits;
+use traces::{FrozenSpans, SpanEncoder, SpanGroupTask, TraceHead, TracePartReader, TraceStoreSettings};
+use wire::batch::ShardBatch;
+
+pub struct TraceSignal(pub TraceStoreSettings);
+
+pub struct TraceShardHead {
+    spans: TraceHead,
+    wake_part_worker: Arc<dyn Fn() + Send + Sync>,
+}
+
+impl SignalStore for TraceSignal {
+    const PROFILE: SignalProfile = SignalProfile {
+        signal: Signal::Traces,
+        min_version: FeatureVersion::TRACES,
+        admits_inline: true,
+        encodes_parts: true,
+        rows_limit: "limits.query_memory",
+    };
+
+    type Head = TraceShardHead;
+    type Decoded = ();
+    type Frozen = FrozenSpans;
+    type View = TraceShardView;
+    type Reader = TracePartReader;
+    type Merge = TraceMerge;
+    type Error = BuiltinSignalError;
+
+    fn new_head(&self, context: &HeadContext) -> TraceShardHead {
+        let HeadContext { limits, pool, wake_part_worker } = context.clone();
+        let encoder = SpanEncoder { settings: self.0.clone(), pool, counter: Box::new(TenantSpanCounter(limits)) };
+        TraceShardHead { spans: TraceHead::new(encoder), wake_part_worker }
+    }
+
+    /// Spans are accepted in any order and of any age, so there is nothing to check.
+    fn admit(
+        _: &TraceShardHead,
+        batch: ShardBatch,
+        _: &TenantLimits,
+        _: u32,
+    ) -> Result<AdmittedBatch<()>, Self::Error> {
+        Ok(AdmittedBatch::unchanged(batch))
+    }
+
+    fn apply(
+        head: &TraceShardHead,
+        index: u64,
+        batch: &ShardBatch,
+        _: Option<()>,
+        location: PayloadLocation,
+    ) -> Result<(), Self::Error> {
+        let has_full_group = head.spans.apply(index, &batch.header, Box::new(move || location.read()))?;
+        if has_full_group {
+            (head.wake_part_worker)();
+        }
+        Ok(())
+    }
+
+    fn stats(head: &TraceShardHead) -> ShardHeadStats {
+        let active = head.spans.active_counts();
+        let total = head.spans.total_counts();
+        ShardHeadStats {
+            rows: total.spans,
+            raw_bytes: total.raw_bytes,
+            memory_bytes: total.memory_bytes,
+            flushed_bytes: total.memory_bytes,
+            series: 0,
+            active_rows: active.spans,
+            active_raw_bytes: active.raw_bytes,
+        }
+    }
+
+    fn freeze(head: &TraceShardHead, through: u64) -> FrozenSpans {
+        head.spans.freeze(through)
+    }
+
+    fn encode(frozen: &FrozenSpans) -> Result<Vec<TenantPart>, Self::Error> {
+        Ok(frozen.encode()?)
+    }
+
+    fn drop_frozen(head: &TraceShardHead, through: u64) {
+        head.spans.drop_frozen(through);
+    }
+
+    fn view(head: &TraceShardHead) -> TraceShardView {
+        TraceShardView { spans: head.spans.view(), pending: Vec::new() }
+    }
+
+    fn may_have_tenant(view: &TraceShardView, tenant: &TenantId) -> bool {
+        view.spans.has_tenant(tenant)
+    }
+
+    fn select(
+        view: &TraceShardView,
+        query: &ShardQuery,
+        resources: &QueryResources,
+        emit: EmitReply<'_>,
+    ) -> Result<(), Self::Error> {
+        view.answer_query(query, resources, emit)
+    }
+
+    fn part_tasks(head: &TraceShardHead) -> Vec<PartTask> {
+        let to_step = |task: SpanGroupTask| -> PartTask {
+            Box::new(move || task().map(|()| false).map_err(|error| BuiltinSignalError::Traces(error).into()))
+        };
+        head.spans.group_tasks().into_iter().map(to_step).collect()
+    }
+
+    fn part_bytes(head: &TraceShardHead) -> u64 {
+        head.spans.part_bytes()
+    }
+
+    fn split_parts(view: TraceShardView, query: &ShardQuery) -> (Vec<Arc<HeadPart>>, TraceShardView) {
+        view.split_parts(query)
+    }
+
+    fn open_part(sections: Arc<dyn PartSections>) -> Result<TracePartReader, Self::Error> {
+        Ok(TracePartReader::open(sections)?)
+    }
+
+    fn verify(reader: &TracePartReader) -> Result<u64, Self::Error> {
+        reader.verify()?;
+        counts::read_counts(reader)?;
+        Ok(reader.rows())
+    }
+
+    fn describe(reader: &TracePartReader) -> Result<PartContents, Self::Error> {
+        let fragments = reader.row_groups().iter().map(|group| u64::from(group.traces)).sum();
+        Ok(PartContents { series: fragments, sizes: reader.sizes()? })
+    }
+
+    fn merge(&self, inputs: &[TracePartReader], request: &MergeRequest<'_>) -> Result<TraceMerge, Self::Error> {
+        TraceMerge::new(inputs, request, &self.0)
+    }
+
+    /// Spans have no labels, so there are no matchers.
+    fn parse_selector(selector: &str) -> Result<Vec<Matcher>, Self::Error> {
+        delete_filter::check_span_selector(selector)?;
+        Ok(Vec::new())
+    }
+
+    fn check_limits(limits: &TenantLimits) -> Result<(), String> {
+        sampling::SamplingPolicy::parse(&limits.traces.sampling).map(drop)
+    }
+
+    fn sampling_rule(limits: &TenantLimits) -> Option<SamplingRule> {
+        sampling::sampling_rule(&limits.traces)
+    }
+}

@@ -1,0 +1,137 @@
+//! Decides which traces a merge keeps once they are old (`limits.traces.sampling`).
+//!
+//! A trace is dropped only if the merge has all of it. Its other fragments could have the span that `keep` finds.
+
+use crate::error::BuiltinSignalError;
+use block::PartSections;
+use eval::budget::EvalBudget;
+use model::Reason;
+use signals::{MergeRequest, SamplingRule};
+use spans::{GatheredSpans, SpanRun, SpanTable, TraceFragment, TraceId};
+use std::collections::HashSet;
+use std::sync::Arc;
+use tenancy::{TraceLimits, TraceSamplingSettings};
+use traceql::{RowSet, SpansetPipeline, TraceqlBody};
+use traces::{TraceIndex, TracePartReader, TraceStoreError};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+pub struct SamplingPolicy {
+    /// `None` finds no trace.
+    keep: Option<SpansetPipeline>,
+    share: f64,
+}
+
+impl SamplingPolicy {
+    /// The error names the key.
+    pub fn parse(settings: &TraceSamplingSettings) -> Result<SamplingPolicy, String> {
+        let TraceSamplingSettings { keep, share, .. } = settings;
+        if !(0.0..=1.0).contains(share) {
+            return Err(format!("traces.sampling.share is {share}, it must be 0 to 1"));
+        }
+        if keep.trim().is_empty() {
+            return Ok(SamplingPolicy { keep: None, share: *share });
+        }
+        match traceql::parse(keep).map(|query| query.body) {
+            Ok(TraceqlBody::Search(pipeline)) => Ok(SamplingPolicy { keep: Some(pipeline), share: *share }),
+            Ok(TraceqlBody::Metrics(_)) => {
+                Err(format!("traces.sampling.keep: {keep}: it must find traces, not compute metrics"))
+            }
+            Err(error) => Err(format!("traces.sampling.keep: {keep}: {error}")),
+        }
+    }
+
+    /// A larger share has all traces of a smaller one.
+    fn is_in_share(&self, id: TraceId) -> bool {
+        let position = (id.stable_hash() >> 11) as f64 / (1u64 << 53) as f64;
+        position < self.share
+    }
+
+    fn find_kept_rows(&self, table: &dyn SpanTable) -> Result<RowSet, BuiltinSignalError> {
+        let Some(keep) = &self.keep else { return Ok(RowSet::none(0)) };
+        // The size of a row group bounds this work.
+        Ok(keep.matching_rows(table, &EvalBudget::new(usize::MAX, &|| false))?)
+    }
+}
+
+pub fn sampling_rule(limits: &TraceLimits) -> Option<SamplingRule> {
+    let TraceSamplingSettings { after, keep, share } = &limits.sampling;
+    // As for retention, zero means never.
+    let after = after.filter(|after| !after.is_zero() && *share < 1.0)?;
+    Some(SamplingRule {
+        version: xxh3_64_with_seed(keep.as_bytes(), share.to_bits()),
+        after,
+        reach: limits.max_duration,
+    })
+}
+
+pub struct TraceSampler {
+    policy: SamplingPolicy,
+    /// The hashes, as indexes have them, of the traces that other objects may have too.
+    shared_traces: HashSet<u64>,
+}
+
+pub struct SampledTraces {
+    pub kept: Arc<dyn SpanTable>,
+    pub dropped: GatheredSpans,
+}
+
+impl TraceSampler {
+    /// Returns `None` if the merge keeps all traces. Blocks.
+    pub fn for_merge(
+        inputs: &[TracePartReader],
+        request: &MergeRequest<'_>,
+    ) -> Result<Option<TraceSampler>, BuiltinSignalError> {
+        let Some(neighbours) = request.sampling_neighbours else { return Ok(None) };
+        let why = match SamplingPolicy::parse(&request.limits.traces.sampling) {
+            Ok(policy) => match find_shared_traces(inputs, neighbours) {
+                Ok(shared_traces) => return Ok(Some(TraceSampler { policy, shared_traces })),
+                Err(error) if matches!(error.reason(), Reason::Unavailable | Reason::Timeout) => {
+                    return Err(error.into());
+                }
+                Err(damage) => damage.to_string(),
+            },
+            Err(why) => why,
+        };
+        tracing::error!(tenant = %request.tenant, why, "cannot sample a block; all its traces are kept");
+        Ok(None)
+    }
+
+    /// Divides the traces of a table. Returns `None` if all are kept.
+    pub fn sample(
+        &self,
+        table: &Arc<dyn SpanTable>,
+        is_whole: impl Fn(TraceId) -> bool,
+    ) -> Result<Option<SampledTraces>, BuiltinSignalError> {
+        let kept_rows = self.policy.find_kept_rows(&**table)?;
+        let is_kept = |fragment: &&TraceFragment| {
+            self.policy.is_in_share(fragment.id)
+                || kept_rows.has_any_in(fragment.rows.clone())
+                || !is_whole(fragment.id)
+                || self.shared_traces.contains(&TraceIndex::hash_of(fragment.id))
+        };
+        let (kept, dropped): (Vec<&TraceFragment>, Vec<&TraceFragment>) = table.fragments()?.iter().partition(is_kept);
+        if dropped.is_empty() {
+            return Ok(None);
+        }
+        let gather = |fragments: Vec<&TraceFragment>| {
+            let runs = fragments.into_iter().map(|fragment| SpanRun::of_fragment(0, fragment)).collect();
+            GatheredSpans::new(vec![table.clone()], runs)
+        };
+        Ok(Some(SampledTraces { kept: Arc::new(gather(kept)?), dropped: gather(dropped)? }))
+    }
+}
+
+/// Compares the trace indexes, with one neighbour's in memory at a time.
+fn find_shared_traces(
+    inputs: &[TracePartReader],
+    neighbours: &[Arc<dyn PartSections>],
+) -> Result<HashSet<u64>, TraceStoreError> {
+    let own: Vec<TraceIndex> = inputs.iter().map(TracePartReader::trace_index).collect::<Result<_, _>>()?;
+    let mut shared = HashSet::new();
+    for sections in neighbours {
+        let other = TracePartReader::open(sections.clone())?.trace_index()?;
+        let hashes = own.iter().flat_map(|index| index.entries()).map(|(hash, _)| hash);
+        shared.extend(hashes.filter(|hash| other.row_groups_of_hash(*hash).next().is_some()));
+    }
+    Ok(shared)
+}
