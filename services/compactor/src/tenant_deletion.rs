@@ -15,9 +15,9 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use catalog::Catalog;
 use catalog::object_name::LINK_FOLDER;
-use deletes::{DeleteCommand, DeleteProgress, DeleteReply};
-use model::TenantId;
+use deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
 use model::clock::unix_millis;
+use model::{ShardCounts, Signal, TenantId, TimeRange};
 use serde::Serialize;
 use tenancy::RequestCaller;
 
@@ -54,6 +54,23 @@ async fn request_deletion(compactor: &Compactor, tenant: &TenantId) -> Result<()
         }
     }
     delete_documents(&compactor.merger.store, LINK_FOLDER, tenant).await
+}
+
+/// Whether a request belongs to a deletion of its tenant that was not cancelled. A later signal needs a request only if the
+/// tenant has stored rows of it from that time, since an upgrade can give the signal its first shards afterwards.
+pub fn deletes_tenant(catalog: &Catalog, tenant: &TenantId, request: &DeleteRequest, shards: ShardCounts) -> bool {
+    let has_earlier_rows = |signal: Signal| {
+        let earlier = TimeRange::new(i64::MIN, request.created.saturating_mul(signal.units_per_milli()));
+        catalog.segments().any(|segment| segment.shard.signal == signal && segment.has_rows(tenant, earlier))
+            || catalog.tenant_blocks(tenant, signal).iter().any(|block| block.has_rows(tenant, earlier))
+    };
+    let needed = shards.signals().filter(|signal| signal.is_initial() || has_earlier_rows(*signal));
+    request.is_whole_tenant()
+        && catalog.deletes().deletes_tenant(
+            tenant,
+            request,
+            needed.map(|signal| (signal, shards.count(signal))).collect(),
+        )
 }
 
 /// `GET /compactor/delete_tenant_status`
@@ -113,7 +130,26 @@ impl DeletionStatus {
 mod tests {
     use super::*;
     use crate::test_catalogs::{catalog_with, replace_by_block, segment_entry};
-    use model::Signal;
+
+    #[test]
+    fn a_deletion_continues_when_a_signal_gets_its_first_shards() {
+        let check = |segments: Vec<catalog::SegmentEntry>, want: bool| {
+            let mut catalog = catalog_with(segments);
+            let tenant = TenantId::new("a").expect("a name");
+            for signal in Signal::INITIAL {
+                let tenant = tenant.clone();
+                let query = String::new();
+                let command = DeleteCommand::Request { tenant, signal, query, start: i64::MIN, end: 9, created: 7 };
+                catalog.apply(&catalog::CatalogCommand::Delete { command, epoch: None }.encode());
+            }
+            let request = &catalog.deletes().tenant_requests(&tenant)[0];
+            let shards = ShardCounts::default().with_count(Signal::Traces, 1);
+            assert_eq!(deletes_tenant(&catalog, &tenant, request, shards), want);
+        };
+        check(Vec::new(), true);
+        // The request for these spans was cancelled.
+        check(vec![segment_entry(Signal::Traces, 0, 0, 0)], false);
+    }
 
     #[test]
     fn a_tenant_is_deleted_when_no_object_has_its_data() {
