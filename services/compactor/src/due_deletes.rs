@@ -1,6 +1,7 @@
 //! Finds the objects with rows to delete, because of delete requests or shorter retentions. These are pure functions of
 //! the catalog and the time.
 
+use crate::due_sampling::DueSampling;
 use catalog::{BlockEntry, Catalog, MergeInputs, SegmentEntry};
 use deletes::{DeleteRequest, DeleteRequests};
 use model::{Signal, TenantId};
@@ -15,6 +16,7 @@ pub struct DueDeletes {
     requests: BTreeMap<TenantId, Vec<Arc<DeleteRequest>>>,
     /// Rows that have passed a shorter retention, as delete requests.
     expired: BTreeMap<TenantId, Vec<Arc<DeleteRequest>>>,
+    pub sampling: DueSampling,
 }
 
 impl DueDeletes {
@@ -26,7 +28,7 @@ impl DueDeletes {
         for (tenant, request) in deletes.open_requests().filter(|(_, request)| is_due(request)) {
             requests.entry(tenant.clone()).or_default().push(request.clone());
         }
-        DueDeletes { requests, expired: BTreeMap::new() }
+        DueDeletes { requests, ..DueDeletes::default() }
     }
 
     /// Adds the rows that have passed a shorter retention. `now` is in Unix milliseconds.

@@ -16,6 +16,7 @@ mod compactor;
 mod control_group;
 mod counters;
 mod due_deletes;
+mod due_sampling;
 mod error;
 mod lease;
 mod merge_loop;

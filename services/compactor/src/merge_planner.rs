@@ -64,13 +64,20 @@ pub struct MergePlanner<'a> {
 
 impl MergePlanner<'_> {
     /// Returns the next job: first objects with rows to delete, then segments, which slow down queries most, then
-    /// blocks.
+    /// blocks to merge, and then one to sample.
     pub fn next_job(&self) -> Option<MergeJob> {
         if let Some(job) = self.signals.iter().find_map(|signal| self.delete_job(*signal)) {
             return Some(job);
         }
         let segment_job = self.signals.iter().find_map(|signal| self.segment_job(*signal));
-        segment_job.or_else(|| self.signals.iter().find_map(|signal| self.block_job(*signal)))
+        let merge_job = segment_job.or_else(|| self.signals.iter().find_map(|signal| self.block_job(*signal)));
+        merge_job.or_else(|| self.sampling_job())
+    }
+
+    fn sampling_job(&self) -> Option<MergeJob> {
+        let mut due = self.catalog.blocks().filter(|block| self.due.sampling.is_due(block));
+        let block = due.find(|block| self.is_available(&block.name))?;
+        Some(self.new_job(block.signal, MergeInputs { segments: Vec::new(), blocks: vec![block.clone()] }))
     }
 
     /// Returns adjacent segments, the first of which has rows to delete, or one block that has some.
@@ -211,10 +218,10 @@ impl MergePlanner<'_> {
 
     fn can_merge_block(&self, block: &BlockEntry, wider: u8) -> bool {
         let is_small = block.raw_bytes < self.settings.block_bytes.0 / 2;
-        // Rows with a shorter retention are removed first, so that they do not stay for as long as a wide block.
+        // Shorter retentions and sampling come first, so that their rows do not stay for as long as a wide block.
         is_small
             && block.level < MAX_LEVEL + wider
-            && (wider == 0 || self.due.has_no_expired_rows(block))
+            && (wider == 0 || (self.due.has_no_expired_rows(block) && !self.due.sampling.is_unsampled(block)))
             && self.is_available(&block.name)
     }
 

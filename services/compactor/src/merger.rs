@@ -2,12 +2,13 @@
 
 use crate::control_group::ControlGroup;
 use crate::due_deletes::DueDeletes;
+use crate::due_sampling::{DueSampling, MergeSampling, find_neighbours};
 use crate::error::CompactorError;
 use crate::lease::HeldLease;
 use crate::merge_planner::MergeJob;
 use crate::merge_progress::{MergeProgress, ProgressGuard};
 use crate::settings::CompactorSettings;
-use block::{BlockMeta, SegmentReader, TenantPart};
+use block::{BlockMeta, PartSections, SegmentReader, TenantPart};
 use bytes::Bytes;
 use catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, ObjectName, RowPlace};
 use deletes::DeleteRequest;
@@ -18,6 +19,7 @@ use objects::ObjectStorage;
 use signals::{MergeRequest, MergedParts, RegisteredSignal, SignalRegistry};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 use telemetry::child_span;
 use tenancy::{LimitTable, TenantLimits};
 use tracing::Instrument;
@@ -54,9 +56,12 @@ impl BlockMerger {
     /// Returns the requests whose rows are left out of merges.
     pub fn due_deletes(&self, catalog: &Catalog) -> Arc<DueDeletes> {
         let due = DueDeletes::new(catalog.deletes(), unix_millis(), self.settings.delete_delay);
-        Arc::new(
-            due.with_retention(catalog, unix_millis(), |tenant| self.limits.tenant_limits(tenant).retention.clone()),
-        )
+        let retention = |tenant: &TenantId| self.limits.tenant_limits(tenant).retention.clone();
+        let mut due = due.with_retention(catalog, unix_millis(), retention);
+        due.sampling = DueSampling::new(catalog, unix_millis(), |tenant, signal| {
+            self.signals.get(signal).ok()?.sampling_rule(&self.limits.tenant_limits(tenant))
+        });
+        Arc::new(due)
     }
 
     /// Runs a job. If it fails, it leaves only unreferenced objects, which are deleted later. `now` is in Unix
@@ -110,10 +115,31 @@ impl BlockMerger {
 
     /// Opens the inputs, oldest rows first.
     async fn open_inputs(&self, job: &MergeJob) -> Result<Vec<SegmentReader>, CompactorError> {
-        let names = job.sources.clone().unwrap_or_else(|| job.names());
+        self.open_objects(job.sources.clone().unwrap_or_else(|| job.names())).await
+    }
+
+    async fn open_objects(&self, names: Vec<String>) -> Result<Vec<SegmentReader>, CompactorError> {
         let objects: Vec<_> = names.iter().map(|name| self.store.object(name)).collect();
         let open = move || objects.into_iter().map(SegmentReader::open).collect::<Result<Vec<_>, _>>();
         Ok(self.compute.run(WorkKind::Compactions, open).await?)
+    }
+
+    /// Opens the tenant's parts that sampling must compare the inputs with. Returns `None` if one is damaged or lost.
+    async fn open_neighbours(
+        &self,
+        job: &MergeJob,
+        tenant: &TenantId,
+        reach: Duration,
+    ) -> Result<Option<Vec<Arc<dyn PartSections>>>, CompactorError> {
+        let catalog = self.control.catalog(0).await?;
+        match self.open_objects(find_neighbours(&catalog, &job.inputs, reach)).await {
+            Ok(objects) => Ok(Some(objects.iter().filter_map(|object| object.tenant_sections(tenant)).collect())),
+            Err(error) if error.is_transient() => Err(error),
+            Err(error) => {
+                tracing::error!(%tenant, %error, "cannot sample a block; all its rows are kept");
+                Ok(None)
+            }
+        }
     }
 
     /// Writes the blocks of one tenant.
@@ -129,11 +155,21 @@ impl BlockMerger {
         let without = job.due.requests_for(&job.inputs, job.signal, tenant);
         let passed = job.due.expired_for(&job.inputs, job.signal, tenant);
         let signal = self.signals.get(job.signal).map_err(CompactorError::UnknownSignal)?.clone();
+        let limits = self.limits.tenant_limits(tenant);
+        // A repair reads the sources of its blocks, which may not be sampled. The limits may have changed since the plan.
+        let is_valid =
+            |sampling: &MergeSampling| job.sources.is_none() && signal.sampling_rule(&limits) == Some(sampling.rule);
+        let sampling = job.due.sampling.for_merge(&job.inputs).filter(is_valid);
+        let sampling_neighbours = match sampling {
+            Some(MergeSampling { rule, is_needed: true }) => self.open_neighbours(job, tenant, rule.reach).await?,
+            _ => None,
+        };
         let merge = TenantMerge {
             signal,
             inputs: inputs.clone(),
             tenant: tenant.clone(),
-            limits: self.limits.tenant_limits(tenant),
+            limits,
+            sampling_neighbours,
             range: TimeRange::new(oldest, i64::MAX),
             deletes: without.iter().chain(&passed).cloned().collect(),
             block_bytes: self.settings.block_bytes.0,
@@ -148,7 +184,8 @@ impl BlockMerger {
             parts = rest;
             let Some(part) = part.transpose().map_err(failed)? else { break };
             found += part.rows;
-            let (entry, data) = self.build_block(job, part, (&without, &passed), (lease.epoch, added.len() as u32));
+            let (mut entry, data) = self.build_block(job, part, (&without, &passed), (lease.epoch, added.len() as u32));
+            entry.shortened.extend(sampling.map(|sampling| sampling.rule.version));
             fail::fail_point!("compact::before_upload");
             lease.check_valid()?;
             let span = child_span!("upload", object = entry.name, rows = entry.rows, bytes = entry.bytes);
@@ -223,6 +260,7 @@ struct TenantMerge {
     inputs: Arc<Vec<SegmentReader>>,
     tenant: TenantId,
     limits: Arc<TenantLimits>,
+    sampling_neighbours: Option<Vec<Arc<dyn PartSections>>>,
     /// The times within the tenant's retention.
     range: TimeRange,
     deletes: Vec<Arc<DeleteRequest>>,
@@ -232,7 +270,7 @@ struct TenantMerge {
 impl TenantMerge {
     /// Opens the tenant's parts of the inputs. Blocks.
     fn begin(self, scratch: &Path) -> Result<MergedParts, CompactorError> {
-        let TenantMerge { signal, inputs, tenant, limits, range, deletes, block_bytes } = self;
+        let TenantMerge { signal, inputs, tenant, limits, sampling_neighbours, range, deletes, block_bytes } = self;
         let entries: Vec<_> = inputs.iter().filter_map(|input| input.directory().part(&tenant)).collect();
         // Create blocks of similar size, rather than full ones and a small rest.
         let raw_bytes: u64 = entries.iter().map(|part| part.raw_bytes).sum();
@@ -249,7 +287,7 @@ impl TenantMerge {
             deletes: &deletes,
             part_bytes,
             expected_rows,
-            sampling_neighbours: None,
+            sampling_neighbours: sampling_neighbours.as_deref(),
         };
         let parts = signal.merge(sections, &request);
         parts.map_err(|source| CompactorError::Merge { signal: signal.profile().signal, tenant, source })

@@ -1,0 +1,135 @@
+//! Finds the blocks that are old enough to be sampled. These are pure functions of the catalog, the rules and the time.
+//!
+//! A block lists the version of the rule that it was sampled by among those of its shorter retentions.
+
+use catalog::{BlockEntry, Catalog, MergeInputs};
+use model::{Signal, TenantId, TimeRange};
+use signals::SamplingRule;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+#[derive(Debug, Default)]
+pub struct DueSampling {
+    rules: BTreeMap<TenantId, BTreeMap<Signal, SamplingRule>>,
+    /// In Unix milliseconds.
+    now: i64,
+}
+
+/// What a merge does about sampling. Its blocks count as sampled either way.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct MergeSampling {
+    pub rule: SamplingRule,
+    /// False if all inputs were sampled before.
+    pub is_needed: bool,
+}
+
+impl DueSampling {
+    /// `now` is in Unix milliseconds.
+    pub fn new(
+        catalog: &Catalog,
+        now: i64,
+        rule_of: impl Fn(&TenantId, Signal) -> Option<SamplingRule>,
+    ) -> DueSampling {
+        let mut rules: BTreeMap<TenantId, BTreeMap<Signal, SamplingRule>> = BTreeMap::new();
+        for (tenant, signal, _) in catalog.blocks_by_tenant() {
+            if let Some(rule) = rule_of(tenant, signal) {
+                rules.entry(tenant.clone()).or_default().insert(signal, rule);
+            }
+        }
+        DueSampling { rules, now }
+    }
+
+    fn rule(&self, block: &BlockEntry) -> Option<SamplingRule> {
+        self.rules.get(&block.tenant)?.get(&block.signal).copied()
+    }
+
+    /// Whether a block is still to be sampled, now or later.
+    pub fn is_unsampled(&self, block: &BlockEntry) -> bool {
+        self.rule(block).is_some_and(|rule| !block.shortened.contains(&rule.version))
+    }
+
+    pub fn is_due(&self, block: &BlockEntry) -> bool {
+        // The time of the flush counts too, so that one row from a wrong clock does not spare a block for years.
+        let newest = block.max.div_euclid(block.signal.units_per_milli()).min(block.created);
+        let is_old = |rule: SamplingRule| newest < self.now.saturating_sub(to_millis(rule.after));
+        self.is_unsampled(block) && self.rule(block).is_some_and(is_old)
+    }
+
+    /// Returns `None` unless each input is a block that is due or sampled.
+    pub fn for_merge(&self, inputs: &MergeInputs) -> Option<MergeSampling> {
+        let rule = self.rule(inputs.blocks.first()?)?;
+        let mut unsampled = inputs.blocks.iter().filter(|block| self.is_unsampled(block)).peekable();
+        let is_needed = unsampled.peek().is_some();
+        let is_ready = inputs.segments.is_empty() && unsampled.all(|block| self.is_due(block));
+        is_ready.then_some(MergeSampling { rule, is_needed })
+    }
+}
+
+/// Returns the names of the other objects that have rows of the tenant within `reach` of the input blocks.
+pub fn find_neighbours(catalog: &Catalog, inputs: &MergeInputs, reach: Duration) -> Vec<String> {
+    let Some(BlockEntry { tenant, signal, .. }) = inputs.blocks.first().map(|block| &**block) else {
+        return Vec::new();
+    };
+    let reach = to_millis(reach).saturating_mul(signal.units_per_milli());
+    let widened = |block: &BlockEntry| TimeRange::new(block.min.saturating_sub(reach), block.max.saturating_add(reach));
+    let range = inputs.blocks.iter().map(|block| widened(block)).fold(TimeRange::EMPTY, TimeRange::union);
+    let segments =
+        catalog.segments().filter(|segment| segment.shard.signal == *signal && segment.has_rows(tenant, range));
+    let blocks = catalog.tenant_blocks(tenant, *signal).iter().filter(|block| block.has_rows(tenant, range));
+    let others = blocks.filter(|block| inputs.blocks.iter().all(|input| input.name != block.name));
+    segments.map(|segment| segment.name.clone()).chain(others.map(|block| block.name.clone())).collect()
+}
+
+fn to_millis(duration: Duration) -> i64 {
+    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::test_catalogs::{catalog_with, replace_by_block, segment_entry};
+    use std::sync::Arc;
+
+    const RULE: SamplingRule = SamplingRule { version: 7, after: Duration::from_millis(100), reach: Duration::ZERO };
+
+    /// Has a block and a segment of the tenant `a`, each with one row at the time 1.
+    fn test_catalog() -> Catalog {
+        let segments = [0, 1].map(|after| segment_entry(Signal::Metrics, 0, after, 0));
+        let merged = segments[0].name.clone();
+        replace_by_block(catalog_with(segments), "a", &[&merged])
+    }
+
+    /// Each block has its newest time, the time of its flush, and the version that it was sampled by.
+    fn inputs_of(blocks: &[(i64, i64, u64)]) -> MergeInputs {
+        let entry = test_catalog().blocks().next().expect("a block").clone();
+        let to_block = |&(max, created, version): &(i64, i64, u64)| {
+            Arc::new(BlockEntry { min: max, max, created, shortened: vec![version], ..(*entry).clone() })
+        };
+        MergeInputs { segments: Vec::new(), blocks: blocks.iter().map(to_block).collect() }
+    }
+
+    #[test]
+    fn old_blocks_are_sampled_once_for_each_rule() {
+        let check = |blocks: &[(i64, i64, u64)], want: Option<bool>| {
+            let due = DueSampling::new(&test_catalog(), 1000, |_, _| Some(RULE));
+            assert_eq!(due.for_merge(&inputs_of(blocks)).map(|sampling| sampling.is_needed), want, "{blocks:?}");
+        };
+        check(&[(899, 950, 0)], Some(true));
+        check(&[(900, 950, 0)], None);
+        check(&[(i64::MAX, 899, 0)], Some(true));
+        check(&[(899, 899, 7)], Some(false));
+        check(&[(899, 899, 6)], Some(true));
+        check(&[(899, 899, 7), (899, 899, 0)], Some(true));
+        check(&[(899, 899, 7), (950, 950, 0)], None);
+        assert_eq!(DueSampling::new(&test_catalog(), 1000, |_, _| None).for_merge(&inputs_of(&[(1, 1, 0)])), None);
+    }
+
+    #[test]
+    fn neighbours_are_the_other_objects_within_reach() {
+        let catalog = test_catalog();
+        let segment = catalog.segments().next().expect("a segment").name.clone();
+        let inputs = inputs_of(&[(11, 0, 0)]);
+        assert_eq!(find_neighbours(&catalog, &inputs, Duration::from_millis(10)), [segment]);
+        assert!(find_neighbours(&catalog, &inputs, Duration::from_millis(9)).is_empty());
+    }
+}
