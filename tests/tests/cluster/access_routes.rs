@@ -37,7 +37,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("reader admin", "/prometheus/api/v1/", "metadata features status/tsdb status/config status/flags rules alerts"),
     ("reader admin", "/prometheus/api/v1/cardinality/", "label_names label_values active_series"),
     ("reader admin", "", "/config/tenant/v1/limits /api/v1/ouro/refused"),
-    ("manager admin", "", "/loki/api/v1/delete /prometheus/api/v1/admin/tsdb/delete_series"),
+    ("manager admin", "", "/loki/api/v1/delete /prometheus/api/v1/admin/tsdb/delete_series /tempo/api/delete"),
     ("reader admin", "/api/v1/ouro/", "overview errors changes changes/fields event complete dashboards"),
     ("manager admin", "/api/v1/ouro/", "links links/{id}"),
     (EDITABLE, "/prometheus/config/v1/", RULE_ROUTES),

@@ -1,4 +1,5 @@
-//! Delete requests: Loki's API for logs, and Prometheus' admin API for series. Both also list and cancel requests here.
+//! Delete requests: Loki's API for logs, Prometheus' admin API for series, and one like Loki's for spans. All of them also
+//! list and cancel requests here.
 
 use crate::api::api_request::{ApiRequest, GET, endpoint};
 use crate::api::dialect::{ApiDialect, LOKI_API, PROMETHEUS_API};
@@ -12,11 +13,14 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
 use model::clock::unix_millis;
-use model::{Reason, TenantId};
+use model::{Reason, Signal, TenantId};
 use tenancy::RequestCaller;
 
 /// The maximum number of selectors in one call.
 const MAX_SELECTORS: usize = 20;
+
+/// Tempo has no API for this. A trace is deleted by its id alone, so the start is optional.
+const SPAN_API: ApiDialect = ApiDialect { signal: Signal::Traces, requires_start: false, ..LOKI_API };
 
 pub fn routes() -> Router<Querier> {
     let create = MethodFilter::POST.or(MethodFilter::PUT);
@@ -26,7 +30,13 @@ pub fn routes() -> Router<Querier> {
     let series = endpoint(GET, |request| list_requests(request, &PROMETHEUS_API))
         .merge(endpoint(create, |request| create_requests(request, &PROMETHEUS_API)))
         .merge(endpoint(MethodFilter::DELETE, |request| cancel_request(request, &PROMETHEUS_API)));
-    Router::new().route("/loki/api/v1/delete", logs).route("/prometheus/api/v1/admin/tsdb/delete_series", series)
+    let spans = endpoint(GET, |request| list_requests(request, &SPAN_API))
+        .merge(endpoint(create, |request| create_requests(request, &SPAN_API)))
+        .merge(endpoint(MethodFilter::DELETE, |request| cancel_request(request, &SPAN_API)));
+    Router::new()
+        .route("/loki/api/v1/delete", logs)
+        .route("/prometheus/api/v1/admin/tsdb/delete_series", series)
+        .route("/tempo/api/delete", spans)
 }
 
 fn empty_response(api: &ApiDialect, result: Result<(), QueryError>) -> Response {
@@ -48,10 +58,20 @@ fn admit_deletion(querier: &Querier, caller: &RequestCaller) -> Result<TenantId,
     }
 }
 
+/// Replicas of an older release cannot read a command that names a later signal. It has shards once none of them is left.
+fn check_signal_is_known(querier: &Querier, signal: Signal) -> Result<(), QueryError> {
+    if signal.is_initial() || querier.backends().heads.has_shards(signal) {
+        return Ok(());
+    }
+    let text = format!("the cluster has no shards of {signal} yet; it gets them once all members are upgraded");
+    Err(QueryError::new(Reason::Unavailable, text))
+}
+
 async fn create_requests(ApiRequest { querier, caller, params, .. }: ApiRequest, api: &ApiDialect) -> Response {
     let signal = api.signal;
     let result = async {
         let tenant = admit_deletion(&querier, &caller)?;
+        check_signal_is_known(&querier, signal)?;
         let now = unix_millis();
         let (start, end) = parse_range(&params, api, now)?;
         for query in parse_selectors(&params, api)? {
@@ -107,6 +127,7 @@ async fn cancel_request(ApiRequest { querier, caller, params, .. }: ApiRequest, 
     let signal = api.signal;
     let result = async {
         let tenant = admit_deletion(&querier, &caller)?;
+        check_signal_is_known(&querier, signal)?;
         let id = params.get("request_id").ok_or_else(|| QueryError::bad_input("request_id is not set"))?;
         let request = DeleteRequest::parse_id(id).ok_or_else(unknown_request)?;
         let force = params.get("force") == Some("true");

@@ -157,6 +157,10 @@ impl ShardHeads {
         Ok(heads)
     }
 
+    pub fn has_shards(&self, signal: Signal) -> bool {
+        self.directory.table().readable().count(signal) > 0
+    }
+
     /// Returns rows that arrived after the given log positions, or since the beginning for shards without one. Shards
     /// whose leader cannot be reached are left out; the caller asks again.
     pub async fn query_arrived(
