@@ -34,6 +34,8 @@ pub struct UsagePrices {
     pub log_gb: f64,
     /// For a million samples sent.
     pub million_samples: f64,
+    /// For a GB of spans sent, as OTLP before compression.
+    pub span_gb: f64,
     /// For a thousand active series, per month.
     pub thousand_series_month: f64,
     /// For a GB in the object store, per month.
@@ -62,6 +64,7 @@ impl Default for UsagePrices {
             currency: "USD".into(),
             log_gb: 0.0,
             million_samples: 0.0,
+            span_gb: 0.0,
             thousand_series_month: 0.0,
             stored_gb_month: 0.0,
         }
@@ -82,11 +85,12 @@ impl WebSettings {
                 return Err(format!("{key} must begin with http:// or https://, and contain no password"));
             }
         }
-        let UsagePrices { ref currency, log_gb, million_samples, thousand_series_month, stored_gb_month } = self.prices;
+        let UsagePrices { ref currency, log_gb, million_samples, span_gb, thousand_series_month, stored_gb_month } =
+            self.prices;
         if currency.len() != 3 || !currency.bytes().all(|byte| byte.is_ascii_uppercase()) {
             return Err(format!("web.prices.currency is {currency:?}, it must be a code such as EUR"));
         }
-        let are_valid = [log_gb, million_samples, thousand_series_month, stored_gb_month]
+        let are_valid = [log_gb, million_samples, span_gb, thousand_series_month, stored_gb_month]
             .iter()
             .all(|price| (0.0..f64::INFINITY).contains(price));
         if are_valid { Ok(()) } else { Err("web.prices must not be negative".into()) }

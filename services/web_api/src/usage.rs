@@ -19,7 +19,7 @@ use axum::Json;
 use axum::extract::Query;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use catalog::usage::TenantUsage;
+use catalog::usage::{SignalUsage, TenantUsage};
 use futures::{StreamExt, stream};
 use model::{Signal, TenantId};
 use serde::{Deserialize, Serialize};
@@ -31,7 +31,8 @@ const DAYS_PER_MONTH: i64 = 30;
 const MAX_REPORT_DAYS: i64 = 366;
 const MAX_CONCURRENT_READS: usize = 16;
 const CSV_HEADER: &str = "day,tenant,log_lines,log_bytes,samples,series,stored_log_bytes,stored_metric_bytes,\
-    log_retention_seconds,metric_retention_seconds,cost,currency\n";
+    log_retention_seconds,metric_retention_seconds,cost,currency,spans,span_bytes,stored_trace_bytes,\
+    trace_retention_seconds\n";
 
 #[derive(Deserialize)]
 pub struct UsageParams {
@@ -62,6 +63,7 @@ struct RowWithRetention {
     /// As they are now.
     log_retention_seconds: Option<u64>,
     metric_retention_seconds: Option<u64>,
+    trace_retention_seconds: Option<u64>,
 }
 
 pub async fn report_usage(request: WebRequest, Query(params): Query<UsageParams>) -> Result<Response, WebError> {
@@ -116,7 +118,9 @@ pub async fn read_rows(
 }
 
 fn daily_cost(usage: &TenantUsage, prices: &UsagePrices) -> f64 {
-    let sent = usage.log_bytes as f64 / 1e9 * prices.log_gb + usage.samples as f64 / 1e6 * prices.million_samples;
+    let sent = usage.log_bytes as f64 / 1e9 * prices.log_gb
+        + usage.samples as f64 / 1e6 * prices.million_samples
+        + usage.get(Signal::Traces).raw_bytes as f64 / 1e9 * prices.span_gb;
     let stored_gb = usage.stored_bytes() as f64 / 1e9;
     let monthly = usage.series as f64 / 1e3 * prices.thousand_series_month + stored_gb * prices.stored_gb_month;
     sent + monthly / DAYS_PER_MONTH as f64
@@ -128,21 +132,30 @@ impl RowWithRetention {
         let seconds = |signal| retention.period(signal).map(|kept| kept.as_secs()).filter(|kept| *kept > 0);
         let log_retention_seconds = seconds(Signal::Logs);
         let metric_retention_seconds = seconds(Signal::Metrics);
-        RowWithRetention { row, log_retention_seconds, metric_retention_seconds }
+        let trace_retention_seconds = seconds(Signal::Traces);
+        RowWithRetention { row, log_retention_seconds, metric_retention_seconds, trace_retention_seconds }
     }
 
     fn format_csv(&self, currency: &str) -> String {
         let UsageRow { day, tenant, usage, cost } = &self.row;
-        let retention = [self.log_retention_seconds, self.metric_retention_seconds]
-            .map(|seconds| seconds.as_ref().map(u64::to_string).unwrap_or_default())
-            .join(",");
-        format!("{day},{},{},{retention},{cost:.6},{currency}\n", csv_text(tenant.as_str()), format_counts(usage))
+        let [logs, metrics, traces] =
+            [self.log_retention_seconds, self.metric_retention_seconds, self.trace_retention_seconds]
+                .map(|seconds| seconds.as_ref().map(u64::to_string).unwrap_or_default());
+        let tenant = csv_text(tenant.as_str());
+        let counts = format_counts(usage);
+        format!("{day},{tenant},{counts},{logs},{metrics},{cost:.6},{currency},{},{traces}\n", format_spans(usage))
     }
 }
 
 fn format_counts(usage: &TenantUsage) -> String {
     let TenantUsage { log_lines, log_bytes, samples, series, stored_log_bytes, stored_metric_bytes, .. } = usage;
     format!("{log_lines},{log_bytes},{samples},{series},{stored_log_bytes},{stored_metric_bytes}")
+}
+
+/// These columns come last, so that the others keep their positions.
+fn format_spans(usage: &TenantUsage) -> String {
+    let SignalUsage { rows, raw_bytes, stored_bytes, .. } = usage.get(Signal::Traces);
+    format!("{rows},{raw_bytes},{stored_bytes}")
 }
 
 /// Quotes a field if necessary, and keeps spreadsheets from taking it for a formula.
@@ -173,6 +186,7 @@ mod tests {
     #[test]
     fn each_price_has_its_unit() {
         let gb = 1_000_000_000;
+        let spans = SignalUsage { rows: 9, raw_bytes: 5 * gb, series: 0, stored_bytes: 30 * gb };
         let usage = TenantUsage {
             log_lines: 9,
             log_bytes: gb,
@@ -180,15 +194,16 @@ mod tests {
             series: 90_000,
             stored_log_bytes: 100 * gb,
             stored_metric_bytes: 20 * gb,
-            ..TenantUsage::default()
+            later_signals: [(Signal::Traces, spans)].into(),
         };
         let prices = UsagePrices {
             log_gb: 1000.0,
             million_samples: 100.0,
+            span_gb: 10_000.0,
             thousand_series_month: 10.0,
             stored_gb_month: 1.0,
             ..UsagePrices::default()
         };
-        assert_eq!(daily_cost(&usage, &prices), 1234.0);
+        assert_eq!(daily_cost(&usage, &prices), 51_235.0);
     }
 }

@@ -42,7 +42,7 @@ async fn usage_counts_each_row_once_across_a_crash() {
     assert_eq!((sum(&own, "log_lines") as usize, sum(&own, "samples") as usize), ledger.acked_rows());
     assert!(sum(&own, "series") > 0 && own.iter().all(|row| row["tenant"] == "team"), "{own:?}");
     let csv = reader.get_text("/api/v1/ouro/usage?format=csv").await;
-    assert!(csv.lines().count() == 1 + own.len() && csv.lines().all(|line| line.split(',').count() == 12), "{csv}");
+    assert!(csv.lines().count() == 1 + own.len() && csv.lines().all(|line| line.split(',').count() == 16), "{csv}");
     wait_until("the report is in the bucket", async || bytes_in(&home.data().join("objects/usage")) > 0).await;
 }
 

@@ -3,7 +3,8 @@
 use super::meter::ApplicationMeter;
 use super::shares::{DAY_SECONDS, DayShares, TenantShares};
 use super::{
-    MAX_CONCURRENT_READS, UsageParams, UsageRow, csv_response, csv_text, daily_cost, format_counts, read_rows,
+    MAX_CONCURRENT_READS, UsageParams, UsageRow, csv_response, csv_text, daily_cost, format_counts, format_spans,
+    read_rows,
 };
 use crate::error::WebError;
 use crate::request::WebRequest;
@@ -18,8 +19,8 @@ use serde::Serialize;
 use serde_json::json;
 use usage_reports::parse_day;
 
-const CSV_HEADER: &str =
-    "day,tenant,application,log_lines,log_bytes,samples,series,stored_log_bytes,stored_metric_bytes,cost,currency\n";
+const CSV_HEADER: &str = "day,tenant,application,log_lines,log_bytes,samples,series,stored_log_bytes,\
+    stored_metric_bytes,cost,currency,spans,span_bytes,stored_trace_bytes\n";
 
 #[derive(Serialize)]
 struct ApplicationRow {
@@ -86,6 +87,6 @@ impl ApplicationRow {
         let ApplicationRow { day, tenant, application, usage, cost } = self;
         let tenant = csv_text(tenant.as_str());
         let application = csv_text(application.as_deref().unwrap_or_default());
-        format!("{day},{tenant},{application},{},{cost:.6},{currency}\n", format_counts(usage))
+        format!("{day},{tenant},{application},{},{cost:.6},{currency},{}\n", format_counts(usage), format_spans(usage))
     }
 }

@@ -261,9 +261,13 @@ export interface UsageRow {
   series: number;
   stored_log_bytes: number;
   stored_metric_bytes: number;
+  /** Missing if the tenant has no spans. */
+  signals?: { traces?: { rows: number; raw_bytes: number; stored_bytes: number } };
   /** `null` if rows are kept for ever. */
   log_retention_seconds: number | null;
   metric_retention_seconds: number | null;
+  /** Missing in the answer of an older release. */
+  trace_retention_seconds?: number | null;
   cost: number;
 }
 
@@ -272,6 +276,7 @@ export interface Usage {
   prices: {
     currency: string;
     log_gb: number;
+    span_gb?: number;
     million_samples: number;
     thousand_series_month: number;
     stored_gb_month: number;

@@ -6,6 +6,7 @@ export function PriceNote({ prices, isPublic }: { prices: Prices; isPublic?: boo
   const byUnit = {
     "GB of logs sent": prices.log_gb,
     "million samples": prices.million_samples,
+    "GB of spans sent": prices.span_gb ?? 0,
     "thousand series and month": prices.thousand_series_month,
     "stored GB and month": prices.stored_gb_month,
   };

@@ -25,7 +25,8 @@ export function chooseMeasure(prices: Prices, name: string | null): Measure {
 }
 
 export function UsageChart({ parts, remainder, days, prices, measure, onMeasure }: UsageChartProps) {
-  const measures = Object.entries(measuresFor(prices));
+  const all = [...parts.flatMap(({ rows }) => rows), ...(remainder?.rows ?? [])];
+  const measures = Object.entries(measuresFor(prices, all));
   const toSeries = ({ name, rows }: UsagePart, color?: string) => ({
     label: name,
     values: dailySums(rows, days, measure),
@@ -44,7 +45,7 @@ export function UsageChart({ parts, remainder, days, prices, measure, onMeasure 
       <Choice
         label="Measure"
         options={Object.fromEntries(measures.map(([name, { title }]) => [name, title]))}
-        value={measures.find(([, own]) => own === measure)![0]}
+        value={Object.entries(MEASURES).find(([, own]) => own === measure)![0]}
         onChange={onMeasure}
       />
       <TimeChart

@@ -20,7 +20,7 @@ import { chooseMeasure, UsageChart } from "./UsageChart";
 import { UsageTable } from "./UsageTable";
 
 const PERIOD_TITLES = { recent: "30 days", current: "This month", previous: "Last month" };
-const RETENTION_COLUMN = { title: "Retention of logs, metrics", render: describeRetention };
+const RETENTION_COLUMN = { title: "Retention of logs, metrics, traces", render: describeRetention };
 
 interface LoadedUsage extends Usage {
   days: string[];
@@ -135,8 +135,8 @@ function Report({ rows, recentRows, prices, days, today }: LoadedUsage) {
 const tenantLink = (name: string) => <a href={currentUrl({ only: name })}>{name}</a>;
 
 function describeRetention(rows: CountedRow[]): string {
-  const { log_retention_seconds, metric_retention_seconds } = rows[0] as UsageRow;
-  return [log_retention_seconds, metric_retention_seconds]
+  const { log_retention_seconds, metric_retention_seconds, trace_retention_seconds = null } = rows[0] as UsageRow;
+  return [log_retention_seconds, metric_retention_seconds, trace_retention_seconds]
     .map((seconds) => (seconds === null ? "unlimited" : formatDuration(seconds)))
     .join(", ");
 }

@@ -25,7 +25,7 @@ export function UsageTable({ by, parts, remainder, prices, measure, renderName, 
   const all = [...parts.flatMap(({ rows }) => rows), ...(remainder?.rows ?? [])];
   const matching = parts.filter(({ name }) => name.toLowerCase().includes(search.trim().toLowerCase()));
   const shown = showsAll ? matching : matching.slice(0, FIRST_ROWS);
-  const columns = Object.values(measuresFor(prices)).map((own) => ({ ...own, figure: figureWithin(all, own) }));
+  const columns = Object.values(measuresFor(prices, all)).map((own) => ({ ...own, figure: figureWithin(all, own) }));
   const figure = figureWithin(all, measure);
   const total = figure(all);
   const isByDay = by === "day";

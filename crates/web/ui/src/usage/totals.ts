@@ -5,7 +5,7 @@ import { formatBytes, formatCount, formatNumber } from "../format/number";
 import { formatMoney } from "./money";
 
 /** Public links and the rows of applications have no retention. */
-export type CountedRow = Omit<UsageRow, "log_retention_seconds" | "metric_retention_seconds">;
+export type CountedRow = Omit<UsageRow, "log_retention_seconds" | "metric_retention_seconds" | "trace_retention_seconds">;
 export type Prices = Usage["prices"];
 
 export interface Measure {
@@ -24,22 +24,28 @@ export interface UsagePart {
 
 const DAY_MS = 86_400_000;
 
+const spansOf = (row: CountedRow) => row.signals?.traces ?? { rows: 0, raw_bytes: 0, stored_bytes: 0 };
+
 export const MEASURES: Record<string, Measure> = {
   cost: { title: "Cost", read: (row) => row.cost, overDays: "sum", format: formatMoney },
   bytes: { title: "Logs in", read: (row) => row.log_bytes, overDays: "sum", format: formatBytes },
   lines: { title: "Lines", read: (row) => row.log_lines, overDays: "sum", format: formatNumber },
   samples: { title: "Samples", read: (row) => row.samples, overDays: "sum", format: formatNumber },
   series: { title: "Series", read: (row) => row.series, overDays: "peak", format: formatCount },
+  spans: { title: "Spans", read: (row) => spansOf(row).rows, overDays: "sum", format: formatNumber },
   logs: { title: "Stored logs", read: (row) => row.stored_log_bytes, overDays: "last", format: formatBytes },
   metrics: { title: "Stored metrics", read: (row) => row.stored_metric_bytes, overDays: "last", format: formatBytes },
+  traces: { title: "Stored traces", read: (row) => spansOf(row).stored_bytes, overDays: "last", format: formatBytes },
 };
 
 export const sum = (values: number[]) => values.reduce((a, b) => a + b, 0);
 
-/** Without prices there is no cost. */
-export function measuresFor(prices: Prices): Record<string, Measure> {
+/** Without prices there is no cost. Traces are left out if `rows` are given and have none. */
+export function measuresFor(prices: Prices, rows?: CountedRow[]): Record<string, Measure> {
   const hasPrices = Object.values(prices).some((price) => typeof price === "number" && price > 0);
-  return Object.fromEntries(Object.entries(MEASURES).filter(([name]) => hasPrices || name !== "cost"));
+  const hasSpans = rows?.some((row) => row.signals?.traces) ?? true;
+  const hidden = [...(hasPrices ? [] : ["cost"]), ...(hasSpans ? [] : ["spans", "traces"])];
+  return Object.fromEntries(Object.entries(MEASURES).filter(([name]) => !hidden.includes(name)));
 }
 
 /** The parts are sorted by name. */

@@ -19,7 +19,8 @@ interface RankedTenant extends Tenant {
   template?: string;
 }
 
-const storedBytes = ({ today }: Tenant) => (today ? today.stored_log_bytes + today.stored_metric_bytes : 0);
+const storedBytes = ({ today }: Tenant) =>
+  today ? today.stored_log_bytes + today.stored_metric_bytes + (today.signals?.traces?.stored_bytes ?? 0) : 0;
 
 export function TenantView() {
   const state = useData(loadTenants, []);
