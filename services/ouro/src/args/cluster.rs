@@ -92,6 +92,9 @@ pub struct ExpiredArgs {
     /// Retention of metrics to assume [default: as in the settings].
     #[arg(long)]
     pub metrics: Option<String>,
+    /// Retention of traces to assume [default: as in the settings].
+    #[arg(long)]
+    pub traces: Option<String>,
     /// Only show objects of this tenant.
     #[arg(long)]
     pub of: Option<String>,

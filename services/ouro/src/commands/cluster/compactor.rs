@@ -74,7 +74,7 @@ fn print_work(name: &str, status: &Value) {
 }
 
 async fn show_expired(args: ExpiredArgs) -> anyhow::Result<()> {
-    let params = [("logs", args.logs), ("metrics", args.metrics), ("tenant", args.of)];
+    let params = [("logs", args.logs), ("metrics", args.metrics), ("traces", args.traces), ("tenant", args.of)];
     let params: Vec<(&str, String)> = params.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
     let text = ApiClient::new(&args.show.server)?.get("/compactor/expired", &params).await?;
     if args.show.json {

@@ -30,10 +30,13 @@ fn format_inspection(all: &ObjectInspection, lines: usize) -> String {
     let raw = ByteSize(all.raw_bytes);
     let bytes = ByteSize(all.bytes);
     let ratio = all.raw_bytes as f64 / all.bytes.max(1) as f64;
-    let what = if all.signal == "logs" { "lines" } else { "samples" };
+    let [series, what] = match all.signal {
+        "logs" => ["streams", "lines"],
+        "traces" => ["trace fragments", "spans"],
+        _ => ["series", "samples"],
+    };
     out.push_str(&format!("  {} {what}, {raw} before encoding, {bytes} here ({ratio:.1} : 1)\n\n", all.rows));
-    let header =
-        ["tenant", if all.signal == "logs" { "streams" } else { "series" }, what, "bytes", "ratio", "from", "to"];
+    let header = ["tenant", series, what, "bytes", "ratio", "from", "to"];
     out.push_str(&format_table(&header, &all.parts.iter().map(|part| part_row(part, all.signal)).collect::<Vec<_>>()));
     for part in &all.parts {
         let shown = part.contents.iter().take(lines).map(|content| (content.what.clone(), content.bytes));
@@ -54,7 +57,7 @@ fn format_inspection(all: &ObjectInspection, lines: usize) -> String {
 }
 
 fn part_row(part: &PartInspection, signal: &str) -> Vec<String> {
-    let to_nanos = if signal == "logs" { 1 } else { 1_000_000 };
+    let to_nanos = if signal == "metrics" { 1_000_000 } else { 1 };
     let (from, to) = match part.times {
         Some((from, to)) => (format_time(i128::from(from) * to_nanos), format_time(i128::from(to) * to_nanos)),
         None => ("-".into(), "-".into()),
