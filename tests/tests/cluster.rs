@@ -83,6 +83,8 @@ mod ruler_and_compactor;
 mod ruler_failover;
 #[path = "cluster/shard_replicas.rs"]
 mod shard_replicas;
+#[path = "cluster/span_lifecycle.rs"]
+mod span_lifecycle;
 #[path = "cluster/stop_guard.rs"]
 mod stop_guard;
 #[path = "cluster/store_faults_under_load.rs"]
