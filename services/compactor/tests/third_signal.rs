@@ -142,6 +142,6 @@ async fn a_signal_gets_no_shards_before_its_feature_version() {
     let signals = builtin_signals::default_registry().with(ToySignal::<{ FeatureVersion::SUPPORTED.0 + 1 }>);
     let process = ToyProcess::start(folder.path(), signals).await;
     let shards = process.ingester.control().table().borrow().readable();
-    assert!(shards.signals().eq(Signal::INITIAL), "{shards:?}");
+    assert!(shards.signals().eq(Signal::BUILT_IN), "{shards:?}");
     process.stop().await;
 }
