@@ -3,7 +3,7 @@
 use crate::error::SelectorError;
 use deletes::DeleteRequest;
 use eval::budget::EvalBudget;
-use model::TimeRange;
+use model::{RegexBudget, TimeRange};
 use spans::{ColumnResult, NumberField, SpanColumnError, SpanRun, SpanTable};
 use traceql::{RowSet, SpansetPipeline, TraceqlBody, TraceqlError};
 
@@ -20,7 +20,9 @@ impl HiddenSpans {
     pub fn from_requests<'a>(
         requests: impl IntoIterator<Item = &'a DeleteRequest>,
     ) -> Result<HiddenSpans, SelectorError> {
-        let read = |request: &DeleteRequest| parse_span_selector(&request.query).map(|own| (own, request.range()));
+        let read = |request: &DeleteRequest| {
+            parse_span_selector(&request.query, &mut RegexBudget::default()).map(|own| (own, request.range()))
+        };
         Ok(HiddenSpans { selections: requests.into_iter().map(read).collect::<Result<_, _>>()? })
     }
 
@@ -91,15 +93,15 @@ fn column_error(error: TraceqlError) -> SpanColumnError {
 
 /// Checks the TraceQL of a delete request or a shorter retention. An empty text selects all spans.
 pub fn check_span_selector(query: &str) -> Result<(), SelectorError> {
-    parse_span_selector(query).map(drop)
+    parse_span_selector(query, &mut RegexBudget::default()).map(drop)
 }
 
 /// Whether a span is selected must not depend on the other spans of its trace, which other objects may have.
-fn parse_span_selector(query: &str) -> Result<SpansetPipeline, SelectorError> {
+pub fn parse_span_selector(query: &str, regexes: &mut RegexBudget) -> Result<SpansetPipeline, SelectorError> {
     if query.is_empty() {
         return Ok(SpansetPipeline::default());
     }
-    match traceql::parse(query).map_err(|error| SelectorError::Invalid(error.to_string()))?.body {
+    match traceql::parse_with_budget(query, regexes).map_err(|error| SelectorError::Invalid(error.to_string()))?.body {
         TraceqlBody::Search(pipeline) if !pipeline.needs_whole_traces() => Ok(pipeline),
         _ => Err(SelectorError::NotSingleSpans),
     }

@@ -1,7 +1,7 @@
 //! Parses the selectors of delete requests.
 
 use crate::error::SelectorError;
-use crate::hidden_spans::check_span_selector;
+use crate::hidden_spans::parse_span_selector;
 use logql::CompiledLineFilter;
 use logql::ast::{LogExpr, PipelineStage};
 use model::{ByteSize, Labels, Matcher, RegexBudget, Signal};
@@ -58,11 +58,11 @@ impl DeleteSelector {
 
 /// Checks the selector of a request that is about to be made.
 pub fn check_new_selector(signal: Signal, query: &str) -> Result<(), SelectorError> {
-    if signal == Signal::Traces {
-        return check_span_selector(query);
+    let regexes = &mut RegexBudget::new(MAX_REGEX_BYTES, "a delete request");
+    match signal {
+        Signal::Traces => parse_span_selector(query, regexes).map(drop),
+        _ => DeleteSelector::parse_with_budget(signal, query, regexes).map(drop),
     }
-    DeleteSelector::parse_with_budget(signal, query, &mut RegexBudget::new(MAX_REGEX_BYTES, "a delete request"))
-        .map(drop)
 }
 
 /// Returns the matchers of a selector, or an error if it is invalid.
