@@ -6,6 +6,8 @@ mod encoder;
 mod header;
 mod meta;
 mod stored_spans;
+#[cfg(test)]
+mod tests;
 mod text_filter;
 mod verify;
 
