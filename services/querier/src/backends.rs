@@ -59,12 +59,7 @@ impl QueryBackends {
         QueryBackends {
             control: directory.control_link(),
             heads: ShardHeads::new(directory.clone()),
-            object_readers: ObjectReaders::new(
-                ranges,
-                HeadPartClient::new(directory),
-                catalog.clone(),
-                settings.indexes,
-            ),
+            object_readers: ObjectReaders::new(ranges, HeadPartClient::new(directory), catalog.clone(), settings),
             summaries: new_summary_cache(settings.summaries),
             catalog,
             peers,

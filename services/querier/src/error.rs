@@ -92,7 +92,8 @@ macro_rules! from_store_errors {
     )* };
 }
 
-from_store_errors!(block::BlockError, objects::ObjectStorageError, logs::LogStoreError, metrics::MetricStoreError);
+from_store_errors!(block::BlockError, objects::ObjectStorageError);
+from_store_errors!(logs::LogStoreError, metrics::MetricStoreError, traces::TraceStoreError);
 
 impl From<model::MemoryError> for QueryError {
     fn from(error: model::MemoryError) -> QueryError {

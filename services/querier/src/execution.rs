@@ -17,6 +17,7 @@ use crate::read_control::partial_response::PartialResponse;
 use crate::read_control::read_budget::ReadBudget;
 use crate::read_control::read_counters::ReadCounters;
 use crate::rows::tenant_rows::TenantScope;
+use crate::trace_rows::TraceRows;
 use model::Reason;
 use model::clock::unix_millis;
 use node::{ComputePools, ReadPermit};
@@ -195,6 +196,7 @@ impl QueryExecutor {
         QueryContext {
             logs: FederatedRows::new(&scopes, budget.clone(), counters.clone()),
             metrics: FederatedRows::new(&scopes, budget.clone(), counters.clone()),
+            traces: TraceRows::new(&scopes, budget.clone(), self.compute.spare_core_fn()),
             tenants: scopes.into_iter().map(|scope| scope.tenant).collect(),
             budget,
             counters,

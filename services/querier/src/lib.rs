@@ -12,6 +12,7 @@
 //! - `promql_range_query` evaluates range queries day by day, and reuses the results of past days.
 //! - `log_rows` reads one tenant's lines for the LogQL engine.
 //! - `metric_rows` reads one tenant's series for the PromQL engine.
+//! - `trace_rows` opens the parts from which traces are searched.
 //! - `pushdown` exchanges tasks and partial results with shard leaders and other queriers.
 //! - `rows` finds the heads and objects that have each row of a tenant exactly once, and defines the reader of a signal.
 //! - `cache_sweeper` removes replaced objects from all caches.
@@ -43,6 +44,7 @@ pub mod simulation;
 mod tail;
 #[cfg(test)]
 mod tests;
+mod trace_rows;
 
 pub use api::insight_api::insight_router;
 pub use api::{router, ruler_router};

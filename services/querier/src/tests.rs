@@ -16,6 +16,8 @@ mod random_logs;
 mod random_metrics;
 mod received;
 mod shard;
+mod span_head;
+mod stored_spans;
 mod world;
 
 use crate::log_rows::log_reader::LogReader;

@@ -130,6 +130,12 @@ impl ShardHeads {
         ShardHeads { directory }
     }
 
+    /// Whether the cluster has shards, but none of this signal, because some members are too old to store it.
+    pub fn lacks_signal(&self, signal: Signal) -> bool {
+        let counts = self.directory.table().readable();
+        counts.total() > 0 && counts.count(signal) == 0
+    }
+
     /// Returns the start of every shard's answer. If a leader cannot be reached and `partial` allows it, the shard is
     /// skipped and recorded there, so that the client is warned.
     pub async fn query_all(

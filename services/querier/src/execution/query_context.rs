@@ -6,6 +6,7 @@ use crate::log_rows::log_reader::LogReader;
 use crate::metric_rows::series_reader::SeriesReader;
 use crate::read_control::read_budget::ReadBudget;
 use crate::read_control::read_counters::ReadCounters;
+use crate::trace_rows::TraceRows;
 use model::{QueryMemory, TenantId};
 use std::sync::Arc;
 use tenancy::TenantLimits;
@@ -14,6 +15,7 @@ use tenancy::TenantLimits;
 pub struct QueryContext {
     pub logs: FederatedRows<LogReader>,
     pub metrics: FederatedRows<SeriesReader>,
+    pub traces: TraceRows,
     pub tenants: Vec<TenantId>,
     pub budget: Arc<ReadBudget>,
     pub counters: Arc<ReadCounters>,

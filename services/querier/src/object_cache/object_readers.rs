@@ -6,11 +6,13 @@ use crate::object_cache::head_parts::{HeadPartClient, HeadPartName, ListedPart};
 use crate::object_cache::subrange_cache::SubrangeCache;
 use crate::object_cache::subrange_cache::cached_object::CachedObject;
 use crate::read_control::read_budget::ReadBudget;
+use crate::settings::QuerierSettings;
 use block::SegmentReader;
 use model::{ByteSize, ShardId, TenantId};
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{OptionsBuilder, Weighter};
 use std::sync::Arc;
+use stored_traces::TraceCache;
 
 /// Opened objects and readers. The tenant is part of each reader's key.
 pub struct ObjectReaders {
@@ -23,6 +25,8 @@ pub struct ObjectReaders {
     /// The encodings of log row groups.
     layouts: Arc<logs::LayoutCache>,
     metrics: ReaderCache<metrics::MetricPartReader>,
+    traces: ReaderCache<traces::TracePartReader>,
+    pub decoded_spans: Arc<TraceCache>,
     /// Pairs of runs of log streams without common rows; see `log_rows::duplicate_rows`.
     pub disjoint_runs: Cache<u64, ()>,
 }
@@ -64,23 +68,37 @@ impl<R> Weighter<(String, TenantId), Arc<R>> for ReaderWeighter<R> {
 }
 
 impl ObjectReaders {
-    /// `indexes` is the total size of the caches. Each signal gets half; a quarter of the half for logs is for the
-    /// encodings of row groups.
+    /// Logs and metrics each get half of `querier.indexes`; a quarter of the half for logs is for the encodings of row
+    /// groups. The readers of traces get an eighth of `querier.spans`.
     pub fn new(
         subranges: SubrangeCache,
         head_parts: HeadPartClient,
         catalog: Arc<CatalogCopy>,
-        indexes: ByteSize,
+        settings: &QuerierSettings,
     ) -> ObjectReaders {
-        let half = indexes.0 / 2;
+        let half = settings.indexes.0 / 2;
         let layouts = half / 4;
         let logs = new_reader_cache(half - layouts, logs::LogPartReader::memory_bytes);
         let metrics = new_reader_cache(half, metrics::MetricPartReader::max_memory_bytes);
         let layouts = Arc::new(logs::LayoutCache::new(layouts));
+        let eighth = settings.spans.0 / 8;
+        let traces = new_reader_cache(eighth, traces::TracePartReader::memory_bytes);
+        let decoded_spans = Arc::new(TraceCache::new(ByteSize(settings.spans.0 - eighth)));
         let directories = Cache::new(MAX_OPEN_DIRECTORIES);
         let disjoint_runs = Cache::new(MAX_DISJOINT_RUNS);
         let head_parts = Arc::new(head_parts);
-        ObjectReaders { subranges, head_parts, catalog, directories, logs, layouts, metrics, disjoint_runs }
+        ObjectReaders {
+            subranges,
+            head_parts,
+            catalog,
+            directories,
+            logs,
+            layouts,
+            metrics,
+            traces,
+            decoded_spans,
+            disjoint_runs,
+        }
     }
 
     /// Returns a reader for a tenant's logs in an object, or `None` if the object has none. Reads count against
@@ -108,7 +126,9 @@ impl ObjectReaders {
     /// Drops the readers of parts that a leader no longer lists. They would fill the cache, since parts live briefly.
     pub fn forget_dropped_parts(&self, tenant: &TenantId, shard: ShardId, listed: &[ListedPart]) {
         for name in self.head_parts.replace_listing(tenant, shard, listed) {
-            self.logs.remove(&(name.to_string(), tenant.clone()));
+            let key = (name.to_string(), tenant.clone());
+            self.logs.remove(&key);
+            self.traces.remove(&key);
         }
     }
 
@@ -117,12 +137,15 @@ impl ObjectReaders {
         self.directories.retain(|name, _| keeps(name));
         self.logs.retain(|(name, _), _| keeps(name));
         self.metrics.retain(|(name, _), _| keeps(name));
+        self.traces.retain(|(name, _), _| keeps(name));
+        self.decoded_spans.retain_objects(&keeps);
         self.subranges.retain_objects(keeps);
     }
 
     /// Whether no reader is cached.
     pub fn is_empty(&self) -> bool {
-        self.directories.is_empty() && self.logs.is_empty() && self.metrics.is_empty()
+        let has_no_spans = self.traces.is_empty() && self.decoded_spans.is_empty();
+        self.directories.is_empty() && self.logs.is_empty() && self.metrics.is_empty() && has_no_spans
     }
 
     /// Whether objects are files on this machine.
@@ -160,6 +183,33 @@ impl ObjectReaders {
             }
         };
         Ok(Some(Arc::new(reader.with_sections(|sections| sections.with_costs(budget.tally())))))
+    }
+
+    /// Whether the reader for a tenant's spans in an object is cached.
+    pub fn has_traces(&self, name: &str, tenant: &TenantId) -> bool {
+        self.traces.peek(&(name.to_owned(), tenant.clone())).is_some()
+    }
+
+    /// Returns a reader for a tenant's spans in an object, or `None` if the object has none. Reads count against
+    /// `budget`. Blocks.
+    pub fn traces(
+        &self,
+        name: &str,
+        tenant: &TenantId,
+        budget: &Arc<ReadBudget>,
+    ) -> Result<Option<traces::TracePartReader>, QueryError> {
+        let key = (name.to_owned(), tenant.clone());
+        let reader = match self.traces.get(&key) {
+            Some(reader) => reader,
+            None => {
+                let Some(part) = self.open_directory(name, budget)?.tenant_sections(tenant) else { return Ok(None) };
+                let reader = traces::TracePartReader::open(part.with_costs(budget.tally()));
+                let reader = Arc::new(reader.map_err(in_object(name))?);
+                self.traces.insert(key, reader.clone());
+                reader
+            }
+        };
+        Ok(Some(reader.with_sections(|sections| budget.track_reads(sections))))
     }
 
     fn open_directory(&self, name: &str, budget: &ReadBudget) -> Result<Arc<SegmentReader>, QueryError> {

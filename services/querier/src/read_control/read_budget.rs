@@ -3,6 +3,7 @@
 use crate::error::QueryError;
 use block::PartSections;
 use bytes::Bytes;
+use eval::budget::EvalBudget;
 use model::{ByteSize, QueryMemory, Reason};
 use objects::ReadCosts;
 use std::ops::Range;
@@ -131,9 +132,16 @@ impl ReadBudget {
         Err(QueryError::new(Reason::Unprocessable, text))
     }
 
-    fn release(&self, bytes: u64) {
+    /// Releases bytes that [`Self::hold`] has charged.
+    pub fn release(&self, bytes: u64) {
         self.held.fetch_sub(bytes, Relaxed);
         self.memory.iter().for_each(|memory| memory.release(bytes));
+    }
+
+    /// Returns a budget with the same limit for the working memory of an engine.
+    pub fn eval_budget(&self) -> EvalBudget<'_> {
+        let limit = usize::try_from(self.limit()).unwrap_or(usize::MAX);
+        EvalBudget::new(limit, &*self.cancelled).with_shared_memory(self.memory.as_deref())
     }
 
     /// Returns an empty charge, for bytes that are released before the query ends.

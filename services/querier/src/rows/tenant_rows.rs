@@ -182,14 +182,14 @@ impl TenantRows {
         deleted.chain(self.retention.delete_requests(range))
     }
 
-    /// Compiles the [`Self::hiding_requests`].
+    /// Compiles the [`Self::hiding_requests`] that select by labels. Spans have none; see `delete_filter::HiddenSpans`.
     pub fn hidden_rows(
         &self,
         catalog: &Catalog,
         range: TimeRange,
         head_version: u64,
     ) -> Result<Arc<HiddenRows>, QueryError> {
-        let requests = self.hiding_requests(catalog, range, head_version);
+        let requests = self.hiding_requests(catalog, range, head_version).filter(|_| self.signal != Signal::Traces);
         Ok(Arc::new(HiddenRows::from_requests(requests.map(|request| &**request))?))
     }
 

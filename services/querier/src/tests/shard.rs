@@ -1,5 +1,6 @@
 //! A shard that answers queries like its leader.
 
+use super::span_head::TestSpanHead;
 use super::world::tenant;
 use block::TenantPart;
 use bytes::Bytes;
@@ -13,6 +14,7 @@ use transport::{rows, status, v1};
 pub enum TestHead {
     Logs(logs::LogHead),
     Metrics(metrics::MetricHead),
+    Traces(TestSpanHead),
 }
 
 /// The shard whose leader runs an older version: it does not know the newest kind of query, ignores hints, and sends
@@ -34,6 +36,7 @@ impl TestShard {
         match &self.head {
             TestHead::Logs(head) => head.freeze(through).encode().collect::<Result<_, _>>().expect("encodes"),
             TestHead::Metrics(head) => head.freeze(through).encode().collect::<Result<_, _>>().expect("encodes"),
+            TestHead::Traces(head) => head.encode_all(),
         }
     }
 
@@ -47,6 +50,7 @@ impl TestShard {
                 let (parts, rest) = head.view().split_parts(&tenant);
                 (parts, Some(rest))
             }
+            TestHead::Traces(head) if request.tenant == tenant.as_str() => (head.listed_parts(), None),
             _ => (Vec::new(), None),
         };
         let stored_until = request.stored_until.max(parts.iter().map(|part| part.times().max).max());
@@ -64,6 +68,7 @@ impl TestShard {
             let found = match &self.head {
                 TestHead::Logs(head) => head.view().series(&tenant, &matchers, range),
                 TestHead::Metrics(head) => head.view().series(&tenant, &matchers, range),
+                TestHead::Traces(_) => Vec::new(),
             };
             replies.extend(found.iter().map(rows::encode_labels_reply));
             return (replies, Ok(()));
@@ -76,6 +81,7 @@ impl TestShard {
             let found = match &self.head {
                 TestHead::Logs(head) => head.view().series(&tenant, &matchers, range),
                 TestHead::Metrics(head) => head.view().series(&tenant, &matchers, range),
+                TestHead::Traces(_) => Vec::new(),
             };
             let all = found.iter().flat_map(model::Labels::iter);
             let wanted = all.filter(|(name, _)| label.is_empty() || label == *name);
@@ -84,6 +90,10 @@ impl TestShard {
             return (replies, Ok(()));
         }
         match &self.head {
+            TestHead::Traces(head) if request.tenant == tenant.as_str() => {
+                replies.extend(head.inline_parts().into_iter().map(Rows::Encoded));
+            }
+            TestHead::Traces(_) => {}
             TestHead::Logs(head) if request.kind() == v1::SelectKind::Pushdown => {
                 let view = lines.unwrap_or_else(|| head.view());
                 let mut range = range;

@@ -1,6 +1,7 @@
 //! Shards of one tenant, as ingesters and the compactor would keep them, and a querier over them, in one process.
 
 use super::shard::{OUTDATED_SHARD, TestHead, TestShard};
+use super::span_head::TestSpanHead;
 use crate::backends::QueryBackends;
 use crate::backends::split_thresholds::SplitThresholds;
 use crate::log_rows::log_reader::LogReader;
@@ -114,6 +115,7 @@ impl TestWorld {
                 Signal::Logs => {
                     TestHead::Logs(logs::LogHead::with_limits(logs_settings(), limits.clone(), pool.clone()))
                 }
+                Signal::Traces => TestHead::Traces(TestSpanHead::new(pool.clone())),
                 _ => TestHead::Metrics(metrics::MetricHead::new(metrics_settings())),
             };
             TestShard { id: ShardId::new(signal, index), head, applied: 0, flushed: (0, 0), pending_flush: None }
@@ -127,7 +129,7 @@ impl TestWorld {
         let mut table = PlacementTable::default();
         table.apply(
             &placement::PlacementCommand::Read {
-                shards: ShardCounts::from_iter([(Signal::Logs, shards), (Signal::Metrics, shards)]),
+                shards: ShardCounts::from_iter([(Signal::Logs, shards), (Signal::Metrics, shards), (signal, shards)]),
             }
             .encode(),
         );
@@ -221,6 +223,7 @@ impl TestWorld {
                 head.apply(shard.applied, header, &payload, rest).expect("applies");
             }
             TestHead::Metrics(head) => drop(head.apply(shard.applied, header, body).expect("applies")),
+            TestHead::Traces(head) => head.apply(shard.applied, body),
         }
     }
 
@@ -286,6 +289,7 @@ impl TestWorld {
         match &shard.head {
             TestHead::Logs(head) => head.drop_frozen(cut.0),
             TestHead::Metrics(head) => head.drop_frozen(cut.0),
+            TestHead::Traces(head) => head.drop_through(cut.0),
         }
         shard.flushed = cut;
     }

@@ -1,0 +1,72 @@
+//! Finds and opens the parts from which the crate `stored_traces` answers queries.
+//!
+//! Leaders encode their pending spans when they are asked, so heads, segments and blocks are all read as parts.
+
+mod inline_part;
+pub mod trace_reader;
+
+use crate::read_control::parallel_reads::map_in_parallel;
+use crate::read_control::read_budget::ReadBudget;
+use crate::rows::tenant_rows::TenantScope;
+use eval::budget::EvalBudget;
+use eval::source::SourceError;
+use eval::threads::SpareThreads;
+use model::TimeRange;
+use std::sync::Arc;
+use std::time::Duration;
+use stored_traces::{TraceBudget, TracePart, TraceSource};
+use trace_reader::TraceReader;
+
+/// The spans of one or several tenants. Spans of different tenants with the same trace id form one trace.
+#[derive(Clone)]
+pub struct TraceRows {
+    tenants: Vec<TraceReader>,
+    budget: Arc<ReadBudget>,
+    spare_threads: Arc<SpareThreads>,
+}
+
+impl TraceRows {
+    pub fn new(scopes: &[TenantScope], budget: Arc<ReadBudget>, spare_threads: Arc<SpareThreads>) -> TraceRows {
+        TraceRows { tenants: scopes.iter().cloned().map(TraceReader::new).collect(), budget, spare_threads }
+    }
+
+    pub fn tenants(&self) -> &[TraceReader] {
+        &self.tenants
+    }
+}
+
+impl TraceSource for TraceRows {
+    fn parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError> {
+        Ok(map_in_parallel(self.tenants(), |_| true, |tenant| tenant.open_parts(starts))?.concat())
+    }
+
+    fn max_trace_duration(&self) -> Duration {
+        self.tenants.iter().map(|tenant| tenant.rows().limits.traces.max_duration).max().unwrap_or_default()
+    }
+
+    fn budget(&self) -> Arc<dyn TraceBudget> {
+        self.budget.clone()
+    }
+
+    fn eval_budget(&self) -> EvalBudget<'_> {
+        self.budget.eval_budget()
+    }
+
+    fn spare_threads(&self) -> &SpareThreads {
+        &*self.spare_threads
+    }
+}
+
+impl TraceBudget for ReadBudget {
+    fn check(&self) -> Result<(), SourceError> {
+        Ok(ReadBudget::check(self)?)
+    }
+
+    fn hold(&self, bytes: usize) -> Result<(), SourceError> {
+        Ok(ReadBudget::hold(self, bytes)?)
+    }
+
+    fn release(&self, bytes: usize) {
+        ReadBudget::release(self, bytes as u64);
+    }
+}

@@ -1,0 +1,71 @@
+//! Opens the parts that have one tenant's spans.
+
+use super::inline_part::open_inline_part;
+use crate::backends::shard_heads::HeadQuery;
+use crate::error::QueryError;
+use crate::read_control::parallel_reads::map_in_parallel;
+use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
+use delete_filter::HiddenSpans;
+use model::{Signal, TimeRange};
+use std::sync::Arc;
+use stored_traces::{TracePart, TracePartScope};
+use transport::v1::select_reply::Reply;
+use transport::v1::{PartUse, SelectKind};
+
+/// Reads block, so it is used on the read pool only. Cheap to clone.
+#[derive(Clone)]
+pub struct TraceReader {
+    rows: TenantRows,
+}
+
+impl TraceReader {
+    pub fn new(scope: TenantScope) -> TraceReader {
+        TraceReader { rows: TenantRows::new(scope, Signal::Traces) }
+    }
+
+    pub fn rows(&self) -> &TenantRows {
+        &self.rows
+    }
+
+    /// Opens the parts that have the spans which start in a range and have not passed the retention.
+    pub fn open_parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, QueryError> {
+        let TenantRows { backends, tenant, retention, budget, runtime, .. } = &self.rows;
+        let starts = retention.clip(starts);
+        if starts.is_empty() || backends.heads.lacks_signal(Signal::Traces) {
+            return Ok(Vec::new());
+        }
+        // The tenants of one query are read on threads outside of the runtime.
+        let _within = runtime.enter();
+        let query = HeadQuery { parts: PartUse::Encode, ..self.rows.head_query(SelectKind::Rows, &[], starts) };
+        let snapshot = self.rows.snapshot(&query)?;
+        let scope = self.part_scope(&snapshot)?;
+        let mut parts = Vec::new();
+        for reply in snapshot.heads {
+            if let Reply::Encoded(block) = reply? {
+                let reader = open_inline_part(block, tenant, budget)?;
+                parts.extend(reader.map(|reader| TracePart::new(None, reader, scope.clone())));
+            }
+        }
+        let readers = &backends.object_readers;
+        let open = |name: &String| {
+            budget.check()?;
+            let reader = readers.traces(name, tenant, budget)?;
+            Ok(reader.map(|reader| TracePart::new(Some(name), reader, scope.clone())))
+        };
+        let opened = map_in_parallel(&snapshot.objects, |name| !readers.has_traces(name, tenant), open)?;
+        Ok(parts.into_iter().chain(opened.into_iter().flatten()).map(Arc::new).collect())
+    }
+
+    fn part_scope(&self, snapshot: &RowSnapshot) -> Result<Arc<TracePartScope>, QueryError> {
+        // A trace can have spans outside of the range for which its parts were opened.
+        let retained = self.rows.retention.clip(TimeRange::ALL);
+        let requests = self.rows.hiding_requests(&snapshot.catalog, retained, snapshot.heads.common_catalog_version());
+        Ok(Arc::new(TracePartScope {
+            tenant: self.rows.tenant.clone(),
+            cache: self.rows.backends.object_readers.decoded_spans.clone(),
+            budget: self.rows.budget.clone(),
+            hidden: HiddenSpans::from_requests(requests.map(|request| &**request))?,
+            retained,
+        }))
+    }
+}
