@@ -1,0 +1,27 @@
+//! Queries over encoded parts in memory.
+
+mod answers;
+mod costs;
+mod layouts;
+mod memory_source;
+
+use model::TimeRange;
+use ouro_stored_traces::{TraceMatch, TraceSearchOptions, TraceSource};
+use spans::fixture::PlainSpan;
+use traceql::{SpansetPipeline, TraceqlBody};
+
+fn pipeline(query: &str) -> SpansetPipeline {
+    match traceql::parse(query).expect("a query").body {
+        TraceqlBody::Search(pipeline) => pipeline,
+        TraceqlBody::Metrics(_) => panic!("{query} is no search"),
+    }
+}
+
+fn search(source: &dyn TraceSource, query: &str, range: TimeRange, limit: usize) -> Vec<TraceMatch> {
+    let options = TraceSearchOptions { range, limit, spans_per_spanset: 3 };
+    ouro_stored_traces::search(source, &pipeline(query), &options).expect("searches").traces
+}
+
+fn span(trace: u128, id: u64, parent: u64, name: &str, start: i64) -> PlainSpan {
+    PlainSpan::new(trace, id, parent, name).at(start, 10)
+}
