@@ -82,15 +82,29 @@ impl<'a> BoundExpr<'a> {
         self.compute(&self.root, row)
     }
 
+    /// Whether it holds as a condition. The same applies as for [`BoundExpr::value`].
+    pub fn is_true(&self, row: u32) -> bool {
+        self.truth(&self.root, row) == Some(true)
+    }
+
+    /// Returns `None` for what is no boolean. A field of events or links is true if any of them has it true.
+    fn truth(&self, node: &BoundNode<'a>, row: u32) -> Option<bool> {
+        let mut truth = None;
+        self.has_value(node, row, |value| {
+            if let FieldValue::Bool(flag) = value {
+                truth = Some(flag);
+            }
+            truth == Some(true)
+        });
+        truth
+    }
+
     fn compute(&self, node: &BoundNode<'a>, row: u32) -> FieldValue<'a> {
-        let is_true = |operand| self.compute(operand, row).is_true();
+        let is_true = |operand| self.truth(operand, row) == Some(true);
         match node {
             BoundNode::Literal(value) => *value,
             BoundNode::Field(reader) => self.readers[*reader].value(row),
-            BoundNode::Not(operand) => match self.compute(operand, row) {
-                FieldValue::Bool(flag) => FieldValue::Bool(!flag),
-                _ => FieldValue::Nil,
-            },
+            BoundNode::Not(operand) => self.truth(operand, row).map_or(FieldValue::Nil, |flag| FieldValue::Bool(!flag)),
             BoundNode::Negate(operand) => negate(self.compute(operand, row)),
             BoundNode::And(operands) => FieldValue::Bool(operands.iter().all(is_true)),
             BoundNode::Or(operands) => FieldValue::Bool(operands.iter().any(is_true)),
@@ -114,7 +128,7 @@ impl<'a> BoundExpr<'a> {
     }
 
     /// Whether a value passes a test. A field of events or links has one for each of them.
-    fn has_value(&self, node: &BoundNode<'a>, row: u32, test: impl Fn(FieldValue<'a>) -> bool) -> bool {
+    fn has_value(&self, node: &BoundNode<'a>, row: u32, mut test: impl FnMut(FieldValue<'a>) -> bool) -> bool {
         let BoundNode::Field(reader) = node else { return test(self.compute(node, row)) };
         // Comparing two fields of events takes time in the square of their number.
         let ends_search = |value| self.budget.is_some_and(EvalBudget::is_cancelled) || test(value);

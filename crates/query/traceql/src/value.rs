@@ -85,10 +85,6 @@ impl<'a> FieldValue<'a> {
         matches!(self, FieldValue::Nil)
     }
 
-    pub(crate) fn is_true(self) -> bool {
-        matches!(self, FieldValue::Bool(true))
-    }
-
     /// Returns the elements of an array, but for malformed ones.
     pub(crate) fn elements(self) -> Option<impl Iterator<Item = FieldValue<'a>>> {
         let FieldValue::Composite(AttributeValue::Array(fields)) = self else { return None };

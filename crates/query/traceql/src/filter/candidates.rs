@@ -54,6 +54,7 @@ impl SpanCondition {
             SpanCondition::Test(..) if self.required_trace_id().is_some() => 1000,
             SpanCondition::Test(SpanField::Attribute { scope: Some(RowLevel::Resource), .. }, _) => 3,
             SpanCondition::Test(_, FieldTest::Exists) | SpanCondition::Computed(_) => 3,
+            SpanCondition::Test(_, FieldTest::OneOfTexts(_)) => 8,
             SpanCondition::Test(..) => 6,
         }
     }

@@ -174,7 +174,11 @@ fn test_field(operand: &FieldExpr, test: FieldTest) -> Option<SpanCondition> {
 /// Returns the condition that an expression is false. One that is nil is neither true nor false.
 fn plan_negation(operand: &FieldExpr) -> Option<SpanCondition> {
     match operand {
-        FieldExpr::Field(_) => test_field(operand, FieldTest::Flag(false)),
+        FieldExpr::Field(_) => {
+            // Several events can have the field, and it is true if any of them has it true.
+            let is_not_true = test_field(operand, FieldTest::Flag(true))?.negated();
+            Some(SpanCondition::all([test_field(operand, FieldTest::Flag(false))?, is_not_true]))
+        }
         FieldExpr::Not(inner) => Some(SpanCondition::of_expr(inner)),
         FieldExpr::And(_) | FieldExpr::Or(_) | FieldExpr::Comparison { .. } | FieldExpr::Regex { .. } => {
             Some(SpanCondition::of_expr(operand).negated())

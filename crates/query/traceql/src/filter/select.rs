@@ -157,7 +157,7 @@ impl RowSelector<'_> {
         let bound = BoundExpr::new(expr, self.table, self.budget)?;
         let mut selected = RowSet::default();
         for row in within.iter() {
-            if bound.value(row).is_true() {
+            if bound.is_true(row) {
                 selected.insert(row);
             }
             self.budget.check_cancelled()?;
