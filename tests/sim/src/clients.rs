@@ -4,6 +4,7 @@
 use crate::ingester_process::{describe_member, run_gossip};
 use crate::network::NetworkMember;
 use crate::simulation::{self, Simulation};
+use crate::span_rows::{build_span_batch, read_span_names};
 use anyhow::Result;
 use distributor::{LeaderAppender, ShardAppender};
 use mesh::{Mesh, ShardDirectory};
@@ -54,11 +55,14 @@ pub async fn write_batches(sim: Simulation, directory: ShardDirectory, writer: u
         if stop.load(Relaxed) {
             return;
         }
-        let shards: Vec<ShardId> = leaders.shards().shards(Signal::Logs).collect();
+        let shards: Vec<ShardId> = leaders.shards().shards(sim.profile.signal).collect();
         let Some(shard) = sim.random.choose(&shards).copied() else { continue };
         let rows: Vec<String> = (0..sim.random.in_range(1..5)).map(|row| format!("w{writer}-{number}-{row}")).collect();
         sim.rows.record_sent(shard, &rows);
-        let batch = build_batch(tenant(), &rows, number);
+        let batch = match shard.signal {
+            Signal::Traces => build_span_batch(tenant(), &rows, FIRST_ROW_NS + number),
+            _ => build_batch(tenant(), &rows, number),
+        };
         loop {
             match leaders.append(shard, vec![batch.clone()], Instant::now() + WRITE_TIMEOUT).await {
                 Ok(done) if done.iter().all(|one| one.refused.is_empty()) => break,
@@ -110,10 +114,21 @@ pub fn new_reader(sim: &Simulation, directory: ShardDirectory) -> SimulatedQueri
     SimulatedQuerier::new(directory, sim.bucket.open_store(), &querier::QuerierSettings::default())
 }
 
+/// Returns the texts of all rows, and the shards whose heads did not answer.
+async fn read_rows(sim: &Simulation, reader: &SimulatedQuerier) -> Result<(Vec<String>, Vec<ShardId>)> {
+    if sim.profile.signal == Signal::Traces {
+        let read = reader.read_spans(&tenant()).await?;
+        return Ok((read_span_names(read.objects, &tenant())?, read.missing_shards));
+    }
+    let read = reader.read_logs(&tenant()).await?;
+    let lines = read.pages.iter().flat_map(|page| (0..page.len()).map(|row| page.line(row).to_owned()));
+    Ok((lines.collect(), read.missing_shards))
+}
+
 /// Reads all rows, and checks them. Returns whether the answer was complete.
 pub async fn read_and_check(sim: &Simulation, reader: &SimulatedQuerier) -> bool {
     let promised = sim.rows.acked_rows();
-    let read = match reader.read_logs(&tenant()).await {
+    let (found, missing_shards) = match read_rows(sim, reader).await {
         Ok(read) => read,
         Err(error) => {
             sim.trace.record_event(format!("a read failed: {error}"));
@@ -121,10 +136,8 @@ pub async fn read_and_check(sim: &Simulation, reader: &SimulatedQuerier) -> bool
             return false;
         }
     };
-    let found: Vec<String> =
-        read.pages.iter().flat_map(|page| (0..page.len()).map(|row| page.line(row).to_owned())).collect();
-    let is_complete = read.missing_shards.is_empty();
-    let complaints = sim.rows.check_read(&promised, &found, &read.missing_shards);
+    let is_complete = missing_shards.is_empty();
+    let complaints = sim.rows.check_read(&promised, &found, &missing_shards);
     complaints.iter().take(3).for_each(|what| sim.trace.record_violation(what));
     sim.trace.count_event(if is_complete { "reads" } else { "reads partial" }, found.len() as u64);
     is_complete

@@ -231,7 +231,7 @@ fn raise_shards(sim: &Simulation, budget: &mut FaultBudget) {
     if !std::mem::replace(&mut budget.has_raised_shards, true) {
         sim.trace.record_event("the number of shards is raised");
         sim.trace.add_count("raised shards", 1);
-        sim.lock().shards = ShardCounts::from_iter([(model::Signal::Logs, 4), (model::Signal::Metrics, 1)]);
+        sim.lock().shards = ShardCounts::from_iter([(sim.profile.signal, 4), (model::Signal::Metrics, 1)]);
     }
 }
 

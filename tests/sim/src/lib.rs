@@ -11,6 +11,8 @@
 //! has one leader, that logs match, that the catalog has no gaps and agrees with the bucket, and that the replicas of
 //! each shard are in three zones.
 //!
+//! The rows are lines of logs, or in one of eight seeds [`span_rows`].
+//!
 //! [`scale`] runs a large cluster instead, with few faults, and reports its [`traffic`].
 //!
 //! The seed decides everything, so a failed run can be repeated: see `main`.
@@ -28,5 +30,6 @@ pub mod run_trace;
 pub mod scale;
 pub mod scenario;
 pub mod simulation;
+pub mod span_rows;
 pub mod traffic;
 pub mod written_rows;

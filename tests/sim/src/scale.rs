@@ -46,7 +46,14 @@ fn scale_profile(size: ClusterSize) -> SimulationProfile {
     settings.consensus.journal.reserve = ByteSize(256 << 10);
     let shards = ShardCounts::default();
     // Idle steps are most of the work of a run, so there are fewer and larger ones than with random faults.
-    SimulationProfile { ingesters: size.ingesters, settings, shards, step_pause_ms: 30..90, step_units: 12..20 }
+    SimulationProfile {
+        ingesters: size.ingesters,
+        settings,
+        signal: model::Signal::Logs,
+        shards,
+        step_pause_ms: 30..90,
+        step_units: 12..20,
+    }
 }
 
 async fn run_phases(sim: &Simulation, size: ClusterSize) -> Result<()> {

@@ -28,6 +28,8 @@ pub struct SimulationProfile {
     /// The number of ingesters at the start.
     pub ingesters: usize,
     pub settings: ingester::IngesterSettings,
+    /// What the clients write and read.
+    pub signal: model::Signal,
     /// The setting `shards` at the start.
     pub shards: ShardCounts,
     /// The pause between two steps of a Raft host, in milliseconds.
@@ -161,10 +163,12 @@ pub fn fault_profile(seed: u64) -> SimulationProfile {
     let mut settings = ingester_settings();
     // Few shards make a run cheap, so they grow with the ingesters only in some runs.
     settings.placement.shards_per_ingester = u32::from(seed % 8 == 1);
+    let signal = if seed % 8 == 5 { model::Signal::Traces } else { model::Signal::Logs };
     SimulationProfile {
         ingesters: INITIAL_INGESTERS,
         settings,
-        shards: ShardCounts::from_iter([(model::Signal::Logs, 2), (model::Signal::Metrics, 1)]),
+        signal,
+        shards: ShardCounts::from_iter([(signal, 2), (model::Signal::Metrics, 1)]),
         step_pause_ms: 1..12,
         step_units: 1..6,
     }
@@ -174,6 +178,8 @@ pub fn fault_profile(seed: u64) -> SimulationProfile {
 fn ingester_settings() -> ingester::IngesterSettings {
     let mut settings = ingester::IngesterSettings::default();
     settings.flush.rows = 40;
+    settings.traces.group_rows = 16;
+    settings.traces.verify = false;
     settings.flush.age = Duration::from_secs(4);
     settings.flush.check = Duration::from_millis(500);
     settings.flush.retry = Duration::from_secs(2);

@@ -43,7 +43,7 @@ fn fixed_bugs_stay_fixed() {
 
 #[test]
 fn runs_of_a_seed_are_equal() {
-    for seed in 1000..1004 {
+    for seed in 1002..1006 {
         let run = || run_simulation(&["--brief", "--seed", &u64::to_string(&seed)]).stdout;
         let first = run();
         let second = run();
