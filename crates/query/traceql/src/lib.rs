@@ -1,6 +1,7 @@
 //! The parser and the evaluator of TraceQL. It does no I/O: a query is evaluated on one table of spans at a time.
 //!
 //! Each module uses only those that are listed after it.
+//! - `metrics` computes series over time from the spans that a query selects.
 //! - `parse` reads a query and checks its types, and `print` writes it again.
 //! - `query` is the syntax of whole queries, those for metrics included.
 //! - `spansets` evaluates a pipeline on whole traces, and `pipeline` is its syntax and what follows from that.
@@ -16,6 +17,7 @@ mod error;
 mod expr;
 mod field;
 mod filter;
+pub mod metrics;
 mod operators;
 mod parse;
 mod pipeline;

@@ -1,0 +1,101 @@
+//! Numbers the groups of `by`. All threads share the numbers, so they agree on which groups are within the limit.
+
+use crate::{FieldValue, SpanField, SpanFieldReader, TraceqlResult, TraceqlValue};
+use eval::EvalError;
+use eval::budget::EvalBudget;
+use hashbrown::HashMap;
+use spans::SpanTable;
+use std::sync::{Mutex, PoisonError};
+
+/// The group of rows whose own is beyond the limit.
+pub(super) const NO_GROUP: u32 = u32::MAX;
+/// Combinations of up to this many codes are looked up in an array.
+const MAX_DENSE_COMBINATIONS: usize = 1 << 16;
+
+pub(super) struct GroupNumbers {
+    max_groups: usize,
+    known: Mutex<KnownGroups>,
+}
+
+#[derive(Default)]
+struct KnownGroups {
+    numbers: HashMap<Vec<TraceqlValue>, u32>,
+    is_truncated: bool,
+}
+
+impl GroupNumbers {
+    pub fn new(max_groups: usize) -> GroupNumbers {
+        GroupNumbers { max_groups, known: Mutex::default() }
+    }
+
+    /// Returns the group of each row. Without fields, that is 0.
+    pub fn groups_of(
+        &self,
+        table: &dyn SpanTable,
+        fields: &[SpanField],
+        rows: &[u32],
+        budget: &EvalBudget<'_>,
+    ) -> TraceqlResult<Vec<u32>> {
+        let Some((first, others)) = fields.split_first() else { return Ok(vec![0; rows.len()]) };
+        let (values, mut codes) = SpanFieldReader::new(table, first, budget)?.encode(rows);
+        let mut keys: Vec<Vec<FieldValue<'_>>> = values.into_iter().map(|value| vec![value]).collect();
+        for field in others {
+            budget.check_cancelled()?;
+            let (values, field_codes) = SpanFieldReader::new(table, field, budget)?.encode(rows);
+            let pairs = refine_codes(&mut codes, keys.len(), &field_codes, values.len());
+            keys = pairs.into_iter().map(|(key, value)| [&keys[key][..], &[values[value]]].concat()).collect();
+        }
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let numbers = keys.iter().map(|key| known.number_of(key, self.max_groups, budget));
+        let numbers: Vec<u32> = numbers.collect::<Result<_, _>>()?;
+        drop(known);
+        codes.iter_mut().for_each(|code| *code = numbers[*code as usize]);
+        Ok(codes)
+    }
+
+    /// Returns the values and the number of each group, and whether groups were left out.
+    pub fn finish(self) -> (HashMap<Vec<TraceqlValue>, u32>, bool) {
+        let known = self.known.into_inner().unwrap_or_else(PoisonError::into_inner);
+        (known.numbers, known.is_truncated)
+    }
+}
+
+impl KnownGroups {
+    fn number_of(
+        &mut self,
+        key: &[FieldValue<'_>],
+        max_groups: usize,
+        budget: &EvalBudget<'_>,
+    ) -> Result<u32, EvalError> {
+        let key: Vec<TraceqlValue> = key.iter().map(|value| value.to_value()).collect();
+        if let Some(number) = self.numbers.get(&key) {
+            return Ok(*number);
+        }
+        if self.numbers.len() >= max_groups {
+            self.is_truncated = true;
+            return Ok(NO_GROUP);
+        }
+        let value_bytes = size_of_val(&key[..]) + key.iter().map(TraceqlValue::heap_bytes).sum::<usize>();
+        budget.charge(2 * size_of::<(Vec<TraceqlValue>, u32)>() + value_bytes)?;
+        let number = self.numbers.len() as u32;
+        self.numbers.insert(key, number);
+        Ok(number)
+    }
+}
+
+/// Replaces each code by one for its combination with another code. Returns the two codes of each combination.
+fn refine_codes(codes: &mut [u32], code_count: usize, others: &[u32], other_count: usize) -> Vec<(usize, usize)> {
+    let mut dense = vec![NO_GROUP; (code_count * other_count).min(MAX_DENSE_COMBINATIONS)];
+    let mut sparse: HashMap<usize, u32> = HashMap::new();
+    let mut pairs = Vec::new();
+    for (code, other) in codes.iter_mut().zip(others) {
+        let combination = *code as usize * other_count + *other as usize;
+        let refined = dense.get_mut(combination).unwrap_or_else(|| sparse.entry(combination).or_insert(NO_GROUP));
+        if *refined == NO_GROUP {
+            *refined = pairs.len() as u32;
+            pairs.push((*code as usize, *other as usize));
+        }
+        *code = *refined;
+    }
+    pairs
+}
