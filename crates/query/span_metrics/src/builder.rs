@@ -5,7 +5,7 @@ use crate::counting::CountedColumns;
 use crate::counts::{CountSet, SpanCounts};
 use crate::keys::{CallCountKey, SpanCountKey};
 use crate::open_ends::OpenEnds;
-use crate::series_table::SeriesTable;
+use crate::series_collector::SeriesCollector;
 use model::TimeRange;
 use spans::{ColumnResult, SpanTable};
 use std::sync::Arc;
@@ -67,8 +67,8 @@ impl SpanCounts {
 struct CountSetBuilder {
     /// The range of the starts and the common dimensions of all inputs so far.
     inputs: Option<(TimeRange, Vec<Arc<str>>)>,
-    spans: SeriesTable<SpanCountKey>,
-    calls: SeriesTable<CallCountKey>,
+    spans: SeriesCollector<SpanCountKey>,
+    calls: SeriesCollector<CallCountKey>,
     ends: OpenEnds,
     /// The number of ends after they were last settled.
     settled_ends: usize,

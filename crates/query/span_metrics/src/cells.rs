@@ -17,6 +17,12 @@ pub fn intervals_of(times: TimeRange) -> TimeRange {
     TimeRange::new(interval_of(times.min), interval_of(times.max))
 }
 
+/// Returns the nanoseconds of some intervals.
+pub fn times_of(intervals: TimeRange) -> TimeRange {
+    let end = |interval: i64| interval.saturating_mul(INTERVAL_NANOS);
+    TimeRange::new(end(intervals.min.saturating_sub(1)).saturating_add(1), end(intervals.max))
+}
+
 /// The spans of a series that start in one interval and were sampled with one threshold.
 #[derive(Debug, Clone, Copy)]
 pub struct CountCell<'c> {
@@ -32,7 +38,7 @@ pub struct CountCell<'c> {
 impl<'c> CountCell<'c> {
     /// Returns each class of durations with its number of spans.
     #[inline]
-    pub fn classes(&self) -> impl Iterator<Item = (u8, u64)> + use<'c> {
+    pub fn classes(&self) -> impl Iterator<Item = (u8, u64)> + Clone + use<'c> {
         let mut rest = self.encoded_classes;
         std::iter::from_fn(move || Some((*rest.split_off_first()?, take_varint(&mut rest).ok()?)))
     }

@@ -7,7 +7,7 @@ mod peers;
 use crate::cells::interval_of;
 use crate::durations::{elapsed_nanos, span_class};
 use crate::keys::{CountKey, KeyFolding, MAX_NAME_BYTES, SpanCountKey, bounded_name, overflow_name};
-use crate::series_table::{CountSlot, SeriesTable, SlowestSpan};
+use crate::series_collector::{CountSlot, SeriesCollector, SlowestSpan};
 use crate::weight::parse_threshold;
 use dimensions::DimensionColumns;
 use hashbrown::HashMap;
@@ -60,7 +60,7 @@ impl<'t> CountedColumns<'t> {
         &self,
         dimensions: &[Arc<str>],
         has_exemplars: bool,
-        counted: &mut SeriesTable<SpanCountKey>,
+        counted: &mut SeriesCollector<SpanCountKey>,
     ) -> ColumnResult<()> {
         let dimensions = DimensionColumns::read(self.table, dimensions)?;
         let dimension_codes = dimensions.span_codes(self.starts.len());

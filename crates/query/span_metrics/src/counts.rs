@@ -2,7 +2,7 @@
 
 use crate::keys::{CallCountKey, CountKey, DimensionValue, SpanCountKey};
 use crate::open_ends::{CallerEnd, OpenEnds};
-use crate::series_table::{CountedSeries, SlowestSpan};
+use crate::series_collector::{CountedSeries, SlowestSpan};
 use model::TimeRange;
 use std::sync::Arc;
 

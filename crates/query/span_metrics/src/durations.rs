@@ -41,3 +41,29 @@ pub fn span_class(nanos: u64) -> u8 {
     let bucket = exponent.wrapping_sub(FIRST_LATENCY_EXPONENT);
     2 * exponent + u8::from(bucket < LATENCY_BOUNDS.len && nanos > LATENCY_BOUNDS.nanos(bucket))
 }
+
+/// Returns the exponent of the power of two that a class of spans ends at, or before.
+pub fn class_exponent(class: u8) -> u8 {
+    class / 2
+}
+
+/// Returns the bucket of [`LATENCY_BOUNDS`] that has a class of spans.
+pub fn class_latency_bucket(class: u8) -> u8 {
+    (class_exponent(class) + class % 2).saturating_sub(FIRST_LATENCY_EXPONENT).min(LATENCY_BOUNDS.len)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn classes_give_both_kinds_of_buckets() {
+        let bounds = (0..63).map(|exponent| 1 << exponent).chain((0..15).map(|bucket| LATENCY_BOUNDS.nanos(bucket)));
+        for nanos in bounds.flat_map(|bound: u64| [bound - 1, bound, bound + 1]).chain([i64::MAX as u64]) {
+            let class = span_class(nanos);
+            assert!(usize::from(class) < CLASS_COUNT);
+            assert_eq!(1 << class_exponent(class), nanos.next_power_of_two(), "{nanos}");
+            assert_eq!(class_latency_bucket(class), LATENCY_BOUNDS.bucket_of(nanos), "{nanos}");
+        }
+    }
+}

@@ -4,19 +4,24 @@
 //! - Counts consist of series. A series has a key (`keys`), and a cell for each 15 seconds with spans (`cells`).
 //! - `cardinality` bounds the number of series.
 //! - `open_ends` pairs the two spans of a call if they are in different tables.
+//! - [`SpanCounterSelector`] turns counts into series for PromQL, and [`CountedAggregation`] passes them to TraceQL.
 
 mod builder;
 mod cardinality;
 mod cells;
+mod counted_aggregation;
+mod counters;
 mod counting;
 mod counts;
 mod durations;
 mod encoding;
 mod keys;
 mod open_ends;
-mod series_table;
+mod series_collector;
 mod weight;
 
 pub use builder::SpanCountsBuilder;
+pub use counted_aggregation::CountedAggregation;
+pub use counters::{CounterFamily, SpanCounterSelector, span_metric_metadata};
 pub use counts::SpanCounts;
 pub use encoding::SpanCountsError;

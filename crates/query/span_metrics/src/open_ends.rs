@@ -7,7 +7,7 @@
 use crate::cells::interval_of;
 use crate::durations::CALL_BOUNDS;
 use crate::keys::{CallCountKey, CallSide, ConnectionType, GraphNode};
-use crate::series_table::{CountSlot, SeriesTable};
+use crate::series_collector::{CountSlot, SeriesCollector};
 use hashbrown::HashMap;
 use model::TimeRange;
 use spans::{SpanId, TraceId};
@@ -93,7 +93,7 @@ impl OpenEnds {
     }
 
     /// Counts all pairs, and closes the ends beyond the limits.
-    pub fn settle(&mut self, calls: &mut SeriesTable<CallCountKey>) {
+    pub fn settle(&mut self, calls: &mut SeriesCollector<CallCountKey>) {
         self.pair(calls);
         let surplus = remove_surplus(&mut self.callers, |end| &end.span, CallerEnd::is_likely_to_pair);
         surplus.into_iter().for_each(|end| end.close(calls));
@@ -101,7 +101,14 @@ impl OpenEnds {
         surplus.into_iter().for_each(|end| end.close(calls));
     }
 
-    fn pair(&mut self, calls: &mut SeriesTable<CallCountKey>) {
+    /// Counts all pairs, and closes the other ends.
+    pub fn close_all(mut self, calls: &mut SeriesCollector<CallCountKey>) {
+        self.pair(calls);
+        self.callers.into_iter().for_each(|end| end.close(calls));
+        self.callees.into_iter().for_each(|end| end.close(calls));
+    }
+
+    fn pair(&mut self, calls: &mut SeriesCollector<CallCountKey>) {
         let OpenEnds { callers, callees } = self;
         if callees.is_empty() {
             return;
@@ -125,7 +132,7 @@ impl CallerEnd {
         self.span.is_messaging || matches!(self.state, CallerState::UnknownPeer | CallerState::VirtualNode(_))
     }
 
-    fn close(self, calls: &mut SeriesTable<CallCountKey>) {
+    fn close(self, calls: &mut SeriesCollector<CallCountKey>) {
         let (peer, connection) = match self.state {
             CallerState::Paired | CallerState::UnknownPeer => return,
             CallerState::Database(name) => (name, ConnectionType::Database),
@@ -136,7 +143,7 @@ impl CallerEnd {
 }
 
 impl CalleeEnd {
-    fn close(self, calls: &mut SeriesTable<CallCountKey>) {
+    fn close(self, calls: &mut SeriesCollector<CallCountKey>) {
         if self.parent == CalleeParent::Root {
             let nodes = [GraphNode::named("user".into()), self.span.node.clone()];
             count_call(calls, nodes, ConnectionType::VirtualNode, &self.span, &self.span);
@@ -144,7 +151,7 @@ impl CalleeEnd {
     }
 }
 
-pub fn count_pair(calls: &mut SeriesTable<CallCountKey>, caller: &CallSpan, callee: &CallSpan) {
+pub fn count_pair(calls: &mut SeriesCollector<CallCountKey>, caller: &CallSpan, callee: &CallSpan) {
     let is_messaging = caller.is_messaging || callee.is_messaging;
     let connection = if is_messaging { ConnectionType::MessagingSystem } else { ConnectionType::Direct };
     count_call(calls, [caller.node.clone(), callee.node.clone()], connection, caller, callee);
@@ -152,7 +159,7 @@ pub fn count_pair(calls: &mut SeriesTable<CallCountKey>, caller: &CallSpan, call
 
 /// Counts a call at the start of its callee. A span without a partner stands for both sides.
 fn count_call(
-    calls: &mut SeriesTable<CallCountKey>,
+    calls: &mut SeriesCollector<CallCountKey>,
     [client, server]: [GraphNode; 2],
     connection: ConnectionType,
     caller: &CallSpan,

@@ -14,3 +14,31 @@ pub fn parse_threshold(trace_state: &str) -> u64 {
     }
     u64::from_str_radix(digits, 16).map_or(0, |value| value << (4 * (THRESHOLD_DIGITS - digits.len())))
 }
+
+#[inline]
+pub fn weight_of(threshold: u64) -> f64 {
+    THRESHOLD_LIMIT as f64 / (THRESHOLD_LIMIT - threshold) as f64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn weights_follow_from_the_trace_state() {
+        for (state, want) in [
+            ("", 1.0),
+            ("ot=th:0", 1.0),
+            ("ot=th:8", 2.0),
+            ("a=b, ot=rv:6e6d1a75832a2f;th:c", 4.0),
+            ("ot=th:fc", 64.0),
+            ("ot=th:ffffffffffffff", THRESHOLD_LIMIT as f64),
+            ("ot=th:fffffffffffffff", 1.0),
+            ("ot=th:+8", 1.0),
+            ("ot=th:", 1.0),
+            ("not=th:8", 1.0),
+        ] {
+            assert_eq!(weight_of(parse_threshold(state)), want, "{state}");
+        }
+    }
+}

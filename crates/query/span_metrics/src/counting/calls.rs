@@ -5,7 +5,7 @@ use super::{CountedColumns, resource_names};
 use crate::durations::elapsed_nanos;
 use crate::keys::{CallCountKey, GraphNode, UNKNOWN_SERVICE};
 use crate::open_ends::{CallSpan, CalleeEnd, CalleeParent, CallerEnd, CallerState, OpenEnds, count_pair, span_hash};
-use crate::series_table::SeriesTable;
+use crate::series_collector::SeriesCollector;
 use spans::{ColumnResult, SpanId, SpanKind, SpanStatus, SpanTree, TraceId};
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ impl CountedColumns<'_> {
     pub fn count_calls(
         &self,
         dimensions: &[Arc<str>],
-        calls: &mut SeriesTable<CallCountKey>,
+        calls: &mut SeriesCollector<CallCountKey>,
         ends: &mut OpenEnds,
     ) -> ColumnResult<()> {
         let parents = &self.table.tree()?.parents;

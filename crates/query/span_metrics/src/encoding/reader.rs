@@ -5,7 +5,7 @@ use crate::cells::CellList;
 use crate::counts::{CountSet, SpanCounts};
 use crate::keys::{CallCountKey, CallSide, ConnectionType, DimensionValue, GraphNode, SpanCountKey};
 use crate::open_ends::{CallSpan, CalleeEnd, CalleeParent, CallerEnd, CallerState, OpenEnds};
-use crate::series_table::{CountedSeries, SlowestSpan};
+use crate::series_collector::{CountedSeries, SlowestSpan};
 use crate::weight::THRESHOLD_LIMIT;
 use model::TimeRange;
 use spans::{RowLevel, SpanId, SpanKind, SpanStatus, TraceId};

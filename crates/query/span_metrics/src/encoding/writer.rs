@@ -4,7 +4,7 @@ use super::end_code;
 use crate::counts::{CountSet, SpanCounts};
 use crate::keys::{CallCountKey, GraphNode, SpanCountKey};
 use crate::open_ends::{CallSpan, CalleeEnd, CalleeParent, CallerEnd, CallerState};
-use crate::series_table::CountedSeries;
+use crate::series_collector::CountedSeries;
 use spans::{DictionaryBuilder, RowLevel};
 use wire::varint::{put_bytes, put_signed, put_varint};
 

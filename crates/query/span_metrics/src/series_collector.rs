@@ -41,7 +41,7 @@ impl<K> CountedSeries<K> {
 /// Where a span or a call is counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CountSlot {
-    /// See [`SeriesTable::position_of`].
+    /// See [`SeriesCollector::position_of`].
     pub series: u32,
     pub interval: i64,
     pub threshold: u64,
@@ -55,7 +55,7 @@ struct PendingCount {
     slowest: Option<SlowestSpan>,
 }
 
-pub struct SeriesTable<K> {
+pub struct SeriesCollector<K> {
     positions: HashMap<K, u32>,
     series: Vec<CountedSeries<K>>,
     /// For each series, the size of its cells when they were last compacted.
@@ -65,9 +65,9 @@ pub struct SeriesTable<K> {
     folded_len: usize,
 }
 
-impl<K> Default for SeriesTable<K> {
-    fn default() -> SeriesTable<K> {
-        SeriesTable {
+impl<K> Default for SeriesCollector<K> {
+    fn default() -> SeriesCollector<K> {
+        SeriesCollector {
             positions: HashMap::new(),
             series: Vec::new(),
             compacted_bytes: Vec::new(),
@@ -77,7 +77,7 @@ impl<K> Default for SeriesTable<K> {
     }
 }
 
-impl<K: CountKey> SeriesTable<K> {
+impl<K: CountKey> SeriesCollector<K> {
     /// Returns the position of a series, which is valid until [`Self::bound_memory`]. Something must be counted in it.
     pub fn position_of(&mut self, key: &K) -> u32 {
         if let Some(position) = self.positions.get(key) {
@@ -135,13 +135,13 @@ impl<K: CountKey> SeriesTable<K> {
     }
 
     /// Keeps the series with the most spans. In a service with too many, a name that occurs once probably has an id in it.
-    fn fold(self) -> SeriesTable<K> {
+    fn fold(self) -> SeriesCollector<K> {
         let mut all = self.into_series();
         all.sort_by_key(|series| Reverse(series.cells.total_count()));
         let mut by_service: HashMap<Box<str>, usize> = HashMap::new();
         all.iter().for_each(|series| *by_service.entry_ref(series.key.service()).or_default() += 1);
         let mut admission = SeriesAdmission::default();
-        let mut folded = SeriesTable::default();
+        let mut folded = SeriesCollector::default();
         for series in all {
             let is_rare = series.cells.total_count() == 1 && by_service[series.key.service()] > MAX_SERIES_PER_SERVICE;
             let key = if is_rare { series.key.fold(KeyFolding::Details) } else { series.key.clone() };

@@ -1,0 +1,163 @@
+//! Answers a TraceQL function from counts.
+//!
+//! TraceQL's own evaluator filters and groups a table that has one span for each series, so the answer is that of the
+//! rows.
+
+use crate::cells::{INTERVAL_NANOS, interval_of, intervals_of, times_of};
+use crate::counts::{CountSet, SpanCounts};
+use crate::durations::class_exponent;
+use crate::keys::{CountKey, OVERFLOW_NAME, SpanCountKey};
+use crate::series_collector::CountedSeries;
+use eval::EvalError;
+use model::TimeRange;
+use spans::otlp::span_field;
+use spans::{GatheredSpans, RowLevel, SERVICE_NAME, SpanBatch};
+use traceql::metrics::{AggregationEvaluator, CountedSpans, MetricsExemplar, PartialAggregate};
+use traceql::{Intrinsic, SpanField, TraceqlResult};
+use wire::protobuf::{put_bytes, put_message, put_uint};
+
+/// A function of spans that needs nothing but what counts can have.
+pub struct CountedAggregation<'a> {
+    evaluator: &'a AggregationEvaluator<'a>,
+    reads_service: bool,
+    reads_name: bool,
+    /// The other attributes that it reads.
+    dimensions: Vec<&'a str>,
+}
+
+impl<'a> CountedAggregation<'a> {
+    /// Returns `None` if the function needs rows.
+    pub fn new(evaluator: &'a AggregationEvaluator<'a>) -> Option<CountedAggregation<'a>> {
+        let mut counted =
+            CountedAggregation { evaluator, reads_service: false, reads_name: false, dimensions: Vec::new() };
+        for field in evaluator.counted_fields()? {
+            match field {
+                SpanField::Intrinsic(Intrinsic::Kind | Intrinsic::Status) => {}
+                SpanField::Intrinsic(Intrinsic::Name) => counted.reads_name = true,
+                SpanField::Attribute { scope: Some(RowLevel::Resource), name } if name == SERVICE_NAME => {
+                    counted.reads_service = true;
+                }
+                SpanField::Attribute { scope: Some(RowLevel::Span | RowLevel::Resource), name } => {
+                    counted.dimensions.push(name);
+                }
+                _ => return None,
+            }
+        }
+        Some(counted)
+    }
+
+    /// Whether counts by these dimensions have all that it reads.
+    pub fn is_covered_by<S: AsRef<str>>(&self, dimensions: &[S]) -> bool {
+        self.dimensions.iter().all(|name| dimensions.iter().any(|dimension| dimension.as_ref() == *name))
+    }
+
+    /// Returns the part of a range that counts answer exactly: its whole intervals, if each is in one step.
+    pub fn exact_range(&self, starts: TimeRange) -> Option<TimeRange> {
+        let first = interval_of(starts.min.saturating_sub(1)) + 1;
+        let whole = TimeRange::new(first, starts.max.div_euclid(INTERVAL_NANOS));
+        (self.evaluator.steps().is_aligned_to(INTERVAL_NANOS) && !whole.is_empty()).then(|| times_of(whole))
+    }
+
+    /// Whether the counts tell the stored spans of a range apart as far as the function does.
+    pub fn can_replace_rows(&self, counts: &SpanCounts, starts: TimeRange) -> bool {
+        let reads_details = self.reads_name || !self.dimensions.is_empty();
+        let is_folded = |key: &SpanCountKey| {
+            reads_details && !key.has_details() || self.reads_service && key.service() == OVERFLOW_NAME
+        };
+        self.is_covered_by(&counts.stored.dimensions)
+            && !series_within(&counts.stored, starts).any(|series| is_folded(&series.key))
+    }
+
+    /// Adds the stored spans of an [exact range](Self::exact_range).
+    pub fn add_stored(
+        &self,
+        partial: &mut PartialAggregate,
+        counts: &SpanCounts,
+        starts: TimeRange,
+    ) -> TraceqlResult<()> {
+        self.add_set(partial, &counts.stored, starts)
+    }
+
+    /// Adds the spans that sampling has removed, for any range and step. An interval that these cut is divided evenly.
+    pub fn add_sampled_out(
+        &self,
+        partial: &mut PartialAggregate,
+        counts: &SpanCounts,
+        starts: TimeRange,
+    ) -> TraceqlResult<()> {
+        match self.is_covered_by(&counts.sampled_out.dimensions) {
+            true => self.add_set(partial, &counts.sampled_out, starts),
+            false => Ok(()),
+        }
+    }
+
+    fn add_set(&self, partial: &mut PartialAggregate, set: &CountSet, starts: TimeRange) -> TraceqlResult<()> {
+        let all: Vec<&CountedSeries<SpanCountKey>> = series_within(set, starts).collect();
+        if all.is_empty() {
+            return Ok(());
+        }
+        let keys = key_table(all.iter().map(|series| &series.key))?;
+        for (row, group) in self.evaluator.counted_groups(&keys)? {
+            let series = all[row as usize];
+            for cell in series.cells.within(intervals_of(starts)) {
+                let spans = CountedSpans {
+                    starts: times_of(TimeRange::new(cell.interval, cell.interval)),
+                    count: cell.count,
+                    nanos: cell.nanos,
+                    exponents: cell.classes().map(|(class, count)| (class_exponent(class), count)),
+                };
+                self.evaluator.add_counted(partial, group, spans, starts)?;
+            }
+            for span in series.exemplars.iter().filter(|span| starts.contains(span.start)) {
+                let exemplar = MetricsExemplar { trace_id: span.trace_id, time: span.start, value: span.nanos as f64 };
+                self.evaluator.add_counted_exemplar(partial, group, exemplar);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn series_within(set: &CountSet, starts: TimeRange) -> impl Iterator<Item = &CountedSeries<SpanCountKey>> {
+    set.spans.iter().filter(move |series| series.cells.within(intervals_of(starts)).next().is_some())
+}
+
+/// Returns a table with a span for each key. Each span is a trace, and their ids keep them in order.
+fn key_table<'k>(keys: impl Iterator<Item = &'k SpanCountKey>) -> Result<GatheredSpans, EvalError> {
+    let mut request = Vec::new();
+    for (key, id) in keys.zip(1u64..) {
+        put_message(&mut request, 1, |out| {
+            put_message(out, 1, |out| put_resource(out, key));
+            put_message(out, 2, |out| put_message(out, 2, |out| put_span(out, key, id)));
+        });
+    }
+    SpanBatch::table_of(&request).map_err(|error| EvalError::execution(format!("malformed span counts: {error}")))
+}
+
+fn put_resource(out: &mut Vec<u8>, key: &SpanCountKey) {
+    if let Some(service) = &key.service {
+        put_message(out, 1, |out| {
+            put_bytes(out, 1, SERVICE_NAME.as_bytes());
+            put_message(out, 2, |out| put_bytes(out, 1, service.as_bytes()));
+        });
+    }
+    put_dimensions(out, 1, key, RowLevel::Resource);
+}
+
+fn put_span(out: &mut Vec<u8>, key: &SpanCountKey, id: u64) {
+    put_bytes(out, span_field::TRACE_ID, &id.to_be_bytes());
+    put_bytes(out, span_field::SPAN_ID, &[1]);
+    put_bytes(out, span_field::PARENT_SPAN_ID, if key.is_root { &[] } else { &[2] });
+    put_bytes(out, span_field::NAME, key.name.as_bytes());
+    put_uint(out, span_field::KIND, key.kind as u64);
+    put_dimensions(out, span_field::ATTRIBUTES, key, RowLevel::Span);
+    put_message(out, span_field::STATUS, |out| put_uint(out, 3, key.status as u64));
+}
+
+fn put_dimensions(out: &mut Vec<u8>, number: u32, key: &SpanCountKey, level: RowLevel) {
+    for dimension in key.dimensions.iter().filter(|dimension| dimension.level == level) {
+        put_message(out, number, |out| {
+            put_bytes(out, 1, dimension.name.as_bytes());
+            put_bytes(out, 2, &dimension.value);
+        });
+    }
+}

@@ -1,0 +1,143 @@
+//! Computes the samples of counters.
+
+use super::labels::BUCKET_LABEL;
+use super::metrics::{CounterValue, SpanMetric};
+use super::sources::CellSource;
+use super::timeline::{SampleRange, day_of};
+use crate::cells::CountCell;
+use crate::weight::weight_of;
+use model::labels::METRIC_NAME;
+use model::{Exemplar, Labels, SeriesSamples, SharedTimes, TimeRange};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The selected series of one metric that differ only in their bucket. It has no samples until they are requested.
+pub struct CounterFamily {
+    metric: &'static SpanMetric,
+    labels: Labels,
+    /// For each series, its bucket and the value of `le`.
+    bounds: Arc<[(usize, String)]>,
+    sources: Vec<CellSource>,
+    range: SampleRange,
+    sampled: Vec<TimeRange>,
+}
+
+impl CounterFamily {
+    /// Returns `None` if there are no samples.
+    pub(super) fn new(
+        metric: &'static SpanMetric,
+        labels: &Labels,
+        bounds: Arc<[(usize, String)]>,
+        sources: Vec<CellSource>,
+        range: SampleRange,
+    ) -> Option<CounterFamily> {
+        let mut counted: Vec<i64> = sources.iter().flat_map(CellSource::first_intervals).collect();
+        counted.sort_unstable();
+        let sampled = range.sampled_intervals(&counted);
+        let has_samples = !sampled.is_empty() && !bounds.is_empty();
+        has_samples.then(|| CounterFamily {
+            metric,
+            labels: labels.with(METRIC_NAME, metric.name),
+            bounds,
+            sources,
+            range,
+            sampled,
+        })
+    }
+
+    pub fn label_sets(&self) -> impl Iterator<Item = Labels> {
+        self.bounds.iter().map(|(_, bound)| self.labels.with(BUCKET_LABEL, bound))
+    }
+
+    /// Returns the memory of the family without its samples.
+    pub fn memory_bytes(&self) -> usize {
+        let lists = size_of_val(&self.sources[..]) + size_of_val(&self.sampled[..]);
+        size_of::<CounterFamily>() + self.labels.packed().len() + lists
+    }
+
+    /// Returns about the memory that [`Self::series`] needs.
+    pub fn sample_bytes(&self) -> usize {
+        self.interval_count() * (size_of::<CountCell<'_>>() + (1 + self.bounds.len()) * size_of::<f64>())
+    }
+
+    fn interval_count(&self) -> usize {
+        self.sampled.iter().map(|run| (run.max - run.min + 1) as usize).sum()
+    }
+
+    pub fn series(&self) -> Vec<SeriesSamples> {
+        let mut cells: Vec<CountCell<'_>> = self.sources.iter().flat_map(CellSource::cells).collect();
+        cells.sort_by_key(|cell| cell.interval);
+        let mut cells = cells.into_iter().peekable();
+        let mut times = Vec::with_capacity(self.interval_count());
+        let mut values: Vec<Vec<f64>> = self.bounds.iter().map(|_| Vec::with_capacity(times.capacity())).collect();
+        let mut totals = vec![0.0; usize::from(self.metric.bounds().len) + 1];
+        let mut day = TimeRange::EMPTY;
+        for interval in self.sampled.iter().flat_map(|run| run.min..=run.max) {
+            if !day.contains(interval) {
+                day = day_of(interval);
+                totals.fill(0.0);
+            }
+            while let Some(cell) = cells.next_if(|cell| cell.interval <= interval) {
+                if day.contains(cell.interval) {
+                    self.add_cell(&cell, &mut totals);
+                }
+            }
+            for (time, is_reset) in self.range.samples_of(interval) {
+                times.push(time);
+                self.push_values(if is_reset { &[] } else { &totals }, &mut values);
+            }
+        }
+        let times: Arc<[i64]> = times.into();
+        let series = |(labels, values)| SeriesSamples {
+            times: SharedTimes::shared(&times, 0..times.len()),
+            values,
+            ..SeriesSamples::new(labels)
+        };
+        self.label_sets().zip(values).map(series).collect()
+    }
+
+    #[inline]
+    fn add_cell(&self, cell: &CountCell<'_>, totals: &mut [f64]) {
+        let weight = weight_of(cell.threshold);
+        match self.metric.value {
+            CounterValue::Count => totals[0] += weight * cell.count as f64,
+            CounterValue::Seconds => totals[0] += weight * cell.nanos as f64,
+            CounterValue::Buckets => {
+                cell.classes()
+                    .for_each(|(class, count)| totals[self.metric.bucket_of_class(class)] += weight * count as f64);
+            }
+        }
+    }
+
+    /// Gives each series the sum of the totals up to its bucket.
+    #[inline]
+    fn push_values(&self, totals: &[f64], values: &mut [Vec<f64>]) {
+        let unit = if self.metric.value == CounterValue::Seconds { 1e9 } else { 1.0 };
+        let mut totals = totals.iter();
+        let mut next_bucket = 0;
+        let mut sum = 0.0;
+        for ((bucket, _), values) in self.bounds.iter().zip(values) {
+            sum = totals.by_ref().take(bucket + 1 - next_bucket).fold(sum, |sum, total| sum + total);
+            next_bucket = bucket + 1;
+            values.push(sum / unit);
+        }
+    }
+
+    /// Returns the slowest spans of the range, each at the series of its bucket.
+    pub fn exemplars(&self) -> BTreeMap<Labels, Vec<Exemplar>> {
+        let mut all: BTreeMap<Labels, Vec<Exemplar>> = BTreeMap::new();
+        let sources = self.sources.iter().filter(|_| self.metric.value == CounterValue::Buckets);
+        for span in sources.flat_map(CellSource::exemplars) {
+            let time = span.start.div_euclid(1_000_000);
+            let own_bucket = usize::from(self.metric.bounds().bucket_of(span.nanos));
+            if self.range.millis.contains(time)
+                && let Some((_, bound)) = self.bounds.iter().find(|(bucket, _)| *bucket == own_bucket)
+            {
+                let ids = [("trace_id", span.trace_id.to_string()), ("span_id", span.span_id.to_string())];
+                let exemplar = Exemplar { labels: Labels::from_pairs(ids), value: span.nanos as f64 / 1e9, time };
+                all.entry(self.labels.with(BUCKET_LABEL, bound)).or_default().push(exemplar);
+            }
+        }
+        all
+    }
+}

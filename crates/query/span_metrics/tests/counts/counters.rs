@@ -1,0 +1,106 @@
+//! The samples of the series for PromQL.
+
+use crate::queries::{CountedParts, DIMENSIONS, MIDNIGHT, counts_of, span};
+use model::labels::METRIC_NAME;
+use model::{MatchOp, Matcher, TimeRange};
+use ouro_span_metrics::SpanCounterSelector;
+use spans::fixture::{PlainSpan, PlainValue};
+use spans::{SpanKind, SpanStatus};
+
+/// Each second gets a span, in a part of its own.
+fn parts_at(seconds: &[i64]) -> CountedParts {
+    CountedParts(
+        seconds
+            .iter()
+            .zip(1..)
+            .map(|(second, id)| counts_of(&[span(id, 0, "web", SpanKind::Server, *second)]))
+            .collect(),
+    )
+}
+
+#[test]
+fn increases_are_right_from_the_first_span_and_across_midnight() {
+    let cases: &[(&[i64], i64, &[&str])] = &[
+        (&[7_200], 7_500, &[": 1"]),
+        (&[7_200], 7_185, &[": 0"]),
+        (&[7_200], 3_000, &[]),
+        (&[-100, 5], 300, &[": 2"]),
+        (&[0, 1, 2, 3], 300, &[": 4"]),
+        (&[-5_000, -4_000, 200], 300, &[": 1"]),
+        (&[100], 86_000, &[": 0"]),
+        (&[100], 90_000, &[]),
+    ];
+    for (seconds, time, want) in cases {
+        // This range begins a millisecond before a sample, so little is extrapolated.
+        let query = "sum(increase(traces_spanmetrics_calls_total[600001ms]))";
+        assert_eq!(parts_at(seconds).promql(query, *time), *want, "{seconds:?} at {time}");
+    }
+}
+
+#[test]
+fn samples_do_not_depend_on_the_range() {
+    let parts = parts_at(&[-90_000, -100, -100, 5, 40_000]);
+    let all = parts.samples(-7_200, 7_200);
+    for (first, last) in [(-7_200, -7_000), (-10, 0), (0, 1), (1, 15), (3_000, 3_100)] {
+        let range = TimeRange::new((MIDNIGHT + first) * 1000, (MIDNIGHT + last) * 1000);
+        let within = |series: &model::SeriesSamples| -> Vec<(i64, f64)> {
+            series
+                .times
+                .iter()
+                .copied()
+                .zip(series.values.iter().copied())
+                .filter(|(time, _)| range.contains(*time))
+                .collect()
+        };
+        let want: Vec<_> = all.iter().map(within).filter(|samples| !samples.is_empty()).collect();
+        assert_eq!(parts.samples(first, last).iter().map(within).collect::<Vec<_>>(), want, "{first}..{last}");
+    }
+}
+
+#[test]
+fn spans_count_by_their_labels_durations_and_weights() {
+    let get = |id, nanos| PlainSpan { duration: nanos, ..span(id, 0, "web", SpanKind::Server, 1) };
+    let parts = CountedParts(vec![counts_of(&[
+        get(1, 2_000_000).with("http.method", PlainValue::Int(7)),
+        PlainSpan { parent: 1, ..get(2, 2_000_001).with("http.method", PlainValue::Text("7".into())) },
+        PlainSpan { trace_state: "ot=th:c".into(), status: SpanStatus::Error, ..get(3, 20_000_000_000) },
+    ])]);
+    let cases: &[(&str, &[&str])] = &[
+        (
+            "traces_spanmetrics_calls_total + 0",
+            &["7 web SPAN_KIND_SERVER op STATUS_CODE_UNSET: 2", "web SPAN_KIND_SERVER op STATUS_CODE_ERROR: 4"],
+        ),
+        (
+            r#"sum by (le) (traces_spanmetrics_latency_bucket{le=~"0.002|0.004|16.384|.Inf"})"#,
+            &["+Inf: 6", "0.002: 1", "0.004: 2", "16.384: 2"],
+        ),
+        (r#"sum(traces_spanmetrics_latency_sum{http_method=""})"#, &[": 80"]),
+        (r#"sum({__name__=~".*latency_count", http_method="7"})"#, &[": 2"]),
+        (r#"traces_spanmetrics_calls_total{le="0.002"}"#, &[]),
+    ];
+    cases.iter().for_each(|(query, want)| assert_eq!(parts.promql(query, 15), *want, "{query}"));
+
+    let exemplars = parts.families(&[], TimeRange::ALL).into_iter().flat_map(|family| family.exemplars());
+    let describe = |(labels, of): (model::Labels, Vec<model::Exemplar>)| {
+        format!("{} {}", labels.value("le"), &of[0].labels.value("span_id")[15..])
+    };
+    let mut exemplars: Vec<String> = exemplars.map(describe).collect();
+    exemplars.sort();
+    assert_eq!(exemplars, ["+Inf 3", "0.002 1", "0.004 2"]);
+}
+
+#[test]
+fn selectors_of_other_metrics_are_recognised_without_counts() {
+    let regex = |name: &str, value: &str| Matcher::new(name, MatchOp::Regex, value).expect("a regular expression");
+    for (matcher, want) in [
+        (Matcher::equal(METRIC_NAME, "up"), 0),
+        (Matcher::equal("job", "web"), 0),
+        (regex(METRIC_NAME, "traces_.*_total"), 3),
+        (Matcher::equal("http_method", "GET"), 4),
+        (Matcher::equal("client", "web"), 8),
+    ] {
+        let matchers = [matcher];
+        let selector = SpanCounterSelector::new(&matchers, &DIMENSIONS);
+        assert_eq!(selector.map_or(0, |selector| selector.metric_names().len()), want, "{}", matchers[0]);
+    }
+}
