@@ -12,6 +12,7 @@
 //! - `promql_range_query` evaluates range queries day by day, and reuses the results of past days.
 //! - `log_rows` reads one tenant's lines for the LogQL engine.
 //! - `metric_rows` reads one tenant's series for the PromQL engine.
+//! - `span_series` computes series from spans, for PromQL and TraceQL.
 //! - `trace_rows` opens the parts from which traces are searched.
 //! - `pushdown` exchanges tasks and partial results with shard leaders and other queriers.
 //! - `rows` finds the heads and objects that have each row of a tenant exactly once, and defines the reader of a signal.
@@ -41,6 +42,7 @@ mod rows;
 mod settings;
 #[doc(hidden)]
 pub mod simulation;
+mod span_series;
 mod tail;
 #[cfg(test)]
 mod tests;

@@ -23,8 +23,8 @@ pub struct QuerierSettings {
     /// Memory for counts of log patterns, from which the home page, "What changed?" and `ouro errors` are answered.
     /// Increase it if these stay slow when they are repeated.
     pub summaries: ByteSize,
-    /// Memory for decoded columns of spans and for trace indexes, which the queries of a dashboard share. Increase it if
-    /// searches and TraceQL metrics stay slow when they are repeated.
+    /// Memory for decoded columns of spans, trace indexes and span counts, which the queries of a dashboard share.
+    /// Increase it if searches, TraceQL metrics and span metrics stay slow when they are repeated.
     pub spans: ByteSize,
     /// The maximum age of the copy of the catalog before a query asks for a newer one. This plus the longest query must
     /// be shorter than `compactor.grace`, after which replaced objects are deleted.

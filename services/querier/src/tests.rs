@@ -17,6 +17,7 @@ mod random_metrics;
 mod received;
 mod shard;
 mod span_head;
+mod span_series;
 mod stored_spans;
 mod world;
 

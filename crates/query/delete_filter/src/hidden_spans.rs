@@ -35,6 +35,12 @@ impl HiddenSpans {
         self.selections.iter().any(|(_, range)| range.overlaps(starts))
     }
 
+    /// Returns a text that is equal for two values only if they hide the same of the spans that start within a range.
+    pub fn describe_within(&self, starts: TimeRange) -> String {
+        let hiding = self.selections.iter().filter(|(_, range)| range.overlaps(starts));
+        hiding.map(|(selector, range)| format!("{selector} {:?}\n", range.intersect(starts))).collect()
+    }
+
     /// Returns the rows that start within `retained` and are not hidden, as runs of source 0. `None` if that is all rows.
     pub fn visible_runs(&self, table: &dyn SpanTable, retained: TimeRange) -> ColumnResult<Option<Vec<SpanRun>>> {
         let hidden = self.hidden_rows(table, retained)?;

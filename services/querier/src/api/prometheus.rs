@@ -213,9 +213,13 @@ async fn answer_range(request: request::PrometheusRequest) -> Result<(ResponseDa
             let now = unix_millis();
             let range =
                 RangeQuery { expr: &expr, query_text: &text, tenants, start, end, step, options: &options, now };
+            // Objects of metrics say nothing about the spans of a day.
+            let close = |past| match context.metrics.may_have_span_series(&expr.selectors(), past)? {
+                true => Ok(None),
+                false => context.metrics.restrict_to_closed(past),
+            };
             let RangeAnswer { mut answer, cached_steps } = match &results {
-                Some(results) => range
-                    .evaluate_by_day(&context.metrics, results, |range| context.metrics.restrict_to_closed(range))?,
+                Some(results) => range.evaluate_by_day(&context.metrics, results, close)?,
                 None => range.evaluate_uncached(&context.metrics)?,
             };
             truncate_series(&mut answer, limit);

@@ -15,6 +15,25 @@ use model::{Exemplar, Labels, Matcher, MetricMetadata, TimeRange};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl FederatedRows<SeriesReader> {
+    /// Returns the series that tenants have pushed, without those that are computed from spans.
+    pub fn without_span_series(&self) -> FederatedRows<SeriesReader> {
+        FederatedRows { tenants: self.tenants.iter().map(SeriesReader::without_span_series).collect(), ..self.clone() }
+    }
+
+    /// Whether a selector may match series that are computed from spans. Blocks.
+    pub fn may_have_span_series(&self, selectors: &[&[Matcher]], range: TimeRange) -> Result<bool, QueryError> {
+        for matchers in selectors {
+            let split = SplitMatchers::new(matchers);
+            let matchers: &[Matcher] = if self.single_tenant().is_some() { matchers } else { &split.stored };
+            for reader in &self.tenants {
+                if reader.may_have_span_series(matchers, range)? {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
     /// Returns the closed part of these rows within a range, or `None` if that is not known for a tenant. Blocks.
     pub fn restrict_to_closed(&self, range: TimeRange) -> Result<Option<FederatedRows<SeriesReader>>, QueryError> {
         let requests = stream::iter(&self.tenants).map(|reader| reader.restrict_to_closed(range));

@@ -1,4 +1,5 @@
-//! One tenant's series for the PromQL engine, and its metadata and exemplars.
+//! One tenant's series for the PromQL engine, and its metadata and exemplars: those that it has pushed, and those that
+//! are computed from its spans.
 
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::{QueryError, in_object};
@@ -9,10 +10,14 @@ use crate::metric_rows::series_partitions::{columns_to_read, partition_series};
 use crate::metric_rows::series_pushdown;
 use crate::rows::signal_reader::{LabelValues, SignalReader};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
+use crate::span_series::SpanCounterReader;
 use delete_filter::HiddenRows;
 use eval::source::{PushdownPlan, SelectHints, SeriesIter, SeriesSource, SourceError};
 use metrics::MetricPartReader;
-use model::{Exemplar, Labels, Matcher, MetricMetadata, Signal, TimeRange};
+use model::clock::unix_millis;
+use model::labels::METRIC_NAME;
+use model::{Exemplar, Labels, MatchOp, Matcher, MetricMetadata, Reason, Signal, TimeRange};
+use span_metrics::{CounterFamily, span_metric_metadata};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use transport::rows;
@@ -26,6 +31,8 @@ pub struct SeriesReader {
     closed: Option<Arc<ClosedRange>>,
     /// A limit for the series of each head in one selection, below that of the query.
     max_head_bytes: u64,
+    /// `None` if only stored series are wanted.
+    spans: Option<SpanCounterReader>,
 }
 
 impl SeriesReader {
@@ -38,6 +45,28 @@ impl SeriesReader {
 
     pub fn with_head_limit(&self, max_head_bytes: u64) -> SeriesReader {
         SeriesReader { max_head_bytes, ..self.clone() }
+    }
+
+    pub fn without_span_series(&self) -> SeriesReader {
+        SeriesReader { spans: None, ..self.clone() }
+    }
+
+    /// Whether series that are computed from spans may match. They are in no object of metrics and no head of them.
+    pub fn may_have_span_series(&self, matchers: &[Matcher], range: TimeRange) -> Result<bool, QueryError> {
+        self.spans.as_ref().map_or(Ok(false), |spans| Ok(spans.selector(matchers, range)?.is_some()))
+    }
+
+    /// Returns the matching series of spans. A metric that the tenant pushes itself in the range has none, because
+    /// the same spans would count twice.
+    fn span_families(&self, matchers: &[Matcher], range: TimeRange) -> Result<Vec<CounterFamily>, QueryError> {
+        let Some(spans) = &self.spans else { return Ok(Vec::new()) };
+        let Some(mut selector) = spans.selector(matchers, range)? else { return Ok(Vec::new()) };
+        let names = Matcher::new(METRIC_NAME, MatchOp::Regex, selector.metric_names().join("|"));
+        let names = names.map_err(|error| QueryError::new(Reason::Internal, error.to_string()))?;
+        for pushed in self.without_span_series().label_values(METRIC_NAME, &[names], range)? {
+            selector.remove_metric(&pushed);
+        }
+        spans.families(&selector, range)
     }
 
     /// See [`ClosedRange::source_names`].
@@ -61,6 +90,12 @@ impl SeriesReader {
                 add(rows::decode_metadata(metadata));
             }
         }
+        let now = unix_millis();
+        if self.may_have_span_series(&[], TimeRange::new(now, now))? {
+            for metadata in span_metric_metadata() {
+                all.entry(metadata.family.clone()).or_insert_with(|| BTreeSet::from([metadata]));
+            }
+        }
         Ok(all)
     }
 
@@ -69,6 +104,7 @@ impl SeriesReader {
         matchers: &[Matcher],
         range: TimeRange,
     ) -> Result<BTreeMap<Labels, Vec<Exemplar>>, QueryError> {
+        let of_spans = self.span_families(matchers, range)?;
         let range = self.rows.retention.clip(range);
         let snapshot = self.snapshot(&self.rows.head_query(SelectKind::Exemplars, matchers, range))?;
         let mut all: BTreeMap<Labels, Vec<Exemplar>> = BTreeMap::new();
@@ -88,6 +124,7 @@ impl SeriesReader {
             snapshot.hidden.remove_exemplars(labels, exemplars);
             !exemplars.is_empty()
         });
+        all.extend(of_spans.iter().flat_map(CounterFamily::exemplars));
         let sizes = all.iter().map(|(labels, of)| labels.packed().len() + of.len() * size_of::<Exemplar>());
         self.rows.budget.hold(sizes.sum())?;
         all.values_mut().for_each(|exemplars| exemplars.sort_by_key(|e| e.time));
@@ -138,7 +175,8 @@ impl SignalReader for SeriesReader {
     type Object = Arc<MetricPartReader>;
 
     fn new(scope: TenantScope) -> SeriesReader {
-        SeriesReader { rows: TenantRows::new(scope, Signal::Metrics), closed: None, max_head_bytes: u64::MAX }
+        let spans = Some(SpanCounterReader::new(scope.clone()));
+        SeriesReader { rows: TenantRows::new(scope, Signal::Metrics), closed: None, max_head_bytes: u64::MAX, spans }
     }
 
     fn rows(&self) -> &TenantRows {
@@ -179,10 +217,14 @@ impl SignalReader for SeriesReader {
         range: TimeRange,
         visit: &mut dyn FnMut(&Labels),
     ) -> Result<(), QueryError> {
-        for series in self.select(matchers, range)? {
+        for series in self.without_span_series().select(matchers, range)? {
             visit(&series?.labels());
         }
         Ok(())
+    }
+
+    fn computed_series(&self, matchers: &[Matcher], range: TimeRange) -> Result<Vec<Labels>, QueryError> {
+        Ok(self.span_families(matchers, range)?.iter().flat_map(CounterFamily::label_sets).collect())
     }
 }
 
@@ -209,6 +251,7 @@ impl SeriesSource for SeriesReader {
         hints: &SelectHints,
     ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
         let TenantRows { backends, tenant, retention, budget, .. } = &self.rows;
+        let of_spans = self.span_families(matchers, range)?;
         let range = retention.clip(range);
         let (snapshot, hints) = self.series_snapshot(matchers, range, hints)?;
         let found = find_matched_objects(backends, tenant, &snapshot.objects, matchers, budget)?;
@@ -216,7 +259,13 @@ impl SeriesSource for SeriesReader {
         let charge = Arc::new(charge);
         let charged = |run| Box::new(charge.clone().hold_during(run)) as SeriesIter<'_>;
         let runs = partition_series(found, heads, range, ways, backends.splits, &columns_to_read(&hints))?;
-        Ok(runs.into_iter().map(|run| filter_series(snapshot.hidden.clone(), charged(run))).collect())
+        let mut runs: Vec<_> =
+            runs.into_iter().map(|run| filter_series(snapshot.hidden.clone(), charged(run))).collect();
+        if let Some(spans) = self.spans.as_ref().filter(|_| !of_spans.is_empty()) {
+            let last = runs.pop().into_iter().flatten();
+            runs.push(Box::new(last.chain(spans.samples(of_spans))));
+        }
+        Ok(runs)
     }
 
     fn push_down(
@@ -225,6 +274,9 @@ impl SeriesSource for SeriesReader {
         range: TimeRange,
         task: &[u8],
     ) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        if self.may_have_span_series(matchers, range)? {
+            return Ok(None);
+        }
         let range = self.rows.retention.clip(range);
         if let Some(closed) = &self.closed {
             return Ok(series_pushdown::share_with_peers(&self.rows, closed, matchers, range, task)?);
@@ -236,7 +288,7 @@ impl SeriesSource for SeriesReader {
 
     fn pushdown_start(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64> {
         // If the range is closed, peers can evaluate all of it.
-        if self.closed.is_some() {
+        if self.closed.is_some() || self.may_have_span_series(matchers, range).ok()? {
             return None;
         }
         series_pushdown::find_head_pushdown_start(&self.rows, matchers, self.rows.retention.clip(range))

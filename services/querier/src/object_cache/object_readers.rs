@@ -8,9 +8,10 @@ use crate::object_cache::subrange_cache::cached_object::CachedObject;
 use crate::read_control::read_budget::ReadBudget;
 use crate::settings::QuerierSettings;
 use block::SegmentReader;
-use model::{ByteSize, ShardId, TenantId};
+use model::{ByteSize, ShardId, TenantId, TimeRange};
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{OptionsBuilder, Weighter};
+use span_metrics::SpanCounts;
 use std::sync::Arc;
 use stored_traces::TraceCache;
 
@@ -27,8 +28,18 @@ pub struct ObjectReaders {
     metrics: ReaderCache<metrics::MetricPartReader>,
     traces: ReaderCache<traces::TracePartReader>,
     pub decoded_spans: Arc<TraceCache>,
+    pub span_counts: ReaderCache<VisibleSpanCounts>,
     /// Pairs of runs of log streams without common rows; see `log_rows::duplicate_rows`.
     pub disjoint_runs: Cache<u64, ()>,
+}
+
+/// The counts of the spans of a part that no request hides.
+pub struct VisibleSpanCounts {
+    pub counts: Arc<SpanCounts>,
+    /// The starts of all its spans.
+    pub times: TimeRange,
+    /// Describes what was hidden within `times`.
+    pub hidden: String,
 }
 
 type ReaderCache<R> = Cache<(String, TenantId), Arc<R>, ReaderWeighter<R>>;
@@ -53,7 +64,7 @@ fn new_reader_cache<R>(bytes: u64, held: fn(&R) -> usize) -> ReaderCache<R> {
 }
 
 /// Weighs a reader by the memory that it holds.
-struct ReaderWeighter<R>(fn(&R) -> usize);
+pub struct ReaderWeighter<R>(fn(&R) -> usize);
 
 impl<R> Clone for ReaderWeighter<R> {
     fn clone(&self) -> ReaderWeighter<R> {
@@ -69,7 +80,7 @@ impl<R> Weighter<(String, TenantId), Arc<R>> for ReaderWeighter<R> {
 
 impl ObjectReaders {
     /// Logs and metrics each get half of `querier.indexes`; a quarter of the half for logs is for the encodings of row
-    /// groups. The readers of traces get an eighth of `querier.spans`.
+    /// groups. The readers of traces get an eighth of `querier.spans`, and span counts a quarter.
     pub fn new(
         subranges: SubrangeCache,
         head_parts: HeadPartClient,
@@ -83,7 +94,8 @@ impl ObjectReaders {
         let layouts = Arc::new(logs::LayoutCache::new(layouts));
         let eighth = settings.spans.0 / 8;
         let traces = new_reader_cache(eighth, traces::TracePartReader::memory_bytes);
-        let decoded_spans = Arc::new(TraceCache::new(ByteSize(settings.spans.0 - eighth)));
+        let span_counts = new_reader_cache(2 * eighth, |visible: &VisibleSpanCounts| visible.counts.memory_bytes());
+        let decoded_spans = Arc::new(TraceCache::new(ByteSize(settings.spans.0 - 3 * eighth)));
         let directories = Cache::new(MAX_OPEN_DIRECTORIES);
         let disjoint_runs = Cache::new(MAX_DISJOINT_RUNS);
         let head_parts = Arc::new(head_parts);
@@ -97,6 +109,7 @@ impl ObjectReaders {
             metrics,
             traces,
             decoded_spans,
+            span_counts,
             disjoint_runs,
         }
     }
@@ -129,6 +142,7 @@ impl ObjectReaders {
             let key = (name.to_string(), tenant.clone());
             self.logs.remove(&key);
             self.traces.remove(&key);
+            self.span_counts.remove(&key);
         }
     }
 
@@ -138,13 +152,14 @@ impl ObjectReaders {
         self.logs.retain(|(name, _), _| keeps(name));
         self.metrics.retain(|(name, _), _| keeps(name));
         self.traces.retain(|(name, _), _| keeps(name));
+        self.span_counts.retain(|(name, _), _| keeps(name));
         self.decoded_spans.retain_objects(&keeps);
         self.subranges.retain_objects(keeps);
     }
 
     /// Whether no reader is cached.
     pub fn is_empty(&self) -> bool {
-        let has_no_spans = self.traces.is_empty() && self.decoded_spans.is_empty();
+        let has_no_spans = self.traces.is_empty() && self.decoded_spans.is_empty() && self.span_counts.is_empty();
         self.directories.is_empty() && self.logs.is_empty() && self.metrics.is_empty() && has_no_spans
     }
 

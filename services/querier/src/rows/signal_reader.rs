@@ -49,6 +49,11 @@ pub trait SignalReader: Clone + Send + Sync + 'static {
         visit: &mut dyn FnMut(&Labels),
     ) -> Result<(), QueryError>;
 
+    /// Returns the matching label sets of series that are not stored, but computed from another signal.
+    fn computed_series(&self, _matchers: &[Matcher], _range: TimeRange) -> Result<Vec<Labels>, QueryError> {
+        Ok(Vec::new())
+    }
+
     /// Opens objects concurrently, and then visits them in order.
     fn visit_objects(
         &self,
@@ -72,6 +77,10 @@ pub trait SignalReader: Clone + Send + Sync + 'static {
     /// Returns the label sets that have rows within the range.
     fn series(&self, matchers: &[Matcher], range: TimeRange) -> Result<HashSet<Labels>, QueryError> {
         let tenant_rows = self.rows();
+        let computed = self.computed_series(matchers, range)?;
+        tenant_rows
+            .budget
+            .hold(computed.iter().map(|labels| labels.packed().len() + LABEL_SET_OVERHEAD_BYTES).sum())?;
         let range = tenant_rows.retention.clip(range);
         let snapshot = tenant_rows.snapshot(&tenant_rows.head_query(SelectKind::Series, matchers, range))?;
         let mut all = HashSet::new();
@@ -93,12 +102,14 @@ pub trait SignalReader: Clone + Send + Sync + 'static {
             // Only their rows show whether a delete request hides them completely.
             self.visit_visible_series(matchers, range, &mut |labels| visible.extend(doubtful.take(labels)))?;
         }
+        visible.extend(computed);
         Ok(visible)
     }
 
     /// Returns the sorted values of a label. An empty `label` returns the names of all labels.
     fn label_values(&self, label: &str, matchers: &[Matcher], range: TimeRange) -> Result<Vec<Box<str>>, QueryError> {
         let tenant_rows = self.rows();
+        let computed = self.computed_series(matchers, range)?;
         let range = tenant_rows.retention.clip(range);
         let query = tenant_rows.head_query(SelectKind::LabelValues, matchers, range);
         let mut snapshot = tenant_rows.snapshot(&HeadQuery { argument: label.as_bytes(), ..query })?;
@@ -121,6 +132,7 @@ pub trait SignalReader: Clone + Send + Sync + 'static {
                 Self::add_object_values(name, object, matchers, range, &mut values)
             })?;
         }
+        computed.iter().try_for_each(|labels| values.add_from_labels(labels.into()))?;
         Ok(values.into_sorted())
     }
 }

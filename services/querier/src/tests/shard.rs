@@ -45,12 +45,13 @@ impl TestShard {
         let tenant = tenant();
         let range = TimeRange::new(request.min_time, request.max_time);
         let matchers = rows::decode_matchers(request.matchers.clone()).expect("matchers");
+        let wants_spans = request.tenant == tenant.as_str() && request.parts() == v1::PartUse::Encode;
         let (parts, lines) = match &self.head {
             TestHead::Logs(head) if request.parts() != v1::PartUse::Unspecified && self.id.index != OUTDATED_SHARD => {
                 let (parts, rest) = head.view().split_parts(&tenant);
                 (parts, Some(rest))
             }
-            TestHead::Traces(head) if request.tenant == tenant.as_str() => (head.listed_parts(), None),
+            TestHead::Traces(head) if wants_spans => (head.listed_parts(), None),
             _ => (Vec::new(), None),
         };
         let stored_until = request.stored_until.max(parts.iter().map(|part| part.times().max).max());
@@ -90,7 +91,7 @@ impl TestShard {
             return (replies, Ok(()));
         }
         match &self.head {
-            TestHead::Traces(head) if request.tenant == tenant.as_str() => {
+            TestHead::Traces(head) if wants_spans => {
                 replies.extend(head.inline_parts().into_iter().map(Rows::Encoded));
             }
             TestHead::Traces(_) => {}

@@ -42,7 +42,14 @@ impl TestSpanHead {
     }
 
     pub fn encode_all(&self) -> Vec<TenantPart> {
-        let part = write_part(self.requests().iter().map(|request| &request.group));
+        let requests = self.requests();
+        let mut part = write_part(requests.iter().map(|request| &request.group));
+        // Only these parts have counts, so queries count the rows of the others.
+        let mut counts = span_metrics::SpanCountsBuilder::new(&[]);
+        for request in requests.iter() {
+            counts.add_table(&*request.group.spans().expect("decodes")).expect("columns");
+        }
+        traces::add_span_counts(&mut part, &counts.finish().encode()).expect("compresses");
         Vec::from_iter((part.rows > 0).then_some(part))
     }
 

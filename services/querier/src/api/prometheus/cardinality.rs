@@ -67,7 +67,7 @@ async fn answer_from_recent_series(
     request
         .run_query(move |context| {
             let range = TimeRange::new(now.saturating_sub(ACTIVE_WINDOW_MS), i64::MAX);
-            let found = context.metrics.series(&matchers, range)?;
+            let found = context.metrics.without_span_series().series(&matchers, range)?;
             Ok((write(&found), QueryAnnotations::default()))
         })
         .await

@@ -67,7 +67,7 @@ pub async fn tsdb(request: PrometheusRequest) -> Response {
             range = TimeRange::new(range.max.min(unix_millis()).saturating_sub(RECENT_WINDOW_MS), range.max);
         }
         request.run_query(move |context| {
-            let found = context.metrics.matching_series(&[], range)?;
+            let found = context.metrics.without_span_series().matching_series(&[], range)?;
             let mut names: HashMap<&str, u64> = HashMap::new();
             let mut pairs: HashMap<String, u64> = HashMap::new();
             let mut values: HashMap<&str, HashSet<&str>> = HashMap::new();

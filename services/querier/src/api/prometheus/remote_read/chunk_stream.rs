@@ -105,7 +105,8 @@ fn answer_query(
     let order = SeriesOrder::detect(context, query)?;
     let mut waiting = PendingSeries { series: BTreeMap::new(), size: 0, last_sent: None, query_number };
     let mut metric = String::new();
-    for series in SeriesSource::select(&context.metrics, &query.matchers, query.range)? {
+    let stored = context.metrics.without_span_series();
+    for series in SeriesSource::select(&stored, &query.matchers, query.range)? {
         if (context.cancelled)() {
             return Err(QueryError::new(Reason::Timeout, "the query was cancelled"));
         }
@@ -143,7 +144,7 @@ impl SeriesOrder {
         if context.tenants.len() > 1 {
             return Ok(SeriesOrder::Unknown);
         }
-        let found = context.metrics.series(&query.matchers, query.range)?;
+        let found = context.metrics.without_span_series().series(&query.matchers, query.range)?;
         if found.iter().any(|labels| labels.iter().next().is_some_and(|(name, _)| name < METRIC_NAME)) {
             return Ok(SeriesOrder::Unknown);
         }

@@ -21,7 +21,8 @@ pub fn answer_samples(context: &QueryContext, queries: &[RemoteReadQuery]) -> Re
 fn encode_result(context: &QueryContext, query: &RemoteReadQuery) -> Result<Vec<u8>, QueryError> {
     let mut series = Vec::new();
     let mut size = 0;
-    for one in SeriesSource::select(&context.metrics, &query.matchers, query.range)? {
+    let stored = context.metrics.without_span_series();
+    for one in SeriesSource::select(&stored, &query.matchers, query.range)? {
         if (context.cancelled)() {
             return Err(QueryError::new(Reason::Timeout, "the query was cancelled"));
         }

@@ -1,0 +1,8 @@
+//! Series that are computed from spans: span metrics and the service graph for PromQL, and TraceQL's metrics.
+
+mod counter_reader;
+mod metrics_query;
+mod part_counts;
+
+pub use counter_reader::SpanCounterReader;
+pub use metrics_query::run_metrics_query;

@@ -1,0 +1,88 @@
+//! One tenant's span metrics and service graph, for the PromQL engine.
+
+use super::part_counts::{LoadedSpanCounts, load_span_counts};
+use crate::error::QueryError;
+use crate::rows::tenant_rows::TenantScope;
+use crate::trace_rows::trace_reader::TraceReader;
+use eval::source::{SeriesIter, SourceError};
+use model::{Matcher, SeriesSamples, TimeRange};
+use span_metrics::{CounterFamily, SpanCounterSelector};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// Counts that have all spans which start in a range.
+type CountsOfRange = (TimeRange, Arc<LoadedSpanCounts>);
+
+/// Reads block. Cheap to clone.
+#[derive(Clone)]
+pub struct SpanCounterReader {
+    traces: TraceReader,
+    /// No sample is later, since its interval can get more spans.
+    now_ms: i64,
+    /// The selectors of a query share these, so that they ask the heads once and see the same spans.
+    loaded: Arc<Mutex<Vec<CountsOfRange>>>,
+}
+
+impl SpanCounterReader {
+    pub fn new(scope: TenantScope) -> SpanCounterReader {
+        SpanCounterReader { now_ms: scope.now_ms, traces: TraceReader::new(scope), loaded: Arc::default() }
+    }
+
+    /// Returns a selector if the matchers can match a series of spans, and the tenant has spans that a range of Unix
+    /// milliseconds depends on. Other matchers cost no read.
+    pub fn selector<'s>(
+        &'s self,
+        matchers: &'s [Matcher],
+        range: TimeRange,
+    ) -> Result<Option<SpanCounterSelector<'s>>, QueryError> {
+        let Some(selector) = SpanCounterSelector::new(matchers, &self.traces.rows().limits.traces.dimensions) else {
+            return Ok(None);
+        };
+        Ok((!self.counts(&selector, range)?.counts.is_empty()).then_some(selector))
+    }
+
+    /// Returns the selected series that have samples in a range.
+    pub fn families(
+        &self,
+        selector: &SpanCounterSelector<'_>,
+        range: TimeRange,
+    ) -> Result<Vec<CounterFamily>, QueryError> {
+        let rows = self.traces.rows();
+        let families = selector.select(
+            &self.counts(selector, range)?.counts,
+            self.until_now(range),
+            rows.retention.clip(TimeRange::ALL),
+        );
+        rows.budget.hold(families.iter().map(CounterFamily::memory_bytes).sum())?;
+        Ok(families)
+    }
+
+    /// Computes the samples of one family at a time.
+    pub fn samples(&self, families: Vec<CounterFamily>) -> SeriesIter<'static> {
+        let mut charge = self.traces.rows().budget.charge();
+        Box::new(families.into_iter().flat_map(move |family| -> Vec<Result<SeriesSamples, SourceError>> {
+            match charge.budget().check().and_then(|()| charge.resize(family.sample_bytes())) {
+                Ok(()) => family.series().into_iter().map(Ok).collect(),
+                Err(error) => vec![Err(error.into())],
+            }
+        }))
+    }
+
+    fn until_now(&self, range: TimeRange) -> TimeRange {
+        TimeRange::new(range.min, range.max.min(self.now_ms))
+    }
+
+    fn counts(
+        &self,
+        selector: &SpanCounterSelector<'_>,
+        range: TimeRange,
+    ) -> Result<Arc<LoadedSpanCounts>, QueryError> {
+        let starts = selector.counted_starts(self.until_now(range));
+        let mut loaded = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, counts)) = loaded.iter().find(|(range, _)| range.intersect(starts) == starts) {
+            return Ok(counts.clone());
+        }
+        let counts = Arc::new(load_span_counts(self.traces.rows(), &self.traces.open_parts(starts)?)?);
+        loaded.push((starts, counts.clone()));
+        Ok(counts)
+    }
+}

@@ -1,0 +1,99 @@
+//! Series of spans are the same from stored counts, from counted rows, and from rows.
+
+use super::*;
+use crate::metric_rows::series_reader::SeriesReader;
+use crate::rows::tenant_rows::TenantScope;
+use crate::span_series::run_metrics_query;
+use crate::trace_rows::TraceRows;
+use spans::SpanKind;
+use spans::fixture::{PlainSpan, encode_request};
+use traceql::TraceqlBody;
+use traceql::metrics::{MetricsOptions, MetricsSteps};
+
+/// A chain of four spans, 10 seconds apart and in a request each. The first two are flushed.
+fn world_with_calls() -> TestWorld {
+    let world = TestWorld::new(Signal::Traces, 1);
+    let kinds = [SpanKind::Server, SpanKind::Client, SpanKind::Server, SpanKind::Internal];
+    for (id, (service, kind)) in (1..).zip(["web", "web", "api", "api"].into_iter().zip(kinds)) {
+        let start = 10 * id as i64 * SECOND;
+        let body = encode_request(&[PlainSpan {
+            kind,
+            ..PlainSpan::new(7, id, id - 1, "op").in_service(service).at(start, 1)
+        }]);
+        let format = BodyFormat::Opaque(Signal::Traces);
+        world.append(0, &batch_header(format, 1, &body, TimeRange::new(start, start), Vec::new()), &body);
+        if id == 2 {
+            world.write_segment(0);
+            world.drop_flushed(0);
+        }
+    }
+    world
+}
+
+fn reader_at(world: &TestWorld, now_ms: i64) -> SeriesReader {
+    SeriesReader::new(TenantScope { now_ms, ..world.scope() })
+}
+
+fn promql_at(reader: &SeriesReader, query: &str) -> Vec<String> {
+    let answer = promql::evaluate_instant(reader, &promql::parse(query).expect("a query"), 60_000, &Default::default());
+    let QueryValue::Vector(samples) = answer.expect("an answer").value else { panic!("{query}") };
+    let mut lines = Vec::new();
+    for sample in samples {
+        let SampleValue::Float(value) = sample.value else { panic!("{query}") };
+        lines.push(format!("{} {value}", Vec::from_iter(sample.labels.iter().map(|(_, value)| value)).join(">")));
+    }
+    lines.sort();
+    lines
+}
+
+/// Returns the values of the only series, and the number of rows that were read for it.
+fn traceql_values(world: &TestWorld, query: &str, steps: MetricsSteps) -> (Vec<f64>, u64) {
+    let TraceqlBody::Metrics(expr) = traceql::parse(query).expect("a query").body else { panic!("{query}") };
+    let scope = world.scope();
+    let rows = TraceRows::new(std::slice::from_ref(&scope), scope.budget.clone(), Arc::new(|| None));
+    let options = MetricsOptions { steps, max_exemplars: 10, max_series: 10 };
+    let answer = run_metrics_query(&rows, &expr, &options).expect("an answer");
+    (answer.series[0].samples.iter().map(|(_, value)| *value).collect(), answer.inspected_spans)
+}
+
+const CALLS: &str = "sum by (service) (traces_spanmetrics_calls_total)";
+const GRAPH: &str = "sum by (client, server) (traces_service_graph_request_total)";
+
+#[test]
+fn promql_reads_the_spans_up_to_now_without_deleted_ones() {
+    let world = world_with_calls();
+    let reader = reader_at(&world, 60_000);
+    assert_eq!(promql_at(&reader, CALLS), ["api 2", "web 2"]);
+    assert_eq!(promql_at(&reader, GRAPH), ["user>web 1", "web>api 1"]);
+    assert_eq!(reader.label_values("server", &[], TimeRange::ALL), Ok(vec!["api".into(), "web".into()]));
+    assert_eq!(reader.without_span_series().series(&[], TimeRange::ALL).map(|all| all.len()), Ok(0));
+    assert_eq!(promql_at(&reader_at(&world, 44_000), CALLS), ["api 1", "web 2"]);
+
+    world.request_delete("{kind=client}", TimeRange::new(0, 60 * SECOND));
+    assert_eq!(promql_at(&reader_at(&world, 60_000), CALLS), ["api 2", "web 1"]);
+    assert_eq!(promql_at(&reader_at(&world, 60_000), GRAPH), ["user>web 1"]);
+}
+
+#[test]
+fn selectors_of_other_metrics_read_no_spans() {
+    let world = world_with_calls();
+    let reader = reader_at(&world, 60_000);
+    assert!(promql_at(&reader, r#"up or {job="web"}"#).is_empty());
+    assert!(reader.rows().backends.object_readers.span_counts.is_empty());
+}
+
+#[test]
+fn traceql_reads_only_the_rows_that_counts_cannot_answer() {
+    let world = world_with_calls();
+    let range = |step: i64| MetricsSteps::range(step * SECOND, 40 * SECOND, step * SECOND).expect("steps");
+    let instant = MetricsSteps::instant(10 * SECOND, 40 * SECOND).expect("steps");
+    for (query, steps, values, rows) in [
+        ("{} | count_over_time()", range(15), vec![1.0, 2.0, 1.0], 0),
+        ("{} | count_over_time()", range(20), vec![2.0, 2.0], 4),
+        ("{} | count_over_time()", instant, vec![4.0], 2),
+        ("{duration > 0} | count_over_time()", range(15), vec![1.0, 2.0, 1.0], 4),
+        ("{kind=client} >> {} | count_over_time() by (rootServiceName)", instant, vec![2.0], 2),
+    ] {
+        assert_eq!(traceql_values(&world, query, steps), (values, rows), "{query}");
+    }
+}
