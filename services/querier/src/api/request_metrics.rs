@@ -1,9 +1,13 @@
-//! What the metrics of HTTP servers say about applications: their requests, their latency, and that they run.
+//! What the metrics of HTTP servers, or else spans, say about applications: their requests, their latency, and that
+//! they run.
+
+mod histograms;
 
 use crate::api::prometheus::query_options;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use eval::value::{QueryValue, SampleValue, SeriesPoints};
+use histograms::{DURATION_HISTOGRAMS, HttpHistogram, application_of_job};
 use insights::{DurationSample, HABIT_SECONDS, MeasuredApplication, MeasuredRequests, RequestFigures, SecondsInterval};
 use model::{Labels, Matcher};
 use std::collections::BTreeMap;
@@ -11,28 +15,6 @@ use std::collections::BTreeMap;
 /// By the name of the application.
 pub type MeasuredApplications = BTreeMap<String, MeasuredApplication>;
 
-struct HttpHistogram {
-    name: &'static str,
-    status_label: &'static str,
-    seconds_per_unit: f64,
-}
-
-/// OpenTelemetry's conventions, current and old, and the name that is usual with Prometheus' client libraries. The
-/// first that an application has counts.
-const DURATION_HISTOGRAMS: [HttpHistogram; 3] = [
-    HttpHistogram {
-        name: "http_server_request_duration_seconds",
-        status_label: "http_response_status_code",
-        seconds_per_unit: 1.0,
-    },
-    HttpHistogram {
-        name: "http_server_duration_milliseconds",
-        status_label: "http_status_code",
-        seconds_per_unit: 1e-3,
-    },
-    HttpHistogram { name: "http_request_duration_seconds", status_label: "code", seconds_per_unit: 1.0 },
-];
-const ROUTE_LABELS: [&str; 5] = ["http_route", "http_target", "handler", "route", "path"];
 /// It includes the same time yesterday.
 const HISTORY_SECONDS: i64 = 26 * 3600;
 /// It has two samples if they are a minute apart.
@@ -47,29 +29,30 @@ pub fn measure_figures(
     all: &mut MeasuredApplications,
 ) -> Result<(), QueryError> {
     let metrics = HttpMetricReader { context, now: interval.end };
-    let by_job = |query: String| {
-        let values =
-            metrics.read_instant(&query)?.into_iter().map(|(labels, value)| (labels.value("job").to_owned(), value));
-        Ok::<BTreeMap<String, f64>, QueryError>(values.collect())
-    };
-    let increase = |labels: &str, selector: String| {
-        let by_job = format!("sum by ({labels}) (increase({selector}[{}s]))", interval.seconds());
-        format!(r#"sum by ({labels}) (label_replace({by_job}, "job", "$1", "job", ".*/(.+)"))"#)
-    };
-    for HttpHistogram { name, status_label, seconds_per_unit } in DURATION_HISTOGRAMS {
-        let requests = by_job(increase("job", format!("{name}_count")))?;
+    for histogram in &DURATION_HISTOGRAMS {
+        let by_job = |query: String| {
+            let values = metrics.read_instant(&query)?.into_iter();
+            let values = values.map(|(labels, value)| (labels.value("job").to_owned(), value));
+            Ok::<BTreeMap<String, f64>, QueryError>(values.collect())
+        };
+        let increase = |labels: &str, selector: String| {
+            let by_job =
+                format!("sum by ({}{labels}) (increase({selector}[{}s]))", histogram.job_label(), interval.seconds());
+            format!("sum by (job{labels}) ({})", histogram.with_application_as_job(&by_job))
+        };
+        let requests = by_job(increase("", histogram.selector("count", "")))?;
         if requests.is_empty() {
             continue;
         }
-        let failed = by_job(increase("job", format!("{name}_count{{{status_label}=~\"5..\"}}")))?;
-        let p95 = by_job(format!("histogram_quantile(0.95, {})", increase("job, le", format!("{name}_bucket"))))?;
+        let failed = by_job(increase("", histogram.selector("count", &histogram.failed_matcher())))?;
+        let p95 = by_job(format!("histogram_quantile(0.95, {})", increase(", le", histogram.selector("bucket", ""))))?;
         for (job, count) in requests {
             let figures = &mut all.entry(job.clone()).or_default().figures;
             if figures.requests.is_none() {
                 *figures = RequestFigures {
                     requests: Some(count.round() as u64),
                     failed_requests: Some(failed.get(&job).map_or(0, |count| count.round() as u64)),
-                    p95_seconds: p95.get(&job).map(|p95| p95 * seconds_per_unit),
+                    p95_seconds: p95.get(&job).map(|p95| p95 * histogram.seconds_per_unit),
                 };
             }
         }
@@ -81,18 +64,39 @@ pub fn measure_figures(
 pub fn measure_history(context: &QueryContext, now: i64, all: &mut MeasuredApplications) -> Result<(), QueryError> {
     let metrics = HttpMetricReader { context, now };
     for histogram in &DURATION_HISTOGRAMS {
-        if metrics.add_requests(histogram, all)? {
-            metrics.add_heartbeats(&format!("{}_count", histogram.name), all)?;
-            metrics.add_slow_routes(histogram, all)?;
+        let mut found = metrics.read_requests(histogram)?;
+        if histogram.is_of_spans {
+            found.retain(|name, _| all.get(name).is_none_or(|known| known.requests.is_empty()));
+            // These counters have samples whether the application runs or not.
+            for application in found.values_mut() {
+                let served = application.requests.iter().filter(|minute| minute.count > 0.0);
+                application.heartbeats.extend(served.map(|minute| minute.time));
+            }
+        } else if !found.is_empty() {
+            metrics.add_heartbeats(&histogram.selector("count", ""), all)?;
         }
+        if !found.is_empty() {
+            metrics.add_slow_routes(histogram, &mut found)?;
+        }
+        found.into_iter().for_each(|(name, application)| add_missing(all.entry(name).or_default(), application));
     }
     metrics.add_heartbeats("target_info", all)?;
     metrics.add_old_heartbeats(all)
 }
 
-/// OpenTelemetry's job is `namespace/service`.
+/// Adds what a later histogram says, unless an earlier one has said it.
+fn add_missing(known: &mut MeasuredApplication, more: MeasuredApplication) {
+    if known.requests.is_empty() {
+        known.requests = more.requests;
+    }
+    known.heartbeats.extend(more.heartbeats);
+    for (route, durations) in more.durations {
+        known.durations.entry(route).or_insert(durations);
+    }
+}
+
 fn application_of<'a>(labels: &Labels, all: &'a mut MeasuredApplications) -> &'a mut MeasuredApplication {
-    all.entry(labels.value("job").rsplit('/').next().unwrap_or_default().to_owned()).or_default()
+    all.entry(application_of_job(labels.value("job")).to_owned()).or_default()
 }
 
 struct HttpMetricReader<'c> {
@@ -101,30 +105,22 @@ struct HttpMetricReader<'c> {
 }
 
 impl HttpMetricReader<'_> {
-    /// Returns whether any application has the histogram.
-    fn add_requests(&self, histogram: &HttpHistogram, all: &mut MeasuredApplications) -> Result<bool, QueryError> {
-        let HttpHistogram { name, status_label, .. } = histogram;
+    /// Returns the applications that have the histogram.
+    fn read_requests(&self, histogram: &HttpHistogram) -> Result<MeasuredApplications, QueryError> {
+        let job_label = histogram.job_label();
+        let selector = histogram.selector("count", &format!("{job_label}!=\"\""));
         let mut found = MeasuredApplications::new();
-        for series in
-            self.read_minutes(&per_minute(&format!("job, {status_label}"), &format!("{name}_count{{job!=\"\"}}")))?
-        {
+        for series in self.read_minutes(&per_minute(&format!("{job_label}, {}", histogram.status_label), &selector))? {
             let labels = series.labels();
-            let status = labels.value(status_label).parse().unwrap_or(0);
+            let status = histogram.status(&labels);
             let minutes = series.points.iter().map(|(ms, count)| MeasuredRequests {
                 time: ms / 1000,
                 status,
                 count: *count as f32,
             });
-            application_of(&labels, &mut found).requests.extend(minutes);
+            found.entry(histogram.application(&labels).to_owned()).or_default().requests.extend(minutes);
         }
-        let has_any = !found.is_empty();
-        for (name, application) in found {
-            let known = &mut all.entry(name).or_default().requests;
-            if known.is_empty() {
-                *known = application.requests;
-            }
-        }
-        Ok(has_any)
+        Ok(found)
     }
 
     fn add_heartbeats(&self, metric: &str, all: &mut MeasuredApplications) -> Result<(), QueryError> {
@@ -146,25 +142,24 @@ impl HttpMetricReader<'_> {
         Ok(())
     }
 
-    fn add_slow_routes(&self, histogram: &HttpHistogram, all: &mut MeasuredApplications) -> Result<(), QueryError> {
-        let HttpHistogram { name, status_label, seconds_per_unit } = histogram;
-        let successful = format!("{status_label}!~\"[45]..\"");
-        let labels = ROUTE_LABELS.join(", ");
+    fn add_slow_routes(&self, histogram: &HttpHistogram, found: &mut MeasuredApplications) -> Result<(), QueryError> {
+        let successful = histogram.successful_matcher();
+        let route_labels = histogram.route_labels();
+        let labels = [&[histogram.job_label()], route_labels].concat();
         let mean = |window: &str| {
-            let sum =
-                |part: &str| format!("sum by (job, {labels}) (increase({name}_{part}{{{successful}}}[{window}]))");
+            let selector = |part: &str| histogram.selector(part, &successful);
+            let sum = |part: &str| format!("sum by ({}) (increase({}[{window}]))", labels.join(", "), selector(part));
             format!("({} / {})", sum("sum"), sum("count"))
         };
-        let noticeable = 0.05 / seconds_per_unit;
+        let noticeable = 0.05 / histogram.seconds_per_unit;
         let risen = format!("topk({MAX_SLOW_ROUTES}, ({} > {noticeable}) / {} > 1.2)", mean("15m"), mean("1d"));
         for (route, _) in self.read_instant(&risen)? {
-            let matchers = ROUTE_LABELS.iter().chain(&["job"]).map(|name| Matcher::equal(*name, route.value(name)));
-            let matchers = matchers.map(|matcher| matcher.to_string()).collect::<Vec<_>>().join(", ");
-            let buckets =
-                self.read_minutes(&per_minute("le", &format!("{name}_bucket{{{matchers}, {successful}}}")))?;
-            let name = ROUTE_LABELS.iter().find_map(|name| route.get(name)).unwrap_or_default().to_owned();
-            let durations = &mut application_of(&route, all).durations;
-            durations.entry(name).or_insert_with(|| split_buckets(&buckets, *seconds_per_unit));
+            let Some(application) = found.get_mut(histogram.application(&route)) else { continue };
+            let matchers = labels.iter().map(|name| Matcher::equal(*name, route.value(name)).to_string());
+            let matchers = matchers.chain([successful.clone()]).collect::<Vec<_>>().join(", ");
+            let buckets = self.read_minutes(&per_minute("le", &histogram.selector("bucket", &matchers)))?;
+            let name = route_labels.iter().find_map(|name| route.get(name)).unwrap_or_default().to_owned();
+            application.durations.entry(name).or_insert_with(|| split_buckets(&buckets, histogram.seconds_per_unit));
         }
         Ok(())
     }
