@@ -377,6 +377,41 @@ tests:
           - {labels: '{job="django"}', value: 950}
           - {labels: '{job="proxied"}', value: 950}
 
+  - name: server spans count for a service without HTTP metrics
+    interval: 1m
+    input_series:
+      - series: 'traces_spanmetrics_calls_total{service="traced", span_kind="SPAN_KIND_SERVER", span_name="GET /", status_code="STATUS_CODE_ERROR"}'
+        values: '0+60x12'
+      - series: 'traces_spanmetrics_latency_bucket{service="traced", span_kind="SPAN_KIND_SERVER", span_name="GET /", le="1"}'
+        values: '0+60x12'
+      - series: 'traces_spanmetrics_latency_bucket{service="traced", span_kind="SPAN_KIND_SERVER", span_name="GET /", le="+Inf"}'
+        values: '0+60x12'
+      - series: 'traces_spanmetrics_calls_total{service="both", span_kind="SPAN_KIND_SERVER", span_name="GET /", status_code="STATUS_CODE_ERROR"}'
+        values: '0+60x12'
+      - series: 'traces_spanmetrics_latency_bucket{service="both", span_kind="SPAN_KIND_SERVER", span_name="GET /", le="1"}'
+        values: '0+60x12'
+      - series: 'traces_spanmetrics_latency_bucket{service="both", span_kind="SPAN_KIND_SERVER", span_name="GET /", le="+Inf"}'
+        values: '0+60x12'
+      - {series: 'traces_spanmetrics_calls_total{service="traced", span_kind="SPAN_KIND_CLIENT"}', values: '0+600x12'}
+      - {series: 'http_server_request_duration_seconds_count{job="shop/both"}', values: '0+60x12'}
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: ApplicationErrorRateHigh
+        exp_alerts:
+          - exp_labels: {severity: critical, job: traced}
+            exp_annotations:
+              summary: '100% of the requests to traced fail'
+              description: >-
+                Read the newest errors on the dashboard "Application". If they began with a release, roll it back.
+                Otherwise check the database and the services that the application calls.
+    promql_expr_test:
+      - expr: round(1000 * application:http_request_duration_seconds:p95_5m)
+        eval_time: 12m
+        exp_samples: [{labels: '{job="traced"}', value: 950}]
+      - expr: round(1000 * application:route_duration_seconds:p25_5m)
+        eval_time: 12m
+        exp_samples: [{labels: '{job="traced", request_route="GET /"}', value: 250}]
+
   - name: a job without any instance fires, one with an instance left does not
     interval: 1m
     input_series:

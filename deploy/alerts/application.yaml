@@ -1,6 +1,6 @@
-# Alerts for any application, from its logs and its HTTP metrics. Each needs a minimum of traffic, so that a small site
-# stays quiet. Errors and requests are those of `| classify`, as on Ouro's home page. That stage reads every line, so
-# only recording rules use it, on the lines since their last evaluation. Alerts are derived from the recorded series.
+# Alerts for any application, from its logs and its HTTP metrics or spans. Each needs a minimum of traffic, so that a
+# small site stays quiet. Errors and requests are those of `| classify`, as on Ouro's home page. That stage reads every
+# line, so only recording rules use it, on the lines since their last evaluation. Alerts use the recorded series.
 #
 # Turn them on with `limits.rules.shipped: [application]`. Test them with `ouro rules test application.test.yaml`.
 groups:
@@ -171,13 +171,18 @@ groups:
                 or on (job) rate(django_http_requests_latency_seconds_by_view_method_bucket[5m])
                 or on (job) label_join(rate(traefik_service_request_duration_seconds_bucket[5m]), "job", "", "service"),
               "request_route", "", "http_route", "http_target", "route", "handler", "view")))
+            or on (job) histogram_quantile(0.25, sum by (job, request_route, le) (label_join(label_join(
+              rate(traces_spanmetrics_latency_bucket{span_kind="SPAN_KIND_SERVER"}[5m]),
+              "job", "", "service"), "request_route", "", "span_name"))) and on (job) application:span_requests:rate5m
           )
           and topk by (job) (20, sum by (job, request_route) (label_join(
             increase(http_server_request_duration_seconds_count[5m])
               or on (job) increase(http_server_duration_milliseconds_count[5m])
               or on (job) increase(http_request_duration_seconds_count[5m])
               or on (job) increase(django_http_requests_latency_seconds_by_view_method_count[5m])
-              or on (job) label_join(increase(traefik_service_request_duration_seconds_count[5m]), "job", "", "service"),
+              or on (job) label_join(increase(traefik_service_request_duration_seconds_count[5m]), "job", "", "service")
+              or on (job) label_join(label_join(increase(traces_spanmetrics_calls_total{span_kind="SPAN_KIND_SERVER"}[5m]),
+                "job", "", "service"), "route", "", "span_name"),
             "request_route", "", "http_route", "http_target", "route", "handler", "view")) >= 5)
 
       # Compared with the route's own slow times, so that a nightly backup or the busiest hour counts as usual.
@@ -198,10 +203,20 @@ groups:
             look at the route's queries and calls. This alert ends after some hours even if the route stays slow.
 
   # The first source that a job has counts: OpenTelemetry's stable and older conventions, the usual names of Prometheus
-  # clients, and django-prometheus. Each service behind Traefik counts as a job.
+  # clients, django-prometheus, and server spans. Each service behind Traefik counts as a job.
   - name: application-http
     interval: 1m
     rules:
+      # A span has no HTTP status, but says whether it failed. OpenTelemetry's metrics have the job `namespace/service`.
+      - record: application:span_requests:rate5m
+        expr: |
+          sum by (job, status) (label_join(label_replace(
+            sum by (service, status_code) (rate(traces_spanmetrics_calls_total{span_kind="SPAN_KIND_SERVER"}[5m]))
+              unless on (service) label_replace(
+                group by (job) (http_server_request_duration_seconds_count or http_server_duration_milliseconds_count),
+                "service", "$1", "job", "(?:.*/)?(.+)"),
+            "status", "5xx", "status_code", "STATUS_CODE_ERROR"), "job", "", "service"))
+
       - record: application:http_requests:rate5m
         expr: |
           sum by (job, status) (label_join(
@@ -210,7 +225,8 @@ groups:
               or on (job) rate(http_requests_total[5m])
               or on (job) rate(http_request_duration_seconds_count[5m])
               or on (job) rate(django_http_responses_total_by_status_total[5m])
-              or on (job) label_join(sum by (service, code) (rate(traefik_service_requests_total[5m])), "job", "", "service"),
+              or on (job) label_join(sum by (service, code) (rate(traefik_service_requests_total[5m])), "job", "", "service")
+              or on (job) application:span_requests:rate5m,
             "status", "", "http_response_status_code", "http_status_code", "status_code", "code", "status"))
 
       - record: application:http_request_duration_seconds:p95_5m
@@ -223,6 +239,9 @@ groups:
                 or on (job) rate(django_http_requests_latency_including_middlewares_seconds_bucket[5m])
                 or on (job) label_join(
                   sum by (service, le) (rate(traefik_service_request_duration_seconds_bucket[5m])), "job", "", "service")))
+            or histogram_quantile(0.95, sum by (job, le) (label_join(
+              rate(traces_spanmetrics_latency_bucket{span_kind="SPAN_KIND_SERVER"}[5m]), "job", "", "service")))
+              and on (job) application:span_requests:rate5m
 
       - alert: ApplicationErrorRateHigh
         expr: |
