@@ -20,6 +20,7 @@ import { Refusals } from "./Refusals";
 import { SendYours } from "./SendYours";
 
 const FIRST_DATA_POLL_SECONDS = 2;
+const SERVICES_MAX_AGE_SECONDS = 60;
 /** A verdict that is older is named with its time. */
 const PAST_SECONDS = 300;
 const TROUBLE_TONES = { failing: "error", silent: "error", slow: "warning" };
@@ -95,7 +96,7 @@ function Summary({ applications, dismissed, now }: HomeData) {
 
 function Tiles({ applications, dismissed, now, onChange }: HomeData & { onChange: () => void }) {
   const matchesFilter = useFilter();
-  const { data: tracedServices = [] } = useServices();
+  const { data: tracedServices = [] } = useServices(SERVICES_MAX_AGE_SECONDS);
   const wantsDismissed = useParams().has("dismissed");
   const isShown = ({ name }: Application) => matchesFilter(name) && (wantsDismissed || !dismissed.has(name));
   const shown = applications.filter(isShown);

@@ -142,7 +142,7 @@ function WorkRow({ service, name, selected, baseline }: WorkDifference) {
 
 function conditionOf(one: AttributeValue): string | null {
   const literal = isKeyword(one) ? valueText(one.value) : valueLiteral(one.value);
-  const [, scope, key] = /^(span|resource|event|link|instrumentation)\.(.+)$/s.exec(one.attribute) ?? [];
+  const [, scope, key] = /^(span|resource|event|link|instrumentation)\.([^"].*)$/s.exec(one.attribute) ?? [];
   return literal && `${scope ? attributeName(scope, key) : one.attribute} = ${literal}`;
 }
 

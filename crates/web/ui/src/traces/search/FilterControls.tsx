@@ -3,30 +3,28 @@
 import { useData } from "../../api/useData";
 import { FilterChip } from "../../editor/buttons";
 import { shortText } from "../../logs/spans";
-import { setParams, useParams } from "../../shell/router";
+import { route, setParams } from "../../shell/router";
 import { useTimeRange } from "../../shell/timeRange";
 import { tempo } from "../api";
 import { filterQuery, type SpanFilter } from "../query";
 
 const DURATIONS = ["10ms", "50ms", "100ms", "250ms", "500ms", "1s", "2s", "5s", "10s", "30s", "1m"];
 
+/** The table of views and tasks ignores most conditions, so a new query gets its default view instead. */
+export function showQuery(query: string): void {
+  const view = route.value.params.get("view");
+  setParams({ query: query || null, view: view === "operations" ? null : view, route: null });
+}
+
 export function FilterControls({ filter, services }: { filter: SpanFilter; services: string[] }) {
   const { service, operation, slowerThan, onlyErrors = false, others } = filter;
   const range = useTimeRange();
-  const view = useParams().get("view");
   const { data: operations = [] } = useData(
     (signal) => tempo.tagValues("name", range, signal, service && filterQuery({ service, others: [] })),
     [range, service],
   );
 
-  function change(changes: Partial<SpanFilter>) {
-    // The table of views and tasks ignores duration and status, so a change of these has to leave it.
-    setParams({
-      query: filterQuery({ ...filter, ...changes }),
-      view: view === "operations" ? null : view,
-      route: null,
-    });
-  }
+  const change = (changes: Partial<SpanFilter>) => showQuery(filterQuery({ ...filter, ...changes }));
 
   return (
     <>

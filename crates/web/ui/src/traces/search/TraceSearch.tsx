@@ -12,7 +12,7 @@ import { isMetricsQuery, parseFilter, type SpanFilter } from "../query";
 import { useServices } from "../useServices";
 import { MetricsChart, RequestCharts } from "./Charts";
 import { DifferenceList } from "./DifferenceList";
-import { FilterControls } from "./FilterControls";
+import { FilterControls, showQuery } from "./FilterControls";
 import { OperationTable } from "./OperationTable";
 import { TraceTable } from "./TraceTable";
 
@@ -28,7 +28,7 @@ export function TraceSearch() {
     const reference = parseTypedTrace(typed, MIN_SHORT_ID_DIGITS);
     if (reference) navigate(traceUrl(reference));
     else if (typed === query) refresh();
-    else setParams({ query: typed || null });
+    else showQuery(typed);
   }
 
   return (
