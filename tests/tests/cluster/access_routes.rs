@@ -56,7 +56,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("manager admin", "", "/api/v1/alerts /api/v1/alerts/config /api/v1/alerts/test"),
     ("monitor admin", "", "/metrics"),
     ("admin", "", "/config /flush /snapshot /catalog /catalog/adopt /ring /ring/drain/{member} /ring/recover"),
-    ("reader admin", "", "/api/v1/ouro/usage/applications"),
+    ("reader admin", "/api/v1/ouro/", "usage/applications traces/operations"),
     ("manager admin", "", "/api/v1/ouro/usage/links"),
     ("admin", "", "/doctor /api/v1/ouro/cluster /api/v1/ouro/tenants"),
     ("admin", "/compactor/", "status expired delete_tenant delete_tenant_status"),

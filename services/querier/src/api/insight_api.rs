@@ -1,6 +1,7 @@
 //! The routes behind the home page, "What changed?" and the query editor. docs/web-api.md describes them.
 
 mod field_samples;
+mod trace_operations;
 
 use crate::api::api_request::ApiRequest;
 use crate::api::loki::request::{LokiRequest, check_query_range, failure, parse_logql, parse_selector, query_options};
@@ -65,6 +66,7 @@ pub fn insight_router(querier: Querier, settings_url: &str) -> Router {
         .route("/api/v1/ouro/changes/fields", endpoint(InsightRequest::field_changes))
         .route("/api/v1/ouro/event", endpoint(InsightRequest::event))
         .route("/api/v1/ouro/complete", endpoint(InsightRequest::complete))
+        .route("/api/v1/ouro/traces/operations", endpoint(InsightRequest::trace_operations))
         .layer(from_fn(request_scope::run_in_scope))
         .with_state(querier)
 }
@@ -95,6 +97,13 @@ impl InsightRequest {
         let mut overview = self.with_input(context, &logs, &matchers, interval.start, build);
         overview.warnings.extend(warnings);
         Ok(json!(overview))
+    }
+
+    fn trace_operations(&self, context: &QueryContext) -> Result<Value, QueryError> {
+        let (start, end) = self.request.time_range()?;
+        check_query_range(&context.limits, start, end)?;
+        let service = self.request.params.get("service").filter(|service| !service.is_empty());
+        trace_operations::report_operations(context, TimeRange::new(start, end.saturating_sub(1)), service)
     }
 
     fn errors(&self, context: &QueryContext) -> Result<Value, QueryError> {

@@ -1,0 +1,66 @@
+//! Reports the database queries of each view and task, from the newest spans of a range.
+
+use crate::error::QueryError;
+use crate::execution::query_context::QueryContext;
+use model::TimeRange;
+use serde_json::{Value, json};
+use spans::SpanTable;
+use std::cmp::Reverse;
+use std::sync::{Mutex, PoisonError};
+use stored_traces::{TraceSource, column_error};
+use trace_insights::OperationAnalysis;
+use traces::SpanGroupMeta;
+
+/// A page shows the report without being asked, so it must not read a whole month.
+const MAX_ANALYZED_SPANS: u64 = 2_000_000;
+
+pub fn report_operations(context: &QueryContext, range: TimeRange, service: Option<&str>) -> Result<Value, QueryError> {
+    let parts = context.traces.parts(range)?;
+    let row_groups = parts.iter().flat_map(|part| part.row_groups());
+    let analyzed = newest_range(row_groups, range, MAX_ANALYZED_SPANS);
+    let analysis = Mutex::new(OperationAnalysis::new(analyzed, service.map(str::to_owned)));
+    let budget = context.traces.budget();
+    let add_traces = |_: &mut (), table: &dyn SpanTable, positions: &[usize]| {
+        let fragments = table.fragments().map_err(column_error)?;
+        let mut analysis = analysis.lock().unwrap_or_else(PoisonError::into_inner);
+        let bytes_before = analysis.memory_bytes();
+        analysis.add_traces(table, positions.iter().map(|position| &fragments[*position])).map_err(column_error)?;
+        budget.hold(analysis.memory_bytes() - bytes_before)
+    };
+    stored_traces::visit_traces(&context.traces, None, analyzed, || (), add_traces)?;
+    let analysis = analysis.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let is_complete = analysis.is_complete() && analyzed == range;
+    Ok(json!({ "operations": analysis.finish(), "is_complete": is_complete }))
+}
+
+/// Shortens a range from its start until it has about `max_spans`.
+fn newest_range<'g>(row_groups: impl Iterator<Item = &'g SpanGroupMeta>, range: TimeRange, max_spans: u64) -> TimeRange {
+    let mut row_groups: Vec<_> = row_groups.filter(|group| group.starts.overlaps(range)).collect();
+    row_groups.sort_by_key(|group| Reverse(group.starts.min));
+    let mut spans = 0;
+    let mut start = range.max;
+    for group in row_groups {
+        if spans >= max_spans {
+            return range.intersect(TimeRange::new(start, range.max));
+        }
+        spans += u64::from(group.spans);
+        start = group.starts.min;
+    }
+    range
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_with_many_spans_is_shortened() {
+        let row_groups = [0, 10, 20, 30].map(|start| {
+            let starts = TimeRange::new(start, start + 9);
+            SpanGroupMeta { spans: 5, traces: 1, raw_bytes: 0, starts, times: starts }
+        });
+        for (max_spans, start) in [(5, 20), (6, 10), (15, 3), (100, 3)] {
+            assert_eq!(newest_range(row_groups.iter(), TimeRange::new(3, 25), max_spans), TimeRange::new(start, 25));
+        }
+    }
+}
