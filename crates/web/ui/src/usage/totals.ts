@@ -5,7 +5,10 @@ import { formatBytes, formatCount, formatNumber } from "../format/number";
 import { formatMoney } from "./money";
 
 /** Public links and the rows of applications have no retention. */
-export type CountedRow = Omit<UsageRow, "log_retention_seconds" | "metric_retention_seconds" | "trace_retention_seconds">;
+export type CountedRow = Omit<
+  UsageRow,
+  "log_retention_seconds" | "metric_retention_seconds" | "trace_retention_seconds"
+>;
 export type Prices = Usage["prices"];
 
 export interface Measure {
