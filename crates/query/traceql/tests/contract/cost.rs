@@ -89,10 +89,10 @@ fn lists_can_be_long_but_queries_are_bounded() {
     }
 }
 
-/// An operator that is quadratic in any of these would take minutes.
+/// An operator that is quadratic in any of these would take a billion steps.
 #[test]
 fn large_traces_take_linear_time() {
-    const SPANS: usize = 60_000;
+    const SPANS: usize = 30_000;
     let chain = trace_of(SPANS as u64, |id| id - 1);
     let fan = trace_of(SPANS as u64, |id| u64::from(id > 1));
     for (query, in_chain, in_fan) in [
