@@ -20,7 +20,8 @@
 {{- range list "/" "/ready" "/graph" -}}
 {{- $paths = append $paths (dict "service" "query" "type" "Exact" "path" .) -}}
 {{- end -}}
-{{- range list "/loki" "/prometheus" "/api" "/alertmanager" "/ui" "/auth" "/config/tenant" -}}
+{{- range list "/loki" "/prometheus" "/api" "/alertmanager" "/ui" "/auth" "/config/tenant"
+  "/tempo" "/tempopb.StreamingQuerier/" "/jaeger" -}}
 {{- $paths = append $paths (dict "service" "query" "type" "Prefix" "path" .) -}}
 {{- end -}}
 {{- toJson $paths -}}

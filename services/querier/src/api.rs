@@ -1,9 +1,10 @@
-//! The query APIs of Loki and Prometheus, compatible with their clients.
+//! The query APIs of Loki, Prometheus, Tempo and Jaeger, compatible with their clients.
 
 mod api_request;
 mod delete_requests;
 mod dialect;
 pub mod insight_api;
+mod jaeger;
 mod json;
 mod loki;
 mod loki_json;
@@ -14,6 +15,7 @@ mod read_consistency;
 mod request_metrics;
 mod request_params;
 mod response_data;
+mod tempo;
 
 use crate::execution::request_scope;
 use crate::querier::Querier;
@@ -25,6 +27,8 @@ use axum::routing::MethodFilter;
 pub fn router(querier: Querier) -> Router {
     let routes = Router::new().merge(loki::routes()).merge(prometheus::routes()).merge(delete_requests::routes());
     routes
+        .merge(tempo::routes())
+        .merge(jaeger::routes())
         .layer(from_fn(read_consistency::check_read_consistency))
         .layer(from_fn(request_scope::run_in_scope))
         .with_state(querier)

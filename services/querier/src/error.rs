@@ -95,6 +95,12 @@ macro_rules! from_store_errors {
 from_store_errors!(block::BlockError, objects::ObjectStorageError);
 from_store_errors!(logs::LogStoreError, metrics::MetricStoreError, traces::TraceStoreError);
 
+impl From<trace_api::TraceApiError> for QueryError {
+    fn from(error: trace_api::TraceApiError) -> QueryError {
+        QueryError::new(error.reason(), error.to_string())
+    }
+}
+
 impl From<model::MemoryError> for QueryError {
     fn from(error: model::MemoryError) -> QueryError {
         QueryError::new(error.reason(), error.to_string())

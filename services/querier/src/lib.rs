@@ -2,7 +2,7 @@
 //!
 //! The modules are layers, listed here from the top. Each uses only those below it; a test checks that.
 //!
-//! - `api` parses requests and writes responses in the formats of Loki and Prometheus.
+//! - `api` parses requests and writes responses in the formats of Loki, Prometheus, Tempo and Jaeger.
 //! - `simulation` reads rows in simulated clusters.
 //! - `querier` assembles the components.
 //! - `peer_service` runs tasks for other queriers.

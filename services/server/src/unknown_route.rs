@@ -15,6 +15,7 @@ const SERVING_ROLES: &[(&[&str], &[Role])] = &[
     (&["/catalog", "/compactor"], &[Querier, Compactor]),
     (&["/alertmanager", "/api/v1/alerts", "/api/v2/alerts", "/api/prom/rules"], &[Querier, Ruler]),
     (&["/api/dashboards", "/api/search"], &[Querier]),
+    (&["/tempo", "/tempopb.StreamingQuerier", "/jaeger"], &[Querier]),
     (&["/loki/api/v1", "/prometheus", "/api/v1/ouro", "/config/tenant", "/doctor", "/ui", "/graph", "/"], &[Querier]),
 ];
 
@@ -79,6 +80,7 @@ mod tests {
             (Some(Distributor), "/compactor/status", "to a querier or a compactor"),
             (Some(Compactor), "/catalog/adopt", "to a querier or an ingester"),
             (Some(Ingester), "/loki/api/v1/label/job/values", "to a querier"),
+            (Some(Distributor), "/tempo/api/search", "to a querier"),
             (Some(Distributor), "/", "to a querier"),
             (Some(Distributor), "/flushed", "serves /flushed"),
             (Some(Querier), "/loki/api/v1/pull", "serves /loki/api/v1/pull"),

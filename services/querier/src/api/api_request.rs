@@ -1,4 +1,4 @@
-//! What the handlers of both APIs take from a request.
+//! What the handlers of all APIs take from a request.
 
 use crate::api::request_params::RequestParams;
 use crate::error::QueryError;
@@ -25,6 +25,7 @@ pub struct ApiRequest {
     pub body: Bytes,
     /// The value of `{name}` in the route, if it has one.
     pub path_name: String,
+    route: Option<MatchedPath>,
 }
 
 pub const GET: MethodFilter = MethodFilter::GET;
@@ -40,9 +41,9 @@ where
     boxed_endpoint(methods, Arc::new(move |request| Box::pin(handler(request.into()))))
 }
 
-type BoxedHandler = Arc<dyn Fn(ApiRequest) -> BoxFuture<'static, Response> + Send + Sync>;
+pub type BoxedHandler = Arc<dyn Fn(ApiRequest) -> BoxFuture<'static, Response> + Send + Sync>;
 
-fn boxed_endpoint(methods: MethodFilter, handler: BoxedHandler) -> MethodRouter<Querier> {
+pub fn boxed_endpoint(methods: MethodFilter, handler: BoxedHandler) -> MethodRouter<Querier> {
     on(methods, move |request: ApiRequest| handler(request))
 }
 
@@ -64,8 +65,8 @@ impl FromRequest<Querier> for ApiRequest {
             .map_err(IntoResponse::into_response)?;
         let params = RequestParams::parse(uri.query(), &headers, &body)
             .map_err(|error| (StatusCode::BAD_REQUEST, error.text).into_response())?;
-        let request = ApiRequest { querier: querier.clone(), caller, params, headers, body, path_name };
-        set_request_origin(request.describe_origin(route));
+        let request = ApiRequest { querier: querier.clone(), caller, params, headers, body, path_name, route };
+        set_request_origin(request.describe_origin());
         Ok(request)
     }
 }
@@ -76,13 +77,19 @@ impl ApiRequest {
         Ok(tenancy::admit_reads(&self.querier.state.limits, &self.caller)?)
     }
 
+    /// Sets the parameters of a request that has them in a message of its own.
+    pub fn set_params(&mut self, params: RequestParams) {
+        self.params = params;
+        set_request_origin(self.describe_origin());
+    }
+
     /// Whether `Cache-Control: no-store` forbids cached results.
     pub fn forbids_cached_results(&self) -> bool {
         let values = self.headers.get_all(header::CACHE_CONTROL).iter().filter_map(|value| value.to_str().ok());
         values.flat_map(|value| value.split(',')).any(|word| word.trim().eq_ignore_ascii_case("no-store"))
     }
 
-    fn describe_origin(&self, route: Option<MatchedPath>) -> RequestOrigin {
+    fn describe_origin(&self) -> RequestOrigin {
         let shorten = |text: &str| text[..text.floor_char_boundary(MAX_LOGGED_BYTES)].to_owned();
         let header = |name: &str| self.headers.get(name)?.to_str().ok().map(shorten);
         let times = ["time", "start", "end", "since", "step"].into_iter();
@@ -91,8 +98,8 @@ impl ApiRequest {
             caller: self.caller.credential().map(|credential| credential.name.clone()),
             request_id: header(REQUEST_ID_HEADER),
             dashboard: header("x-dashboard-uid"),
-            route,
-            query: self.params.get("query").or(self.params.get("match[]")).map(shorten),
+            route: self.route.clone(),
+            query: ["query", "match[]", "q", "tags"].into_iter().find_map(|name| self.params.get(name)).map(shorten),
             range: shorten(&range.join("&")),
         }
     }

@@ -30,6 +30,14 @@ impl RequestParams {
         }
     }
 
+    pub fn from_pairs(pairs: Vec<(String, String)>) -> RequestParams {
+        RequestParams(pairs)
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
     pub fn get(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(n, value)| n == name && !value.is_empty()).map(|(_, value)| value.as_str())
     }

@@ -7,9 +7,9 @@ use axum::extract::{MatchedPath, Request};
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::middleware::Next;
 use axum::response::Response;
-use futures::StreamExt;
+use http_body_util::BodyExt;
 use model::{QueryMemory, RegexBudget};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The kinds of requests, which have separate read permits. Long queries of a tenant therefore do not delay its rules,
 /// or the label lists in its users' query editors.
@@ -37,7 +37,7 @@ pub struct RequestOrigin {
 }
 
 struct RequestScope {
-    origin: OnceLock<Arc<RequestOrigin>>,
+    origin: Mutex<Arc<RequestOrigin>>,
     kind: RequestKind,
     answer_memory: AnswerMemory,
     regexes: Mutex<RegexBudget>,
@@ -62,12 +62,12 @@ pub fn request_kind() -> RequestKind {
 }
 
 pub fn set_request_origin(origin: RequestOrigin) {
-    let _ = SCOPE.try_with(|scope| scope.origin.set(Arc::new(origin)));
+    let _ = SCOPE.try_with(|scope| *scope.origin.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(origin));
 }
 
 /// Returns the origin of the current request, or an empty one outside of requests.
 pub fn request_origin() -> Arc<RequestOrigin> {
-    SCOPE.try_with(|scope| scope.origin.get().cloned()).ok().flatten().unwrap_or_default()
+    SCOPE.try_with(|scope| scope.origin.lock().unwrap_or_else(PoisonError::into_inner).clone()).unwrap_or_default()
 }
 
 /// Runs a parser over `bytes` of the current request. All its queries have one limit for regular expressions, and stay
@@ -99,7 +99,7 @@ pub async fn run_in_scope(request: Request, next: Next) -> Response {
     let kind = classify_request(request.uri().path(), request.headers());
     let answers = AnswerMemory::default();
     let scope = RequestScope {
-        origin: OnceLock::new(),
+        origin: Mutex::default(),
         kind,
         answer_memory: answers.clone(),
         regexes: Mutex::default(),
@@ -117,10 +117,11 @@ fn hold_until_sent(held: impl Send + 'static, response: Response) -> Response {
     if let Some(len) = axum::body::HttpBody::size_hint(&body).exact() {
         parts.headers.entry(header::CONTENT_LENGTH).or_insert(HeaderValue::from(len));
     }
-    let data = body.into_data_stream().inspect(move |_| {
+    let body = body.map_frame(move |frame| {
         let _held = &held;
+        frame
     });
-    Response::from_parts(parts, Body::from_stream(data))
+    Response::from_parts(parts, Body::new(body))
 }
 
 fn classify_request(path: &str, headers: &HeaderMap) -> RequestKind {
@@ -130,6 +131,8 @@ fn classify_request(path: &str, headers: &HeaderMap) -> RequestKind {
     }
     let last = path.rsplit('/').next().unwrap_or("");
     let is_names = matches!(last, "labels" | "label" | "values" | "series" | "metadata" | "detected_labels")
+        || last.starts_with("SearchTag")
+        || path.ends_with("/search/tags")
         || path.contains("/cardinality/")
         || path.contains("/status/");
     if is_names { RequestKind::Names } else { RequestKind::Query }
@@ -155,6 +158,9 @@ mod tests {
             ("/prometheus/api/v1/labels", "*/*", RequestKind::Names),
             ("/prometheus/api/v1/label/job/values", "*/*", RequestKind::Names),
             ("/loki/api/v1/series", "*/*", RequestKind::Names),
+            ("/tempo/api/v2/search/tags", "*/*", RequestKind::Names),
+            ("/tempopb.StreamingQuerier/SearchTagValuesV2", "*/*", RequestKind::Names),
+            ("/tempo/api/search", "*/*", RequestKind::Query),
             ("/loki/api/v1/patterns", "*/*", RequestKind::Query),
             ("/prometheus/api/v1/cardinality/label_names", "*/*", RequestKind::Names),
         ] {

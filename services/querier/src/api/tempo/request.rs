@@ -1,0 +1,54 @@
+//! A request for traces, and its execution.
+
+use super::response::{TempoFormat, add_warnings};
+use crate::api::api_request::ApiRequest;
+use crate::error::QueryError;
+use crate::execution::QueryOptions;
+use crate::execution::query_context::QueryContext;
+use axum::response::Response;
+use serde::Serialize;
+use std::ops::Deref;
+use trace_api::Message;
+
+pub struct TempoRequest {
+    request: ApiRequest,
+    pub format: TempoFormat,
+}
+
+/// The result of a query, and warnings about missing spans.
+pub struct TempoAnswer<T> {
+    pub value: T,
+    pub warnings: Vec<String>,
+}
+
+impl Deref for TempoRequest {
+    type Target = ApiRequest;
+
+    fn deref(&self) -> &ApiRequest {
+        &self.request
+    }
+}
+
+impl TempoRequest {
+    pub fn new(request: ApiRequest, format: TempoFormat) -> TempoRequest {
+        TempoRequest { request, format }
+    }
+
+    pub fn over_http(request: ApiRequest) -> TempoRequest {
+        TempoRequest { format: TempoFormat::accepted_by(&request.headers), request }
+    }
+
+    pub async fn run_query<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&QueryContext) -> Result<T, QueryError> + Clone + Send + 'static,
+    ) -> Result<TempoAnswer<T>, QueryError> {
+        let admitted = self.admit_tenants()?;
+        let options = QueryOptions { require_complete: self.params.requires_complete()?, ..QueryOptions::default() };
+        let (value, warnings) = self.querier.executor().run_query(admitted, options, work).await?;
+        Ok(TempoAnswer { value, warnings })
+    }
+
+    pub fn respond(&self, answer: TempoAnswer<impl Message + Serialize>) -> Result<Response, QueryError> {
+        Ok(add_warnings(self.format.respond(answer.value)?, &answer.warnings))
+    }
+}
