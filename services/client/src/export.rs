@@ -1,4 +1,5 @@
-//! `ouro export`: writes the lines or samples of a time range to a Parquet file. Uses only public APIs.
+//! `ouro export`: writes the lines or samples of a time range to a Parquet file, or its spans as OTLP. Uses only
+//! public APIs.
 
 mod args;
 mod logs;
@@ -6,14 +7,15 @@ mod metrics;
 mod parquet_table;
 mod progress;
 mod range;
+mod span_lines;
 mod target;
 mod windows;
 
 pub use args::ExportArgs;
 
 use crate::http::ApiClient;
-use crate::language::{QueryLanguage, choose_language};
-use anyhow::{Context, anyhow};
+use crate::language::{QueryLanguage, choose_language, is_traceql};
+use anyhow::{Context, anyhow, bail};
 use logql::ast::LogExpr;
 use model::clock::unix_nanos;
 use model::{ByteSize, Matcher};
@@ -30,6 +32,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 enum ExportSelection {
     Lines(LogExpr),
     Samples(Vec<Matcher>),
+    /// TraceQL, which the server checks.
+    Spans(String),
 }
 
 /// The result of a successful export.
@@ -40,32 +44,43 @@ struct ExportSummary {
 }
 
 pub async fn export_rows(args: ExportArgs) -> anyhow::Result<()> {
-    let rows = match choose_language(&args.query, args.logs, args.metrics) {
-        QueryLanguage::Metrics => ExportSelection::Samples(metrics::parse_selector(&args.query)?),
-        QueryLanguage::Logs | QueryLanguage::LogMetrics => ExportSelection::Lines(logs::parse_log_query(&args.query)?),
-    };
+    let rows = parse_selection(&args)?;
     let range = range::parse_range(&args, unix_nanos())?;
     let client = ApiClient::new(&args.server)?;
     // From here on, signals end the export in an orderly way, so that the temporary file is removed.
     let signals = [SignalKind::interrupt(), SignalKind::terminate()].map(signal);
-    let target = ExportTarget::new(&args.parquet, args.force)?;
+    let target = ExportTarget::new(args.output_path(), args.force)?;
     let started = Instant::now();
     let done = tokio::select! {
         done = write_rows(&client, rows, range.clone(), target, file_metadata(&args, &range)) => done,
         stopped = wait_for_signal(signals) => Err(stopped),
     };
-    let done = done.with_context(|| match is_stdout(&args.parquet) {
+    let done = done.with_context(|| match is_stdout(args.output_path()) {
         true => "the output is incomplete".to_owned(),
-        false => format!("{} is not written", args.parquet.display()),
+        false => format!("{} is not written", args.output_path().display()),
     })?;
     eprintln!("{}", format_summary(&done, &args, started.elapsed().as_secs_f64()));
     Ok(())
 }
 
+fn parse_selection(args: &ExportArgs) -> anyhow::Result<ExportSelection> {
+    let query = args.query_text();
+    if args.otlp.is_some() {
+        return Ok(ExportSelection::Spans(query.to_owned()));
+    }
+    if !args.logs && !args.metrics && is_traceql(query) {
+        bail!("{query} selects spans; export them with --otlp FILE instead of --parquet");
+    }
+    Ok(match choose_language(query, args.logs, args.metrics) {
+        QueryLanguage::Metrics => ExportSelection::Samples(metrics::parse_selector(query)?),
+        QueryLanguage::Logs | QueryLanguage::LogMetrics => ExportSelection::Lines(logs::parse_log_query(query)?),
+    })
+}
+
 /// Returns the metadata that is stored in the file.
 fn file_metadata(args: &ExportArgs, range: &Range<i64>) -> Vec<(String, String)> {
     [
-        ("ouro.query", args.query.clone()),
+        ("ouro.query", args.query_text().to_owned()),
         ("ouro.tenant", args.server.tenant_name().unwrap_or_default().to_owned()),
         ("ouro.from", format_time(range.start)),
         ("ouro.to", format_time(range.end)),
@@ -97,6 +112,12 @@ async fn write_rows(
             metrics::export_samples(client, &matchers, &range, &mut table, &mut progress).await?;
             finish_table(table).await
         }
+        ExportSelection::Spans(query) => {
+            let mut target = target;
+            let mut progress = ExportProgress::new(&range, span_lines::ROW_NAME);
+            let rows = span_lines::export_spans(client, &query, &range, &mut target, &mut progress).await?;
+            Ok(ExportSummary { rows, name: span_lines::ROW_NAME, bytes: target.persist()? })
+        }
     }
 }
 
@@ -120,12 +141,14 @@ async fn wait_for_signal(signals: [io::Result<Signal>; 2]) -> anyhow::Error {
 
 fn format_summary(done: &ExportSummary, args: &ExportArgs, seconds: f64) -> String {
     let ExportSummary { rows, name, bytes } = done;
-    let place = if is_stdout(&args.parquet) { "standard output".into() } else { args.parquet.display().to_string() };
+    let place =
+        if is_stdout(args.output_path()) { "standard output".into() } else { args.output_path().display().to_string() };
     if *rows == 0 {
         return format!(
-            "{} has no {name} for {} in this time range; {place} is an empty table",
+            "{} has no {name} for {} in this time range; {place} is {}",
             args.server.describe_tenant(),
-            args.query
+            args.query_text(),
+            if args.otlp.is_some() { "empty" } else { "an empty table" },
         );
     }
     format!("exported {rows} {name} to {place}: {} in {seconds:.1} s", ByteSize(*bytes))

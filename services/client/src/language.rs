@@ -1,4 +1,9 @@
-//! Detects whether a query is LogQL or PromQL, and corrects quotes that shells require.
+//! Detects whether a query is LogQL, PromQL or TraceQL, and corrects quotes that shells require.
+
+use spans::TraceId;
+
+/// Trace ids have at least 64 bits, but may lack a zero or two in front.
+const MIN_TRACE_ID_DIGITS: usize = 14;
 
 /// The language of a query, and the type of its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,6 +33,21 @@ fn detect_language(query: &str) -> QueryLanguage {
         None if query.trim_start().starts_with('{') && promql::parse(query).is_err() => QueryLanguage::Logs,
         _ => QueryLanguage::Metrics,
     }
+}
+
+/// Returns whether a query is TraceQL and nothing else. An invalid one counts if it begins with a name that only
+/// TraceQL has, so that its error is that of TraceQL.
+pub fn is_traceql(query: &str) -> bool {
+    const SCOPES: [&str; 7] = [".", "span.", "span:", "resource.", "trace:", "event.", "link."];
+    let first_name = query.trim_start().strip_prefix('{').map(str::trim_start);
+    let has_scope = first_name.is_some_and(|name| SCOPES.iter().any(|scope| name.starts_with(scope)));
+    let is_other = logql::parse(query).is_ok() || promql::parse(query).is_ok();
+    !is_other && (has_scope || traceql::parse(query).is_ok())
+}
+
+/// Returns the trace id that a query may be. One that begins with a letter is also the name of a metric.
+pub fn as_trace_id(query: &str) -> Option<TraceId> {
+    TraceId::from_hex(query.trim()).filter(|_| query.trim().len() >= MIN_TRACE_ID_DIGITS)
 }
 
 fn parse_as_logs(query: &str) -> Option<QueryLanguage> {
@@ -90,6 +110,27 @@ mod tests {
         ] {
             assert_eq!(detect_language(query), want, "{query}");
         }
+    }
+
+    #[test]
+    fn traceql_is_what_no_other_language_takes() {
+        for (query, want) in [
+            ("{status=error}", true),
+            ("{resource.service.name=\"web\"} | rate()", true),
+            ("{ span.http.status_code >= }", true),
+            ("{name=\"web\"}", false),
+            ("{name=~\"a.*\"} != \"x\"", false),
+            ("{name='web'}", false),
+            ("{app=web}", false),
+            ("{status=500}", false),
+            ("{app=\"a\" && env=\"b\"}", false),
+            ("{service.name=\"web\"}", false),
+            ("rate(up[5m]", false),
+        ] {
+            assert_eq!(is_traceql(query), want, "{query}");
+        }
+        assert_eq!(as_trace_id("00f067aa0ba902b7"), Some(TraceId(0xf067aa0ba902b7)));
+        assert_eq!(as_trace_id("face"), None);
     }
 
     #[test]

@@ -98,7 +98,7 @@ pub enum OuroCommand {
     Errors(InsightArgs),
     /// Show which log messages are new or unusual, and since when.
     Changed(InsightArgs),
-    /// Run a LogQL or PromQL query.
+    /// Run a LogQL, PromQL or TraceQL query, or show a trace.
     Query(QueryArgs),
     /// Show new lines of a LogQL query as they arrive.
     Tail(TailArgs),
@@ -106,7 +106,7 @@ pub enum OuroCommand {
     Labels(LabelsArgs),
     /// List metrics with their type and description.
     Metrics(MetricsArgs),
-    /// Export the lines or samples of a time range to a Parquet file.
+    /// Export lines or samples to a Parquet file, or spans as OTLP.
     Export(ExportArgs),
     /// Show why lines or samples of the last hours were not stored.
     Why(ShowArgs),

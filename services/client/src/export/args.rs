@@ -1,7 +1,7 @@
 //! The arguments of `ouro export`.
 
 use crate::connection::ConnectionArgs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// Describes the columns of the file. Shown at the end of the help.
 const EXPORT_COLUMNS: &str = "\
@@ -17,13 +17,17 @@ Samples, series by series within parts of the range:
   name                 VARCHAR    metric name
   value                DOUBLE     null for native histograms and staleness markers
   labels               MAP        labels['job']
-  histogram            STRUCT     count, sum, and buckets with lower, upper, count";
+  histogram            STRUCT     count, sum, and buckets with lower, upper, count
+
+Spans are written with --otlp. Each line is one OTLP/JSON request, which /otlp/v1/traces accepts.";
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXPORT_COLUMNS)]
 pub struct ExportArgs {
-    /// Lines, `{app="web"} |= "error"`, or samples, `{__name__=~"node_.*"}`.
-    pub query: String,
+    /// Lines, `{app="web"} |= "error"`, samples, `{__name__=~"node_.*"}`, or spans, `{status=error}` [default for
+    /// spans: all].
+    #[arg(required_unless_present = "otlp")]
+    pub query: Option<String>,
     /// Start of the range, relative to its end: 24h, 7d.
     #[arg(long, conflicts_with = "from")]
     pub since: Option<String>,
@@ -33,9 +37,12 @@ pub struct ExportArgs {
     /// End of the range, exclusive [default: now].
     #[arg(long, value_name = "TIME")]
     pub to: Option<String>,
-    /// Output file; - for standard output.
-    #[arg(long, value_name = "FILE")]
-    pub parquet: PathBuf,
+    /// Output file for lines or samples; - for standard output.
+    #[arg(long, value_name = "FILE", required_unless_present = "otlp")]
+    pub parquet: Option<PathBuf>,
+    /// Output file for spans; - for standard output.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["parquet", "logs", "metrics"])]
+    pub otlp: Option<PathBuf>,
     /// Replace an existing file.
     #[arg(long)]
     pub force: bool,
@@ -47,4 +54,14 @@ pub struct ExportArgs {
     pub metrics: bool,
     #[command(flatten)]
     pub server: ConnectionArgs,
+}
+
+impl ExportArgs {
+    pub(super) fn query_text(&self) -> &str {
+        self.query.as_deref().unwrap_or("{}")
+    }
+
+    pub(super) fn output_path(&self) -> &Path {
+        self.otlp.as_deref().or(self.parquet.as_deref()).unwrap_or(Path::new("-"))
+    }
 }

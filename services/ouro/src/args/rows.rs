@@ -50,12 +50,13 @@ pub struct MetricsArgs {
 
 #[derive(Debug, clap::Args)]
 pub struct QueryArgs {
-    /// The query, such as `rate(http_requests_total[5m])` or `{service="ouro"} |= "flushed"`.
+    /// The query, such as `rate(http_requests_total[5m])`, `{service="ouro"} |= "flushed"` or `{status=error}`; or a
+    /// trace id.
     pub query: String,
-    /// How far back: 30m, 1h, 2d [default: 1h for logs, the current value for metrics].
+    /// How far back: 30m, 1h, 2d [default: 1h for logs and traces, the current value for metrics].
     #[arg(long)]
     pub since: Option<String>,
-    /// Maximum number of lines.
+    /// Maximum number of lines or traces.
     #[arg(long, default_value_t = 100)]
     pub limit: u32,
     /// Print the server's JSON response.
@@ -67,6 +68,9 @@ pub struct QueryArgs {
     /// Treat the query as PromQL.
     #[arg(long)]
     pub metrics: bool,
+    /// Treat the query as TraceQL, or as a trace id.
+    #[arg(long, conflicts_with_all = ["logs", "metrics"])]
+    pub traces: bool,
     #[command(flatten)]
     pub server: ConnectionArgs,
 }

@@ -1,4 +1,4 @@
-//! Commands for a tenant's lines, metrics and rules. The crate `client` has `ouro push` and `ouro export`.
+//! Commands for a tenant's lines, metrics, traces and rules. The crate `client` has `ouro push` and `ouro export`.
 
 mod empty_result;
 mod labels;
@@ -7,8 +7,11 @@ mod metrics;
 mod query;
 mod query_response;
 mod refusals;
+mod result_table;
 mod rules;
 mod tail;
+mod trace_tree;
+mod traces;
 
 pub use labels::show_labels;
 pub use log_insights::{show_changes, show_errors};

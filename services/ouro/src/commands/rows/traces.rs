@@ -1,0 +1,135 @@
+//! `ouro query` for traces: lists those that TraceQL finds, shows one by its id, or prints the series of a metrics query.
+
+use crate::args::QueryArgs;
+use crate::commands::rows::query_response::{MatrixSeries, QueryData, format_local_time};
+use crate::commands::rows::result_table::format_data;
+use crate::commands::rows::trace_tree::{format_nanos, format_trace};
+use crate::output::table::format_table;
+use crate::output::terminal::printable;
+use anyhow::{Context, bail};
+use client::http::ApiClient;
+use model::clock::unix_seconds;
+use spans::TraceId;
+use std::io::Write;
+use trace_api::Message;
+use trace_api::tempo::{
+    TempoRangeResponse, TempoRangeSeries, TempoSearchResponse, TempoTraceMatch, TempoTraceResponse,
+};
+use traceql::TraceqlBody;
+
+const DEFAULT_SINCE: &str = "1h";
+
+type QueryParams<'p> = &'p [(&'p str, String)];
+
+pub async fn run_trace_query(client: &ApiClient, args: &QueryArgs) -> anyhow::Result<()> {
+    if let Some(id) = TraceId::from_hex(args.query.trim()) {
+        return show_trace(client, id, args.json).await;
+    }
+    let query = traceql::parse(&args.query).context("invalid TraceQL query")?;
+    let since = args.since.as_deref().unwrap_or(DEFAULT_SINCE);
+    let lookback = settings::duration::parse(since).context("--since")?;
+    // The API takes whole seconds, and the range must include this moment.
+    let now = unix_seconds();
+    let start = now.saturating_sub(lookback.as_secs());
+    let mut params = vec![("q", args.query.clone()), ("start", start.to_string()), ("end", (now + 1).to_string())];
+    if matches!(query.body, TraceqlBody::Metrics(_)) {
+        params.push(("exemplars", "0".to_owned()));
+        return show_series(client, &params, args.json).await;
+    }
+    params.push(("limit", args.limit.to_string()));
+    if args.json {
+        return print_json(client, "/tempo/api/search", &params).await;
+    }
+    let TempoSearchResponse { traces, metrics } = fetch_message(client, "/tempo/api/search", &params).await?;
+    if metrics.is_some_and(|metrics| metrics.completed_jobs < metrics.total_jobs) {
+        eprintln!("ouro: some spans cannot be read now, so traces may be missing");
+    }
+    let Some(newest) = traces.first() else {
+        eprintln!(
+            "ouro: {} has no such traces in the last {since}; use --since for a longer range",
+            client.describe_tenant()
+        );
+        return print_text("no traces\n");
+    };
+    print_text(&format_matches(&traces))?;
+    eprintln!("\nto see a trace:  {}", args.server.client_command("query --traces", &printable(&newest.trace_id)));
+    Ok(())
+}
+
+/// Fails if the trace does not exist.
+pub async fn show_trace(client: &ApiClient, id: TraceId, is_json: bool) -> anyhow::Result<()> {
+    let path = format!("/tempo/api/v2/traces/{id}");
+    let response: TempoTraceResponse = fetch_message(client, &path, &[]).await?;
+    warn(&response.message);
+    if response.trace.is_empty() {
+        bail!("{} has no trace {id}", client.describe_tenant());
+    }
+    match is_json {
+        true => print_json(client, &path, &[]).await,
+        false => print_text(&format_trace(&response.trace)?),
+    }
+}
+
+async fn show_series(client: &ApiClient, params: QueryParams<'_>, is_json: bool) -> anyhow::Result<()> {
+    let path = "/tempo/api/metrics/query_range";
+    if is_json {
+        return print_json(client, path, params).await;
+    }
+    let response: TempoRangeResponse = fetch_message(client, path, params).await?;
+    warn(&response.message);
+    print_text(&format_data(QueryData::Matrix(response.series.iter().map(to_matrix_series).collect())))
+}
+
+async fn fetch_message<M: Message + Default>(
+    client: &ApiClient,
+    path: &str,
+    params: QueryParams<'_>,
+) -> anyhow::Result<M> {
+    let body =
+        client.get_bytes(path, params, ("Accept", "application/protobuf")).await.map_err(|error| error.source)?;
+    M::decode(body).context("cannot parse the response")
+}
+
+async fn print_json(client: &ApiClient, path: &str, params: QueryParams<'_>) -> anyhow::Result<()> {
+    let text = client.get(path, params).await?;
+    Ok(writeln!(std::io::stdout(), "{text}")?)
+}
+
+fn print_text(text: &str) -> anyhow::Result<()> {
+    Ok(std::io::stdout().write_all(printable(text).as_bytes())?)
+}
+
+fn warn(message: &str) {
+    if !message.is_empty() {
+        eprintln!("ouro: {}", printable(message));
+    }
+}
+
+/// The newest trace comes last, like the newest log line.
+fn format_matches(traces: &[TempoTraceMatch]) -> String {
+    let row = |trace: &TempoTraceMatch| {
+        let services = || trace.service_stats.values();
+        vec![
+            format_local_time(trace.start_time_unix_nano as i64),
+            format!("{:0>32}", trace.trace_id),
+            match trace.duration_ms {
+                0 => "<1ms".to_owned(),
+                millis => format_nanos(i64::from(millis) * 1_000_000),
+            },
+            services().map(|service| u64::from(service.span_count)).sum::<u64>().to_string(),
+            services().map(|service| u64::from(service.error_count)).sum::<u64>().to_string(),
+            format!("{}  {}", trace.root_service_name, trace.root_trace_name).replace('\n', " "),
+        ]
+    };
+    let rows: Vec<Vec<String>> = traces.iter().rev().map(row).collect();
+    format_table(&["start", "trace", "duration", "spans", "errors", "root"], &rows)
+}
+
+fn to_matrix_series(series: &TempoRangeSeries) -> MatrixSeries {
+    let values = series.samples.iter().map(|sample| (sample.timestamp_ms as f64 / 1000.0, sample.value.to_string()));
+    MatrixSeries {
+        metric: series.labels.iter().map(|label| (label.key.clone(), label.value_text())).collect(),
+        values: values.collect(),
+        histograms: Vec::new(),
+    }
+}
