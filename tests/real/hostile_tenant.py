@@ -155,7 +155,7 @@ def main() -> None:
         routes = [route for route, callers in worst_requests.list_routes().items() if callers != "admin"]
         story.check("the table of routes was read", len(routes) > 90, routes)
         print("CPU ms each  neighbour ms  peak MiB")
-        for request in itertools.chain(worst_requests.queries(), worst_requests.documents(),
+        for request in itertools.chain(worst_requests.queries(), worst_requests.trace_queries(), worst_requests.documents(),
                                        worst_requests.alerting(inhibitions), worst_requests.pushes(push_bytes),
                                        worst_requests.span_pushes(push_bytes)):
             if unknown := set(request.routes) - set(routes):

@@ -125,6 +125,27 @@ def queries() -> Iterator[WorstRequest]:
     yield WorstRequest("too many regexes", "POST", deletes, parameters, refusal="256 KiB")
 
 
+def trace_queries() -> Iterator[WorstRequest]:
+    searches = under("/tempo/api/", "search v2/search/tags")
+
+    def post(name: str, routes: list[str], refusal: str | None = None, **fields: str) -> WorstRequest:
+        return WorstRequest(name, "POST", routes, {}, form(**fields), FORM, refusal)
+
+    def regexes(pattern: str, count: int) -> str:
+        return "{" + " || ".join(f".a !~ `{pattern}{number}`" for number in range(count)) + "}"
+
+    yield post("400 regexes", searches, q=regexes(r"\w{30}", 400))
+    yield post("too wide regexes", searches[:1], "8 MiB", q=regexes(r"\pL{50}", 40))
+    yield post("too deep", searches[:1], "invalid TraceQL", q=nest("(INNER)", "{}", 30_000))
+    yield post("an unfinished query", searches[1:], q="{" + ".a = && (" * 10_000)
+    yield post("too many tags", searches[:1], "more than 32", tags=" ".join(f"k{number}" for number in range(200_000)))
+    yield post("many steps", ["/tempo/api/metrics/query_range"], q="{} | rate() by (span:id)", since="9000s", step="1")
+    message = zstd_of_one_byte(b"x", 64 * MIB)
+    call = struct.pack(">BI", 1, len(message)) + message
+    headers = {"Content-Type": "application/grpc", "grpc-encoding": "zstd"}
+    yield WorstRequest("too much in zstd", "POST", ["/tempopb.StreamingQuerier/Search"], {}, call, headers)
+
+
 def fill(start: bytes, unit: bytes, end: bytes, size: int) -> bytes:
     return start + unit * ((size - len(start) - len(end)) // len(unit)) + end
 
