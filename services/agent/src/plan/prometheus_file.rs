@@ -13,7 +13,7 @@ const IGNORED_KEYS: [(&str, &str); 7] = [
     ("remote_read", "the agent answers no queries"),
     ("storage", "the agent stores nothing but its queue"),
     ("otlp", "the server translates OTLP"),
-    ("tracing", "the agent sends no traces"),
+    ("tracing", "the agent does not trace itself"),
     ("runtime", "these are settings of Go"),
 ];
 const IGNORED_WRITE_KEYS: [(&str, &str); 5] = [

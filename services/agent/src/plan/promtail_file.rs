@@ -15,7 +15,7 @@ const IGNORED_KEYS: [(&str, &str); 6] = [
     ("wal", "the agent always has a queue on disk"),
     ("global", "the agent notices changes of files at once"),
     ("options", "the agent has other metrics"),
-    ("tracing", "the agent sends no traces"),
+    ("tracing", "the agent does not trace itself"),
 ];
 const IGNORED_CLIENT_KEYS: [(&str, &str); 6] = [
     ("batchwait", "the agent sends a batch after half a second"),
