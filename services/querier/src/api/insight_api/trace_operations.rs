@@ -34,7 +34,11 @@ pub fn report_operations(context: &QueryContext, range: TimeRange, service: Opti
 }
 
 /// Shortens a range from its start until it has about `max_spans`.
-fn newest_range<'g>(row_groups: impl Iterator<Item = &'g SpanGroupMeta>, range: TimeRange, max_spans: u64) -> TimeRange {
+fn newest_range<'g>(
+    row_groups: impl Iterator<Item = &'g SpanGroupMeta>,
+    range: TimeRange,
+    max_spans: u64,
+) -> TimeRange {
     let mut row_groups: Vec<_> = row_groups.filter(|group| group.starts.overlaps(range)).collect();
     row_groups.sort_by_key(|group| Reverse(group.starts.min));
     let mut spans = 0;
