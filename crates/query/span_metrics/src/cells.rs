@@ -1,7 +1,6 @@
 //! The counts of one series over time. They stay encoded in memory, because queries read them only in order.
 
 use crate::durations::CLASS_COUNT;
-use crate::weight::THRESHOLD_LIMIT;
 use model::TimeRange;
 use wire::varint::{put_bytes, put_varint, take_varint, unzigzag, zigzag};
 
@@ -23,11 +22,13 @@ pub fn times_of(intervals: TimeRange) -> TimeRange {
     TimeRange::new(end(intervals.min.saturating_sub(1)).saturating_add(1), end(intervals.max))
 }
 
-/// The spans of a series that start in one interval and were sampled with one threshold.
+/// The spans of a series that start in one interval.
 #[derive(Debug, Clone, Copy)]
 pub struct CountCell<'c> {
     pub interval: i64,
-    pub threshold: u64,
+    /// It has the spans that senders have dropped, and follows the cell of those that they have sent. Its counts are
+    /// sums of [`crate::weight::ExtraWeight`].
+    pub is_estimate: bool,
     pub count: u64,
     /// The sum of the durations.
     pub nanos: u64,
@@ -43,14 +44,17 @@ impl<'c> CountCell<'c> {
         std::iter::from_fn(move || Some((*rest.split_off_first()?, take_varint(&mut rest).ok()?)))
     }
 
-    fn position(&self) -> (i64, u64) {
-        (self.interval, self.threshold)
+    fn position(&self) -> (i64, bool) {
+        (self.interval, self.is_estimate)
+    }
+
+    fn sent_count(&self) -> u64 {
+        if self.is_estimate { 0 } else { self.count }
     }
 
     fn is_valid(&self) -> bool {
         let add = |sum: u64, (class, count)| (usize::from(class) < CLASS_COUNT).then(|| sum.saturating_add(count));
         intervals_of(TimeRange::ALL).contains(self.interval)
-            && self.threshold < THRESHOLD_LIMIT
             && self.classes().try_fold(0, add) == Some(self.count)
     }
 }
@@ -60,11 +64,11 @@ pub fn put_class(out: &mut Vec<u8>, class: u8, count: u64) {
     put_varint(out, count);
 }
 
-/// Cells in the order in which they were added. Those of finished counts ascend by interval and threshold.
+/// Cells in the order in which they were added. Those of finished counts ascend by interval.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CellList {
     bytes: Vec<u8>,
-    last_position: (i64, u64),
+    last_position: (i64, bool),
     is_unordered: bool,
     total_count: u64,
 }
@@ -78,7 +82,7 @@ impl CellList {
         while !cells.rest.is_empty() {
             let cell = cells.next().filter(|cell| cell.is_valid() && Some(cell.position()) > last_position)?;
             last_position = Some(cell.position());
-            total_count = total_count.saturating_add(cell.count);
+            total_count = total_count.saturating_add(cell.sent_count());
         }
         Some(CellList { bytes: bytes.to_vec(), last_position: last_position?, is_unordered: false, total_count })
     }
@@ -87,6 +91,7 @@ impl CellList {
         &self.bytes
     }
 
+    /// Returns the number of spans that were sent.
     pub fn total_count(&self) -> u64 {
         self.total_count
     }
@@ -106,18 +111,15 @@ impl CellList {
     pub fn push(&mut self, cell: CountCell<'_>) {
         self.is_unordered |= !self.bytes.is_empty() && cell.position() <= self.last_position;
         let step = zigzag(cell.interval - self.last_position.0);
-        put_varint(&mut self.bytes, step << 1 | u64::from(cell.threshold != 0));
-        if cell.threshold != 0 {
-            put_varint(&mut self.bytes, cell.threshold);
-        }
+        put_varint(&mut self.bytes, step << 1 | u64::from(cell.is_estimate));
         put_varint(&mut self.bytes, cell.count);
         put_varint(&mut self.bytes, cell.nanos);
         put_bytes(&mut self.bytes, cell.encoded_classes);
         self.last_position = cell.position();
-        self.total_count = self.total_count.saturating_add(cell.count);
+        self.total_count = self.total_count.saturating_add(cell.sent_count());
     }
 
-    /// Orders the cells, and joins those of the same interval and threshold.
+    /// Orders the cells, and joins those of the same interval.
     pub fn compact(&mut self) {
         if !self.is_unordered {
             return;
@@ -161,10 +163,10 @@ impl<'c> Iterator for CellIter<'c> {
         let rest = &mut self.rest;
         let head = take_varint(rest).ok()?;
         self.interval = self.interval.wrapping_add(unzigzag(head >> 1));
-        let threshold = if head & 1 == 1 { take_varint(rest).ok()? } else { 0 };
+        let is_estimate = head & 1 == 1;
         let count = take_varint(rest).ok()?;
         let nanos = take_varint(rest).ok()?;
         let len = take_varint(rest).ok()? as usize;
-        Some(CountCell { interval: self.interval, threshold, count, nanos, encoded_classes: rest.split_off(..len)? })
+        Some(CountCell { interval: self.interval, is_estimate, count, nanos, encoded_classes: rest.split_off(..len)? })
     }
 }

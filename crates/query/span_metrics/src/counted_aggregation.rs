@@ -99,7 +99,7 @@ impl<'a> CountedAggregation<'a> {
         let keys = key_table(all.iter().map(|series| &series.key))?;
         for (row, group) in self.evaluator.counted_groups(&keys)? {
             let series = all[row as usize];
-            for cell in series.cells.within(intervals_of(starts)) {
+            for cell in series.cells.within(intervals_of(starts)).filter(|cell| !cell.is_estimate) {
                 let spans = CountedSpans {
                     starts: times_of(TimeRange::new(cell.interval, cell.interval)),
                     count: cell.count,

@@ -6,9 +6,9 @@ mod peers;
 
 use crate::cells::interval_of;
 use crate::durations::{elapsed_nanos, span_class};
-use crate::keys::{CountKey, KeyFolding, MAX_NAME_BYTES, SpanCountKey, bounded_name, overflow_name};
+use crate::keys::{CountKey, KeyFolding, SpanCountKey, bounded_name, overflow_name};
 use crate::series_collector::{CountSlot, SeriesCollector, SlowestSpan};
-use crate::weight::parse_threshold;
+use crate::weight::ExtraWeight;
 use dimensions::DimensionColumns;
 use hashbrown::HashMap;
 use spans::{
@@ -31,7 +31,7 @@ pub struct CountedColumns<'t> {
     names: &'t DictionaryColumn,
     trace_states: &'t [u32],
     /// For each code of a trace state.
-    thresholds: Vec<u64>,
+    extra_weights: Vec<ExtraWeight>,
     /// For each resource.
     services: Vec<Option<Arc<str>>>,
 }
@@ -51,7 +51,7 @@ impl<'t> CountedColumns<'t> {
             resources: table.numbers(NumberField::Resource)?,
             names: table.texts(TextField::Name)?,
             trace_states: &states.codes,
-            thresholds: (0..states.values.len() as u32).map(|code| parse_threshold(states.values.text(code))).collect(),
+            extra_weights: (0..states.values.len() as u32).map(|code| ExtraWeight::of_trace_state(states.values.text(code))).collect(),
             services: resource_names(table, SERVICE_NAME)?,
         })
     }
@@ -72,10 +72,9 @@ impl<'t> CountedColumns<'t> {
                     .or_insert_with(|| counted.position_of(&self.key(row, &dimensions)));
                 let start = self.starts[row];
                 let nanos = elapsed_nanos(self.durations[row]);
-                let threshold = self.threshold(row);
-                let slot = CountSlot { series, interval: interval_of(start), threshold, class: span_class(nanos) };
+                let slot = CountSlot { series, interval: interval_of(start), class: span_class(nanos) };
                 let span = SlowestSpan { nanos, start, trace_id: fragment.id, span_id: SpanId(self.ids[row] as u64) };
-                counted.count(slot, nanos, has_exemplars.then_some(span));
+                counted.count(slot, nanos, self.extra_weight(row), has_exemplars.then_some(span));
             }
         }
         Ok(())
@@ -97,10 +96,12 @@ impl<'t> CountedColumns<'t> {
             kind: self.kind(row),
             status: self.status(row),
             is_root: self.parent_ids[row] == 0,
-            dimensions: dimensions.values(row as u32, resource),
+            dimensions: Vec::new(),
         };
-        let is_too_long = key.dimensions.iter().any(|dimension| dimension.value.len() > MAX_NAME_BYTES);
-        if is_too_long { key.fold(KeyFolding::Details) } else { key }
+        match dimensions.values(row as u32, resource) {
+            Some(dimensions) if key.has_details() => SpanCountKey { dimensions, ..key },
+            _ => key.fold(KeyFolding::Details),
+        }
     }
 
     fn kind(&self, row: usize) -> SpanKind {
@@ -111,8 +112,8 @@ impl<'t> CountedColumns<'t> {
         SpanStatus::from_code(self.statuses[row])
     }
 
-    fn threshold(&self, row: usize) -> u64 {
-        self.thresholds[self.trace_states[row] as usize]
+    fn extra_weight(&self, row: usize) -> ExtraWeight {
+        self.extra_weights[self.trace_states[row] as usize]
     }
 }
 

@@ -8,6 +8,7 @@ use crate::cells::interval_of;
 use crate::durations::CALL_BOUNDS;
 use crate::keys::{CallCountKey, CallSide, ConnectionType, GraphNode};
 use crate::series_collector::{CountSlot, SeriesCollector};
+use crate::weight::ExtraWeight;
 use hashbrown::HashMap;
 use model::TimeRange;
 use spans::{SpanId, TraceId};
@@ -32,7 +33,7 @@ pub struct CallSpan {
     /// See [`span_hash`].
     pub hash: u64,
     pub nanos: u64,
-    pub threshold: u64,
+    pub extra_weight: ExtraWeight,
     pub node: GraphNode,
     /// A producer or a consumer.
     pub is_messaging: bool,
@@ -168,12 +169,12 @@ fn count_call(
     let is_failed = caller.is_failed || callee.is_failed;
     let mut key = CallCountKey { client, server, connection, is_failed, side: CallSide::Client };
     // Both senders kept the call only if it passed the higher threshold.
-    let threshold = caller.threshold.max(callee.threshold);
+    let extra_weight = caller.extra_weight.max(callee.extra_weight);
     let interval = interval_of(callee.start);
     for (side, nanos) in [(CallSide::Client, caller.nanos), (CallSide::Server, callee.nanos)] {
         key.side = side;
         let series = calls.position_of(&key);
-        calls.count(CountSlot { series, interval, threshold, class: CALL_BOUNDS.bucket_of(nanos) }, nanos, None);
+        calls.count(CountSlot { series, interval, class: CALL_BOUNDS.bucket_of(nanos) }, nanos, extra_weight, None);
     }
 }
 

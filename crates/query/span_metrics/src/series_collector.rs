@@ -3,6 +3,7 @@
 use crate::cardinality::{MAX_SERIES, MAX_SERIES_PER_SERVICE, SeriesAdmission};
 use crate::cells::{CellList, CountCell, interval_of, put_class};
 use crate::keys::{CountKey, KeyFolding};
+use crate::weight::ExtraWeight;
 use hashbrown::HashMap;
 use model::TimeRange;
 use spans::{SpanId, TraceId};
@@ -39,12 +40,11 @@ impl<K> CountedSeries<K> {
 }
 
 /// Where a span or a call is counted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct CountSlot {
     /// See [`SeriesCollector::position_of`].
     pub series: u32,
     pub interval: i64,
-    pub threshold: u64,
     pub class: u8,
 }
 
@@ -55,12 +55,20 @@ struct PendingCount {
     slowest: Option<SlowestSpan>,
 }
 
+impl PendingCount {
+    fn add(&mut self, count: u64, nanos: u64) {
+        self.count = self.count.saturating_add(count);
+        self.nanos = self.nanos.saturating_add(nanos);
+    }
+}
+
 pub struct SeriesCollector<K> {
     positions: HashMap<K, u32>,
     series: Vec<CountedSeries<K>>,
     /// For each series, the size of its cells when they were last compacted.
     compacted_bytes: Vec<usize>,
-    pending: HashMap<CountSlot, PendingCount>,
+    /// By slot, and by whether they are estimates.
+    pending: HashMap<(CountSlot, bool), PendingCount>,
     /// The number of series after they were last folded.
     folded_len: usize,
 }
@@ -91,11 +99,13 @@ impl<K: CountKey> SeriesCollector<K> {
     }
 
     #[inline]
-    pub fn count(&mut self, slot: CountSlot, nanos: u64, exemplar: Option<SlowestSpan>) {
-        let pending = self.pending.entry(slot).or_default();
-        pending.count += 1;
-        pending.nanos = pending.nanos.saturating_add(nanos);
+    pub fn count(&mut self, slot: CountSlot, nanos: u64, extra: ExtraWeight, exemplar: Option<SlowestSpan>) {
+        let pending = self.pending.entry((slot, false)).or_default();
+        pending.add(1, nanos);
         pending.slowest = pending.slowest.max(exemplar);
+        if extra.0 > 0 {
+            self.pending.entry((slot, true)).or_default().add(extra.0, extra.scale(nanos));
+        }
         if self.pending.len() >= MAX_PENDING_COUNTS {
             self.write_pending();
         }
@@ -152,18 +162,18 @@ impl<K: CountKey> SeriesCollector<K> {
     }
 
     fn write_pending(&mut self) {
-        let mut pending: Vec<(CountSlot, PendingCount)> = self.pending.drain().collect();
-        pending.sort_unstable_by_key(|(slot, _)| *slot);
-        let cell_of = |slot: &CountSlot| (slot.series, slot.interval, slot.threshold);
+        let mut pending: Vec<_> = self.pending.drain().collect();
+        let cell_of = |(slot, is_estimate): &(CountSlot, bool)| (slot.series, slot.interval, *is_estimate);
+        pending.sort_unstable_by_key(|(key, _)| (cell_of(key), key.0.class));
         let mut encoded = Vec::new();
         for classes in pending.chunk_by(|a, b| cell_of(&a.0) == cell_of(&b.0)) {
-            let CountSlot { series, interval, threshold, .. } = classes[0].0;
+            let (series, interval, is_estimate) = cell_of(&classes[0].0);
             encoded.clear();
-            classes.iter().for_each(|(slot, pending)| put_class(&mut encoded, slot.class, pending.count));
-            let count = classes.iter().map(|(_, pending)| pending.count).sum();
+            classes.iter().for_each(|((slot, _), pending)| put_class(&mut encoded, slot.class, pending.count));
+            let count = classes.iter().map(|(_, pending)| pending.count).fold(0, u64::saturating_add);
             let nanos = classes.iter().map(|(_, pending)| pending.nanos).fold(0, u64::saturating_add);
             let own = &mut self.series[series as usize];
-            own.cells.push(CountCell { interval, threshold, count, nanos, encoded_classes: &encoded });
+            own.cells.push(CountCell { interval, is_estimate, count, nanos, encoded_classes: &encoded });
             own.exemplars.extend(classes.iter().filter_map(|(_, pending)| pending.slowest).max());
             self.compact_if_doubled(series as usize);
         }

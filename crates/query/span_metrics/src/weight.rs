@@ -3,21 +3,33 @@
 
 const THRESHOLD_DIGITS: usize = 14;
 /// All thresholds are below this.
-pub const THRESHOLD_LIMIT: u64 = 1 << (4 * THRESHOLD_DIGITS);
+const THRESHOLD_LIMIT: u64 = 1 << (4 * THRESHOLD_DIGITS);
+/// Weights are integers, so that their sums do not depend on the order.
+pub const WEIGHT_UNITS_PER_SPAN: f64 = (1 << 24) as f64;
 
-/// Returns 0, which keeps every span, if the state has no valid threshold.
-pub fn parse_threshold(trace_state: &str) -> u64 {
-    let entry = trace_state.split(',').find_map(|entry| entry.trim().strip_prefix("ot="));
-    let digits = entry.and_then(|entry| entry.split(';').find_map(|field| field.strip_prefix("th:"))).unwrap_or("");
-    if digits.len() > THRESHOLD_DIGITS || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        return 0;
+/// The dropped spans that a kept one stands for, in parts of a span; see [`WEIGHT_UNITS_PER_SPAN`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ExtraWeight(pub u64);
+
+impl ExtraWeight {
+    /// Is zero if the state has no valid threshold.
+    pub fn of_trace_state(trace_state: &str) -> ExtraWeight {
+        let threshold = parse_threshold(trace_state).unwrap_or(0);
+        ExtraWeight((threshold as f64 / (THRESHOLD_LIMIT - threshold) as f64 * WEIGHT_UNITS_PER_SPAN).round() as u64)
     }
-    u64::from_str_radix(digits, 16).map_or(0, |value| value << (4 * (THRESHOLD_DIGITS - digits.len())))
+
+    /// Returns the duration of the dropped spans, if each took as long as the kept one.
+    pub fn scale(self, nanos: u64) -> u64 {
+        (self.0 as f64 / WEIGHT_UNITS_PER_SPAN * nanos as f64) as u64
+    }
 }
 
-#[inline]
-pub fn weight_of(threshold: u64) -> f64 {
-    THRESHOLD_LIMIT as f64 / (THRESHOLD_LIMIT - threshold) as f64
+fn parse_threshold(trace_state: &str) -> Option<u64> {
+    let entry = trace_state.split(',').find_map(|entry| entry.trim().strip_prefix("ot="))?;
+    let digits = entry.split(';').find_map(|field| field.strip_prefix("th:"))?;
+    let missing_digits = THRESHOLD_DIGITS.checked_sub(digits.len())?;
+    let value = u64::from_str_radix(digits, 16).ok().filter(|_| !digits.starts_with('+'))?;
+    Some(value << (4 * missing_digits))
 }
 
 #[cfg(test)]
@@ -32,13 +44,13 @@ mod tests {
             ("ot=th:8", 2.0),
             ("a=b, ot=rv:6e6d1a75832a2f;th:c", 4.0),
             ("ot=th:fc", 64.0),
-            ("ot=th:ffffffffffffff", THRESHOLD_LIMIT as f64),
+            ("ot=th:ffffffffffffff", 2f64.powi(40) + 1.0),
             ("ot=th:fffffffffffffff", 1.0),
             ("ot=th:+8", 1.0),
             ("ot=th:", 1.0),
             ("not=th:8", 1.0),
         ] {
-            assert_eq!(weight_of(parse_threshold(state)), want, "{state}");
+            assert_eq!(1.0 + ExtraWeight::of_trace_state(state).0 as f64 / WEIGHT_UNITS_PER_SPAN, want, "{state}");
         }
     }
 }

@@ -5,7 +5,7 @@ use super::metrics::{CounterValue, SpanMetric};
 use super::sources::CellSource;
 use super::timeline::{SampleRange, day_of};
 use crate::cells::CountCell;
-use crate::weight::weight_of;
+use crate::weight::WEIGHT_UNITS_PER_SPAN;
 use model::labels::METRIC_NAME;
 use model::{Exemplar, Labels, SeriesSamples, SharedTimes, TimeRange};
 use std::collections::BTreeMap;
@@ -98,10 +98,10 @@ impl CounterFamily {
 
     #[inline]
     fn add_cell(&self, cell: &CountCell<'_>, totals: &mut [f64]) {
-        let weight = weight_of(cell.threshold);
+        let weight = if cell.is_estimate { 1.0 / WEIGHT_UNITS_PER_SPAN } else { 1.0 };
         match self.metric.value {
             CounterValue::Count => totals[0] += weight * cell.count as f64,
-            CounterValue::Seconds => totals[0] += weight * cell.nanos as f64,
+            CounterValue::Seconds => totals[0] += cell.nanos as f64,
             CounterValue::Buckets => {
                 cell.classes()
                     .for_each(|(class, count)| totals[self.metric.bucket_of_class(class)] += weight * count as f64);

@@ -69,7 +69,7 @@ impl CountedColumns<'_> {
             start: self.starts[row],
             hash: span_hash(trace_id, SpanId(self.ids[row] as u64)),
             nanos: elapsed_nanos(self.durations[row]),
-            threshold: self.threshold(row),
+            extra_weight: self.extra_weight(row),
             node: nodes[self.resources[row] as usize].clone(),
             is_messaging: matches!(self.kind(row), SpanKind::Producer | SpanKind::Consumer),
             is_failed: self.status(row) == SpanStatus::Error,

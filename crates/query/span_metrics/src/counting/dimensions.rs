@@ -1,6 +1,6 @@
 //! Reads the attributes that `limits.traces.dimensions` names.
 
-use crate::keys::DimensionValue;
+use crate::keys::{DimensionValue, MAX_NAME_BYTES};
 use hashbrown::HashMap;
 use spans::{AttributeColumn, AttributeType, AttributeValues, ColumnResult, RowLevel, SpanTable};
 use std::sync::Arc;
@@ -43,23 +43,26 @@ impl<'t> DimensionColumns<'t> {
         codes
     }
 
-    pub fn values(&self, span_row: u32, resource_row: u32) -> Vec<DimensionValue> {
+    /// Returns `None` if a value is too long.
+    pub fn values(&self, span_row: u32, resource_row: u32) -> Option<Vec<DimensionValue>> {
         let mut values = Vec::new();
         for (level, name, column) in &self.columns {
             let row = if *level == RowLevel::Span { span_row } else { resource_row };
             if let Some(position) = column.position_of(row) {
-                values.push(DimensionValue { level: *level, name: name.clone(), value: any_value(column, position) });
+                values.push(DimensionValue { level: *level, name: name.clone(), value: any_value(column, position)? });
             }
         }
         values.sort_unstable();
-        values
+        Some(values)
     }
 }
 
-/// Returns a value as OTLP's message `AnyValue`.
-fn any_value(column: &AttributeColumn, position: usize) -> Box<[u8]> {
+/// Returns a value as OTLP's message `AnyValue`, or `None` if it is too long. Many series can share one value of a
+/// resource, so a long one must not be copied.
+fn any_value(column: &AttributeColumn, position: usize) -> Option<Box<[u8]>> {
     let mut out = Vec::new();
     match (&column.values, column.value_type) {
+        (AttributeValues::Dictionary(values), _) if values.bytes_at(position).len() > MAX_NAME_BYTES => return None,
         (AttributeValues::Dictionary(texts), AttributeType::Text) => put_bytes(&mut out, 1, texts.bytes_at(position)),
         (AttributeValues::Dictionary(messages), _) => out.extend_from_slice(messages.bytes_at(position)),
         (AttributeValues::Numbers(flags), AttributeType::Bool) => put_uint(&mut out, 2, flags[position] as u64),
@@ -68,5 +71,5 @@ fn any_value(column: &AttributeColumn, position: usize) -> Box<[u8]> {
         }
         (AttributeValues::Numbers(numbers), _) => put_uint(&mut out, 3, numbers[position] as u64),
     }
-    out.into()
+    Some(out.into())
 }

@@ -6,7 +6,7 @@ use crate::counts::{CountSet, SpanCounts};
 use crate::keys::{CallCountKey, CallSide, ConnectionType, DimensionValue, GraphNode, SpanCountKey};
 use crate::open_ends::{CallSpan, CalleeEnd, CalleeParent, CallerEnd, CallerState, OpenEnds};
 use crate::series_collector::{CountedSeries, SlowestSpan};
-use crate::weight::THRESHOLD_LIMIT;
+use crate::weight::ExtraWeight;
 use model::TimeRange;
 use spans::{RowLevel, SpanId, SpanKind, SpanStatus, TraceId};
 use std::sync::Arc;
@@ -119,7 +119,7 @@ impl<'b> CountsReader<'b> {
         let flags = self.take_byte()?;
         let span = CallSpan {
             node: self.take_node()?,
-            threshold: self.take_number().filter(|threshold| *threshold < THRESHOLD_LIMIT)?,
+            extra_weight: ExtraWeight(self.take_number()?),
             start: self.take_start()?,
             nanos: self.take_number()?,
             hash: u64::from_le_bytes(self.take_array()?),

@@ -85,7 +85,7 @@ impl CountsWriter {
     fn put_end(&mut self, span: &CallSpan, code: u8) {
         self.out.push(code << 2 | u8::from(span.is_failed) << 1 | u8::from(span.is_messaging));
         self.put_node(&span.node);
-        put_varint(&mut self.out, span.threshold);
+        put_varint(&mut self.out, span.extra_weight.0);
         self.put_start(span.start);
         put_varint(&mut self.out, span.nanos);
         self.out.extend(span.hash.to_le_bytes());

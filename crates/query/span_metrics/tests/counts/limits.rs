@@ -55,3 +55,29 @@ fn surplus_ends_are_counted_without_a_partner() {
     let parts = CountedParts(vec![counts, counts_of(&[span(5_000, 1, "api", SpanKind::Server, 2)])]);
     assert_eq!(parts.promql("traces_service_graph_request_total + 0", 60), ["web api: 1", "web database sqlite: 2998"]);
 }
+
+#[test]
+fn a_threshold_for_each_span_needs_no_more_cells() {
+    let threshold = |id: u64| 0x8000 + id;
+    let sampled = |id| PlainSpan {
+        trace_state: format!("ot=th:{:x}", threshold(id)),
+        ..span(id, 0, "web", SpanKind::Internal, 1)
+    };
+    let counts = counts_of(&Vec::from_iter((1..=1_000).map(sampled)));
+    assert!(counts.encode().len() < 200);
+    let total: f64 = (1..=1_000).map(|id| 65_536.0 / (65_536 - threshold(id)) as f64).sum();
+    let parts = CountedParts(vec![counts]);
+    for name in ["calls_total", "latency_sum"] {
+        assert_eq!(parts.promql(&format!("abs(sum(traces_spanmetrics_{name}) - {total})"), 60), [": 0"]);
+    }
+}
+
+#[test]
+fn a_long_dimension_is_folded() {
+    let mut long = span(1, 0, "web", SpanKind::Internal, 1);
+    long.resource.push(("http.method".into(), PlainValue::Array(vec![PlainValue::Text("x".repeat(1 << 20))])));
+    let counts = counts_of(&[long]);
+    assert!(counts.encode().len() < 200);
+    let query = "sum by (service, span_name, http_method) (traces_spanmetrics_calls_total)";
+    assert_eq!(CountedParts(vec![counts]).promql(query, 60), ["web __overflow__: 1"]);
+}

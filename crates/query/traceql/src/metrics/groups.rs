@@ -67,6 +67,7 @@ impl KnownGroups {
         max_groups: usize,
         budget: &EvalBudget<'_>,
     ) -> Result<u32, EvalError> {
+        budget.check_cancelled()?;
         let key: Vec<TraceqlValue> = key.iter().map(|value| value.to_value()).collect();
         if let Some(number) = self.numbers.get(&key) {
             return Ok(*number);
