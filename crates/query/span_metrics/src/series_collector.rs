@@ -10,7 +10,7 @@ use spans::{SpanId, TraceId};
 use std::cmp::Reverse;
 
 /// A series keeps the slowest span of this many intervals as an exemplar.
-const INTERVALS_PER_EXEMPLAR: i64 = 8;
+const INTERVALS_PER_EXEMPLAR: i64 = 20;
 /// Counts are moved from the hash table to their series when it has this many.
 const MAX_PENDING_COUNTS: usize = 16_384;
 
