@@ -85,6 +85,8 @@ mod ruler_failover;
 mod shard_replicas;
 #[path = "cluster/span_lifecycle.rs"]
 mod span_lifecycle;
+#[path = "cluster/span_metrics.rs"]
+mod span_metrics;
 #[path = "cluster/stop_guard.rs"]
 mod stop_guard;
 #[path = "cluster/store_faults_under_load.rs"]

@@ -1,0 +1,84 @@
+//! Series of spans beside the result cache and pushed series, and on Home.
+
+use ouro_tests::client::TestClient;
+use ouro_tests::ledger::now_ms;
+use serde_json::{Value, json};
+use spans::fixture::{PlainSpan, encode_request};
+use spans::{SpanKind, SpanStatus};
+
+const TENANT: &str = "shop";
+const DAY_SECONDS: i64 = 86_400;
+const CALLS: &str = "traces_spanmetrics_calls_total";
+
+fn request_at(service: &str, second: i64) -> PlainSpan {
+    let span = PlainSpan::new(second as u128, 1, 0, "GET /cart").in_service(service);
+    PlainSpan { kind: SpanKind::Server, ..span.at(second * 1_000_000_000, 50_000_000) }
+}
+
+async fn post(client: &TestClient, path: &str, content_type: &str, body: Vec<u8>) {
+    let headers = [("content-type", content_type), ("x-scope-orgid", TENANT)];
+    client.send("POST", path, &headers, body).await.expect("an answer").assert_status(path, 200, &[]);
+}
+
+async fn push_spans(client: &TestClient, spans: &[PlainSpan]) {
+    post(client, "/otlp/v1/traces", "application/x-protobuf", encode_request(spans)).await;
+}
+
+/// Returns the sum of a metric at one step of a range query.
+async fn sum_at(client: &TestClient, metric: &str, second: i64) -> Value {
+    let query = format!("sum({metric})");
+    let time = second.to_string();
+    let parameters = [("query", &*query), ("start", &*time), ("end", &*time), ("step", "60")];
+    let answer = client.get_json(TENANT, "/prometheus/api/v1/query_range", &parameters).await;
+    answer["data"]["result"][0]["values"][0][1].clone()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn late_spans_change_past_days_and_pushed_series_replace_them() {
+    let home = crate::new_home("");
+    let process = home.start();
+    let client = process.client();
+    let now = now_ms() / 1000;
+    let noon = now / DAY_SECONDS * DAY_SECONDS - DAY_SECONDS / 2;
+    assert_eq!(sum_at(&client, CALLS, noon).await, Value::Null);
+    for (second, want) in [(noon - 1, "1"), (noon - 2, "2")] {
+        push_spans(&client, &[request_at("web", second)]).await;
+        assert_eq!(sum_at(&client, CALLS, noon).await, want);
+        client.flush().await;
+        assert_eq!(sum_at(&client, CALLS, noon).await, want);
+    }
+
+    let time = now / 15 * 15;
+    push_spans(&client, &[request_at("web", time)]).await;
+    assert_eq!(sum_at(&client, CALLS, time).await, "1");
+    let point = json!({"timeUnixNano": format!("{time}000000000"), "asDouble": 7});
+    let metric = json!({"name": CALLS, "gauge": {"dataPoints": [point]}});
+    let body = json!({"resourceMetrics": [{"scopeMetrics": [{"metrics": [metric]}]}]});
+    post(&client, "/otlp/v1/metrics", "application/json", body.to_string().into_bytes()).await;
+    assert_eq!(sum_at(&client, CALLS, time).await, "7");
+    assert_eq!(sum_at(&client, "traces_spanmetrics_latency_count", time).await, "1");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn home_judges_services_that_send_only_spans() {
+    let home = crate::new_home("");
+    let process = home.start();
+    let client = process.client();
+    let now = now_ms() / 1000;
+    let mut spans = Vec::new();
+    for age in (4..4 * 3600).step_by(4) {
+        let status = if age < 900 { SpanStatus::Error } else { SpanStatus::Unset };
+        let duration = if age < 1200 { 1_500_000_000 } else { 100_000_000 };
+        spans.push(request_at("fine", now - age));
+        spans.push(PlainSpan { id: 2, status, ..request_at("broken", now - age) });
+        spans.push(PlainSpan { id: 3, duration, ..request_at("slow", now - age) });
+        spans.extend((age >= 3600).then(|| PlainSpan { id: 4, ..request_at("gone", now - age) }));
+    }
+    push_spans(&client, &spans).await;
+    let overview = client.get_json(TENANT, "/api/v1/ouro/overview", &[("since", "1h")]).await;
+    let applications = overview["applications"].as_array().expect("applications");
+    for (name, want) in [("fine", "ok"), ("broken", "failing"), ("slow", "slow"), ("gone", "silent")] {
+        let application = applications.iter().find(|application| application["name"] == name).expect(name);
+        assert_eq!(application["health"], want, "{application}");
+    }
+}
