@@ -120,7 +120,7 @@ test("controls write the query, and the comparison names what slow requests do a
 
   await click(button(page, "What differs?"));
   await pollTexts(page.locator(".differences li")).toEqual([
-    "check stock shop takes 888 ms in 1 call in a slow one, and 8 ms in 1 call in the others.",
+    "check stock shop takes 888 ms of a slow one, and 8 ms of the others. ",
     "100% of the slow ones have the zone b, but none of the others.",
   ]);
   await checkPage(page);

@@ -104,3 +104,12 @@ export function valueLiteral({ stringValue, boolValue, intValue, doubleValue }: 
   const text = String(boolValue ?? intValue ?? doubleValue);
   return /^(?:true|false|-?[\d.]+)$/.test(text) ? text : null;
 }
+
+/** With three digits: `2.15s`, `67.1ms`. */
+export function durationLiteral(seconds: number): string {
+  const [unit, size] = Object.entries({ s: 1, ms: 1e-3, us: 1e-6 }).find(([, least]) => seconds >= least) ?? [
+    "ns",
+    1e-9,
+  ];
+  return Number((seconds / size).toPrecision(3)) + unit;
+}

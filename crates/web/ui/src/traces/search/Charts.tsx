@@ -18,7 +18,8 @@ import { traceUrl } from "../links";
 import { countsRequests, filterQuery, measuredSpans, type SpanFilter, withStage } from "../query";
 import { attributeText, valueText } from "../values";
 
-const MAX_POINTS = 120;
+const MAX_POINTS = 200;
+const MAX_SMALL_CHART_POINTS = 60;
 /** Spans are counted in steps of this length, so multiples of it need not read them. */
 const MIN_STEP_SECONDS = 15;
 const MAX_EXEMPLARS = 30;
@@ -47,7 +48,7 @@ function exemplarPoints(series: SpanSeries[]): ChartPoint[] {
 }
 
 async function loadRequests(spans: string, range: Interval, signal: AbortSignal) {
-  const grid = stepGrid(range, MAX_POINTS, MIN_STEP_SECONDS);
+  const grid = stepGrid(range, MAX_SMALL_CHART_POINTS, MIN_STEP_SECONDS);
   const quantileStage = `quantile_over_time(duration, ${Object.values(QUANTILES).join(", ")})`;
   const [rates, quantiles] = await Promise.all([
     tempo.queryRange(withStage(spans, "rate() by (status)"), grid, 0, signal),

@@ -11,6 +11,7 @@ import { useTimeRange } from "../../shell/timeRange";
 import { SERVICE_ATTRIBUTE, tempo, warningsOf } from "../api";
 import {
   attributeName,
+  durationLiteral,
   filterQuery,
   IS_ERROR,
   measuredSpans,
@@ -41,11 +42,7 @@ const MAX_EQUAL_VALUES = 4;
 async function findThreshold(spans: SpanFilter, range: Interval, signal: AbortSignal): Promise<string | undefined> {
   const { series = [] } = await tempo.query(`${filterQuery(spans)} | histogram_over_time(duration)`, range, signal);
   const seconds = slowThreshold(series);
-  return seconds === null
-    ? undefined
-    : `${Number((seconds * 1000).toPrecision(3))
-        .toFixed(3)
-        .replace(/\.?0+$/, "")}ms`;
+  return seconds === null ? undefined : durationLiteral(seconds);
 }
 
 async function loadWork(spans: SpanFilter, threshold: string, sizes: Comparison, range: Interval, signal: AbortSignal) {
@@ -106,8 +103,8 @@ export function DifferenceList({ filter }: { filter: SpanFilter }) {
               , compared with {formatCount(baseline)} others.{" "}
               {threshold && <span class="muted">Choose another duration or "Only errors" above.</span>}
             </p>
-            {work.length > 0 && <h2>Where the slow ones spend the time</h2>}
-            {work.length > 0 && <ol class="differences">{work.slice(0, MAX_WORK_ROWS).map(WorkRow)}</ol>}
+            {work.length > 0 && <h2>Where the slow ones spend the time, on average</h2>}
+            {work.length > 0 && <WorkList work={work.slice(0, MAX_WORK_ROWS)} />}
             <h2>What the {adjective} ones have in common</h2>
             {differences.length === 0 && (
               <p class="muted">No value of an attribute is clearly more frequent in them.</p>
@@ -124,19 +121,27 @@ export function DifferenceList({ filter }: { filter: SpanFilter }) {
   );
 }
 
-const describeWork = ({ count, seconds }: ChildWork) =>
-  `${formatDuration(seconds)} in ${formatNumber(count)} ${count === 1 ? "call" : "calls"}`;
-
-function WorkRow({ service, name, selected, baseline }: WorkDifference) {
+function WorkList({ work }: { work: WorkDifference[] }) {
+  const longest = Math.max(...work.map(({ selected }) => selected.seconds));
+  const times = ({ count }: ChildWork) => formatNumber(Number(count.toFixed(count < 10 ? 1 : 0)));
   return (
-    <li>
-      <p>
-        <code>{shortText(name)}</code> <span class="muted small">{shortText(service)}</span> takes{" "}
-        <strong>{describeWork(selected)}</strong> in a slow one, and{" "}
-        {baseline.count > 0 ? `${describeWork(baseline)} in the others` : "does not occur in the others"}.
-      </p>
-      <ShareBars share={1} baselineShare={baseline.seconds / selected.seconds} />
-    </li>
+    <ol class="differences">
+      {work.map(({ service, name, selected, baseline }) => (
+        <li>
+          <p>
+            <code>{shortText(name)}</code> <span class="muted small">{shortText(service)}</span> takes{" "}
+            <strong>{formatDuration(selected.seconds)}</strong> of a slow one, and{" "}
+            {baseline.count > 0 ? `${formatDuration(baseline.seconds)} of the others` : "does not occur in the others"}.{" "}
+            {selected.count >= 2 * Math.max(1, baseline.count) && (
+              <strong>
+                It runs {times(selected)} times instead of {times(baseline)}.
+              </strong>
+            )}
+          </p>
+          <ShareBars share={selected.seconds / longest} baselineShare={baseline.seconds / longest} />
+        </li>
+      ))}
+    </ol>
   );
 }
 

@@ -15,7 +15,7 @@ import { abbreviateStatement, describeRepeats } from "../statements";
 
 const MAX_ROWS = 200;
 const MAX_STATEMENTS = 3;
-const INCOMPLETE = "Not all spans were read. Choose a service or a shorter time range for exact numbers.";
+const INCOMPLETE = "These numbers are of the newest spans only. Choose a shorter time range for exact ones.";
 
 export function OperationTable({ filter: { service, operation } }: { filter: SpanFilter }) {
   const range = useTimeRange();

@@ -15,6 +15,7 @@ import { valueText } from "../values";
 
 const DEFAULT_LIMIT = 50;
 const MAX_LIMIT = 1000;
+const MAX_SERVICES = 3;
 
 const durationOf = ({ durationMs = 0 }: FoundTrace) => durationMs / 1000;
 const startOf = ({ startTimeUnixNano = "0" }: FoundTrace) => Number(startTimeUnixNano) / 1e9;
@@ -87,7 +88,10 @@ function TraceRow({ trace, longest, showsMatches }: { trace: FoundTrace; longest
       <td class="trace-start">{formatTime(startOf(trace))}</td>
       <td>
         <a href={traceUrl({ traceId: traceID, spanId: match?.spanID })}>{shortText(rootTraceName || traceID)}</a>{" "}
-        <span class="muted small">{shortText(services.join(", "))}</span>{" "}
+        <span class="muted small">
+          {shortText(services.slice(0, MAX_SERVICES).join(", "))}
+          {services.length > MAX_SERVICES && ` and ${services.length - MAX_SERVICES} more`}
+        </span>{" "}
         {sum("errorCount") > 0 && <span class="badge error">{plural(sum("errorCount"), "error")}</span>}
       </td>
       {showsMatches && (

@@ -9,8 +9,9 @@ import { averageWork, rankDifferences, rankWork, slowThreshold } from "./differe
 const series = (labels: Record<string, string>, value: number): SpanSeries => ({ labels: keyValues(labels), value });
 
 test.for<[Record<string, number>, number | null]>([
-  [{ 1: 900, 2: 60, 8: 40 }, 1],
-  [{ 1: 900, 2: 40, 8: 60 }, 2],
+  [{ 0.5: 40, 1: 38, 16: 12, 32: 12 }, 1],
+  [{ 0.01: 50, 1: 40, 2: 10 }, 1],
+  [{ 1: 10, 2: 90 }, 1],
   [{ 1: 999, 8: 1 }, 1],
   [{ 1: 0, 2: 10 }, null],
   [{}, null],

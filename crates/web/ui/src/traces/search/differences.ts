@@ -37,32 +37,44 @@ export interface WorkDifference {
 
 /** The number of values of each attribute that `compare` is asked for. */
 export const TOP_VALUES = 20;
-const MIN_SLOW_SHARE = 0.05;
+const MAX_SLOW_SHARE = 1 / 3;
 const MIN_SHARE_RISE = 0.1;
 /** G² exceeds this by chance about once in a thousand values. */
 const MIN_SCORE = 10.8;
 const MIN_SHARE_OF_ADDED_TIME = 0.05;
 const META_TYPE = "__meta_type";
 
+/** Attributes that have words of their own, the most telling first. */
+const SUBJECTS = new Map([
+  ["name", "are"],
+  [SERVICE_ATTRIBUTE, "run in the service"],
+  ["resource.service.version", "run in the release"],
+  ["resource.host.name", "run on the host"],
+  ["resource.k8s.pod.name", "run in the pod"],
+]);
+
 const sum = (numbers: Iterable<number>) => [...numbers].reduce((total, number) => total + number, 0);
+const rankOf = ({ attribute }: AttributeValue) => [...SUBJECTS.keys(), attribute].indexOf(attribute);
 const valueOf = ({ value = 0 }: SpanSeries) => Number(value) || 0;
 
 /**
- * Returns the highest bound of a histogram of durations that at least a twentieth of the spans exceed, in seconds.
- * Returns `null` if no bound has spans on both sides.
+ * Returns the bound of a histogram of durations, in seconds, that best separates the slow spans from the others: the
+ * one with the most variance between the two groups (Otsu's method). Returns `null` if only one bucket has spans.
  */
 export function slowThreshold(histogram: SpanSeries[]): number | null {
   const buckets = histogram
     .map((series) => ({ bound: Number(attributeText(series.labels, "__bucket")), count: valueOf(series) }))
-    .filter(({ count }) => count > 0)
+    .filter(({ bound, count }) => bound > 0 && count > 0)
     .toSorted((a, b) => b.bound - a.bound);
-  const total = sum(buckets.map(({ count }) => count));
-  let slower = 0;
-  for (const { bound, count } of buckets) {
-    if (slower >= MIN_SLOW_SHARE * total) return bound;
-    slower += count;
-  }
-  return buckets.at(1)?.bound ?? null;
+  const size = (group: typeof buckets) => sum(group.map(({ count }) => count));
+  const mean = (group: typeof buckets) => sum(group.map(({ bound, count }) => count * Math.log(bound))) / size(group);
+  const splits = buckets.slice(1).map(({ bound }, index) => {
+    const slow = buckets.slice(0, index + 1);
+    const share = size(slow) / size(buckets);
+    return { bound, share, variance: share * (1 - share) * (mean(slow) - mean(buckets.slice(index + 1))) ** 2 };
+  });
+  const allowed = splits.filter(({ share }) => share <= MAX_SLOW_SHARE);
+  return (allowed.toSorted((a, b) => b.variance - a.variance).at(0) ?? splits.at(0))?.bound ?? null;
 }
 
 /** G² of a value that `a` of `aTotal` spans have in one group, and `b` of `bTotal` in the other. */
@@ -120,9 +132,10 @@ export function rankDifferences(series: SpanSeries[]): Comparison {
       const key = `${count} ${baselineCount}`;
       const difference: ValueDifference = byCounts.get(key) ?? { values: [], share, baselineShare, score };
       byCounts.set(key, difference);
-      difference.values[attribute === "name" ? "unshift" : "push"]({ attribute, value: JSON.parse(value) });
+      difference.values.push({ attribute, value: JSON.parse(value) });
     }
   }
+  for (const { values } of byCounts.values()) values.sort((a, b) => rankOf(a) - rankOf(b));
   return { selected, baseline, differences: [...byCounts.values()].toSorted((a, b) => b.score - a.score) };
 }
 
@@ -150,16 +163,6 @@ export function rankWork(slow: Map<string, ChildWork>, usual: Map<string, ChildW
     .filter((difference) => added(difference) >= MIN_SHARE_OF_ADDED_TIME * slowSeconds)
     .toSorted((a, b) => added(b) - added(a));
 }
-
-const SUBJECTS = new Map([
-  ["name", "are"],
-  [SERVICE_ATTRIBUTE, "run in the service"],
-  ["resource.service.version", "run in the release"],
-  ["resource.host.name", "run on the host"],
-  ["resource.k8s.pod.name", "run in the pod"],
-  ["rootName", "were started by"],
-  ["rootServiceName", "were started in the service"],
-]);
 
 /** The words between `80% of the slow ones` and the value. */
 export const describeAttribute = (attribute: string) =>

@@ -1,6 +1,6 @@
 // One trace: its summary, where its time goes, the waterfall, and the selected span.
 
-import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { useData } from "../../api/useData";
 import { seriesColor } from "../../components/chart/model";
 import { CopyButton } from "../../components/CopyButton";
@@ -90,10 +90,10 @@ function useSelection(rows: WaterfallRow[], consumers: TimeConsumer[]) {
     setClosed((before) => reveal(before, row));
   }
 
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (spanId !== selected.span.id) select(named());
   }, [spanId]);
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (selected === first && !spanId) return;
     const timer = setTimeout(
       () => setParams({ span: selected.span.id, else: null }, { replace: true }),
