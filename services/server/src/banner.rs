@@ -88,7 +88,7 @@ Send your data
 
 Look at it
   in a browser   {url}/
-  in Grafana     Loki {url}, Prometheus {url}/prometheus
+  in Grafana     Loki {url}, Prometheus {url}/prometheus, Tempo {url}/tempo
   what is wrong  {program} errors{address}
   lines          {program} query '{{job=\"nginx\"}}'{address}
   Ouro itself    {program} query '{{service=\"ouro\"}}' --tenant ouro{address}

@@ -111,7 +111,7 @@ fn print_banner(plan: &ClusterPlan, data: &Path, program: &Path, took: Duration,
     println!("  push logs      {push}/loki/api/v1/push");
     println!("  push metrics   {push}/api/v1/push");
     println!("  in a browser   {query}/");
-    println!("  in Grafana     Loki {query}, Prometheus {query}/prometheus");
+    println!("  in Grafana     Loki {query}, Prometheus {query}/prometheus, Tempo {query}/tempo");
     println!("  ring           {query}/ring, or ouro shards --address {query}");
     println!("  own metrics    tenant ouro has the members' metrics, logs, traces, alerts and a dashboard");
     for (planned, member) in plan.members.iter().zip(members) {

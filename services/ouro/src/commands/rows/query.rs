@@ -62,6 +62,9 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
         if let Some(reason) = empty.find_reason().await {
             eprintln!("ouro: {}", printable(&reason));
         }
+        if !is_chosen && (trace_id.is_some() || traceql::parse(&args.query).is_ok()) {
+            eprintln!("ouro: to query traces instead, add --traces");
+        }
     }
     Ok(())
 }
