@@ -148,6 +148,7 @@ impl QueryExecutor {
             if !self.skip_unreadable_object(error, &partials).await {
                 break;
             }
+            context.traces.forget_parts();
             result = attempt().await;
         }
         let result = match result {

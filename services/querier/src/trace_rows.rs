@@ -12,7 +12,7 @@ use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::SpareThreads;
 use model::TimeRange;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use stored_traces::{TraceBudget, TracePart, TraceSource};
 use trace_reader::TraceReader;
@@ -23,11 +23,29 @@ pub struct TraceRows {
     tenants: Vec<TraceReader>,
     budget: Arc<ReadBudget>,
     spare_threads: Arc<SpareThreads>,
+    /// A query that looks up many traces asks the heads only once.
+    opened: Arc<Mutex<Option<OpenedParts>>>,
+}
+
+#[derive(Clone)]
+struct OpenedParts {
+    starts: TimeRange,
+    parts: Vec<Arc<TracePart>>,
 }
 
 impl TraceRows {
     pub fn new(scopes: &[TenantScope], budget: Arc<ReadBudget>, spare_threads: Arc<SpareThreads>) -> TraceRows {
-        TraceRows { tenants: scopes.iter().cloned().map(TraceReader::new).collect(), budget, spare_threads }
+        let tenants = scopes.iter().cloned().map(TraceReader::new).collect();
+        TraceRows { tenants, budget, spare_threads, opened: Arc::default() }
+    }
+
+    /// Must be called before a query runs again, since one of its parts could not be read.
+    pub fn forget_parts(&self) {
+        *self.opened() = None;
+    }
+
+    fn opened(&self) -> MutexGuard<'_, Option<OpenedParts>> {
+        self.opened.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub fn tenants(&self) -> &[TraceReader] {
@@ -37,7 +55,14 @@ impl TraceRows {
 
 impl TraceSource for TraceRows {
     fn parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError> {
-        Ok(map_in_parallel(self.tenants(), |_| true, |tenant| tenant.open_parts(starts))?.concat())
+        let opened = self.opened().clone();
+        let starts = opened.as_ref().map_or(starts, |opened| opened.starts.union(starts));
+        if let Some(opened) = opened.filter(|opened| opened.starts == starts) {
+            return Ok(opened.parts);
+        }
+        let parts = map_in_parallel(self.tenants(), |_| true, |tenant| tenant.open_parts(starts))?.concat();
+        *self.opened() = Some(OpenedParts { starts, parts: parts.clone() });
+        Ok(parts)
     }
 
     fn max_trace_duration(&self) -> Duration {

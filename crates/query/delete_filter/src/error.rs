@@ -11,4 +11,6 @@ pub enum SelectorError {
         "spans are deleted by filters of single spans, such as {{ resource.service.name = \"a\" }} or {{ trace:id = \"…\" }}"
     )]
     NotSingleSpans,
+    #[error("a filter that deletes spans cannot compare or combine two fields; compare each with a value")]
+    SeveralFields,
 }

@@ -5,7 +5,7 @@ use deletes::DeleteRequest;
 use eval::budget::EvalBudget;
 use model::{RegexBudget, TimeRange};
 use spans::{ColumnResult, NumberField, SpanColumnError, SpanRun, SpanTable};
-use traceql::{RowSet, SpansetPipeline, TraceqlBody, TraceqlError};
+use traceql::{FieldExpr, RowSet, SpansetPipeline, TraceqlBody, TraceqlError};
 
 /// Spans are counted in intervals of this many nanoseconds. A shorter request would leave an interval on both its sides.
 const COUNT_INTERVAL_NANOS: i64 = 15_000_000_000;
@@ -108,7 +108,42 @@ pub fn parse_span_selector(query: &str, regexes: &mut RegexBudget) -> Result<Spa
         return Ok(SpansetPipeline::default());
     }
     match traceql::parse_with_budget(query, regexes).map_err(|error| SelectorError::Invalid(error.to_string()))?.body {
+        TraceqlBody::Search(pipeline)
+            if pipeline.span_filter().is_some_and(|filter| combines_fields(filter.expr())) =>
+        {
+            Err(SelectorError::SeveralFields)
+        }
         TraceqlBody::Search(pipeline) if !pipeline.needs_whole_traces() => Ok(pipeline),
         _ => Err(SelectorError::NotSingleSpans),
+    }
+}
+
+/// Whether a condition has more than one field. Fields of events, links and arrays have many values, and all
+/// combinations would be tried in every query and merge.
+fn combines_fields(expr: &FieldExpr) -> bool {
+    match expr {
+        FieldExpr::Not(inner) => combines_fields(inner),
+        FieldExpr::And(terms) | FieldExpr::Or(terms) => terms.iter().any(combines_fields),
+        condition => {
+            let mut fields = 0;
+            condition.visit_fields(&mut |_| fields += 1);
+            fields > 1
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_condition_of_a_selector_has_one_field() {
+        for (query, want) in [
+            ("{ .a = 1 && !(.b > 2 || event.c =~ `x`) } | { name = `n` }", Ok(())),
+            ("{ .a = 1 && event:timeSinceStart < event:timeSinceStart }", Err(SelectorError::SeveralFields)),
+            ("{ !(event.a + link.b > 1) }", Err(SelectorError::SeveralFields)),
+        ] {
+            assert_eq!(check_span_selector(query), want, "{query}");
+        }
     }
 }

@@ -12,7 +12,7 @@ use model::TimeRange;
 use spans::{SpanTable, TraceId};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::{Mutex, PoisonError};
-use trace_match::{TraceMatch, describe_traces};
+use trace_match::{TraceDescriber, TraceMatch};
 use traceql::{Spanset, SpansetPipeline};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,8 +68,14 @@ impl NewestTraces<'_> {
             return Ok(());
         }
         let shown = self.options.spans_per_spanset;
-        let matches = describe_traces(table, self.pipeline, &traces, shown, &self.parts.eval_budget);
-        matches.map_err(traceql_error)?.into_iter().try_for_each(|trace| self.insert(trace))
+        let memory = self.parts.new_charge();
+        let describer = TraceDescriber::new(table, self.pipeline, &traces, shown, &self.parts.eval_budget, &memory);
+        let mut describer = describer.map_err(traceql_error)?;
+        for spansets in traces {
+            self.parts.budget.check()?;
+            self.insert(describer.describe(spansets).map_err(column_error)?)?;
+        }
+        Ok(())
     }
 
     fn insert(&self, trace: TraceMatch) -> ReadResult<()> {

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 /// The spans that one query can read.
 pub trait TraceSource: Sync {
-    /// Opens the parts that have the spans which start in a range. Each stored span is in exactly one of them.
+    /// Opens the parts that have the spans which start in a range, and maybe others. No part repeats the rows of another.
     fn parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError>;
 
     /// How far apart the spans of a trace can be, and still be evaluated together.

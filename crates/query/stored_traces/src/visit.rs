@@ -101,12 +101,15 @@ pub(crate) fn scan_spans(
     let groups = parts.newest_groups(|meta| meta.starts.overlaps(range));
     for groups in parts.batches(&groups) {
         parts.run_tasks(groups.len(), &|task| {
+            let starts = parts.meta(groups[task]).starts;
+            if !parts.cutoff.admits(starts.max) {
+                return Ok(());
+            }
             let table = parts.open(groups[task])?;
             let mut rows = match pipeline {
                 Some(pipeline) => pipeline.matching_rows(&*table, &parts.eval_budget).map_err(traceql_error)?.to_vec(),
                 None => (0..table.row_count(RowLevel::Span).map_err(column_error)? as u32).collect(),
             };
-            let starts = parts.meta(groups[task]).starts;
             if starts.intersect(range) != starts {
                 retain_starts(&*table, &mut rows, range)?;
             }

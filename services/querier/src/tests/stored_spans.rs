@@ -59,6 +59,16 @@ fn a_trace_in_heads_and_segments_is_evaluated_whole() {
 }
 
 #[test]
+fn a_query_opens_its_parts_again_only_for_a_wider_range() {
+    let world = world_with_trace();
+    let rows = trace_rows(world.scope());
+    let first_part = |seconds| rows.parts(TimeRange::new(0, seconds * SECOND)).expect("opens").remove(0);
+    let opened = first_part(5);
+    assert!(Arc::ptr_eq(&opened, &first_part(4)));
+    assert!(!Arc::ptr_eq(&opened, &first_part(6)));
+}
+
+#[test]
 fn deleted_and_expired_spans_are_hidden() {
     let world = world_with_trace();
     let periods = [(Signal::Traces, Duration::from_secs(1))].into_iter().collect();

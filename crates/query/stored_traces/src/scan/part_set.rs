@@ -34,7 +34,7 @@ pub struct TraceScanStats {
 }
 
 /// A row group of a [`PartSet`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct SpanGroupId {
     part: u32,
     group: u32,

@@ -3,6 +3,8 @@
 //! Row groups are scanned for candidates: fragments with a span that a match needs. The trace indexes then tell where
 //! else their traces are. The newest come first. A trace starts no later than any of its fragments, so candidates and
 //! row groups before the cutoff can be skipped.
+//!
+//! A trace that is longer than the maximum duration can be passed in pieces, but none of its spans is passed twice.
 
 use super::join_plan::{LocatedTrace, plan_joins};
 use super::part_set::{BATCH_GROWTH, MAX_BATCH_GROUPS, PartSet, SpanGroupId};
@@ -29,6 +31,7 @@ pub(crate) type WholeTraceVisitor<'v> = dyn Fn(&dyn SpanTable, &[u32]) -> ReadRe
 #[derive(Clone, Copy)]
 struct TraceCandidate {
     id: TraceId,
+    group: SpanGroupId,
     times: TimeRange,
 }
 
@@ -50,8 +53,8 @@ pub(crate) struct WholeTraceScan<'s> {
     /// How many candidates are visited before the cutoff is first checked again.
     first_candidates: usize,
     has_candidates: bool,
-    /// The visited traces that have several fragments. Others are found only once anyway.
-    joined: HashSet<TraceId>,
+    /// The fragments that were joined with others. One that has no other near it is found only once anyway.
+    joined: HashSet<(TraceId, SpanGroupId)>,
     joined_memory: HeldBytes,
 }
 
@@ -84,7 +87,8 @@ impl<'s> WholeTraceScan<'s> {
     pub fn run(mut self) -> ReadResult<()> {
         let range = self.range;
         if let Some(id) = self.required_id {
-            return self.visit_candidates(vec![TraceCandidate { id, times: range }], CandidateRule::Filtered);
+            let groups = self.parts.locate(&[id], TimeRange::ALL)?.concat();
+            return self.visit_located(Vec::from_iter((!groups.is_empty()).then_some(LocatedTrace { id, groups })));
         }
         self.scan(&self.parts.newest_groups(|meta| meta.times.overlaps(range)), CandidateRule::Filtered)?;
         if self.pipeline.is_some() {
@@ -113,7 +117,7 @@ impl<'s> WholeTraceScan<'s> {
             let memory = parts.new_charge();
             let candidates = Mutex::new(Vec::new());
             parts.run_tasks(groups.len(), &|task| {
-                let found = self.find_candidates(&*parts.open(groups[task])?, rule)?;
+                let found = self.find_candidates(groups[task], rule)?;
                 memory.add(found.len() * CANDIDATE_BYTES)?;
                 candidates.lock().unwrap_or_else(PoisonError::into_inner).extend(found);
                 Ok(())
@@ -123,9 +127,10 @@ impl<'s> WholeTraceScan<'s> {
         Ok(())
     }
 
-    fn find_candidates(&self, table: &dyn SpanTable, rule: CandidateRule) -> ReadResult<Vec<TraceCandidate>> {
+    fn find_candidates(&self, group: SpanGroupId, rule: CandidateRule) -> ReadResult<Vec<TraceCandidate>> {
+        let table = self.parts.open(group)?;
         let rows = match self.pipeline.filter(|_| rule == CandidateRule::Filtered) {
-            Some(pipeline) => pipeline.candidate_rows(table, &self.parts.eval_budget).map_err(traceql_error)?,
+            Some(pipeline) => pipeline.candidate_rows(&*table, &self.parts.eval_budget).map_err(traceql_error)?,
             None => None,
         };
         if rows.as_ref().is_some_and(|rows| rows.is_empty()) {
@@ -136,7 +141,7 @@ impl<'s> WholeTraceScan<'s> {
             CandidateRule::ContinuedOutside => fragment.times.overlaps(self.range),
         };
         let fragments = table.fragments().map_err(column_error)?.iter().filter(is_candidate);
-        Ok(fragments.map(|fragment| TraceCandidate { id: fragment.id, times: fragment.times }).collect())
+        Ok(fragments.map(|fragment| TraceCandidate { id: fragment.id, group, times: fragment.times }).collect())
     }
 
     /// Visits more and more candidates at a time, up to the cutoff.
@@ -151,15 +156,16 @@ impl<'s> WholeTraceScan<'s> {
                 return Ok(());
             }
             let (newest, older) = rest.split_at(admitted.min(count));
-            self.visit_candidates(newest.to_vec(), rule)?;
+            let traces = self.locate_new_traces(newest.to_vec(), rule)?;
+            self.visit_located(traces)?;
             rest = older;
             count = count.saturating_mul(BATCH_GROWTH);
         }
     }
 
-    fn visit_candidates(&mut self, candidates: Vec<TraceCandidate>, rule: CandidateRule) -> ReadResult<()> {
+    fn visit_located(&self, traces: Vec<LocatedTrace>) -> ReadResult<()> {
         let parts = self.parts;
-        let joins = plan_joins(parts, self.locate_new_traces(candidates, rule)?)?;
+        let joins = plan_joins(parts, traces)?;
         for joins in joins.chunks(MAX_BATCH_GROUPS) {
             parts.announce(joins.iter().flat_map(|join| &join.groups).take(2 * MAX_BATCH_GROUPS).copied().collect());
             parts.run_tasks(joins.len(), &|task| {
@@ -169,35 +175,55 @@ impl<'s> WholeTraceScan<'s> {
         Ok(())
     }
 
-    /// Leaves out the traces that were visited before, and those that cannot have a span in the range.
+    /// Adds to each candidate the other fragments in row groups near its own. Leaves out the fragments that were visited
+    /// before, and the traces that cannot have a span in the range.
     fn locate_new_traces(
         &mut self,
         mut candidates: Vec<TraceCandidate>,
         rule: CandidateRule,
     ) -> ReadResult<Vec<LocatedTrace>> {
-        candidates.retain(|candidate| !self.joined.contains(&candidate.id));
-        candidates.sort_unstable_by_key(|candidate| candidate.id);
-        candidates.dedup_by_key(|candidate| candidate.id);
-        let ids: Vec<TraceId> = candidates.iter().map(|candidate| candidate.id).collect();
-        let Some(times) = candidates.iter().map(|candidate| candidate.times).reduce(TimeRange::union) else {
-            return Ok(Vec::new());
-        };
+        let parts = self.parts;
+        // This relation is symmetric, so no fragment is visited alone and then joined with another.
+        let window_of = |candidate: &TraceCandidate| parts.trace_window(parts.meta(candidate.group).starts);
+        candidates.retain(|candidate| !self.joined.contains(&(candidate.id, candidate.group)));
+        candidates.sort_by_key(|candidate| candidate.id);
+        let by_trace = || candidates.chunk_by(|a, b| a.id == b.id);
+        let ids: Vec<TraceId> = by_trace().map(|fragments| fragments[0].id).collect();
+        let Some(window) = candidates.iter().map(window_of).reduce(TimeRange::union) else { return Ok(Vec::new()) };
         let mut traces = Vec::new();
-        for (candidate, groups) in candidates.iter().zip(self.parts.locate(&ids, self.parts.trace_window(times))?) {
-            let is_inside = |group: &SpanGroupId| self.parts.meta(*group).times.overlaps(self.range);
-            let is_needed = match rule {
-                CandidateRule::Filtered if groups.len() == 1 => candidate.times.overlaps(self.range),
-                CandidateRule::Filtered => groups.iter().any(is_inside),
-                CandidateRule::ContinuedOutside => !groups.iter().all(is_inside),
-            };
-            if is_needed {
-                traces.push(LocatedTrace { id: candidate.id, groups });
+        for (fragments, located) in by_trace().zip(parts.locate(&ids, window)?) {
+            for candidate in fragments {
+                let is_new = |group: &SpanGroupId| !self.joined.contains(&(candidate.id, *group));
+                if !is_new(&candidate.group) {
+                    continue;
+                }
+                let window = window_of(candidate);
+                let near = located.iter().copied().filter(|group| parts.meta(*group).starts.overlaps(window));
+                let trace = LocatedTrace { id: candidate.id, groups: near.filter(is_new).collect() };
+                if self.is_needed(candidate, &trace.groups, rule) {
+                    self.remember_joined(&trace)?;
+                    traces.push(trace);
+                }
             }
         }
-        let before = self.joined.len();
-        self.joined.extend(traces.iter().filter(|trace| trace.groups.len() > 1).map(|trace| trace.id));
-        self.joined_memory.add((self.joined.len() - before) * 2 * size_of::<TraceId>())?;
         Ok(traces)
+    }
+
+    fn is_needed(&self, candidate: &TraceCandidate, groups: &[SpanGroupId], rule: CandidateRule) -> bool {
+        let is_inside = |group: &SpanGroupId| self.parts.meta(*group).times.overlaps(self.range);
+        match rule {
+            CandidateRule::Filtered if groups.len() == 1 => candidate.times.overlaps(self.range),
+            CandidateRule::Filtered => groups.iter().any(is_inside),
+            CandidateRule::ContinuedOutside => !groups.iter().all(is_inside),
+        }
+    }
+
+    fn remember_joined(&mut self, trace: &LocatedTrace) -> ReadResult<()> {
+        if trace.groups.len() > 1 {
+            self.joined_memory.add(trace.groups.len() * 2 * size_of::<(TraceId, SpanGroupId)>())?;
+            self.joined.extend(trace.groups.iter().map(|group| (trace.id, *group)));
+        }
+        Ok(())
     }
 
     fn visit_in_range(&self, table: &dyn SpanTable, positions: Vec<u32>) -> ReadResult<()> {

@@ -1,9 +1,14 @@
 //! What a search shows of a trace.
 
+use crate::budget::HeldBytes;
+use eval::EvalError;
 use eval::budget::EvalBudget;
 use model::TimeRange;
-use spans::{NumberField, RowLevel, SERVICE_NAME, SpanId, SpanStatus, SpanTable, TextField, TraceFragment, TraceId};
+use spans::{
+    ColumnResult, NumberField, RowLevel, SERVICE_NAME, SpanId, SpanStatus, SpanTable, TextField, TraceFragment, TraceId,
+};
 use std::collections::BTreeMap;
+use std::vec;
 use traceql::{FieldValue, SpanField, SpanFieldReader, Spanset, SpansetPipeline, TraceqlResult, TraceqlValue};
 
 #[derive(Debug, Clone, PartialEq)]
@@ -73,29 +78,77 @@ fn attribute_bytes(attributes: &[(String, TraceqlValue)]) -> usize {
     size_of_val(attributes) + attributes.iter().map(|(name, value)| name.len() + value.heap_bytes()).sum::<usize>()
 }
 
-/// `traces` has the spansets of each trace. The first `shown` spans of each spanset are described.
-pub(super) fn describe_traces(
-    table: &dyn SpanTable,
-    pipeline: &SpansetPipeline,
-    traces: &[&[Spanset]],
+/// Describes matches in one table. Texts are stored once but copied for each span and trace, so copies are charged.
+pub(super) struct TraceDescriber<'t> {
+    table: &'t dyn SpanTable,
+    /// The shown spans of the remaining spansets.
+    spans: vec::IntoIter<MatchedSpan>,
     shown: usize,
-    budget: &EvalBudget<'_>,
-) -> TraceqlResult<Vec<TraceMatch>> {
-    let spansets = traces.iter().copied().flatten();
-    let rows: Vec<u32> = spansets.flat_map(|spanset| spanset.rows.iter().take(shown)).copied().collect();
-    let mut spans = describe_spans(table, pipeline, &rows, budget)?.into_iter();
-    let mut describe_spanset = |spanset: &Spanset| MatchedSpanset {
-        matched: spanset.rows.len(),
-        spans: spans.by_ref().take(spanset.rows.len().min(shown)).collect(),
-        attributes: spanset.attributes.clone(),
-    };
-    let fragments = table.fragments()?;
-    let services = SpanFieldReader::new(table, &SpanField::attribute(Some(RowLevel::Resource), SERVICE_NAME), budget)?;
-    let describe_trace = |spansets: &&[Spanset]| {
-        let summary = summarize(table, &fragments[spansets[0].fragment as usize], &services)?;
-        Ok(TraceMatch { summary, spansets: spansets.iter().map(&mut describe_spanset).collect() })
-    };
-    traces.iter().map(describe_trace).collect()
+    service_names: Vec<String>,
+    /// For each span of the remaining traces, its position in `service_names`.
+    service_codes: vec::IntoIter<u32>,
+}
+
+impl<'t> TraceDescriber<'t> {
+    /// `traces` has the spansets of each trace. The first `shown` spans of each spanset are described.
+    pub fn new(
+        table: &'t dyn SpanTable,
+        pipeline: &SpansetPipeline,
+        traces: &[&[Spanset]],
+        shown: usize,
+        budget: &EvalBudget<'_>,
+        memory: &HeldBytes,
+    ) -> TraceqlResult<TraceDescriber<'t>> {
+        let spansets = traces.iter().copied().flatten();
+        let shown_rows: Vec<u32> = spansets.flat_map(|spanset| spanset.rows.iter().take(shown)).copied().collect();
+        let spans = describe_spans(table, pipeline, &shown_rows, budget, memory)?.into_iter();
+        let fragments = table.fragments()?;
+        let rows: Vec<u32> = traces.iter().flat_map(|sets| fragments[sets[0].fragment as usize].rows.clone()).collect();
+        let service = SpanField::attribute(Some(RowLevel::Resource), SERVICE_NAME);
+        let (services, codes) = SpanFieldReader::new(table, &service, budget)?.encode(&rows);
+        let mut service_names = Vec::with_capacity(services.len());
+        for service in services {
+            budget.check_cancelled()?;
+            let name = if service == FieldValue::Nil { String::new() } else { service.to_value().to_text() };
+            memory.add(name.len()).map_err(EvalError::Source)?;
+            service_names.push(name);
+        }
+        Ok(TraceDescriber { table, spans, shown, service_names, service_codes: codes.into_iter() })
+    }
+
+    /// Must be called for the traces in the order in which [`Self::new`] got them.
+    pub fn describe(&mut self, spansets: &[Spanset]) -> ColumnResult<TraceMatch> {
+        let summary = self.summarize(&self.table.fragments()?[spansets[0].fragment as usize])?;
+        let describe = |spanset: &Spanset| MatchedSpanset {
+            matched: spanset.rows.len(),
+            spans: self.spans.by_ref().take(spanset.rows.len().min(self.shown)).collect(),
+            attributes: spanset.attributes.clone(),
+        };
+        Ok(TraceMatch { summary, spansets: spansets.iter().map(describe).collect() })
+    }
+
+    fn summarize(&mut self, trace: &TraceFragment) -> ColumnResult<TraceSummary> {
+        let statuses = self.table.numbers(NumberField::Status)?;
+        let names = self.table.texts(TextField::Name)?;
+        let root = (trace.rooted_rows > 0).then(|| RootSpan {
+            service: self.service_names[self.service_codes.as_slice()[0] as usize].clone(),
+            name: names.text_at(trace.rows.start as usize).to_owned(),
+        });
+        let mut by_code: BTreeMap<u32, ServiceSpanCounts> = BTreeMap::new();
+        for (row, code) in trace.rows.clone().zip(&mut self.service_codes) {
+            let counts = by_code.entry(code).or_default();
+            counts.spans += 1;
+            counts.errors += u32::from(statuses[row as usize] == SpanStatus::Error as i64);
+        }
+        // Values of different types can have the same text.
+        let mut services: BTreeMap<String, ServiceSpanCounts> = BTreeMap::new();
+        for (code, more) in by_code {
+            let counts = services.entry(self.service_names[code as usize].clone()).or_default();
+            counts.spans += more.spans;
+            counts.errors += more.errors;
+        }
+        Ok(TraceSummary { id: trace.id, times: trace.times, root, services })
+    }
 }
 
 fn describe_spans(
@@ -103,13 +156,17 @@ fn describe_spans(
     pipeline: &SpansetPipeline,
     rows: &[u32],
     budget: &EvalBudget<'_>,
+    memory: &HeldBytes,
 ) -> TraceqlResult<Vec<MatchedSpan>> {
     let ids = table.numbers(NumberField::SpanId)?;
     let names = table.texts(TextField::Name)?;
     let starts = table.numbers(NumberField::Start)?;
     let durations = table.numbers(NumberField::Duration)?;
-    // A name is stored once, but copied for each span.
-    budget.check_available(rows.iter().map(|row| names.bytes_at(*row as usize).len()).sum())?;
+    let attributes = pipeline.shown_attributes(table, rows, budget)?;
+    let spans = || rows.iter().map(|row| *row as usize);
+    let span_bytes = spans().map(|row| size_of::<MatchedSpan>() + names.bytes_at(row).len());
+    let bytes = span_bytes.chain(attributes.iter().map(|shown| attribute_bytes(shown))).sum();
+    memory.add(bytes).map_err(EvalError::Source)?;
     let describe = |(row, attributes): (usize, _)| MatchedSpan {
         id: SpanId(ids[row] as u64),
         name: names.text_at(row).to_owned(),
@@ -117,31 +174,5 @@ fn describe_spans(
         duration: durations[row],
         attributes,
     };
-    let attributes = pipeline.shown_attributes(table, rows, budget)?;
-    Ok(rows.iter().map(|row| *row as usize).zip(attributes).map(describe).collect())
-}
-
-fn summarize(
-    table: &dyn SpanTable,
-    trace: &TraceFragment,
-    service_names: &SpanFieldReader<'_>,
-) -> TraceqlResult<TraceSummary> {
-    let statuses = table.numbers(NumberField::Status)?;
-    let resources = table.numbers(NumberField::Resource)?;
-    let names = table.texts(TextField::Name)?;
-    let service_of = |row: u32| match service_names.value(row) {
-        FieldValue::Nil => String::new(),
-        name => name.to_value().to_text(),
-    };
-    let rows: Vec<u32> = trace.rows.clone().collect();
-    let mut services: BTreeMap<String, ServiceSpanCounts> = BTreeMap::new();
-    for rows in rows.chunk_by(|a, b| resources[*a as usize] == resources[*b as usize]) {
-        let counts = services.entry(service_of(rows[0])).or_default();
-        counts.spans += rows.len() as u32;
-        counts.errors += rows.iter().filter(|row| statuses[**row as usize] == SpanStatus::Error as i64).count() as u32;
-    }
-    let first = trace.rows.start;
-    let root = (trace.rooted_rows > 0)
-        .then(|| RootSpan { service: service_of(first), name: names.text_at(first as usize).to_owned() });
-    Ok(TraceSummary { id: trace.id, times: trace.times, root, services })
+    Ok(spans().zip(attributes).map(describe).collect())
 }

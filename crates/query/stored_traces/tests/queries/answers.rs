@@ -45,6 +45,25 @@ fn a_search_returns_the_newest_traces_with_a_span_in_the_range() {
 }
 
 #[test]
+fn each_span_of_a_trace_longer_than_the_maximum_duration_is_visited_once() {
+    for starts in [&[(1, 0), (2, 600), (1, 1300)][..], &[(1, 0), (1, 900), (1, 1800), (1, 2700)]] {
+        let spans = Vec::from_iter((1..).zip(starts).map(|(id, (trace, start))| span(*trace, id, 0, "a", *start)));
+        let source = MemoryTraces::scattered(&spans);
+        let counts = ouro_stored_traces::visit_whole_matches(
+            &source,
+            None,
+            TimeRange::ALL,
+            || 0,
+            |count, _, rows| {
+                *count += rows.len();
+                Ok(())
+            },
+        );
+        assert_eq!(counts, Ok(vec![spans.len()]), "{starts:?}");
+    }
+}
+
+#[test]
 fn a_result_describes_the_whole_trace() {
     let found = search(&shop(), r#"{name="query"}"#, TimeRange::ALL, 20);
     assert_eq!(found[0].summary.root, None);

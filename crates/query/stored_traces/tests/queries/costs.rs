@@ -74,6 +74,19 @@ fn a_search_in_a_short_range_does_not_scan_the_row_groups_around_it() {
 }
 
 #[test]
+fn a_long_service_name_is_charged_for_each_trace_and_not_for_each_span() {
+    let services = ["a".repeat(50_000), "b".repeat(50_000)];
+    for (traces, fits) in [(1, true), (40, false)] {
+        let in_trace = |id: u64| span(u128::from(id) % traces + 1, id, 0, "root", id as i64);
+        let spans = Vec::from_iter((1..=40).map(|id| in_trace(id).in_service(&services[id as usize % 2])));
+        let source = MemoryTraces::new(&[vec![spans]]);
+        source.budget.max_held.store(1 << 20, Relaxed);
+        let options = TraceSearchOptions { range: TimeRange::ALL, limit: 100, spans_per_spanset: 3 };
+        assert_eq!(ouro_stored_traces::search(&source, &pipeline("{}"), &options).is_ok(), fits, "{traces}");
+    }
+}
+
+#[test]
 fn threads_visit_each_span_once_and_release_their_memory() {
     let mut source = traces_in_order();
     source.spare_threads = Box::new(|| Some(Box::new(())));
