@@ -1,6 +1,6 @@
 apiVersion: v2
 name: ouro
-description: A multi-tenant store for logs and metrics that speaks the APIs of Loki and Prometheus
+description: A multi-tenant store for logs, metrics and traces that speaks the APIs of Loki, Prometheus and Tempo
 type: application
 version: 0.1.0
 appVersion: 0.1.0
