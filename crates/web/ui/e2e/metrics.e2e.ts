@@ -82,7 +82,7 @@ test("completes names and values of the chosen tenant only", async () => {
   await pollTexts(choices).toEqual(["north"]);
 });
 
-test("draws several queries, and leads from an exemplar to the lines of its trace", async () => {
+test("draws several queries, and leads from an exemplar whose trace is not stored to its lines", async () => {
   await pushLogs(ouro, "shop", { app: "backup" }, [
     [START + 597, "unrelated"],
     [START + 598, "in metadata", { trace_id: TRACE }],
@@ -92,7 +92,7 @@ test("draws several queries, and leads from an exemplar to the lines of its trac
   await pollTexts(page.locator(".chart-legend button")).toEqual(["1: sum(workers)", "2: backup_seconds"]);
   await click(button(page, "Exemplars"));
   await click(page.getByRole("link", { name: TRACE }));
-  await pollTexts(page.locator(".log-text")).toEqual([`in text ${TRACE}`, "in metadata"]);
+  await pollTexts(page.locator(".log-text")).toEqual([`in text ${TRACE}`, `in metadata trace_id=${TRACE}`]);
 });
 
 test("explains where and why an expression becomes empty", async () => {

@@ -129,7 +129,7 @@ test("controls write the query, and the comparison names what slow requests do a
     ["{ status = error } >> {}", "1 trace"],
     ["{} | rate() by (resource.service.name)", "resource.service.name=payments"],
     ["{ name = }", "invalid TraceQL query"],
-    [FAILED, "CardError"],
+    [FAILED, "Event exception"],
   ]) {
     await typeQuery(page, typed);
     await page.keyboard.press("Enter");
@@ -195,7 +195,7 @@ test("lines, exemplars, links and pasted ids open their trace", async () => {
 
   await page.goto(urlOf("metrics", { query: "pay_seconds", exemplars: 1 }));
   await click(page.getByRole("link", { name: FAILED }));
-  await details(page).getByText("CardError").waitFor();
+  await details(page).getByText("Event exception").waitFor();
 
   for (const [pasted, shown] of [
     [hexId(1000, 32), "GET /cart"],

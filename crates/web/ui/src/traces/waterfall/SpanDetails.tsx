@@ -34,7 +34,7 @@ const MAX_LINKED_CHARACTERS = 1000;
 export function SpanDetails(props: SpanDetailsProps) {
   const { trace, row } = props;
   const { span, repeats } = row;
-  const { attributes = [], events = [], links = [], status } = span.otlp;
+  const { attributes = [], events = [], links = [] } = span.otlp;
   const statement = attributeText(attributes, "db.query.text", "db.statement");
   return (
     <section class="card stack span-details" aria-label="Span" tabIndex={0}>
@@ -42,9 +42,7 @@ export function SpanDetails(props: SpanDetailsProps) {
         {shortText(span.name)} <span class="muted small">{shortText(`${span.service} ${span.kind}`)}</span>
       </h2>
       {repeats ? <RepeatNotice repeats={repeats} /> : <SpanTimes span={span} />}
-      {span.isError && (
-        <p class="notice error">{plainText(clip(status?.message || "It failed.", SHORT_VALUE_CHARACTERS))}</p>
-      )}
+      {span.isError && <p class="notice error">{plainText(clip(errorText(span), SHORT_VALUE_CHARACTERS))}</p>}
       {span.flaws.length > 0 && <p class="notice">{span.flaws.join("\n")}</p>}
       {statement && (
         <pre key={`statement ${row.index}`} class="code-block">
@@ -93,6 +91,12 @@ export function SpanDetails(props: SpanDetailsProps) {
       </p>
     </section>
   );
+}
+
+function errorText({ otlp: { status, events } }: TraceSpan): string {
+  const exception = events?.findLast(({ name }) => name === "exception")?.attributes;
+  const parts = ["exception.type", "exception.message"].map((key) => attributeText(exception, key));
+  return status?.message || parts.filter(Boolean).join(": ") || "It failed.";
 }
 
 function SpanTimes({ span }: { span: TraceSpan }) {

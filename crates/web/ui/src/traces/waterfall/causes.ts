@@ -51,8 +51,24 @@ export function findConsumers({ spans }: Trace): TimeConsumer[] {
   return [...repeats.filter((one) => !isMinor(one)), ...others, ...repeats.filter(isMinor)].slice(0, MAX_CONSUMERS);
 }
 
-/** An error spreads to the callers, so the first one without a failed child is its origin. */
+/** An error spreads to the callers, so its origin is the deepest span that has it. */
+function findErrorOrigin(rows: WaterfallRow[], hasError: (span: TraceSpan) => boolean): WaterfallRow | undefined {
+  let origin: WaterfallRow | undefined;
+  for (const row of rows) {
+    if (origin && row.index > origin.lastBelow) break;
+    if (hasError(row.span)) origin = row;
+  }
+  return origin;
+}
+
+/** An exception says more than a status: ASGI's span for sending the response fails with each status of 500. */
 export function initialRow(rows: WaterfallRow[], consumers: TimeConsumer[]): WaterfallRow {
-  const isOrigin = ({ span }: WaterfallRow) => span.isError && !span.children.some(({ isError }) => isError);
-  return rows.find(isOrigin) ?? rows.find(({ span }) => span === consumers[0]?.span) ?? rows[0];
+  const hasException = ({ isError, otlp }: TraceSpan) =>
+    isError && (otlp.events ?? []).some(({ name }) => name === "exception");
+  return (
+    findErrorOrigin(rows, hasException) ??
+    findErrorOrigin(rows, ({ isError }) => isError) ??
+    rows.find(({ span }) => span === consumers[0]?.span) ??
+    rows[0]
+  );
 }

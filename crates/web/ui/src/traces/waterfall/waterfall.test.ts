@@ -142,6 +142,14 @@ test.for<[string, TestSpan[], string]>([
     ],
     "..3",
   ],
+  [
+    "an exception",
+    [
+      { id: 2, parent: 1, isError: true, more: { events: [{ name: "exception" }] } },
+      { id: 3, parent: 2, isError: true },
+    ],
+    ".2",
+  ],
 ])("a trace opens at %s", ([, spans, want]) => {
   const trace = traceOf([{ id: 1, time: [0, 500] }, ...spans]);
   expect(outline([initialRow(buildRows(trace.roots), findConsumers(trace))])).toBe(want);
