@@ -106,9 +106,11 @@ pub fn query_stats(context: &QueryContext) -> TempoQueryStats {
     TempoQueryStats { inspected_bytes, completed_jobs: 1, total_jobs: 1, ..TempoQueryStats::default() }
 }
 
-/// A query over its limits fails again on a retry, so the status must not be the one of a rate limit.
 pub fn failure_status(error: &QueryError) -> StatusCode {
     match error.reason {
+        // Clients take 404 for an unknown trace.
+        Reason::NotFound if error.unreadable_object().is_some() => StatusCode::INTERNAL_SERVER_ERROR,
+        // A query over its limits fails again on a retry, so the status must not be the one of a rate limit.
         Reason::OverLimit => StatusCode::UNPROCESSABLE_ENTITY,
         reason => transport::status::http_status(reason),
     }
@@ -148,6 +150,13 @@ mod tests {
             assert_eq!(body.trailers().map(|trailers| trailers["grpc-status"].clone()), status);
             assert_eq!(body.to_bytes(), want);
         }
+    }
+
+    #[test]
+    fn a_lost_object_is_no_unknown_trace() {
+        let unknown = QueryError::new(Reason::NotFound, "trace not found");
+        let lost = QueryError::from(objects::ObjectStorageError::NotFound { name: "blocks/a".into() });
+        assert_eq!([unknown, lost].map(|error| failure_status(&error).as_u16()), [404, 500]);
     }
 
     #[test]
