@@ -10,6 +10,7 @@
 mod alerting_copy;
 mod backup;
 mod deletes;
+mod initial_signals;
 mod released;
 mod secret_removal;
 mod service;

@@ -10,3 +10,4 @@ mod released_calls;
 
 pub use client::{ControlGroupClient, PartUpdate};
 pub use part_copy::{Confirmation, PartCopy, SharedPart, WatchOptions};
+pub use released_calls::ALL_SIGNALS_HEADER;

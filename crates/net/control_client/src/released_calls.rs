@@ -12,7 +12,8 @@ use placement::PlacementTable;
 use rule_leases::RuleLeases;
 use std::any::Any;
 use std::sync::Arc;
-use tonic::Status;
+use tonic::metadata::MetadataValue;
+use tonic::{Request, Status};
 use transport::ServiceLink;
 use transport::link::MAX_MESSAGE_BYTES;
 use transport::status::grpc_status;
@@ -99,13 +100,22 @@ async fn fetch(link: ServiceLink, own: &(dyn Any + Send + Sync), options: WatchO
     }
 }
 
+/// Marks the requests of members that can read parts with any signal. The first releases cannot, and do not send it.
+pub const ALL_SIGNALS_HEADER: &str = "ouro-all-signals";
+
+fn with_all_signals<T>(message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request.metadata_mut().insert(ALL_SIGNALS_HEADER, MetadataValue::from_static("true"));
+    request
+}
+
 async fn fetch_catalog(link: ServiceLink, own: &Catalog, options: WatchOptions) -> Result<FetchedPart, Status> {
     let confirmed = options.confirmation.is_required();
     // Leases and the id of the installation change without a new version.
     let known = if options.needs_all_changes || own.version() == 0 { u64::MAX } else { own.version() };
     let request = v1::CatalogRequest { at_least: options.min_version, known, confirmed };
     let mut client = ControlClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
-    let reply = client.catalog(request).await?.into_inner();
+    let reply = client.catalog(with_all_signals(request)).await?.into_inner();
     let is_newer = !reply.catalog.is_empty() && (confirmed || reply.version >= own.version());
     Ok(FetchedPart::new(is_newer.then(|| decode::<Catalog>(&reply.catalog)).transpose()?, confirmed))
 }
@@ -113,7 +123,7 @@ async fn fetch_catalog(link: ServiceLink, own: &Catalog, options: WatchOptions) 
 /// Waits for a newer version.
 async fn fetch_placement(link: ServiceLink, own: &PlacementTable) -> Result<FetchedPart, Status> {
     let known = own.version();
-    let reply = ControlClient::new(link).placement(v1::PlacementRequest { known }).await?.into_inner();
+    let reply = ControlClient::new(link).placement(with_all_signals(v1::PlacementRequest { known })).await?.into_inner();
     Ok(FetchedPart::new((reply.version > known).then(|| decode::<PlacementTable>(&reply.table)).transpose()?, false))
 }
 

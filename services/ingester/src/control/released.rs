@@ -1,6 +1,6 @@
 //! The calls of members that do not know the service `ControlPlane`: one set for each part. `mesh::access` checks roles.
 
-use super::{CATALOG_CONFIRM_TIMEOUT, CONFIRM_TIMEOUT, ControlReplica, deletes, run_blocking};
+use super::{CATALOG_CONFIRM_TIMEOUT, CONFIRM_TIMEOUT, ControlReplica, deletes, initial_signals, run_blocking};
 use alerting_store::AlertingStore;
 use bytes::Bytes;
 use catalog::Catalog;
@@ -51,6 +51,8 @@ impl Control for ControlReplica {
     }
 
     async fn catalog(&self, request: Request<v1::CatalogRequest>) -> Result<Response<v1::CatalogReply>> {
+        let encode: fn(&Catalog) -> Vec<u8> =
+            if initial_signals::gets_whole_catalog(&request) { Catalog::encode } else { initial_signals::encode_catalog };
         let v1::CatalogRequest { at_least, known, confirmed } = request.into_inner();
         if confirmed {
             self.confirm(CATALOG_CONFIRM_TIMEOUT).await.map_err(|error| error.status())?;
@@ -59,7 +61,7 @@ impl Control for ControlReplica {
         let version = catalog.version();
         let json = match version == known {
             true => Vec::new(),
-            false => run_blocking(move || catalog.encode()).await.map_err(|error| error.status())?,
+            false => run_blocking(move || encode(&catalog)).await.map_err(|error| error.status())?,
         };
         Ok(Response::new(v1::CatalogReply { version, catalog: json.into() }))
     }
@@ -70,10 +72,15 @@ impl Control for ControlReplica {
     }
 
     async fn placement(&self, request: Request<v1::PlacementRequest>) -> Result<Response<v1::PlacementReply>> {
-        let known = request.into_inner().known;
+        let known = request.get_ref().known;
+        let knows_all_signals = initial_signals::knows_all_signals(&request);
         let table = self.wait_for_newer::<PlacementTable>(known).await;
         let version = table.version();
-        let json = if version == known { Bytes::new() } else { table.encode().into() };
+        let json = match knows_all_signals {
+            _ if version == known => Bytes::new(),
+            true => table.encode().into(),
+            false => initial_signals::encode_placement(&table).into(),
+        };
         Ok(Response::new(v1::PlacementReply { version, table: json }))
     }
 }
