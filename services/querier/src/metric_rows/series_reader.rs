@@ -224,6 +224,7 @@ impl SignalReader for SeriesReader {
     }
 
     fn computed_series(&self, matchers: &[Matcher], range: TimeRange) -> Result<Vec<Labels>, QueryError> {
+        let range = self.spans.as_ref().map_or(range, |spans| spans.listed_range(range));
         Ok(self.span_families(matchers, range)?.iter().flat_map(CounterFamily::label_sets).collect())
     }
 }

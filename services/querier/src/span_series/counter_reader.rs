@@ -9,6 +9,9 @@ use model::{Matcher, SeriesSamples, TimeRange};
 use span_metrics::{CounterFamily, SpanCounterSelector};
 use std::sync::{Arc, Mutex, PoisonError};
 
+/// Lists of series and labels are often requested without a range, and must not read all counts that there are.
+const MAX_LISTED_MILLIS: i64 = 7 * 86_400_000;
+
 /// Counts that have all spans which start in a range.
 type CountsOfRange = (TimeRange, Arc<LoadedSpanCounts>);
 
@@ -65,6 +68,12 @@ impl SpanCounterReader {
                 Err(error) => vec![Err(error.into())],
             }
         }))
+    }
+
+    /// Returns the end of a range, whose series are listed.
+    pub fn listed_range(&self, range: TimeRange) -> TimeRange {
+        let TimeRange { min, max } = self.until_now(range);
+        TimeRange::new(min.max(max.saturating_sub(MAX_LISTED_MILLIS)), max)
     }
 
     fn until_now(&self, range: TimeRange) -> TimeRange {
