@@ -54,8 +54,7 @@ impl<'c> CountCell<'c> {
 
     fn is_valid(&self) -> bool {
         let add = |sum: u64, (class, count)| (usize::from(class) < CLASS_COUNT).then(|| sum.saturating_add(count));
-        intervals_of(TimeRange::ALL).contains(self.interval)
-            && self.classes().try_fold(0, add) == Some(self.count)
+        intervals_of(TimeRange::ALL).contains(self.interval) && self.classes().try_fold(0, add) == Some(self.count)
     }
 }
 

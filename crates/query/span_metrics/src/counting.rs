@@ -51,7 +51,9 @@ impl<'t> CountedColumns<'t> {
             resources: table.numbers(NumberField::Resource)?,
             names: table.texts(TextField::Name)?,
             trace_states: &states.codes,
-            extra_weights: (0..states.values.len() as u32).map(|code| ExtraWeight::of_trace_state(states.values.text(code))).collect(),
+            extra_weights: (0..states.values.len() as u32)
+                .map(|code| ExtraWeight::of_trace_state(states.values.text(code)))
+                .collect(),
             services: resource_names(table, SERVICE_NAME)?,
         })
     }
