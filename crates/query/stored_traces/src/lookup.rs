@@ -2,8 +2,8 @@
 
 use crate::budget::HeldBytes;
 use crate::error::{ReadResult, column_error, traceql_error};
-use crate::scan::joined_fragments::{JoinedFragments, count_trace_spans};
-use crate::scan::part_set::{MAX_BATCH_GROUPS, PartSet, SpanGroupId};
+use crate::scan::joined_fragments::{ChosenFragments, JoinedFragments, count_trace_spans};
+use crate::scan::part_set::{MAX_BATCH_GROUPS, PartSet};
 use crate::source::TraceSource;
 use eval::source::SourceError;
 use model::TimeRange;
@@ -42,12 +42,13 @@ pub fn find_trace(
 ) -> Result<EncodedTrace, SourceError> {
     let parts = PartSet::for_traces(source, range)?;
     let groups = parts.locate(&[id], TimeRange::ALL)?.concat();
-    parts.prefetch_all_columns(&groups[..groups.len().min(MAX_BATCH_GROUPS)]);
+    groups.iter().take(MAX_BATCH_GROUPS).for_each(|group| parts.prefetch_all_columns(*group));
+    let chosen: Vec<_> = groups.iter().map(|group| ChosenFragments { group: *group, ids: vec![id] }).collect();
     let memory = parts.new_charge();
     let trace = match count_trace_spans(&parts, &groups, &[id])?[0] {
         0 => EncodedTrace::default(),
-        spans if spans <= parts.limits.copied_spans => encode_small(&parts, &groups, id, filter, &memory)?,
-        spans => encode_large(&parts, &groups, id, filter, &memory).map_err(|error| {
+        spans if spans <= parts.limits.copied_spans => encode_small(&parts, &chosen, id, filter, &memory)?,
+        spans => encode_large(&parts, &chosen, id, filter, &memory).map_err(|error| {
             let text = format!("cannot read trace {id} with {spans} spans: {}", error.text);
             SourceError { text, ..error }
         })?,
@@ -58,12 +59,12 @@ pub fn find_trace(
 
 fn encode_small(
     parts: &PartSet<'_>,
-    groups: &[SpanGroupId],
+    chosen: &[ChosenFragments],
     id: TraceId,
     filter: Option<&TraceSpanFilter<'_>>,
     memory: &HeldBytes,
 ) -> ReadResult<EncodedTrace> {
-    let joined = JoinedFragments::copy(parts, groups, &[id])?;
+    let joined = JoinedFragments::copy(parts, chosen)?;
     let (rows, mut trace) = select_spans(parts, &joined.table, filter)?;
     write_spans(&joined.table, id, &rows, &mut trace.otlp, memory)?;
     Ok(trace)
@@ -72,20 +73,20 @@ fn encode_small(
 /// Orders and filters the trace by a few columns, and then writes the spans of one row group after the other.
 fn encode_large(
     parts: &PartSet<'_>,
-    groups: &[SpanGroupId],
+    chosen: &[ChosenFragments],
     id: TraceId,
     filter: Option<&TraceSpanFilter<'_>>,
     memory: &HeldBytes,
 ) -> ReadResult<EncodedTrace> {
-    let joined = JoinedFragments::gather(parts, groups, &[id])?;
+    let joined = JoinedFragments::gather(parts, chosen)?;
     let (rows, mut trace) = select_spans(parts, &joined.table, filter)?;
-    let mut group_rows = vec![Vec::new(); groups.len()];
+    let mut group_rows = vec![Vec::new(); chosen.len()];
     for (source, row) in rows.into_iter().map(|row| joined.table.source_of(row)) {
         group_rows[source as usize].push(row);
     }
     drop(joined);
-    for (group, rows) in groups.iter().zip(group_rows).filter(|(_, rows)| !rows.is_empty()) {
-        write_spans(&*parts.open(*group)?, id, &rows, &mut trace.otlp, memory)?;
+    for (fragments, rows) in chosen.iter().zip(group_rows).filter(|(_, rows)| !rows.is_empty()) {
+        write_spans(&*parts.open(fragments.group)?, id, &rows, &mut trace.otlp, memory)?;
     }
     Ok(trace)
 }

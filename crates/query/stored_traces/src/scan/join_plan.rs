@@ -1,10 +1,10 @@
 //! Divides traces into batches whose row groups fit into memory together.
 
-use super::joined_fragments::{JoinedFragments, count_trace_spans, fragments_of};
+use super::joined_fragments::{ChosenFragments, JoinedFragments, count_trace_spans, fragments_of};
 use super::part_set::{PartSet, SpanGroupId};
-use crate::error::ReadResult;
+use crate::error::{ReadResult, column_error};
 use spans::{SpanTable, TraceId};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) struct LocatedTrace {
     pub id: TraceId,
@@ -23,18 +23,22 @@ enum JoinMethod {
 
 pub(crate) struct JoinBatch {
     method: JoinMethod,
-    /// Sorted.
-    pub groups: Vec<SpanGroupId>,
-    /// Sorted.
-    ids: Vec<TraceId>,
+    /// Sorted by row group. These may have other fragments of a very long trace, which belong to another batch.
+    chosen: Vec<ChosenFragments>,
 }
 
 impl JoinBatch {
     fn new(method: JoinMethod, traces: &[LocatedTrace]) -> JoinBatch {
-        let groups: BTreeSet<SpanGroupId> = traces.iter().flat_map(|trace| &trace.groups).copied().collect();
-        let mut ids: Vec<TraceId> = traces.iter().map(|trace| trace.id).collect();
-        ids.sort_unstable();
-        JoinBatch { method, groups: groups.into_iter().collect(), ids }
+        let mut by_group: BTreeMap<SpanGroupId, Vec<TraceId>> = BTreeMap::new();
+        for trace in traces {
+            trace.groups.iter().for_each(|group| by_group.entry(*group).or_default().push(trace.id));
+        }
+        by_group.values_mut().for_each(|ids| ids.sort_unstable());
+        JoinBatch { method, chosen: by_group.into_iter().map(|(group, ids)| ChosenFragments { group, ids }).collect() }
+    }
+
+    pub fn groups(&self) -> impl Iterator<Item = SpanGroupId> {
+        self.chosen.iter().map(|fragments| fragments.group)
     }
 
     /// Passes a table in which the traces are whole, and the positions of their fragments.
@@ -43,14 +47,18 @@ impl JoinBatch {
         parts: &PartSet<'_>,
         visit: impl Fn(&dyn SpanTable, Vec<u32>) -> ReadResult<()>,
     ) -> ReadResult<()> {
-        let visit_table = |table: &dyn SpanTable| {
-            visit(table, fragments_of(table, &self.ids)?.map(|(position, _)| position).collect())
+        let joined = match self.method {
+            JoinMethod::InPlace => {
+                let ChosenFragments { group, ids } = &self.chosen[0];
+                let table = parts.open(*group)?;
+                let positions = fragments_of(&*table, ids)?.map(|(position, _)| position).collect();
+                return visit(&*table, positions);
+            }
+            JoinMethod::Gather => JoinedFragments::gather(parts, &self.chosen)?,
+            JoinMethod::Copy => JoinedFragments::copy(parts, &self.chosen)?,
         };
-        match self.method {
-            JoinMethod::InPlace => visit_table(&*parts.open(self.groups[0])?),
-            JoinMethod::Gather => visit_table(&JoinedFragments::gather(parts, &self.groups, &self.ids)?.table),
-            JoinMethod::Copy => visit_table(&JoinedFragments::copy(parts, &self.groups, &self.ids)?.table),
-        }
+        let count = joined.table.fragments().map_err(column_error)?.len();
+        visit(&joined.table, (0..count as u32).collect())
     }
 }
 
@@ -84,10 +92,11 @@ fn plan_compact(parts: &PartSet<'_>, mut traces: &[LocatedTrace], joins: &mut Ve
 
 fn plan_scattered(parts: &PartSet<'_>, mut traces: Vec<LocatedTrace>, joins: &mut Vec<JoinBatch>) -> ReadResult<()> {
     traces.sort_unstable_by_key(|trace| trace.id);
-    let all = JoinBatch::new(JoinMethod::Copy, &traces);
+    let groups: Vec<SpanGroupId> = JoinBatch::new(JoinMethod::Copy, &traces).groups().collect();
+    let ids: Vec<TraceId> = traces.iter().map(|trace| trace.id).collect();
     let mut batch = Vec::new();
     let mut batch_spans = 0;
-    for (trace, spans) in traces.into_iter().zip(count_trace_spans(parts, &all.groups, &all.ids)?) {
+    for (trace, spans) in traces.into_iter().zip(count_trace_spans(parts, &groups, &ids)?) {
         if spans > parts.limits.copied_spans {
             joins.push(JoinBatch::new(JoinMethod::Gather, &[trace]));
             continue;

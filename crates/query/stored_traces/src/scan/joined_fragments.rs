@@ -13,6 +13,13 @@ const GATHERED_SPAN_BYTES: usize = 128;
 /// The bytes of a span in all columns of numbers, before and after it is ordered.
 const COPIED_SPAN_BYTES: usize = 400;
 
+/// Some fragments of one row group.
+pub(crate) struct ChosenFragments {
+    pub group: SpanGroupId,
+    /// Sorted.
+    pub ids: Vec<TraceId>,
+}
+
 pub(crate) struct JoinedFragments {
     pub table: GatheredSpans,
     _memory: HeldBytes,
@@ -20,12 +27,12 @@ pub(crate) struct JoinedFragments {
 
 impl JoinedFragments {
     /// Reads only the columns that are requested later, but keeps all row groups open. They are the sources of the table,
-    /// in their order. `ids` must be sorted.
-    pub fn gather(parts: &PartSet<'_>, groups: &[SpanGroupId], ids: &[TraceId]) -> ReadResult<JoinedFragments> {
+    /// in their order.
+    pub fn gather(parts: &PartSet<'_>, chosen: &[ChosenFragments]) -> ReadResult<JoinedFragments> {
         let memory = parts.new_charge();
         let mut sources: Vec<Arc<dyn SpanColumns>> = Vec::new();
         let mut runs = Vec::new();
-        for (source, group) in (0..).zip(groups) {
+        for (source, ChosenFragments { group, ids }) in (0..).zip(chosen) {
             let table = parts.open(*group)?;
             runs.extend(fragments_of(&*table, ids)?.map(|(_, fragment)| SpanRun::of_fragment(source, fragment)));
             sources.push(table);
@@ -34,14 +41,14 @@ impl JoinedFragments {
         Ok(JoinedFragments { table: GatheredSpans::new(sources, runs).map_err(column_error)?, _memory: memory })
     }
 
-    /// Reads all columns, but of one row group at a time. `ids` must be sorted.
-    pub fn copy(parts: &PartSet<'_>, groups: &[SpanGroupId], ids: &[TraceId]) -> ReadResult<JoinedFragments> {
+    /// Reads all columns, but of one row group at a time.
+    pub fn copy(parts: &PartSet<'_>, chosen: &[ChosenFragments]) -> ReadResult<JoinedFragments> {
         let memory = parts.new_charge();
         let mut batch = SpanBatch::default();
         let mut request = Vec::new();
-        for groups in groups.chunks(MAX_BATCH_GROUPS) {
-            parts.prefetch_all_columns(groups);
-            for group in groups {
+        for chosen in chosen.chunks(MAX_BATCH_GROUPS) {
+            chosen.iter().for_each(|fragments| parts.prefetch_all_columns(fragments.group));
+            for ChosenFragments { group, ids } in chosen {
                 request.clear();
                 let spans = write_traces(&*parts.open(*group)?, ids, &mut request)?;
                 memory.add(2 * request.len() + spans * COPIED_SPAN_BYTES)?;

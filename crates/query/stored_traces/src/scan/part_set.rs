@@ -158,9 +158,9 @@ impl<'s> PartSet<'s> {
         self.readahead.announce(runs.collect());
     }
 
-    /// Starts reading all columns of row groups.
-    pub fn prefetch_all_columns(&self, groups: &[SpanGroupId]) {
-        groups.iter().for_each(|id| self.parts[id.part as usize].reader().prefetch_row_group(id.group as usize));
+    /// Starts reading all columns of a row group.
+    pub fn prefetch_all_columns(&self, id: SpanGroupId) {
+        self.parts[id.part as usize].reader().prefetch_row_group(id.group as usize);
     }
 
     pub fn open(&self, id: SpanGroupId) -> ReadResult<Arc<dyn SpanTable>> {

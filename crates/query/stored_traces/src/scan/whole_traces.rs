@@ -6,7 +6,7 @@
 //!
 //! A trace that is longer than the maximum duration can be passed in pieces, but none of its spans is passed twice.
 
-use super::join_plan::{LocatedTrace, plan_joins};
+use super::join_plan::{JoinBatch, LocatedTrace, plan_joins};
 use super::part_set::{BATCH_GROWTH, MAX_BATCH_GROUPS, PartSet, SpanGroupId};
 use crate::budget::HeldBytes;
 use crate::error::{ReadResult, column_error, traceql_error};
@@ -167,7 +167,7 @@ impl<'s> WholeTraceScan<'s> {
         let parts = self.parts;
         let joins = plan_joins(parts, traces)?;
         for joins in joins.chunks(MAX_BATCH_GROUPS) {
-            parts.announce(joins.iter().flat_map(|join| &join.groups).take(2 * MAX_BATCH_GROUPS).copied().collect());
+            parts.announce(joins.iter().flat_map(JoinBatch::groups).take(2 * MAX_BATCH_GROUPS).collect());
             parts.run_tasks(joins.len(), &|task| {
                 joins[task].run(parts, |table, fragments| self.visit_in_range(table, fragments))
             })?;

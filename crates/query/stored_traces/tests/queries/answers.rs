@@ -46,9 +46,15 @@ fn a_search_returns_the_newest_traces_with_a_span_in_the_range() {
 
 #[test]
 fn each_span_of_a_trace_longer_than_the_maximum_duration_is_visited_once() {
-    for starts in [&[(1, 0), (2, 600), (1, 1300)][..], &[(1, 0), (1, 900), (1, 1800), (1, 2700)]] {
+    // The trace and the start of each span. Spans with the same start share a part.
+    for starts in [
+        &[(1, 0), (2, 600), (1, 1300)][..],
+        &[(1, 0), (1, 900), (1, 1800), (1, 2700)],
+        &[(1, 900), (2, 900), (1, 1800), (2, 1800), (1, 2700), (3, 9000)],
+    ] {
         let spans = Vec::from_iter((1..).zip(starts).map(|(id, (trace, start))| span(*trace, id, 0, "a", *start)));
-        let source = MemoryTraces::scattered(&spans);
+        let parts = spans.chunk_by(|a, b| a.start == b.start).map(|spans| vec![spans.to_vec()]);
+        let source = MemoryTraces::new(&Vec::from_iter(parts));
         let counts = ouro_stored_traces::visit_whole_matches(
             &source,
             None,
