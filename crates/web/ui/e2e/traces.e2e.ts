@@ -32,7 +32,7 @@ function request(n: number): TestTrace {
   const attributes = { zone: isSlow ? "b" : "a" };
   const root: TestSpan = {
     id: 1,
-    name: n % 4 < 2 ? "GET /cart" : "GET /",
+    name: n % 3 > 0 ? "GET /cart" : "GET /",
     kind: "SERVER",
     time: [0, isSlow ? 900 : 20],
     attributes,
@@ -115,7 +115,7 @@ test("controls write the query, and the comparison names what slow requests do a
   await page.getByLabel("Operation").selectOption("GET /cart");
   await page.getByLabel("Duration", { exact: true }).selectOption("500ms");
   await pollQuery(page).toBe('{ resource.service.name = "shop" && name = "GET /cart" && duration > 500ms }');
-  await page.getByText("10 traces").waitFor();
+  await page.getByText("13 traces").waitFor();
   await checkPage(page);
 
   await click(button(page, "What differs?"));
