@@ -188,6 +188,16 @@ fn a_trace_larger_than_row_groups_stays_whole_in_fragments() {
 }
 
 #[test]
+fn a_trace_of_large_spans_does_not_make_a_large_row_group() {
+    let large = |id: u64| span(1, id).with("text", PlainValue::Text(format!("{id:01000}")));
+    let mut merge = TestMerge::new(100);
+    merge.settings.row_group = ByteSize(4000);
+    let merged = merge.run(&merge.run(&[part_of(&(1..=15).map(large).collect::<Vec<_>>(), 3)]));
+    assert_eq!(span_ids(&merged).len(), 15);
+    assert!(tables_of(&merged).iter().all(|table| table.meta().raw_bytes <= 8000));
+}
+
+#[test]
 fn missing_rows_fail_the_merge() {
     let inputs = [part_of(&[span(1, 1), span(1, 2)], 8), part_of(&[span(1, 2)], 8)];
     assert_eq!(TestMerge::new(8).try_run(&inputs, Some(3)).expect("one is a duplicate")[0].rows, 2);
@@ -245,7 +255,7 @@ fn counts_outlast_sampled_spans_until_they_expire_or_are_deleted() {
     let sampled = TestMerge::sampling(8, "", 0.0).run(&[part_of(&[span(1, 100), span(2, 200)], 8)]);
     let check = |merge: TestMerge, want: [bool; 2]| {
         let merged = merge.run(&sampled);
-        assert!(merged.iter().all(|part| part.rows == 0 && counts_of(part).has_sampled_out()));
+        assert!(merged.iter().all(|part| part.rows == 0 && part.raw_bytes > 0 && counts_of(part).has_sampled_out()));
         assert_eq!([100, 200].map(|second| merged.iter().any(|part| part.times.contains(second * SECOND))), want);
     };
     check(TestMerge::new(8), [true, true]);

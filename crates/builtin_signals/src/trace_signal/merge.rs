@@ -53,6 +53,8 @@ impl MergedSpanPart {
         let mut part = self.writer.finish(tenant.clone())?;
         if counts.has_sampled_out() {
             part.times = part.times.union(counts.time_range());
+            // Otherwise a sampled block would look small, and merges would hold the counts of too many.
+            part.raw_bytes += counts.memory_bytes() as u64;
         } else if part.rows == 0 {
             return Ok(None);
         }

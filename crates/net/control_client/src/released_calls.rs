@@ -123,7 +123,8 @@ async fn fetch_catalog(link: ServiceLink, own: &Catalog, options: WatchOptions) 
 /// Waits for a newer version.
 async fn fetch_placement(link: ServiceLink, own: &PlacementTable) -> Result<FetchedPart, Status> {
     let known = own.version();
-    let reply = ControlClient::new(link).placement(with_all_signals(v1::PlacementRequest { known })).await?.into_inner();
+    let reply =
+        ControlClient::new(link).placement(with_all_signals(v1::PlacementRequest { known })).await?.into_inner();
     Ok(FetchedPart::new((reply.version > known).then(|| decode::<PlacementTable>(&reply.table)).transpose()?, false))
 }
 

@@ -10,7 +10,7 @@ use std::collections::HashMap;
 const MAX_FRAGMENTS_PER_PASS: u64 = 2 << 20;
 /// Further traces are not joined. The map then takes about 35 MiB.
 const MAX_SPLIT_TRACES: usize = 3 << 19;
-/// A trace stays in fragments if it has more spans than this many row groups.
+/// A trace stays in fragments if it has more spans or bytes than this many row groups.
 const MAX_TRACE_GROUPS: u64 = 2;
 
 /// Two traces with the same hash count as one, which only delays one of them.
@@ -33,6 +33,8 @@ struct FragmentEntry {
     hash: u64,
     position: u32,
     spans: u32,
+    /// Its share of its row group's size, or all of a row group that is too large to grow.
+    bytes: u64,
 }
 
 impl SplitTraces {
@@ -43,13 +45,16 @@ impl SplitTraces {
         let fragments: u64 = groups.iter().map(|(input, group)| u64::from(input.row_groups()[*group].traces)).sum();
         let passes = fragments.div_ceil(MAX_FRAGMENTS_PER_PASS);
         let max_spans = MAX_TRACE_GROUPS * u64::from(settings.group_rows);
+        let max_bytes = MAX_TRACE_GROUPS.saturating_mul(settings.row_group.0);
         let mut found = SplitTraces::default();
         for pass in 0..passes {
-            let entries = read_fragments(groups, |hash| hash % passes == pass)?;
+            let entries = read_fragments(groups, max_bytes, |hash| hash % passes == pass)?;
             for of_trace in entries.chunk_by(|a, b| a.hash == b.hash) {
                 if let [_, .., last] = of_trace {
                     let spans: u64 = of_trace.iter().map(|entry| u64::from(entry.spans)).sum();
-                    found.insert(last.hash, SplitTrace { last_position: last.position, is_joined: spans <= max_spans });
+                    let bytes = of_trace.iter().map(|entry| entry.bytes).fold(0, u64::saturating_add);
+                    let is_joined = spans <= max_spans && bytes <= max_bytes;
+                    found.insert(last.hash, SplitTrace { last_position: last.position, is_joined });
                 }
             }
         }
@@ -82,14 +87,19 @@ impl SplitTraces {
 /// Returns the fragments with a wanted hash, sorted.
 fn read_fragments(
     groups: &[(TracePartReader, usize)],
+    max_bytes: u64,
     is_wanted: impl Fn(u64) -> bool,
 ) -> Result<Vec<FragmentEntry>, TraceStoreError> {
     let mut entries = Vec::new();
     for (position, (input, group)) in (0..).zip(groups) {
+        let meta = input.row_groups()[*group];
+        let span_bytes = meta.raw_bytes / u64::from(meta.spans.max(1));
         for fragment in input.row_group(*group)?.fragments()? {
             let hash = fragment.id.stable_hash();
             if is_wanted(hash) {
-                entries.push(FragmentEntry { hash, position, spans: fragment.rows.len() as u32 });
+                let spans = fragment.rows.len() as u32;
+                let bytes = if meta.raw_bytes > max_bytes { meta.raw_bytes } else { span_bytes * u64::from(spans) };
+                entries.push(FragmentEntry { hash, position, spans, bytes });
             }
         }
     }
