@@ -9,7 +9,7 @@ use crate::merger::BlockMerger;
 use crate::orphans::{self, UnnamedObjects};
 use crate::retention;
 use crate::shard_heads;
-use crate::tenant_deletion::deletes_tenant;
+use crate::tenant_deletion::find_missing_request;
 use crate::tenant_removal::TenantRemovals;
 use catalog::object_name::OBJECT_FOLDERS;
 use catalog::{Catalog, CatalogCommand, CatalogReply};
@@ -136,6 +136,12 @@ impl BucketJanitor {
             return Ok(());
         }
         let shards = shard_heads::known_shards(&self.directory)?;
+        let missing =
+            due.requests().find_map(|(tenant, request)| find_missing_request(&catalog, tenant, request, shards));
+        if let Some(command) = missing {
+            // Without it, the other requests would finish as if the deletion of the tenant had been cancelled.
+            return control.propose(&CatalogCommand::Delete { command, epoch: Some(lease.epoch) }).await.map(drop);
+        }
         let mut clear = Vec::new();
         for (tenant, request) in due.requests() {
             // This check is cheap, so it comes before asking the heads.
@@ -148,7 +154,8 @@ impl BucketJanitor {
         let catalog = self.current_catalog(lease).await?;
         clear.retain(|(tenant, request)| !due_deletes::has_rows_left(&catalog, tenant, request));
         let mut deleted_tenants = HashMap::new();
-        for (tenant, _) in due.requests().filter(|(tenant, request)| deletes_tenant(&catalog, tenant, request, shards))
+        for (tenant, _) in
+            due.requests().filter(|(tenant, request)| catalog.deletes().deletes_tenant(tenant, request, shards))
         {
             // Requests with a selector must be processed first, so that the removal drops them.
             let mut open = catalog.deletes().tenant_requests(tenant).iter().filter(|request| request.is_open());
@@ -158,8 +165,9 @@ impl BucketJanitor {
             deleted_tenants.insert(tenant.clone(), has_no_rows);
         }
         let removed = self.removals.advance(&merger, &deleted_tenants).await;
-        clear
-            .retain(|(tenant, request)| !deletes_tenant(&catalog, tenant, request, shards) || removed.contains(tenant));
+        clear.retain(|(tenant, request)| {
+            !catalog.deletes().deletes_tenant(tenant, request, shards) || removed.contains(tenant)
+        });
         if clear.is_empty() {
             return Ok(());
         }

@@ -17,7 +17,7 @@ use catalog::Catalog;
 use catalog::object_name::LINK_FOLDER;
 use deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
 use model::clock::unix_millis;
-use model::{ShardCounts, Signal, TenantId, TimeRange};
+use model::{ShardCounts, Signal, TenantId};
 use serde::Serialize;
 use tenancy::RequestCaller;
 
@@ -45,10 +45,7 @@ pub async fn delete_tenant(
 async fn request_deletion(compactor: &Compactor, tenant: &TenantId) -> Result<(), CompactorError> {
     let created = unix_millis();
     for signal in known_shards(&compactor.directory)?.signals() {
-        let tenant = tenant.clone();
-        let end = created.saturating_mul(signal.units_per_milli());
-        let command = DeleteCommand::Request { tenant, signal, query: String::new(), start: i64::MIN, end, created };
-        match compactor.commit_delete(command).await? {
+        match compactor.commit_delete(request_all_rows(tenant, signal, created)).await? {
             DeleteReply::Accepted { .. } => {}
             other => return Err(CompactorError::Refused(format!("{other:?}"))),
         }
@@ -56,21 +53,26 @@ async fn request_deletion(compactor: &Compactor, tenant: &TenantId) -> Result<()
     delete_documents(&compactor.merger.store, LINK_FOLDER, tenant).await
 }
 
-/// Whether a request belongs to a deletion of its tenant that was not cancelled. A later signal needs a request only if the
-/// tenant has stored rows of it from that time, since an upgrade can give the signal its first shards afterwards.
-pub fn deletes_tenant(catalog: &Catalog, tenant: &TenantId, request: &DeleteRequest, shards: ShardCounts) -> bool {
-    let has_earlier_rows = |signal: Signal| {
-        let earlier = TimeRange::new(i64::MIN, request.created.saturating_mul(signal.units_per_milli()));
-        catalog.segments().any(|segment| segment.shard.signal == signal && segment.has_rows(tenant, earlier))
-            || catalog.tenant_blocks(tenant, signal).iter().any(|block| block.has_rows(tenant, earlier))
-    };
-    let needed = shards.signals().filter(|signal| signal.is_initial() || has_earlier_rows(*signal));
-    request.is_whole_tenant()
-        && catalog.deletes().deletes_tenant(
-            tenant,
-            request,
-            needed.map(|signal| (signal, shards.count(signal))).collect(),
-        )
+/// Returns a request that the deletion of a tenant lacks, because its signal got its first shards later. `request` is any
+/// open request of the tenant.
+pub fn find_missing_request(
+    catalog: &Catalog,
+    tenant: &TenantId,
+    request: &DeleteRequest,
+    shards: ShardCounts,
+) -> Option<DeleteCommand> {
+    let initial: ShardCounts = Signal::INITIAL.into_iter().map(|signal| (signal, 1)).collect();
+    let covers = |shards| catalog.deletes().deletes_tenant(tenant, request, shards);
+    if !covers(initial) {
+        return None;
+    }
+    let signal = shards.signals().find(|signal| !covers(initial.with_count(*signal, 1)))?;
+    Some(request_all_rows(tenant, signal, request.created))
+}
+
+fn request_all_rows(tenant: &TenantId, signal: Signal, created: i64) -> DeleteCommand {
+    let end = created.saturating_mul(signal.units_per_milli());
+    DeleteCommand::Request { tenant: tenant.clone(), signal, query: String::new(), start: i64::MIN, end, created }
 }
 
 /// `GET /compactor/delete_tenant_status`
@@ -132,23 +134,23 @@ mod tests {
     use crate::test_catalogs::{catalog_with, replace_by_block, segment_entry};
 
     #[test]
-    fn a_deletion_continues_when_a_signal_gets_its_first_shards() {
-        let check = |segments: Vec<catalog::SegmentEntry>, want: bool| {
-            let mut catalog = catalog_with(segments);
+    fn a_deletion_is_extended_to_a_signal_that_gets_its_first_shards() {
+        let check = |requested: &[Signal], want: Option<Signal>| {
+            let mut catalog = Catalog::default();
             let tenant = TenantId::new("a").expect("a name");
-            for signal in Signal::INITIAL {
-                let tenant = tenant.clone();
-                let query = String::new();
-                let command = DeleteCommand::Request { tenant, signal, query, start: i64::MIN, end: 9, created: 7 };
+            for signal in requested {
+                let command = request_all_rows(&tenant, *signal, 7);
                 catalog.apply(&catalog::CatalogCommand::Delete { command, epoch: None }.encode());
             }
             let request = &catalog.deletes().tenant_requests(&tenant)[0];
             let shards = ShardCounts::default().with_count(Signal::Traces, 1);
-            assert_eq!(deletes_tenant(&catalog, &tenant, request, shards), want);
+            let want = want.map(|signal| request_all_rows(&tenant, signal, 7));
+            assert_eq!(find_missing_request(&catalog, &tenant, request, shards), want);
         };
-        check(Vec::new(), true);
-        // The request for these spans was cancelled.
-        check(vec![segment_entry(Signal::Traces, 0, 0, 0)], false);
+        check(&Signal::INITIAL, Some(Signal::Traces));
+        check(&Signal::BUILT_IN, None);
+        // The request for metrics was cancelled.
+        check(&[Signal::Logs], None);
     }
 
     #[test]
