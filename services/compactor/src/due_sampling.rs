@@ -13,6 +13,7 @@ pub struct DueSampling {
     rules: BTreeMap<TenantId, BTreeMap<Signal, SamplingRule>>,
     /// In Unix milliseconds.
     now: i64,
+    flush_margin: Duration,
 }
 
 /// What a merge does about sampling. Its blocks count as sampled either way.
@@ -24,10 +25,11 @@ pub struct MergeSampling {
 }
 
 impl DueSampling {
-    /// `now` is in Unix milliseconds.
+    /// `now` is in Unix milliseconds. A row is in the catalog at most `flush_margin` after it has arrived.
     pub fn new(
         catalog: &Catalog,
         now: i64,
+        flush_margin: Duration,
         rule_of: impl Fn(&TenantId, Signal) -> Option<SamplingRule>,
     ) -> DueSampling {
         let mut rules: BTreeMap<TenantId, BTreeMap<Signal, SamplingRule>> = BTreeMap::new();
@@ -36,7 +38,7 @@ impl DueSampling {
                 rules.entry(tenant.clone()).or_default().insert(signal, rule);
             }
         }
-        DueSampling { rules, now }
+        DueSampling { rules, now, flush_margin }
     }
 
     fn rule(&self, block: &BlockEntry) -> Option<SamplingRule> {
@@ -51,7 +53,9 @@ impl DueSampling {
     pub fn is_due(&self, block: &BlockEntry) -> bool {
         // The time of the flush counts too, so that one row from a wrong clock does not spare a block for years.
         let newest = block.max.div_euclid(block.signal.units_per_milli()).min(block.created);
-        let is_old = |rule: SamplingRule| newest < self.now.saturating_sub(to_millis(rule.after));
+        // Until then, rows that must be kept together with its own can still arrive.
+        let min_age = |rule: SamplingRule| rule.after.max(rule.reach.saturating_add(self.flush_margin));
+        let is_old = |rule: SamplingRule| newest < self.now.saturating_sub(to_millis(min_age(rule)));
         self.is_unsampled(block) && self.rule(block).is_some_and(is_old)
     }
 
@@ -111,7 +115,7 @@ mod tests {
     #[test]
     fn old_blocks_are_sampled_once_for_each_rule() {
         let check = |blocks: &[(i64, i64, u64)], want: Option<bool>| {
-            let due = DueSampling::new(&test_catalog(), 1000, |_, _| Some(RULE));
+            let due = DueSampling::new(&test_catalog(), 1000, Duration::ZERO, |_, _| Some(RULE));
             assert_eq!(due.for_merge(&inputs_of(blocks)).map(|sampling| sampling.is_needed), want, "{blocks:?}");
         };
         check(&[(899, 950, 0)], Some(true));
@@ -121,7 +125,17 @@ mod tests {
         check(&[(899, 899, 6)], Some(true));
         check(&[(899, 899, 7), (899, 899, 0)], Some(true));
         check(&[(899, 899, 7), (950, 950, 0)], None);
-        assert_eq!(DueSampling::new(&test_catalog(), 1000, |_, _| None).for_merge(&inputs_of(&[(1, 1, 0)])), None);
+        assert_eq!(
+            DueSampling::new(&test_catalog(), 1000, Duration::ZERO, |_, _| None).for_merge(&inputs_of(&[(1, 1, 0)])),
+            None
+        );
+    }
+
+    #[test]
+    fn a_block_waits_for_rows_within_reach() {
+        let rule = SamplingRule { reach: Duration::from_millis(200), ..RULE };
+        let due = DueSampling::new(&test_catalog(), 1000, Duration::from_millis(50), |_, _| Some(rule));
+        assert_eq!([749, 750].map(|newest| due.is_due(&inputs_of(&[(newest, 999, 0)]).blocks[0])), [true, false]);
     }
 
     #[test]

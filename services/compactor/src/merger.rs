@@ -58,7 +58,7 @@ impl BlockMerger {
         let due = DueDeletes::new(catalog.deletes(), unix_millis(), self.settings.delete_delay);
         let retention = |tenant: &TenantId| self.limits.tenant_limits(tenant).retention.clone();
         let mut due = due.with_retention(catalog, unix_millis(), retention);
-        due.sampling = DueSampling::new(catalog, unix_millis(), |tenant, signal| {
+        due.sampling = DueSampling::new(catalog, unix_millis(), self.settings.segment_age, |tenant, signal| {
             self.signals.get(signal).ok()?.sampling_rule(&self.limits.tenant_limits(tenant))
         });
         Arc::new(due)

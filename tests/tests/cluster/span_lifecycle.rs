@@ -82,7 +82,7 @@ async fn old_traces_are_sampled_whole_and_spans_are_deleted() {
         crate::new_home(&format!("{COMPACTOR_SETTINGS}delete_delay = \"0s\"\n{limits}").replace("\"4s\"", "\"200ms\""));
     let process = home.start();
     let client = process.client();
-    let mut spans = spans_of(0..8, now_ms() - 2 * 3_600_000);
+    let mut spans = spans_of(0..8, now_ms() - 8 * 3_600_000);
     for failed in &mut spans[4..6] {
         failed.status = SpanStatus::Error;
     }

@@ -51,8 +51,11 @@ impl Control for ControlReplica {
     }
 
     async fn catalog(&self, request: Request<v1::CatalogRequest>) -> Result<Response<v1::CatalogReply>> {
-        let encode: fn(&Catalog) -> Vec<u8> =
-            if initial_signals::gets_whole_catalog(&request) { Catalog::encode } else { initial_signals::encode_catalog };
+        let encode: fn(&Catalog) -> Vec<u8> = if initial_signals::gets_whole_catalog(&request) {
+            Catalog::encode
+        } else {
+            initial_signals::encode_catalog
+        };
         let v1::CatalogRequest { at_least, known, confirmed } = request.into_inner();
         if confirmed {
             self.confirm(CATALOG_CONFIRM_TIMEOUT).await.map_err(|error| error.status())?;
