@@ -1,7 +1,7 @@
 //! Merges a tenant's spans: drops those that are expired, deleted or sampled out, counts them, and checks that none is lost.
 
 use super::counts::read_counts;
-use super::sampling::TraceSampler;
+use super::sampling::MergeSampler;
 use crate::error::BuiltinSignalError;
 use block::TenantPart;
 use delete_filter::HiddenSpans;
@@ -21,7 +21,7 @@ pub struct TraceMerge {
     retained: TimeRange,
     hidden: HiddenSpans,
     joiner: FragmentJoiner,
-    sampler: Option<TraceSampler>,
+    sampler: Option<MergeSampler>,
     packer: RowGroupPacker,
     /// The counts of the spans that earlier merges have sampled out. The last part gets them.
     earlier_sampled_out: SpanCounts,
@@ -76,7 +76,7 @@ impl TraceMerge {
             settings: settings.clone(),
             retained: request.range,
             joiner: FragmentJoiner::new(inputs, settings)?,
-            sampler: TraceSampler::for_merge(inputs, request)?,
+            sampler: MergeSampler::for_merge(inputs, request)?,
             packer: RowGroupPacker::new(settings),
             earlier_sampled_out: read_sampled_out(inputs, &dimensions, &hidden.counted_ranges(request.range))?,
             part_bytes: request.part_bytes,

@@ -64,7 +64,7 @@ pub fn sampling_rule(limits: &TraceLimits) -> Option<SamplingRule> {
     })
 }
 
-pub struct TraceSampler {
+pub struct MergeSampler {
     policy: SamplingPolicy,
     /// The hashes, as indexes have them, of the traces that other objects may have too.
     shared_traces: HashSet<u64>,
@@ -75,16 +75,16 @@ pub struct SampledTraces {
     pub dropped: GatheredSpans,
 }
 
-impl TraceSampler {
+impl MergeSampler {
     /// Returns `None` if the merge keeps all traces. Blocks.
     pub fn for_merge(
         inputs: &[TracePartReader],
         request: &MergeRequest<'_>,
-    ) -> Result<Option<TraceSampler>, BuiltinSignalError> {
+    ) -> Result<Option<MergeSampler>, BuiltinSignalError> {
         let Some(neighbours) = request.sampling_neighbours else { return Ok(None) };
         let why = match SamplingPolicy::parse(&request.limits.traces.sampling) {
             Ok(policy) => match find_shared_traces(inputs, neighbours) {
-                Ok(shared_traces) => return Ok(Some(TraceSampler { policy, shared_traces })),
+                Ok(shared_traces) => return Ok(Some(MergeSampler { policy, shared_traces })),
                 Err(error) if matches!(error.reason(), Reason::Unavailable | Reason::Timeout) => {
                     return Err(error.into());
                 }

@@ -26,7 +26,7 @@ impl SpanCounter for TallyCounter {
     }
 }
 
-struct TestHead {
+struct SpanTestHead {
     head: TraceHead,
     index: u64,
     /// How often a body was read from the journal.
@@ -53,12 +53,12 @@ fn header_of(name: &str, body: &[u8], rows: usize) -> BatchHeader {
     }
 }
 
-impl TestHead {
-    fn new(group_rows: u32, pool_bytes: u64) -> TestHead {
+impl SpanTestHead {
+    fn new(group_rows: u32, pool_bytes: u64) -> SpanTestHead {
         let settings = TraceStoreSettings { group_rows, verify: false, ..TraceStoreSettings::default() };
         let pool = Arc::new(HeadPartPool::new(ByteSize(pool_bytes)));
         let head = TraceHead::new(SpanEncoder { settings, pool, counter: Box::new(TallyCounter) });
-        TestHead { head, index: 0, reads: Arc::default() }
+        SpanTestHead { head, index: 0, reads: Arc::default() }
     }
 
     fn push(&mut self, name: &str, spans: &[PlainSpan]) {
@@ -116,7 +116,7 @@ fn span_ids(parts: &[TracePartReader]) -> Vec<u64> {
 }
 
 #[derive(Debug, Clone)]
-enum HeadStep {
+enum SpanHeadStep {
     Push { tenant: usize, spans: u64 },
     Query,
     Tasks,
@@ -124,39 +124,39 @@ enum HeadStep {
     Flush,
 }
 
-fn any_step() -> impl Strategy<Value = HeadStep> {
+fn any_step() -> impl Strategy<Value = SpanHeadStep> {
     prop_oneof![
-        6 => (0..2usize, 1..20u64).prop_map(|(tenant, spans)| HeadStep::Push { tenant, spans }),
-        3 => Just(HeadStep::Query),
-        2 => Just(HeadStep::Tasks),
-        1 => Just(HeadStep::Freeze),
-        1 => Just(HeadStep::Flush),
+        6 => (0..2usize, 1..20u64).prop_map(|(tenant, spans)| SpanHeadStep::Push { tenant, spans }),
+        3 => Just(SpanHeadStep::Query),
+        2 => Just(SpanHeadStep::Tasks),
+        1 => Just(SpanHeadStep::Freeze),
+        1 => Just(SpanHeadStep::Flush),
     ]
 }
 
-fn check_steps(steps: &[HeadStep], pool_bytes: u64) {
+fn check_steps(steps: &[SpanHeadStep], pool_bytes: u64) {
     const TENANTS: [&str; 2] = ["a", "b"];
-    let mut test = TestHead::new(16, pool_bytes);
+    let mut test = SpanTestHead::new(16, pool_bytes);
     let mut sent: [Vec<u64>; 2] = Default::default();
     let mut frozen: Vec<(u64, FrozenSpans)> = Vec::new();
     let mut flushed: Vec<TenantPart> = Vec::new();
     let mut next_id = 1;
-    for step in steps.iter().chain(&[HeadStep::Freeze, HeadStep::Flush, HeadStep::Query]) {
+    for step in steps.iter().chain(&[SpanHeadStep::Freeze, SpanHeadStep::Flush, SpanHeadStep::Query]) {
         match *step {
-            HeadStep::Push { tenant, spans } => {
+            SpanHeadStep::Push { tenant, spans } => {
                 test.push(TENANTS[tenant], &(next_id..next_id + spans).map(span).collect::<Vec<_>>());
                 sent[tenant].extend(next_id..next_id + spans);
                 next_id += spans;
             }
-            HeadStep::Tasks => test.run_tasks(),
-            HeadStep::Freeze => frozen.push((test.index, test.head.freeze(test.index))),
-            HeadStep::Flush => {
+            SpanHeadStep::Tasks => test.run_tasks(),
+            SpanHeadStep::Freeze => frozen.push((test.index, test.head.freeze(test.index))),
+            SpanHeadStep::Flush => {
                 for (through, spans) in frozen.drain(..) {
                     flushed.extend(spans.encode().expect("encoded"));
                     test.head.drop_frozen(through);
                 }
             }
-            HeadStep::Query => {
+            SpanHeadStep::Query => {
                 for (name, sent) in TENANTS.into_iter().zip(&sent) {
                     let stored = flushed.iter().filter(|part| part.tenant.as_str() == name).map(open_part);
                     assert_eq!(&span_ids(&stored.chain(test.query(name)).collect::<Vec<_>>()), sent);
@@ -185,7 +185,7 @@ proptest! {
 
 #[test]
 fn a_full_group_is_encoded_once_for_tasks_queries_and_the_flush() {
-    let mut test = TestHead::new(4, u64::MAX);
+    let mut test = SpanTestHead::new(4, u64::MAX);
     (1..=9).for_each(|id| test.push("a", &[span(id)]));
     test.run_tasks();
     assert_eq!(test.reads.load(Relaxed), 8);
@@ -202,7 +202,7 @@ fn a_full_group_is_encoded_once_for_tasks_queries_and_the_flush() {
 #[test]
 fn one_request_is_cut_by_spans_bytes_and_keys() {
     let check = |spans: Vec<PlainSpan>, want: &[u32]| {
-        let mut test = TestHead::new(10, u64::MAX);
+        let mut test = SpanTestHead::new(10, u64::MAX);
         test.push("a", &spans);
         assert_eq!(test.flush()[0].row_groups().iter().map(|group| group.spans).collect::<Vec<_>>(), want);
     };
@@ -216,7 +216,7 @@ fn one_request_is_cut_by_spans_bytes_and_keys() {
 
 #[test]
 fn a_malformed_body_is_left_out() {
-    let mut test = TestHead::new(100, u64::MAX);
+    let mut test = SpanTestHead::new(100, u64::MAX);
     let cut_off = encode_request(&[span(2)]);
     test.push("a", &[span(1)]);
     test.push_body("a", &cut_off[..cut_off.len() - 1], 1);
@@ -230,7 +230,7 @@ fn a_malformed_body_is_left_out() {
 
 #[test]
 fn an_unreadable_body_fails_queries_and_the_flush() {
-    let test = TestHead::new(1, u64::MAX);
+    let test = SpanTestHead::new(1, u64::MAX);
     let read = || Err(std::io::Error::other("the disk has failed"));
     test.head.apply(1, &header_of("a", b"", 1), Box::new(read)).expect("applied");
     assert!(test.head.group_tasks()[0]().is_err());
