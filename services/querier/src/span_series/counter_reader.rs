@@ -90,7 +90,7 @@ impl SpanCounterReader {
         if let Some((_, counts)) = loaded.iter().find(|(range, _)| range.intersect(starts) == starts) {
             return Ok(counts.clone());
         }
-        let counts = Arc::new(load_span_counts(self.traces.rows(), &self.traces.open_parts(starts)?)?);
+        let counts = Arc::new(load_span_counts(self.traces.rows(), &self.traces.open_counted_parts(starts)?)?);
         loaded.push((starts, counts.clone()));
         Ok(counts)
     }

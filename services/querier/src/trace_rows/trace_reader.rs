@@ -56,6 +56,15 @@ impl TraceReader {
         Ok(parts.into_iter().chain(opened.into_iter().flatten()).map(Arc::new).collect())
     }
 
+    /// The same for queries of metrics. A tenant without flushed spans most likely has none at all, so a shard of traces
+    /// that has no leader neither fails its query nor causes a warning.
+    pub fn open_counted_parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, QueryError> {
+        if self.rows.newest_known_time(TimeRange::ALL).is_some() {
+            return self.open_parts(starts);
+        }
+        TraceReader { rows: TenantRows { partial: Arc::default(), ..self.rows.clone() } }.open_parts(starts)
+    }
+
     fn part_scope(&self, snapshot: &RowSnapshot) -> Result<Arc<TracePartScope>, QueryError> {
         // A trace can have spans outside of the range for which its parts were opened.
         let retained = self.rows.retention.clip(TimeRange::ALL);
