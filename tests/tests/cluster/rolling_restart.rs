@@ -97,7 +97,7 @@ async fn an_ingester_is_ready_once_its_replicas_have_caught_up() {
     running.remove("ingester-0");
     wait_until("the two others lead all shards", async || {
         let leads = cluster.count_leads().await;
-        !leads.contains_key("ingester-0") && leads.values().sum::<usize>() == 8
+        !leads.contains_key("ingester-0") && leads.values().sum::<usize>() == 9
     })
     .await;
 }
