@@ -9,4 +9,4 @@ access:
 
 # How long rows are kept; without it for ever.
 # limits:
-#   retention: {logs: 30d, metrics: 365d}
+#   retention: {logs: 30d, metrics: 365d, traces: 30d}
