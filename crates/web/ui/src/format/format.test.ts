@@ -35,6 +35,8 @@ test.each([
   [formatPercent(0.4), "40%"],
   [formatDuration(0), "0 s"],
   [formatDuration(0.0125), "12.5 ms"],
+  [formatDuration(0.9994), "999 ms"],
+  [formatDuration(0.9999), "1 s"],
   [formatDuration(9000), "2.5 h"],
   [formatDateTime(NOON + 0.007, { milliseconds: true }), "2020-07-01 14:00:00.007"],
   [formatInterval({ start: NOON, end: NOON + 60 }), "2020-07-01 14:00:00 – 14:01:00"],

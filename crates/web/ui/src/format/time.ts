@@ -67,8 +67,10 @@ export function formatDuration(seconds: number): string {
     ["µs", 1e-6],
     ["ns", 1e-9],
   ] as const;
-  const [unit, size] = units.find(([, least]) => Math.abs(seconds) >= least) ?? ["s", 1];
-  const value = seconds / size;
+  // 999.9 ms are shown as 1 s.
+  const rounded = Math.abs(seconds) < 1 ? Number(seconds.toPrecision(3)) : seconds;
+  const [unit, size] = units.find(([, least]) => Math.abs(rounded) >= least) ?? ["s", 1];
+  const value = rounded / size;
   return `${formatNumber(size > 1 ? Number(value.toFixed(Math.abs(value) < 10 ? 1 : 0)) : value)} ${unit}`;
 }
 
