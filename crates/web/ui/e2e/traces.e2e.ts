@@ -198,7 +198,7 @@ test("lines, exemplars, links and pasted ids open their trace", async () => {
   await details(page).getByText("Event exception").waitFor();
 
   for (const [pasted, shown] of [
-    [hexId(1000, 32), "GET /cart"],
+    [hexId(1010, 32), "GET /cart"],
     ["ab".repeat(16), "request abab"],
   ]) {
     await page.goto(urlOf(""));

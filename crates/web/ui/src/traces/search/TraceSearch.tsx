@@ -1,11 +1,13 @@
 // The search: controls, the TraceQL that they stand for, charts, and three views of the result.
 
+import { useData } from "../../api/useData";
 import { Choice } from "../../components/Choice";
 import { Empty, Loaded } from "../../components/Status";
 import { QueryEditor } from "../../editor/QueryEditor";
 import { SendYours } from "../../home/SendYours";
 import { currentUrl, navigate, setParams, useParams } from "../../shell/router";
-import { refresh } from "../../shell/timeRange";
+import { refresh, useTimeRange } from "../../shell/timeRange";
+import { tempo } from "../api";
 import { MIN_SHORT_ID_DIGITS, parseTypedTrace } from "../ids";
 import { traceUrl } from "../links";
 import { isMetricsQuery, parseFilter, type SpanFilter } from "../query";
@@ -39,9 +41,21 @@ export function TraceSearch() {
       </div>
       <QueryEditor language="traceql" value={query === "{}" ? "" : query} onRun={run} />
       <Loaded state={services}>
-        {(names) => (names.length === 0 && query === "{}" ? <NoSpans /> : <Results query={query} filter={filter} />)}
+        {(names) =>
+          names.length === 0 && query === "{}" ? <WithoutServices /> : <Results query={query} filter={filter} />
+        }
       </Loaded>
     </>
+  );
+}
+
+/** Spans need not name their service. */
+function WithoutServices() {
+  const range = useTimeRange();
+  return (
+    <Loaded state={useData((signal) => tempo.search("{}", range, 1, signal), [range])}>
+      {({ traces = [] }) => (traces.length > 0 ? <Results query="{}" filter={{ others: [] }} /> : <NoSpans />)}
+    </Loaded>
   );
 }
 

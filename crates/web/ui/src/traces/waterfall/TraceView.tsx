@@ -191,9 +191,13 @@ function ConsumerList({ consumers, onSelect }: { consumers: TimeConsumer[]; onSe
           {isRepeat && <strong class="badge warning">{describeRepeats(span.statement, count)}</strong>}
           <code class="truncate">{shortText(abbreviateStatement(span.statement) || span.name)}</code>
           <span class="muted small truncate">
-            {span.children.length > 0 && "itself, "}
-            {!isRepeat && count > 1 && `${plural(count, "time")}, `}
-            in {shortText(span.service)}
+            {[
+              span.children.length > 0 && "itself",
+              !isRepeat && count > 1 && plural(count, "time"),
+              span.service && `in ${shortText(span.service)}`,
+            ]
+              .filter(Boolean)
+              .join(", ")}
           </span>
         </button>
       ))}
