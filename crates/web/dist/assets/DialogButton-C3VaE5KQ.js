@@ -1,1 +1,0 @@
-import{$t as e,Dt as t,Zt as n,a as r}from"./index-CLNilWvZ.js";function i({label:i,title:a,children:o,...s}){let[c,l]=n(!1),u=()=>l(!1);return t(e,{children:[t(`button`,{type:`button`,"aria-haspopup":`dialog`,onClick:()=>l(!0),...s,children:i}),c&&t(r,{title:a,onClose:u,children:o(u)})]})}export{i as t};
