@@ -11,7 +11,7 @@ const OPTIONAL_SETTINGS: &str = r#"
 limit_templates.small = {}
 ingester.placement.moves = 4
 tls.names = [{ dns = "*.example.org", role = "querier" }]
-limits.retention.shorter = [{ logs = '{app="a"}', keep = "1d" }, { metrics = "up", keep = "1d" }]
+limits.retention.shorter = [{ logs = '{app="a"}', keep = "1d" }, { metrics = "up", keep = "1d" }, { traces = "{}", keep = "1d" }]
 ruler.alertmanagers = [{ url = "https://alerts.example.org" }]
 
 [http]
@@ -32,7 +32,8 @@ groups.NAME3 = { all_tenants = true, rights = ["read"] }
 "#;
 
 /// The page has the defaults of a release build.
-const TRUE_IN_DEBUG_BUILDS: [&str; 2] = ["ingester.logs.verify", "compactor.logs.verify"];
+const TRUE_IN_DEBUG_BUILDS: [&str; 4] =
+    ["ingester.logs.verify", "compactor.logs.verify", "ingester.traces.verify", "compactor.traces.verify"];
 
 /// Values by key, written as on the page: `a.b`, `a[].b`, `a.NAME.b`.
 type ValuesByKey = BTreeMap<String, Option<Value>>;
