@@ -41,7 +41,8 @@ impl<'a> ProtobufFields<'a> {
     }
 
     /// Returns the next field, or `None` at the end. After an error, the reader is at the end.
-    #[inline]
+    // A call returns the field through memory, which costs more than reading it.
+    #[inline(always)]
     pub fn read(&mut self) -> Result<Option<ProtobufField<'a>>, DecodeError> {
         if self.rest.is_empty() {
             return Ok(None);
@@ -53,7 +54,7 @@ impl<'a> ProtobufFields<'a> {
         field.map(Some)
     }
 
-    #[inline]
+    #[inline(always)]
     fn read_field(&mut self) -> Result<ProtobufField<'a>, DecodeError> {
         let tag = read_varint(&mut self.rest)?;
         let number = u32::try_from(tag >> 3).ok().filter(|n| (1..1 << 29).contains(n));
@@ -73,7 +74,7 @@ impl<'a> ProtobufFields<'a> {
 /// Iterates over the fields. Ends after the first error.
 impl<'a> Iterator for ProtobufFields<'a> {
     type Item = Result<ProtobufField<'a>, DecodeError>;
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Option<Result<ProtobufField<'a>, DecodeError>> {
         self.read().transpose()
     }
