@@ -21,6 +21,7 @@ impl PackedValues {
         self.ends.is_empty()
     }
 
+    #[inline]
     pub fn get(&self, code: u32) -> &[u8] {
         let start = code.checked_sub(1).map_or(0, |before| self.ends[before as usize]);
         &self.bytes[start..self.ends[code as usize]]
@@ -71,13 +72,16 @@ pub struct DictionaryBuilder {
 }
 
 impl DictionaryBuilder {
+    #[inline]
     pub fn intern(&mut self, value: &[u8]) -> u32 {
+        let repeated = self.last_code.filter(|code| is_equal(self.values.get(*code), value));
+        repeated.unwrap_or_else(|| self.find_or_add(value))
+    }
+
+    fn find_or_add(&mut self, value: &[u8]) -> u32 {
         let DictionaryBuilder { values, codes, last_code } = self;
-        if let Some(code) = last_code.filter(|code| values.get(*code) == value) {
-            return code;
-        }
         let hash = hash_value(value);
-        let code = codes.find(hash, |code| values.get(*code) == value).copied().unwrap_or_else(|| {
+        let code = codes.find(hash, |code| is_equal(values.get(*code), value)).copied().unwrap_or_else(|| {
             let code = values.push(value);
             codes.insert_unique(hash, code, |code| hash_value(values.get(*code)));
             code
@@ -92,6 +96,12 @@ impl DictionaryBuilder {
     pub fn finish(self) -> PackedValues {
         self.values
     }
+}
+
+/// Most texts of a span are empty. `memcmp` with AVX-512 takes hundreds of cycles for their dangling pointers.
+#[inline]
+fn is_equal(a: &[u8], b: &[u8]) -> bool {
+    a.len() == b.len() && (a.is_empty() || a == b)
 }
 
 /// Its key is random, so that a sender cannot choose values that collide.

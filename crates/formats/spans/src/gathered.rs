@@ -138,14 +138,18 @@ impl GatheredSpans {
         let references = self.each_source(|source| source.numbers(reference))?;
         let hashes = self.each_source(|source| source.numbers(hash))?;
         let mut by_hash = HashMap::new();
+        let mut own_rows: Vec<Vec<u32>> = hashes.iter().map(|hashes| vec![ABSENT; hashes.len()]).collect();
         let mut selection = LevelSelection::default();
         for &SourceRow { source, row } in &self.spans {
             let row = references[source as usize][row as usize] as u32;
-            let own = by_hash.entry(hashes[source as usize][row as usize]).or_insert_with(|| {
-                selection.rows.push(SourceRow { source, row });
-                selection.rows.len() as i64 - 1
-            });
-            selection.span_references.push(*own);
+            let own = &mut own_rows[source as usize][row as usize];
+            if *own == ABSENT {
+                *own = *by_hash.entry(hashes[source as usize][row as usize]).or_insert_with(|| {
+                    selection.rows.push(SourceRow { source, row });
+                    selection.rows.len() as u32 - 1
+                });
+            }
+            selection.span_references.push(i64::from(*own));
         }
         Ok(selection)
     }

@@ -26,6 +26,8 @@ struct GrowingColumn {
     numbers: Vec<i64>,
     dictionary: DictionaryBuilder,
     codes: Vec<u32>,
+    /// The key that last followed this one in a row. It usually does again, which saves a lookup.
+    next_key: u32,
 }
 
 #[derive(Default)]
@@ -79,6 +81,20 @@ impl AttributeBuilder {
     }
 
     fn find_key(&mut self, level: RowLevel, name: &[u8], value_type: AttributeType) -> Result<u32, DecodeError> {
+        let Some(&previous) = self.levels[level as usize].open_shape.last() else {
+            return self.find_or_add_key(level, name, value_type);
+        };
+        let guess = self.columns[previous as usize].next_key;
+        let guessed = &self.keys[guess as usize];
+        if guessed.level == level && guessed.value_type == value_type && guessed.name.as_bytes() == name {
+            return Ok(guess);
+        }
+        let key = self.find_or_add_key(level, name, value_type)?;
+        self.columns[previous as usize].next_key = key;
+        Ok(key)
+    }
+
+    fn find_or_add_key(&mut self, level: RowLevel, name: &[u8], value_type: AttributeType) -> Result<u32, DecodeError> {
         let known = &mut self.levels[level as usize].keys[value_type as usize];
         if let Some(key) = known.get(name) {
             return Ok(*key);
@@ -93,7 +109,8 @@ impl AttributeBuilder {
 
     pub fn end_row(&mut self, level: RowLevel) {
         let GrowingLevel { shape_codes, shapes, open_shape, .. } = &mut self.levels[level as usize];
-        let code = shape_codes.get(open_shape).copied().unwrap_or_else(|| {
+        let repeated = shapes.codes.last().filter(|code| shapes.shapes[**code as usize].iter().eq(&*open_shape));
+        let code = repeated.or_else(|| shape_codes.get(open_shape)).copied().unwrap_or_else(|| {
             let code = shapes.shapes.len() as u32;
             shapes.shapes.push(open_shape.clone());
             shape_codes.insert(open_shape.clone(), code);

@@ -81,12 +81,37 @@ pub(super) fn copy_attribute(value_type: AttributeType, columns: &[(&AttributeCo
             AttributeValues::Dictionary(values) => dictionaries.push(values),
         }
     }
-    chosen.sort_by_key(|(own, _)| *own);
-    let (rows, positions): (Vec<u32>, Vec<SourceRow>) = chosen.into_iter().unzip();
+    let (rows, positions) = sort_by_row(&chosen);
     let values = if value_type.has_dictionary() {
         AttributeValues::Dictionary(copy_dictionary(&dictionaries, &positions))
     } else {
         AttributeValues::Numbers(copy_numbers(&numbers, &positions))
     };
     AttributeColumn { value_type, rows, values }
+}
+
+/// Sorts distinct rows without comparing them: the place of a row is the number of bits before its own.
+fn sort_by_row(chosen: &[(u32, SourceRow)]) -> (Vec<u32>, Vec<SourceRow>) {
+    let words = chosen.iter().map(|(row, _)| *row as usize / 64 + 1).max().unwrap_or(0);
+    let mut bits = vec![0u64; words];
+    for (row, _) in chosen {
+        bits[*row as usize / 64] |= 1 << (row % 64);
+    }
+    let mut total = 0;
+    let count_before = |word: &u64| {
+        let before = total;
+        total += word.count_ones();
+        before
+    };
+    let rows_before: Vec<u32> = bits.iter().map(count_before).collect();
+
+    let mut rows = vec![0; chosen.len()];
+    let mut positions = vec![SourceRow { source: 0, row: 0 }; chosen.len()];
+    for &(row, position) in chosen {
+        let word = row as usize / 64;
+        let place = rows_before[word] + (bits[word] & ((1 << (row % 64)) - 1)).count_ones();
+        rows[place as usize] = row;
+        positions[place as usize] = position;
+    }
+    (rows, positions)
 }
