@@ -1,24 +1,18 @@
-"""Reads files of OTLP spans, and repeats them as later traces or converts them to Zipkin's JSON."""
+"""Reads files of OTLP spans, and repeats them as later traces."""
 
-import json
 import random
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-ZIPKIN_KINDS = {2: "SERVER", 3: "CLIENT", 4: "PRODUCER", 5: "CONSUMER"}
 STATUS_ERROR = 2
 
 
 @dataclass
 class Span:
     trace_id: bytes
-    span_id: bytes
-    parent_id: bytes
     service: str
-    name: str
-    kind: int
     has_failed: bool
     start_ns: int
     end_ns: int
@@ -43,10 +37,6 @@ class SpanRequest:
             struct.pack_into("<Q", body, position, struct.unpack_from("<Q", body, position)[0] + nanoseconds)
         return bytes(body)
 
-    def zipkin(self, nanoseconds: int) -> bytes:
-        """Returns the spans with later times, without events and with only the service of their resource."""
-        return json.dumps([zipkin_span(span, nanoseconds) for span in self.spans]).encode()
-
 
 def id_mask(copy: int) -> int:
     return random.Random(copy).getrandbits(64) if copy else 0
@@ -54,19 +44,6 @@ def id_mask(copy: int) -> int:
 
 def copied_id(trace_id: bytes, copy: int) -> str:
     return f"{int.from_bytes(trace_id) ^ id_mask(copy) << 64:032x}"
-
-
-def zipkin_span(span: Span, nanoseconds: int) -> dict[str, object]:
-    converted: dict[str, object] = {
-        "traceId": span.trace_id.hex(), "id": span.span_id.hex(), "name": span.name,
-        "timestamp": (span.start_ns + nanoseconds) // 1000, "duration": max(1, (span.end_ns - span.start_ns) // 1000),
-        "localEndpoint": {"serviceName": span.service}, "tags": span.attributes | ({"error": "true"} if span.has_failed else {}),
-    }
-    if span.parent_id:
-        converted["parentId"] = span.parent_id.hex()
-    if span.kind in ZIPKIN_KINDS:
-        converted["kind"] = ZIPKIN_KINDS[span.kind]
-    return converted
 
 
 def read_varint(body: bytes, position: int) -> tuple[int, int]:
@@ -116,8 +93,7 @@ def add_span(request: SpanRequest, message: slice, service: str) -> None:
     values = {number: body[value] for number, value in fields.items()}
     codes = [body[code][0] for code in find_fields(body, fields.get(15, slice(0, 0)), 3)]
     request.spans.append(Span(
-        trace_id=values[1], span_id=values[2], parent_id=values.get(4, b""), service=service, name=values.get(5, b"").decode(),
-        kind=values.get(6, b"\0")[0], has_failed=codes == [STATUS_ERROR], attributes=read_attributes(body, message, 9),
+        trace_id=values[1], service=service, has_failed=codes == [STATUS_ERROR], attributes=read_attributes(body, message, 9),
         start_ns=int.from_bytes(values[7], "little"), end_ns=int.from_bytes(values[8], "little"),
     ))
     event_times = [time for event in find_fields(body, message, 11) for time in find_fields(body, event, 1)]

@@ -1,15 +1,14 @@
 #!/usr/bin/env python3
 """Measures what spans cost to take in, to store and to query.
 
-    loadtest/traces.py FOLDER [--bin target/release] [--parts fresh many far] [--copies 50] [--jaeger PROGRAM]
+    loadtest/traces.py FOLDER [--bin target/release] [--parts store far] [--copies 1 56] [--victoria-traces PROGRAM]
 
 FOLDER has files of OTLP requests in protobuf, in the order of their names. The parts are:
 
-  fresh   the queries before and after the first flush.
-  many    the spans `--copies` times, as other traces at later times: ingest, size and queries.
+  store   pushes the spans `--copies` times, as other traces at other times, to one system after the other. Queries them
+          when the system is idle (fresh), and again after a flush.
   far     lookups by id in 30 objects behind an S3 server that waits 20 ms (`s3-far-away` of the package ouro-tests).
 
-With `--jaeger`, both systems also get the spans as Zipkin's JSON. PROGRAM is jaeger-all-in-one 1.x, and stores in Badger.
 Each query runs several times: `first` is the first run, the others are medians. Exits with 1 if an answer is wrong.
 """
 
@@ -33,7 +32,11 @@ from tables import format_number, markdown_table
 
 RUNS = 7
 FAR_OBJECTS = 30
-PROTOBUF = "application/x-protobuf"
+STEP_SECONDS = 15
+SLOW_NS = 1_234_000
+
+# Sends a query, and returns whether its answer is right. It gets the number of the run.
+Query = Callable[[int], object]
 
 
 @dataclass
@@ -44,7 +47,7 @@ class QueryTimes:
 
 
 class Workload:
-    """The spans, and values in them that queries look for. The last copy ends before now."""
+    """Copies of the spans, and values in them that queries look for. The newest copy ends before now."""
 
     def __init__(self, folder: Path) -> None:
         self.requests = [read_request(path) for path in sorted(folder.iterdir())]
@@ -52,27 +55,31 @@ class Workload:
         self.first_ns = min(span.start_ns for span in self.spans)
         self.length_ns = max(span.end_ns for span in self.spans) - self.first_ns
         self.now_ns = time.time_ns()
-        self.service = collections.Counter(span.service for span in self.spans if span.has_failed).most_common(1)[0][0]
+        self.copies = 1
+        self.failing_service = collections.Counter(span.service for span in self.spans if span.has_failed).most_common(1)[0][0]
         pairs = collections.Counter(pair for span in self.spans for pair in span.attributes.items() if not pair[1].isdigit())
-        self.rare_attribute = pairs.most_common()[-1][0]
+        self.rare_key, self.rare_value = pairs.most_common()[-1][0]
+        self.rare_service = next(span.service for span in self.spans if span.attributes.get(self.rare_key) == self.rare_value)
+        self.slow_count = sum(span.end_ns - span.start_ns > SLOW_NS for span in self.spans)
         self.trace_ids = list(dict.fromkeys(span.trace_id for span in self.spans))
 
-    def shift_ns(self, copy: int) -> int:
+    def bodies(self, copy: int) -> Iterable[bytes]:
         """Copy 0 is the newest."""
-        return self.now_ns - (copy + 1) * self.length_ns - self.first_ns
+        shift_ns = self.now_ns - (copy + 1) * self.length_ns - self.first_ns
+        return (request.shifted(copy, shift_ns) for request in self.requests)
 
-    def bodies(self, copies: Iterable[int]) -> Iterable[bytes]:
-        return (request.shifted(copy, self.shift_ns(copy)) for copy in copies for request in self.requests)
+    def seconds(self) -> dict[str, int]:
+        return {"start": (self.now_ns - self.copies * self.length_ns) // 10**9 - STEP_SECONDS, "end": self.now_ns // 10**9 + STEP_SECONDS}
 
-    def seconds(self, copies: int) -> dict[str, int]:
-        return {"start": (self.now_ns - copies * self.length_ns) // 10**9 - 15, "end": self.now_ns // 10**9 + 15}
+    def trace_id(self, run: int) -> str:
+        return copied_id(self.trace_ids[run * 997 % len(self.trace_ids)], run * 7 % self.copies)
 
-    def trace_id(self, run: int, copies: int) -> str:
-        return copied_id(self.trace_ids[run * 997 % len(self.trace_ids)], run * 7 % copies)
+
+def get(server: Server, path: str, **parameters: object) -> Any:
+    return json.loads(server.send(f"{path}?{urllib.parse.urlencode(parameters)}"))
 
 
 def start_ouro(options: argparse.Namespace, folder: Path, settings: dict[str, object] | None = None) -> Server:
-    folder.mkdir(exist_ok=True)
     config = folder / "ouro.yaml"
     config.write_text(json.dumps({"observe": {"enabled": False}, "compactor": {"interval": "1d"}, **(settings or {})}))
     port = free_port()
@@ -80,131 +87,173 @@ def start_ouro(options: argparse.Namespace, folder: Path, settings: dict[str, ob
     return Server(command, port, folder / "log", headers={"Cache-Control": "no-store"})
 
 
-def push(url: str, content_type: str, bodies: Iterable[bytes]) -> int:
-    """Returns the bytes."""
-    total = 0
-    for body in bodies:
-        urllib.request.urlopen(urllib.request.Request(url, body, {"Content-Type": content_type}), timeout=120).read()
-        total += len(body)
-    return total
+def ouro_queries(ouro: Server, workload: Workload) -> dict[str, Query]:
+    seconds = workload.seconds()
+
+    def search(query: str) -> Any:
+        return get(ouro, "/tempo/api/search", q=query, **seconds).get("traces")
+
+    def metrics(query: str) -> Any:
+        return get(ouro, "/tempo/api/metrics/query_range", q=query, step=STEP_SECONDS, exemplars=0, **seconds)["series"]
+
+    def count(query: str) -> float:
+        """Returns the spans of one copy."""
+        total: float = sum(sample.get("value", 0) for series in metrics(query) for sample in series["samples"])
+        return total / workload.copies
+
+    def with_rare_key(value: str) -> Any:
+        service = json.dumps(workload.rare_service)
+        return search(f"{{ resource.service.name = {service} && span.{json.dumps(workload.rare_key)} = {json.dumps(value)} }}")
+
+    failed = f"{{ resource.service.name = {json.dumps(workload.failing_service)} && status = error }}"
+    graph = "sum by (client, server) (rate(traces_service_graph_request_total[1h]))"
+    return {
+        "a trace by its id": lambda run: get(ouro, f"/tempo/api/traces/{workload.trace_id(run)}")["batches"],
+        "newest 20 of a service with errors": lambda _: search(failed),
+        "a rare value": lambda _: with_rare_key(workload.rare_value),
+        "an absent value": lambda _: not with_rare_key("absent"),
+        "count by service": lambda _: count("{} | count_over_time() by (resource.service.name)") == len(workload.spans),
+        "p90 by service": lambda _: metrics("{} | quantile_over_time(duration, .9) by (resource.service.name)"),
+        "count of slow spans by name": lambda _: count(f"{{ duration > {SLOW_NS}ns }} | count_over_time() by (name)") == workload.slow_count,
+        "errors below a slow root": lambda _: search("{ nestedSetParent < 0 && duration > 1ms } >> { status = error }"),
+        "service graph": lambda _: get(ouro, "/prometheus/api/v1/query", query=graph)["data"]["result"],
+        "database queries of each operation": lambda _: get(ouro, "/api/v1/ouro/traces/operations", **seconds)["operations"],
+    }
 
 
-def flush(ouro: Server) -> None:
-    ouro.send("/flush?wait=true", method="POST")
+def start_victoria_traces(options: argparse.Namespace, folder: Path) -> Server:
+    port = free_port()
+    command = [str(options.victoria_traces), f"-storageDataPath={folder}/data", f"-httpListenAddr=127.0.0.1:{port}"]
+    return Server(command, port, folder / "log", ready="/health")
+
+
+def victoria_traces_queries(server: Server, workload: Workload) -> dict[str, Query]:
+    """Its searches are those of Jaeger's API, which return whole traces. It has no structural queries."""
+    seconds = workload.seconds()
+    microseconds = {name: value * 10**6 for name, value in seconds.items()}
+
+    def search(service: str, tags: dict[str, str]) -> Any:
+        return get(server, "/select/jaeger/api/traces", service=service, tags=json.dumps(tags), limit=20, **microseconds)["data"]
+
+    def metrics(query: str) -> Any:
+        return get(server, "/select/logsql/stats_query_range", query=query, step=f"{STEP_SECONDS}s", **seconds)["data"]["result"]
+
+    def count(query: str) -> float:
+        return sum(float(value) for series in metrics(query) for _, value in series["values"]) / workload.copies
+
+    by_service = 'name:* | stats by ("resource_attr:service.name")'
+    return {
+        "a trace by its id": lambda run: get(server, f"/select/jaeger/api/traces/{workload.trace_id(run)}")["data"],
+        "newest 20 of a service with errors": lambda _: search(workload.failing_service, {"error": "true"}),
+        "a rare value": lambda _: search(workload.rare_service, {workload.rare_key: workload.rare_value}),
+        "an absent value": lambda _: not search(workload.rare_service, {workload.rare_key: "absent"}),
+        "count by service": lambda _: count(f"{by_service} count()") == len(workload.spans),
+        "p90 by service": lambda _: metrics(f"{by_service} quantile(0.9, duration)"),
+        "count of slow spans by name": lambda _: count(f"duration:>{SLOW_NS} | stats by (name) count()") == workload.slow_count,
+    }
+
+
+@dataclass
+class TraceSystem:
+    name: str
+    start: Callable[[argparse.Namespace, Path], Server]
+    queries: Callable[[Server, Workload], dict[str, Query]]
+    push_path: str
+    flush_path: str
+    stored_folder: str
+
+    def push(self, server: Server, bodies: Iterable[bytes]) -> None:
+        for body in bodies:
+            request = urllib.request.Request(server.url + self.push_path, body, {"Content-Type": "application/x-protobuf"})
+            urllib.request.urlopen(request, timeout=120).read()
+
+    def flush(self, server: Server) -> None:
+        server.send(self.flush_path, method="POST")
+
+
+OURO = TraceSystem("Ouro", start_ouro, ouro_queries, "/otlp/v1/traces", "/flush?wait=true", "data/objects")
+VICTORIA_TRACES = TraceSystem("VictoriaTraces", start_victoria_traces, victoria_traces_queries,
+                              "/insert/opentelemetry/v1/traces", "/internal/force_flush", "data")
 
 
 def disk_bytes(folder: Path) -> int:
-    return sum(path.stat().st_blocks * 512 for path in folder.rglob("*") if path.is_file())
+    return sum(path.stat().st_size for path in folder.rglob("*") if path.is_file())
 
 
-def get(server: Server, path: str, **parameters: object) -> Any:
-    return json.loads(server.send(f"{path}?{urllib.parse.urlencode(parameters)}"))
-
-
-def time_query(server: Server, title: str, is_right: Callable[[int], object]) -> QueryTimes:
-    """`is_right` gets the number of the run, and sends the query."""
+def time_query(server: Server, title: str, query: Query) -> QueryTimes:
     walls = []
     cpus = []
     for run in range(RUNS):
         cpu = server.cpu()
         begun = time.perf_counter()
-        if not is_right(run):
+        if not query(run):
             raise LoadtestError(f"{title}: the answer is wrong")
         walls.append((time.perf_counter() - begun) * 1e3)
         cpus.append((server.cpu() - cpu) * 1e3)
     return QueryTimes(walls[0], statistics.median(walls[1:]), statistics.median(cpus[1:]))
 
 
-def time_ouro(ouro: Server, workload: Workload, copies: int) -> dict[str, QueryTimes]:
-    seconds = workload.seconds(copies)
-
-    def search(query: str) -> Any:
-        return get(ouro, "/tempo/api/search", q=query, **seconds).get("traces")
-
-    def metrics(query: str) -> Any:
-        return get(ouro, "/tempo/api/metrics/query_range", q=query, step=15, **seconds)["series"]
-
-    def count(query: str) -> float:
-        return sum(sample.get("value", 0) for series in metrics(query) for sample in series["samples"])
-
-    key, value = workload.rare_attribute
-    service = f"resource.service.name = {json.dumps(workload.service)}"
-    total = copies * len(workload.spans)
-    graph = "sum by (client, server) (rate(traces_service_graph_request_total[1h]))"
-    queries: dict[str, Callable[[int], object]] = {
-        "a trace by its id": lambda run: get(ouro, f"/tempo/api/traces/{workload.trace_id(run, copies)}")["batches"],
-        "newest 20 of a service with errors": lambda _: search(f"{{ {service} && status = error }}"),
-        "a rare value": lambda _: search(f"{{ span.{json.dumps(key)} = {json.dumps(value)} }}"),
-        "an absent value": lambda _: not search(f'{{ span.{json.dumps(key)} = "absent" }}'),
-        "errors below a slow root": lambda _: search("{ nestedSetParent < 0 && duration > 1ms } >> { status = error }"),
-        "count by service": lambda _: count("{} | count_over_time() by (resource.service.name)") == total,
-        "p90 of roots by service": lambda _: metrics("{ nestedSetParent < 0 } | quantile_over_time(duration, .9) by (resource.service.name)"),
-        "count of slow spans by name": lambda _: count("{ duration > 1234us } | count_over_time() by (name)"),
-        "service graph": lambda _: get(ouro, "/prometheus/api/v1/query", query=graph)["data"]["result"],
-        "database queries of each operation": lambda _: get(ouro, "/api/v1/ouro/traces/operations", **seconds)["operations"],
-    }
-    return {title: time_query(ouro, title, is_right) for title, is_right in queries.items()}
+def time_queries(server: Server, queries: dict[str, Query]) -> dict[str, QueryTimes]:
+    return {title: time_query(server, title, query) for title, query in queries.items()}
 
 
-def time_jaeger(jaeger: Server, workload: Workload) -> dict[str, QueryTimes]:
-    microseconds = {name: seconds * 10**6 for name, seconds in workload.seconds(1).items()}
-    key, value = workload.rare_attribute
-    owner = next(span.service for span in workload.spans if span.attributes.get(key) == value)
-
-    def search(service: str, tags: dict[str, str]) -> Any:
-        return get(jaeger, "/api/traces", service=service, tags=json.dumps(tags), limit=20, **microseconds)["data"]
-
-    queries: dict[str, Callable[[int], object]] = {
-        "a trace by its id": lambda run: get(jaeger, f"/api/traces/{workload.trace_id(run, 1)}")["data"],
-        "newest 20 of a service with errors": lambda _: search(workload.service, {"error": "true"}),
-        "a rare value": lambda _: search(owner, {key: value}),
-        "an absent value": lambda _: not search(owner, {key: "absent"}),
-    }
-    return {title: time_query(jaeger, title, is_right) for title, is_right in queries.items()}
-
-
-def print_times(states: dict[str, dict[str, QueryTimes]]) -> None:
-    header = ["ms", *(f"{state}: {column}" for state in states for column in ("first", "wall", "CPU"))]
-    titles = [title for title in next(iter(states.values())) if all(title in times for times in states.values())]
+def print_times(name: str, states: dict[str, dict[str, QueryTimes]]) -> None:
+    header = [f"{name}, ms", *(f"{state}: {column}" for state in states for column in ("first", "wall", "CPU"))]
+    titles = next(iter(states.values()))
     rows = [[title, *(format_number(ms) for times in states.values() for ms in vars(times[title]).values())] for title in titles]
     print(markdown_table(header, rows), end="\n\n", flush=True)
 
 
-def measure_fresh(options: argparse.Namespace, workload: Workload, folder: Path) -> None:
-    ouro = start_ouro(options, folder)
+def measure_system(system: TraceSystem, options: argparse.Namespace, workload: Workload, folder: Path) -> None:
+    server = system.start(options, folder)
     try:
-        push(f"{ouro.url}/otlp/v1/traces", PROTOBUF, workload.bodies([0]))
-        fresh = time_ouro(ouro, workload, 1)
-        flush(ouro)
-        print(f"{len(workload.spans):,} spans\n")
-        print_times({"fresh": fresh, "flushed": time_ouro(ouro, workload, 1)})
+        queries = system.queries(server, workload)
+        before_push = server.cpu()
+        for copy in reversed(range(workload.copies)):
+            system.push(server, workload.bodies(copy))
+        server.wait_until_idle(2)
+        push_seconds = server.cpu() - before_push
+        push_peak = server.memory("VmHWM")
+        fresh = time_queries(server, queries)
+        before_flush = server.cpu()
+        system.flush(server)
+        server.wait_until_idle(2)
+        cpu_seconds = push_seconds + server.cpu() - before_flush
+        flushed = time_queries(server, queries)
+        peak = server.memory("VmHWM")
     finally:
-        ouro.kill()
+        server.stop()
+    spans = workload.copies * len(workload.spans)
+    sent = workload.copies * sum(len(request.body) for request in workload.requests)
+    print(f"{system.name}: {spans:,} spans of {sent / spans:.0f} bytes, {cpu_seconds / sent * 1e9:.1f} CPU s per GB with the flush, "
+          f"{disk_bytes(folder / system.stored_folder) / spans:.1f} bytes a span stored, "
+          f"peak {push_peak:.0f} MiB after the push and {peak:.0f} after the queries\n")
+    print_times(system.name, {"fresh": fresh, "flushed": flushed})
 
 
-def measure_many(options: argparse.Namespace, workload: Workload, folder: Path) -> None:
-    ouro = start_ouro(options, folder)
-    try:
-        before = ouro.cpu()
-        sent = push(f"{ouro.url}/otlp/v1/traces", PROTOBUF, workload.bodies(reversed(range(options.copies))))
-        flush(ouro)
-        spans = options.copies * len(workload.spans)
-        print(f"{spans:,} spans of {sent / spans:.0f} bytes: {(ouro.cpu() - before) / sent * 1e9:.1f} CPU s per GB with the flush, "
-              f"{disk_bytes(folder / 'data/objects') / spans:.1f} bytes a span stored, peak {ouro.memory('VmHWM'):.0f} MiB\n")
-        print_times({"flushed": time_ouro(ouro, workload, options.copies)})
-        print(f"peak after the queries: {ouro.memory('VmHWM'):.0f} MiB\n")
-    finally:
-        ouro.kill()
+def measure_store(options: argparse.Namespace, workload: Workload) -> None:
+    for copies in options.copies:
+        workload.copies = copies
+        for system in [OURO, VICTORIA_TRACES] if options.victoria_traces else [OURO]:
+            with tempfile.TemporaryDirectory() as folder:
+                measure_system(system, options, workload, Path(folder))
 
 
-def measure_far(options: argparse.Namespace, workload: Workload, folder: Path) -> None:
-    ouro = start_ouro(options, folder)
-    try:
-        for copy in range(FAR_OBJECTS):
-            push(f"{ouro.url}/otlp/v1/traces", PROTOBUF, workload.bodies([copy]))
-            flush(ouro)
-    finally:
-        ouro.stop()
+def measure_far(options: argparse.Namespace, workload: Workload) -> None:
+    workload.copies = FAR_OBJECTS
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        ouro = start_ouro(options, folder)
+        try:
+            for copy in range(FAR_OBJECTS):
+                OURO.push(ouro, workload.bodies(copy))
+                OURO.flush(ouro)
+        finally:
+            ouro.stop()
+        look_up_far_away(options, workload, folder)
+
+
+def look_up_far_away(options: argparse.Namespace, workload: Workload, folder: Path) -> None:
     command = [options.bin / "s3-far-away", "--latency", "20", "--objects", folder / "data/objects"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as store:
         assert store.stdout
@@ -213,66 +262,24 @@ def measure_far(options: argparse.Namespace, workload: Workload, folder: Path) -
         ouro = start_ouro(options, folder, {"objects": {"url": f"s3://{bucket}", "options": access}})
         try:
             ouro.wait_until_idle(1)
-            times = time_query(ouro, "by id", lambda run: get(ouro, f"/tempo/api/traces/{workload.trace_id(run, FAR_OBJECTS)}")["batches"])
-            print_times({f"{FAR_OBJECTS} distant objects": {"another trace by its id, without a range": times}})
+            title = "a trace by its id"
+            print_times("Ouro", {f"{FAR_OBJECTS} distant objects": time_queries(ouro, {title: ouro_queries(ouro, workload)[title]})})
         finally:
             ouro.kill()
 
 
-def start_jaeger(program: Path, folder: Path) -> tuple[Server, str]:
-    """Returns the server, and its address for Zipkin's spans."""
-    port = free_port()
-    zipkin = f"127.0.0.1:{free_port()}"
-    listeners = ["admin.http.host-port", "collector.grpc-server.host-port", "collector.http-server.host-port", "http-server.host-port",
-                 "query.grpc-server.host-port", "processor.jaeger-binary.server-host-port", "processor.jaeger-compact.server-host-port",
-                 "processor.zipkin-compact.server-host-port"]
-    command = ["env", "SPAN_STORAGE_TYPE=badger", "JAEGER_DISABLED=true", str(program), "--badger.ephemeral=false",
-               f"--badger.directory-key={folder}/data", f"--badger.directory-value={folder}/data", "--collector.queue-size=10000000",
-               f"--query.http-server.host-port=127.0.0.1:{port}", f"--collector.zipkin.host-port={zipkin}",
-               *(f"--{listener}=127.0.0.1:{free_port()}" for listener in listeners)]
-    return Server(command, port, folder / "jaeger.log", ready="/api/services"), f"http://{zipkin}"
-
-
-def measure_beside_jaeger(options: argparse.Namespace, workload: Workload, folder: Path) -> None:
-    bodies = [request.zipkin(workload.shift_ns(0)) for request in workload.requests]
-    rows = []
-    times = {}
-    for name in ("Ouro", "Jaeger"):
-        if name == "Ouro":
-            server = start_ouro(options, folder / name)
-            url = server.url
-        else:
-            (folder / name).mkdir()
-            server, url = start_jaeger(options.jaeger, folder / name)
-        try:
-            before = server.cpu()
-            push(f"{url}/api/v2/spans", "application/json", bodies)
-            if name == "Ouro":
-                flush(server)
-            server.wait_until_idle()
-            cost = [(server.cpu() - before) / len(workload.spans) * 1e6, server.memory("VmHWM")]
-            times[name] = time_ouro(server, workload, 1) if name == "Ouro" else time_jaeger(server, workload)
-        finally:
-            server.stop()
-        stored = disk_bytes(folder / name / ("data/objects" if name == "Ouro" else "data")) / len(workload.spans)
-        rows.append([name, *map(format_number, [*cost, stored])])
-    print(markdown_table([f"{len(workload.spans):,} spans from Zipkin", "CPU µs a span", "peak MiB", "bytes a span"], rows), end="\n\n")
-    print_times(times)
-
-
 def main() -> None:
-    parts = {"fresh": measure_fresh, "many": measure_many, "far": measure_far}
+    parts = {"store": measure_store, "far": measure_far}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("folder", type=Path)
     parser.add_argument("--bin", type=Path, default=Path("target/release"))
     parser.add_argument("--parts", nargs="*", choices=parts, default=list(parts))
-    parser.add_argument("--copies", type=int, default=50)
-    parser.add_argument("--jaeger", type=Path)
+    parser.add_argument("--copies", type=int, nargs="*", default=[1, 56])
+    parser.add_argument("--victoria-traces", type=Path)
     options = parser.parse_args()
     workload = Workload(options.folder)
-    for measure in [*(parts[name] for name in options.parts), *([measure_beside_jaeger] if options.jaeger else [])]:
-        with tempfile.TemporaryDirectory() as folder:
-            measure(options, workload, Path(folder))
+    for name in options.parts:
+        parts[name](options, workload)
 
 
 if __name__ == "__main__":
