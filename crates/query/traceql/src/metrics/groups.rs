@@ -1,5 +1,6 @@
 //! Numbers the groups of `by`. All threads share the numbers, so they agree on which groups are within the limit.
 
+use crate::working_memory::WorkingMemory;
 use crate::{FieldValue, SpanField, SpanFieldReader, TraceqlResult, TraceqlValue};
 use eval::EvalError;
 use eval::budget::EvalBudget;
@@ -11,6 +12,9 @@ use std::sync::{Mutex, PoisonError};
 pub(super) const NO_GROUP: u32 = u32::MAX;
 /// Combinations of up to this many codes are looked up in an array.
 const MAX_DENSE_COMBINATIONS: usize = 1 << 16;
+
+/// What a code stands for: the code of the earlier fields, and the value of one more field.
+type RefinedCode<'a> = (usize, FieldValue<'a>);
 
 pub(super) struct GroupNumbers {
     max_groups: usize,
@@ -37,16 +41,20 @@ impl GroupNumbers {
         budget: &EvalBudget<'_>,
     ) -> TraceqlResult<Vec<u32>> {
         let Some((first, others)) = fields.split_first() else { return Ok(vec![0; rows.len()]) };
-        let (values, mut codes) = SpanFieldReader::new(table, first, budget)?.encode(rows);
-        let mut keys: Vec<Vec<FieldValue<'_>>> = values.into_iter().map(|value| vec![value]).collect();
+        let (first_values, mut codes) = SpanFieldReader::new(table, first, budget)?.encode(rows);
+        let mut code_count = first_values.len();
+        let mut memory = WorkingMemory::new(budget);
+        let mut refinements: Vec<Vec<RefinedCode<'_>>> = Vec::new();
         for field in others {
-            budget.check_cancelled()?;
             let (values, field_codes) = SpanFieldReader::new(table, field, budget)?.encode(rows);
-            let pairs = refine_codes(&mut codes, keys.len(), &field_codes, values.len());
-            keys = pairs.into_iter().map(|(key, value)| [&keys[key][..], &[values[value]]].concat()).collect();
+            let pairs = refine_codes(&mut codes, code_count, &field_codes, values.len());
+            code_count = pairs.len();
+            memory.charge::<RefinedCode<'_>>(code_count)?;
+            refinements.push(pairs.into_iter().map(|(earlier, value)| (earlier, values[value])).collect());
         }
+        let keys = (0..code_count).map(|code| group_key(code, &first_values, &refinements));
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        let numbers = keys.iter().map(|key| known.number_of(key, self.max_groups, budget));
+        let numbers = keys.map(|key| known.number_of(key, self.max_groups, budget));
         let numbers: Vec<u32> = numbers.collect::<Result<_, _>>()?;
         drop(known);
         codes.iter_mut().for_each(|code| *code = numbers[*code as usize]);
@@ -63,12 +71,11 @@ impl GroupNumbers {
 impl KnownGroups {
     fn number_of(
         &mut self,
-        key: &[FieldValue<'_>],
+        key: Vec<TraceqlValue>,
         max_groups: usize,
         budget: &EvalBudget<'_>,
     ) -> Result<u32, EvalError> {
         budget.check_cancelled()?;
-        let key: Vec<TraceqlValue> = key.iter().map(|value| value.to_value()).collect();
         if let Some(number) = self.numbers.get(&key) {
             return Ok(*number);
         }
@@ -82,6 +89,23 @@ impl KnownGroups {
         self.numbers.insert(key, number);
         Ok(number)
     }
+}
+
+/// Returns the values of all fields that a code of the last refinement stands for.
+fn group_key(
+    mut code: usize,
+    first_values: &[FieldValue<'_>],
+    refinements: &[Vec<RefinedCode<'_>>],
+) -> Vec<TraceqlValue> {
+    let mut key = Vec::with_capacity(1 + refinements.len());
+    for refinement in refinements.iter().rev() {
+        let (earlier, value) = refinement[code];
+        key.push(value.to_value());
+        code = earlier;
+    }
+    key.push(first_values[code].to_value());
+    key.reverse();
+    key
 }
 
 /// Replaces each code by one for its combination with another code. Returns the two codes of each combination.

@@ -166,6 +166,15 @@ fn memory_and_cancellation_end_a_query() {
 }
 
 #[test]
+fn groups_beyond_the_limit_are_charged_while_they_are_told_apart() {
+    let options = MetricsOptions { max_series: 1, ..options() };
+    for (fields, fits) in [(1, true), (127, false)] {
+        let query = format!("{{}} | rate() by (span:id{})", ", kind".repeat(fields));
+        assert_eq!(run(&query, options, 6, &EvalBudget::new(16 << 10, &|| false)).is_ok(), fits, "{fields}");
+    }
+}
+
+#[test]
 fn invalid_ranges_are_refused() {
     for (start, end, step, want) in [
         (0, 10, 0, MetricsStepsError::ZeroStep),
