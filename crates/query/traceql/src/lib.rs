@@ -4,7 +4,8 @@
 //! - `metrics` computes series over time from the spans that a query selects.
 //! - `parse` reads a query and checks its types, and `print` writes it again.
 //! - `query` is the syntax of whole queries, those for metrics included.
-//! - `spansets` evaluates a pipeline on whole traces, and `pipeline` is its syntax and what follows from that.
+//! - `spansets` evaluates a pipeline on whole traces.
+//! - `named_fields` lists the fields of a pipeline, and `pipeline` is its syntax and what follows from that.
 //! - `filter` turns a condition on single spans into a set of rows, column by column.
 //! - `bound_expr` computes an expression row by row, and `expr` is its syntax.
 //! - `columns` finds the values of an attribute or intrinsic, and `field` names them.
@@ -18,6 +19,7 @@ mod expr;
 mod field;
 mod filter;
 pub mod metrics;
+mod named_fields;
 mod operators;
 mod parse;
 mod pipeline;

@@ -10,6 +10,8 @@ use eval::budget::EvalBudget;
 use hashbrown::HashMap;
 use spans::{SpanTable, SpanTree};
 
+type ValuePreference<'a> = Box<dyn Fn(FieldValue<'_>) -> bool + Send + Sync + 'a>;
+
 /// Reads any attribute or intrinsic of the spans of one table.
 pub struct SpanFieldReader<'a> {
     /// The table's parents, once for each step up from a span to the one that has the field.
@@ -17,6 +19,7 @@ pub struct SpanFieldReader<'a> {
     /// Each has the positions of its columns.
     levels: Vec<(LevelMap<'a>, std::ops::Range<usize>)>,
     columns: Vec<(FieldColumn<'a>, Option<RowPositions>)>,
+    preference: Option<ValuePreference<'a>>,
     _memory: WorkingMemory<'a>,
 }
 
@@ -54,13 +57,21 @@ impl<'a> SpanFieldReader<'a> {
             parent_steps.push(&table.tree()?.parents[..]);
             field = inner;
         }
-        Ok(SpanFieldReader { parent_steps, levels, columns, _memory: memory })
+        Ok(SpanFieldReader { parent_steps, levels, columns, preference: None, _memory: memory })
     }
 
-    /// Returns the value of a span. Of its events or links, the first that has one counts.
+    /// Lets a test choose among the events or links of a span.
+    pub(crate) fn prefer(&mut self, test: impl Fn(FieldValue<'_>) -> bool + Send + Sync + 'a) {
+        if self.levels.iter().any(|(map, _)| matches!(map, LevelMap::Children(_))) {
+            self.preference = Some(Box::new(test));
+        }
+    }
+
+    /// Returns the value of a span. Of its events or links, the first with a preferred value counts, or else the first
+    /// with any.
     #[inline]
     pub fn value(&self, row: u32) -> FieldValue<'a> {
-        self.find_address(row, |_| true).map_or(FieldValue::Nil, |address| self.value_at(address))
+        self.chosen_address(row).map_or(FieldValue::Nil, |address| self.value_at(address))
     }
 
     /// Visits the values of all events or links of a span, or its one value. Nil is not visited.
@@ -90,7 +101,7 @@ impl<'a> SpanFieldReader<'a> {
         let mut slots: Vec<Vec<Option<u32>>> =
             self.columns.iter().map(|(column, _)| vec![None; slot_count(&column.values)]).collect();
         let codes = rows.iter().map(|row| {
-            let Some(address) = self.find_address(*row, |_| true) else {
+            let Some(address) = self.chosen_address(*row) else {
                 return *nil_code.get_or_insert_with(|| intern(FieldValue::Nil));
             };
             match slot_of(&self.columns[address.column].0.values, address.position) {
@@ -105,6 +116,16 @@ impl<'a> SpanFieldReader<'a> {
     #[inline]
     fn value_at(&self, address: ValueAddress) -> FieldValue<'a> {
         self.columns[address.column].0.value_at(address.position)
+    }
+
+    #[inline]
+    fn chosen_address(&self, span: u32) -> Option<ValueAddress> {
+        if let Some(is_preferred) = &self.preference
+            && let Some(address) = self.find_address(span, |address| is_preferred(self.value_at(address)))
+        {
+            return Some(address);
+        }
+        self.find_address(span, |_| true)
     }
 
     /// Searches the values of the first level that has any for the span.

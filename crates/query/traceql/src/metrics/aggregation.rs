@@ -9,9 +9,8 @@ use super::groups::{GroupNumbers, NO_GROUP};
 use super::series::{MetricsAnswer, MetricsExemplar, StepSeries};
 use super::step_values::{StepFold, StepValues};
 use super::steps::MetricsSteps;
-use crate::{
-    FilterInput, Intrinsic, MetricsFunction, RowSet, SpanAggregation, SpanField, SpanFieldReader, TraceqlResult,
-};
+use crate::named_fields::NamedFields;
+use crate::{FilterInput, Intrinsic, MetricsFunction, RowSet, SpanAggregation, SpanField, TraceqlResult};
 use eval::EvalError;
 use eval::budget::EvalBudget;
 use model::TimeRange;
@@ -22,6 +21,7 @@ const DURATION: SpanField = SpanField::Intrinsic(Intrinsic::Duration);
 /// Is shared by all threads. Each of them fills a [`PartialAggregate`].
 pub struct AggregationEvaluator<'a> {
     aggregation: &'a SpanAggregation,
+    named: NamedFields<'a>,
     options: MetricsOptions,
     layout: LineLayout,
     groups: GroupNumbers,
@@ -56,6 +56,7 @@ impl<'a> AggregationEvaluator<'a> {
     ) -> AggregationEvaluator<'a> {
         AggregationEvaluator {
             aggregation,
+            named: NamedFields::of(&aggregation.pipeline),
             options: *options,
             layout: LineLayout::of(&aggregation.function),
             groups: GroupNumbers::new(max_groups),
@@ -96,8 +97,9 @@ impl<'a> AggregationEvaluator<'a> {
             let sides = ComparedValues::sides_of(selection, *window, table, rows, budget)?;
             return self.compared.add_rows(&mut partial.comparison, table, rows, &steps, &sides, budget);
         }
-        let groups = self.groups.groups_of(table, &self.aggregation.by, rows, budget)?;
+        let groups = self.groups.groups_of(table, &self.aggregation.by, &self.named, rows, budget)?;
         let operands = self.operands(table, rows)?;
+        budget.check_cancelled()?;
         let spans = rows.iter().zip(&groups).zip(&steps).zip(&operands);
         let spans = spans.map(|(((row, group), step), value)| (*row, *group, *step as usize, *value));
         let mut spans = spans.filter(|(_, group, _, value)| *group != NO_GROUP && !value.is_nan());
@@ -129,7 +131,7 @@ impl<'a> AggregationEvaluator<'a> {
                 rows.iter().map(|row| durations[*row as usize].max(least) as f64).collect()
             }
             Some(field) => {
-                let reader = SpanFieldReader::new(table, field, self.budget)?;
+                let reader = self.named.reader(table, field, self.budget)?;
                 rows.iter().map(|row| reader.value(*row).as_f64().unwrap_or(f64::NAN)).collect()
             }
         })
@@ -156,7 +158,7 @@ impl<'a> AggregationEvaluator<'a> {
         self.budget.check_cancelled()?;
         let Some(filter) = self.aggregation.pipeline.span_filter() else { return Ok(Vec::new()) };
         let rows = filter.select_rows(keys, &RowSet::all(keys.row_count(RowLevel::Span)?), self.budget)?.to_vec();
-        let groups = self.groups.groups_of(keys, &self.aggregation.by, &rows, self.budget)?;
+        let groups = self.groups.groups_of(keys, &self.aggregation.by, &self.named, &rows, self.budget)?;
         Ok(rows.into_iter().zip(groups).filter(|(_, group)| *group != NO_GROUP).collect())
     }
 

@@ -1,7 +1,8 @@
 //! Numbers the groups of `by`. All threads share the numbers, so they agree on which groups are within the limit.
 
+use crate::named_fields::NamedFields;
 use crate::working_memory::WorkingMemory;
-use crate::{FieldValue, SpanField, SpanFieldReader, TraceqlResult, TraceqlValue};
+use crate::{FieldValue, SpanField, TraceqlResult, TraceqlValue};
 use eval::EvalError;
 use eval::budget::EvalBudget;
 use hashbrown::HashMap;
@@ -37,16 +38,17 @@ impl GroupNumbers {
         &self,
         table: &dyn SpanTable,
         fields: &[SpanField],
+        named: &NamedFields<'_>,
         rows: &[u32],
         budget: &EvalBudget<'_>,
     ) -> TraceqlResult<Vec<u32>> {
         let Some((first, others)) = fields.split_first() else { return Ok(vec![0; rows.len()]) };
-        let (first_values, mut codes) = SpanFieldReader::new(table, first, budget)?.encode(rows);
+        let (first_values, mut codes) = named.reader(table, first, budget)?.encode(rows);
         let mut code_count = first_values.len();
         let mut memory = WorkingMemory::new(budget);
         let mut refinements: Vec<Vec<RefinedCode<'_>>> = Vec::new();
         for field in others {
-            let (values, field_codes) = SpanFieldReader::new(table, field, budget)?.encode(rows);
+            let (values, field_codes) = named.reader(table, field, budget)?.encode(rows);
             let pairs = refine_codes(&mut codes, code_count, &field_codes, values.len());
             code_count = pairs.len();
             memory.charge::<RefinedCode<'_>>(code_count)?;

@@ -13,8 +13,12 @@ fn shop_spans() -> Vec<PlainSpan> {
     let span = |id: u64, service: &str, name: &str, start: i64, seconds: i64| {
         PlainSpan::new(id.into(), id, 0, name).in_service(service).at(start * SECOND, seconds * SECOND)
     };
+    let event = |name: &str, tries: i64| (0, name.to_owned(), vec![("tries".to_owned(), PlainValue::Int(tries))]);
     vec![
-        span(1, "web", "list", 1, 1).with("size", PlainValue::Int(4)),
+        PlainSpan {
+            events: vec![event("retry", 1), event("exception", 3)],
+            ..span(1, "web", "list", 1, 1).with("size", PlainValue::Int(4))
+        },
         span(2, "web", "list", 10, 3).with("size", PlainValue::Double(0.5)),
         PlainSpan {
             status: SpanStatus::Error,
@@ -92,6 +96,17 @@ fn functions_aggregate_spans_by_their_start() {
             r#"{resource.service.name="web"} | quantile_over_time(duration, 1, .5, 1)"#,
             &["p=0.5 10:1.074 20:4.295 30:0", "p=1.0 10:4.295 20:4.295 30:0"],
         ),
+    ];
+    cases.iter().for_each(|(query, want)| check(query, options(), want));
+}
+
+#[test]
+fn functions_use_the_event_that_the_filter_looks_for() {
+    let cases: &[(&str, &[&str])] = &[
+        ("{event:name=`exception`} | count_over_time() by (event:name)", &["event:name=exception 10:1 20:0 30:0"]),
+        ("{event:name!=nil} | count_over_time() by (event:name)", &["event:name=retry 10:1 20:0 30:0"]),
+        ("{event.tries>2} | max_over_time(event.tries)", &["__name__=max_over_time 10:3"]),
+        ("{event.tries>5 || .size=4} | max_over_time(event.tries)", &["__name__=max_over_time 10:1"]),
     ];
     cases.iter().for_each(|(query, want)| check(query, options(), want));
 }
