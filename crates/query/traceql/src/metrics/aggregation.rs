@@ -212,7 +212,9 @@ impl<'a> AggregationEvaluator<'a> {
         let AggregationEvaluator { aggregation, options, groups, compared, budget, .. } = self;
         answer.inspected_spans += inspected_spans;
         if let MetricsFunction::Compare { top, .. } = aggregation.function {
-            return Ok(compared.finish(comparison, top, options.steps.count(), budget)?);
+            let (series, is_truncated) = compared.finish(comparison, top, &options, budget)?;
+            answer.is_truncated |= is_truncated;
+            return Ok(series);
         }
         let (mut groups, is_truncated) = groups.finish();
         answer.is_truncated |= is_truncated;

@@ -1,5 +1,6 @@
 //! `compare`: how often each value of each attribute occurs in the selected spans, and in the others.
 
+use super::MetricsOptions;
 use super::series::StepSeries;
 use crate::{FieldValue, Intrinsic, RowSet, SpanField, SpanFieldReader, SpanFilter, TraceqlResult, TraceqlValue};
 use eval::EvalError;
@@ -106,6 +107,9 @@ impl ComparedValues {
         }
         let mut shared = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let ValueNumbers { fields, count } = &mut *shared;
+        if !fields.contains_key(&field) {
+            budget.charge(field.to_string().len())?;
+        }
         let known = fields.entry(field).or_default();
         for code in order {
             let mut value = values[code].to_value();
@@ -124,20 +128,26 @@ impl ComparedValues {
         Ok(numbers)
     }
 
-    /// Returns for each field and side its `top` most frequent values, and the total of all its values.
+    /// Returns for each field and side its `top` most frequent values, and the total of all its values. Also returns
+    /// whether fields were left out, because not all their series are within the limit.
     pub fn finish(
         self,
         counts: ComparisonCounts,
         top: usize,
-        step_count: usize,
+        options: &MetricsOptions,
         budget: &EvalBudget<'_>,
-    ) -> Result<Vec<StepSeries>, EvalError> {
+    ) -> Result<(Vec<StepSeries>, bool), EvalError> {
+        let step_count = options.steps.count();
         let mut by_value: BTreeMap<(u32, u8), Vec<(u32, u64)>> = BTreeMap::new();
         for ((number, side, step), count) in counts.0 {
             by_value.entry((number, side)).or_default().push((step, count));
         }
-        let mut all = Vec::new();
-        for (field, numbers) in self.0.into_inner().unwrap_or_else(PoisonError::into_inner).fields {
+        let mut fields: Vec<_> =
+            self.0.into_inner().unwrap_or_else(PoisonError::into_inner).fields.into_iter().collect();
+        fields.sort_by_cached_key(|(field, _)| (matches!(field, SpanField::Attribute { .. }), field.to_string()));
+        let mut all: Vec<StepSeries> = Vec::new();
+        for (field, numbers) in fields {
+            let earlier_series = all.len();
             let mut add = |kind: &str, name: &str, value: &TraceqlValue, values: Vec<f64>| {
                 let labels =
                     vec![(kind.to_owned(), TraceqlValue::Text(name.to_owned())), (field.to_string(), value.clone())];
@@ -165,8 +175,12 @@ impl ComparedValues {
             if !is_complete {
                 add("__meta_error", "__too_many_values__", &TraceqlValue::Nil, Vec::new())?;
             }
+            if all.len() > options.max_series {
+                all.truncate(earlier_series);
+                return Ok((all, true));
+            }
         }
-        Ok(all)
+        Ok((all, false))
     }
 }
 

@@ -151,6 +151,15 @@ fn compare_counts_values_on_both_sides() {
 }
 
 #[test]
+fn compare_leaves_out_whole_fields_at_the_limit() {
+    let MetricsAnswer { series, is_truncated, .. } =
+        answer("{} | compare({status=error})", MetricsOptions { max_series: 7, ..options() }, 6);
+    let kinds: Vec<String> = series.iter().map(|series| series.labels[0].1.to_text()).collect();
+    assert_eq!(kinds, ["baseline", "baseline_total", "selection", "selection_total"]);
+    assert!(is_truncated && series.iter().all(|one| one.labels[1].0 == series[0].labels[1].0));
+}
+
+#[test]
 fn exemplars_name_the_trace_with_the_greatest_value() {
     let exemplars = |query: &str, max_exemplars| -> Vec<(TraceId, f64)> {
         let series = answer(query, MetricsOptions { max_exemplars, ..options() }, 2).series;
