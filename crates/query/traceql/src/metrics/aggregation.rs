@@ -191,6 +191,7 @@ impl<'a> AggregationEvaluator<'a> {
             if window.max >= starts.max {
                 break;
             }
+            self.budget.check_cancelled()?;
         }
         Ok(())
     }
