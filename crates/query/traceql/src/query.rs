@@ -77,12 +77,6 @@ pub enum MetricsFunction {
     },
 }
 
-impl TraceqlQuery {
-    pub fn hint(&self, name: &str) -> Option<&TraceqlValue> {
-        self.hints.iter().find(|(known, _)| known == name).map(|(_, value)| value)
-    }
-}
-
 impl MetricsExpr {
     /// Returns its aggregations from left to right.
     pub fn aggregations(&self) -> Vec<&SpanAggregation> {
