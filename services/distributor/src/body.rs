@@ -44,6 +44,9 @@ impl PushContent {
     /// one copy of their labels.
     pub fn growth_factor(&self) -> u64 {
         match self {
+            // Spans are stored with their resources shared, as they arrive.
+            PushContent::Otlp { signal: OtlpSignal::Traces, .. }
+            | PushContent::OtlpGrpc { signal: OtlpSignal::Traces } => 1,
             PushContent::Otlp { .. }
             | PushContent::OtlpGrpc { .. }
             | PushContent::RemoteWrite(RemoteWriteVersion::V2) => 16,

@@ -1,6 +1,7 @@
 //! The fields that identify a span.
 
 use crate::refusal::SpanDefect;
+use crate::usual::{UsualSpanField, split_span_field};
 use spans::TraceId;
 use spans::otlp::span_field;
 use wire::protobuf::{ProtobufField, ProtobufFields, WireValue};
@@ -18,8 +19,28 @@ impl<'a> SpanHead<'a> {
     /// Reads a message `Span` up to its first malformed field.
     pub fn read(span: &'a [u8]) -> SpanHead<'a> {
         let mut head = SpanHead::default();
-        ProtobufFields::new(span).flatten().for_each(|field| head.add_field(&field));
-        head
+        let mut rest = span;
+        loop {
+            while let Some((field, tail)) = split_span_field(rest) {
+                head.add_usual_field(&field);
+                rest = tail;
+            }
+            let mut fields = ProtobufFields::new(rest);
+            let Ok(Some(field)) = fields.read() else { return head };
+            head.add_field(&field);
+            rest = fields.rest();
+        }
+    }
+
+    #[inline(always)]
+    pub fn add_usual_field(&mut self, field: &UsualSpanField<'a>) {
+        match *field {
+            UsualSpanField::TraceId(id) => self.trace_id = id,
+            UsualSpanField::SpanId(id) => self.span_id = id,
+            UsualSpanField::Name(name) => self.name = name,
+            UsualSpanField::Start(time) => self.start = time.try_into().unwrap_or(i64::MAX),
+            UsualSpanField::Attribute(_) | UsualSpanField::Other => {}
+        }
     }
 
     #[inline]

@@ -4,6 +4,7 @@ use crate::head::SpanHead;
 use crate::refusal::SpanDefect;
 use crate::repair::repair_text;
 use crate::schema::{MAX_KEY_BYTES, SpanFieldType, SpanMessage};
+use crate::usual::{ScalarAttribute, UsualSpanField, split_span_field};
 use hashbrown::HashSet;
 use model::ByteSize;
 use spans::otlp::SpanGroup;
@@ -21,6 +22,7 @@ type ColumnKey<'a> = (SpanMessage, u32, &'a [u8]);
 /// Inspects the messages of one request.
 pub struct SpanInspector<'a> {
     limits: &'a TraceLimits,
+    max_value_bytes: usize,
     keys: HashSet<ColumnKey<'a>>,
     /// The keys that the current message has added.
     new_keys: Vec<ColumnKey<'a>>,
@@ -42,7 +44,13 @@ pub struct InspectedMessage<'a> {
 
 impl<'a> SpanInspector<'a> {
     pub fn new(limits: &'a TraceLimits) -> SpanInspector<'a> {
-        SpanInspector { limits, keys: HashSet::new(), new_keys: Vec::new(), facts: InspectedMessage::default() }
+        SpanInspector {
+            limits,
+            max_value_bytes: limits.max_value_size.as_usize(),
+            keys: HashSet::new(),
+            new_keys: Vec::new(),
+            facts: InspectedMessage::default(),
+        }
     }
 
     pub fn inspect_span(
@@ -51,7 +59,7 @@ impl<'a> SpanInspector<'a> {
         allows_start: impl Fn(i64) -> bool,
     ) -> Result<InspectedMessage<'a>, SpanDefect> {
         self.inspect(span.len(), |inspector| {
-            inspector.read_message(SpanMessage::Span, span, 0)?;
+            inspector.read_span(span)?;
             let head = inspector.facts.head;
             head.check_ids()?;
             if allows_start(head.start) { Ok(()) } else { Err(SpanDefect::Start(head.start)) }
@@ -65,7 +73,7 @@ impl<'a> SpanInspector<'a> {
         group: &SpanGroup<'a>,
     ) -> Result<InspectedMessage<'a>, SpanDefect> {
         self.inspect(group.origin.len() + group.schema_url.len(), |inspector| {
-            inspector.read_text(group.schema_url, inspector.max_value_bytes());
+            inspector.read_text(group.schema_url, inspector.max_value_bytes);
             inspector.read_message(kind, group.origin, 0).map(drop)
         })
     }
@@ -99,23 +107,44 @@ impl<'a> SpanInspector<'a> {
         Ok(())
     }
 
+    fn read_span(&mut self, mut rest: &'a [u8]) -> Result<(), SpanDefect> {
+        loop {
+            while let Some((field, tail)) = split_span_field(rest) {
+                self.facts.head.add_usual_field(&field);
+                match field {
+                    UsualSpanField::Name(name) => self.read_text(name, self.max_value_bytes),
+                    UsualSpanField::Attribute(attribute) => self.read_attribute(SpanMessage::Span, attribute)?,
+                    _ => {}
+                }
+                rest = tail;
+            }
+            let mut fields = ProtobufFields::new(rest);
+            let Some(field) = fields.read()? else { return Ok(()) };
+            self.facts.head.add_field(&field);
+            self.read_field(SpanMessage::Span, &field, 0)?;
+            rest = fields.rest();
+        }
+    }
+
     /// Returns the number of the last known field, which tells the type of an `AnyValue`.
     fn read_message(&mut self, kind: SpanMessage, message: &'a [u8], depth: u32) -> Result<u32, SpanDefect> {
         let mut last_known = 0;
         let mut fields = ProtobufFields::new(message);
         while let Some(field) = fields.read()? {
-            if kind == SpanMessage::Span {
-                self.facts.head.add_field(&field);
+            if kind.field_type(field.number) != SpanFieldType::Unknown {
+                self.read_field(kind, &field, depth)?;
+                last_known = field.number;
             }
-            match kind.field_type(field.number) {
-                SpanFieldType::Unknown => continue,
-                SpanFieldType::Attribute => self.read_attribute(kind, field.bytes()?)?,
-                SpanFieldType::Nested(inner) => self.read_nested(inner, field.bytes()?, depth)?,
-                scalar_type => self.read_scalar(scalar_type, &field)?,
-            }
-            last_known = field.number;
         }
         Ok(last_known)
+    }
+
+    fn read_field(&mut self, kind: SpanMessage, field: &ProtobufField<'a>, depth: u32) -> Result<(), SpanDefect> {
+        match kind.field_type(field.number) {
+            SpanFieldType::Attribute => self.read_attribute(kind, field.bytes()?),
+            SpanFieldType::Nested(inner) => self.read_nested(inner, field.bytes()?, depth),
+            scalar_type => self.read_scalar(scalar_type, field),
+        }
     }
 
     fn read_nested(&mut self, kind: SpanMessage, message: &'a [u8], depth: u32) -> Result<(), SpanDefect> {
@@ -133,10 +162,10 @@ impl<'a> SpanInspector<'a> {
             SpanFieldType::Varint => field.varint().map(drop)?,
             SpanFieldType::Fixed32 => field.fixed32().map(drop)?,
             SpanFieldType::Fixed64 => field.fixed64().map(drop)?,
-            SpanFieldType::Text => self.read_text(field.bytes()?, self.max_value_bytes()),
+            SpanFieldType::Text => self.read_text(field.bytes()?, self.max_value_bytes),
             SpanFieldType::Key => self.read_text(field.bytes()?, MAX_KEY_BYTES),
-            SpanFieldType::Bytes if field.bytes()?.len() > self.max_value_bytes() => {
-                self.note_repair(field.bytes()?.len(), self.max_value_bytes(), self.max_value_bytes());
+            SpanFieldType::Bytes if field.bytes()?.len() > self.max_value_bytes => {
+                self.note_repair(field.bytes()?.len(), self.max_value_bytes, self.max_value_bytes);
             }
             SpanFieldType::Id(expected) if field.bytes()?.len() > expected => {
                 return Err(SpanDefect::IdLength { len: field.bytes()?.len(), expected });
@@ -146,11 +175,24 @@ impl<'a> SpanInspector<'a> {
         Ok(())
     }
 
+    #[inline(always)]
     fn read_attribute(&mut self, owner: SpanMessage, message: &'a [u8]) -> Result<(), SpanDefect> {
         self.facts.attributes += 1;
         if self.facts.attributes > self.limits.max_attributes {
             return Err(SpanDefect::TooManyAttributes { limit: self.limits.max_attributes });
         }
+        let Some(ScalarAttribute { name, value_type, text }) = ScalarAttribute::read(message) else {
+            return self.read_any_attribute(owner, message);
+        };
+        // The lengths in a short attribute are ASCII too, so one check covers its name and its text.
+        if message.len() > MAX_KEY_BYTES.min(self.max_value_bytes) || !message.is_ascii() {
+            self.read_text(name, MAX_KEY_BYTES);
+            self.read_text(text, self.max_value_bytes);
+        }
+        self.add_key((owner, value_type, name))
+    }
+
+    fn read_any_attribute(&mut self, owner: SpanMessage, message: &'a [u8]) -> Result<(), SpanDefect> {
         let mut name: &[u8] = &[];
         let mut value_type = 0;
         let mut fields = ProtobufFields::new(message);
@@ -167,10 +209,13 @@ impl<'a> SpanInspector<'a> {
         self.add_key((owner, value_type, name))
     }
 
+    #[inline(always)]
     fn add_key(&mut self, key: ColumnKey<'a>) -> Result<(), SpanDefect> {
-        if self.keys.contains(&key) {
-            return Ok(());
-        }
+        if self.keys.contains(&key) { Ok(()) } else { self.add_new_key(key) }
+    }
+
+    #[cold]
+    fn add_new_key(&mut self, key: ColumnKey<'a>) -> Result<(), SpanDefect> {
         if self.keys.len() >= self.limits.max_attribute_keys as usize {
             return Err(SpanDefect::TooManyKeys { limit: self.limits.max_attribute_keys });
         }
@@ -191,9 +236,5 @@ impl<'a> SpanInspector<'a> {
         self.facts.needs_repair = true;
         self.facts.long_values += u64::from(len > max_bytes);
         self.facts.size_bytes = self.facts.size_bytes - len as u64 + repaired_len as u64;
-    }
-
-    fn max_value_bytes(&self) -> usize {
-        self.limits.max_value_size.as_usize()
     }
 }
