@@ -3,6 +3,7 @@
 use crate::checked_push::CheckedPush;
 use crate::error::PushError;
 use crate::shard_queues::ShardQueues;
+use crate::translate::translation_error;
 use bytes::Bytes;
 use model::labels::batch_id;
 use model::{ShardId, Signal, TimeRange};
@@ -65,7 +66,10 @@ impl BatchBuilder<'_> {
         checked: &CheckedPush,
         shard_of: impl Fn(TraceId) -> u32,
     ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
-        let batches = span_requests::split_request(&checked.body, shard_of).map(|part| {
+        let max_bytes = self.admitted.limits().max_push_inflated.as_usize();
+        let parts = span_requests::split_request(&checked.body, max_bytes, shard_of)
+            .map_err(|error| translation_error(error, self.admitted))?;
+        let batches = parts.into_iter().map(|part| {
             let shard = ShardId::new(Signal::Traces, part.shard);
             let received = checked.payload.clone().filter(|_| part.spans == checked.rows);
             let contents = (part.spans, part.starts, Vec::new());

@@ -1,6 +1,6 @@
 //! Decides for each span of a request whether it is stored.
 
-use crate::copy::{MEMBERS_FIELD, ORIGIN_FIELD, SCHEMA_URL_FIELD, copy_spans};
+use crate::copy::{MEMBERS_FIELD, ORIGIN_FIELD, SCHEMA_URL_FIELD, SpanRequestWriter, all_spans};
 use crate::inspect::SpanInspector;
 use crate::refusal::{RefusedSpan, SpanDefect};
 use crate::repair::{put_repaired, repair_text};
@@ -89,10 +89,9 @@ impl<'a> SpanRequestCheck<'a> {
             Ok(inspected) => inspected,
             Err(defect) => return Some((SpanMessage::Span, defect)),
         };
-        let start = inspected.head.start;
         self.actions.push(if inspected.needs_repair { SpanAction::Repair } else { SpanAction::Copy });
         self.checked.spans += 1;
-        self.checked.starts = self.checked.starts.union(TimeRange::new(start, start));
+        self.checked.starts.include(inspected.head.start);
         self.checked.truncated_values += inspected.long_values;
         None
     }
@@ -104,18 +103,21 @@ impl<'a> SpanRequestCheck<'a> {
 }
 
 fn rewrite(body: &[u8], actions: &[SpanAction], max_value_bytes: usize) -> Vec<u8> {
-    copy_spans(
-        body,
-        |out, position, span| match actions[position] {
-            SpanAction::Copy => put_bytes(out, MEMBERS_FIELD, span),
-            SpanAction::Repair => {
-                put_message(out, MEMBERS_FIELD, |out| put_repaired(out, SpanMessage::Span, span, max_value_bytes));
-            }
+    let put_origin = |out: &mut Vec<u8>, kind: SpanMessage, group: &SpanGroup<'_>| {
+        put_message(out, ORIGIN_FIELD, |out| put_repaired(out, kind, group.origin, max_value_bytes));
+        put_bytes(out, SCHEMA_URL_FIELD, repair_text(group.schema_url, max_value_bytes).as_bytes());
+    };
+    let mut writer = SpanRequestWriter::default();
+    for (span, action) in all_spans(body).zip(actions) {
+        match action {
+            SpanAction::Copy => writer.add_span(&span, put_origin, |out| put_bytes(out, MEMBERS_FIELD, span.message)),
+            SpanAction::Repair => writer.add_span(&span, put_origin, |out| {
+                put_message(out, MEMBERS_FIELD, |out| {
+                    put_repaired(out, SpanMessage::Span, span.message, max_value_bytes)
+                });
+            }),
             SpanAction::Remove => {}
-        },
-        |out, kind, group| {
-            put_message(out, ORIGIN_FIELD, |out| put_repaired(out, kind, group.origin, max_value_bytes));
-            put_bytes(out, SCHEMA_URL_FIELD, repair_text(group.schema_url, max_value_bytes).as_bytes());
-        },
-    )
+        }
+    }
+    writer.body
 }

@@ -1,12 +1,12 @@
 //! Divides the spans of a request by their traces.
 
-use crate::copy::{MEMBERS_FIELD, ORIGIN_FIELD, SCHEMA_URL_FIELD, all_spans, copy_spans};
+use crate::copy::{SpanRequestWriter, all_spans};
 use crate::head::SpanHead;
 use model::TimeRange;
 use spans::TraceId;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use wire::protobuf::put_bytes;
+use wire::error::DecodeError;
 
 /// The spans for one shard.
 #[derive(Debug, Clone, PartialEq)]
@@ -19,36 +19,51 @@ pub struct SpanRequestPart<'a> {
     pub starts: TimeRange,
 }
 
-/// Returns a part for each shard that has spans of a request that has passed the check. Each part repeats the resources
-/// of its spans, so it is written only when the iterator gets to it.
-pub fn split_request(body: &[u8], shard_of: impl Fn(TraceId) -> u32) -> impl Iterator<Item = SpanRequestPart<'_>> {
-    let mut span_shards = Vec::new();
-    let mut totals = BTreeMap::new();
-    for head in all_spans(body).map(SpanHead::read) {
-        let shard = shard_of(head.trace());
-        let (spans, starts) = totals.entry(shard).or_insert((0, TimeRange::EMPTY));
-        *spans += 1;
-        *starts = starts.union(TimeRange::new(head.start, head.start));
-        span_shards.push(shard);
+/// Returns a part for each shard that has spans of a request that has passed the check.
+///
+/// Each part repeats the resources of its spans. Fails if several parts have more than `max_bytes` together.
+pub fn split_request(
+    body: &[u8],
+    max_bytes: usize,
+    shard_of: impl Fn(TraceId) -> u32,
+) -> Result<Vec<SpanRequestPart<'_>>, DecodeError> {
+    if let Some(whole) = find_only_part(body, &shard_of) {
+        return Ok(vec![whole]);
     }
-    let is_whole = totals.len() == 1;
-    totals.into_iter().map(move |(shard, (spans, starts))| {
-        let body = if is_whole { body.into() } else { copy_shard(body, &span_shards, shard).into() };
-        SpanRequestPart { shard, body, spans, starts }
-    })
+    let mut writers = BTreeMap::<u32, SpanRequestWriter>::new();
+    let mut len = 0;
+    for span in all_spans(body) {
+        let head = SpanHead::read(span.message);
+        let writer = writers.entry(shard_of(head.trace())).or_default();
+        let len_before = writer.body.len();
+        writer.copy_span(&span, head.start);
+        len += writer.body.len() - len_before;
+        if len > max_bytes {
+            return Err(DecodeError::TooLarge { len, limit: max_bytes });
+        }
+    }
+    let parts = writers.into_iter().map(|(shard, writer)| SpanRequestPart {
+        shard,
+        body: Cow::Owned(writer.body),
+        spans: writer.spans,
+        starts: writer.starts,
+    });
+    Ok(parts.collect())
 }
 
-fn copy_shard(body: &[u8], span_shards: &[u32], shard: u32) -> Vec<u8> {
-    copy_spans(
-        body,
-        |out, position, span| {
-            if span_shards[position] == shard {
-                put_bytes(out, MEMBERS_FIELD, span);
-            }
-        },
-        |out, _, group| {
-            put_bytes(out, ORIGIN_FIELD, group.origin);
-            put_bytes(out, SCHEMA_URL_FIELD, group.schema_url);
-        },
-    )
+/// Stops at the first span of a second shard, which most requests have after a few spans.
+fn find_only_part<'a>(body: &'a [u8], shard_of: &impl Fn(TraceId) -> u32) -> Option<SpanRequestPart<'a>> {
+    let mut only_shard = None;
+    let mut spans = 0;
+    let mut starts = TimeRange::EMPTY;
+    for span in all_spans(body) {
+        let head = SpanHead::read(span.message);
+        let shard = shard_of(head.trace());
+        if *only_shard.get_or_insert(shard) != shard {
+            return None;
+        }
+        spans += 1;
+        starts.include(head.start);
+    }
+    only_shard.map(|shard| SpanRequestPart { shard, body: Cow::Borrowed(body), spans, starts })
 }

@@ -1,7 +1,7 @@
 //! Which spans the check keeps, and that columns can be made of all that it keeps.
 
 use model::{ByteSize, TimeRange};
-use ouro_span_requests::{CheckedSpans, check_request, split_request};
+use ouro_span_requests::{CheckedSpans, SpanRequestPart, check_request, split_request};
 use proptest::prelude::*;
 use spans::fixture::{PlainSpan, PlainValue, encode_request};
 use spans::otlp::{repeated, span_field};
@@ -150,14 +150,25 @@ fn each_part_has_whole_traces_with_their_resources() {
         spans.into_iter().map(|span| PlainSpan { scope_name: (span.id / 5).to_string(), ..span }).collect();
     let body = encode_request(&spans);
     let shard_of = |trace: TraceId| if trace.0 == 1 { 9 } else { 4 };
-    let parts: Vec<_> = split_request(&body, shard_of).collect();
+    let parts = split_request(&body, usize::MAX, shard_of).expect("no limit");
     let totals: Vec<_> = parts.iter().map(|part| (part.shard, part.spans, part.starts)).collect();
     assert_eq!(totals, [(4, 9, TimeRange::new(1, 11)), (9, 3, TimeRange::new(4, 12))]);
     for part in parts {
         let own = stored_traces(&body).into_iter().filter(|(trace, _)| shard_of(*trace) == part.shard);
         assert_eq!(stored_traces(&part.body), own.collect::<Vec<_>>());
     }
-    assert!(split_request(&body, |_| 3).map(|part| matches!(part.body, Cow::Borrowed(_))).eq([true]));
+    let whole = split_request(&body, 0, |_| 3).expect("nothing is copied");
+    assert!(matches!(whole[..], [SpanRequestPart { shard: 3, body: Cow::Borrowed(_), spans: 12, .. }]));
+}
+
+#[test]
+fn the_copies_of_a_resource_count_against_the_limit() {
+    let service = "s".repeat(5000);
+    let spans: Vec<_> = (1..=8).map(|trace| PlainSpan::new(trace, 1, 0, "work").in_service(&service)).collect();
+    let body = encode_request(&spans);
+    for (shards, is_within_limit) in [(2, true), (8, false)] {
+        assert_eq!(split_request(&body, 20_000, |trace| trace.0 as u32 % shards).is_ok(), is_within_limit);
+    }
 }
 
 proptest! {

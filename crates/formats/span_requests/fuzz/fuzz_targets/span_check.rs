@@ -14,7 +14,7 @@ fn check(body: &[u8]) {
     let kept = checked.rewritten.as_deref().unwrap_or(body);
     SpanBatch::table_of(kept).expect("what is kept can be stored");
     let mut batch = SpanBatch::default();
-    for part in split_request(kept, |trace| trace.0 as u32 % 3) {
+    for part in split_request(kept, usize::MAX, |trace| trace.0 as u32 % 3).expect("there is no limit") {
         batch.add_request(&part.body).expect("each part can be stored");
     }
     assert_eq!(batch.span_count(), checked.spans as usize);
