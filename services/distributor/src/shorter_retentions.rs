@@ -55,6 +55,11 @@ impl<'a> ShorterRetentions<'a> {
         expired.map(|(rule, _)| *rule)
     }
 
+    /// Returns a rule with the selector `query` under which a row of this time has expired.
+    pub fn find_rule(&self, query: &str, time: i64) -> Option<&RetentionRule<'a>> {
+        self.rules.iter().find(|rule| rule.query == query && time < rule.oldest_time)
+    }
+
     fn select_rules<'r>(&'r self, labels: &Labels) -> Vec<(&'r RetentionRule<'r>, &'r DeleteSelector)> {
         let parsed = self.rules.iter().filter_map(|rule| {
             let selector = rule.selector.get_or_init(|| DeleteSelector::parse(self.signal, rule.query).ok());

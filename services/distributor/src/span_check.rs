@@ -6,8 +6,9 @@ use crate::discard::DiscardReason;
 use crate::error::PushError;
 use crate::translate::translation_error;
 use bytes::Bytes;
-use model::Signal;
-use span_requests::{RefusedSpan, SpanDefect, check_request};
+use delete_filter::{HiddenSpans, expired_requests};
+use model::{Signal, TimeRange};
+use span_requests::{RefusedSpan, SpanDefect, check_request, remove_hidden};
 use wire::batch::BodyFormat;
 use wire::error::DecodeError;
 
@@ -28,7 +29,7 @@ pub fn check(body: Vec<u8>, payload: Option<Bytes>, rules: &CheckContext<'_>) ->
         return Err(translation_error(DecodeError::TooLarge { len: body.len(), limit }, rules.admitted));
     }
     add_to_counter(&rules.counters.span_values_truncated, checked.truncated_values);
-    Ok(CheckedPush {
+    let mut push = CheckedPush {
         format: BodyFormat::Opaque(Signal::Traces),
         body,
         payload,
@@ -39,7 +40,35 @@ pub fn check(body: Vec<u8>, payload: Option<Bytes>, rules: &CheckContext<'_>) ->
         written: WrittenCounts::default(),
         is_empty: checked.spans == 0,
         refused,
-    })
+    };
+    refuse_expired(&mut push, rules)?;
+    Ok(push)
+}
+
+/// Removes the spans that have passed a shorter retention. Most pushes have no span that is old enough.
+fn refuse_expired(push: &mut CheckedPush, rules: &CheckContext<'_>) -> Result<(), PushError> {
+    let retention = &rules.admitted.limits().retention;
+    for request in expired_requests(retention, Signal::Traces, rules.times.now_millis()) {
+        if push.is_empty || push.times.min > request.end {
+            continue;
+        }
+        // The settings contain only valid selectors.
+        let Ok(hidden) = HiddenSpans::from_requests([&request]) else { continue };
+        let remaining = remove_hidden(&push.body, request.range(), |table| hidden.visible_runs(table, TimeRange::ALL))
+            .map_err(|_| PushError::Internal("a shorter retention could not be applied to the spans"))?;
+        let Some(remaining) = remaining else { continue };
+        let start = remaining.removed_start;
+        push.refused.add(DiscardReason::BeyondRetention, u64::from(push.rows - remaining.spans), || {
+            let rule = rules.shorter.find_rule(&request.query, start);
+            format!("a span is refused: {}", rule.map_or_else(String::new, |rule| rule.explain_refusal(start, "ns")))
+        });
+        push.body = remaining.body;
+        push.payload = None;
+        push.times = remaining.starts;
+        push.rows = remaining.spans;
+        push.is_empty = remaining.spans == 0;
+    }
+    Ok(())
 }
 
 fn discard_reason(defect: &SpanDefect, rules: &CheckContext<'_>) -> DiscardReason {

@@ -72,7 +72,7 @@ impl TestAgent {
             gate::trust_callers(router(Arc::clone(&self.distributor))).oneshot(request).await.expect("answers");
         let (parts, body) = response.into_parts();
         let text = body.collect().await.expect("a body").to_bytes();
-        let text = String::from_utf8(text.to_vec()).expect("text");
+        let text = String::from_utf8_lossy(&text).into_owned();
         AgentResponse { status: parts.status, text, headers: parts.headers }
     }
 

@@ -116,6 +116,29 @@ async fn refused_spans_are_reported_and_the_others_stored() {
 }
 
 #[tokio::test]
+async fn a_shorter_retention_refuses_only_the_spans_that_it_selects() {
+    let limits = json!({"retention": {"shorter": [
+        {"traces": "{ name = `probe` && resource.service.name = `shop` }", "keep": "2h"},
+        {"traces": "{ name = `work` }", "keep": "0s"},
+    ]}});
+    let agent = TestAgent::with_limits(&limits.to_string());
+    let now = unix_nanos();
+    let probe = |trace, start| PlainSpan { name: "probe".into(), ..span(trace, 1, start) };
+    // The second span has the ids and the start of the first.
+    let old = now - 3 * HOUR;
+    let body = encode_request(&[probe(2, old), span(2, 1, old), probe(1, now), probe(3, old - HOUR)]);
+    let answer = agent.post(TRACES_PATH, &[PROTOBUF_HEADER, SNAPPY_HEADER], snappy::compress(&body)).await;
+    for want in ["of 2h for { name = `probe`", "(limits.retention.shorter) [beyond_retention]", "2 of 4 rows"] {
+        answer.assert_text(want);
+    }
+    let batch = agent.shards.only_batch();
+    assert_eq!((batch.header.rows, batch.header.times), (2, TimeRange::new(old, now)));
+    let stored = batch.body().expect("decompresses");
+    let count = |name: &str| stored.windows(name.len()).filter(|bytes| *bytes == name.as_bytes()).count();
+    assert_eq!([count("work"), count("probe")], [1, 1]);
+}
+
+#[tokio::test]
 async fn cut_values_are_counted_and_are_no_error() {
     let agent = TestAgent::with_limits(r#"{"traces": {"max_value_size": 2}}"#);
     let body = snappy::compress(&encode_request(&[span(1, 1, unix_nanos())]));
