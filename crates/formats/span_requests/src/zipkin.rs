@@ -33,9 +33,12 @@ pub fn translate(json: &[u8], now: i64) -> Result<OtlpJsonBody, ZipkinError> {
         translation.add_list(json).map(|()| translation).map_err(|error| ZipkinError { why: error.to_string() })
     };
     let first = read(HashMap::new())?;
+    if !first.has_untimed_spans {
+        return Ok(first.finish());
+    }
     // The spans that have a time may follow those that need it.
-    let complete = if first.has_untimed_spans { read(first.trace_starts)? } else { first };
-    Ok(complete.finish())
+    drop(first.groups);
+    read(first.trace_starts).map(ZipkinTranslation::finish)
 }
 
 #[derive(Default)]
@@ -77,8 +80,8 @@ impl<'a> ZipkinTranslation<'a> {
     }
 
     fn finish(mut self) -> OtlpJsonBody {
-        for ([service, scope_name, scope_version], spans) in &self.groups {
-            let service = if service.is_empty() { UNKNOWN_SERVICE } else { service };
+        for ([service, scope_name, scope_version], spans) in self.groups {
+            let service = if service.is_empty() { UNKNOWN_SERVICE } else { &*service };
             put_message(&mut self.result.body, RESOURCES_FIELD, |out| {
                 put_message(out, ORIGIN_FIELD, |out| put_text_attribute(out, 1, SERVICE_NAME, service));
                 put_message(out, MEMBERS_FIELD, |out| {
@@ -86,7 +89,7 @@ impl<'a> ZipkinTranslation<'a> {
                         put_bytes(out, 1, scope_name.as_bytes());
                         put_bytes(out, 2, scope_version.as_bytes());
                     });
-                    out.extend_from_slice(spans);
+                    out.extend_from_slice(&spans);
                 });
             });
         }
