@@ -95,7 +95,7 @@ impl OtlpIntake {
     }
 
     async fn store(&self, tenant: Option<&TenantId>, request: OtlpRequest<'_>) -> Result<RowCount, OtlpError> {
-        let format = RequestFormat::read(request.headers)?;
+        let format = RequestFormat::read(request.headers, request.content)?;
         let queues = self.find_queues(tenant, request.content.queued_format())?;
         let mut claim = self.budget.claim(tenant)?;
         let mut stop = self.context.node.stop_signal();

@@ -54,8 +54,12 @@ impl OtlpProtocol {
 }
 
 impl RequestFormat {
-    pub fn read(headers: &HeaderMap) -> Result<RequestFormat, OtlpError> {
-        let protocol = OtlpProtocol::of_request(headers)?;
+    pub fn read(headers: &HeaderMap, content: RouteContent) -> Result<RequestFormat, OtlpError> {
+        let protocol = match content {
+            RouteContent::Otlp(_) => OtlpProtocol::of_request(headers)?,
+            // Zipkin requires no content type.
+            RouteContent::Zipkin => OtlpProtocol::Json,
+        };
         let name = if protocol == OtlpProtocol::Grpc { "grpc-encoding" } else { "content-encoding" };
         match header_text(headers, name).trim() {
             "" | "identity" | "none" => Ok(RequestFormat { protocol, is_gzip: false }),
@@ -100,6 +104,13 @@ fn header_text(headers: &HeaderMap, name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_otlp_requires_a_content_type() {
+        for (content, is_accepted) in [(RouteContent::Zipkin, true), (RouteContent::Otlp(OtlpSignal::Traces), false)] {
+            assert_eq!(RequestFormat::read(&HeaderMap::new(), content).is_ok(), is_accepted, "{content:?}");
+        }
+    }
 
     #[test]
     fn a_call_has_exactly_one_message() {
