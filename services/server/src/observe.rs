@@ -128,7 +128,7 @@ pub fn classify_route(route: &str) -> RouteClass {
     };
     let signal = route.split(['/', '.']).find_map(|word| match word {
         "loki" | "prom" | "logs" | "lines" => Some("logs"),
-        "tempo" | "tempopb" | "traces" | "trace" | "spans" => Some("traces"),
+        "tempo" | "tempopb" | "jaeger" | "traces" | "trace" | "spans" => Some("traces"),
         "ouro" | "tenant" => Some("none"),
         _ => None,
     });
@@ -146,6 +146,7 @@ mod tests {
             ("/opentelemetry.proto.collector.logs.v1.LogsService/Export", "push", "logs"),
             ("/opentelemetry.proto.collector.trace.v1.TraceService/Export", "push", "traces"),
             ("/api/v2/spans", "push", "traces"),
+            ("/jaeger/api/services", "query", "traces"),
             ("/api/v1/write", "push", "metrics"),
             ("/loki/api/v1/label/{name}/values", "query", "logs"),
             ("/prometheus/api/v1/query", "query", "metrics"),
