@@ -18,7 +18,7 @@ pub enum LoadProfile {
     Pypi,
     /// 500 small tenants, and for a while one that sends 100 times its limit of 256 KiB/s.
     Community,
-    /// 5,000 lines/s, and for a while ten times as many.
+    /// 5,000 lines/s and 1,000 spans/s, and for a while ten times as many.
     Spike,
 }
 
@@ -85,6 +85,12 @@ impl LoadProfile {
             // Also 100 times the queries of another tenant.
             let queries = TrafficSource { shape: RateShape::Noise, ..noisy.queried("noisy-logql", 4.0) };
             sources.extend([noisy, queries]);
+        }
+        if let Self::Spike = self {
+            let kind = WorkloadKind::Traces { lanes: 1, batch: 100, trace_spans: 20 };
+            let traces = push("traces", 10, kind, 1000.0, RateShape::Spike);
+            let queries = traces.queried("traceql", queries_per_second);
+            sources.extend([traces, queries]);
         }
         sources
     }

@@ -147,6 +147,14 @@ async fn saved_runs_are_verified_after_a_restart() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_scenario_sends_and_verifies_spans() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let store = FaultyStore::start(StoreFault::None).await;
+    let (success, result) = run_loadtest(&store, dir.path(), "run spike --only traces --for 300ms --verify").await;
+    assert!(success && result["verify"]["acked"].as_u64() > Some(0), "{result:#}");
+}
+
 /// The first answers take longer than the run. A closed loop would send fewer requests, and report the retries' latency.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stalled_target_gets_all_arrivals_and_misses_its_objective() {
