@@ -36,10 +36,12 @@ fn read_row_group(reader: &TracePartReader, group: usize) -> Result<(), TraceSto
 // Every four input bytes replace one byte: one for its section, two for its position, one for its value.
 fuzz_target!(|data: &[u8]| {
     let mut sections = PART.sections.clone();
-    for [section, low, high, value] in data.as_chunks().0 {
+    for [section, low, high, value] in data.as_chunks::<4>().0 {
         let (_, stored) = &mut sections[usize::from(*section) % PART.sections.len()];
         let mut bytes = stored.to_vec();
-        bytes[usize::from(u16::from_le_bytes([*low, *high])) % stored.len()] = *value;
+        let position = usize::from(u16::from_le_bytes([*low, *high]));
+        let Some(position) = position.checked_rem(bytes.len()) else { continue };
+        bytes[position] = *value;
         *stored = bytes.into();
     }
     let Ok(reader) = TracePartReader::open(Arc::new(MemorySections(sections))) else { return };
