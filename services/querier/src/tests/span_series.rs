@@ -5,6 +5,7 @@ use crate::metric_rows::series_reader::SeriesReader;
 use crate::rows::tenant_rows::TenantScope;
 use crate::span_series::run_metrics_query;
 use crate::trace_rows::TraceRows;
+use model::Reason;
 use spans::SpanKind;
 use spans::fixture::{PlainSpan, encode_request};
 use traceql::TraceqlBody;
@@ -81,6 +82,25 @@ fn selectors_of_other_metrics_read_no_spans() {
     let reader = reader_at(&world, 60_000);
     assert!(promql_at(&reader, r#"up or {job="web"}"#).is_empty());
     assert!(reader.rows().backends.object_readers.span_counts.is_empty());
+}
+
+#[test]
+fn metrics_need_a_leader_of_traces_only_if_the_tenant_has_flushed_spans() {
+    let check = |world: TestWorld, want: Result<(), Reason>| {
+        let list_servers = || reader_at(&world, 60_000).label_values("server", &[], TimeRange::ALL).map(drop);
+        // This also fetches the catalog.
+        list_servers().expect("an answer");
+        world.remove_leaders(Signal::Traces);
+        assert_eq!(list_servers().map_err(|error| error.reason), want);
+        assert_eq!(promql_at(&reader_at(&world, 60_000), "up or vector(1)"), [" 1"]);
+        if want.is_ok() {
+            assert_eq!(promql_at(&reader_at(&world, 60_000), "traces_spanmetrics_calls_total or vector(1)"), [" 1"]);
+        }
+    };
+    // Traces have no shards yet.
+    check(TestWorld::new(Signal::Metrics, 1), Ok(()));
+    check(TestWorld::new(Signal::Traces, 1), Ok(()));
+    check(world_with_calls(), Err(Reason::Unavailable));
 }
 
 #[test]

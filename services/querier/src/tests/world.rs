@@ -56,6 +56,8 @@ struct IngesterState {
     catalog: Catalog,
     blocks: u32,
     pool: Arc<HeadPartPool>,
+    /// The signal whose shards do not answer.
+    leaderless: Option<Signal>,
 }
 
 /// Cheap to clone.
@@ -121,7 +123,7 @@ impl TestWorld {
             TestShard { id: ShardId::new(signal, index), head, applied: 0, flushed: (0, 0), pending_flush: None }
         };
         let all = (0..shards).map(shard).collect();
-        let mut state = IngesterState { shards: all, catalog: Catalog::default(), blocks: 0, pool };
+        let mut state = IngesterState { shards: all, catalog: Catalog::default(), blocks: 0, pool, leaderless: None };
         state.catalog.apply(
             &CatalogCommand::Lease(CompactionLease { holder: "one".into(), ..CompactionLease::default() }).encode(),
         );
@@ -233,6 +235,10 @@ impl TestWorld {
         for mut task in head.part_tasks() {
             while task.run_step().expect("encodes") {}
         }
+    }
+
+    pub fn remove_leaders(&self, signal: Signal) {
+        self.ingesters.lock().leaderless = Some(signal);
     }
 
     /// Ends the leases of all parts.
@@ -454,6 +460,9 @@ impl Read for FakeIngesters {
         let request = request.into_inner();
         let shard = rows::decode_shard(request.shard).expect("a shard");
         let state = self.lock();
+        if state.leaderless == Some(shard.signal) {
+            return Err(Status::unavailable("no leader"));
+        }
         let changed = state.catalog.deletes().changed_version();
         let together = request.accepts_batches && shard.index != OUTDATED_SHARD;
         let (mut replies, end) = state.shards[shard.index as usize].select(request, changed);
