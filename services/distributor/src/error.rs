@@ -66,7 +66,8 @@ pub enum PushError {
     #[error("no shard of {signal} is known yet: no ingester is running, or none can be reached")]
     NoShards { signal: Signal },
     #[error(
-        "the cluster has no shards of {signal} yet: it adds them once all its members run a version that stores {signal}"
+        "the cluster has no shards of {signal} yet: it adds them once all its members run a version that stores \
+         {signal}, unless shards.{signal} is 0"
     )]
     SignalNotStarted { signal: Signal },
     #[error("{}", .0.text)]

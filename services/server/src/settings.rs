@@ -10,7 +10,7 @@ use model::{Role, ShardCounts, TenantId};
 use node::{FileCheck, ProcessNode};
 use objects::{ObjectStorage, ObjectStorageError};
 use own_telemetry::{ObserveSettings, TraceSettings};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value};
 use signals::SignalRegistry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,7 +43,8 @@ pub struct OuroSettings {
     /// Memory limit of the process.
     pub memory: settings::MemorySettings,
     /// Number of shards for each signal. In a cluster this is the minimum, and the same in every ingester. It can be
-    /// raised, but not lowered.
+    /// raised, but not lowered. With 0, traces get no shards.
+    #[serde(serialize_with = "write_shard_counts")]
     pub shards: ShardCounts,
     /// Limits for all tenants. `limits` and `tenants` are reloaded when the settings file changes.
     pub limits: TenantLimits,
@@ -121,8 +122,9 @@ impl OuroSettings {
         }
         builtin_signals::default_registry().check_shards(self.shards)?;
         for (signal, count) in self.shards.by_signal.iter() {
-            if !(1..=1024).contains(count) {
-                return Err(format!("shards.{signal} is {count}, it must be 1 to 1024"));
+            let min = u32::from(signal.is_initial());
+            if !(min..=1024).contains(count) {
+                return Err(format!("shards.{signal} is {count}, it must be {min} to 1024"));
             }
         }
         self.http.check()?;
@@ -214,6 +216,11 @@ impl OuroSettings {
     }
 }
 
+/// Unlike the placement, settings also list a count of 0, since it differs from the default.
+fn write_shard_counts<S: Serializer>(shards: &ShardCounts, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(shards.by_signal.iter().map(|(signal, count)| (signal.name(), count)))
+}
+
 /// The default port of a member's HTTP API.
 fn default_port(role: Role) -> u16 {
     match role {
@@ -251,6 +258,14 @@ mod tests {
         }
         assert_eq!(ports, [3101, 3102, 3103, 3104, 3105, 3100]);
         assert_eq!(load("listen = '[::1]:9'", None).expect("valid").listen.port(), 9);
+    }
+
+    #[test]
+    fn only_traces_can_be_without_shards() {
+        let settings = load("[shards]\ntraces = 0\n", None).expect("valid");
+        assert_eq!(settings.shards, ShardCounts::default());
+        assert_eq!(load(&settings.render(), None).expect("can be loaded again"), settings);
+        assert!(load("[shards]\nlogs = 0\n", None).expect_err("invalid").contains("1 to 1024"));
     }
 
     #[test]

@@ -63,7 +63,10 @@ fn check_signal_is_known(querier: &Querier, signal: Signal) -> Result<(), QueryE
     if signal.is_initial() || querier.backends().heads.has_shards(signal) {
         return Ok(());
     }
-    let text = format!("the cluster has no shards of {signal} yet; it gets them once all members are upgraded");
+    let text = format!(
+        "the cluster has no shards of {signal} yet; it gets them once all members are upgraded, unless \
+         shards.{signal} is 0"
+    );
     Err(QueryError::new(Reason::Unavailable, text))
 }
 
