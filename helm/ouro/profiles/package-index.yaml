@@ -3,7 +3,7 @@
 access: {mode: tokens}
 limits:
   shards: 8
-  retention: {logs: 30d, metrics: 30d, traces: 7d}
+  retention: {logs: 30d, metrics: 30d}
   query_memory: 1GiB
 distributor:
   autoscaling: {enabled: true}

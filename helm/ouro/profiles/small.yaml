@@ -2,7 +2,7 @@
 mode: single
 access: {mode: tokens}
 limits:
-  retention: {logs: 30d, metrics: 90d, traces: 14d}
+  retention: {logs: 30d, metrics: 90d}
   query_memory: 256MiB
 single:
   volume: {size: 50Gi}

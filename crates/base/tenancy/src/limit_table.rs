@@ -3,7 +3,7 @@
 use crate::limits::TenantLimits;
 use crate::retention::RetentionSettings;
 use arc_swap::ArcSwap;
-use model::TenantId;
+use model::{Signal, TenantId};
 use serde::{Deserialize, Serialize, de::Error};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -122,7 +122,7 @@ impl LimitOverrides {
 
 fn keeps_longer(retention: &RetentionSettings, than: &RetentionSettings) -> bool {
     let is_longer = |(own, other): (Option<_>, Option<_>)| other.is_some() && (own.is_none() || own > other);
-    than.periods.signals().map(|signal| (retention.period(signal), than.period(signal))).any(is_longer)
+    Signal::all().map(|signal| (retention.period(signal), than.period(signal))).any(is_longer)
         || than.shorter.iter().any(|rule| !retention.shorter.contains(rule))
 }
 
@@ -321,7 +321,7 @@ mod tests {
         let table = LimitTable::new(&now);
         let of = |name: &str| {
             let retention = &table.tenant_limits(&TenantId::new(name).expect("a name")).retention;
-            (retention.period(model::Signal::Logs), retention.period(model::Signal::Metrics))
+            (retention.period(Signal::Logs), retention.period(Signal::Metrics))
         };
         assert_eq!(of("a"), (Some(day), Some(30 * day)));
         assert_eq!(of("b"), (Some(7 * day), None));

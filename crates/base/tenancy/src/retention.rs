@@ -9,7 +9,8 @@ use std::time::Duration;
 /// rewritten.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RetentionSettings {
-    /// How long rows of the signal are kept; null, "unlimited" or 0 keeps them forever.
+    /// How long rows of the signal are kept; null, "unlimited" or 0 keeps them forever, and "logs" keeps
+    /// spans as long as logs.
     pub periods: PerSignal<Duration>,
     /// `limits.retention.shorter`: selectors of rows that are kept for a shorter time.
     pub shorter: Vec<ShorterRetention>,
@@ -32,8 +33,11 @@ impl RetentionSettings {
     }
 
     /// The retention of a signal; `None` keeps rows forever.
+    ///
+    /// Traces without a period have that of logs, so settings from before traces bound them too.
     pub fn period(&self, signal: Signal) -> Option<Duration> {
-        self.periods.get(signal).copied().filter(|period| !period.is_zero())
+        let inherited = self.periods.get(Signal::Logs).filter(|_| signal == Signal::Traces);
+        self.periods.get(signal).or(inherited).copied().filter(|period| !period.is_zero())
     }
 
     /// The oldest time that is still kept, in the signal's unit. `now` is in Unix milliseconds.
@@ -66,9 +70,48 @@ fn time_before(now: i64, age: Duration, signal: Signal) -> i64 {
     now.saturating_sub(age).saturating_mul(signal.units_per_milli())
 }
 
-#[derive(Serialize, Deserialize)]
-#[serde(transparent)]
-struct PeriodText(#[serde(with = "settings::duration::option")] Option<Duration>);
+/// A period as settings have it.
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum PeriodText {
+    /// The period of logs.
+    Logs,
+    Unlimited,
+    #[serde(untagged)]
+    Limited(#[serde(with = "settings::duration")] Duration),
+}
+
+impl PeriodText {
+    fn new(signal: Signal, period: Option<Duration>) -> PeriodText {
+        match period {
+            Some(period) => PeriodText::Limited(period),
+            None if signal == Signal::Traces => PeriodText::Logs,
+            None => PeriodText::Unlimited,
+        }
+    }
+
+    /// The reverse of [`Self::new`].
+    fn period(self, signal: Signal) -> Result<Option<Duration>, String> {
+        match (self, signal) {
+            (PeriodText::Limited(period), _) => Ok(Some(period)),
+            (PeriodText::Unlimited, Signal::Traces) => Ok(Some(Duration::ZERO)),
+            (PeriodText::Unlimited, _) | (PeriodText::Logs, Signal::Traces) => Ok(None),
+            (PeriodText::Logs, _) => {
+                Err(format!("{signal} needs a duration; only traces can be kept as long as `logs`"))
+            }
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for PeriodText {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<PeriodText, D::Error> {
+        match Option::<String>::deserialize(deserializer)?.as_deref() {
+            None | Some("unlimited") => Ok(PeriodText::Unlimited),
+            Some("logs") => Ok(PeriodText::Logs),
+            Some(text) => settings::duration::parse(text).map(PeriodText::Limited).map_err(de::Error::custom),
+        }
+    }
+}
 
 #[derive(Serialize, Deserialize)]
 #[serde(transparent)]
@@ -80,7 +123,7 @@ impl Serialize for RetentionSettings {
         for signal in Signal::all() {
             let period = self.periods.get(signal).copied();
             if Signal::BUILT_IN.contains(&signal) || period.is_some() {
-                map.serialize_entry(signal.name(), &PeriodText(period))?;
+                map.serialize_entry(signal.name(), &PeriodText::new(signal, period))?;
             }
         }
         map.serialize_entry("shorter", &self.shorter)?;
@@ -91,8 +134,11 @@ impl Serialize for RetentionSettings {
 impl<'de> Deserialize<'de> for RetentionSettings {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<RetentionSettings, D::Error> {
         let keys = &["logs", "metrics", "traces", "shorter"];
-        let (periods, shorter) = PerSignal::<PeriodText>::deserialize_with_field(deserializer, keys)?;
-        let periods = periods.iter().filter_map(|(signal, period)| Some((signal, period.0?))).collect();
+        let (texts, shorter) = PerSignal::<PeriodText>::deserialize_with_field(deserializer, keys)?;
+        let mut periods = PerSignal::default();
+        for (signal, text) in texts.iter() {
+            *periods.slot(signal) = text.period(signal).map_err(de::Error::custom)?;
+        }
         Ok(RetentionSettings { periods, shorter: shorter.unwrap_or_default() })
     }
 }
@@ -130,12 +176,30 @@ mod tests {
             (Err(error), Err(want)) => assert!(error.to_string().contains(want), "{error}"),
             (found, _) => panic!("{json}: {found:?}"),
         };
-        check("{}", Ok(r#"{"logs":"unlimited","metrics":"unlimited","traces":"unlimited","shorter":[]}"#));
+        check("{}", Ok(r#"{"logs":"unlimited","metrics":"unlimited","traces":"logs","shorter":[]}"#));
         check(
             r#"{"shorter": [{"keep": "1h", "logs": null, "metrics": "up"}], "traces": "3h", "logs": "2h", "metrics": null}"#,
             Ok(r#"{"logs":"2h","metrics":"unlimited","traces":"3h","shorter":[{"metrics":"up","keep":"1h"}]}"#),
         );
         check(r#"{"log": "2h"}"#, Err("unknown field `log`, expected one of `logs`, `metrics`, `traces`, `shorter`"));
         check(r#"{"shorter": [{"metrics": "up"}]}"#, Err("missing field `keep`"));
+        check(r#"{"metrics": "logs"}"#, Err("metrics needs a duration"));
+    }
+
+    #[test]
+    fn traces_are_kept_as_long_as_logs_unless_they_have_a_period() {
+        let check = |json: &str, want_seconds: Option<u64>| {
+            let read: RetentionSettings = serde_json::from_str(json).expect("valid");
+            assert_eq!(read.period(Signal::Traces), want_seconds.map(Duration::from_secs), "{json}");
+            let written = serde_json::to_string(&read).expect("encodes");
+            assert_eq!(serde_json::from_str::<RetentionSettings>(&written).expect("valid"), read);
+        };
+        check(r#"{"metrics": "9s"}"#, None);
+        check(r#"{"logs": "9s"}"#, Some(9));
+        check(r#"{"logs": "9s", "traces": "logs"}"#, Some(9));
+        check(r#"{"logs": "9s", "traces": "20s"}"#, Some(20));
+        for forever in [r#""0s""#, r#""unlimited""#, "null"] {
+            check(&format!(r#"{{"logs": "9s", "traces": {forever}}}"#), None);
+        }
     }
 }
