@@ -12,6 +12,7 @@ use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::SpareThreads;
 use model::TimeRange;
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use stored_traces::{TraceBudget, TracePart, TraceSource};
@@ -50,6 +51,12 @@ impl TraceRows {
 
     pub fn tenants(&self) -> &[TraceReader] {
         &self.tenants
+    }
+
+    /// Returns the warnings about spans that the query has left out so far.
+    pub fn warnings(&self) -> Vec<String> {
+        let all: BTreeSet<String> = self.tenants.iter().flat_map(|tenant| tenant.rows().partial.warnings()).collect();
+        all.into_iter().collect()
     }
 }
 

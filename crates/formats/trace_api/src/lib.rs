@@ -3,8 +3,9 @@
 //! - [`tempo`] has Tempo's responses, which are written as protobuf or as JSON. [`grpc`] reads its gRPC requests.
 //! - [`tag_search`] translates searches by tags into TraceQL.
 //! - [`SpanWalker`] decodes whole traces span by span, into the messages of [`otlp`]. [`OtlpJsonWriter`] and [`jaeger`]
-//!   write these as JSON.
+//!   write these as JSON. [`max_step_bytes`] tells how much memory that takes.
 
+mod decoded_size;
 mod error;
 pub mod grpc;
 pub mod jaeger;
@@ -15,6 +16,7 @@ mod span_walker;
 pub mod tag_search;
 pub mod tempo;
 
+pub use decoded_size::max_step_bytes;
 pub use error::TraceApiError;
 pub use otlp_json::{OtlpJsonDialect, OtlpJsonWriter};
 pub use prost::Message;

@@ -28,7 +28,7 @@ mod visit;
 pub use budget::TraceBudget;
 pub use cache::TraceCache;
 pub use error::{column_error, traceql_error};
-pub use lookup::{EncodedTrace, TraceSpanFilter, find_trace};
+pub use lookup::{FoundTrace, TraceSpanFilter, find_trace};
 pub use part::{TracePart, TracePartScope};
 pub use scan::part_set::TraceScanStats;
 pub use search::trace_match::{MatchedSpan, MatchedSpanset, RootSpan, ServiceSpanCounts, TraceMatch, TraceSummary};

@@ -11,8 +11,9 @@ pub mod params;
 pub mod request;
 pub mod response;
 mod search;
+pub mod streamed_body;
 mod tags;
-mod trace_body;
+pub mod trace_body;
 pub mod whole_trace;
 
 use self::request::TempoRequest;

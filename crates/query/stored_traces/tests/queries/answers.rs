@@ -1,7 +1,7 @@
 //! What queries answer, for traces whose spans all lie in different parts.
 
 use crate::memory_source::MemoryTraces;
-use crate::{pipeline, search, span};
+use crate::{pipeline, search, span, whole_otlp};
 use model::TimeRange;
 use ouro_stored_traces::{RootSpan, ServiceSpanCounts, TagOptions, TraceSpanFilter};
 use spans::fixture::{PlainSpan, PlainValue};
@@ -96,9 +96,9 @@ fn a_filter_keeps_the_surroundings_of_its_matches() {
         let pipeline = pipeline(&format!(r#"{{name="{name}"}}"#));
         let filter = TraceSpanFilter { pipeline: &pipeline, match_depth, ancestor_depth };
         let trace = ouro_stored_traces::find_trace(&source, TraceId(1), TimeRange::ALL, Some(&filter)).expect("reads");
-        let table = SpanBatch::table_of(&trace.otlp).expect("a request");
-        assert_eq!(table.numbers(NumberField::SpanId).expect("ids"), want, "{name}");
         assert_eq!((trace.spans, trace.total_spans), (want.len(), 5));
+        let table = SpanBatch::table_of(&whole_otlp(trace)).expect("a request");
+        assert_eq!(table.numbers(NumberField::SpanId).expect("ids"), want, "{name}");
     }
 }
 

@@ -1,7 +1,7 @@
 //! What queries read and hold, and how they fail.
 
 use crate::memory_source::{MemoryTraces, PartSpans};
-use crate::{pipeline, search, span};
+use crate::{pipeline, search, span, whole_otlp};
 use eval::source::SourceError;
 use model::{ByteSize, Reason, TimeRange};
 use ouro_stored_traces::{TagOptions, TraceCache, TraceSearchOptions};
@@ -84,6 +84,22 @@ fn a_long_service_name_is_charged_for_each_trace_and_not_for_each_span() {
         let options = TraceSearchOptions { range: TimeRange::ALL, limit: 100, spans_per_spanset: 3 };
         assert_eq!(ouro_stored_traces::search(&source, &pipeline("{}"), &options).is_ok(), fits, "{traces}");
     }
+}
+
+#[test]
+fn a_large_trace_is_read_with_less_memory_than_its_size() {
+    const MAX_HELD: usize = 1 << 19;
+    let long_span = |id: u64| span(1, id, id - 1, "step", id as i64).with("sql", PlainValue::Text("x".repeat(1000)));
+    // Each row group repeats the last span of the one before it.
+    let groups: PartSpans =
+        (0..40u64).map(|group| (50 * group + 1..=50 * group + 51).map(long_span).collect()).collect();
+    let mut source = MemoryTraces::new(&[groups]);
+    source.limits.copied_spans = 100;
+    source.budget.max_held.store(MAX_HELD, Relaxed);
+    let trace = ouro_stored_traces::find_trace(&source, TraceId(1), TimeRange::ALL, None).expect("reads");
+    assert_eq!((trace.spans, trace.total_spans), (2001, 2001));
+    assert!(whole_otlp(trace).len() > 3 * MAX_HELD);
+    assert_eq!(source.budget.held.load(Relaxed), 0);
 }
 
 #[test]

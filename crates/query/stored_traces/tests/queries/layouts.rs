@@ -1,10 +1,10 @@
 //! Any division of spans into parts and row groups gives the answers of one table that has only the visible spans.
 
 use crate::memory_source::{MemoryTraces, PartSpans};
-use crate::{pipeline, search};
+use crate::{pipeline, search, whole_otlp};
 use deletes::{DeleteProgress, DeleteRequest};
 use model::{Signal, TimeRange};
-use ouro_stored_traces::{TagOptions, TraceJoinLimits, TraceSource, TraceSpanFilter};
+use ouro_stored_traces::{FoundTrace, TagOptions, TraceJoinLimits, TraceSource, TraceSpanFilter};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use spans::fixture::{PlainSpan, PlainValue};
@@ -87,14 +87,17 @@ fn visited_traces(source: &dyn TraceSource, range: TimeRange) -> Vec<(TraceId, u
 }
 
 /// Returns a trace with its spans in a fixed order.
-fn trace_by_id(source: &dyn TraceSource, id: TraceId, query: &str) -> (Vec<u8>, usize, usize) {
-    let filter = TraceSpanFilter { pipeline: &pipeline(query), match_depth: Some(1), ancestor_depth: Some(1) };
-    let trace = ouro_stored_traces::find_trace(source, id, TimeRange::ALL, Some(&filter)).expect("reads");
-    let table = SpanBatch::table_of(&trace.otlp).expect("a request");
+fn trace_by_id(source: &dyn TraceSource, id: TraceId, query: Option<&str>) -> (Vec<u8>, usize, usize) {
+    let pipeline = query.map(pipeline);
+    let filter =
+        pipeline.as_ref().map(|pipeline| TraceSpanFilter { pipeline, match_depth: Some(1), ancestor_depth: Some(1) });
+    let trace = ouro_stored_traces::find_trace(source, id, TimeRange::ALL, filter.as_ref()).expect("reads");
+    let FoundTrace { spans, total_spans, .. } = trace;
+    let table = SpanBatch::table_of(&whole_otlp(trace)).expect("a request");
     let mut ordered = Vec::new();
     let rows = 0..table.row_count(RowLevel::Span).expect("rows") as u32;
     OtlpWriter::new(&table).expect("columns").write_request(&mut ordered, rows.map(|row| (id, row)));
-    (ordered, trace.spans, trace.total_spans)
+    (ordered, spans, total_spans)
 }
 
 fn check(divided: &dyn TraceSource, whole: &dyn TraceSource, range: TimeRange, limit: usize) {
@@ -104,7 +107,9 @@ fn check(divided: &dyn TraceSource, whole: &dyn TraceSource, range: TimeRange, l
     }
     assert_eq!(visited_traces(divided, range), visited_traces(whole, range));
     for (id, query) in (1..).map(TraceId).zip(&QUERIES[..4]) {
-        assert_eq!(trace_by_id(divided, id, query), trace_by_id(whole, id, query), "{query}");
+        for filter in [None, Some(*query)] {
+            assert_eq!(trace_by_id(divided, id, filter), trace_by_id(whole, id, filter), "{filter:?}");
+        }
         let options = TagOptions { filter: Some(&pipeline(query)), range, limit: 100 };
         assert_eq!(
             ouro_stored_traces::tag_names(divided, &options),

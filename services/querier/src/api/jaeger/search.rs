@@ -5,8 +5,10 @@ use crate::api::request_params::{RequestParams, parse_loki_time};
 use crate::api::tempo::params::{
     DEFAULT_LOOKBACK_NS, checked_range, parse_count, parse_duration_bounds, parse_spanset_query, range_or_recent,
 };
-use crate::api::tempo::request::{TempoAnswer, TempoRequest};
-use crate::api::tempo::whole_trace::missing_trace;
+use crate::api::tempo::request::TempoRequest;
+use crate::api::tempo::streamed_body::stream_answer;
+use crate::api::tempo::trace_body::walk_trace;
+use crate::api::tempo::whole_trace::require_trace;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use model::TimeRange;
@@ -15,8 +17,8 @@ use serde_json::{Value, json};
 use spans::TraceId;
 use stored_traces::{TraceSearchOptions, TraceSummary};
 use trace_api::jaeger::JaegerTraceWriter;
+use trace_api::parse_trace_id;
 use trace_api::tag_search::{SearchTags, jaeger_query};
-use trace_api::{SpanWalker, parse_trace_id};
 use traceql::SpansetPipeline;
 
 const DEFAULT_LIMIT: usize = 100;
@@ -102,7 +104,7 @@ fn parse_json_tags(text: &str) -> Result<SearchTags, QueryError> {
 /// Returns whether the trace exists.
 fn add_trace(
     context: &QueryContext,
-    body: &mut JaegerListBody<'_>,
+    list: &mut JaegerListBody<'_>,
     id: TraceId,
     range: TimeRange,
 ) -> Result<bool, QueryError> {
@@ -110,46 +112,49 @@ fn add_trace(
     if trace.total_spans == 0 {
         return Ok(false);
     }
-    body.begin_item();
-    let mut writer = JaegerTraceWriter::begin(&mut body.text, id);
-    for step in SpanWalker::new(trace.otlp.into()) {
-        writer.write_step(&mut body.text, step?)?;
-        body.charge(writer.pending_bytes())?;
-    }
-    writer.finish(&mut body.text);
+    let body = list.begin_item();
+    let mut writer = JaegerTraceWriter::begin(&mut body.buffer, id);
+    walk_trace(context, trace, |step| {
+        writer.write_step(&mut body.buffer, step)?;
+        body.advance(writer.pending_bytes())
+    })?;
+    writer.finish(&mut body.buffer);
     Ok(true)
 }
 
 pub async fn trace(request: TempoRequest) -> JaegerAnswer {
     let id = parse_trace_id(&request.path_name)?;
-    let answer = request.run_query(move |context| {
-        let mut body = JaegerListBody::new(context, DATA_LIST);
-        Ok(add_trace(context, &mut body, id, TimeRange::ALL)?.then(|| body.finish()))
+    let answer = stream_answer(request, move |context, body| {
+        let mut list = JaegerListBody::new(body, DATA_LIST);
+        if add_trace(context, &mut list, id, TimeRange::ALL)? {
+            return list.finish();
+        }
+        body.buffer.clear();
+        Ok(())
     });
-    let TempoAnswer { value, warnings } = answer.await?;
-    Ok(TempoAnswer { value: value.ok_or_else(|| missing_trace(&warnings))?, warnings })
+    require_trace(answer.await?)
 }
 
 /// Takes a search, or the ids of several traces.
 pub async fn traces(request: TempoRequest) -> JaegerAnswer {
     let ids = request.params.get_all("traceID").map(parse_trace_id).collect::<Result<Vec<_>, _>>()?;
     let search = ids.is_empty().then(|| JaegerSearch::parse(&request.params, &FIRST_VERSION)).transpose()?;
-    let answer = request.run_query(move |context| {
+    let answer = stream_answer(request, move |context, body| {
         let found = search.map(|search| search.run(context)).transpose()?.unwrap_or_default();
         let found = found.into_iter().map(|summary| (summary.id, summary.times));
-        let mut body = JaegerListBody::new(context, DATA_LIST);
+        let mut list = JaegerListBody::new(body, DATA_LIST);
         for (id, range) in ids.into_iter().map(|id| (id, TimeRange::ALL)).chain(found) {
-            add_trace(context, &mut body, id, range)?;
+            add_trace(context, &mut list, id, range)?;
         }
-        Ok(body.finish())
+        list.finish()
     });
     answer.await
 }
 
 pub async fn summaries(request: TempoRequest) -> JaegerAnswer {
     let search = JaegerSearch::parse(&request.params, &THIRD_VERSION)?;
-    let answer = request.run_query(move |context| {
-        JaegerListBody::new(context, "summaries").with_items(search.run(context)?.iter().map(describe_summary))
+    let answer = stream_answer(request, move |context, body| {
+        JaegerListBody::new(body, "summaries").with_items(search.run(context)?.iter().map(describe_summary))
     });
     answer.await
 }

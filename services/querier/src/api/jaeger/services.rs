@@ -5,6 +5,7 @@ use crate::api::loki::request::check_query_range;
 use crate::api::prometheus::query_options;
 use crate::api::tempo::params::{SECOND_NS, parse_count, parse_spanset_query, range_or_recent};
 use crate::api::tempo::request::TempoRequest;
+use crate::api::tempo::streamed_body::stream_answer;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use eval::value::{InstantSample, QueryValue, SampleValue};
@@ -34,21 +35,21 @@ pub async fn services_v3(request: TempoRequest) -> JaegerAnswer {
 }
 
 async fn list_services(request: TempoRequest, list: &'static str) -> JaegerAnswer {
-    let answer = request.run_query(move |context| {
+    let answer = stream_answer(request, move |context, body| {
         let range = range_or_recent(context, None, NAMES_LOOKBACK_NS)?;
         let field = SpanField::attribute(Some(RowLevel::Resource), SERVICE_NAME);
         let options = TagOptions { filter: None, range, limit: MAX_NAMES };
         let names = stored_traces::tag_values(&context.traces, &field, &options)?;
-        JaegerListBody::new(context, list).with_items(names.into_iter().map(|name| name.text.into()))
+        JaegerListBody::new(body, list).with_items(names.into_iter().map(|name| name.text.into()))
     });
     answer.await
 }
 
 pub async fn operation_names(request: TempoRequest) -> JaegerAnswer {
     let pipeline = select_service(&request.path_name, None)?;
-    let answer = request.run_query(move |context| {
+    let answer = stream_answer(request, move |context, body| {
         let names: BTreeSet<String> = find_operations(context, &pipeline)?.into_iter().map(|(name, _)| name).collect();
-        JaegerListBody::new(context, DATA_LIST).with_items(names.into_iter().map(Value::from))
+        JaegerListBody::new(body, DATA_LIST).with_items(names.into_iter().map(Value::from))
     });
     answer.await
 }
@@ -64,9 +65,9 @@ pub async fn operations_v3(request: TempoRequest) -> JaegerAnswer {
 async fn list_operations(request: TempoRequest, list: &'static str) -> JaegerAnswer {
     let params = &request.params;
     let pipeline = select_service(params.get_required("service")?, params.get("spanKind").or(params.get("span_kind")))?;
-    let answer = request.run_query(move |context| {
+    let answer = stream_answer(request, move |context, body| {
         let describe = |(name, kind): (String, SpanKind)| json!({"name": name, "spanKind": kind.name()});
-        JaegerListBody::new(context, list).with_items(find_operations(context, &pipeline)?.into_iter().map(describe))
+        JaegerListBody::new(body, list).with_items(find_operations(context, &pipeline)?.into_iter().map(describe))
     });
     answer.await
 }
@@ -117,12 +118,12 @@ pub async fn dependencies(request: TempoRequest) -> JaegerAnswer {
     let lookback_ms = parse_count(params, "lookback", 1..=MAX_TIME_MS)?.unwrap_or(DEFAULT_DEPENDENCY_LOOKBACK_MS);
     let calls = "traces_service_graph_request_total{connection_type!=\"virtual_node\"}";
     let query = format!("round(sum by (client, server) (increase({calls}[{lookback_ms}ms]))) > 0");
-    let answer = request.run_query(move |context| {
+    let answer = stream_answer(request, move |context, body| {
         check_query_range(&context.limits, 0, lookback_ms as i64 * 1_000_000)?;
         let expr = promql::parse(&query).map_err(|error| QueryError::bad_input(error.to_string()))?;
         let answer = promql::evaluate_instant(&context.metrics, &expr, end_ms, &query_options(context, &query, None))?;
         let samples = if let QueryValue::Vector(samples) = answer.value { samples } else { Vec::new() };
-        JaegerListBody::new(context, DATA_LIST).with_items(samples.iter().filter_map(describe_dependency))
+        JaegerListBody::new(body, DATA_LIST).with_items(samples.iter().filter_map(describe_dependency))
     });
     answer.await
 }

@@ -3,13 +3,16 @@
 use super::params::{parse_seconds_range, parse_spanset_query};
 use super::request::{TempoAnswer, TempoRequest};
 use super::response::{JSON_TYPE, PROTOBUF_TYPE, TempoFormat, add_warnings, partial_status, typed_response};
-use super::trace_body::{charged_bytes, json_body, pieces_body};
+use super::streamed_body::stream_answer;
+use super::trace_body::{write_json, write_protobuf};
 use crate::api::request_params::RequestParams;
 use crate::error::QueryError;
+use axum::body::{Body, HttpBody};
 use axum::response::Response;
 use bytes::Bytes;
 use model::{Reason, TimeRange};
-use stored_traces::{EncodedTrace, TraceSpanFilter};
+use spans::TraceId;
+use stored_traces::{TraceSpanFilter, find_trace};
 use trace_api::tempo::{TempoEmptyStats, TempoTraceResponse};
 use trace_api::{Message, TraceApiError, parse_trace_id};
 use traceql::{Intrinsic, SpanField, SpansetExpr, SpansetPipeline, SpansetStage};
@@ -21,12 +24,6 @@ struct SpanChoice {
     pipeline: SpansetPipeline,
     match_depth: Option<u32>,
     ancestor_depth: Option<u32>,
-}
-
-struct FetchedTrace {
-    otlp: Bytes,
-    spans: usize,
-    total_spans: usize,
 }
 
 impl SpanChoice {
@@ -76,36 +73,42 @@ fn parse_depth(text: &str) -> Result<Option<u32>, QueryError> {
     }
 }
 
-async fn fetch_trace(
-    request: &TempoRequest,
-    choice: Option<SpanChoice>,
-) -> Result<TempoAnswer<FetchedTrace>, QueryError> {
-    let id = parse_trace_id(&request.path_name)?;
-    let range = parse_seconds_range(&request.params)?.unwrap_or(TimeRange::ALL);
-    let answer = request.run_query(move |context| {
-        let filter = choice.as_ref().map(SpanChoice::filter);
-        let EncodedTrace { otlp, spans, total_spans } =
-            stored_traces::find_trace(&context.traces, id, range, filter.as_ref())?;
-        Ok(FetchedTrace { otlp: charged_bytes(otlp, context), spans, total_spans })
-    });
-    answer.await
+/// Returns the id, and the range in which the trace is looked for.
+fn parse_lookup(request: &TempoRequest) -> Result<(TraceId, TimeRange), QueryError> {
+    Ok((parse_trace_id(&request.path_name)?, parse_seconds_range(&request.params)?.unwrap_or(TimeRange::ALL)))
+}
+
+fn respond(format: TempoFormat, answer: TempoAnswer<Body>) -> Response {
+    let content_type = if format == TempoFormat::Json { JSON_TYPE } else { PROTOBUF_TYPE };
+    add_warnings(typed_response(content_type, answer.value), &answer.warnings)
 }
 
 /// Answers with the bare trace, or with 404.
 pub async fn trace_v1(request: TempoRequest) -> Result<Response, QueryError> {
-    let TempoAnswer { value: trace, warnings } = fetch_trace(&request, None).await?;
-    if trace.total_spans == 0 {
-        return Err(missing_trace(&warnings));
-    }
-    let response = match request.format {
-        TempoFormat::Json => typed_response(JSON_TYPE, json_body("{\"batches\":[", trace.otlp, "]}".into())?),
-        TempoFormat::Protobuf | TempoFormat::Grpc => typed_response(PROTOBUF_TYPE, trace.otlp),
-    };
-    Ok(add_warnings(response, &warnings))
+    let (id, range) = parse_lookup(&request)?;
+    let format = request.format;
+    let answer = stream_answer(request, move |context, body| {
+        let trace = find_trace(&context.traces, id, range, None)?;
+        if trace.total_spans == 0 {
+            return Ok(());
+        }
+        if format != TempoFormat::Json {
+            return write_protobuf(trace, body);
+        }
+        body.write(b"{\"batches\":[")?;
+        write_json(context, trace, body)?;
+        body.write(b"]}")
+    });
+    Ok(respond(format, require_trace(answer.await?)?))
+}
+
+/// The query for an unknown trace writes nothing, so that it does not count as failed.
+pub fn require_trace(answer: TempoAnswer<Body>) -> Result<TempoAnswer<Body>, QueryError> {
+    if answer.value.size_hint().exact() == Some(0) { Err(missing_trace(&answer.warnings)) } else { Ok(answer) }
 }
 
 /// A trace that may be in an unreadable place is not reported as unknown.
-pub fn missing_trace(warnings: &[String]) -> QueryError {
+fn missing_trace(warnings: &[String]) -> QueryError {
     match warnings {
         [] => QueryError::new(Reason::NotFound, "trace not found"),
         _ => QueryError::new(
@@ -118,23 +121,29 @@ pub fn missing_trace(warnings: &[String]) -> QueryError {
 /// An unknown trace has no spans.
 pub async fn trace_v2(request: TempoRequest) -> Result<Response, QueryError> {
     let choice = SpanChoice::parse(&request.params)?;
-    let TempoAnswer { value: trace, warnings } = fetch_trace(&request, choice).await?;
-    let FetchedTrace { otlp, spans, total_spans } = trace;
-    let mut reasons = warnings.clone();
-    reasons.extend((spans < total_spans).then(|| format!("the filter keeps {spans} of {total_spans} spans")));
-    let (status, message) = partial_status(&reasons);
-    // The trace is written before these fields, so that it is not copied.
-    let rest = TempoTraceResponse { trace: Bytes::new(), metrics: Some(TempoEmptyStats {}), status, message };
-    let response = if request.format == TempoFormat::Json {
+    let (id, range) = parse_lookup(&request)?;
+    let format = request.format;
+    let answer = stream_answer(request, move |context, body| {
+        let filter = choice.as_ref().map(SpanChoice::filter);
+        let trace = find_trace(&context.traces, id, range, filter.as_ref())?;
+        let mut reasons = context.traces.warnings();
+        if trace.spans < trace.total_spans {
+            reasons.push(format!("the filter keeps {} of {} spans", trace.spans, trace.total_spans));
+        }
+        let (status, message) = partial_status(&reasons);
+        // The trace is written before these fields, so that it is not copied.
+        let rest = TempoTraceResponse { trace: Bytes::new(), metrics: Some(TempoEmptyStats {}), status, message };
+        if format != TempoFormat::Json {
+            put_header(&mut body.buffer, 1, trace.otlp_bytes);
+            write_protobuf(trace, body)?;
+            return body.write(&rest.encode_to_vec());
+        }
         let rest = serde_json::to_string(&rest).map_err(TraceApiError::from)?;
-        let tail = rest.replacen('{', "]},", 1);
-        typed_response(JSON_TYPE, json_body("{\"trace\":{\"resourceSpans\":[", otlp, tail)?)
-    } else {
-        let mut header = Vec::new();
-        put_header(&mut header, 1, otlp.len());
-        typed_response(PROTOBUF_TYPE, pieces_body(vec![header.into(), otlp, rest.encode_to_vec().into()]))
-    };
-    Ok(add_warnings(response, &warnings))
+        body.write(b"{\"trace\":{\"resourceSpans\":[")?;
+        write_json(context, trace, body)?;
+        body.write(rest.replacen('{', "]},", 1).as_bytes())
+    });
+    Ok(respond(format, answer.await?))
 }
 
 #[cfg(test)]
