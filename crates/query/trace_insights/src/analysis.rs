@@ -1,7 +1,7 @@
 //! Assigns each query to the nearest operation above it, and adds up the runs of each operation.
 
 use crate::report::{OperationKey, OperationReport, OperationRun, OperationTotals, StatementUse};
-use crate::span_roles::{SpanRole, SpanRoles};
+use crate::span_roles::{SpanRole, SpanRoles, shorten_name};
 use crate::statement::normalize_statement;
 use hashbrown::HashMap;
 use model::TimeRange;
@@ -80,7 +80,7 @@ impl OperationAnalysis {
     fn add_run(&mut self, reading: &TableReading<'_>, trace: &TraceFragment, operation: OpenOperation) {
         let OpenOperation { row, statements, .. } = operation;
         let service = reading.roles.service(row);
-        let is_wanted = self.service.as_deref().is_none_or(|wanted| wanted == service);
+        let is_wanted = self.service.as_deref().is_none_or(|wanted| shorten_name(wanted) == service);
         if !is_wanted || !self.range.contains(reading.starts[row as usize]) {
             return;
         }

@@ -8,6 +8,8 @@ use spans::{
 /// The current name and the older one.
 const STATEMENT_KEYS: [&str; 2] = ["db.query.text", "db.statement"];
 const SYSTEM_KEYS: [&str; 2] = ["db.system.name", "db.system"];
+/// A service's name is stored once, but copied and hashed for each of its operations.
+const MAX_NAME_BYTES: usize = 1024;
 
 pub enum SpanRole<'t> {
     /// One request of a view, or one run of a task.
@@ -24,11 +26,14 @@ pub struct SpanRoles<'t> {
     names: &'t DictionaryColumn,
     statements: Vec<&'t AttributeColumn>,
     systems: Vec<&'t AttributeColumn>,
-    services: Vec<&'t AttributeColumn>,
+    /// For each resource.
+    services: Vec<&'t str>,
 }
 
 impl<'t> SpanRoles<'t> {
     pub fn read(table: &'t dyn SpanTable) -> ColumnResult<SpanRoles<'t>> {
+        let services = text_columns(table, RowLevel::Resource, &[SERVICE_NAME])?;
+        let service_of = |resource: u32| shorten_name(first_text(&services, resource).unwrap_or_default());
         Ok(SpanRoles {
             kinds: table.numbers(NumberField::Kind)?,
             parent_ids: table.numbers(NumberField::ParentId)?,
@@ -36,7 +41,7 @@ impl<'t> SpanRoles<'t> {
             names: table.texts(TextField::Name)?,
             statements: text_columns(table, RowLevel::Span, &STATEMENT_KEYS)?,
             systems: text_columns(table, RowLevel::Span, &SYSTEM_KEYS)?,
-            services: text_columns(table, RowLevel::Resource, &[SERVICE_NAME])?,
+            services: (0..table.row_count(RowLevel::Resource)? as u32).map(service_of).collect(),
         })
     }
 
@@ -57,12 +62,16 @@ impl<'t> SpanRoles<'t> {
     }
 
     pub fn name(&self, row: u32) -> &'t str {
-        self.names.text_at(row as usize)
+        shorten_name(self.names.text_at(row as usize))
     }
 
     pub fn service(&self, row: u32) -> &'t str {
-        first_text(&self.services, self.resources[row as usize] as u32).unwrap_or_default()
+        self.services[self.resources[row as usize] as usize]
     }
+}
+
+pub fn shorten_name(name: &str) -> &str {
+    &name[..name.floor_char_boundary(MAX_NAME_BYTES)]
 }
 
 fn text_columns<'t>(

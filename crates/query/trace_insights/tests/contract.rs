@@ -82,3 +82,10 @@ fn names_with_ids_are_bounded() {
     let (reports, is_complete) = analyze(&spans, TimeRange::ALL, None);
     assert_eq!((reports.len(), is_complete), (2000, false));
 }
+
+#[test]
+fn long_names_are_cut() {
+    let name = "é".repeat(5000);
+    let (reports, _) = analyze(&[PlainSpan::new(1, 1, 0, &name).in_service(&name)], TimeRange::ALL, Some(&name));
+    assert_eq!((reports[0].service.len(), reports[0].name.len()), (1024, 1024));
+}
