@@ -10,6 +10,9 @@ use serde::Serialize;
 use serde_json::Value;
 use spans::{SpanKind, SpanStatus, TraceId};
 
+/// JavaScript rounds larger numbers, so they are written as strings.
+const MAX_SAFE_INTEGER: u64 = (1 << 53) - 1;
+
 /// Writes one element of the list `data`.
 pub struct JaegerTraceWriter {
     /// The entries of the object `processes`, which follows the spans.
@@ -153,6 +156,9 @@ impl<'s> JaegerTag<'s> {
     fn new(attribute: &'s OtlpAttribute) -> JaegerTag<'s> {
         let (value_type, value) = match attribute.kind() {
             Some(OtlpValueKind::Bool(flag)) => ("bool", Value::from(*flag)),
+            Some(OtlpValueKind::Int(number)) if number.unsigned_abs() > MAX_SAFE_INTEGER => {
+                ("int64", Value::from(number.to_string()))
+            }
             Some(OtlpValueKind::Int(number)) => ("int64", Value::from(*number)),
             Some(OtlpValueKind::Double(number)) if number.is_finite() => ("float64", Value::from(*number)),
             Some(OtlpValueKind::Bytes(_)) => ("binary", Value::from(attribute.value_text())),

@@ -182,6 +182,20 @@ fn jaeger_gets_fields_as_tags() {
 }
 
 #[test]
+fn jaeger_gets_wide_integers_as_strings() {
+    let safe: i64 = (1 << 53) - 1;
+    for (number, want) in [(safe, json!(safe)), (-safe - 1, json!("-9007199254740992"))] {
+        let request = encode_request(&[PlainSpan::new(1, 1, 0, "span").with("n", PlainValue::Int(number))]);
+        let mut out = Vec::new();
+        let mut writer = JaegerTraceWriter::begin(&mut out, TraceId(1));
+        walk(&request).for_each(|step| writer.write_step(&mut out, step).expect("JSON"));
+        writer.finish(&mut out);
+        let trace: Value = serde_json::from_slice(&out).expect("JSON");
+        assert_eq!(trace["spans"][0]["tags"][0]["value"], want);
+    }
+}
+
+#[test]
 fn wide_integers_and_special_doubles_are_strings() {
     let span_sets = vec![TempoSpanSet { spans: vec![TempoSpan::default()], matched: 1, attributes: Vec::new() }];
     let trace = TempoTraceMatch { start_time_unix_nano: 5, duration_ms: 6, span_sets, ..TempoTraceMatch::default() };
