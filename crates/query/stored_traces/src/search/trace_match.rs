@@ -5,7 +5,8 @@ use eval::EvalError;
 use eval::budget::EvalBudget;
 use model::TimeRange;
 use spans::{
-    ColumnResult, NumberField, RowLevel, SERVICE_NAME, SpanId, SpanStatus, SpanTable, TextField, TraceFragment, TraceId,
+    ColumnResult, NumberField, RowLevel, SERVICE_NAME, SpanId, SpanStatus, SpanTable, SpanTree, TextField,
+    TraceFragment, TraceId,
 };
 use std::collections::BTreeMap;
 use std::vec;
@@ -25,6 +26,8 @@ pub struct TraceSummary {
     pub times: TimeRange,
     /// The root that starts first, if one has arrived.
     pub root: Option<RootSpan>,
+    /// The number of spans whose parent is missing. A loop of spans counts as one.
+    pub orphans: usize,
     /// Spans without a service have an empty name.
     pub services: BTreeMap<String, ServiceSpanCounts>,
 }
@@ -147,7 +150,16 @@ impl<'t> TraceDescriber<'t> {
             counts.spans += more.spans;
             counts.errors += more.errors;
         }
-        Ok(TraceSummary { id: trace.id, times: trace.times, root, services })
+        Ok(TraceSummary { id: trace.id, times: trace.times, root, orphans: self.count_orphans(trace)?, services })
+    }
+
+    fn count_orphans(&self, trace: &TraceFragment) -> ColumnResult<usize> {
+        let unrooted = (trace.rows.start + trace.rooted_rows) as usize..trace.rows.end as usize;
+        // Most traces do not need the tree.
+        if unrooted.is_empty() {
+            return Ok(0);
+        }
+        Ok(self.table.tree()?.parents[unrooted].iter().filter(|parent| **parent == SpanTree::NO_PARENT).count())
     }
 }
 

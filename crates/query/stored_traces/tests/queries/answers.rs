@@ -73,6 +73,7 @@ fn each_span_of_a_trace_longer_than_the_maximum_duration_is_visited_once() {
 fn a_result_describes_the_whole_trace() {
     let found = search(&shop(), r#"{name="query"}"#, TimeRange::ALL, 20);
     assert_eq!(found[0].summary.root, None);
+    assert_eq!([found[0].summary.orphans, found[1].summary.orphans], [1, 0]);
     let summary = &found[1].summary;
     assert_eq!(summary.times, TimeRange::new(100, 610));
     assert_eq!(summary.root, Some(RootSpan { service: "web".into(), name: "checkout".into() }));

@@ -160,7 +160,7 @@ pub async fn summaries(request: TempoRequest) -> JaegerAnswer {
 }
 
 fn describe_summary(summary: &TraceSummary) -> Value {
-    let TraceSummary { id, times, root, services } = summary;
+    let TraceSummary { id, times, root, orphans, services } = summary;
     let by_service = services
         .iter()
         .map(|(name, counts)| json!({"name": name, "spanCount": counts.spans, "errorSpanCount": counts.errors}));
@@ -172,6 +172,7 @@ fn describe_summary(summary: &TraceSummary) -> Value {
         "maxEndTimeUnixNano": times.max.to_string(),
         "spanCount": services.values().map(|counts| u64::from(counts.spans)).sum::<u64>(),
         "errorSpanCount": services.values().map(|counts| u64::from(counts.errors)).sum::<u64>(),
+        "orphanSpanCount": orphans,
         "services": by_service.collect::<Value>(),
     })
 }

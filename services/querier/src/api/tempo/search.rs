@@ -152,7 +152,8 @@ mod tests {
     #[test]
     fn times_of_wrong_clocks_fit_their_types() {
         for (times, want) in [(TimeRange::new(1, i64::MAX), u32::MAX), (TimeRange::new(9_000_000, 1), 0)] {
-            let summary = TraceSummary { id: TraceId(0xab), times, root: None, services: Default::default() };
+            let summary =
+                TraceSummary { id: TraceId(0xab), times, root: None, orphans: 0, services: Default::default() };
             let trace = to_trace_match(TraceMatch { summary, spansets: Vec::new() });
             assert_eq!((&*trace.trace_id, &*trace.root_service_name, trace.duration_ms), ("ab", MISSING_ROOT, want));
         }
