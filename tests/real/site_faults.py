@@ -5,13 +5,14 @@ Standard input is JSON with the texts of each recipe's steps.
 The programs' clock starts in the past and jumps a minute after each round of requests, until it reaches the present.
 """
 
+import sys
 import time
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from harness import Failed, ask, wait_for
-from site_programs import Machine, Site, append, create_project, create_sites, start_nginx, start_redis, visit
+from site_programs import Machine, Site, append, create_sites, run_story, start_nginx, start_redis, visit
 
 HEALTHY_MINUTES = 30
 FAULTY_MINUTES = 21
