@@ -1,11 +1,11 @@
-//! Runs the simulation: 200 seeds, those that once found a bug, and a few twice to check that runs are deterministic.
+//! Runs the simulation: 40 seeds, those that once found a bug, and a few twice to check that runs are deterministic.
 //!
-//! `OURO_SEEDS` sets the number of seeds, and `OURO_FROM` the first one.
+//! `OURO_SEEDS` sets the number of seeds, and `OURO_FROM` the first one. `.ci/run long_tests` runs 5,000.
 
 use ouro_sim::regressions::REGRESSION_SEEDS;
 use std::process::{Command, Output};
 
-const DEFAULT_SEED_COUNT: u64 = 200;
+const DEFAULT_SEED_COUNT: u64 = 40;
 
 fn run_simulation(arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ouro-sim"));
