@@ -130,6 +130,13 @@ def flood(server: Server, request: WorstRequest, copies: int) -> None:
             raise Failed(f"{label}: the server was always busy")
 
 
+def send_fillers(server: Server, routes: list[str]) -> None:
+    with observe(server, "every method of every route: filler", len(routes)):
+        for route in routes:
+            for method in server.call(server.admin, "OPTIONS", re.sub(r"[{}*]", "", route))[1].split(","):
+                send(server, worst_requests.filler(route, method), route)
+
+
 def stall(server: Server, method: str, target: str, body: bytes, connections: int) -> None:
     """Sends many requests without their last byte."""
     host, port = server.ouro.listen.split(":")
@@ -155,6 +162,7 @@ def main() -> None:
         routes = [route for route, callers in worst_requests.list_routes().items() if callers != "admin"]
         story.check("the table of routes was read", len(routes) > 90, routes)
         print("CPU ms each  neighbour ms  peak MiB")
+        send_fillers(server, routes)
         for request in itertools.chain(worst_requests.queries(), worst_requests.trace_queries(), worst_requests.documents(),
                                        worst_requests.alerting(inhibitions), worst_requests.pushes(push_bytes),
                                        worst_requests.span_pushes(push_bytes)):
@@ -162,10 +170,9 @@ def main() -> None:
                 raise Failed(f"{request.name}: there is no route {unknown}")
             if re.search(options.only, f"{request.routes} {request.name}"):
                 flood(server, request, copies)
-        with observe(server, "every method of every route: filler", len(routes)):
-            for route in routes:
-                for method in server.call(server.admin, "OPTIONS", re.sub(r"[{}*]", "", route))[1].split(","):
-                    send(server, worst_requests.filler(route, method), route)
+        if options.full:
+            # Now the routes also answer with all that the tenant has stored, which takes many times as long.
+            send_fillers(server, routes)
         if re.search(options.only, "stalled uploads"):
             for method, target, body in [("PUT", "/prometheus/config/v1/rules", b"#" * (4 * MIB - 1)),
                                          ("POST", "/prometheus/api/v1/query", b"#" * (2 * MIB - 1)),
