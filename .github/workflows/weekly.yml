@@ -11,7 +11,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [long_tests, hostile_tenant_full, fuzz, upgrade, kubernetes_mistakes]
+        step: [long_tests, more_real, hostile_tenant_full, fuzz, upgrade, kubernetes_mistakes]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:

@@ -1,29 +1,45 @@
 #!/usr/bin/env python3
 """Builds the web interface from its sources, and tests that build in Chromium against the real server.
 
-With UPDATE=1, the tests also write the pictures in docs/images.
+`--full` adds the files in `WEEKLY_TESTS`. With UPDATE=1, the tests also write the pictures in docs/images.
 """
 
+import argparse
 import os
+import sys
 from pathlib import Path
 
 from harness import ROOT, Story, install, virtual_environment
 from node_packages import WEB_INTERFACE, install_node_packages, run_script
 from site_programs import LIBFAKETIME
 
+DEBIAN_PACKAGES = {name: name for name in ("chromium", "curl", "prometheus", "redis-server")}
+DEBIAN_PACKAGES |= {"nginx": "nginx-light", LIBFAKETIME: "libfaketime"}
+DEMO_REQUIREMENTS = (ROOT / "deploy/demo/requirements.txt").read_text().split()
+# The tests add OpenTelemetry to these, with the commands of the recipes.
+SITES_REQUIREMENTS = ("django>=5.2,<7", "gunicorn>=23", "celery[redis]>=5.5,<6")
+# Slow files, whose pages have other tests too.
+WEEKLY_TESTS = {"alerts-editing", "dashboards-editing", "dashboards-numbers", "dashboards-shipped", "logs-search", "recipes", "sites"}
+
 
 def read_files(folder: Path) -> dict[Path, bytes]:
     return {path.relative_to(folder): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
+def list_test_files(is_full: bool) -> list[str]:
+    names = {path.name.removesuffix(".e2e.ts") for path in WEB_INTERFACE.glob("e2e/*.e2e.ts")}
+    return [f"e2e/{name}.e2e.ts" for name in sorted(names if is_full else names - WEEKLY_TESTS)]
+
+
 def main() -> None:
+    parser = argparse.ArgumentParser(add_help=False)
+    parser.add_argument("--full", action="store_true")
+    options, sys.argv[1:] = parser.parse_known_args()
     story = Story("web", __doc__)
     with story:
-        install({name: name for name in ("chromium", "curl", "prometheus", "redis-server")})
-        install({"nginx": "nginx-light", LIBFAKETIME: "libfaketime"})
-        python = virtual_environment(*(ROOT / "deploy/demo/requirements.txt").read_text().split())
-        # The tests add OpenTelemetry to this one, with the commands of the recipes.
-        sites_python = virtual_environment("django>=5.2,<7", "gunicorn>=23", "celery[redis]>=5.5,<6")
+        install(DEBIAN_PACKAGES)
+        python = virtual_environment(*DEMO_REQUIREMENTS)
+        sites_python = virtual_environment(*SITES_REQUIREMENTS)
         dist = story.folder.resolve() / "dist"
         run_script(install_node_packages(WEB_INTERFACE), "build", "--outDir", dist, "--logLevel", "warn")
 
@@ -33,7 +49,7 @@ def main() -> None:
 
         os.environ.update(OURO=str(story.ouro_path), OURO_WEB_DIST=str(dist))
         os.environ.update(DEMO_PYTHON=str(python.absolute()), SITES_PYTHON=str(sites_python.absolute()))
-        run_script(WEB_INTERFACE, "e2e")
+        run_script(WEB_INTERFACE, "e2e", *list_test_files(options.full))
 
 
 if __name__ == "__main__":
