@@ -13,6 +13,8 @@ from typing import Any
 from commands import run, write
 from harness import ROOT, install
 
+DEBIAN_PACKAGES = {"buildah": "buildah", "strip": "binutils"}
+
 
 def archive_of(files: dict[str, bytes]) -> bytes:
     buffer = io.BytesIO()
@@ -48,7 +50,7 @@ def build_image(name: str, program: Path, *arguments: str) -> bytes:
 
 def package_image(name: str, program: Path) -> bytes:
     """Returns the image that deploy/package makes of `program`. A last layer adds its shared libraries, if it has any."""
-    install({"buildah": "buildah", "strip": "binutils"})
+    install(DEBIAN_PACKAGES)
     with tempfile.TemporaryDirectory() as temporary:
         folder = Path(temporary)
         # Buildah would otherwise keep every image that it has built.

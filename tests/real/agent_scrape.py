@@ -18,6 +18,7 @@ from typing import Any
 from agent_process import Agent
 from harness import Failed, Ouro, Story, ask, free_ports, install, request, virtual_environment, wait_for
 
+DEBIAN_PACKAGES = {name: name for name in ("prometheus", "prometheus-node-exporter", "prometheus-pushgateway")}
 SETTINGS = """
 global:
   scrape_interval: 2s
@@ -153,7 +154,7 @@ def check_series(both: Comparison) -> None:
 
 def main() -> None:
     with Story("agent_scrape", __doc__) as story:
-        install({name: name for name in ("prometheus", "prometheus-node-exporter", "prometheus-pushgateway")})
+        install(DEBIAN_PACKAGES)
         python = virtual_environment("prometheus-client==0.21.1")
         ouro = story.ouro()
         *numbers, second_prometheus = free_ports(5)

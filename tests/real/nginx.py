@@ -13,6 +13,8 @@ import time
 
 from harness import Story, ask, free_ports, install, near, request
 
+DEBIAN_PACKAGES = {"nginx": "nginx-light", "wrk": "wrk", "syslog-ng": "syslog-ng-core",
+                   "/usr/lib/syslog-ng/*/libhttp.so": "syslog-ng-mod-http"}
 TENANT = "real-nginx"
 HEADERS = {"X-Scope-OrgID": TENANT}
 SHIPPERS = ("syslog-ng", "ouro")
@@ -127,8 +129,7 @@ def brief(numbers):
 
 def main():
     story = Story("nginx", __doc__)
-    install({"nginx": "nginx-light", "wrk": "wrk", "syslog-ng": "syslog-ng-core",
-             "/usr/lib/syslog-ng/*/libhttp.so": "syslog-ng-mod-http"})
+    install(DEBIAN_PACKAGES)
     with story:
         ouro = story.ouro()
         [port] = free_ports(1)

@@ -15,6 +15,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from harness import ROOT, Failed, Story, ask, difference, free_ports, install, request, wait_for
 from scraper import Scraper
 
+DEBIAN_PACKAGES = {"prometheus": "prometheus", "prometheus-alertmanager": "prometheus-alertmanager"}
 TENANT = "real-ruler"
 HEADERS = {"X-Scope-OrgID": TENANT}
 
@@ -196,7 +197,7 @@ class Sides:
 
 def main():
     story = Story("ruler", __doc__)
-    install({"prometheus": "prometheus", "prometheus-alertmanager": "prometheus-alertmanager"})
+    install(DEBIAN_PACKAGES)
     with story:
         folder = story.folder / "rules"
         data = folder / TENANT

@@ -13,6 +13,8 @@ from typing import Any
 from harness import Story, free_ports, install, request, virtual_environment
 from node_packages import install_node_packages
 
+# The mock uses attributes that later versions of Authlib lack.
+REQUIREMENTS = ("oidc-provider-mock==0.3.4", "authlib==1.6.*")
 GROUPS = {"team-a": {"tenants": ["a"], "rights": ["read", "write", "manage"]}}
 # The second person has the claims that Entra sends for a member of more than 200 groups.
 PEOPLE = [{"sub": "grace", "groups": ["team-a"]}, {"sub": "busy", "email": "busy@example.org", "_claim_names": {"groups": "src1"}}]
@@ -53,8 +55,7 @@ def sign_in_at_the_mock(url: str, person: str) -> str:
 
 
 def with_the_mock(story: Story) -> None:
-    # The mock uses attributes that later versions of Authlib lack.
-    python = virtual_environment("oidc-provider-mock==0.3.4", "authlib==1.6.*")
+    python = virtual_environment(*REQUIREMENTS)
     port, other = free_ports(2)
     issuer = f"http://127.0.0.1:{other}"
     people = [argument for claims in PEOPLE for argument in ("--user-claims", json.dumps(claims))]
