@@ -163,9 +163,9 @@ def main() -> None:
         story.check("the table of routes was read", len(routes) > 90, routes)
         print("CPU ms each  neighbour ms  peak MiB")
         send_fillers(server, routes)
-        for request in itertools.chain(worst_requests.queries(), worst_requests.trace_queries(), worst_requests.documents(),
-                                       worst_requests.alerting(inhibitions), worst_requests.pushes(push_bytes),
-                                       worst_requests.span_pushes(push_bytes)):
+        for request in itertools.chain(worst_requests.queries(), worst_requests.documents(), worst_requests.alerting(inhibitions),
+                                       worst_requests.pushes(push_bytes), worst_requests.span_pushes(push_bytes),
+                                       worst_requests.trace_queries()):
             if unknown := set(request.routes) - set(routes):
                 raise Failed(f"{request.name}: there is no route {unknown}")
             if re.search(options.only, f"{request.routes} {request.name}"):
