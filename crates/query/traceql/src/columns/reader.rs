@@ -30,6 +30,21 @@ struct ValueAddress {
     position: usize,
 }
 
+#[derive(Default)]
+struct DistinctFieldValues<'a> {
+    values: Vec<FieldValue<'a>>,
+    codes: HashMap<FieldValue<'a>, u32>,
+}
+
+impl<'a> DistinctFieldValues<'a> {
+    fn intern(&mut self, value: FieldValue<'a>) -> u32 {
+        *self.codes.entry(value).or_insert_with(|| {
+            self.values.push(value);
+            self.values.len() as u32 - 1
+        })
+    }
+}
+
 impl<'a> SpanFieldReader<'a> {
     /// Reads the columns of the field. What it derives from them is charged until it is dropped.
     pub fn new(
@@ -89,14 +104,35 @@ impl<'a> SpanFieldReader<'a> {
 
     /// Returns the distinct results of [`SpanFieldReader::value`] for some rows, and for each row the position of its.
     pub fn encode(&self, rows: &[u32]) -> (Vec<FieldValue<'a>>, Vec<u32>) {
-        let mut values = Vec::new();
-        let mut known = HashMap::new();
-        let mut intern = |value| {
-            *known.entry(value).or_insert_with(|| {
-                values.push(value);
-                values.len() as u32 - 1
-            })
-        };
+        match (&self.parent_steps[..], &self.levels[..], &self.columns[..]) {
+            ([], [(LevelMap::Shared(shared), _)], _) => self.encode_by_slot(rows, |row| shared[row] as usize),
+            (
+                [],
+                [(LevelMap::Spans, _)],
+                [(FieldColumn { values: FieldColumnValues::Dictionary(texts, _), .. }, None)],
+            ) => self.encode_by_slot(rows, |row| texts.codes[row] as usize),
+            _ => self.encode_by_address(rows),
+        }
+    }
+
+    /// For a field whose value follows from a small number of each span, such as the row of its resource.
+    fn encode_by_slot(&self, rows: &[u32], slot_of_row: impl Fn(usize) -> usize) -> (Vec<FieldValue<'a>>, Vec<u32>) {
+        let mut distinct = DistinctFieldValues::default();
+        let mut slots = Vec::new();
+        let codes = rows.iter().map(|row| {
+            let slot = slot_of_row(*row as usize);
+            if slot >= slots.len() {
+                slots.resize(slot + 1, None);
+            }
+            *slots[slot].get_or_insert_with(|| distinct.intern(self.value(*row)))
+        });
+        let codes = codes.collect();
+        (distinct.values, codes)
+    }
+
+    fn encode_by_address(&self, rows: &[u32]) -> (Vec<FieldValue<'a>>, Vec<u32>) {
+        let mut distinct = DistinctFieldValues::default();
+        let mut intern = |value| distinct.intern(value);
         let mut nil_code = None;
         let mut slots: Vec<Vec<Option<u32>>> =
             self.columns.iter().map(|(column, _)| vec![None; slot_count(&column.values)]).collect();
@@ -110,7 +146,7 @@ impl<'a> SpanFieldReader<'a> {
             }
         });
         let codes = codes.collect();
-        (values, codes)
+        (distinct.values, codes)
     }
 
     #[inline]
