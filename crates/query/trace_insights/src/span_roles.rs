@@ -1,8 +1,8 @@
 //! Finds the operations and the database queries among the spans of a table, by OpenTelemetry's conventions.
 
 use spans::{
-    AttributeColumn, AttributeType, AttributeValue, ColumnResult, DictionaryColumn, NumberField, RowLevel,
-    SERVICE_NAME, SpanKind, SpanTable, TextField,
+    AttributeType, AttributeValues, ColumnResult, DictionaryColumn, NumberField, RowLevel, SERVICE_NAME, SpanKind,
+    SpanTable, TextField,
 };
 
 /// The current name and the older one.
@@ -24,24 +24,24 @@ pub struct SpanRoles<'t> {
     parent_ids: &'t [i64],
     resources: &'t [i64],
     names: &'t DictionaryColumn,
-    statements: Vec<&'t AttributeColumn>,
-    systems: Vec<&'t AttributeColumn>,
+    /// For each span.
+    statements: Vec<Option<&'t str>>,
+    systems: Vec<Option<&'t str>>,
     /// For each resource.
     services: Vec<&'t str>,
 }
 
 impl<'t> SpanRoles<'t> {
     pub fn read(table: &'t dyn SpanTable) -> ColumnResult<SpanRoles<'t>> {
-        let services = text_columns(table, RowLevel::Resource, &[SERVICE_NAME])?;
-        let service_of = |resource: u32| shorten_name(first_text(&services, resource).unwrap_or_default());
+        let services = first_texts(table, RowLevel::Resource, &[SERVICE_NAME])?;
         Ok(SpanRoles {
             kinds: table.numbers(NumberField::Kind)?,
             parent_ids: table.numbers(NumberField::ParentId)?,
             resources: table.numbers(NumberField::Resource)?,
             names: table.texts(TextField::Name)?,
-            statements: text_columns(table, RowLevel::Span, &STATEMENT_KEYS)?,
-            systems: text_columns(table, RowLevel::Span, &SYSTEM_KEYS)?,
-            services: (0..table.row_count(RowLevel::Resource)? as u32).map(service_of).collect(),
+            statements: first_texts(table, RowLevel::Span, &STATEMENT_KEYS)?,
+            systems: first_texts(table, RowLevel::Span, &SYSTEM_KEYS)?,
+            services: services.into_iter().map(|name| shorten_name(name.unwrap_or_default())).collect(),
         })
     }
 
@@ -49,8 +49,7 @@ impl<'t> SpanRoles<'t> {
         if matches!(self.kind(row), SpanKind::Server | SpanKind::Consumer) {
             return SpanRole::Operation;
         }
-        let statement = first_text(&self.statements, row);
-        match statement.or_else(|| first_text(&self.systems, row).map(|_| self.name(row))) {
+        match self.statements[row as usize].or_else(|| self.systems[row as usize].map(|_| self.name(row))) {
             Some(statement) => SpanRole::Query(statement),
             None if self.parent_ids[row as usize] == 0 => SpanRole::Operation,
             None => SpanRole::Other,
@@ -74,21 +73,20 @@ pub fn shorten_name(name: &str) -> &str {
     &name[..name.floor_char_boundary(MAX_NAME_BYTES)]
 }
 
-fn text_columns<'t>(
-    table: &'t dyn SpanTable,
-    level: RowLevel,
-    names: &[&str],
-) -> ColumnResult<Vec<&'t AttributeColumn>> {
+/// Returns for each row of a level the text of the first of these attributes that it has.
+fn first_texts<'t>(table: &'t dyn SpanTable, level: RowLevel, names: &[&str]) -> ColumnResult<Vec<Option<&'t str>>> {
     let keys = table.attribute_keys();
     let find = |name: &&str| {
         keys.iter().position(|key| key.level == level && key.value_type == AttributeType::Text && &*key.name == *name)
     };
-    names.iter().filter_map(find).map(|key| table.attribute(key)).collect()
-}
-
-fn first_text<'t>(columns: &[&'t AttributeColumn], row: u32) -> Option<&'t str> {
-    columns.iter().find_map(|column| match column.value_of(row)? {
-        AttributeValue::Text(text) => Some(text),
-        _ => None,
-    })
+    let mut texts = vec![None; table.row_count(level)?];
+    for key in names.iter().filter_map(find) {
+        let column = table.attribute(key)?;
+        let AttributeValues::Dictionary(DictionaryColumn { values, codes }) = &column.values else { continue };
+        let distinct: Vec<&str> = (0..values.len() as u32).map(|code| values.text(code)).collect();
+        for (row, code) in column.rows.iter().zip(codes) {
+            texts[*row as usize].get_or_insert(distinct[*code as usize]);
+        }
+    }
+    Ok(texts)
 }
