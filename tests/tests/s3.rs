@@ -12,9 +12,13 @@ use object_store::{
 use ouro_tests::s3::{ACCESS_KEY, BUCKET, FaultRule, S3Fault, S3Server, SECRET_KEY};
 use std::time::Duration;
 
-/// Creates a client with this number of retries and a short timeout.
+/// For requests that get no answer.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
+const LONG_LATENCY: Duration = Duration::from_secs(30);
+
+/// Creates a client with this number of retries and a timeout that a loaded machine does not reach.
 fn new_client(s3: &S3Server, retries: usize) -> AmazonS3 {
-    new_client_with_timeout(s3, retries, Duration::from_millis(500))
+    new_client_with_timeout(s3, retries, Duration::from_secs(60))
 }
 
 fn new_client_with_timeout(s3: &S3Server, retries: usize, timeout: Duration) -> AmazonS3 {
@@ -225,7 +229,8 @@ async fn wrong_credentials_are_refused() {
 async fn check_fault(fault: S3Fault, times: u32, retries: usize, want: (bool, bool)) {
     let s3 = S3Server::start();
     s3.inject(FaultRule::for_method("PUT", fault).times(times));
-    let store = new_client(&s3, retries);
+    let stalls = matches!(fault, S3Fault::Hang | S3Fault::DoneThenHang | S3Fault::Latency(LONG_LATENCY));
+    let store = if stalls { new_client_with_timeout(&s3, retries, SHORT_TIMEOUT) } else { new_client(&s3, retries) };
     let put = store.put_opts(&parse_path("k"), Bytes::from("x").into(), create_options()).await;
     let found = (put.is_ok(), s3.object(BUCKET, "k").is_some());
     assert_eq!(found, want, "{fault:?} {times} times, {retries} retries: {put:?}");
@@ -243,7 +248,7 @@ async fn faults_are_injected() {
         check_fault(fault, 1, 0, (false, true)).await;
     }
     check_fault(S3Fault::Latency(Duration::from_millis(100)), 1, 0, (true, true)).await;
-    check_fault(S3Fault::Latency(Duration::from_secs(5)), 1, 0, (false, false)).await;
+    check_fault(S3Fault::Latency(LONG_LATENCY), 1, 0, (false, false)).await;
 }
 
 #[tokio::test]
@@ -281,7 +286,7 @@ async fn responses_are_truncated() {
 async fn an_unreachable_server_closes_connections() {
     let s3 = S3Server::start();
     // The timeout is long, so a fast error shows that the connection was closed.
-    let store = new_client_with_timeout(&s3, 0, Duration::from_secs(60));
+    let store = new_client(&s3, 0);
     store.put(&parse_path("k"), Bytes::from("x").into()).await.expect("put");
     s3.set_away(true);
     let error = format!("{:?}", read_object(&store, "k").await.expect_err("away"));
