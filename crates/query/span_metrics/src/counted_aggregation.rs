@@ -9,6 +9,7 @@ use crate::durations::class_exponent;
 use crate::keys::{CountKey, OVERFLOW_NAME, SpanCountKey};
 use crate::series_collector::CountedSeries;
 use eval::EvalError;
+use hashbrown::HashMap;
 use model::TimeRange;
 use spans::otlp::span_field;
 use spans::{GatheredSpans, RowLevel, SERVICE_NAME, SpanBatch};
@@ -23,13 +24,20 @@ pub struct CountedAggregation<'a> {
     reads_name: bool,
     /// The other attributes that it reads.
     dimensions: Vec<&'a str>,
+    /// The group of each key so far, if the function selects it. Most parts have the same keys.
+    groups: HashMap<SpanCountKey, Option<u32>>,
 }
 
 impl<'a> CountedAggregation<'a> {
     /// Returns `None` if the function needs rows.
     pub fn new(evaluator: &'a AggregationEvaluator<'a>) -> Option<CountedAggregation<'a>> {
-        let mut counted =
-            CountedAggregation { evaluator, reads_service: false, reads_name: false, dimensions: Vec::new() };
+        let mut counted = CountedAggregation {
+            evaluator,
+            reads_service: false,
+            reads_name: false,
+            dimensions: Vec::new(),
+            groups: HashMap::new(),
+        };
         for field in evaluator.counted_fields()? {
             match field {
                 SpanField::Intrinsic(Intrinsic::Kind | Intrinsic::Status) => {}
@@ -70,7 +78,7 @@ impl<'a> CountedAggregation<'a> {
 
     /// Adds the stored spans of an [exact range](Self::exact_range).
     pub fn add_stored(
-        &self,
+        &mut self,
         partial: &mut PartialAggregate,
         counts: &SpanCounts,
         starts: TimeRange,
@@ -80,7 +88,7 @@ impl<'a> CountedAggregation<'a> {
 
     /// Adds the spans that sampling has removed, for any range and step. An interval that these cut is divided evenly.
     pub fn add_sampled_out(
-        &self,
+        &mut self,
         partial: &mut PartialAggregate,
         counts: &SpanCounts,
         starts: TimeRange,
@@ -91,14 +99,23 @@ impl<'a> CountedAggregation<'a> {
         }
     }
 
-    fn add_set(&self, partial: &mut PartialAggregate, set: &CountSet, starts: TimeRange) -> TraceqlResult<()> {
-        let all: Vec<&CountedSeries<SpanCountKey>> = series_within(set, starts).collect();
-        if all.is_empty() {
+    fn assign_groups<'k>(&mut self, keys: impl Iterator<Item = &'k SpanCountKey>) -> TraceqlResult<()> {
+        let new_keys: Vec<&SpanCountKey> = keys.filter(|key| !self.groups.contains_key(*key)).collect();
+        if new_keys.is_empty() {
             return Ok(());
         }
-        let keys = key_table(all.iter().map(|series| &series.key))?;
-        for (row, group) in self.evaluator.counted_groups(&keys)? {
-            let series = all[row as usize];
+        let mut groups = vec![None; new_keys.len()];
+        for (row, group) in self.evaluator.counted_groups(&key_table(new_keys.iter().copied())?)? {
+            groups[row as usize] = Some(group);
+        }
+        self.groups.extend(new_keys.into_iter().cloned().zip(groups));
+        Ok(())
+    }
+
+    fn add_set(&mut self, partial: &mut PartialAggregate, set: &CountSet, starts: TimeRange) -> TraceqlResult<()> {
+        self.assign_groups(series_within(set, starts).map(|series| &series.key))?;
+        for series in series_within(set, starts) {
+            let Some(group) = self.groups[&series.key] else { continue };
             for cell in series.cells.within(intervals_of(starts)).filter(|cell| !cell.is_estimate) {
                 let spans = CountedSpans {
                     starts: times_of(TimeRange::new(cell.interval, cell.interval)),

@@ -42,12 +42,12 @@ impl AggregationReader<'_> {
         if aggregation.needs_whole_traces() {
             return visit_whole_matches(self.rows, pipeline, starts, new_partial, self.row_visitor());
         }
-        let Some(counted) = CountedAggregation::new(self.evaluator) else {
+        let Some(mut counted) = CountedAggregation::new(self.evaluator) else {
             return visit_matches(self.rows, pipeline, starts, new_partial, self.row_visitor());
         };
         let mut partials = Vec::new();
         for tenant in self.rows.tenants() {
-            partials.extend(self.read_counted(tenant, &counted)?);
+            partials.extend(self.read_counted(tenant, &mut counted)?);
         }
         Ok(partials)
     }
@@ -55,7 +55,7 @@ impl AggregationReader<'_> {
     fn read_counted(
         &self,
         tenant: &TraceReader,
-        counted: &CountedAggregation<'_>,
+        counted: &mut CountedAggregation<'_>,
     ) -> Result<Vec<PartialAggregate>, SourceError> {
         let starts = tenant.rows().retention.clip(self.evaluator.steps().starts());
         let parts = tenant.open_parts(starts)?;
@@ -67,6 +67,7 @@ impl AggregationReader<'_> {
         let mut counted_parts = Vec::new();
         let mut other_parts = Vec::new();
         for (part, counts) in parts.iter().zip(&load_span_counts(tenant.rows(), &parts)?.counts) {
+            tenant.rows().budget.check()?;
             counted.add_sampled_out(&mut partial, counts, starts).map_err(traceql_error)?;
             match exact.filter(|exact| counted.can_replace_rows(counts, *exact)) {
                 Some(exact) => {

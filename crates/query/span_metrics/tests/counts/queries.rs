@@ -99,10 +99,10 @@ pub fn traceql(
             &table,
             &evaluator.aggregation().pipeline.matching_rows(&table, &budget)?.to_vec(),
         )?;
-        let counted = CountedAggregation::new(evaluator);
+        let mut counted = CountedAggregation::new(evaluator);
         for counts in parts {
             let has_rows = counts.stored_spans() > 0;
-            let Some(counted) = counted.as_ref().filter(|it| !has_rows || it.can_replace_rows(counts, steps.starts()))
+            let Some(counted) = counted.as_mut().filter(|it| !has_rows || it.can_replace_rows(counts, steps.starts()))
             else {
                 is_answered = false;
                 continue;
