@@ -11,3 +11,5 @@ mod statement;
 
 pub use analysis::OperationAnalysis;
 pub use report::{OperationReport, RepeatedStatement};
+pub use span_roles::STATEMENT_KEYS;
+pub use statement::normalize_statement;

@@ -5,8 +5,8 @@ use spans::{
     SpanTable, TextField,
 };
 
-/// The current name and the older one.
-const STATEMENT_KEYS: [&str; 2] = ["db.query.text", "db.statement"];
+/// The attributes of a database statement: OpenTelemetry's current name, its older one, and Zipkin's.
+pub const STATEMENT_KEYS: [&str; 3] = ["db.query.text", "db.statement", "sql.query"];
 const SYSTEM_KEYS: [&str; 2] = ["db.system.name", "db.system"];
 /// A service's name is stored once, but copied and hashed for each of its operations.
 const MAX_NAME_BYTES: usize = 1024;

@@ -45,7 +45,7 @@ fn a_query_counts_for_the_nearest_operation_above_it() {
 #[test]
 fn nested_queries_count_once_and_those_without_an_operation_not_at_all() {
     let job = operation(1, 1, 0, "job", SpanKind::Internal);
-    check(&[job, query(1, 2, 1, "db.statement", "a"), query(1, 3, 2, "db.statement", "a")], &[("job", 1)]);
+    check(&[job, query(1, 2, 1, "sql.query", "a"), query(1, 3, 2, "sql.query", "a")], &[("job", 1)]);
     check(
         &[query(1, 1, 0, "db.statement", "a"), query(2, 1, 9, "db.statement", "a"), PlainSpan::new(2, 2, 9, "x")],
         &[],
