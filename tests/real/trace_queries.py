@@ -133,6 +133,7 @@ def check_logs_of_trace(story: Story, ouro: Ouro) -> None:
 
 def check_commands(story: Story, ouro: Ouro) -> None:
     for query, text in [("{status=error}", TRACE), (TRACE, "    pay  charge  [error: declined]"), (LARGE_TRACE, f"{LARGE_SPANS} spans"),
+                        ("{status=error} | select(resource.service.name)", 'service.name="pay"'),
                         ("{} | rate() by (name)", '{name="step"}'), ('{service_name="web"} |= "in m"', "in metadata")]:
         output = ouro.client("query", query, tenant=TENANT)
         story.check(f"ouro query {query}", text in output, output[:1000])

@@ -41,8 +41,18 @@ pub fn is_traceql(query: &str) -> bool {
     const SCOPES: [&str; 7] = [".", "span.", "span:", "resource.", "trace:", "event.", "link."];
     let first_name = query.trim_start().strip_prefix('{').map(str::trim_start);
     let has_scope = first_name.is_some_and(|name| SCOPES.iter().any(|scope| name.starts_with(scope)));
-    let is_other = logql::parse(query).is_ok() || promql::parse(query).is_ok();
-    !is_other && (has_scope || traceql::parse(query).is_ok())
+    !is_logql_or_promql(query) && (has_scope || traceql::parse(query).is_ok())
+}
+
+/// Returns whether a query is neither LogQL nor PromQL, and begins with an intrinsic of spans or a name with a dot.
+pub fn resembles_traceql(query: &str) -> bool {
+    let selector = query.trim_start().strip_prefix('{').unwrap_or_default();
+    let name = selector.split(['=', '!', '<', '>', '}']).next().unwrap_or_default().trim();
+    (name.contains('.') || ["status", "kind", "duration"].contains(&name)) && !is_logql_or_promql(query)
+}
+
+fn is_logql_or_promql(query: &str) -> bool {
+    logql::parse(query).is_ok() || promql::parse(query).is_ok()
 }
 
 /// Returns the trace id that a query may be. One that begins with a letter is also the name of a metric.
@@ -128,6 +138,11 @@ mod tests {
             ("rate(up[5m]", false),
         ] {
             assert_eq!(is_traceql(query), want, "{query}");
+        }
+        for (query, want) in
+            [("{status=eror}", true), ("{service.name=\"web\"}", true), ("{status=\"5\"}", false), ("{app=a.b}", false)]
+        {
+            assert_eq!(resembles_traceql(query), want, "{query}");
         }
         assert_eq!(as_trace_id("00f067aa0ba902b7"), Some(TraceId(0xf067aa0ba902b7)));
         assert_eq!(as_trace_id("face"), None);

@@ -16,7 +16,7 @@ use model::Role;
 use std::ffi::OsString;
 use std::path::Path;
 
-/// A multi-tenant store for logs and metrics.
+/// A multi-tenant store for logs, metrics and traces.
 ///
 /// Without a command, starts a server with all roles in one process. It needs no configuration.
 #[derive(Debug, Parser)]

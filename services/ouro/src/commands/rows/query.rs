@@ -9,7 +9,9 @@ use crate::output::terminal::printable;
 use crate::output::time_range::format_seconds;
 use anyhow::{Context, bail};
 use client::http::ApiClient;
-use client::language::{QueryLanguage, as_trace_id, choose_language, is_plain_text, is_traceql, with_double_quotes};
+use client::language::{
+    QueryLanguage, as_trace_id, choose_language, is_plain_text, is_traceql, resembles_traceql, with_double_quotes,
+};
 use model::clock::unix_time;
 use std::io::Write;
 use std::time::Duration;
@@ -34,6 +36,9 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
         eprintln!("ouro: LogQL needs double quotes; running {changed}");
         args.query = changed;
     }
+    if !is_chosen && resembles_traceql(&args.query) {
+        eprintln!("ouro: to query traces, add --traces; attributes need a scope there, as in resource.service.name");
+    }
     let language = choose_language(&args.query, args.logs, args.metrics);
     let since = args.since.as_deref().map(settings::duration::parse).transpose().context("--since")?;
     let now = unix_time();
@@ -41,9 +46,8 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
     // The text is valid PromQL, so it is a trace id only if no metric has that name.
     if let Some(id) = trace_id
         && serde_json::from_str::<QueryResponse>(&text).is_ok_and(|answer| answer.data.is_empty())
-        && show_trace(&client, id, args.json).await.is_ok()
     {
-        return Ok(());
+        return show_trace(&client, id, args.json).await;
     }
     let mut out = std::io::stdout().lock();
     if args.json {
@@ -62,7 +66,7 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
         if let Some(reason) = empty.find_reason().await {
             eprintln!("ouro: {}", printable(&reason));
         }
-        if !is_chosen && (trace_id.is_some() || traceql::parse(&args.query).is_ok()) {
+        if !is_chosen && traceql::parse(&args.query).is_ok() {
             eprintln!("ouro: to query traces instead, add --traces");
         }
     }

@@ -15,7 +15,7 @@ use trace_api::Message;
 use trace_api::tempo::{
     TempoRangeResponse, TempoRangeSeries, TempoSearchResponse, TempoTraceMatch, TempoTraceResponse,
 };
-use traceql::TraceqlBody;
+use traceql::{SpansetStage, TraceqlBody};
 
 const DEFAULT_SINCE: &str = "1h";
 
@@ -32,10 +32,10 @@ pub async fn run_trace_query(client: &ApiClient, args: &QueryArgs) -> anyhow::Re
     let now = unix_seconds();
     let start = now.saturating_sub(lookback.as_secs());
     let mut params = vec![("q", args.query.clone()), ("start", start.to_string()), ("end", (now + 1).to_string())];
-    if matches!(query.body, TraceqlBody::Metrics(_)) {
+    let TraceqlBody::Search(pipeline) = query.body else {
         params.push(("exemplars", "0".to_owned()));
         return show_series(client, &params, args.json).await;
-    }
+    };
     params.push(("limit", args.limit.to_string()));
     if args.json {
         return print_json(client, "/tempo/api/search", &params).await;
@@ -51,7 +51,8 @@ pub async fn run_trace_query(client: &ApiClient, args: &QueryArgs) -> anyhow::Re
         );
         return print_text("no traces\n");
     };
-    print_text(&format_matches(&traces))?;
+    let has_select = pipeline.stages().iter().any(|stage| matches!(stage, SpansetStage::Select(_)));
+    print_text(&format_matches(&traces, has_select))?;
     eprintln!("\nto see a trace:  {}", args.server.client_command("query --traces", &printable(&newest.trace_id)));
     Ok(())
 }
@@ -105,11 +106,11 @@ fn warn(message: &str) {
     }
 }
 
-/// The newest trace comes last, like the newest log line.
-fn format_matches(traces: &[TempoTraceMatch]) -> String {
+/// The newest trace comes last, like the newest log line. `shows_attributes` adds those of its first matching span.
+fn format_matches(traces: &[TempoTraceMatch], shows_attributes: bool) -> String {
     let row = |trace: &TempoTraceMatch| {
         let services = || trace.service_stats.values();
-        vec![
+        let mut cells = vec![
             format_local_time(trace.start_time_unix_nano as i64),
             format!("{:0>32}", trace.trace_id),
             match trace.duration_ms {
@@ -119,10 +120,20 @@ fn format_matches(traces: &[TempoTraceMatch]) -> String {
             services().map(|service| u64::from(service.span_count)).sum::<u64>().to_string(),
             services().map(|service| u64::from(service.error_count)).sum::<u64>().to_string(),
             format!("{}  {}", trace.root_service_name, trace.root_trace_name).replace('\n', " "),
-        ]
+        ];
+        cells.extend(shows_attributes.then(|| format_attributes(trace)));
+        cells
     };
     let rows: Vec<Vec<String>> = traces.iter().rev().map(row).collect();
-    format_table(&["start", "trace", "duration", "spans", "errors", "root"], &rows)
+    let mut header = vec!["start", "trace", "duration", "spans", "errors", "root"];
+    header.extend(shows_attributes.then_some("first match"));
+    format_table(&header, &rows)
+}
+
+fn format_attributes(trace: &TempoTraceMatch) -> String {
+    let first_span = trace.span_sets.iter().flat_map(|set| &set.spans).take(1);
+    let attributes = first_span.flat_map(|span| &span.attributes);
+    attributes.map(|attribute| format!("{}={:?}", attribute.key, attribute.value_text())).collect::<Vec<_>>().join(" ")
 }
 
 fn to_matrix_series(series: &TempoRangeSeries) -> MatrixSeries {
