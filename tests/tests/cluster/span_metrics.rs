@@ -72,12 +72,15 @@ async fn home_judges_services_that_send_only_spans() {
         spans.push(request_at("fine", now - age));
         spans.push(PlainSpan { id: 2, status, ..request_at("broken", now - age) });
         spans.push(PlainSpan { id: 3, duration, ..request_at("slow", now - age) });
+        let duration = if age < 600 { 330_000_000 } else { 7_000_000 };
+        spans.extend((age < 840).then(|| PlainSpan { id: 5, duration, ..request_at("young", now - age) }));
         spans.extend((age >= 3600).then(|| PlainSpan { id: 4, ..request_at("gone", now - age) }));
     }
     push_spans(&client, &spans).await;
     let overview = client.get_json(TENANT, "/api/v1/ouro/overview", &[("since", "1h")]).await;
     let applications = overview["applications"].as_array().expect("applications");
-    for (name, want) in [("fine", "ok"), ("broken", "failing"), ("slow", "slow"), ("gone", "silent")] {
+    for (name, want) in [("fine", "ok"), ("broken", "failing"), ("slow", "slow"), ("young", "slow"), ("gone", "silent")]
+    {
         let application = applications.iter().find(|application| application["name"] == name).expect(name);
         assert_eq!(application["health"], want, "{application}");
     }

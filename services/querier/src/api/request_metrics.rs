@@ -19,8 +19,10 @@ pub type MeasuredApplications = BTreeMap<String, MeasuredApplication>;
 const HISTORY_SECONDS: i64 = 26 * 3600;
 /// It has two samples if they are a minute apart.
 const WINDOW_SECONDS: i64 = 150;
-/// Buckets are read only for this many routes, whose mean duration has risen most.
+/// Buckets are read only for this many routes, whose mean duration has risen most, and as many young ones.
 const MAX_SLOW_ROUTES: usize = 8;
+/// The mean of a route with a shorter history may be mostly that of its slowdown.
+const YOUNG_ROUTE_SECONDS: i64 = 3 * 3600;
 
 /// Adds the figures of an interval.
 pub fn measure_figures(
@@ -146,14 +148,7 @@ impl HttpMetricReader<'_> {
         let successful = histogram.successful_matcher();
         let route_labels = histogram.route_labels();
         let labels = [&[histogram.job_label()], route_labels].concat();
-        let mean = |window: &str| {
-            let selector = |part: &str| histogram.selector(part, &successful);
-            let sum = |part: &str| format!("sum by ({}) (increase({}[{window}]))", labels.join(", "), selector(part));
-            format!("({} / {})", sum("sum"), sum("count"))
-        };
-        let noticeable = 0.05 / histogram.seconds_per_unit;
-        let risen = format!("topk({MAX_SLOW_ROUTES}, ({} > {noticeable}) / {} > 1.2)", mean("15m"), mean("1d"));
-        for (route, _) in self.read_instant(&risen)? {
+        for (route, _) in self.read_instant(&risen_routes_query(histogram, &labels.join(", ")))? {
             let Some(application) = found.get_mut(histogram.application(&route)) else { continue };
             let matchers = labels.iter().map(|name| Matcher::equal(*name, route.value(name)).to_string());
             let matchers = matchers.chain([successful.clone()]).collect::<Vec<_>>().join(", ");
@@ -197,6 +192,22 @@ impl HttpMetricReader<'_> {
 
 fn parse(query: &str) -> Result<promql::PromqlExpr, QueryError> {
     promql::parse(query).map_err(|error| QueryError::bad_input(error.to_string()))
+}
+
+/// Selects the routes that may have slowed down. Young ones are also compared with their fastest minutes.
+fn risen_routes_query(histogram: &HttpHistogram, labels: &str) -> String {
+    let sum = |part: &str, range: &str| {
+        format!("sum by ({labels}) (increase({}{range}))", histogram.selector(part, &histogram.successful_matcher()))
+    };
+    let mean = |range: &str| format!("({} / {})", sum("sum", range), sum("count", range));
+    let recent = format!("({} > {})", mean("[15m]"), 0.05 / histogram.seconds_per_unit);
+    let daily = mean("[1d]");
+    let moving = mean(&format!("[{WINDOW_SECONDS}s]"));
+    let fastest = format!("min_over_time(({moving} > 0)[{YOUNG_ROUTE_SECONDS}s:1m])");
+    let old_requests = sum("count", &format!("[1d] offset {YOUNG_ROUTE_SECONDS}s"));
+    let risen = format!("{recent} / {daily} > 1.2");
+    let young = format!("{recent} / {fastest} > 2 unless {old_requests} > 0");
+    format!("topk({MAX_SLOW_ROUTES}, {risen}) or topk({MAX_SLOW_ROUTES}, {young})")
 }
 
 /// The comparison drops NaN.
