@@ -76,12 +76,18 @@ async fn home_judges_services_that_send_only_spans() {
         spans.extend((age < 840).then(|| PlainSpan { id: 5, duration, ..request_at("young", now - age) }));
         spans.extend((age >= 3600).then(|| PlainSpan { id: 4, ..request_at("gone", now - age) }));
     }
+    spans.push(PlainSpan { id: 6, status: SpanStatus::Error, ..request_at("once", now - 300) });
     push_spans(&client, &spans).await;
     let overview = client.get_json(TENANT, "/api/v1/ouro/overview", &[("since", "1h")]).await;
     let applications = overview["applications"].as_array().expect("applications");
+    let find = |name: &str| applications.iter().find(|application| application["name"] == name).expect(name);
     for (name, want) in [("fine", "ok"), ("broken", "failing"), ("slow", "slow"), ("young", "slow"), ("gone", "silent")]
     {
-        let application = applications.iter().find(|application| application["name"] == name).expect(name);
+        let application = find(name);
         assert_eq!(application["health"], want, "{application}");
     }
+    let since = find("young")["finding"]["since"].as_i64().expect("a start");
+    assert!((since - (now - 600)).abs() <= 65, "{since} at {now}");
+    let sum = |counts: &Value| counts.as_array().expect("counts").iter().filter_map(Value::as_u64).sum::<u64>();
+    assert_eq!(sum(&find("once")["request_counts"]), 1);
 }

@@ -19,6 +19,8 @@ pub type MeasuredApplications = BTreeMap<String, MeasuredApplication>;
 const HISTORY_SECONDS: i64 = 26 * 3600;
 /// It has two samples if they are a minute apart.
 const WINDOW_SECONDS: i64 = 150;
+/// Counters of spans have a sample at each multiple of this.
+const SPAN_SAMPLE_SECONDS: i64 = 15;
 /// Buckets are read only for this many routes, whose mean duration has risen most, and as many young ones.
 const MAX_SLOW_ROUTES: usize = 8;
 /// The mean of a route with a shorter history may be mostly that of its slowdown.
@@ -112,7 +114,7 @@ impl HttpMetricReader<'_> {
         let job_label = histogram.job_label();
         let selector = histogram.selector("count", &format!("{job_label}!=\"\""));
         let mut found = MeasuredApplications::new();
-        for series in self.read_minutes(&per_minute(&format!("{job_label}, {}", histogram.status_label), &selector))? {
+        for series in self.read_counts(histogram, &format!("{job_label}, {}", histogram.status_label), &selector)? {
             let labels = series.labels();
             let status = histogram.status(&labels);
             let minutes = series.points.iter().map(|(ms, count)| MeasuredRequests {
@@ -152,11 +154,28 @@ impl HttpMetricReader<'_> {
             let Some(application) = found.get_mut(histogram.application(&route)) else { continue };
             let matchers = labels.iter().map(|name| Matcher::equal(*name, route.value(name)).to_string());
             let matchers = matchers.chain([successful.clone()]).collect::<Vec<_>>().join(", ");
-            let buckets = self.read_minutes(&per_minute("le", &histogram.selector("bucket", &matchers)))?;
+            let buckets = self.read_counts(histogram, "le", &histogram.selector("bucket", &matchers))?;
             let name = route_labels.iter().find_map(|name| route.get(name)).unwrap_or_default().to_owned();
-            application.durations.entry(name).or_insert_with(|| split_buckets(&buckets, histogram.seconds_per_unit));
+            application.durations.entry(name).or_insert_with(|| split_buckets(&buckets, histogram));
         }
         Ok(())
+    }
+
+    /// Returns the increase of counters in each minute, summed by `labels`. The comparisons drop NaN.
+    fn read_counts(
+        &self,
+        histogram: &HttpHistogram,
+        labels: &str,
+        selector: &str,
+    ) -> Result<Vec<SeriesPoints>, QueryError> {
+        let estimated = format!("60 * rate({selector}[{WINDOW_SECONDS}s])");
+        if !histogram.is_of_spans {
+            return self.read_minutes(&format!("sum by ({labels}) ({estimated}) >= 0"));
+        }
+        // A window with a sample at each end is exact. A collector may push these series with fewer samples.
+        let query = format!("sum by ({labels}) (increase({selector}[60001ms]) or {estimated}) >= 0");
+        let end = self.now - self.now.rem_euclid(SPAN_SAMPLE_SECONDS);
+        self.read_range(&query, SecondsInterval { start: end - HISTORY_SECONDS, end }, 60)
     }
 
     fn read_minutes(&self, query: &str) -> Result<Vec<SeriesPoints>, QueryError> {
@@ -210,13 +229,10 @@ fn risen_routes_query(histogram: &HttpHistogram, labels: &str) -> String {
     format!("topk({MAX_SLOW_ROUTES}, {risen}) or topk({MAX_SLOW_ROUTES}, {young})")
 }
 
-/// The comparison drops NaN.
-fn per_minute(labels: &str, selector: &str) -> String {
-    format!("60 * sum by ({labels}) (rate({selector}[{WINDOW_SECONDS}s])) >= 0")
-}
-
-/// Turns the cumulative counts of a histogram into those between its bounds.
-fn split_buckets(buckets: &[SeriesPoints], seconds_per_unit: f64) -> Vec<DurationSample> {
+/// Turns the cumulative counts of a histogram into those between its bounds, dated to the middle of their window.
+fn split_buckets(buckets: &[SeriesPoints], histogram: &HttpHistogram) -> Vec<DurationSample> {
+    let seconds_per_unit = histogram.seconds_per_unit;
+    let window_seconds = if histogram.is_of_spans { 60 } else { WINDOW_SECONDS };
     let bound_of =
         |series: &SeriesPoints| Some((series.labels().get("le")?.parse::<f64>().ok()? * seconds_per_unit) as f32);
     let mut buckets: Vec<_> = buckets.iter().filter_map(|series| Some((bound_of(series)?, &series.points))).collect();
@@ -229,7 +245,8 @@ fn split_buckets(buckets: &[SeriesPoints], seconds_per_unit: f64) -> Vec<Duratio
             let (low_seconds, faster) = below.insert(time_ms, (high_seconds, cumulative)).unwrap_or_default();
             if cumulative - faster > 1e-6 {
                 let count = (cumulative - faster) as f32;
-                samples.push(DurationSample { time: time_ms / 1000, low_seconds, high_seconds, count });
+                let time = time_ms / 1000 - window_seconds / 2;
+                samples.push(DurationSample { time, low_seconds, high_seconds, count });
             }
         }
     }
