@@ -7,9 +7,6 @@ import { rangeParams } from "../shell/timeRange";
 import { SERVICE_ATTRIBUTE } from "./api";
 import type { SpanReference } from "./ids";
 
-/** Usual requests from before a slowdown are needed for a comparison. */
-const LEAD_SECONDS = 1800;
-
 export const traceUrl = ({ traceId, spanId }: SpanReference, params?: Params) =>
   pageUrl("traces", { id: traceId, span: spanId, ...params });
 
@@ -23,10 +20,10 @@ export const searchedId = (traceId: string) => traceId.replace(/^0{16}/, "").rep
 export const traceLogsUrl = (traceId: string, range?: Interval) =>
   pageUrl("logs", { search: searchedId(traceId), ...(range && rangeParams(range)) });
 
-/** With a slowdown, the page begins shortly before it, and lists the slow route first. */
+/** With a slowdown, the slow route comes first, and the range leaves out the fast requests before it. */
 export function serviceTracesUrl(service: string, finding?: Finding | null): string {
   const query = `{ ${SERVICE_ATTRIBUTE} = ${JSON.stringify(service)} }`;
   if (finding?.kind !== "slowdown") return pageUrl("traces", { query });
-  const { from } = rangeParams({ start: finding.since - LEAD_SECONDS, end: finding.since });
+  const { from } = rangeParams({ start: finding.since, end: finding.since });
   return pageUrl("traces", { query, from, route: finding.route });
 }
