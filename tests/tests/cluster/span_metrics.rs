@@ -74,6 +74,8 @@ async fn home_judges_services_that_send_only_spans() {
         spans.push(PlainSpan { id: 3, duration, ..request_at("slow", now - age) });
         let duration = if age < 600 { 330_000_000 } else { 7_000_000 };
         spans.extend((age < 840).then(|| PlainSpan { id: 5, duration, ..request_at("young", now - age) }));
+        let task = PlainSpan { id: 7, kind: SpanKind::Consumer, status, ..request_at("worker", now - age) };
+        spans.extend((age < 1800).then_some(task));
         spans.extend((age >= 3600).then(|| PlainSpan { id: 4, ..request_at("gone", now - age) }));
     }
     spans.push(PlainSpan { id: 6, status: SpanStatus::Error, ..request_at("once", now - 300) });
@@ -90,4 +92,12 @@ async fn home_judges_services_that_send_only_spans() {
     assert!((since - (now - 600)).abs() <= 65, "{since} at {now}");
     let sum = |counts: &Value| counts.as_array().expect("counts").iter().filter_map(Value::as_u64).sum::<u64>();
     assert_eq!(sum(&find("once")["request_counts"]), 1);
+    assert_eq!(sum(&find("once")["failed_request_counts"]), 1);
+    for (name, has_only_tasks, text) in [("broken", false, "its requests failed"), ("worker", true, "its tasks failed")]
+    {
+        let application = find(name);
+        assert_eq!(application["is_of_spans"], true, "{application}");
+        assert_eq!(application["has_only_tasks"], has_only_tasks, "{application}");
+        assert!(application["finding"]["text"].as_str().is_some_and(|got| got.contains(text)), "{application}");
+    }
 }

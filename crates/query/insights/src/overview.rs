@@ -1,7 +1,7 @@
 //! How each application is doing, and its errors.
 
 use crate::health::{
-    ApplicationHealth, HealthFinding, HealthVerdict, MeasuredApplication, RequestFigures, TroubleKind,
+    ApplicationHealth, HealthFinding, HealthVerdict, MeasuredApplication, MeasuredRequests, RequestFigures, TroubleKind,
 };
 use crate::report::{
     CountedPattern, InsightInput, PatternReport, ReleaseReport, expand_url, largest_patterns, list_releases,
@@ -47,6 +47,10 @@ pub struct ApplicationReport {
     pub error_counts: Vec<u64>,
     /// Only if the figures of requests come from metrics, and the range is between an hour and a day.
     pub request_counts: Option<Vec<u64>>,
+    /// The failed part of `request_counts`.
+    pub failed_request_counts: Option<Vec<u64>>,
+    /// Whether the requests are all consumer spans.
+    pub has_only_tasks: bool,
     pub errors_since: Option<i64>,
     #[serde(flatten)]
     pub requests: RequestFigures,
@@ -97,6 +101,7 @@ fn describe_application(
     let figures = measured.map(|measured| measured.figures).unwrap_or_default();
     let requests = request_figures(application, figures);
     let is_measured = figures.requests.is_some() && requests == figures && MEASURED_STEP_SECONDS.contains(&steps.step);
+    let charted = measured.filter(|_| is_measured).map(|measured| &measured.requests);
     ApplicationReport {
         name: application.name.to_owned(),
         selector: input.selector(application),
@@ -108,7 +113,9 @@ fn describe_application(
         errors: error_counts.iter().sum(),
         line_counts: line_counts.clone(),
         error_counts: error_counts.clone(),
-        request_counts: measured.filter(|_| is_measured).map(|measured| count_requests(measured, steps)),
+        request_counts: charted.map(|all| count_requests(all.iter(), steps)),
+        failed_request_counts: charted.map(|all| count_requests(all.iter().filter(|one| one.status >= 500), steps)),
+        has_only_tasks: requests.is_of_spans && measured.is_some_and(|measured| measured.has_only_tasks),
         requests,
         newest_error: newest_error.map(|found| input.describe(found, steps, 0..steps.count())),
         release: list_releases(application).pop(),
@@ -116,9 +123,9 @@ fn describe_application(
     }
 }
 
-fn count_requests(measured: &MeasuredApplication, steps: CountSteps) -> Vec<u64> {
+fn count_requests<'m>(all: impl Iterator<Item = &'m MeasuredRequests>, steps: CountSteps) -> Vec<u64> {
     let mut counts = vec![0.0; steps.count()];
-    for requests in &measured.requests {
+    for requests in all {
         steps.index(requests.time).into_iter().for_each(|step| counts[step] += f64::from(requests.count));
     }
     counts.into_iter().map(|count| count.round() as u64).collect()
@@ -155,7 +162,7 @@ fn request_figures(application: &ApplicationTally<'_>, measured: RequestFigures)
         return measured;
     }
     let p95_seconds = measured.p95_seconds.or_else(|| duration_quantile(&application.durations, 0.95));
-    RequestFigures { requests: Some(logged), failed_requests: Some(count("5")), p95_seconds }
+    RequestFigures { requests: Some(logged), failed_requests: Some(count("5")), p95_seconds, is_of_spans: false }
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -57,6 +57,7 @@ pub fn measure_figures(
                     requests: Some(count.round() as u64),
                     failed_requests: Some(failed.get(&job).map_or(0, |count| count.round() as u64)),
                     p95_seconds: p95.get(&job).map(|p95| p95 * histogram.seconds_per_unit),
+                    is_of_spans: histogram.is_of_spans,
                 };
             }
         }
@@ -92,6 +93,7 @@ pub fn measure_history(context: &QueryContext, now: i64, all: &mut MeasuredAppli
 fn add_missing(known: &mut MeasuredApplication, more: MeasuredApplication) {
     if known.requests.is_empty() {
         known.requests = more.requests;
+        known.has_only_tasks = more.has_only_tasks;
     }
     known.heartbeats.extend(more.heartbeats);
     for (route, durations) in more.durations {
@@ -114,7 +116,7 @@ impl HttpMetricReader<'_> {
         let job_label = histogram.job_label();
         let selector = histogram.selector("count", &format!("{job_label}!=\"\""));
         let mut found = MeasuredApplications::new();
-        for series in self.read_counts(histogram, &format!("{job_label}, {}", histogram.status_label), &selector)? {
+        for series in self.read_counts(histogram, &histogram.request_labels(), &selector)? {
             let labels = series.labels();
             let status = histogram.status(&labels);
             let minutes = series.points.iter().map(|(ms, count)| MeasuredRequests {
@@ -122,7 +124,10 @@ impl HttpMetricReader<'_> {
                 status,
                 count: *count as f32,
             });
-            found.entry(histogram.application(&labels).to_owned()).or_default().requests.extend(minutes);
+            let application = found.entry(histogram.application(&labels).to_owned()).or_default();
+            let had_only_tasks = application.has_only_tasks || application.requests.is_empty();
+            application.has_only_tasks = had_only_tasks && histogram.is_task(&labels);
+            application.requests.extend(minutes);
         }
         Ok(found)
     }

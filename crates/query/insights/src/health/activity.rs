@@ -20,6 +20,8 @@ pub struct ApplicationActivity<'s> {
     pub last_line: Option<i64>,
     pub last_start: Option<i64>,
     pub last_failed_start: Option<i64>,
+    /// Whether the requests in `minutes` are all tasks.
+    pub has_only_tasks: bool,
     /// The series of error lines that name an exception, by their title.
     pub exceptions: HashMap<&'s str, Vec<&'s CountSeries>>,
     /// The times and numbers of a server's starts, by their stream.
@@ -61,6 +63,7 @@ impl<'s> ApplicationActivity<'s> {
             last_line,
             last_start: None,
             last_failed_start: None,
+            has_only_tasks: false,
             exceptions: HashMap::new(),
             starts: HashMap::new(),
         };
@@ -128,6 +131,7 @@ impl<'s> ApplicationActivity<'s> {
     }
 
     fn add_measured(&mut self, measured: &MeasuredApplication) {
+        self.has_only_tasks = measured.has_only_tasks && self.minutes.iter().all(|minute| minute.requests.all <= 0.0);
         self.add_other_view(measured.requests.iter().map(|requests| (requests.time, requests.status, requests.count)));
         for requests in &measured.requests {
             if let Some(index) = self.minute_of(requests.time) {

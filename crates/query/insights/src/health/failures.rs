@@ -53,7 +53,8 @@ fn find_failed_requests(activity: &ApplicationActivity<'_>) -> Option<HealthFind
     let score = g_squared(lasting.bad, lasting.good(), TOLERATED_FRACTION / (1.0 - TOLERATED_FRACTION));
     let is_failing = lasting.bad >= MIN_BAD_EVENTS && lasting.fraction() >= MIN_FAILING_FRACTION;
     (is_failing && score >= CONVINCING_SCORE).then(|| {
-        let text = format!("{} of its requests failed in that time", format_percent(whole.fraction()));
+        let noun = if activity.has_only_tasks { "tasks" } else { "requests" };
+        let text = format!("{} of its {noun} failed in that time", format_percent(whole.fraction()));
         HealthFinding::new(TroubleKind::Errors, activity.start_of(episode.start), text)
     })
 }

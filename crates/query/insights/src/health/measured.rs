@@ -8,6 +8,8 @@ pub struct MeasuredApplication {
     /// For the range that is shown.
     pub figures: RequestFigures,
     pub requests: Vec<MeasuredRequests>,
+    /// Whether `requests` are all consumer spans, such as those of a Celery worker.
+    pub has_only_tasks: bool,
     /// A time in each minute in which it sent samples.
     pub heartbeats: Vec<i64>,
     /// By route. Routes that cannot be slow may be left out.
@@ -17,9 +19,10 @@ pub struct MeasuredApplication {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize)]
 pub struct RequestFigures {
     pub requests: Option<u64>,
-    /// Those with a status of 500 or more.
+    /// Those with a status of 500 or more, or the spans with an error.
     pub failed_requests: Option<u64>,
     pub p95_seconds: Option<f64>,
+    pub is_of_spans: bool,
 }
 
 /// The requests of one minute and status.

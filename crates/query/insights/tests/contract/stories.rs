@@ -35,7 +35,7 @@ fn a_release_without_a_variable() {
         tiles.iter().map(|tile| format!("{} {:?}", tile.name, tile.health)).collect::<Vec<_>>(),
         ["site Failing", "api Ok", "blog Ok"]
     );
-    let RequestFigures { requests, failed_requests, p95_seconds } = tiles[0].requests;
+    let RequestFigures { requests, failed_requests, p95_seconds, .. } = tiles[0].requests;
     assert_eq!((requests, failed_requests, tiles[0].errors_since), (Some(3590), Some(290), Some(39_310)));
     assert!(p95_seconds.is_some_and(|p95| (0.08..0.12).contains(&p95)), "{p95_seconds:?}");
 

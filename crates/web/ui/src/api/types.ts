@@ -81,6 +81,12 @@ export interface Application {
   error_counts: number[];
   /** Only if `requests` come from metrics, and the range is between an hour and a day. */
   request_counts: number[] | null;
+  /** The failed part of `request_counts`. An older querier sends neither this nor the next two. */
+  failed_request_counts?: number[] | null;
+  /** `requests` are spans, which fail by their own status and not by that of HTTP. */
+  is_of_spans?: boolean;
+  /** `requests` are all consumer spans. */
+  has_only_tasks?: boolean;
   /** Since when it is failing, if it is. */
   errors_since: number | null;
   requests: number | null;

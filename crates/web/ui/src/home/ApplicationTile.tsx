@@ -6,12 +6,12 @@ import type { Application } from "../api/types";
 import { ExternalLink } from "../components/ExternalLink";
 import { Sparkline } from "../components/Sparkline";
 import { ErrorNotice } from "../components/Status";
-import { formatNumber, formatPercent } from "../format/number";
-import { formatAgo, formatDuration } from "../format/time";
+import { formatAgo } from "../format/time";
 import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
 import { OWN_TENANT } from "../shell/tenants";
 import { serviceTracesUrl } from "../traces/links";
+import { tileBars, tileFigures } from "./figures";
 import { healthBadge, isQuiet, setDismissed } from "./health";
 
 interface TileProps {
@@ -50,11 +50,7 @@ export function ApplicationTile(props: TileProps) {
         </a>
       )}
       <Figures {...application} />
-      <Sparkline
-        values={application.request_counts ?? application.line_counts}
-        errors={application.error_counts}
-        height={36}
-      />
+      <Sparkline {...tileBars(application)} height={36} />
       {newest_error && (
         <div>
           <p class="row">
@@ -99,16 +95,10 @@ function Dismissal({ application: { name, last_seen }, now, isDismissed, onChang
   );
 }
 
-function Figures({ lines, errors, requests, failed_requests, p95_seconds }: Application) {
-  const figures = {
-    [requests === null ? "Lines" : "Requests"]: formatNumber(Math.round(requests ?? lines)),
-    Errors: lines > 0 ? formatNumber(errors) : null,
-    "5xx": requests && failed_requests !== null ? formatPercent(failed_requests / requests) : null,
-    p95: p95_seconds === null ? null : formatDuration(p95_seconds),
-  };
+function Figures(application: Application) {
   return (
     <dl>
-      {Object.entries(figures).map(
+      {Object.entries(tileFigures(application)).map(
         ([name, value]) =>
           value && (
             <div key={name}>

@@ -48,6 +48,16 @@ impl HttpHistogram {
         }
     }
 
+    /// The labels that [`Self::application`], [`Self::status`] and [`Self::is_task`] read.
+    pub fn request_labels(&self) -> String {
+        let kind = if self.is_of_spans { ", span_kind" } else { "" };
+        format!("{}, {}{kind}", self.job_label(), self.status_label)
+    }
+
+    pub fn is_task(&self, labels: &Labels) -> bool {
+        self.is_of_spans && labels.value("span_kind") == "SPAN_KIND_CONSUMER"
+    }
+
     pub fn job_label(&self) -> &'static str {
         if self.is_of_spans { "service" } else { "job" }
     }
