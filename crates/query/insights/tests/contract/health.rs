@@ -66,6 +66,8 @@ fn a_slow_route_is_named_and_a_long_tail_is_not() {
             "Slow for 15 min: GET /search takes about 1 s instead of 90 ms",
         ),
         ("slow for most of the day", &[usual(900), lines(900, 0, 30, slow)], "Slow for 900 min"),
+        ("three minutes of history", &[lines(11, 8, 12, "GET /search 200 7ms"), lines(8, 0, 12, slow)], "Slow for 8"),
+        ("two requests of history", &[lines(9, 8, 30, "GET /search 200 7ms"), lines(8, 0, 12, slow)], "Ok"),
         ("fast again", &[usual(60), lines(60, 5, 30, slow), lines(5, 0, 30, "GET /search 200 100ms")], "Ok"),
         ("cold caches", &[usual(3), lines(3, 0, 5, slow)], "Ok"),
         ("more of the long tail", &[usual(0), lines(15, 0, 70, slow)], "Ok"),
