@@ -3,7 +3,7 @@
 import random
 import struct
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 STATUS_ERROR = 2
@@ -36,6 +36,13 @@ class SpanRequest:
         for position in self.time_positions:
             struct.pack_into("<Q", body, position, struct.unpack_from("<Q", body, position)[0] + nanoseconds)
         return bytes(body)
+
+    def in_trace(self, trace_id: bytes) -> "SpanRequest":
+        """Returns the request with all its spans in one trace."""
+        body = bytearray(self.body)
+        for position in self.id_positions:
+            body[position:position + len(trace_id)] = trace_id
+        return replace(self, body=bytes(body))
 
 
 def id_mask(copy: int) -> int:

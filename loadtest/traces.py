@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """Measures what spans cost to take in, to store and to query.
 
-    loadtest/traces.py FOLDER [--bin target/release] [--parts store far] [--copies 1 56] [--victoria-traces PROGRAM]
+    loadtest/traces.py FOLDER [--bin target/release] [--parts store far large] [--copies 1 56] [--victoria-traces PROGRAM]
 
 FOLDER has files of OTLP requests in protobuf, in the order of their names. The parts are:
 
   store   pushes the spans `--copies` times, as other traces at other times, to one system after the other. Queries them
           when the system is idle (fresh), and again after a flush.
   far     lookups by id in 30 objects behind an S3 server that waits 20 ms (`s3-far-away` of the package ouro-tests).
+  large   opens one trace of a million spans after a restart. Its copies of the spans share their span ids.
 
 Each query runs several times: `first` is the first run, the others are medians. Exits with 1 if an answer is wrong.
 """
@@ -15,6 +16,7 @@ Each query runs several times: `first` is the first run, the others are medians.
 import argparse
 import collections
 import json
+import math
 import statistics
 import subprocess
 import tempfile
@@ -32,6 +34,7 @@ from tables import format_number, markdown_table
 
 RUNS = 7
 FAR_OBJECTS = 30
+LARGE_TRACE_SPANS = 1_000_000
 STEP_SECONDS = 15
 SLOW_NS = 1_234_000
 
@@ -63,10 +66,12 @@ class Workload:
         self.slow_count = sum(span.end_ns - span.start_ns > SLOW_NS for span in self.spans)
         self.trace_ids = list(dict.fromkeys(span.trace_id for span in self.spans))
 
-    def bodies(self, copy: int) -> Iterable[bytes]:
+    def shift_ns(self, copy: int) -> int:
         """Copy 0 is the newest."""
-        shift_ns = self.now_ns - (copy + 1) * self.length_ns - self.first_ns
-        return (request.shifted(copy, shift_ns) for request in self.requests)
+        return self.now_ns - (copy + 1) * self.length_ns - self.first_ns
+
+    def bodies(self, copy: int) -> Iterable[bytes]:
+        return (request.shifted(copy, self.shift_ns(copy)) for request in self.requests)
 
     def seconds(self) -> dict[str, int]:
         return {"start": (self.now_ns - self.copies * self.length_ns) // 10**9 - STEP_SECONDS, "end": self.now_ns // 10**9 + STEP_SECONDS}
@@ -268,8 +273,30 @@ def look_up_far_away(options: argparse.Namespace, workload: Workload, folder: Pa
             ouro.kill()
 
 
+def measure_large(options: argparse.Namespace, workload: Workload) -> None:
+    trace_id = workload.trace_ids[0]
+    requests = [request.in_trace(trace_id) for request in workload.requests]
+    copies = math.ceil(LARGE_TRACE_SPANS / len(workload.spans))
+    with tempfile.TemporaryDirectory() as folder:
+        ouro = start_ouro(options, Path(folder))
+        try:
+            OURO.push(ouro, (request.shifted(0, workload.shift_ns(copy)) for copy in range(copies) for request in requests))
+            OURO.flush(ouro)
+            ouro.stop()
+            ouro = start_ouro(options, Path(folder))
+            begun = time.perf_counter()
+            answer = ouro.send(f"/tempo/api/v2/traces/{trace_id.hex()}")
+            seconds = time.perf_counter() - begun
+            spans = answer.count(b'"startTimeUnixNano"')
+            if spans != copies * len(workload.spans):
+                raise LoadtestError(f"the trace has {spans} spans")
+            print(f"one trace of {spans:,} spans: {len(answer) >> 20} MiB of JSON in {seconds:.1f} s, peak {ouro.memory('VmHWM'):.0f} MiB\n")
+        finally:
+            ouro.kill()
+
+
 def main() -> None:
-    parts = {"store": measure_store, "far": measure_far}
+    parts = {"store": measure_store, "far": measure_far, "large": measure_large}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("folder", type=Path)
     parser.add_argument("--bin", type=Path, default=Path("target/release"))
