@@ -1,12 +1,18 @@
 // Database statements, and the words for those that repeat.
 
 import { formatCount } from "../format/number";
+import type { KeyValue } from "./api";
+import { attributeText } from "./values";
 
 /** Fewer equal statements are common in healthy requests. */
 export const MIN_REPEATS = 5;
 
 const MAX_COMPARED_CHARACTERS = 4000;
 const LITERAL = /"[^"]*"|'(?:[^']|'')*'?|%s|\$\d+|\b\d[\w.-]*|\b[\da-f]{8}-[\da-f-]{27}\b/gi;
+
+/** OpenTelemetry's key, its former one, and Zipkin's. */
+export const statementOf = (attributes?: KeyValue[]) =>
+  attributeText(attributes, "db.query.text", "db.statement", "sql.query");
 
 /** Replaces literals and parameters by `?`, so that the statements of one loop are equal. */
 export function normalizeStatement(statement: string): string {

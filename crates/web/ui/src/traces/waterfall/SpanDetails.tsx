@@ -11,7 +11,7 @@ import { pageUrl } from "../../shell/router";
 import type { KeyValue } from "../api";
 import { traceLogsUrl, traceUrl } from "../links";
 import { attributeName, valueLiteral } from "../query";
-import { describeRepeats } from "../statements";
+import { describeRepeats, statementOf } from "../statements";
 import { attributeText, base64ToHex, valueText } from "../values";
 import { selfSeconds } from "./causes";
 import { fetchLines, linesOfRow, rangeAround } from "./lines";
@@ -35,7 +35,7 @@ export function SpanDetails(props: SpanDetailsProps) {
   const { trace, row } = props;
   const { span, repeats } = row;
   const { attributes = [], events = [], links = [] } = span.otlp;
-  const statement = attributeText(attributes, "db.query.text", "db.statement");
+  const statement = statementOf(attributes);
   return (
     <section class="card stack span-details" aria-label="Span" tabIndex={0}>
       <h2>

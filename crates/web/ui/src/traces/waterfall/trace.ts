@@ -2,7 +2,7 @@
 
 import type { Interval } from "../../api/types";
 import type { KeyValue, OtlpSpan, ResourceSpans } from "../api";
-import { normalizeStatement } from "../statements";
+import { normalizeStatement, statementOf } from "../statements";
 import { attributeText, base64ToHex } from "../values";
 
 /** `start` and `end` are seconds after the start of the trace's main root. */
@@ -66,7 +66,7 @@ function readSpans(resourceSpans: ResourceSpans[]): TraceSpan[] {
           .replace(/^SPAN_KIND_(?:UNSPECIFIED)?/, "")
           .toLowerCase(),
         isError: otlp.status?.code === "STATUS_CODE_ERROR",
-        statement: normalizeStatement(attributeText(otlp.attributes, "db.query.text", "db.statement")),
+        statement: normalizeStatement(statementOf(otlp.attributes)),
         start: 0,
         end: 0,
         children: [],

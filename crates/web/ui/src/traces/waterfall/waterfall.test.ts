@@ -169,3 +169,7 @@ test("a span has the lines that name it or its children, and those without a spa
   ];
   expect(linesOfRow(lines, rows, rows[1]).map(({ text }) => text)).toEqual(["child", "meanwhile"]);
 });
+
+test.for(["db.query.text", "db.statement", "sql.query"])("%s holds a statement", (key) => {
+  expect(traceOf([{ id: 1, attributes: { [key]: "SELECT 1" } }]).spans[0].statement).toBe("SELECT ?");
+});
