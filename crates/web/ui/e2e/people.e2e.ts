@@ -39,7 +39,7 @@ test("a person is invited, comes back on another device, and is removed", async 
   await manager.keyboard.press("Escape");
 
   const preview = await openPage(link, { expectedErrors });
-  await preview.getByText("invited by Grace Hopper to read the logs and metrics of pycon").waitFor();
+  await preview.getByText("invited by Grace Hopper to read the logs, metrics and traces of pycon").waitFor();
   const laptop = await openPage(link, { expectedErrors, colorScheme: "dark" });
   await laptop.getByRole("heading", { name: "Welcome, Ada <i>Lovelace</i>" }).waitFor();
   await checkLayout(laptop);

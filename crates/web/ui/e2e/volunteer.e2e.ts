@@ -31,7 +31,7 @@ async function sendSiteData() {
 async function inviteVolunteer(): Promise<string> {
   const page = await openPage(ouro.run(["login"]));
   await page.getByText("session administrator").waitFor();
-  await page.getByRole("link", { name: "Logs and metrics" }).click();
+  await page.getByRole("link", { name: "Logs, metrics and traces" }).click();
   await page.getByRole("article", { name: "tickets" }).waitFor();
   await page.getByText("More", { exact: true }).click();
   await page.getByRole("link", { name: "People" }).click();

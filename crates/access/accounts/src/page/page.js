@@ -124,7 +124,7 @@ function describeOffer({ admin, tenants, rights, invited_by }) {
   const inviter = invited_by.match(/^(?:person|session) (.+) \(\w+\)$/)?.[1];
   const offer = admin
     ? "administer this server"
-    : `${list.format(rights.map((right) => RIGHT_WORDS[right]))} the logs and metrics of ${list.format(tenants) || "all tenants"}`;
+    : `${list.format(rights.map((right) => RIGHT_WORDS[right]))} the logs, metrics and traces of ${list.format(tenants) || "all tenants"}`;
   return `You are invited${inviter ? ` by ${inviter}` : ""} to ${offer}.`;
 }
 
