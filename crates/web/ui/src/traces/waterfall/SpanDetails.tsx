@@ -16,7 +16,7 @@ import { attributeText, base64ToHex, valueText } from "../values";
 import { selfSeconds } from "./causes";
 import { fetchLines, linesOfRow, rangeAround } from "./lines";
 import { type WaterfallRow, windowAround } from "./rows";
-import { lengthOf, secondsAfter, type Trace, type TraceSpan } from "./trace";
+import { lengthOf, secondsAfter, spanName, type Trace, type TraceSpan } from "./trace";
 
 interface SpanDetailsProps {
   traceId: string;
@@ -39,7 +39,7 @@ export function SpanDetails(props: SpanDetailsProps) {
   return (
     <section class="card stack span-details" aria-label="Span" tabIndex={0}>
       <h2>
-        {shortText(span.name)} <span class="muted small">{shortText(`${span.service} ${span.kind}`)}</span>
+        {shortText(spanName(span))} <span class="muted small">{shortText(`${span.service} ${span.kind}`)}</span>
       </h2>
       {repeats ? <RepeatNotice repeats={repeats} /> : <SpanTimes span={span} />}
       {span.isError && <p class="notice error">{plainText(clip(errorText(span), SHORT_VALUE_CHARACTERS))}</p>}
@@ -116,7 +116,7 @@ function RepeatNotice({ repeats }: { repeats: TraceSpan[] }) {
   return (
     <p class="notice warning">
       <span>
-        {parent ? shortText(parent.name) : "This trace"} runs{" "}
+        {parent ? shortText(spanName(parent)) : "This trace"} runs{" "}
         <strong>{describeRepeats(statement, repeats.length)}</strong>, in {formatDuration(seconds)}.{" "}
         {/^select\b/i.test(statement) &&
           "One query can often fetch all these rows: in Django, with select_related or prefetch_related. "}

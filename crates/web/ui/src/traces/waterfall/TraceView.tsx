@@ -20,7 +20,7 @@ import { rangeAround } from "./lines";
 import { buildRows, reveal, type WaterfallRow, windowAround } from "./rows";
 import { SpanDetails } from "./SpanDetails";
 import { SpanFinder } from "./SpanFinder";
-import { buildTrace, lengthOf, startsIn, type Trace, type TraceSpan } from "./trace";
+import { buildTrace, lengthOf, spanName, startsIn, type Trace, type TraceSpan } from "./trace";
 import { Waterfall } from "./Waterfall";
 
 /** Safari refuses more than 100 changes of the address in 30 seconds, which a held key would make. */
@@ -143,14 +143,15 @@ function serviceColors({ roots, spans }: Trace): Map<string, string> {
   return new Map([...services].map((service, index) => [service, seriesColor(index)]));
 }
 
-function summarize({ spans, window }: Trace): string {
+function summarize({ spans, extent, window }: Trace): string {
   const queries = spans.filter(({ statement }) => statement);
   const querySeconds = queries.reduce((sum, span) => sum + lengthOf(span), 0);
-  const outside = spans.filter((span) => !startsIn(window, span)).length;
+  const near = spans.filter((span) => startsIn(window, span)).length;
   return [
     plural(spans.length, "span"),
+    lengthOf(window) < lengthOf(extent) &&
+      `${formatDuration(lengthOf(window))} for the ${plural(near, "span")} around the root`,
     queries.length > 0 && `${plural(queries.length, "query", "queries")} in ${formatDuration(querySeconds)}`,
-    outside > 0 && `${plural(outside, "span")} much earlier or later`,
   ]
     .filter(Boolean)
     .join(" · ");
@@ -162,7 +163,9 @@ function TraceHeader({ traceId, trace }: { traceId: string; trace: Trace }) {
   return (
     <header class="row trace-header">
       <h1 class="truncate">{shortText(name) || "Trace"}</h1>
-      <span class="badge accent">{formatDuration(lengthOf(trace.window))}</span>
+      <span class="badge accent" title="From the first start to the last end">
+        {formatDuration(lengthOf(trace.extent))}
+      </span>
       <span class="grow muted">
         {formatDateTime(Number(trace.startNs) / 1e9)} · {summary}
       </span>
@@ -189,11 +192,11 @@ function ConsumerList({ consumers, onSelect }: { consumers: TimeConsumer[]; onSe
         <button type="button" class="quiet small" onClick={() => onSelect(span)}>
           <b class="number">{formatDuration(seconds)}</b>
           {isRepeat && <strong class="badge warning">{describeRepeats(span.statement, count)}</strong>}
-          <code class="truncate">{shortText(abbreviateStatement(span.statement) || span.name)}</code>
+          <code class="truncate">{shortText(abbreviateStatement(span.statement) || spanName(span))}</code>
           <span class="muted small truncate">
             {[
               span.children.length > 0 && "itself",
-              !isRepeat && count > 1 && plural(count, "time"),
+              !isRepeat && count > 1 && `${plural(count, "span")} together`,
               span.service && `in ${shortText(span.service)}`,
             ]
               .filter(Boolean)

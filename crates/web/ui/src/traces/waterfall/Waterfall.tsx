@@ -6,8 +6,8 @@ import { formatCount } from "../../format/number";
 import { formatDuration } from "../../format/time";
 import { shortText } from "../../logs/spans";
 import { abbreviateStatement } from "../statements";
-import { hasRowsBelow, visibleRows, type WaterfallRow } from "./rows";
-import { lengthOf } from "./trace";
+import { fitIndents, hasRowsBelow, visibleRows, type WaterfallRow } from "./rows";
+import { lengthOf, spanName } from "./trace";
 
 interface WaterfallProps {
   rows: WaterfallRow[];
@@ -24,7 +24,6 @@ interface WaterfallProps {
 
 const ROW_PIXELS = 24;
 const SPARE_ROWS = 10;
-const MAX_INDENTS = 12;
 const MAX_EVENT_MARKS = 20;
 const TICKS = [0, 0.25, 0.5, 0.75];
 /** The resolution of the bar of repeated statements. */
@@ -75,6 +74,7 @@ export function Waterfall(props: WaterfallProps) {
   const inSight = Array.from({ length: Math.max(0, last - first) }, (_, offset) => first + offset);
   // Screen readers need the selected row even when it is scrolled away.
   const places = place < 0 || inSight.includes(place) ? inSight : [...inSight, place];
+  const indentOf = fitIndents(inSight.map((at) => visible[at].depth));
   return (
     <>
       <div class="waterfall-axis muted small" aria-hidden="true">
@@ -97,7 +97,14 @@ export function Waterfall(props: WaterfallProps) {
       >
         <div style={{ height: `${visible.length * ROW_PIXELS}px`, "--row-height": `${ROW_PIXELS}px` }}>
           {places.map((at) => (
-            <SpanRow key={visible[at].index} {...props} row={visible[at]} place={at} onToggle={toggle} />
+            <SpanRow
+              key={visible[at].index}
+              {...props}
+              row={visible[at]}
+              place={at}
+              indent={indentOf(visible[at].depth)}
+              onToggle={toggle}
+            />
           ))}
         </div>
       </div>
@@ -108,10 +115,11 @@ export function Waterfall(props: WaterfallProps) {
 interface SpanRowProps extends WaterfallProps {
   row: WaterfallRow;
   place: number;
+  indent: number;
   onToggle: (row: WaterfallRow) => void;
 }
 
-function SpanRow({ row, place, selected, closed, window, colors, onSelect, onToggle, onZoom }: SpanRowProps) {
+function SpanRow({ row, place, indent, selected, closed, window, colors, onSelect, onToggle, onZoom }: SpanRowProps) {
   const { span, repeats, depth, parent } = row;
   const isClosed = closed.has(row);
   const isError = isClosed || repeats ? row.hasError : span.isError;
@@ -125,14 +133,14 @@ function SpanRow({ row, place, selected, closed, window, colors, onSelect, onTog
       aria-level={depth + 1}
       aria-selected={row === selected}
       aria-expanded={hasRowsBelow(row) ? !isClosed : undefined}
-      style={{ top: `${place * ROW_PIXELS}px`, "--depth": Math.min(depth, MAX_INDENTS), "--color": color }}
+      style={{ top: `${place * ROW_PIXELS}px`, "--depth": indent, "--color": color }}
       onClick={() => onSelect(row)}
     >
       <div class="span-label">
         <span class="span-toggle" onClick={() => onToggle(row)} />
         {span.service !== parent?.span.service && <b class="span-service truncate">{shortText(span.service)}</b>}
         {repeats && <span class="badge warning">{formatCount(repeats.length)} times</span>}
-        <span class="truncate">{shortText(abbreviateStatement(span.statement) || span.name)}</span>
+        <span class="truncate">{shortText(abbreviateStatement(span.statement) || spanName(span))}</span>
         {isError && <span class="badge error">error</span>}
         {span.flaws.length > 0 && (
           <span class="badge" title={span.flaws.join(" ")}>

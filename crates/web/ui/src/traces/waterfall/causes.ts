@@ -1,5 +1,6 @@
 // Where the time of a trace goes, and which span to show first.
 
+import type { Interval } from "../../api/types";
 import { MIN_REPEATS } from "../statements";
 import { groupBy, type WaterfallRow } from "./rows";
 import { hasPlausibleLength, lengthOf, type Trace, type TraceSpan } from "./trace";
@@ -9,7 +10,7 @@ export interface TimeConsumer {
   /** The longest of them, or the first if they repeat a statement. */
   span: TraceSpan;
   count: number;
-  /** Without the time of their children. */
+  /** Without the time of their children. Time in which several of them run counts once. */
   seconds: number;
   isRepeat: boolean;
 }
@@ -17,23 +18,34 @@ export interface TimeConsumer {
 const MAX_CONSUMERS = 4;
 const MIN_SHARE = 0.1;
 
-/** The time in which none of its children runs. */
-export function selfSeconds(span: TraceSpan): number {
-  let seconds = lengthOf(span);
-  let coveredUntil = span.start;
+/** The times in which none of its children runs. */
+function selfIntervals(span: TraceSpan): Interval[] {
+  const intervals: Interval[] = [];
+  let start = span.start;
   for (const child of span.children) {
-    const end = Math.min(child.end, span.end);
-    seconds -= Math.max(0, end - Math.max(child.start, coveredUntil));
+    intervals.push({ start, end: Math.min(child.start, span.end) });
+    start = Math.max(start, child.end);
+  }
+  return [...intervals, { start, end: span.end }].filter((interval) => lengthOf(interval) > 0);
+}
+
+function coveredSeconds(intervals: Interval[]): number {
+  let seconds = 0;
+  let coveredUntil = -Infinity;
+  for (const { start, end } of intervals.toSorted((a, b) => a.start - b.start)) {
+    seconds += Math.max(0, end - Math.max(start, coveredUntil));
     coveredUntil = Math.max(coveredUntil, end);
   }
-  return Math.max(0, seconds);
+  return seconds;
 }
+
+export const selfSeconds = (span: TraceSpan) => coveredSeconds(selfIntervals(span));
 
 function toConsumer(spans: TraceSpan[]): TimeConsumer {
   const isRepeat = spans[0].statement !== "" && spans.length >= MIN_REPEATS;
   const times = spans.map(selfSeconds);
   const longest = times.reduce((best, time, index) => (time > times[best] ? index : best), 0);
-  const seconds = times.reduce((sum, time) => sum + time);
+  const seconds = coveredSeconds(spans.flatMap(selfIntervals));
   return { span: spans[isRepeat ? 0 : longest], count: spans.length, seconds, isRepeat };
 }
 

@@ -20,6 +20,8 @@ export interface WaterfallRow extends Interval {
 
 type PendingRow = Pick<WaterfallRow, "span" | "repeats" | "parent">;
 
+const MAX_INDENTS = 16;
+
 export function groupBy<T>(items: T[], keyOf: (item: T) => string): Map<string, T[]> {
   const groups = new Map<string, T[]>();
   for (const item of items) {
@@ -67,6 +69,16 @@ export function visibleRows(rows: WaterfallRow[], closed: ReadonlySet<WaterfallR
   const visible: WaterfallRow[] = [];
   for (let at = 0; at < rows.length; at = (closed.has(rows[at]) ? rows[at].lastBelow : at) + 1) visible.push(rows[at]);
   return visible;
+}
+
+/**
+ * Returns the indent of each depth among the rows in sight, in steps. If they are too deep for the column, the levels
+ * above all of them are left out, and then the steps shrink.
+ */
+export function fitIndents(depths: number[]): (depth: number) => number {
+  const deepest = Math.max(MAX_INDENTS, ...depths);
+  const skipped = Math.min(deepest - MAX_INDENTS, ...depths);
+  return (depth) => ((depth - skipped) * MAX_INDENTS) / (deepest - skipped);
 }
 
 /** Returns the set without the rows that hide `row`. */

@@ -30,6 +30,8 @@ export interface Trace {
   /** The first is the main root. */
   roots: TraceSpan[];
   startNs: bigint;
+  /** From the first start to the last end. A search reports this as the duration. */
+  extent: Interval;
   /** Covers the spans, except those that are far from the main root. */
   window: Interval;
 }
@@ -53,6 +55,8 @@ export const secondsAfter = (startNs: bigint, timeNs: bigint | string = 0n) => N
 export const lengthOf = ({ start, end }: Interval) => end - start;
 
 export const startsIn = (window: Interval, { start }: Interval) => start >= window.start && start <= window.end;
+
+export const spanName = ({ name }: TraceSpan) => name || "(no name)";
 
 function readSpans(resourceSpans: ResourceSpans[]): TraceSpan[] {
   return resourceSpans.flatMap(({ resource: { attributes: resource = [] } = {}, scopeSpans = [] }) => {
@@ -150,5 +154,6 @@ export function buildTrace(resourceSpans: ResourceSpans[]): Trace | null {
       flaws.push("It starts before its parent: a clock is wrong.");
   }
   const roots = [main, ...unordered.filter((root) => root !== main)];
-  return { spans, roots, startNs, window: findWindow(spans, main) };
+  const extent = { start: spans[0].start, end: spans.reduce((latest, { end }) => Math.max(latest, end), 0) };
+  return { spans, roots, startNs, extent, window: findWindow(spans, main) };
 }

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { hexId, resourceSpans, type TestSpan } from "../fixture";
 import { findConsumers, initialRow, selfSeconds } from "./causes";
 import { linesOfRow } from "./lines";
-import { buildRows, reveal, visibleRows, type WaterfallRow, windowAround } from "./rows";
+import { buildRows, fitIndents, reveal, visibleRows, type WaterfallRow, windowAround } from "./rows";
 import { buildTrace } from "./trace";
 
 const traceOf = (spans: TestSpan[]) => buildTrace(resourceSpans(spans))!;
@@ -172,4 +172,19 @@ test("a span has the lines that name it or its children, and those without a spa
 
 test.for(["db.query.text", "db.statement", "sql.query"])("%s holds a statement", (key) => {
   expect(traceOf([{ id: 1, attributes: { [key]: "SELECT 1" } }]).spans[0].statement).toBe("SELECT ?");
+});
+
+test("a trace lasts from its first start to its last end, and no part of it takes longer", () => {
+  const calls = [2, 3, 4].map((id): TestSpan => ({ id, parent: 1, name: "call", time: [60_000, 120_000] }));
+  const trace = traceOf([{ id: 1, time: [0, 100] }, ...calls, { id: 5, parent: 1, time: [-5000, -4999] }]);
+  expect(trace.extent).toEqual({ start: -5, end: 120 });
+  expect(findConsumers(trace)).toMatchObject([{ count: 3, seconds: 60 }]);
+});
+
+test.for([
+  { depths: [3, 4, 16], indents: [3, 4, 16] },
+  { depths: [900, 901, 902], indents: [14, 15, 16] },
+  { depths: [2, 33, 34], indents: [0, 15.5, 16] },
+])("the depths $depths have different indents", ({ depths, indents }) => {
+  expect(depths.map(fitIndents(depths))).toEqual(indents);
 });
