@@ -1,6 +1,6 @@
 // The selected span: its times, its error, its attributes, events and links, and its log lines.
 
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { useData } from "../../api/useData";
 import { CopyButton } from "../../components/CopyButton";
 import { ErrorNotice } from "../../components/Status";
@@ -16,6 +16,7 @@ import { attributeText, base64ToHex, valueText } from "../values";
 import { selfSeconds } from "./causes";
 import { fetchLines, linesOfRow, rangeAround } from "./lines";
 import { type WaterfallRow, windowAround } from "./rows";
+import { shortenStack } from "./stacks";
 import { lengthOf, secondsAfter, spanName, type Trace, type TraceSpan } from "./trace";
 
 interface SpanDetailsProps {
@@ -28,6 +29,7 @@ interface SpanDetailsProps {
 const MAX_LISTED = 200;
 const MAX_LINES_SHOWN = 20;
 const SHORT_VALUE_CHARACTERS = 600;
+const SHORT_STACK_CHARACTERS = 1200;
 const LONG_VALUE_CHARACTERS = 200_000;
 const MAX_LINKED_CHARACTERS = 1000;
 
@@ -201,9 +203,13 @@ function AttributeList({ scope, attributes = [] }: { scope: string; attributes?:
 
 function LongText({ text }: { text: string }) {
   const [isOpen, setIsOpen] = useState(false);
+  const short = useMemo(() => {
+    if (text.length <= SHORT_VALUE_CHARACTERS) return text;
+    return shortenStack(text, SHORT_STACK_CHARACTERS) ?? clip(text, SHORT_VALUE_CHARACTERS);
+  }, [text]);
   return (
     <>
-      {plainText(clip(text, isOpen ? LONG_VALUE_CHARACTERS : SHORT_VALUE_CHARACTERS))}
+      {plainText(isOpen ? clip(text, LONG_VALUE_CHARACTERS) : short)}
       {text.length > SHORT_VALUE_CHARACTERS && (
         <span class="row">
           <button type="button" class="small" aria-expanded={isOpen} onClick={() => setIsOpen(!isOpen)}>
