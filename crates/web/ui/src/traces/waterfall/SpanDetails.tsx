@@ -1,10 +1,9 @@
 // The selected span: its times, its error, its attributes, events and links, and its log lines.
 
 import { useMemo, useState } from "preact/hooks";
-import { useData } from "../../api/useData";
 import { CopyButton } from "../../components/CopyButton";
 import { ErrorNotice } from "../../components/Status";
-import { formatCount } from "../../format/number";
+import { formatCount, plural } from "../../format/number";
 import { formatDuration } from "../../format/time";
 import { clip, foldLines, plainText, shortText } from "../../logs/spans";
 import { pageUrl } from "../../shell/router";
@@ -14,8 +13,8 @@ import { attributeName, valueLiteral } from "../query";
 import { describeRepeats, statementOf } from "../statements";
 import { attributeText, base64ToHex, valueText } from "../values";
 import { selfSeconds } from "./causes";
-import { fetchLines, linesOfRow, rangeAround } from "./lines";
-import { type WaterfallRow, windowAround } from "./rows";
+import { linesOfRow, rangeAround, type TraceLines } from "./lines";
+import type { WaterfallRow } from "./rows";
 import { shortenStack } from "./stacks";
 import { lengthOf, secondsAfter, spanName, type Trace, type TraceSpan } from "./trace";
 
@@ -24,6 +23,7 @@ interface SpanDetailsProps {
   trace: Trace;
   rows: WaterfallRow[];
   row: WaterfallRow;
+  traceLines: TraceLines;
 }
 
 const MAX_LISTED = 200;
@@ -128,28 +128,25 @@ function RepeatNotice({ repeats }: { repeats: TraceSpan[] }) {
   );
 }
 
-function SpanLines({ traceId, trace, rows, row }: SpanDetailsProps) {
-  const range = rangeAround(trace, windowAround(row, trace.window));
-  const state = useData((signal) => fetchLines(traceId, trace, range, signal), [trace, range.start, range.end]);
-  const lines = linesOfRow(state.data ?? [], rows, row);
+function SpanLines({ traceId, trace, rows, row, traceLines }: SpanDetailsProps) {
+  const { lines: all, logsUrl, isComplete, failed } = traceLines;
+  const lines = linesOfRow(all, rows, row);
+  const range = lines.length > 0 && rangeAround(trace, { start: lines[0].time, end: lines.at(-1)!.time }, 0.001);
   return (
     <div role="group" aria-label="Log lines of the span">
       <h3>
         Log lines{" "}
-        <a
-          class="small"
-          href={traceLogsUrl(
-            traceId,
-            lines.length > 0 ? rangeAround(trace, { start: lines[0].time, end: lines.at(-1)!.time }, 0.001) : range,
-          )}
-        >
+        <a class="small" href={range ? traceLogsUrl(traceId, range) : logsUrl}>
           Open in Logs
         </a>
       </h3>
-      {state.error && <ErrorNotice error={state.error} onRetry={state.reload} />}
-      {state.data && lines.length === 0 && (
+      {failed?.error && <ErrorNotice error={failed.error} onRetry={failed.reload} />}
+      {isComplete && all.length === 0 && (
+        <p class="muted">No line around this trace or in the time range has its id.</p>
+      )}
+      {lines.length === 0 && all.length > 0 && (
         <p class="muted">
-          {state.data.length > 0 ? "Only other spans of this trace have lines." : "No line has this trace's id."}
+          This span has none. The trace has <a href={logsUrl}>{plural(all.length, "line")}</a>.
         </p>
       )}
       {lines.slice(0, MAX_LINES_SHOWN).map(({ text }) => (

@@ -16,7 +16,7 @@ import { traceLogsUrl } from "../links";
 import { filterQuery } from "../query";
 import { abbreviateStatement, describeRepeats } from "../statements";
 import { findConsumers, initialRow, type TimeConsumer } from "./causes";
-import { rangeAround } from "./lines";
+import { useTraceLines } from "./lines";
 import { buildRows, reveal, type WaterfallRow, windowAround } from "./rows";
 import { SpanDetails } from "./SpanDetails";
 import { SpanFinder } from "./SpanFinder";
@@ -111,11 +111,12 @@ function TraceExplorer({ traceId, trace }: { traceId: string; trace: Trace }) {
   const { selected, select, closed, setClosed } = useSelection(rows, consumers);
   const [zoomed, setZoomed] = useState<WaterfallRow>();
   const window = zoomed ?? windowAround(selected, trace.window);
+  const traceLines = useTraceLines(traceId, trace, windowAround(selected, trace.window));
   const zoom = (row: WaterfallRow) => setZoomed(zoomed === row ? undefined : row);
 
   return (
     <>
-      <TraceHeader traceId={traceId} trace={trace} />
+      <TraceHeader traceId={traceId} trace={trace} logsUrl={traceLines.logsUrl} />
       <ConsumerList consumers={consumers} onSelect={(span) => select(rows.find((row) => row.span === span))} />
       <div class="trace-frame">
         <section class="card waterfall" aria-label="Waterfall">
@@ -132,7 +133,7 @@ function TraceExplorer({ traceId, trace }: { traceId: string; trace: Trace }) {
             onZoom={zoom}
           />
         </section>
-        <SpanDetails traceId={traceId} trace={trace} rows={rows} row={selected} />
+        <SpanDetails traceId={traceId} trace={trace} rows={rows} row={selected} traceLines={traceLines} />
       </div>
     </>
   );
@@ -157,7 +158,7 @@ function summarize({ spans, extent, window }: Trace): string {
     .join(" · ");
 }
 
-function TraceHeader({ traceId, trace }: { traceId: string; trace: Trace }) {
+function TraceHeader({ traceId, trace, logsUrl }: { traceId: string; trace: Trace; logsUrl: string }) {
   const [{ name, service }] = trace.roots;
   const summary = useMemo(() => summarize(trace), [trace]);
   return (
@@ -169,7 +170,7 @@ function TraceHeader({ traceId, trace }: { traceId: string; trace: Trace }) {
       <span class="grow muted">
         {formatDateTime(Number(trace.startNs) / 1e9)} · {summary}
       </span>
-      <a class="button small" href={traceLogsUrl(traceId, rangeAround(trace, trace.window))}>
+      <a class="button small" href={logsUrl}>
         Log lines
       </a>
       <a

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { hexId, resourceSpans, type TestSpan } from "../fixture";
 import { findConsumers, initialRow, selfSeconds } from "./causes";
-import { linesOfRow } from "./lines";
+import { linesOfRow, mergeLines } from "./lines";
 import { buildRows, fitIndents, reveal, visibleRows, type WaterfallRow, windowAround } from "./rows";
 import { buildTrace } from "./trace";
 
@@ -187,4 +187,9 @@ test.for([
   { depths: [2, 33, 34], indents: [0, 15.5, 16] },
 ])("the depths $depths have different indents", ({ depths, indents }) => {
   expect(depths.map(fitIndents(depths))).toEqual(indents);
+});
+
+test("a line that both searches find is listed once", () => {
+  const [early, near, late] = [-90, 0, 660].map((time) => ({ time, text: "paid" }));
+  expect(mergeLines([near, near], [early, near, near, late])).toEqual([early, near, near, late]);
 });
