@@ -4,7 +4,7 @@ import { gridTimes, gridValues, stepGrid } from "../../api/grid";
 import type { Sample } from "../../api/query";
 import type { Interval, StepGrid } from "../../api/types";
 import { useData } from "../../api/useData";
-import type { ChartPoint, ChartProps } from "../../components/chart/model";
+import { type ChartPoint, type ChartProps, seriesColor } from "../../components/chart/model";
 import { Empty, Loaded, Warnings } from "../../components/Status";
 import { TimeChart } from "../../components/TimeChart";
 import { formatNumber } from "../../format/number";
@@ -61,8 +61,9 @@ async function loadRequests(spans: string, range: Interval, signal: AbortSignal)
     grid,
     total: gridTimes(grid).map((_, index) => byStatus.reduce((sum, values) => sum + (values[index] ?? 0), 0)),
     errors: valuesOf(find(rates.series, "status", "error"), grid),
-    durations: Object.entries(QUANTILES).map(([label, quantile]) => ({
+    durations: Object.entries(QUANTILES).map(([label, quantile], index) => ({
       label,
+      color: seriesColor(index),
       values: valuesOf(find(quantiles.series, "p", quantile), grid).map((value) => value || null),
     })),
     points: exemplarPoints(quantiles.series ?? []),
@@ -99,7 +100,7 @@ export function RequestCharts({ query, filter }: { query: string; filter: SpanFi
                 series={[{ label: "per second", values: errors.slice(1), color: "var(--error-fill)" }]}
               />
               <SmallChart
-                label="Duration: p95 and median"
+                label="Durations"
                 range={grid}
                 times={times}
                 series={durations}
@@ -118,7 +119,20 @@ export function RequestCharts({ query, filter }: { query: string; filter: SpanFi
 function SmallChart(props: ChartProps) {
   return (
     <section class="card">
-      <h2>{props.label}</h2>
+      <div class="row">
+        <h2>{props.label}</h2>
+        {props.series.length > 1 &&
+          props.series.map(({ label, color }) => (
+            <span class="muted small">
+              <i class="swatch" style={{ background: color }} /> {label}
+            </span>
+          ))}
+        {Boolean(props.points?.length) && (
+          <span class="muted small">
+            <i class="swatch exemplar" /> a trace
+          </span>
+        )}
+      </div>
       <TimeChart {...props} height={120} legend={false} onSelect={zoomTo} />
     </section>
   );

@@ -78,13 +78,15 @@ function OperationRows({ operation, totalSeconds, hasSlowedDown }: OperationRows
   const { service, name, kind, count, errors, queries_mean, queries_max, repeated } = operation;
   const query = filterQuery({ service, operation: name, others: [] });
   const share = operation.seconds_total / (totalSeconds || 1);
+  const slowest = <a href={traceUrl({ traceId: operation.slowest_trace_id })}>Slowest</a>;
   return (
     <tbody>
       <tr>
         <th scope="row">
           <a href={currentUrl({ query, view: null, route: null })}>{shortText(name) || "(no name)"}</a>{" "}
           <span class="muted small">{shortText(service)}</span> {kind === "consumer" && <span class="badge">task</span>}{" "}
-          {hasSlowedDown && <span class="badge warning">slowed down</span>}
+          {hasSlowedDown && <span class="badge warning">slowed down</span>}{" "}
+          {errors > 0 && <span class="badge error if-narrow">{formatPercent(errors / count)} errors</span>}
         </th>
         <td class="number if-wide share-bar" style={{ "--share": share }}>
           {formatPercent(share)}
@@ -92,7 +94,10 @@ function OperationRows({ operation, totalSeconds, hasSlowedDown }: OperationRows
         <td class="number if-wide">{formatCount(count)}</td>
         <td class="number if-wide">{errors > 0 && <span class="badge error">{formatPercent(errors / count)}</span>}</td>
         <td class="number if-wide">{formatDuration(operation.seconds_p50)}</td>
-        <td class="number">{formatDuration(operation.seconds_p95)}</td>
+        <td class="number">
+          {formatDuration(operation.seconds_p95)}
+          <div class="if-narrow">{slowest}</div>
+        </td>
         <td class="number">
           {queries_max > 0 && formatNumber(queries_mean)}
           {queries_max > Math.ceil(queries_mean) && (
@@ -100,9 +105,7 @@ function OperationRows({ operation, totalSeconds, hasSlowedDown }: OperationRows
           )}
         </td>
         <td class="number">{queries_max > 0 && formatDuration(operation.query_seconds_mean)}</td>
-        <td class="if-wide">
-          <a href={traceUrl({ traceId: operation.slowest_trace_id })}>Slowest</a>
-        </td>
+        <td class="if-wide">{slowest}</td>
       </tr>
       {repeated.slice(0, MAX_STATEMENTS).map((statement) => (
         <RepeatRow {...statement} count={count} />
