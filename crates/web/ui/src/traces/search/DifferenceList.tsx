@@ -5,10 +5,11 @@ import { useData } from "../../api/useData";
 import { Empty, Loaded, Warnings } from "../../components/Status";
 import { formatCount, formatNumber, formatPercent } from "../../format/number";
 import { formatDuration } from "../../format/time";
+import { quote } from "../../logs/query";
 import { shortText } from "../../logs/spans";
 import { currentUrl } from "../../shell/router";
 import { useTimeRange } from "../../shell/timeRange";
-import { SERVICE_ATTRIBUTE, tempo, warningsOf } from "../api";
+import { SERVICE_ATTRIBUTE, type SpanSeries, tempo, warningsOf } from "../api";
 import {
   attributeName,
   durationLiteral,
@@ -22,11 +23,13 @@ import {
 import { valueText } from "../values";
 import {
   type AttributeValue,
+  averageAmong,
   averageWork,
   type ChildWork,
-  type Comparison,
   describeAttribute,
+  findOutliers,
   isKeyword,
+  type Outliers,
   rankDifferences,
   rankWork,
   slowThreshold,
@@ -38,32 +41,45 @@ import {
 const MAX_ROWS = 10;
 const MAX_WORK_ROWS = 5;
 const MAX_EQUAL_VALUES = 4;
+const MAX_NAMES = 4;
 
-async function findThreshold(spans: SpanFilter, range: Interval, signal: AbortSignal): Promise<string | undefined> {
-  const { series = [] } = await tempo.query(`${filterQuery(spans)} | histogram_over_time(duration)`, range, signal);
-  const seconds = slowThreshold(series);
-  return seconds === null ? undefined : durationLiteral(seconds);
-}
+type SeriesQuery = (query: string) => Promise<SpanSeries[]>;
 
-async function loadWork(spans: SpanFilter, threshold: string, sizes: Comparison, range: Interval, signal: AbortSignal) {
-  const query = async (text: string) => (await tempo.query(text, range, signal)).series ?? [];
-  const group = (operator: string) => filterQuery(withCondition(spans, `duration ${operator} ${threshold}`));
+async function loadWork(
+  slowSpans: SpanFilter,
+  usualSpans: SpanFilter,
+  slowCount: number,
+  usualCount: number,
+  query: SeriesQuery,
+) {
+  const slowQuery = filterQuery(slowSpans);
+  const usualQuery = filterQuery(usualSpans);
+  const queryNumber = async (text: string) => Number((await query(text)).at(0)?.value ?? 0);
   async function workBelow(parents: string, requests: number) {
     const by = (stage: string) => query(`${parents} >> {} | ${stage} by (${SERVICE_ATTRIBUTE}, name)`);
     const [counts, seconds] = await Promise.all([by("count_over_time()"), by("sum_over_time(duration)")]);
     return averageWork(counts, seconds, requests);
   }
-  const [slow, usual, [mean]] = await Promise.all([
-    workBelow(group(">"), sizes.selected),
-    workBelow(group("<="), sizes.baseline),
-    query(`${group(">")} | avg_over_time(duration)`),
+  async function narrow({ service, name, selected, baseline }: WorkDifference): Promise<WorkDifference> {
+    const children = filterQuery({ service, others: [`name = ${quote(name)}`] });
+    const among = async (work: ChildWork, parents: string) =>
+      work.count > 0 ? averageAmong(work, await queryNumber(`${children} << ${parents} | count_over_time()`)) : work;
+    return { service, name, selected: await among(selected, slowQuery), baseline: await among(baseline, usualQuery) };
+  }
+  const [slow, usual, meanSeconds] = await Promise.all([
+    workBelow(slowQuery, slowCount),
+    workBelow(usualQuery, usualCount),
+    queryNumber(`${slowQuery} | avg_over_time(duration)`),
   ]);
-  return rankWork(slow, usual, Number(mean?.value ?? 0));
+  return Promise.all(rankWork(slow, usual, meanSeconds).slice(0, MAX_WORK_ROWS).map(narrow));
 }
 
 async function loadDifferences(filter: SpanFilter, range: Interval, signal: AbortSignal) {
   const spans = measuredSpans(filter);
-  const threshold = filter.onlyErrors ? undefined : (filter.slowerThan ?? (await findThreshold(spans, range, signal)));
+  const query: SeriesQuery = async (text) => (await tempo.query(text, range, signal)).series ?? [];
+  const histogram = filter.onlyErrors ? [] : await query(`${filterQuery(spans)} | histogram_over_time(duration)`);
+  const found = slowThreshold(histogram);
+  const threshold = filter.onlyErrors ? undefined : (filter.slowerThan ?? (found ? durationLiteral(found) : undefined));
   if (!filter.onlyErrors && !threshold) return null;
   const selection = threshold ? `duration > ${threshold}` : IS_ERROR;
   const response = await tempo.query(`${filterQuery(spans)} | compare({ ${selection} }, ${TOP_VALUES})`, range, signal);
@@ -72,8 +88,14 @@ async function loadDifferences(filter: SpanFilter, range: Interval, signal: Abor
   );
   const comparison = rankDifferences(series);
   if (comparison.selected === 0 || comparison.baseline === 0) return null;
-  const work = threshold ? await loadWork(spans, threshold, comparison, range, signal) : [];
-  return { ...comparison, threshold, work, warnings: warningsOf(response) };
+  const outliers = findOutliers(histogram, comparison.selected);
+  const averaged = comparison.selected - (outliers?.count ?? 0);
+  const bounded = outliers ? withCondition(spans, `duration <= ${durationLiteral(outliers.seconds)}`) : spans;
+  const usual = withCondition(spans, `duration <= ${threshold}`);
+  const work = threshold
+    ? await loadWork(withCondition(bounded, selection), usual, averaged, comparison.baseline, query)
+    : [];
+  return { ...comparison, threshold, outliers, averaged, work, warnings: warningsOf(response) };
 }
 
 export function DifferenceList({ filter }: { filter: SpanFilter }) {
@@ -90,7 +112,7 @@ export function DifferenceList({ filter }: { filter: SpanFilter }) {
             </Empty>
           );
         }
-        const { selected, baseline, threshold, differences, work, warnings } = result;
+        const { selected, baseline, threshold, differences, mixedNames, outliers, averaged, work, warnings } = result;
         const adjective = threshold ? "slow" : "failed";
         const selection = { ...filter, slowerThan: threshold };
         return (
@@ -103,8 +125,10 @@ export function DifferenceList({ filter }: { filter: SpanFilter }) {
               , compared with {formatCount(baseline)} others.{" "}
               {threshold && <span class="muted">Choose another duration or "Only errors" above.</span>}
             </p>
+            {threshold && mixedNames.length > 0 && <MixedNote names={mixedNames} filter={filter} />}
             {work.length > 0 && <h2>Where the slow ones spend the time, on average</h2>}
-            {work.length > 0 && <WorkList work={work.slice(0, MAX_WORK_ROWS)} />}
+            {work.length > 0 && <WorkList work={work} slowCount={averaged} usualCount={baseline} />}
+            {outliers && <OutlierNote outliers={outliers} filter={filter} />}
             <h2>What the {adjective} ones have in common</h2>
             {differences.length === 0 && (
               <p class="muted">No value of an attribute is clearly more frequent in them.</p>
@@ -121,26 +145,62 @@ export function DifferenceList({ filter }: { filter: SpanFilter }) {
   );
 }
 
-function WorkList({ work }: { work: WorkDifference[] }) {
-  const longest = Math.max(...work.map(({ selected }) => selected.seconds));
+function OutlierNote({ outliers: { count, seconds }, filter }: { outliers: Outliers; filter: SpanFilter }) {
+  const slowerThan = durationLiteral(seconds);
+  return (
+    <p class="muted">
+      The averages leave out{" "}
+      <a href={currentUrl({ query: filterQuery({ ...filter, slowerThan }), view: null })}>
+        {formatCount(count)} far slower than the rest
+      </a>
+      .
+    </p>
+  );
+}
+
+function MixedNote({ names, filter }: { names: string[]; filter: SpanFilter }) {
+  return (
+    <p class="notice">
+      <span>
+        This mixes operations, and some are always slower than others. To see why one is slow at times, compare within
+        it:
+        {names.slice(0, MAX_NAMES).map((operation, index) => (
+          <>
+            {index > 0 ? ", " : " "}
+            <a href={currentUrl({ query: filterQuery({ ...filter, operation }) })}>{shortText(operation)}</a>
+          </>
+        ))}
+      </span>
+    </p>
+  );
+}
+
+function WorkList({ work, slowCount, usualCount }: { work: WorkDifference[]; slowCount: number; usualCount: number }) {
   const times = ({ count }: ChildWork) => formatNumber(Number(count.toFixed(count < 10 ? 1 : 0)));
+  const inSlow = ({ requests }: ChildWork) =>
+    requests < slowCount ? `in ${formatCount(requests)} of the slow ones` : "of a slow one";
+  const inUsual = ({ requests, seconds }: ChildWork) =>
+    `${formatDuration(seconds)} ${requests < usualCount ? `in ${formatCount(requests)} ` : ""}of the others`;
   return (
     <ol class="differences">
-      {work.map(({ service, name, selected, baseline }) => (
-        <li>
-          <p>
-            <code>{shortText(name)}</code> <span class="muted small">{shortText(service)}</span> takes{" "}
-            <strong>{formatDuration(selected.seconds)}</strong> of a slow one, and{" "}
-            {baseline.count > 0 ? `${formatDuration(baseline.seconds)} of the others` : "does not occur in the others"}.{" "}
-            {selected.count >= 2 * Math.max(1, baseline.count) && (
-              <strong>
-                It runs {times(selected)} times instead of {times(baseline)}.
-              </strong>
-            )}
-          </p>
-          <ShareBars share={selected.seconds / longest} baselineShare={baseline.seconds / longest} />
-        </li>
-      ))}
+      {work.map(({ service, name, selected, baseline }) => {
+        const longest = Math.max(selected.seconds, baseline.seconds) || 1;
+        return (
+          <li>
+            <p>
+              <code>{shortText(name) || "(no name)"}</code> <span class="muted small">{shortText(service)}</span> takes{" "}
+              <strong>{formatDuration(selected.seconds)}</strong> {inSlow(selected)}, and{" "}
+              {baseline.count > 0 ? inUsual(baseline) : "does not occur in the others"}.{" "}
+              {selected.count >= 2 * Math.max(1, baseline.count) && (
+                <strong>
+                  It runs {times(selected)} times instead of {times(baseline)}.
+                </strong>
+              )}
+            </p>
+            <ShareBars share={selected.seconds / longest} baselineShare={baseline.seconds / longest} />
+          </li>
+        );
+      })}
     </ol>
   );
 }

@@ -4,7 +4,15 @@ import { expect, test } from "vitest";
 import type { SpanSeries } from "../api";
 import { keyValues } from "../fixture";
 import { valueText } from "../values";
-import { averageWork, rankDifferences, rankWork, slowThreshold } from "./differences";
+import {
+  averageAmong,
+  averageWork,
+  findOutliers,
+  type Outliers,
+  rankDifferences,
+  rankWork,
+  slowThreshold,
+} from "./differences";
 
 const series = (labels: Record<string, string>, value: number): SpanSeries => ({ labels: keyValues(labels), value });
 
@@ -27,7 +35,7 @@ const group = (__meta_type: string, total: number, attributes: Record<string, Re
   ]);
 
 test("values are ranked, equal ones are folded, and chance and unlisted values are not reported", () => {
-  const { selected, baseline, differences } = rankDifferences([
+  const { selected, baseline, differences, mixedNames } = rankDifferences([
     ...group("selection", 40, {
       "span.route": { cart: 30 },
       name: { "GET cart": 30, "GET home": 10 },
@@ -46,6 +54,7 @@ test("values are ranked, equal ones are folded, and chance and unlisted values a
     }),
   ]);
   expect([selected, baseline]).toEqual([40, 1000]);
+  expect(mixedNames).toEqual(["GET cart", "GET home"]);
   expect(differences.map(({ values, share }) => [values.map(({ value }) => valueText(value)).join(), share])).toEqual([
     ["GET cart,cart", 0.75],
     ["b", 1],
@@ -65,4 +74,28 @@ test("work is ranked by the time that it adds to a request", () => {
     ["retry", 1, 0],
     ["SELECT", 200, 2],
   ]);
+});
+
+test.for<[Record<string, number>, number, Outliers | null]>([
+  [{ 1: 900, 2: 429, 512: 1 }, 430, { count: 1, seconds: 3 }],
+  [{ 1: 900, 2: 427, 16: 2, 512: 1 }, 430, { count: 3, seconds: 3 }],
+  [{ 1: 900, 2: 429, 4: 1 }, 430, null],
+  [{ 1: 900, 2: 50, 512: 50 }, 100, null],
+  [{ 1: 900, 512: 1 }, 1, null],
+])("the outliers of the histogram %j", ([counts, slowCount, want]) => {
+  const histogram = Object.entries(counts).map(([__bucket, count]) => series({ __bucket }, count));
+  expect(findOutliers(histogram, slowCount)).toEqual(want);
+});
+
+test("work is averaged over the requests that have it", () => {
+  expect(averageAmong({ requests: 400, count: 0.25, seconds: 0.125 }, 5)).toEqual({
+    requests: 5,
+    count: 20,
+    seconds: 10,
+  });
+});
+
+test("spans of one name are not mixed", () => {
+  const names = { name: { "GET cart": 9 } };
+  expect(rankDifferences([...group("selection", 9, names), ...group("baseline", 9, names)]).mixedNames).toEqual([]);
 });

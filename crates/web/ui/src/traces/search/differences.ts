@@ -20,10 +20,20 @@ export interface Comparison {
   selected: number;
   baseline: number;
   differences: ValueDifference[];
+  /** The most frequent names in the selection. Empty if all spans have one name. */
+  mixedNames: string[];
+}
+
+export interface Outliers {
+  count: number;
+  /** They take longer than this, and all others do not. */
+  seconds: number;
 }
 
 /** What the spans of one name below a request amount to, on average. */
 export interface ChildWork {
+  /** The number of requests that are averaged. */
+  requests: number;
   count: number;
   seconds: number;
 }
@@ -38,6 +48,9 @@ export interface WorkDifference {
 /** The number of values of each attribute that `compare` is asked for. */
 export const TOP_VALUES = 20;
 const MAX_SLOW_SHARE = 1 / 3;
+const MAX_OUTLIER_SHARE = 0.05;
+/** Bounds double, so this asks for an empty bucket in between. */
+const MIN_OUTLIER_FACTOR = 3;
 const MIN_SHARE_RISE = 0.1;
 /** G² exceeds this by chance about once in a thousand values. */
 const MIN_SCORE = 10.8;
@@ -57,15 +70,33 @@ const sum = (numbers: Iterable<number>) => [...numbers].reduce((total, number) =
 const rankOf = ({ attribute }: AttributeValue) => [...SUBJECTS.keys(), attribute].indexOf(attribute);
 const valueOf = ({ value = 0 }: SpanSeries) => Number(value) || 0;
 
+/** The buckets that have spans, the slowest first. */
+const readBuckets = (histogram: SpanSeries[]) =>
+  histogram
+    .map((series) => ({ bound: Number(attributeText(series.labels, "__bucket")), count: valueOf(series) }))
+    .filter(({ bound, count }) => bound > 0 && count > 0)
+    .toSorted((a, b) => b.bound - a.bound);
+
+/** Finds the few of `slowCount` requests that are far slower than the rest, and would decide every average. */
+export function findOutliers(histogram: SpanSeries[], slowCount: number): Outliers | null {
+  const buckets = readBuckets(histogram);
+  let outliers: Outliers | null = null;
+  let count = 0;
+  for (const [index, next] of buckets.slice(1).entries()) {
+    count += buckets[index].count;
+    if (count > MAX_OUTLIER_SHARE * slowCount) break;
+    // The bound lies amid empty buckets, so rounding it moves no request to the other side.
+    if (buckets[index].bound > MIN_OUTLIER_FACTOR * next.bound) outliers = { count, seconds: 1.5 * next.bound };
+  }
+  return outliers;
+}
+
 /**
  * Returns the bound of a histogram of durations, in seconds, that best separates the slow spans from the others: the
  * one with the most variance between the two groups (Otsu's method). Returns `null` if only one bucket has spans.
  */
 export function slowThreshold(histogram: SpanSeries[]): number | null {
-  const buckets = histogram
-    .map((series) => ({ bound: Number(attributeText(series.labels, "__bucket")), count: valueOf(series) }))
-    .filter(({ bound, count }) => bound > 0 && count > 0)
-    .toSorted((a, b) => b.bound - a.bound);
+  const buckets = readBuckets(histogram);
   const size = (group: typeof buckets) => sum(group.map(({ count }) => count));
   const mean = (group: typeof buckets) => sum(group.map(({ bound, count }) => count * Math.log(bound))) / size(group);
   const splits = buckets.slice(1).map(({ bound }, index) => {
@@ -136,7 +167,11 @@ export function rankDifferences(series: SpanSeries[]): Comparison {
     }
   }
   for (const { values } of byCounts.values()) values.sort((a, b) => rankOf(a) - rankOf(b));
-  return { selected, baseline, differences: [...byCounts.values()].toSorted((a, b) => b.score - a.score) };
+  const differences = [...byCounts.values()].toSorted((a, b) => b.score - a.score);
+  const names = [...(inSelection.get("name")?.counts ?? [])].toSorted((a, b) => b[1] - a[1]).map(([name]) => name);
+  const isMixed = new Set([...names, ...(inBaseline.get("name")?.counts.keys() ?? [])]).size > 1;
+  const mixedNames = isMixed ? names.map((name) => valueText(JSON.parse(name))).filter(Boolean) : [];
+  return { selected, baseline, differences, mixedNames };
 }
 
 /** `counts` and `seconds` are by service and name, over the spans below `requests` requests. */
@@ -147,9 +182,15 @@ export function averageWork(counts: SpanSeries[], seconds: SpanSeries[], request
   return new Map(
     counts.map((series) => [
       keyOf(series),
-      { count: valueOf(series) / requests, seconds: (secondsByKey.get(keyOf(series)) ?? 0) / requests },
+      { requests, count: valueOf(series) / requests, seconds: (secondsByKey.get(keyOf(series)) ?? 0) / requests },
     ]),
   );
+}
+
+/** Averages over only the `requests` that have such spans. */
+export function averageAmong(work: ChildWork, requests: number): ChildWork {
+  const factor = requests > 0 ? work.requests / requests : 0;
+  return { requests, count: work.count * factor, seconds: work.seconds * factor };
 }
 
 /** Returns the spans that add most to a slow request, if they add a notable part of `slowSeconds`. */
@@ -158,7 +199,7 @@ export function rankWork(slow: Map<string, ChildWork>, usual: Map<string, ChildW
   return [...slow]
     .map(([key, selected]): WorkDifference => {
       const [service, name] = JSON.parse(key);
-      return { service, name, selected, baseline: usual.get(key) ?? { count: 0, seconds: 0 } };
+      return { service, name, selected, baseline: usual.get(key) ?? { requests: 0, count: 0, seconds: 0 } };
     })
     .filter((difference) => added(difference) >= MIN_SHARE_OF_ADDED_TIME * slowSeconds)
     .toSorted((a, b) => added(b) - added(a));
