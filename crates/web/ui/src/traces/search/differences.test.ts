@@ -95,7 +95,10 @@ test("work is averaged over the requests that have it", () => {
   });
 });
 
-test("spans of one name are not mixed", () => {
-  const names = { name: { "GET cart": 9 } };
-  expect(rankDifferences([...group("selection", 9, names), ...group("baseline", 9, names)]).mixedNames).toEqual([]);
+test.for<[Record<string, number>, string[]]>([
+  [{ cart: 9 }, []],
+  [{ cart: 8, export: 1 }, ["cart"]],
+])("the names of %j to compare within", ([name, want]) => {
+  const names = { name };
+  expect(rankDifferences([...group("selection", 9, names), ...group("baseline", 9, names)]).mixedNames).toEqual(want);
 });

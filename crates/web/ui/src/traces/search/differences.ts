@@ -20,7 +20,7 @@ export interface Comparison {
   selected: number;
   baseline: number;
   differences: ValueDifference[];
-  /** The most frequent names in the selection. Empty if all spans have one name. */
+  /** The names with enough selected spans for a comparison of their own. Empty if all spans have one name. */
   mixedNames: string[];
 }
 
@@ -51,6 +51,7 @@ const MAX_SLOW_SHARE = 1 / 3;
 const MAX_OUTLIER_SHARE = 0.05;
 /** Bounds double, so this asks for an empty bucket in between. */
 const MIN_OUTLIER_FACTOR = 3;
+const MIN_COMPARED_SPANS = 5;
 const MIN_SHARE_RISE = 0.1;
 /** G² exceeds this by chance about once in a thousand values. */
 const MIN_SCORE = 10.8;
@@ -168,9 +169,12 @@ export function rankDifferences(series: SpanSeries[]): Comparison {
   }
   for (const { values } of byCounts.values()) values.sort((a, b) => rankOf(a) - rankOf(b));
   const differences = [...byCounts.values()].toSorted((a, b) => b.score - a.score);
-  const names = [...(inSelection.get("name")?.counts ?? [])].toSorted((a, b) => b[1] - a[1]).map(([name]) => name);
-  const isMixed = new Set([...names, ...(inBaseline.get("name")?.counts.keys() ?? [])]).size > 1;
-  const mixedNames = isMixed ? names.map((name) => valueText(JSON.parse(name))).filter(Boolean) : [];
+  const names = inSelection.get("name")?.counts ?? new Map<string, number>();
+  const isMixed = new Set([...names.keys(), ...(inBaseline.get("name")?.counts.keys() ?? [])]).size > 1;
+  const mixedNames = [...names]
+    .filter(([, count]) => isMixed && count >= MIN_COMPARED_SPANS)
+    .toSorted((a, b) => b[1] - a[1])
+    .flatMap(([name]) => valueText(JSON.parse(name)) || []);
   return { selected, baseline, differences, mixedNames };
 }
 
