@@ -108,7 +108,7 @@ pub enum OuroCommand {
     Metrics(MetricsArgs),
     /// Export lines or samples to a Parquet file, or spans as OTLP.
     Export(ExportArgs),
-    /// Show why lines or samples of the last hours were not stored.
+    /// Show why lines, samples or spans of the last hours were not stored.
     Why(ShowArgs),
     /// Check, test, upload and list recording and alerting rules.
     #[command(subcommand)]

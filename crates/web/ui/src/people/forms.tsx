@@ -16,7 +16,7 @@ const DEFAULT_DAYS = 7;
 /** In addition to `read`, without which the interface shows nothing. */
 const FURTHER_RIGHTS = [
   ["manage", "change dashboards and alerts, publish links, delete data, invite and remove people"],
-  ["write", "send logs and metrics"],
+  ["write", "send logs, metrics and traces"],
 ] as const;
 const LOCAL_HOSTS = /^(localhost|127\.[\d.]+|\[::1\])$/;
 const LOCAL_WARNING =
@@ -43,7 +43,7 @@ export function InviteForm({ onInvited }: { onInvited: (invitation: Invitation) 
         <legend>Rights for {tenant}</legend>
         <label>
           <input type="checkbox" checked disabled /> <strong>read</strong>
-          <span class="muted">see logs, metrics, dashboards and alerts</span>
+          <span class="muted">see logs, metrics, traces, dashboards and alerts</span>
         </label>
         {FURTHER_RIGHTS.map(([right, meaning]) => {
           const isLacking = grants && !hasRight(grants, tenant, right);

@@ -10,7 +10,7 @@ import { type Group, saveGroup } from "./api";
 const SCOPES = { tenants: "Some tenants", all_tenants: "All tenants", admin: "Administrator" };
 const RIGHTS = {
   read: "query, and see dashboards, alerts and usage",
-  write: "push logs and metrics",
+  write: "push logs, metrics and traces",
   manage: "change dashboards and alerts, share, create tokens, delete rows",
 };
 
