@@ -327,8 +327,8 @@ mod tests {
         assert_eq!(of("b"), (Some(7 * day), None));
         let changes = [
             concat!(
-                r#"limits.retention: {"logs":"7d","metrics":"30d","traces":"logs","shorter":[]} "#,
-                r#"instead of {"logs":"7d","metrics":"unlimited","traces":"logs","shorter":[]}"#
+                r#"limits.retention: {"logs":"7d","metrics":"30d","shorter":[],"traces":"logs"} "#,
+                r#"instead of {"logs":"7d","metrics":"unlimited","shorter":[],"traces":"logs"}"#
             ),
             r#"tenants.a.retention: {"logs":"1d"} instead of nothing"#,
             "tenants.a.shards: nothing instead of 2",
