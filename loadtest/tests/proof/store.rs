@@ -11,7 +11,7 @@ use spans::TraceId;
 use spans::otlp::{repeated, resources, span_field};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Once};
 use std::time::Duration;
 use tokio::runtime::Runtime;
 use wire::prometheus::RemoteWriteVersion;
@@ -24,9 +24,9 @@ pub enum StoreFault {
     Lose,
     Duplicate,
     Change,
-    /// Adds a row that was never sent.
+    /// Adds a row that was never sent, in the middle of the run.
     AddUnsent,
-    /// Also stores a row for the other tenant.
+    /// Also stores a row from the middle of the run for the other tenant.
     LeakToTenant,
     /// Refuses the first attempts with 503 and 429.
     Busy {
@@ -59,6 +59,7 @@ struct FaultyStoreState {
     fault: StoreFault,
     tries: AtomicU32,
     pushes: AtomicU32,
+    first_query: Once,
     rows: Mutex<Vec<StoredRow>>,
     bodies: Mutex<HashSet<(String, Bytes)>>,
 }
@@ -82,6 +83,7 @@ impl FaultyStore {
             fault,
             tries: AtomicU32::new(0),
             pushes: AtomicU32::new(0),
+            first_query: Once::new(),
             rows: Mutex::default(),
             bodies: Mutex::default(),
         });
@@ -267,8 +269,7 @@ impl FaultyStoreState {
             _ => {}
         }
         if self.bodies.lock().expect("bodies").insert((tenant, body)) {
-            // Change an early push: a slow machine sends only a few, and a row added to the last push would be outside
-            // of the range that is read back.
+            // Change an early push: a slow machine sends only a few.
             if self.pushes.fetch_add(1, SeqCst) == 4 {
                 self.apply_fault(&mut rows);
             }
@@ -299,6 +300,17 @@ impl FaultyStoreState {
                 last.text =
                     last.text.parse::<f64>().map_or(format!("{} ", last.text), |value| (value + 1.0).to_string());
             }
+            _ => {}
+        }
+    }
+
+    /// Only the times of a lane's pushes are read back, and lanes start and end at different times.
+    fn add_stray_row(&self) {
+        let mut rows = self.rows.lock().expect("rows");
+        let mut by_time: Vec<&StoredRow> = rows.iter().collect();
+        by_time.sort_by_key(|row| row.time);
+        let Some(row) = by_time.get(rows.len().saturating_sub(1) / 2).copied().cloned() else { return };
+        match self.fault {
             StoreFault::AddUnsent => rows.push(StoredRow { time: row.time + 1, text: "1.5".into(), ..row }),
             StoreFault::LeakToTenant => {
                 let tenant = if row.tenant == "load-0" { "load-1" } else { "load-0" };
@@ -316,6 +328,7 @@ impl FaultyStoreState {
         times: std::ops::Range<i64>,
         limit: usize,
     ) -> BTreeMap<BTreeMap<String, String>, Vec<(i64, String)>> {
+        self.first_query.call_once(|| self.add_stray_row());
         let pairs: Vec<(&str, &str)> =
             selector.trim_matches(['{', '}']).split(", ").filter_map(|pair| pair.split_once('=')).collect();
         let matches = |row: &&StoredRow| {
