@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Installs the larger programs of the default steps in advance, so that `.ci/run` can use idle time for it.
+"""Installs the larger programs of the default steps in advance, so that `.ci/run` can download them during the build.
 
 Each test still installs what it lacks.
 """
