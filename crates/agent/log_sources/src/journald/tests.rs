@@ -206,7 +206,8 @@ async fn each_entry_arrives_once_through_rotations_a_full_queue_and_crashes() {
     }
     let writer = fixture.context.log_writer(outbox::OverflowPolicy::PauseSource);
     wait_for("a full queue", || (!writer.has_room(None)).then_some(())).await;
-    assert!(fixture.context.status.sources()[0].rows < ENTRIES as u64);
+    let read = fixture.context.status.sources()[0].rows;
+    assert!(read < ENTRIES as u64, "{read} entries were read into a full queue");
     fixture.server.answer_with(|_| 204);
     for arrived in [1, 300, ENTRIES] {
         fixture.crash().await;
