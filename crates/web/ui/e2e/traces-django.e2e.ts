@@ -26,7 +26,8 @@ test("three clicks lead from the slow tile to the repeated statement, and the sp
 
   const operation = page.locator(".operations tbody").first();
   await operation.getByRole("rowheader", { name: `${VIEW} conference slowed down` }).waitFor();
-  expect(await operation.innerText()).toContain("up to 215");
+  // The range may also have some requests from before the slowdown, which make it "up to 215".
+  expect(await operation.innerText()).toMatch(/\s215\s/);
   await savePicture(page, "traces");
   await click(operation.getByRole("link", { name: REPEATS }));
 
