@@ -11,6 +11,7 @@ use integrity::catalog_copies::read_newest_copy;
 use mesh::{GroupReports, Mesh};
 use model::{GroupId, ShardId};
 use placement::{PlacementCommand, PlacementTable};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -68,11 +69,21 @@ pub(crate) async fn force_leader(
 async fn is_still_stuck(ingester: &Ingester, mesh: &Mesh, group: GroupId) -> Result<bool, IngesterError> {
     let table = match group {
         GroupId::CONTROL => Default::default(),
-        _ => ingester.control().confirmed_table().await.ok_or(IngesterError::Starting)?,
+        _ => wait_for_table(ingester).await,
     };
     let reports = GroupReports::fetch(mesh, Some(group)).await;
     check_all_answer(&reports)?;
     Ok(needs_recovery(&reports, &table, group))
+}
+
+/// An ingester that has just started with an empty disk has no copy of the control group yet.
+async fn wait_for_table(ingester: &Ingester) -> Arc<PlacementTable> {
+    loop {
+        match ingester.control().confirmed_table().await {
+            Some(table) => return table,
+            None => sleep(POLL_INTERVAL).await,
+        }
+    }
 }
 
 /// Opens the shard here if it is not, and returns the last log index that the catalog has rows of.
