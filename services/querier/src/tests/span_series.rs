@@ -88,7 +88,6 @@ fn selectors_of_other_metrics_read_no_spans() {
 fn metrics_need_a_leader_of_traces_only_if_the_tenant_has_flushed_spans() {
     let check = |world: TestWorld, want: Result<(), Reason>| {
         let list_servers = || reader_at(&world, 60_000).label_values("server", &[], TimeRange::ALL).map(drop);
-        // This also fetches the catalog.
         list_servers().expect("an answer");
         world.remove_leaders(Signal::Traces);
         assert_eq!(list_servers().map_err(|error| error.reason), want);
@@ -101,6 +100,14 @@ fn metrics_need_a_leader_of_traces_only_if_the_tenant_has_flushed_spans() {
     check(TestWorld::new(Signal::Metrics, 1), Ok(()));
     check(TestWorld::new(Signal::Traces, 1), Ok(()));
     check(world_with_calls(), Err(Reason::Unavailable));
+}
+
+#[test]
+fn the_first_query_of_a_querier_misses_a_leader_of_traces_too() {
+    let world = world_with_calls();
+    world.remove_leaders(Signal::Traces);
+    let servers = reader_at(&world, 60_000).label_values("server", &[], TimeRange::ALL);
+    assert_eq!(servers.map_err(|error| error.reason), Err(Reason::Unavailable));
 }
 
 #[test]

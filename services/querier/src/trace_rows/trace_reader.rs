@@ -59,10 +59,16 @@ impl TraceReader {
     /// The same for queries of metrics. A tenant without flushed spans most likely has none at all, so a shard of traces
     /// that has no leader neither fails its query nor causes a warning.
     pub fn open_counted_parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, QueryError> {
-        if self.rows.newest_known_time(TimeRange::ALL).is_some() {
-            return self.open_parts(starts);
+        let has_flushed_spans = || self.rows.newest_known_time(TimeRange::ALL).is_some();
+        if !has_flushed_spans() {
+            let lenient = TraceReader { rows: TenantRows { partial: Arc::default(), ..self.rows.clone() } };
+            let parts = lenient.open_parts(starts)?;
+            // A querier that has just started knows the catalog only now.
+            if !has_flushed_spans() {
+                return Ok(parts);
+            }
         }
-        TraceReader { rows: TenantRows { partial: Arc::default(), ..self.rows.clone() } }.open_parts(starts)
+        self.open_parts(starts)
     }
 
     fn part_scope(&self, snapshot: &RowSnapshot) -> Result<Arc<TracePartScope>, QueryError> {
