@@ -93,6 +93,9 @@ async fn home_judges_services_that_send_only_spans() {
     let sum = |counts: &Value| counts.as_array().expect("counts").iter().filter_map(Value::as_u64).sum::<u64>();
     assert_eq!(sum(&find("once")["request_counts"]), 1);
     assert_eq!(sum(&find("once")["failed_request_counts"]), 1);
+    let recent = client.get_json(TENANT, "/api/v1/ouro/overview", &[("since", "15m")]).await;
+    let once = recent["applications"].as_array().expect("applications").iter().find(|one| one["name"] == "once");
+    assert_eq!(sum(&once.expect("it is listed")["request_counts"]), 1);
     for (name, has_only_tasks, text) in [("broken", false, "its requests failed"), ("worker", true, "its tasks failed")]
     {
         let application = find(name);

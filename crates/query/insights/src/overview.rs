@@ -15,11 +15,11 @@ use model::Labels;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 
 const MAX_STEPS: i64 = 60;
 /// Measured requests are known by the minute, for a day.
-const MEASURED_STEP_SECONDS: RangeInclusive<i64> = 60..=1800;
+const MINUTE_SECONDS: i64 = 60;
+const MAX_MEASURED_STEP_SECONDS: i64 = 1800;
 /// A failing request leaves several lines, of which the exception says most. It is shown unless it is this much older.
 const EXCEPTION_LEAD_SECONDS: i64 = 300;
 
@@ -45,7 +45,8 @@ pub struct ApplicationReport {
     pub errors: u64,
     pub line_counts: Vec<u64>,
     pub error_counts: Vec<u64>,
-    /// Only if the figures of requests come from metrics, and the range is between an hour and a day.
+    /// Only if the figures of requests come from metrics, and the range is at most a day. For less than an hour, only if
+    /// there are no lines, whose counts are finer.
     pub request_counts: Option<Vec<u64>>,
     /// The failed part of `request_counts`.
     pub failed_request_counts: Option<Vec<u64>>,
@@ -100,7 +101,9 @@ fn describe_application(
     };
     let figures = measured.map(|measured| measured.figures).unwrap_or_default();
     let requests = request_figures(application, figures);
-    let is_measured = figures.requests.is_some() && requests == figures && MEASURED_STEP_SECONDS.contains(&steps.step);
+    let lines = line_counts.iter().sum();
+    let suits_steps = steps.step <= MAX_MEASURED_STEP_SECONDS && (steps.step >= MINUTE_SECONDS || lines == 0);
+    let is_measured = figures.requests.is_some() && requests == figures && suits_steps;
     let charted = measured.filter(|_| is_measured).map(|measured| &measured.requests);
     ApplicationReport {
         name: application.name.to_owned(),
@@ -109,7 +112,7 @@ fn describe_application(
         errors_since: finding.as_ref().filter(|_| verdict.health == ApplicationHealth::Failing).map(|one| one.since),
         finding,
         last_seen: verdict.last_seen,
-        lines: line_counts.iter().sum(),
+        lines,
         errors: error_counts.iter().sum(),
         line_counts: line_counts.clone(),
         error_counts: error_counts.clone(),
@@ -123,12 +126,26 @@ fn describe_application(
     }
 }
 
+/// Spreads the requests of a minute evenly over the steps that are shorter.
 fn count_requests<'m>(all: impl Iterator<Item = &'m MeasuredRequests>, steps: CountSteps) -> Vec<u64> {
+    let shares = (MINUTE_SECONDS / steps.step).max(1);
     let mut counts = vec![0.0; steps.count()];
     for requests in all {
-        steps.index(requests.time).into_iter().for_each(|step| counts[step] += f64::from(requests.count));
+        for step in (0..shares).filter_map(|share| steps.index(requests.time - share * steps.step)) {
+            counts[step] += f64::from(requests.count) / shares as f64;
+        }
     }
-    counts.into_iter().map(|count| count.round() as u64).collect()
+    round_keeping_sum(&counts)
+}
+
+fn round_keeping_sum(counts: &[f64]) -> Vec<u64> {
+    let mut remainder = 0.0;
+    let round = |count: &f64| {
+        let rounded = (remainder + count).round().max(0.0);
+        remainder += count - rounded;
+        rounded as u64
+    };
+    counts.iter().map(round).collect()
 }
 
 fn count_lines(found: &CountedPattern<'_>) -> u64 {
