@@ -110,6 +110,12 @@ def check_jaeger(story: Story, ouro: Ouro) -> None:
     def answer(path: str, name: str = "data", /, **params: object) -> Json:
         return json.loads(get(ouro, f"/jaeger/api/{path}", **params))[name]
 
+    def monitor(metric: str, service: str) -> Json:
+        """Returns the last value of each operation, over ten minutes with its only span."""
+        end_ms = START // 10**6 + 240_000
+        found = answer(f"metrics/{metric}", "metrics", service=service, groupByOperation="true", quantile=1, endTs=end_ms, step=60_000)
+        return {one["labels"][1]["value"]: round(one["metricPoints"][-1]["gaugeValue"]["doubleValue"], 3) for one in found}
+
     summaries = answer("v3/trace-summaries", "summaries", **{"query.serviceName": "web"})
     for what, got, want in [
         ("services", answer("v3/services", "services"), ["batch", "pay", "web"]),
@@ -118,6 +124,9 @@ def check_jaeger(story: Story, ouro: Ouro) -> None:
         ("traces", [len(trace["spans"]) for trace in answer("traces", service="pay", tags='{"error":"true"}')], [3]),
         ("summaries", [(one["traceId"], one["spanCount"], one["errorSpanCount"]) for one in summaries], [(TRACE, 3, 1)]),
         ("dependencies", answer("dependencies"), [{"parent": "web", "child": "pay", "callCount": 1}]),
+        ("rates of calls", monitor("calls", "web"), {"GET /cart": 0.002}),
+        ("shares of errors", monitor("errors", "web") | monitor("errors", "pay"), {"GET /cart": 0, "charge": 1}),
+        ("latencies", monitor("latencies", "pay"), {"charge": 8}),
     ]:
         story.check(f"Jaeger's API has {what}", got == want, got)
 

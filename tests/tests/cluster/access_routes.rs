@@ -43,6 +43,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("reader admin", "/tempopb.StreamingQuerier/", "Search MetricsQueryRange MetricsQueryInstant"),
     ("reader admin", "/tempopb.StreamingQuerier/", "SearchTags SearchTagsV2 SearchTagValues SearchTagValuesV2"),
     ("reader admin", "/jaeger/api/", "services services/{name}/operations operations dependencies traces traces/{id}"),
+    ("reader admin", "/jaeger/api/metrics/", "{name}"),
     ("reader admin", "/jaeger/api/v3/", "services operations trace-summaries"),
     ("reader admin", "", "/api/v1/ouro/traces/export"),
     ("reader admin", "", "/config/tenant/v1/limits /api/v1/ouro/refused"),

@@ -156,7 +156,7 @@ fn trace_query_policy(route: &str) -> Option<(AccessPolicy, CostPolicy)> {
         }
     } else {
         match route.strip_prefix("/jaeger/api/")? {
-            "traces" | "traces/{id}" | "dependencies" | "v3/trace-summaries" => QUERY,
+            "traces" | "traces/{id}" | "dependencies" | "metrics/{name}" | "v3/trace-summaries" => QUERY,
             "services" | "services/{name}/operations" | "operations" | "v3/services" | "v3/operations" => LOOKUP,
             _ => return None,
         }

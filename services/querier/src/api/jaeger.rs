@@ -1,6 +1,8 @@
 //! Jaeger's query API, under `/jaeger/api`: what its interface and Grafana's Jaeger data source call.
 
 mod list_body;
+mod lookback;
+mod monitor;
 mod search;
 mod services;
 
@@ -22,6 +24,7 @@ pub fn routes() -> Router<Querier> {
         .route("/jaeger/api/services/{name}/operations", endpoint(services::operation_names))
         .route("/jaeger/api/operations", endpoint(services::operations))
         .route("/jaeger/api/dependencies", endpoint(services::dependencies))
+        .route("/jaeger/api/metrics/{name}", endpoint(monitor::metrics))
         .route("/jaeger/api/traces", endpoint(search::traces))
         .route("/jaeger/api/traces/{id}", endpoint(search::trace))
         .route("/jaeger/api/v3/services", endpoint(services::services_v3))

@@ -1,15 +1,14 @@
 //! Services, their operations, and the calls between them.
 
 use super::list_body::{DATA_LIST, JaegerAnswer, JaegerListBody};
-use crate::api::loki::request::check_query_range;
+use super::lookback::JaegerLookback;
 use crate::api::prometheus::query_options;
-use crate::api::tempo::params::{SECOND_NS, parse_count, parse_spanset_query, range_or_recent};
+use crate::api::tempo::params::{SECOND_NS, parse_spanset_query, range_or_recent};
 use crate::api::tempo::request::TempoRequest;
 use crate::api::tempo::streamed_body::stream_answer;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use eval::value::{InstantSample, QueryValue, SampleValue};
-use model::clock::unix_millis;
 use serde_json::{Value, json};
 use spans::{NumberField, RowLevel, SERVICE_NAME, SpanKind, SpanTable, TextField};
 use std::collections::BTreeSet;
@@ -21,8 +20,6 @@ use traceql::{SpanField, SpansetPipeline};
 const NAMES_LOOKBACK_NS: i64 = 2 * 86_400 * SECOND_NS;
 const MAX_NAMES: usize = 10_000;
 const DEFAULT_DEPENDENCY_LOOKBACK_MS: usize = 86_400_000;
-/// Later times have no nanoseconds in 64 bits.
-const MAX_TIME_MS: usize = (i64::MAX / 1_000_000) as usize;
 
 type ServiceOperations = BTreeSet<(String, SpanKind)>;
 
@@ -113,13 +110,12 @@ fn add_operation(
 
 /// Answers from the counts of the service graph.
 pub async fn dependencies(request: TempoRequest) -> JaegerAnswer {
-    let params = &request.params;
-    let end_ms = parse_count(params, "endTs", 0..=MAX_TIME_MS)?.map_or_else(unix_millis, |end| end as i64);
-    let lookback_ms = parse_count(params, "lookback", 1..=MAX_TIME_MS)?.unwrap_or(DEFAULT_DEPENDENCY_LOOKBACK_MS);
+    let lookback = JaegerLookback::parse(&request.params, DEFAULT_DEPENDENCY_LOOKBACK_MS)?;
+    let JaegerLookback { end_ms, length_ms } = lookback;
     let calls = "traces_service_graph_request_total{connection_type!=\"virtual_node\"}";
-    let query = format!("round(sum by (client, server) (increase({calls}[{lookback_ms}ms]))) > 0");
+    let query = format!("round(sum by (client, server) (increase({calls}[{length_ms}ms]))) > 0");
     let answer = stream_answer(request, move |context, body| {
-        check_query_range(&context.limits, 0, lookback_ms as i64 * 1_000_000)?;
+        lookback.check_length(context)?;
         let expr = promql::parse(&query).map_err(|error| QueryError::bad_input(error.to_string()))?;
         let answer = promql::evaluate_instant(&context.metrics, &expr, end_ms, &query_options(context, &query, None))?;
         let samples = if let QueryValue::Vector(samples) = answer.value { samples } else { Vec::new() };
