@@ -120,7 +120,7 @@ pub fn format_series(pairs: &[(&str, &str)]) -> String {
         }
         text.push_str(&shorten_text(name));
         text.push('=');
-        wire::loki::quote(&mut text, &shorten_text(value));
+        model::quote(&mut text, &shorten_text(value));
     }
     text.push('}');
     shorten_text(&text)

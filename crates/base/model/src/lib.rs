@@ -12,6 +12,7 @@ pub mod matcher;
 mod matcher_pattern;
 mod per_signal;
 pub mod query_memory;
+mod quoting;
 pub mod reason;
 pub mod role;
 pub mod rows;
@@ -32,6 +33,7 @@ pub use labels::{Labels, LabelsBuilder, PackedLabels};
 pub use matcher::{MatchOp, Matcher};
 pub use per_signal::PerSignal;
 pub use query_memory::{MemoryError, MemoryPool, QueryMemory};
+pub use quoting::{quote, quoted};
 pub use reason::Reason;
 pub use role::Role;
 pub use rows::{

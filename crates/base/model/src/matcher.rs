@@ -1,6 +1,6 @@
 //! Label matchers, as PromQL and LogQL selectors write them.
 
-use crate::{GoRegexError, PackedLabels, RegexBudget, matcher_pattern::MatcherPattern};
+use crate::{GoRegexError, PackedLabels, RegexBudget, matcher_pattern::MatcherPattern, quoted};
 use std::{fmt, sync::Arc};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -111,7 +111,7 @@ impl Eq for Matcher {}
 
 impl fmt::Display for Matcher {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}{:?}", self.name, self.op.symbol(), self.value)
+        write!(f, "{}{}{}", self.name, self.op.symbol(), quoted(&self.value))
     }
 }
 
@@ -122,6 +122,11 @@ mod tests {
     fn check(op: MatchOp, pattern: &str, value: &str, want: bool) {
         let matcher = Matcher::new("l", op, pattern).expect("a valid pattern");
         assert_eq!(matcher.matches(value), want, "{matcher} on {value:?}");
+    }
+
+    #[test]
+    fn values_are_written_with_the_escapes_of_queries() {
+        assert_eq!(Matcher::equal("l", "\"e\u{301}\u{7f}\n").to_string(), "l=\"\\\"e\u{301}\\x7f\\n\"");
     }
 
     #[test]

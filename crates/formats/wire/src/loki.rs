@@ -15,7 +15,7 @@ pub use builder::{LokiPushBuilder, TRUNCATED_FROM, put_entry, put_stream, saniti
 pub use cri::{CriLine, parse_cri_line, unwrap_cri};
 pub use discovered::{add_discovered_fields, with_service_name};
 pub use json::{LokiJsonBody, LokiJsonError, from_json};
-pub use labels::{LabelTextError, label_text, parse_labels, quote};
+pub use labels::{LabelTextError, label_text, parse_labels};
 pub use metadata_names::{is_label_name, stored_metadata};
 
 use crate::error::DecodeError;

@@ -3,10 +3,10 @@
 
 use super::OWN_JOB;
 use super::snapshot::StatusSnapshot;
+use model::quote;
 use model::{Labels, TenantId};
 use source_context::LogStream;
 use std::collections::HashMap;
-use wire::loki::quote;
 
 /// A pod often needs a moment until it answers, so a source must fail for this long.
 const MIN_FAILURE_SECONDS: u64 = 20;

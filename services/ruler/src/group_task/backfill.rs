@@ -13,7 +13,7 @@ use crate::runtime::millis;
 use crate::schedule::GroupSchedule;
 use crate::slot_lease::SlotLease;
 use crate::storage::QueryTenants;
-use model::RuleLanguage;
+use model::{RuleLanguage, quoted};
 use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -142,7 +142,8 @@ async fn find_evaluations(
 fn recorded_selectors(group: &RuleGroup) -> Vec<String> {
     let selector = |rule| {
         let labels = recorded_labels(rule, &Default::default());
-        let matchers: Vec<_> = labels.iter().map(|(name, value)| format!("{name:?}={value:?}")).collect();
+        let matchers: Vec<_> =
+            labels.iter().map(|(name, value)| format!("{}={}", quoted(name), quoted(value))).collect();
         format!("{{{}}}", matchers.join(","))
     };
     let mut seen = HashSet::new();

@@ -3,7 +3,8 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use wire::loki::{parse_labels, quote};
+use model::quote;
+use wire::loki::parse_labels;
 
 fuzz_target!(|raw: &str| {
     let Ok(labels) = parse_labels(raw) else { return };

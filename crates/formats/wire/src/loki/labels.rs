@@ -1,7 +1,6 @@
 //! Parses and formats Loki's label text, `{name="value", …}`.
 
-use model::{Labels, LabelsBuilder};
-use std::fmt::Write;
+use model::{Labels, LabelsBuilder, quote};
 
 /// An error in a label text, with its byte offset.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -51,25 +50,6 @@ pub fn parse_labels(raw: &str) -> Result<Labels, LabelTextError> {
         at if at < raw.len() => Err(LabelTextError::Expected { expected: "the end", at }),
         _ => Ok(builder.build()),
     }
-}
-
-/// Appends a value in double quotes with Go's escapes. `parse_labels` can read the result.
-pub fn quote(out: &mut String, value: &str) {
-    out.push('"');
-    for c in value.chars() {
-        match c {
-            '"' => out.push_str("\\\""),
-            '\\' => out.push_str("\\\\"),
-            '\n' => out.push_str("\\n"),
-            '\r' => out.push_str("\\r"),
-            '\t' => out.push_str("\\t"),
-            c if c < ' ' || c == '\x7f' => {
-                let _ = write!(out, "\\x{:02x}", c as u32); // writing to a string does not fail
-            }
-            c => out.push(c),
-        }
-    }
-    out.push('"');
 }
 
 struct LabelTextReader<'a> {

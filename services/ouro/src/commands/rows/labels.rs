@@ -38,7 +38,7 @@ pub async fn show_labels(args: LabelsArgs) -> anyhow::Result<()> {
         eprintln!("ouro: {}", args.look.no_rows_message("lines"));
         return Ok(());
     };
-    let query = format!("{{{name}={:?}}}", values.first().map_or("", String::as_str));
+    let query = format!("{{{name}={}}}", model::quoted(values.first().map_or("", String::as_str)));
     let example = args.look.server.client_command("query", &query);
     let cells: Vec<Vec<String>> = rows
         .iter()

@@ -74,8 +74,8 @@ async fn fetch_report<T: DeserializeOwned>(
     option: (&'static str, String),
 ) -> anyhow::Result<T> {
     let mut params = LookbackRange::until_now(&args.look.since)?.params();
-    params
-        .extend(args.service.iter().map(|service| ("query", format!("{{service_name={service:?}}}"))).chain([option]));
+    params.extend(args.service.iter().map(|service| ("query", format!("{{service_name={}}}", model::quoted(service)))));
+    params.push(option);
     let text = ApiClient::new(&args.look.server)?.get(&format!("/api/v1/ouro/{endpoint}"), &params).await?;
     serde_json::from_str(&text).context("cannot parse the response")
 }
