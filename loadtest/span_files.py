@@ -53,6 +53,21 @@ def copied_id(trace_id: bytes, copy: int) -> str:
     return f"{int.from_bytes(trace_id) ^ id_mask(copy) << 64:032x}"
 
 
+def length_prefix(number: int, length: int) -> bytes:
+    """Returns the start of a field of less than 256 MiB. Its length is padded to four bytes."""
+    return bytes([number << 3 | 2, *(length >> shift & 0x7F | 0x80 for shift in (0, 7, 14)), length >> 21])
+
+
+def bare_traces(copy: int, count: int, start_ns: int) -> bytes:
+    """Returns a request with traces of one span, which has only ids and times."""
+    layout = struct.Struct("<2s2sQQ2sQcQcQ")
+    body = b"".join(layout.pack(b"\x12\x2e", b"\x0a\x10", copy + 1, trace, b"\x12\x08", 1, b"\x39", start_ns, b"\x41", start_ns)
+                    for trace in range(count))
+    for number in (2, 1):
+        body = length_prefix(number, len(body)) + body
+    return body
+
+
 def read_varint(body: bytes, position: int) -> tuple[int, int]:
     """Returns the number and the position after it."""
     number = shift = 0

@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
 """Measures what spans cost to take in, to store and to query.
 
-    loadtest/traces.py FOLDER [--bin target/release] [--parts store far large] [--copies 1 56] [--victoria-traces PROGRAM]
+    loadtest/traces.py FOLDER [--bin target/release] [--parts store far large] [--copies 1 56] [--far-objects 30 300]
+                       [--victoria-traces PROGRAM]
 
 FOLDER has files of OTLP requests in protobuf, in the order of their names. The parts are:
 
   store   pushes the spans `--copies` times, as other traces at other times, to one system after the other. Queries them
           when the system is idle (fresh), and again after a flush.
-  far     lookups by id in 30 objects behind an S3 server that waits 20 ms (`s3-far-away` of the package ouro-tests).
+  far     lookups by id in 30 days of objects behind an S3 server that waits 20 ms (`s3-far-away` of the package ouro-tests).
+          Each object has a row group of the spans, and bare traces that make its trace index as large as a full block's.
   large   opens one trace of a million spans after a restart. Its copies of the spans share their span ids.
 
 Each query runs several times: `first` is the first run, the others are medians. Exits with 1 if an answer is wrong.
@@ -29,11 +31,14 @@ from pathlib import Path
 from typing import Any
 
 from server import LoadtestError, Server, free_port
-from span_files import copied_id, read_request
+from span_files import bare_traces, copied_id, read_request
 from tables import format_number, markdown_table
 
 RUNS = 7
-FAR_OBJECTS = 30
+FAR_RANGE_NS = 30 * 86_400 * 10**9
+FAR_REQUESTS = 32
+# 512 MiB of spans with 350 bytes, 18 a trace.
+TRACES_PER_BLOCK = 85_000
 LARGE_TRACE_SPANS = 1_000_000
 STEP_SECONDS = 15
 SLOW_NS = 1_234_000
@@ -245,20 +250,26 @@ def measure_store(options: argparse.Namespace, workload: Workload) -> None:
 
 
 def measure_far(options: argparse.Namespace, workload: Workload) -> None:
-    workload.copies = FAR_OBJECTS
-    with tempfile.TemporaryDirectory() as name:
-        folder = Path(name)
-        ouro = start_ouro(options, folder)
-        try:
-            for copy in range(FAR_OBJECTS):
-                OURO.push(ouro, workload.bodies(copy))
-                OURO.flush(ouro)
-        finally:
-            ouro.stop()
-        look_up_far_away(options, workload, folder)
+    for objects in options.far_objects:
+        with tempfile.TemporaryDirectory() as name:
+            folder = Path(name)
+            ouro = start_ouro(options, folder)
+            try:
+                for copy in range(objects):
+                    shift_ns = workload.shift_ns(0) - copy * FAR_RANGE_NS // objects
+                    OURO.push(ouro, (request.shifted(copy, shift_ns) for request in workload.requests[:FAR_REQUESTS]))
+                    OURO.push(ouro, [bare_traces(copy, TRACES_PER_BLOCK, workload.first_ns + shift_ns)])
+                    OURO.flush(ouro)
+            finally:
+                ouro.stop()
+            look_up_far_away(options, workload, folder, objects)
 
 
-def look_up_far_away(options: argparse.Namespace, workload: Workload, folder: Path) -> None:
+def look_up_far_away(options: argparse.Namespace, workload: Workload, folder: Path, objects: int) -> None:
+    def look_up(run: int) -> Any:
+        trace_id = workload.requests[run].spans[0].trace_id
+        return get(ouro, f"/tempo/api/traces/{copied_id(trace_id, run * objects // RUNS)}")["batches"]
+
     command = [options.bin / "s3-far-away", "--latency", "20", "--objects", folder / "data/objects"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as store:
         assert store.stdout
@@ -267,8 +278,8 @@ def look_up_far_away(options: argparse.Namespace, workload: Workload, folder: Pa
         ouro = start_ouro(options, folder, {"objects": {"url": f"s3://{bucket}", "options": access}})
         try:
             ouro.wait_until_idle(1)
-            title = "a trace by its id"
-            print_times("Ouro", {f"{FAR_OBJECTS} distant objects": time_queries(ouro, {title: ouro_queries(ouro, workload)[title]})})
+            stored = len(list((folder / "data/objects").rglob("*.seg")))
+            print_times("Ouro", {f"{stored} distant objects": time_queries(ouro, {"a trace by its id": look_up})})
         finally:
             ouro.kill()
 
@@ -302,6 +313,7 @@ def main() -> None:
     parser.add_argument("--bin", type=Path, default=Path("target/release"))
     parser.add_argument("--parts", nargs="*", choices=parts, default=list(parts))
     parser.add_argument("--copies", type=int, nargs="*", default=[1, 56])
+    parser.add_argument("--far-objects", type=int, nargs="*", default=[30, 300])
     parser.add_argument("--victoria-traces", type=Path)
     options = parser.parse_args()
     workload = Workload(options.folder)
