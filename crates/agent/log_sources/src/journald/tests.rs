@@ -190,7 +190,8 @@ async fn promtails_cursor_is_imported_once() {
 
 #[tokio::test]
 async fn each_entry_arrives_once_through_rotations_a_full_queue_and_crashes() {
-    const ENTRIES: usize = 600;
+    // While the disk is slow, commits of 9 MB can wait for the queue, which has room for 2 MB.
+    const ENTRIES: usize = 1400;
     let mut fixture = AgentFixture::start().await;
     fixture.server.answer_with(|_| 503);
     let active = path(&fixture, "system.journal");
@@ -198,7 +199,7 @@ async fn each_entry_arrives_once_through_rotations_a_full_queue_and_crashes() {
     start(&fixture, "", "");
     for number in 1..=ENTRIES {
         journal.append(number as u64, now(), &[&format!("MESSAGE={number} {}", noise(number, 10_000))]);
-        if number % 100 == 0 {
+        if number % 200 == 0 {
             journal.archive();
             fs::rename(&active, path(&fixture, &format!("system@{number}.journal"))).unwrap();
             journal = TestJournal::create(&active, number as u128, true);
@@ -209,7 +210,7 @@ async fn each_entry_arrives_once_through_rotations_a_full_queue_and_crashes() {
     let read = fixture.context.status.sources()[0].rows;
     assert!(read < ENTRIES as u64, "{read} entries were read into a full queue");
     fixture.server.answer_with(|_| 204);
-    for arrived in [1, 300, ENTRIES] {
+    for arrived in [1, ENTRIES / 2, ENTRIES] {
         fixture.crash().await;
         fixture.reopen();
         start(&fixture, "", "");
