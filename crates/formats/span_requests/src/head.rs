@@ -1,9 +1,9 @@
 //! The fields that identify a span.
 
 use crate::refusal::SpanDefect;
-use crate::usual::{UsualSpanField, split_span_field};
 use spans::TraceId;
 use spans::otlp::span_field;
+use spans::otlp::usual::{UsualSpanField, split_span_field};
 use wire::protobuf::{ProtobufField, ProtobufFields, WireValue};
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -39,7 +39,7 @@ impl<'a> SpanHead<'a> {
             UsualSpanField::SpanId(id) => self.span_id = id,
             UsualSpanField::Name(name) => self.name = name,
             UsualSpanField::Start(time) => self.start = time.try_into().unwrap_or(i64::MAX),
-            UsualSpanField::Attribute(_) | UsualSpanField::Other => {}
+            _ => {}
         }
     }
 

@@ -4,10 +4,10 @@ use crate::head::SpanHead;
 use crate::refusal::SpanDefect;
 use crate::repair::repair_text;
 use crate::schema::{MAX_KEY_BYTES, SpanFieldType, SpanMessage};
-use crate::usual::{ScalarAttribute, UsualSpanField, split_span_field};
 use hashbrown::HashSet;
 use model::ByteSize;
 use spans::otlp::SpanGroup;
+use spans::otlp::usual::{ScalarAttribute, UsualSpanField, split_span_field};
 use tenancy::TraceLimits;
 use wire::protobuf::{ProtobufField, ProtobufFields};
 
@@ -181,7 +181,7 @@ impl<'a> SpanInspector<'a> {
         if self.facts.attributes > self.limits.max_attributes {
             return Err(SpanDefect::TooManyAttributes { limit: self.limits.max_attributes });
         }
-        let Some(ScalarAttribute { name, value_type, text }) = ScalarAttribute::read(message) else {
+        let Some(ScalarAttribute { name, value_type, text, .. }) = ScalarAttribute::read(message) else {
             return self.read_any_attribute(owner, message);
         };
         // The lengths in a short attribute are ASCII too, so one check covers its name and its text.

@@ -15,7 +15,6 @@ mod refusal;
 mod repair;
 mod schema;
 mod split;
-mod usual;
 pub mod zipkin;
 
 pub use check::{CheckedSpans, check_request};

@@ -1,22 +1,23 @@
 //! Turns requests into columns, in the order of arrival.
 
 mod attributes;
+mod open_span;
 
 use crate::columns::{AttributeColumn, AttributeKey, AttributeShapes};
 use crate::dictionary::{DictionaryBuilder, DictionaryColumn};
 use crate::fields::{NumberField, RowLevel, TextField};
 use crate::gathered::{GatheredSpans, SpanRun};
-use crate::ids::{SpanId, TraceId};
+use crate::ids::TraceId;
+use crate::otlp::usual::{UsualSpanField, split_span_field};
 use crate::otlp::{self, SpanGroup, span_field};
 use crate::table::{ColumnResult, SpanColumns};
 use attributes::{AttributeBuilder, BatchAttributes};
 use hashbrown::HashMap;
+use open_span::{OpenSpan, read_span_id, read_trace_id};
 use std::sync::Arc;
 use wire::error::DecodeError;
 use wire::protobuf::{ProtobufField, ProtobufFields};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
-
-const LONG_ID: DecodeError = DecodeError::Protobuf { why: "the id of a trace or span is too long" };
 
 /// Collects the spans of requests. Unknown fields are dropped, and so is the second of two attributes with the same key
 /// and type.
@@ -121,57 +122,55 @@ impl SpanBatch {
 
     /// Adds a message `Span`. After an error, the batch must be dropped.
     pub fn add_span(&mut self, message: &[u8], resource_row: i64, scope_row: i64) -> Result<(), DecodeError> {
-        use NumberField as Number;
-        let mut numbers = [0; NumberField::ALL.len()];
-        let mut texts: [&[u8]; TextField::ALL.len()] = Default::default();
-        let mut trace_id = TraceId::default();
-        let mut end = 0;
-        let first_event = self.numbers[Number::EventOffset as usize].len();
-        self.read_row(RowLevel::Span, message, span_field::ATTRIBUTES, |batch, field| {
-            match field.number {
-                span_field::TRACE_ID => trace_id = read_trace_id(&field)?,
-                span_field::SPAN_ID => numbers[Number::SpanId as usize] = read_span_id(&field)?,
-                span_field::PARENT_SPAN_ID => numbers[Number::ParentId as usize] = read_span_id(&field)?,
-                span_field::TRACE_STATE => texts[TextField::TraceState as usize] = field.bytes()?,
-                span_field::NAME => texts[TextField::Name as usize] = field.bytes()?,
-                span_field::KIND => numbers[Number::Kind as usize] = field.int()?,
-                span_field::START_TIME => numbers[Number::Start as usize] = field.fixed64()? as i64,
-                span_field::END_TIME => end = field.fixed64()? as i64,
-                span_field::DROPPED_ATTRIBUTES => numbers[Number::DroppedAttributes as usize] = field.int()?,
-                span_field::DROPPED_EVENTS => numbers[Number::DroppedEvents as usize] = field.int()?,
-                span_field::DROPPED_LINKS => numbers[Number::DroppedLinks as usize] = field.int()?,
-                span_field::FLAGS => numbers[Number::Flags as usize] = field.fixed32()?.into(),
-                span_field::STATUS => {
-                    (numbers[Number::Status as usize], texts[TextField::StatusMessage as usize]) = read_status(&field)?;
-                }
-                span_field::EVENTS => {
-                    batch.add_event(field.bytes()?)?;
-                    numbers[Number::EventCount as usize] += 1;
-                }
-                span_field::LINKS => {
-                    batch.add_link(field.bytes()?)?;
-                    numbers[Number::LinkCount as usize] += 1;
-                }
-                _ => {}
-            }
-            Ok(())
-        })?;
-        let start = numbers[Number::Start as usize];
-        numbers[Number::Duration as usize] = end.wrapping_sub(start);
-        numbers[Number::Resource as usize] = resource_row;
-        numbers[Number::Scope as usize] = scope_row;
+        let first_event = self.numbers[NumberField::EventOffset as usize].len();
+        let mut span = self.read_span(message)?;
+        self.attributes.end_row(RowLevel::Span);
+        let start = span[NumberField::Start];
+        span[NumberField::Duration] = span.end.wrapping_sub(start);
+        span[NumberField::Resource] = resource_row;
+        span[NumberField::Scope] = scope_row;
         // The start may follow the events in the message.
-        for time in &mut self.numbers[Number::EventOffset as usize][first_event..] {
+        for time in &mut self.numbers[NumberField::EventOffset as usize][first_event..] {
             *time = time.wrapping_sub(start);
         }
-        self.extend_runs(trace_id);
-        for field in NumberField::ALL.into_iter().filter(|field| field.level() == RowLevel::Span) {
-            self.push_number(field, numbers[field as usize]);
+        self.extend_runs(span.trace_id);
+        for (column, number) in self.numbers.iter_mut().zip(span.numbers) {
+            column.push(number);
         }
-        for field in TextField::ALL.into_iter().filter(|field| field.level() == RowLevel::Span) {
-            self.push_text(field, texts[field as usize]);
-        }
+        self.push_text(TextField::Name, span.name);
+        self.push_text(TextField::StatusMessage, span.status_message);
+        self.push_text(TextField::TraceState, span.trace_state);
         Ok(())
+    }
+
+    /// Adds the attributes, events and links of a span, and returns its other fields.
+    #[inline(always)]
+    fn read_span<'m>(&mut self, mut rest: &'m [u8]) -> Result<OpenSpan<'m>, DecodeError> {
+        let mut span = OpenSpan::default();
+        loop {
+            while let Some((field, tail)) = split_span_field(rest) {
+                match field {
+                    UsualSpanField::Attribute(attribute) => self.attributes.add(RowLevel::Span, attribute)?,
+                    scalar => span.set_usual_field(scalar),
+                }
+                rest = tail;
+            }
+            let mut fields = ProtobufFields::new(rest);
+            let Some(field) = fields.read()? else { return Ok(span) };
+            match field.number {
+                span_field::ATTRIBUTES => self.attributes.add(RowLevel::Span, field.bytes()?)?,
+                span_field::EVENTS => {
+                    self.add_event(field.bytes()?)?;
+                    span[NumberField::EventCount] += 1;
+                }
+                span_field::LINKS => {
+                    self.add_link(field.bytes()?)?;
+                    span[NumberField::LinkCount] += 1;
+                }
+                _ => span.set_field(&field)?,
+            }
+            rest = fields.rest();
+        }
     }
 
     fn extend_runs(&mut self, trace_id: TraceId) {
@@ -252,6 +251,7 @@ impl SpanBatch {
         self.numbers[field as usize].push(value);
     }
 
+    #[inline]
     fn push_text(&mut self, field: TextField, value: &[u8]) {
         let (dictionary, codes) = &mut self.texts[field as usize];
         codes.push(dictionary.intern(value));
@@ -263,29 +263,6 @@ impl SpanBatch {
         let columns = BatchColumns { numbers: self.numbers, texts, attributes: self.attributes.finish() };
         GatheredSpans::new(vec![Arc::new(columns)], self.runs).expect("columns in memory can be read")
     }
-}
-
-fn read_trace_id(field: &ProtobufField<'_>) -> Result<TraceId, DecodeError> {
-    TraceId::from_bytes(field.bytes()?).ok_or(LONG_ID)
-}
-
-fn read_span_id(field: &ProtobufField<'_>) -> Result<i64, DecodeError> {
-    Ok(SpanId::from_bytes(field.bytes()?).ok_or(LONG_ID)?.0 as i64)
-}
-
-/// Returns the code and the message.
-fn read_status<'m>(status: &ProtobufField<'m>) -> Result<(i64, &'m [u8]), DecodeError> {
-    let mut code = 0;
-    let mut message: &[u8] = &[];
-    for field in status.message()? {
-        let field = field?;
-        match field.number {
-            2 => message = field.bytes()?,
-            3 => code = field.int()?,
-            _ => {}
-        }
-    }
-    Ok((code, message))
 }
 
 struct BatchColumns {

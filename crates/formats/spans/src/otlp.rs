@@ -1,5 +1,7 @@
 //! Walks the spans of an `ExportTraceServiceRequest` without copying. Field numbers are those of opentelemetry-proto 1.x.
 
+pub mod usual;
+
 use wire::error::DecodeError;
 use wire::protobuf::{ProtobufField, ProtobufFields};
 

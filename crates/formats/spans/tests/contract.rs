@@ -7,6 +7,7 @@ use ouro_spans::{
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use wire::protobuf::{for_each_field, put_bytes, varint_len};
 
 /// Shows each span with the name of its parent in the tree. Those that are not rooted have a `?`.
 fn check(spans: &[PlainSpan], want: &str) {
@@ -76,6 +77,41 @@ fn requests_of(table: &dyn SpanTable) -> Vec<Vec<u8>> {
     requests
 }
 
+/// Adds a needless byte to the tags of a message, and of those within it along a path of field numbers.
+fn pad_tags(message: &[u8], path: &[u32]) -> Vec<u8> {
+    let mut padded = Vec::new();
+    for_each_field(message, |field, raw| {
+        let tag_end = padded.len() + varint_len(u64::from(field.number) << 3);
+        match path.strip_prefix(&[field.number]) {
+            Some(rest) => put_bytes(&mut padded, field.number, &pad_tags(field.bytes().expect("a message"), rest)),
+            None => padded.extend(raw),
+        }
+        padded[tag_end - 1] |= 0x80;
+        padded.insert(tag_end, 0);
+    });
+    padded
+}
+
+/// Only the general parser reads padded tags.
+fn check_both_parsers(request: &[u8]) {
+    let read = |request: &[u8]| requests_of(&SpanBatch::table_of(request).expect("a valid request"));
+    assert_eq!(read(request), read(&pad_tags(request, &[1, 2, 2, 9])));
+}
+
+#[test]
+fn the_last_of_repeated_fields_counts_in_both_parsers() {
+    let span = b"\x0a\x100123456789abcdef\x12\x0801234567\x22\x0812345678\x2a\x01n\x30\x02\x3901234567\x4123456789\
+        \x50\x01\x60\x02\x70\x03\x7a\x05\x12\x01m\x18\x02\x85\x01\x01\x03\x00\x00";
+    for repeated in [&b""[..], b"\x22\x00\x30\x03\x50\x00\x7a\x00", b"\x7a\x02\x18\x01"] {
+        let wrap = |message: Vec<u8>, number| {
+            let mut outer = Vec::new();
+            put_bytes(&mut outer, number, &message);
+            outer
+        };
+        check_both_parsers(&[2, 2, 1].into_iter().fold([&span[..], repeated].concat(), wrap));
+    }
+}
+
 fn any_attributes() -> impl Strategy<Value = PlainAttributes> {
     let value = prop_oneof![
         "[ab]{0,2}".prop_map(PlainValue::Text),
@@ -124,6 +160,11 @@ proptest! {
         prop_assert_eq!(requests_of(&joined), requests_of(&whole));
         prop_assert_eq!(joined.tree().expect("a tree"), whole.tree().expect("a tree"));
         prop_assert_eq!(joined.fragments().expect("fragments"), whole.fragments().expect("fragments"));
+    }
+
+    #[test]
+    fn both_parsers_read_the_same(span in any_span()) {
+        check_both_parsers(&encode_request(&[span]));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use crate::columns::{AttributeColumn, AttributeKey, AttributeShapes, AttributeType, AttributeValues};
 use crate::dictionary::{DictionaryBuilder, DictionaryColumn};
 use crate::fields::RowLevel;
+use crate::otlp::usual::ScalarAttribute;
 use hashbrown::HashMap;
 use wire::error::DecodeError;
 use wire::protobuf::ProtobufFields;
@@ -53,17 +54,7 @@ impl AttributeBuilder {
 
     /// Adds a message `KeyValue` to the next row of a level.
     pub fn add(&mut self, level: RowLevel, message: &[u8]) -> Result<(), DecodeError> {
-        let mut name: &[u8] = &[];
-        let mut any_value: &[u8] = &[];
-        for field in ProtobufFields::new(message) {
-            let field = field?;
-            match field.number {
-                1 => name = field.bytes()?,
-                2 => any_value = field.bytes()?,
-                _ => {}
-            }
-        }
-        let (value_type, value) = read_value(any_value)?;
+        let (name, value_type, value) = read_scalar(message).map_or_else(|| read_any_attribute(message), Ok)?;
         let key = self.find_key(level, name, value_type)?;
         let level = &mut self.levels[level as usize];
         let row = level.shapes.codes.len() as u32;
@@ -135,6 +126,36 @@ impl GrowingColumn {
         };
         AttributeColumn { value_type, rows: self.rows, values }
     }
+}
+
+/// The name, the type and the value of an attribute.
+type ParsedAttribute<'m> = (&'m [u8], AttributeType, ColumnValue<'m>);
+
+#[inline(always)]
+fn read_scalar(message: &[u8]) -> Option<ParsedAttribute<'_>> {
+    let ScalarAttribute { name, value_type, text, number } = ScalarAttribute::read(message)?;
+    Some(match value_type {
+        1 => (name, AttributeType::Text, ColumnValue::Bytes(text)),
+        2 => (name, AttributeType::Bool, ColumnValue::Number((number != 0).into())),
+        3 => (name, AttributeType::Int, ColumnValue::Number(number as i64)),
+        _ => (name, AttributeType::Double, ColumnValue::Number(number as i64)),
+    })
+}
+
+#[inline(never)]
+fn read_any_attribute(message: &[u8]) -> Result<ParsedAttribute<'_>, DecodeError> {
+    let mut name: &[u8] = &[];
+    let mut any_value: &[u8] = &[];
+    for field in ProtobufFields::new(message) {
+        let field = field?;
+        match field.number {
+            1 => name = field.bytes()?,
+            2 => any_value = field.bytes()?,
+            _ => {}
+        }
+    }
+    let (value_type, value) = read_value(any_value)?;
+    Ok((name, value_type, value))
 }
 
 /// Reads an `AnyValue`. As protobuf specifies, the last of its alternatives counts.

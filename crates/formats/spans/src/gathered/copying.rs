@@ -14,7 +14,12 @@ pub(super) struct SourceRow {
 }
 
 pub(super) fn copy_numbers(columns: &[&[i64]], rows: &[SourceRow]) -> Vec<i64> {
-    rows.iter().map(|from| columns[from.source as usize][from.row as usize]).collect()
+    match columns {
+        // Half of the columns are zeros, and reading them in order is cheaper.
+        [only] if only.iter().all(|number| *number == 0) => vec![0; rows.len()],
+        [only] => rows.iter().map(|from| only[from.row as usize]).collect(),
+        _ => rows.iter().map(|from| columns[from.source as usize][from.row as usize]).collect(),
+    }
 }
 
 pub(super) fn copy_dictionary(columns: &[&DictionaryColumn], rows: &[SourceRow]) -> DictionaryColumn {
@@ -66,7 +71,7 @@ fn copy_codes(
 
 /// Each column comes with the new number of each row of its source.
 pub(super) fn copy_attribute(value_type: AttributeType, columns: &[(&AttributeColumn, &[u32])]) -> AttributeColumn {
-    let mut chosen = Vec::new();
+    let mut chosen = Vec::with_capacity(columns.iter().map(|(column, _)| column.rows.len()).sum());
     let mut numbers = Vec::new();
     let mut dictionaries = Vec::new();
     for (source, (column, own_rows)) in columns.iter().enumerate() {

@@ -1,8 +1,9 @@
 //! Recognizes the fields of a span as SDKs and collectors encode them, by their first byte and without errors.
 //!
-//! This takes a fraction of the time of the general inspection, which gets every field that is not recognized.
+//! This takes a fraction of the time of the general parser, which gets every field that is not recognized.
 
-use spans::otlp::span_field;
+use super::span_field;
+use crate::fields::NumberField;
 use wire::varint::take_varint;
 
 const fn varint_tag(number: u32) -> u8 {
@@ -42,33 +43,52 @@ const DOUBLE_VALUE: u8 = fixed64_tag(4);
 
 /// A well-formed field of a `Span`.
 pub enum UsualSpanField<'a> {
-    TraceId(&'a [u8]),
-    SpanId(&'a [u8]),
+    TraceId(&'a [u8; 16]),
+    SpanId(&'a [u8; 8]),
     Name(&'a [u8]),
     Start(u64),
+    End(u64),
     /// A `KeyValue`, which is not checked yet.
     Attribute(&'a [u8]),
-    /// No limit applies to it.
-    Other,
+    /// The code of a status without a message.
+    Status(u8),
+    /// Any other field, as its column has it.
+    Number(NumberField, i64),
 }
 
 /// Returns the first field of `span` and what follows it.
 #[inline(always)]
 pub fn split_span_field(span: &[u8]) -> Option<(UsualSpanField<'_>, &[u8])> {
-    use UsualSpanField::{Attribute, Name, Other, SpanId, Start, TraceId};
+    use UsualSpanField::{Attribute, End, Name, Number, SpanId, Start, Status, TraceId};
     match span {
         [ATTRIBUTES, rest @ ..] => split_bytes(rest).map(|(attribute, rest)| (Attribute(attribute), rest)),
-        [TRACE_ID, 16, rest @ ..] => rest.split_at_checked(16).map(|(id, rest)| (TraceId(id), rest)),
-        [SPAN_ID, 8, rest @ ..] => rest.split_at_checked(8).map(|(id, rest)| (SpanId(id), rest)),
-        [NAME, rest @ ..] => split_bytes(rest).map(|(name, rest)| (Name(name), rest)),
-        [START_TIME, rest @ ..] => {
-            rest.split_first_chunk::<8>().map(|(time, rest)| (Start(u64::from_le_bytes(*time)), rest))
+        [TRACE_ID, 16, rest @ ..] => rest.split_first_chunk().map(|(id, rest)| (TraceId(id), rest)),
+        [SPAN_ID, 8, rest @ ..] => rest.split_first_chunk().map(|(id, rest)| (SpanId(id), rest)),
+        [PARENT_SPAN_ID, 8, rest @ ..] => {
+            rest.split_first_chunk().map(|(id, rest)| (Number(NumberField::ParentId, i64::from_be_bytes(*id)), rest))
         }
-        [PARENT_SPAN_ID, 8, rest @ ..] | [END_TIME, rest @ ..] => rest.get(8..).map(|rest| (Other, rest)),
-        [FLAGS, 1, rest @ ..] => rest.get(4..).map(|rest| (Other, rest)),
-        [KIND | DROPPED_ATTRIBUTES | DROPPED_EVENTS | DROPPED_LINKS, 0..=0x7f, rest @ ..]
-        | [PARENT_SPAN_ID | STATUS, 0, rest @ ..]
-        | [STATUS, 2, STATUS_CODE, 0..=0x7f, rest @ ..] => Some((Other, rest)),
+        [PARENT_SPAN_ID, 0, rest @ ..] => Some((Number(NumberField::ParentId, 0), rest)),
+        [NAME, rest @ ..] => split_bytes(rest).map(|(name, rest)| (Name(name), rest)),
+        [START_TIME, rest @ ..] => split_fixed64(rest).map(|(time, rest)| (Start(time), rest)),
+        [END_TIME, rest @ ..] => split_fixed64(rest).map(|(time, rest)| (End(time), rest)),
+        [FLAGS, 1, rest @ ..] => {
+            let (flags, rest) = rest.split_first_chunk()?;
+            Some((Number(NumberField::Flags, u32::from_le_bytes(*flags).into()), rest))
+        }
+        [STATUS, 0, rest @ ..] => Some((Status(0), rest)),
+        [STATUS, 2, STATUS_CODE, code @ 0..=0x7f, rest @ ..] => Some((Status(*code), rest)),
+        [tag, value @ 0..=0x7f, rest @ ..] => Some((Number(varint_column(*tag)?, (*value).into()), rest)),
+        _ => None,
+    }
+}
+
+#[inline(always)]
+fn varint_column(tag: u8) -> Option<NumberField> {
+    match tag {
+        KIND => Some(NumberField::Kind),
+        DROPPED_ATTRIBUTES => Some(NumberField::DroppedAttributes),
+        DROPPED_EVENTS => Some(NumberField::DroppedEvents),
+        DROPPED_LINKS => Some(NumberField::DroppedLinks),
         _ => None,
     }
 }
@@ -80,6 +100,8 @@ pub struct ScalarAttribute<'a> {
     pub value_type: u32,
     /// Empty for the other types.
     pub text: &'a [u8],
+    /// The varint or the bits of a double. Zero for a text.
+    pub number: u64,
 }
 
 impl<'a> ScalarAttribute<'a> {
@@ -96,19 +118,24 @@ impl<'a> ScalarAttribute<'a> {
             _ => return None,
         };
         let (value_tag, rest) = value.split_first()?;
-        let text: &[u8] = match *value_tag {
-            STRING_VALUE => read_last_bytes(rest)?,
-            BOOL_VALUE | INT_VALUE if is_varint(rest) => &[],
-            DOUBLE_VALUE if rest.len() == 8 => &[],
+        let (text, number): (&[u8], u64) = match *value_tag {
+            STRING_VALUE => (read_last_bytes(rest)?, 0),
+            BOOL_VALUE | INT_VALUE => (&[], read_last_varint(rest)?),
+            DOUBLE_VALUE => (&[], u64::from_le_bytes(rest.try_into().ok()?)),
             _ => return None,
         };
-        Some(ScalarAttribute { name, value_type: u32::from(*value_tag >> 3), text })
+        Some(ScalarAttribute { name, value_type: u32::from(*value_tag >> 3), text, number })
     }
 }
 
 #[inline(always)]
-fn is_varint(mut bytes: &[u8]) -> bool {
-    take_varint(&mut bytes).is_ok() && bytes.is_empty()
+fn read_last_varint(mut bytes: &[u8]) -> Option<u64> {
+    take_varint(&mut bytes).ok().filter(|_| bytes.is_empty())
+}
+
+#[inline(always)]
+fn split_fixed64(bytes: &[u8]) -> Option<(u64, &[u8])> {
+    bytes.split_first_chunk().map(|(value, rest)| (u64::from_le_bytes(*value), rest))
 }
 
 /// Returns the value that follows its length, and the rest.
