@@ -9,16 +9,18 @@ from stage import Stage, cordoned
 
 def scale_to_five(release: ClusterRelease) -> None:
     release.upgrade("ingester.replicas=5")
-    release.wait_for_replicas(5)
-    check_majority_on_new_ingesters(release)
+    wait_for_majority_on_new_ingesters(release)
     release.verify("scaling from 3 to 5")
 
 
-def check_majority_on_new_ingesters(release: ClusterRelease) -> None:
-    """Otherwise, removing both would do no harm even without a guard."""
-    voters = release.voters()
-    at_risk = [shard for shard, names in voters.items() if names >= {"ouro-ingester-3", "ouro-ingester-4"}]
-    release.check(f"the two new ingesters are a majority of {', '.join(at_risk) or 'a shard'}", at_risk, voters)
+def wait_for_majority_on_new_ingesters(release: ClusterRelease) -> None:
+    """Otherwise, removing both would do no harm even without a guard. Replicas move in rounds, with pauses between."""
+
+    def is_a_shard_at_risk() -> bool:
+        return any(len(names) == 3 and names >= {"ouro-ingester-3", "ouro-ingester-4"} for names in release.voters().values())
+
+    release.wait_until("the two new ingesters to be a majority of a shard", is_a_shard_at_risk)
+    release.wait_for_replicas(5)
 
 
 def expect_three_ingesters(release: ClusterRelease, stage: str) -> None:
@@ -49,8 +51,7 @@ def rollback_on_failure(stage: Stage) -> None:
     changes = ["ingester.replicas=5", "ruler.pod.nodeSelector.disk=none", "--rollback-on-failure", "--timeout=150s"]
     with ThreadPoolExecutor() as pool:
         upgrade = pool.submit(release.try_upgrade, *changes)
-        release.wait_for_replicas(5)
-        check_majority_on_new_ingesters(release)
+        wait_for_majority_on_new_ingesters(release)
     outcome = upgrade.result()
     release.check("Helm rolls back", outcome.returncode and "has been rolled back" in outcome.stdout, outcome.stdout)
     expect_three_ingesters(release, "the automatic rollback")
