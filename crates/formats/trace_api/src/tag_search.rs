@@ -119,6 +119,7 @@ pub fn jaeger_query(
 fn jaeger_condition(name: &str, value: &str) -> String {
     match name {
         "span.kind" if SpanKind::ALL.iter().any(|kind| kind.name() == value) => format!("kind = {value}"),
+        "event" => format!("(event:name = {text} || .event = {text})", text = quote(value)),
         "otel.status_code" => status_condition(value),
         "otel.status_description" => format!("statusMessage = {}", quote(value)),
         "otel.scope.name" => format!("instrumentation:name = {}", quote(value)),

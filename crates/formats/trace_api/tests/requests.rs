@@ -56,6 +56,15 @@ fn durations_are_of_traces_for_tempo_and_of_spans_for_jaeger() {
     );
 }
 
+#[test]
+fn the_tag_event_of_jaeger_is_the_name_of_an_event() {
+    let tags = parse_logfmt_tags("event=exception").expect("tags");
+    assert_eq!(
+        jaeger_query("web", None, &tags, DurationBounds::default()).expect("a query"),
+        r#"{ resource.service.name = "web" && (event:name = "exception" || .event = "exception") }"#
+    );
+}
+
 fn check_call(kind: TempoCallKind, texts: &[(u32, &str)], numbers: &[(u32, u64)], want: &str) {
     let mut message = Vec::new();
     texts.iter().for_each(|(field, text)| put_bytes(&mut message, *field, text.as_bytes()));

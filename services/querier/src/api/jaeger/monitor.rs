@@ -18,6 +18,8 @@ use std::collections::BTreeSet;
 const DEFAULT_LOOKBACK_MS: usize = 3_600_000;
 const DEFAULT_STEP_MS: usize = 5_000;
 const DEFAULT_RATE_WINDOW_MS: usize = 600_000;
+/// A rate needs two samples, and the span metrics have one every 15 seconds.
+const MIN_RATE_WINDOW_MS: usize = 30_000;
 /// Each takes a query. Jaeger's interface asks for one.
 const MAX_SERVICES: usize = 16;
 
@@ -68,19 +70,20 @@ struct MonitorQuery {
 
 impl MonitorQuery {
     fn parse(metric: &str, params: &RequestParams) -> Result<MonitorQuery, QueryError> {
+        let metric = MonitorMetric::parse(metric, params)?;
         params.get_required("service")?;
         if params.get_all("service").count() > MAX_SERVICES {
             return Err(QueryError::bad_input(format!("invalid parameter \"service\": more than {MAX_SERVICES}")));
         }
         let millis = |name| parse_count(params, name, 1..=MAX_TIME_MS);
         Ok(MonitorQuery {
-            metric: MonitorMetric::parse(metric, params)?,
+            metric,
             services: params.get_all("service").map(str::to_owned).collect(),
             kinds: parse_kinds(params)?,
             is_by_operation: params.get_parsed("groupByOperation", parse_flag)?.unwrap_or(false),
             lookback: JaegerLookback::parse(params, DEFAULT_LOOKBACK_MS)?,
             step_ms: millis("step")?.unwrap_or(DEFAULT_STEP_MS),
-            rate_window_ms: millis("ratePer")?.unwrap_or(DEFAULT_RATE_WINDOW_MS),
+            rate_window_ms: millis("ratePer")?.unwrap_or(DEFAULT_RATE_WINDOW_MS).max(MIN_RATE_WINDOW_MS),
         })
     }
 
@@ -184,6 +187,12 @@ mod tests {
     }
 
     #[test]
+    fn a_window_has_at_least_two_samples() {
+        let query = MonitorQuery::parse("calls", &test_params("service=s&ratePer=5000")).expect("a query").promql("s");
+        assert!(query.contains("[30000ms]"), "{query}");
+    }
+
+    #[test]
     fn bad_requests_are_refused() {
         for (metric, query, why) in [
             ("calls", "", "service"),
@@ -193,7 +202,7 @@ mod tests {
             ("calls", "service=s&groupByOperation=yes", "groupByOperation"),
             ("latencies", "service=s", "quantile"),
             ("latencies", "service=s&quantile=NaN", "quantile"),
-            ("sizes", "service=s", "calls, errors and latencies"),
+            ("minstep", "", "calls, errors and latencies"),
         ] {
             let error = MonitorQuery::parse(metric, &test_params(query)).expect_err(query);
             assert!(error.text.contains(why), "{query}: {}", error.text);
