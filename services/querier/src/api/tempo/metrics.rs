@@ -66,14 +66,14 @@ impl MetricsCall {
     async fn run<S: Serialize + Send + 'static>(
         self,
         request: &TempoRequest,
-        convert: fn(MetricsSeries) -> Option<S>,
+        convert: fn(MetricsSeries) -> S,
     ) -> Result<TempoAnswer<(Vec<S>, TempoQueryStats)>, QueryError> {
         let MetricsCall { expr, range, steps, max_exemplars, max_series } = self;
         let answer = request.run_query(move |context| {
             check_query_range(&context.limits, range.min, range.max)?;
             let answer =
                 run_metrics_query(&context.traces, &expr, &MetricsOptions { steps, max_exemplars, max_series })?;
-            let series: Vec<S> = answer.series.into_iter().filter_map(convert).collect();
+            let series: Vec<S> = answer.series.into_iter().map(convert).collect();
             let stats = TempoQueryStats { inspected_spans: answer.inspected_spans, ..query_stats(context) };
             context.reserve_answer(json_bytes(&series)?)?;
             Ok(((series, stats), answer.is_truncated))
@@ -94,8 +94,7 @@ fn parse_step(text: &str) -> Result<i64, QueryError> {
 
 pub async fn query_range(request: TempoRequest) -> Result<Response, QueryError> {
     let call = MetricsCall::parse_range(&request.params)?;
-    let TempoAnswer { value: (series, stats), warnings } =
-        call.run(&request, |series| Some(to_range_series(series))).await?;
+    let TempoAnswer { value: (series, stats), warnings } = call.run(&request, to_range_series).await?;
     let (status, message) = partial_status(&warnings);
     let value = TempoRangeResponse { series, metrics: Some(stats), status, message };
     request.respond(TempoAnswer { value, warnings })
@@ -109,9 +108,9 @@ pub async fn query_instant(request: TempoRequest) -> Result<Response, QueryError
     request.respond(TempoAnswer { value, warnings })
 }
 
-fn to_instant_series(series: MetricsSeries) -> Option<TempoInstantSeries> {
-    let (_, value) = *series.samples.last()?;
-    Some(TempoInstantSeries { labels: to_attributes(series.labels), value })
+fn to_instant_series(series: MetricsSeries) -> TempoInstantSeries {
+    let value = series.samples.last().map_or(0.0, |(_, value)| *value);
+    TempoInstantSeries { labels: to_attributes(series.labels), value }
 }
 
 fn to_range_series(series: MetricsSeries) -> TempoRangeSeries {
@@ -132,6 +131,13 @@ fn to_exemplar(exemplar: MetricsExemplar) -> TempoExemplar {
 mod tests {
     use super::*;
     use crate::api::tempo::params::test_params;
+
+    #[test]
+    fn an_instant_answer_keeps_a_series_that_is_only_a_marker() {
+        let labels = vec![("__meta_error".to_owned(), traceql::TraceqlValue::Text("__too_many_values__".to_owned()))];
+        let series = to_instant_series(MetricsSeries { labels, samples: Vec::new(), exemplars: Vec::new() });
+        assert_eq!((series.labels.len(), series.value), (1, 0.0));
+    }
 
     #[test]
     fn times_have_several_formats_and_steps_are_bounded() {
