@@ -104,3 +104,25 @@ async fn home_judges_services_that_send_only_spans() {
         assert!(application["finding"]["text"].as_str().is_some_and(|got| got.contains(text)), "{application}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_service_with_a_slash_in_its_name_is_one_application() {
+    let home = crate::new_home("");
+    let process = home.start();
+    let client = process.client();
+    let now = now_ms() / 1000;
+    push_spans(&client, &[request_at("@acme/api", now - 60)]).await;
+    let point = |age: i64| {
+        let time = format!("{}000000000", now - age);
+        json!({"timeUnixNano": time, "count": 200 - age, "sum": 1, "bucketCounts": [200 - age]})
+    };
+    let histogram = json!({"aggregationTemporality": 2, "dataPoints": [point(120), point(60), point(10)]});
+    let metric = json!({"name": "http.server.request.duration", "unit": "s", "histogram": histogram});
+    let resource = json!({"attributes": [{"key": "service.name", "value": {"stringValue": "@acme/api"}}]});
+    let body = json!({"resourceMetrics": [{"resource": resource, "scopeMetrics": [{"metrics": [metric]}]}]});
+    post(&client, "/otlp/v1/metrics", "application/json", body.to_string().into_bytes()).await;
+    let overview = client.get_json(TENANT, "/api/v1/ouro/overview", &[("since", "1h")]).await;
+    let [application] = &overview["applications"].as_array().expect("applications")[..] else { panic!("{overview}") };
+    assert_eq!(application["name"], "@acme/api");
+    assert!(application["requests"].as_u64().is_some_and(|requests| requests >= 110), "{application}");
+}

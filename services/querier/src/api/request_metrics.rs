@@ -2,13 +2,15 @@
 //! they run.
 
 mod histograms;
+mod job_names;
 
 use crate::api::prometheus::query_options;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use eval::value::{QueryValue, SampleValue, SeriesPoints};
-use histograms::{DURATION_HISTOGRAMS, HttpHistogram, application_of_job};
+use histograms::{DURATION_HISTOGRAMS, HttpHistogram};
 use insights::{DurationSample, HABIT_SECONDS, MeasuredApplication, MeasuredRequests, RequestFigures, SecondsInterval};
+use job_names::{JobNames, MAX_NAMES_WITH_SLASH};
 use model::{Labels, Matcher};
 use std::collections::BTreeMap;
 
@@ -32,7 +34,7 @@ pub fn measure_figures(
     interval: SecondsInterval,
     all: &mut MeasuredApplications,
 ) -> Result<(), QueryError> {
-    let metrics = HttpMetricReader { context, now: interval.end };
+    let metrics = HttpMetricReader::new(context, interval.end)?;
     for histogram in &DURATION_HISTOGRAMS {
         let by_job = |query: String| {
             let values = metrics.read_instant(&query)?.into_iter();
@@ -42,7 +44,7 @@ pub fn measure_figures(
         let increase = |labels: &str, selector: String| {
             let by_job =
                 format!("sum by ({}{labels}) (increase({selector}[{}s]))", histogram.job_label(), interval.seconds());
-            format!("sum by (job{labels}) ({})", histogram.with_application_as_job(&by_job))
+            format!("sum by (job{labels}) ({})", histogram.with_application_as_job(&by_job, &metrics.jobs))
         };
         let requests = by_job(increase("", histogram.selector("count", "")))?;
         if requests.is_empty() {
@@ -67,7 +69,7 @@ pub fn measure_figures(
 
 /// Adds the history up to the Unix second `now`.
 pub fn measure_history(context: &QueryContext, now: i64, all: &mut MeasuredApplications) -> Result<(), QueryError> {
-    let metrics = HttpMetricReader { context, now };
+    let metrics = HttpMetricReader::new(context, now)?;
     for histogram in &DURATION_HISTOGRAMS {
         let mut found = metrics.read_requests(histogram)?;
         if histogram.is_of_spans {
@@ -101,16 +103,26 @@ fn add_missing(known: &mut MeasuredApplication, more: MeasuredApplication) {
     }
 }
 
-fn application_of<'a>(labels: &Labels, all: &'a mut MeasuredApplications) -> &'a mut MeasuredApplication {
-    all.entry(application_of_job(labels.value("job")).to_owned()).or_default()
-}
-
 struct HttpMetricReader<'c> {
     context: &'c QueryContext,
     now: i64,
+    jobs: JobNames,
 }
 
-impl HttpMetricReader<'_> {
+impl<'c> HttpMetricReader<'c> {
+    fn new(context: &'c QueryContext, now: i64) -> Result<HttpMetricReader<'c>, QueryError> {
+        let mut reader = HttpMetricReader { context, now, jobs: JobNames { services_with_slash: Vec::new() } };
+        let services =
+            reader.read_instant(r#"count by (service) (traces_spanmetrics_calls_total{service=~".+/.+"})"#)?;
+        let names = services.iter().map(|(labels, _)| labels.value("service").to_owned());
+        reader.jobs.services_with_slash = names.take(MAX_NAMES_WITH_SLASH).collect();
+        Ok(reader)
+    }
+
+    fn application_of<'a>(&self, labels: &Labels, all: &'a mut MeasuredApplications) -> &'a mut MeasuredApplication {
+        all.entry(self.jobs.application(labels.value("job")).to_owned()).or_default()
+    }
+
     /// Returns the applications that have the histogram.
     fn read_requests(&self, histogram: &HttpHistogram) -> Result<MeasuredApplications, QueryError> {
         let job_label = histogram.job_label();
@@ -124,7 +136,7 @@ impl HttpMetricReader<'_> {
                 status,
                 count: *count as f32,
             });
-            let application = found.entry(histogram.application(&labels).to_owned()).or_default();
+            let application = found.entry(histogram.application(&labels, &self.jobs).to_owned()).or_default();
             let had_only_tasks = application.has_only_tasks || application.requests.is_empty();
             application.has_only_tasks = had_only_tasks && histogram.is_task(&labels);
             application.requests.extend(minutes);
@@ -134,7 +146,8 @@ impl HttpMetricReader<'_> {
 
     fn add_heartbeats(&self, metric: &str, all: &mut MeasuredApplications) -> Result<(), QueryError> {
         for series in self.read_minutes(&format!("max by (job) (timestamp({metric}))"))? {
-            application_of(&series.labels(), all).heartbeats.extend(series.points.iter().map(|(_, time)| *time as i64));
+            let times = series.points.iter().map(|(_, time)| *time as i64);
+            self.application_of(&series.labels(), all).heartbeats.extend(times);
         }
         Ok(())
     }
@@ -143,7 +156,7 @@ impl HttpMetricReader<'_> {
     fn add_old_heartbeats(&self, all: &mut MeasuredApplications) -> Result<(), QueryError> {
         let earlier = SecondsInterval { start: self.now - HABIT_SECONDS, end: self.now - HISTORY_SECONDS };
         for series in self.read_range("max by (job) (timestamp(target_info))", earlier, 3600)? {
-            let heartbeats = &mut application_of(&series.labels(), all).heartbeats;
+            let heartbeats = &mut self.application_of(&series.labels(), all).heartbeats;
             if heartbeats.is_empty() {
                 heartbeats.extend(series.points.iter().map(|(_, time)| *time as i64));
             }
@@ -156,7 +169,7 @@ impl HttpMetricReader<'_> {
         let route_labels = histogram.route_labels();
         let labels = [&[histogram.job_label()], route_labels].concat();
         for (route, _) in self.read_instant(&risen_routes_query(histogram, &labels.join(", ")))? {
-            let Some(application) = found.get_mut(histogram.application(&route)) else { continue };
+            let Some(application) = found.get_mut(histogram.application(&route, &self.jobs)) else { continue };
             let matchers = labels.iter().map(|name| Matcher::equal(*name, route.value(name)).to_string());
             let matchers = matchers.chain([successful.clone()]).collect::<Vec<_>>().join(", ");
             let buckets = self.read_counts(histogram, "le", &histogram.selector("bucket", &matchers))?;

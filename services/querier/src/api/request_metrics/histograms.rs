@@ -1,6 +1,7 @@
 //! The histograms that have the requests of applications, and how their labels differ.
 
-use model::Labels;
+use super::job_names::JobNames;
+use model::{Labels, quoted};
 
 pub struct HttpHistogram {
     name: &'static str,
@@ -67,19 +68,14 @@ impl HttpHistogram {
         if self.is_of_spans { &["span_name"] } else { &["http_route", "http_target", "handler", "route", "path"] }
     }
 
-    pub fn application<'l>(&self, labels: &'l Labels) -> &'l str {
+    pub fn application<'l>(&self, labels: &'l Labels, jobs: &JobNames) -> &'l str {
         let job = labels.value(self.job_label());
-        if self.is_of_spans { job } else { application_of_job(job) }
+        if self.is_of_spans { job } else { jobs.application(job) }
     }
 
     /// Wraps a query so that the label `job` of its result is the application.
-    pub fn with_application_as_job(&self, query: &str) -> String {
-        let pattern = if self.is_of_spans { "(.+)" } else { ".*/(.+)" };
-        format!(r#"label_replace({query}, "job", "$1", "{}", "{pattern}")"#, self.job_label())
+    pub fn with_application_as_job(&self, query: &str, jobs: &JobNames) -> String {
+        let pattern = if self.is_of_spans { "(.+)".to_owned() } else { jobs.pattern() };
+        format!(r#"label_replace({query}, "job", "$1", "{}", {})"#, self.job_label(), quoted(&pattern))
     }
-}
-
-/// OpenTelemetry's job is `namespace/service`.
-pub fn application_of_job(job: &str) -> &str {
-    job.rsplit('/').next().unwrap_or_default()
 }
