@@ -5,7 +5,7 @@ import { formatLabels } from "../format/labels";
 import { findingBadge } from "../home/health";
 import { pageUrl } from "../shell/router";
 import { rangeParams } from "../shell/timeRange";
-import { serviceTracesUrl } from "../traces/links";
+import { failedSpansUrl, serviceTracesUrl } from "../traces/links";
 import { useServices } from "../traces/useServices";
 
 /** Links show this much of the time before a finding. */
@@ -25,6 +25,11 @@ export function Findings({ changes: { findings, end } }: { changes: Changes }) {
             <span class="grow">
               <strong>{application}</strong>: {text}
             </span>
+            {tracedServices.includes(application) && kind === "errors" && (
+              <a class="button small" href={failedSpansUrl(application)}>
+                Show the failed spans
+              </a>
+            )}
             {tracedServices.includes(application) && (
               <a class={kind === "slowdown" ? "button small" : "small"} href={serviceTracesUrl(application, finding)}>
                 {kind === "slowdown" ? "Find the slow operation" : "Traces"}

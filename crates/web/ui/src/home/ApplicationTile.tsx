@@ -10,7 +10,7 @@ import { formatAgo } from "../format/time";
 import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
 import { OWN_TENANT } from "../shell/tenants";
-import { serviceTracesUrl } from "../traces/links";
+import { failedSpansUrl, serviceTracesUrl } from "../traces/links";
 import { tileBars, tileFigures } from "./figures";
 import { healthBadge, isQuiet, setDismissed } from "./health";
 
@@ -47,6 +47,11 @@ export function ApplicationTile(props: TileProps) {
       {hasSpans && health === "slow" && (
         <a class="button tile-traces" href={tracesUrl}>
           Find the slow operation
+        </a>
+      )}
+      {hasSpans && finding?.kind === "errors" && (
+        <a class="button tile-traces" href={failedSpansUrl(name)}>
+          Show the failed spans
         </a>
       )}
       <Figures {...application} />

@@ -4,8 +4,8 @@ import type { Params } from "../api/params";
 import type { Finding, Interval } from "../api/types";
 import { pageUrl } from "../shell/router";
 import { rangeParams } from "../shell/timeRange";
-import { SERVICE_ATTRIBUTE } from "./api";
 import type { SpanReference } from "./ids";
+import { filterQuery } from "./query";
 
 export const traceUrl = ({ traceId, spanId }: SpanReference, params?: Params) =>
   pageUrl("traces", { id: traceId, span: spanId, ...params });
@@ -20,9 +20,12 @@ export const searchedId = (traceId: string) => traceId.replace(/^0{16}/, "").rep
 export const traceLogsUrl = (traceId: string, range?: Interval) =>
   pageUrl("logs", { search: searchedId(traceId), ...(range && rangeParams(range)) });
 
+export const failedSpansUrl = (service: string) =>
+  pageUrl("traces", { query: filterQuery({ service, onlyErrors: true, others: [] }) });
+
 /** With a slowdown, the slow route comes first, and the range leaves out the fast requests before it. */
 export function serviceTracesUrl(service: string, finding?: Finding | null): string {
-  const query = `{ ${SERVICE_ATTRIBUTE} = ${JSON.stringify(service)} }`;
+  const query = filterQuery({ service, others: [] });
   if (finding?.kind !== "slowdown") return pageUrl("traces", { query });
   const { from } = rangeParams({ start: finding.since, end: finding.since });
   return pageUrl("traces", { query, from, route: finding.route });

@@ -56,9 +56,13 @@ async function loadWork(
   const usualQuery = filterQuery(usualSpans);
   const queryNumber = async (text: string) => Number((await query(text)).at(0)?.value ?? 0);
   async function workBelow(parents: string, requests: number) {
-    const by = (stage: string) => query(`${parents} >> {} | ${stage} by (${SERVICE_ATTRIBUTE}, name)`);
-    const [counts, seconds] = await Promise.all([by("count_over_time()"), by("sum_over_time(duration)")]);
-    return averageWork(counts, seconds, requests);
+    const below = `${parents} >> {}`;
+    const [counts, seconds, childSeconds] = await Promise.all([
+      query(`${below} | count_over_time() by (${SERVICE_ATTRIBUTE}, name)`),
+      query(`${below} | sum_over_time(duration) by (${SERVICE_ATTRIBUTE}, name)`),
+      query(`(${below}) > {} | sum_over_time(duration) by (parent.${SERVICE_ATTRIBUTE}, parent.name)`),
+    ]);
+    return averageWork({ counts, seconds, childSeconds }, requests);
   }
   async function narrow({ service, name, selected, baseline }: WorkDifference): Promise<WorkDifference> {
     const children = filterQuery({ service, others: [`name = ${quote(name)}`] });
@@ -128,6 +132,7 @@ export function DifferenceList({ filter }: { filter: SpanFilter }) {
             {threshold && mixedNames.length > 0 && <MixedNote names={mixedNames} filter={filter} />}
             {work.length > 0 && <h2>Where the slow ones spend the time, on average</h2>}
             {work.length > 0 && <WorkList work={work} slowCount={averaged} usualCount={baseline} />}
+            {work.length > 0 && <p class="muted">The time of a span does not include that of its children.</p>}
             {outliers && <OutlierNote outliers={outliers} filter={filter} />}
             <h2>What the {adjective} ones have in common</h2>
             {differences.length === 0 && (

@@ -61,11 +61,20 @@ test("values are ranked, equal ones are folded, and chance and unlisted values a
   ]);
 });
 
+type WorkRow = [count: number, seconds: number, childSeconds?: number];
+
+function work(requests: number, byName: Record<string, WorkRow>) {
+  const column = (at: number, label = "name") =>
+    Object.entries(byName).map(([name, sums]) => series({ [label]: name }, sums[at] ?? 0));
+  return averageWork({ counts: column(0), seconds: column(1), childSeconds: column(2, "parent.name") }, requests);
+}
+
+test("spans that only wrap the slow one are not listed", () => {
+  const slow = work(1, { cors: [1, 2.01, 2], router: [1, 2, 2], all: [1, 1, 3], SELECT: [1, 2] });
+  expect(rankWork(slow, new Map(), 2).map(({ name }) => name)).toEqual(["SELECT"]);
+});
+
 test("work is ranked by the time that it adds to a request", () => {
-  const work = (requests: number, byName: Record<string, [count: number, seconds: number]>) => {
-    const column = (at: number) => Object.entries(byName).map(([name, sums]) => series({ name }, sums[at]));
-    return averageWork(column(0), column(1), requests);
-  };
   const slow = work(2, { render: [2, 1], SELECT: [400, 0.8], retry: [2, 1.2] });
   const usual = work(100, { render: [100, 49], SELECT: [200, 1] });
   expect(

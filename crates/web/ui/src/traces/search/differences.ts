@@ -35,7 +35,16 @@ export interface ChildWork {
   /** The number of requests that are averaged. */
   requests: number;
   count: number;
+  /** Their self time. With that of their children, every middleware would seem as slow as what it wraps. */
   seconds: number;
+}
+
+/** Sums over spans, each by a service and a name. */
+export interface WorkSums {
+  counts: SpanSeries[];
+  seconds: SpanSeries[];
+  /** By the service and the name of the parent. */
+  childSeconds: SpanSeries[];
 }
 
 export interface WorkDifference {
@@ -178,15 +187,19 @@ export function rankDifferences(series: SpanSeries[]): Comparison {
   return { selected, baseline, differences, mixedNames };
 }
 
-/** `counts` and `seconds` are by service and name, over the spans below `requests` requests. */
-export function averageWork(counts: SpanSeries[], seconds: SpanSeries[], requests: number): Map<string, ChildWork> {
-  const keyOf = ({ labels }: SpanSeries) =>
-    JSON.stringify([attributeText(labels, SERVICE_ATTRIBUTE), attributeText(labels, "name")]);
-  const secondsByKey = new Map(seconds.map((series) => [keyOf(series), valueOf(series)]));
+/** The sums are over the spans below `requests` requests. */
+export function averageWork({ counts, seconds, childSeconds }: WorkSums, requests: number): Map<string, ChildWork> {
+  const keyOf = ({ labels }: SpanSeries, scope = "") =>
+    JSON.stringify([SERVICE_ATTRIBUTE, "name"].map((field) => attributeText(labels, scope + field)));
+  const byKey = (all: SpanSeries[], scope = "") => new Map(all.map((one) => [keyOf(one, scope), valueOf(one)]));
+  const total = byKey(seconds);
+  const inChildren = byKey(childSeconds, "parent.");
+  // Children can run at the same time, or outlast their parent.
+  const selfSeconds = (key: string) => Math.max(0, (total.get(key) ?? 0) - (inChildren.get(key) ?? 0));
   return new Map(
-    counts.map((series) => [
-      keyOf(series),
-      { requests, count: valueOf(series) / requests, seconds: (secondsByKey.get(keyOf(series)) ?? 0) / requests },
+    [...byKey(counts)].map(([key, count]) => [
+      key,
+      { requests, count: count / requests, seconds: selfSeconds(key) / requests },
     ]),
   );
 }
