@@ -1,1 +1,0 @@
-import{Bt as e,c as t,fn as n,un as r}from"./index-D6zs8acR.js";function i({label:i,title:a,children:o,...s}){let[c,l]=r(!1),u=()=>l(!1);return e(n,{children:[e(`button`,{type:`button`,"aria-haspopup":`dialog`,onClick:()=>l(!0),...s,children:i}),c&&e(t,{title:a,onClose:u,children:o(u)})]})}export{i as t};
