@@ -10,6 +10,7 @@ mod memory_watcher;
 mod node;
 pub mod process;
 mod read_permits;
+mod steady_clock;
 mod stop_signal;
 mod task_gate;
 
@@ -20,6 +21,7 @@ pub use limit_watcher::FileCheck;
 pub use listen::{bind_tcp, bind_udp};
 pub use node::ProcessNode;
 pub use read_permits::{ReadCounts, ReadPermit, ReadPermits};
+pub use steady_clock::{ClockJumpLimits, SteadyClock};
 pub use stop_signal::StopSignal;
 #[doc(hidden)]
 pub use task_gate::TaskGate;
