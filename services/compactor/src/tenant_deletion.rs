@@ -16,7 +16,6 @@ use axum::response::{IntoResponse, Response};
 use catalog::Catalog;
 use catalog::object_name::LINK_FOLDER;
 use deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
-use model::clock::unix_millis;
 use model::{ShardCounts, Signal, TenantId};
 use serde::Serialize;
 use tenancy::RequestCaller;
@@ -43,7 +42,7 @@ pub async fn delete_tenant(
 }
 
 async fn request_deletion(compactor: &Compactor, tenant: &TenantId) -> Result<(), CompactorError> {
-    let created = unix_millis();
+    let created = compactor.directory.agreed_time_ms().await;
     for signal in known_shards(&compactor.directory)?.signals() {
         match compactor.commit_delete(request_all_rows(tenant, signal, created)).await? {
             DeleteReply::Accepted { .. } => {}

@@ -61,6 +61,7 @@ impl Groups for GroupsService {
         let groups = groups.map(|(group, serves)| group_status(&group, serves)).collect();
         Ok(Response::new(GroupsReply {
             node: self.ingester.me().0,
+            time_ms: Some(model::clock::unix_millis()),
             groups,
             evicts_replicas: Some(self.ingester.evicts_replicas()),
             control_voters: self.settings.control.clone(),

@@ -1,10 +1,12 @@
 //! Finds the leaders of shards: keeps a copy of the placement and the last known leaders, and retries until a leader
 //! answers.
 
+use crate::group_reports::GroupReports;
 use crate::leader_lookup;
 use crate::mesh::Mesh;
 use control_client::{ControlGroupClient, PartCopy, WatchOptions};
-use model::{Role, ShardId};
+use model::clock::unix_millis;
+use model::{GroupId, Role, ShardId};
 use placement::PlacementTable;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -110,6 +112,18 @@ impl ShardDirectory {
                 }
             }
         }
+    }
+
+    /// Returns the time that more than half of the clocks of this process and the reachable ingesters have reached, in
+    /// Unix milliseconds.
+    pub async fn agreed_time_ms(&self) -> i64 {
+        let mut times = vec![unix_millis()];
+        if let DirectorySource::Cluster(mesh) = &self.inner.way {
+            let reports = GroupReports::fetch(mesh, Some(GroupId::CONTROL)).await;
+            times.extend(reports.replies.iter().filter_map(|(_, reply)| reply.time_ms));
+        }
+        times.sort_unstable();
+        times[(times.len() - 1) / 2]
     }
 
     /// A link to the control group. Each request goes to any live ingester.

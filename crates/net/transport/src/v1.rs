@@ -2576,6 +2576,9 @@ pub struct GroupsReply {
     /// If the node leads the control group: the groups of shards whose leader it did not find.
     #[prost(uint64, repeated, tag = "9")]
     pub leaderless_shards: ::prost::alloc::vec::Vec<u64>,
+    /// Its wall clock, in Unix milliseconds. Absent in older versions.
+    #[prost(int64, optional, tag = "15")]
+    pub time_ms: ::core::option::Option<i64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RecoveryRecord {

@@ -12,7 +12,6 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
-use model::clock::unix_millis;
 use model::{Reason, Signal, TenantId};
 use tenancy::RequestCaller;
 
@@ -75,7 +74,8 @@ async fn create_requests(ApiRequest { querier, caller, params, .. }: ApiRequest,
     let result = async {
         let tenant = admit_deletion(&querier, &caller)?;
         check_signal_is_known(&querier, signal)?;
-        let now = unix_millis();
+        // A clock that is ahead would extend the request to rows that have not arrived yet.
+        let now = querier.backends().heads.agreed_time_ms().await;
         let (start, end) = parse_range(&params, api, now)?;
         for query in parse_selectors(&params, api)? {
             // Before the commit, so that a client cannot avoid the line by disconnecting.

@@ -199,6 +199,11 @@ impl ShardHeads {
         names.filter_map(|name| TenantId::new(&name).ok()).collect()
     }
 
+    /// See [`ShardDirectory::agreed_time_ms`].
+    pub async fn agreed_time_ms(&self) -> i64 {
+        self.directory.agreed_time_ms().await
+    }
+
     async fn query_shard(
         &self,
         shard: ShardId,
