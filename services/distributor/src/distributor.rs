@@ -9,6 +9,7 @@ use crate::error::PushError;
 use crate::ha_election::{HaReplica, ReplicaDecision, ReplicaElector};
 use crate::known_series::KnownSeries;
 use crate::lines::RecentLines;
+use crate::push_clock::PushClock;
 use crate::refusals::record_refused_rows;
 use crate::settings::DistributorSettings;
 use crate::shard_batches::BatchBuilder;
@@ -44,6 +45,7 @@ pub struct Distributor {
     replica_elector: ReplicaElector,
     known_series: KnownSeries,
     recent_lines: RecentLines,
+    clock: PushClock,
     /// Limits how many large bodies are checked at a time, fairly between tenants.
     check_permits: ReadPermits,
     counters: Arc<DistributorCounters>,
@@ -110,6 +112,7 @@ impl Distributor {
             replica_elector: ReplicaElector::new(control),
             known_series: KnownSeries::new(settings.known_series),
             recent_lines: RecentLines::default(),
+            clock: PushClock::start(),
             check_permits: ReadPermits::new(cores, RESERVED_CHECK_PERMITS),
             settings,
             limits,
@@ -366,7 +369,7 @@ impl Distributor {
         TranslatedPush { kind, sent_unit, body, payload, refused, .. }: TranslatedPush,
     ) -> Result<CheckedPush, PushError> {
         let signal = kind.format().signal();
-        let times = TimeRules::new(admitted.limits(), signal, sent_unit);
+        let times = TimeRules::new(self.clock.now(), admitted.limits(), signal, sent_unit);
         let shorter = ShorterRetentions::new(&admitted.limits().retention, signal, times.now_millis());
         let rules =
             CheckContext { admitted, known_series: &self.known_series, counters: &self.counters, times, shorter };

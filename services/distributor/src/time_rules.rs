@@ -5,7 +5,6 @@
 //! would be a recent time in another unit: rows that are really that old are very rare.
 
 use crate::discard::DiscardReason;
-use model::clock::unix_time;
 use model::{Signal, TimeRange};
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -75,20 +74,16 @@ pub struct TimeRules {
 }
 
 impl TimeRules {
-    pub fn new(limits: &TenantLimits, signal: Signal, sent: TimeUnit) -> TimeRules {
-        TimeRules::at_time(unix_time(), limits, signal, sent)
-    }
-
-    /// `now` is the time since 1970.
-    fn at_time(now: Duration, limits: &TenantLimits, signal: Signal, sent_unit: TimeUnit) -> TimeRules {
+    /// `now` has the earliest and the latest time since 1970 that it can be.
+    pub fn new(now: RangeInclusive<Duration>, limits: &TenantLimits, signal: Signal, sent_unit: TimeUnit) -> TimeRules {
         let stored_unit = TimeUnit::of_signal(signal);
         // `i64::MIN` and `i64::MAX` stand for times that do not fit, so they are never allowed.
         let unit = |nanos: i128| {
             (nanos / stored_unit.nanos()).clamp(i128::from(i64::MIN) + 1, i128::from(i64::MAX) - 1) as i64
         };
         let nanos = |duration: Duration| i128::try_from(duration.as_nanos()).unwrap_or(i128::MAX / 4);
-        let now = nanos(now);
-        let newest = limits.creation_grace.map_or(i128::MAX, |grace| now + nanos(grace));
+        let newest = limits.creation_grace.map_or(i128::MAX, |grace| nanos(*now.end()) + nanos(grace));
+        let now = nanos(*now.start());
         let oldest = limits.reject_old.map_or(i128::MIN, |age| now - nanos(age));
         TimeRules {
             allowed: TimeRange::new(unit(oldest), unit(newest)),
@@ -186,7 +181,21 @@ mod tests {
     const NOW: i64 = 1_797_757_000;
 
     fn rules(limits: &TenantLimits, signal: Signal, sent: TimeUnit) -> TimeRules {
-        TimeRules::at_time(Duration::from_secs(NOW as u64), limits, signal, sent)
+        let now = Duration::from_secs(NOW as u64);
+        TimeRules::new(now..=now, limits, signal, sent)
+    }
+
+    #[test]
+    fn after_a_jump_both_readings_of_the_clock_are_allowed() {
+        const DAY: u64 = 86_400;
+        let mut limits = TenantLimits::default();
+        limits.retention = limits.retention.with_period(Signal::Metrics, Duration::from_secs(DAY));
+        let [earlier, later] = [NOW as u64, NOW as u64 + 365 * DAY];
+        let now = Duration::from_secs(earlier)..=Duration::from_secs(later);
+        let rules = TimeRules::new(now, &limits, Signal::Metrics, TimeUnit::Milliseconds);
+
+        let seconds = [earlier - 2 * DAY, earlier, later, later + 2 * DAY];
+        assert_eq!(seconds.map(|second| rules.is_allowed(second as i64 * 1000)), [false, true, true, false]);
     }
 
     #[test]
