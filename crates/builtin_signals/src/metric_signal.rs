@@ -12,7 +12,7 @@ use metrics::{
     AdmissionLimits, AdmittedSamples, FrozenMetrics, MetricHead, MetricHeadView, MetricMerge, MetricPartReader,
     MetricStoreSettings, SampleRefusal,
 };
-use model::clock::unix_time;
+use model::clock::{unix_millis, unix_time};
 use model::{Matcher, Signal, TenantId};
 use signals::{
     AdmittedBatch, EmitReply, HeadContext, MergeRequest, PartContents, PayloadLocation, QueryResources, ShardHeadStats,
@@ -178,6 +178,7 @@ impl SignalStore for MetricSignal {
 fn admission_limits(limits: &TenantLimits, shards: u32) -> AdmissionLimits {
     AdmissionLimits {
         out_of_order_window: limits.out_of_order_window,
+        now_ms: Some(unix_millis()),
         series: limits.max_series,
         series_per_metric: limits.max_series_per_metric,
         shards,

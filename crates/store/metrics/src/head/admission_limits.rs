@@ -7,6 +7,9 @@ use std::time::Duration;
 pub struct AdmissionLimits {
     /// How much older than the newest sample of its series a sample may be. `None`: no limit.
     pub out_of_order_window: Option<Duration>,
+    /// The current time in Unix milliseconds. The window ends here at the latest, so that one sample from a wrong clock
+    /// does not make all following ones too old.
+    pub now_ms: Option<i64>,
     /// Maximum number of series of the tenant in all shards. `None`: no limit.
     pub series: Option<u64>,
     /// Maximum number of series per metric name in all shards. `None`: no limit.

@@ -9,7 +9,6 @@ use crate::registry::{RegistryEpoch, SeriesRegistry};
 use hashbrown::{HashMap, HashSet};
 use model::{Histogram, Labels, SeriesSamples, TenantId, TimeRange};
 use std::sync::Arc;
-use std::time::Duration;
 use wire::batch::BodyFormat;
 use wire::prometheus::{self, FloatSample, RemoteWriteVersion, RemovalKind, SampleRemoval, TimeSeries};
 
@@ -116,28 +115,16 @@ impl MetricHead {
         for (found, (ordinal, series)) in found.iter().zip(chunk) {
             match found {
                 SeriesStatus::Known(number, newest) => {
-                    self.admit_series(
-                        admission,
-                        Some((*number, *newest)),
-                        *ordinal,
-                        series,
-                        bounds.out_of_order_window,
-                    )?;
+                    self.admit_series(admission, Some((*number, *newest)), *ordinal, series, bounds)?;
                 }
                 SeriesStatus::Alias(number, newest) => {
                     admission.samples = None;
-                    self.admit_series(
-                        admission,
-                        Some((*number, *newest)),
-                        *ordinal,
-                        series,
-                        bounds.out_of_order_window,
-                    )?;
+                    self.admit_series(admission, Some((*number, *newest)), *ordinal, series, bounds)?;
                 }
                 // The head has no samples of it, but the batch may contradict itself.
                 SeriesStatus::New => {
                     admission.samples = None;
-                    self.admit_series(admission, None, *ordinal, series, bounds.out_of_order_window)?;
+                    self.admit_series(admission, None, *ordinal, series, bounds)?;
                 }
                 SeriesStatus::OverLimit(reason) => {
                     admission.samples = None;
@@ -155,7 +142,7 @@ impl MetricHead {
         known: Option<(u32, i64)>,
         ordinal: u32,
         series: &TimeSeries<'_>,
-        window: Option<Duration>,
+        bounds: &AdmissionLimits,
     ) -> Result<(), MetricStoreError> {
         let mut newest = known.map_or(i64::MIN, |(_, newest)| newest);
         let mut in_order = true;
@@ -178,7 +165,7 @@ impl MetricHead {
         if in_order {
             return Ok(());
         }
-        self.check_samples(admission, known, ordinal, series, window)
+        self.check_samples(admission, known, ordinal, series, bounds)
     }
 
     /// The slow path, for a series with a sample that is not newer than all before it.
@@ -188,13 +175,13 @@ impl MetricHead {
         known: Option<(u32, i64)>,
         ordinal: u32,
         series: &TimeSeries<'_>,
-        window: Option<Duration>,
+        bounds: &AdmissionLimits,
     ) -> Result<(), MetricStoreError> {
         let mut check = SampleCheck {
             admission,
             ordinal,
             series,
-            window,
+            bounds,
             newest: known.map_or(i64::MIN, |(_, newest)| newest),
             stored: known.map_or_else(SeriesSamples::default, |(number, _)| self.stored_near(number, series)),
             accepted: HashMap::new(),
@@ -236,7 +223,7 @@ struct SampleCheck<'a> {
     admission: &'a mut BatchAdmission,
     ordinal: u32,
     series: &'a TimeSeries<'a>,
-    window: Option<Duration>,
+    bounds: &'a AdmissionLimits,
     newest: i64,
     stored: SeriesSamples,
     /// The samples that passed so far, by time.
@@ -246,8 +233,9 @@ struct SampleCheck<'a> {
 impl SampleCheck<'_> {
     fn check_sample(&mut self, at: u32, time: i64, value: CheckedValue) {
         let newest = self.newest;
-        if let Some(window) = self.window
-            && time < newest.saturating_sub(i64::try_from(window.as_millis()).unwrap_or(i64::MAX))
+        let window_end = newest.min(self.bounds.now_ms.unwrap_or(i64::MAX));
+        if let Some(window) = self.bounds.out_of_order_window
+            && time < window_end.saturating_sub(i64::try_from(window.as_millis()).unwrap_or(i64::MAX))
         {
             return self.refuse(RefusalReason::TooOld, at, time, &value, || {
                 format!(

@@ -186,6 +186,19 @@ fn views_keep_their_samples() {
 }
 
 #[test]
+fn a_sample_from_the_future_does_not_make_current_ones_too_old() {
+    let head = MetricHead::new(MetricStoreSettings::default());
+    apply(&head, BodyFormat::PromV1, &[SentSeries::new(&up_labels("a")).float(9_000_000, 1.0)]);
+    let window = Some(Duration::from_secs(10));
+    let bounds = AdmissionLimits { out_of_order_window: window, now_ms: Some(100_000), ..AdmissionLimits::default() };
+    let count_refused = |time| {
+        let body = encode_body(BodyFormat::PromV1, &[SentSeries::new(&up_labels("a")).float(time, 1.0)], &[]);
+        head.admit(&TenantId::anonymous(), BodyFormat::PromV1, &body, &bounds).expect("admits").refused.len()
+    };
+    assert_eq!([100_000, 90_000, 89_999].map(count_refused), [0, 0, 1]);
+}
+
+#[test]
 fn conflicting_and_old_samples_are_refused() {
     let head = MetricHead::new(MetricStoreSettings::default());
     let tenant = TenantId::anonymous();
