@@ -71,6 +71,7 @@ pub fn advance_alerts(alerts: &mut AlertsByLabels, rule: &AlertingSpec, found: V
         }
     }
     alerts.retain(|labels, alert| {
+        alert.follow_clock(now);
         let course = &mut alert.progress;
         if seen.contains(labels) {
             course.keep_since = None;
@@ -104,6 +105,15 @@ impl RuleAlert {
     /// Restores an alert, without annotations.
     pub fn from_progress(progress: AlertProgress) -> RuleAlert {
         RuleAlert { progress, annotations: BTreeMap::new(), value: 0.0, sent_at: None }
+    }
+
+    /// Moves times that lie ahead to `now`. After the clock was set back, the alert would otherwise wait for them.
+    fn follow_clock(&mut self, now: i64) {
+        let AlertProgress { active_at, fired_at, resolved_at, keep_since, .. } = &mut self.progress;
+        for time in [fired_at, resolved_at, keep_since].into_iter().flatten().chain([active_at]) {
+            *time = now.min(*time);
+        }
+        self.sent_at.take_if(|sent_at| *sent_at > now);
     }
 
     pub fn size_bytes(&self) -> usize {

@@ -15,6 +15,7 @@
 mod alert_store;
 mod budget;
 mod checkpoint;
+mod clock_change;
 mod gates;
 mod inhibition_index;
 mod log_entry;
@@ -97,8 +98,8 @@ impl DispatchState {
     /// Call this after a time in which senders could not post. Alerts that were firing get their whole lifetime again,
     /// so that a failover resolves nothing.
     pub fn resume(&mut self, now: i64) {
+        self.follow_clock(now);
         self.alerts.renew_firing(now);
-        self.active_at = now;
     }
 
     /// Removes a member from an entry, and its alert if nothing else needs it.
@@ -127,7 +128,7 @@ impl DispatchState {
 
     /// Ends the alerts whose time is over, and forgets those that have been resolved for longer than `retention_ms`.
     fn expire_alerts(&mut self, retention_ms: i64, now: i64) {
-        self.active_at = now;
+        self.follow_clock(now);
         while let Some(fingerprint) = self.alerts.end_next(now) {
             self.remove_if_over(fingerprint);
         }

@@ -75,3 +75,18 @@ fn values_and_annotations_are_updated() {
     let alert = &alerts[&labels];
     assert_eq!((alert.value, alert.annotations["s"].as_str(), alert.progress.active_at), (1.0, "new", 0));
 }
+
+#[test]
+fn an_alert_fires_and_is_sent_after_the_clock_was_ahead() {
+    let minute = Duration::from_secs(60);
+    let rule = AlertingSpec { hold_duration: minute, keep_firing_for: Duration::ZERO, annotations: BTreeMap::new() };
+    let labels = Labels::from_pairs([("alertname", "A")]);
+    let mut alerts = AlertsByLabels::new();
+    let mut is_sent_at = |minutes: i64| {
+        let now = minutes * 60_000;
+        advance_alerts(&mut alerts, &rule, vec![(labels.clone(), BTreeMap::new(), 1.0)], now);
+        let due = alerts.values_mut().find(|alert| alert.is_due(now, minute));
+        due.map(|alert| alert.sent_at = Some(now)).is_some()
+    };
+    assert_eq!([500_000, 0, 1, 500_000, 2].map(&mut is_sent_at), [false, false, true, true, true]);
+}

@@ -38,6 +38,11 @@ impl CheckpointSaver {
         (self.saved != Some(revision)).then_some(self.earliest_at)
     }
 
+    /// Ends the wait for the next save, which a clock that was set back would prolong.
+    pub fn end_wait(&mut self) {
+        self.earliest_at = 0;
+    }
+
     /// A state for which the tenant has no room counts as saved, although that is an error.
     pub async fn save(
         &mut self,

@@ -43,7 +43,8 @@ impl DocumentSignal {
     }
 }
 
-/// Finds the times in which a slot took no posts, because its lease had run out or the process was stopped.
+/// Finds the times in which a slot took no posts, because its lease had run out or the process was stopped. A jump
+/// of the clock in either direction counts as one.
 #[derive(Default)]
 pub struct SlotHeartbeat(Mutex<HeartbeatTimes>);
 
@@ -57,7 +58,7 @@ impl SlotHeartbeat {
     /// Call this while the lease is valid. Returns the end of the last outage, or the time of the first call.
     pub fn beat(&self, now: i64) -> i64 {
         let mut times = lock(&self.0);
-        if now - std::mem::replace(&mut times.beat_at, now) > MAX_HEARTBEAT_GAP_MS {
+        if (now - std::mem::replace(&mut times.beat_at, now)).abs() > MAX_HEARTBEAT_GAP_MS {
             times.resumed_at = now;
         }
         times.resumed_at
@@ -71,7 +72,7 @@ mod tests {
     #[test]
     fn only_a_long_gap_is_an_outage() {
         let heartbeat = SlotHeartbeat::default();
-        let resumed = [100, 102, 111, 130, 132].map(|second| heartbeat.beat(second * 1000) / 1000);
-        assert_eq!(resumed, [100, 100, 100, 130, 130]);
+        let resumed = [100, 102, 111, 130, 132, 131, 50].map(|second| heartbeat.beat(second * 1000) / 1000);
+        assert_eq!(resumed, [100, 100, 100, 130, 130, 130, 50]);
     }
 }

@@ -188,6 +188,7 @@ impl TenantDispatchTask {
         }
         self.state.share_gates(self.context.services.gates.for_tenant(self.context.tenant.as_str()));
         self.plan_at = Some(now);
+        self.saver.end_wait();
         run_blocking(|| {
             self.state.resume(resumed_at);
             // The previous ruler may have sent what is due without logging it. A plan marks that as owed, so that the

@@ -74,7 +74,9 @@ impl ApplicationRecorder {
         due.retain(|tenant| done_seconds(tenant) < until_seconds);
         // Those that the last round did not reach come first.
         due.sort_by_key(done_seconds);
-        if due.is_empty() || now < shares.claimed_until {
+        // A claim that reaches much further was made by a wrong clock.
+        let is_claimed = (1..=2 * MEASURE_TIMEOUT.as_secs().cast_signed()).contains(&(shares.claimed_until - now));
+        if due.is_empty() || is_claimed {
             return Ok(!due.is_empty());
         }
         shares.claimed_until = now + MEASURE_TIMEOUT.as_secs().cast_signed();

@@ -37,7 +37,7 @@ impl DispatchState {
     pub fn decode(text: &str, now: i64) -> Option<DispatchState> {
         let json = zstd::decode_all(&*BASE64_STANDARD.decode(text).ok()?).ok()?;
         let DispatchCheckpoint { alerts, log, active_at } = serde_json::from_slice(&json).ok()?;
-        let mut state = DispatchState { unsaved_until: now + UNSAVED_ALERT_RETENTION_MS, ..DispatchState::default() };
+        let mut state = DispatchState { active_at, ..DispatchState::default() };
         for (fingerprint, StoredAlert { tracked, has_own_end, .. }) in alerts {
             state.alerts.insert(fingerprint, StoredAlert::new(tracked, has_own_end), active_at);
         }
@@ -45,6 +45,7 @@ impl DispatchState {
             state.log.insert(key, entry);
         }
         state.resume(now);
+        state.unsaved_until = now + UNSAVED_ALERT_RETENTION_MS;
         Some(state)
     }
 }
