@@ -4,13 +4,13 @@ use crate::compactor::Compactor;
 use crate::counters::CompactorTotals;
 use crate::error::CompactorError;
 use crate::merge_progress::MergeStatus;
-use crate::retention::expired_objects;
+use crate::retention::{HeldRows, expired_objects};
 use crate::tenant_deletion;
-use axum::Router;
 use axum::extract::{Query, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
+use axum::{Extension, Router};
 use catalog::Catalog;
 use integrity::CatalogObject;
 use model::clock::unix_millis;
@@ -18,13 +18,16 @@ use model::{Signal, TenantId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tenancy::RequestCaller;
 
-/// Returns the routes `/catalog`, `/compactor/status`, `/compactor/expired`, and Mimir's routes for deleting a tenant.
+/// Returns the route `/catalog` and those under `/compactor`. The two for deleting a tenant are Mimir's.
 pub fn router(compactor: Compactor) -> Router {
     Router::new()
         .route("/catalog", get(list_objects))
         .route("/compactor/status", get(compactor_status))
         .route("/compactor/expired", get(list_expired))
+        .route("/compactor/held", get(list_held_rows))
+        .route("/compactor/confirm", post(confirm_expiry))
         .route("/compactor/delete_tenant", post(tenant_deletion::delete_tenant))
         .route("/compactor/delete_tenant_status", get(tenant_deletion::deletion_status))
         .with_state(compactor)
@@ -132,7 +135,7 @@ struct ExpiredObject {
     tenants: Vec<TenantId>,
 }
 
-/// Answers with the objects that the next maintenance removes from the catalog, or would remove with another retention.
+/// Answers with the objects in which all rows have expired, or would have with another retention. Some may be held.
 /// Expired rows in objects that also have newer rows are removed when these objects are merged.
 async fn list_expired(State(compactor): State<Compactor>, Query(wanted): Query<ExpiredParams>) -> Response {
     let periods = match wanted.parse_periods() {
@@ -161,6 +164,32 @@ async fn list_expired(State(compactor): State<Compactor>, Query(wanted): Query<E
         });
         segments.chain(blocks).filter(|object| object.tenants.iter().any(&is_asked)).collect::<Vec<_>>()
     }))
+}
+
+/// A misspelt parameter must not extend a confirmation to all tenants.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct HeldParams {
+    tenant: Option<TenantId>,
+}
+
+/// Answers with the rows that wait for `compactor.retention_delay`.
+async fn list_held_rows(State(compactor): State<Compactor>, Query(params): Query<HeldParams>) -> Response {
+    let held = async { compactor.merger.retention.held_rows(&compactor.read_catalog().await?).await };
+    let is_asked = |held: &HeldRows| params.tenant.as_ref().is_none_or(|asked| *asked == held.tenant);
+    json_response(held.await.map(|held| Vec::from_iter(held.into_iter().filter(is_asked))))
+}
+
+/// Ends that wait, and answers with the rows that will now be destroyed.
+async fn confirm_expiry(
+    State(compactor): State<Compactor>,
+    Extension(caller): Extension<RequestCaller>,
+    Query(params): Query<HeldParams>,
+) -> Response {
+    let only = params.tenant.as_ref();
+    let tenants = only.map_or("all tenants", TenantId::as_str);
+    telemetry::audit("early expiry confirmed", caller.name(), format_args!("rows of {tenants}"));
+    json_response(async { compactor.merger.retention.confirm(&compactor.read_catalog().await?, only).await }.await)
 }
 
 pub fn json_response<T: Serialize>(result: Result<T, CompactorError>) -> Response {

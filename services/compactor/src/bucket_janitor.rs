@@ -7,14 +7,13 @@ use crate::error::CompactorError;
 use crate::lease::{self, HeldLease};
 use crate::merger::BlockMerger;
 use crate::orphans::{self, UnnamedObjects};
-use crate::retention;
+use crate::retention::{RetentionLedger, expired_objects};
 use crate::shard_heads;
 use crate::tenant_deletion::find_missing_request;
 use crate::tenant_removal::TenantRemovals;
 use catalog::object_name::OBJECT_FOLDERS;
 use catalog::{Catalog, CatalogCommand, CatalogReply};
 use mesh::ShardDirectory;
-use model::clock::unix_millis;
 use node::StopSignal;
 use objects::ListedObject;
 use std::collections::{HashMap, HashSet};
@@ -97,19 +96,23 @@ impl BucketJanitor {
     async fn maintain_once(&mut self, lease: &HeldLease) -> Result<(), CompactorError> {
         // The catalog must not change on account of what a wrong bucket has or lacks.
         self.merger.store.check_owner().await?;
-        self.remove_expired(lease).await?;
+        let catalog = self.current_catalog(lease).await?;
+        let ledger = self.merger.retention.record(&catalog).await?;
+        self.remove_expired(lease, &catalog, &ledger).await?;
         self.save_catalog(lease).await?;
         self.sweep_orphans(lease).await?;
         let reported = self.save_usage(lease).await;
-        self.finish_deletes(lease).await.and(reported)
+        self.finish_deletes(lease, &ledger).await.and(reported)
     }
 
-    async fn remove_expired(&self, lease: &HeldLease) -> Result<(), CompactorError> {
-        let BlockMerger { control, limits, .. } = &*self.merger;
-        let catalog = self.current_catalog(lease).await?;
-        let mut names = retention::expired_objects(&catalog, unix_millis(), |tenant| {
-            limits.tenant_limits(tenant).retention.clone()
-        });
+    async fn remove_expired(
+        &self,
+        lease: &HeldLease,
+        catalog: &Catalog,
+        ledger: &RetentionLedger,
+    ) -> Result<(), CompactorError> {
+        let control = &self.merger.control;
+        let mut names = expired_objects(catalog, ledger.expiry_time_ms(), |tenant| ledger.rules(tenant).retention());
         names.retain(|name| !catalog.is_being_merged(name));
         for page in names.chunks(MAX_REMOVED_PER_COMMAND) {
             match control.propose(&CatalogCommand::Remove { names: page.to_vec(), epoch: Some(lease.epoch) }).await? {
@@ -126,11 +129,11 @@ impl BucketJanitor {
 
     /// Finishes the delete requests that have no rows left. Heads are checked first, because the catalog lists the rows
     /// that they have flushed by then.
-    async fn finish_deletes(&mut self, lease: &HeldLease) -> Result<(), CompactorError> {
+    async fn finish_deletes(&mut self, lease: &HeldLease, ledger: &RetentionLedger) -> Result<(), CompactorError> {
         let merger = self.merger.clone();
         let BlockMerger { control, settings, .. } = &*merger;
         let catalog = self.current_catalog(lease).await?;
-        let due = DueDeletes::new(catalog.deletes(), unix_millis(), settings.delete_delay);
+        let due = DueDeletes::new(catalog.deletes(), |request| ledger.is_due(request, settings.delete_delay));
         if due.is_empty() {
             self.removals = TenantRemovals::default();
             return Ok(());

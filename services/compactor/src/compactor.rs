@@ -7,6 +7,7 @@ use crate::error::CompactorError;
 use crate::merge_loop::MergeLoop;
 use crate::merge_progress::MergeStatus;
 use crate::merger::BlockMerger;
+use crate::retention::RetentionGuard;
 use crate::settings::CompactorSettings;
 use catalog::{Catalog, CatalogCommand, CatalogReply};
 use mesh::ShardDirectory;
@@ -39,14 +40,24 @@ impl Compactor {
     ) -> Compactor {
         let settings = Arc::new(settings);
         let control = ControlGroup::new(directory.control_link());
-        let merger =
-            BlockMerger { settings, signals, control, store, scratch, limits, compute, progress: Default::default() };
+        let retention =
+            RetentionGuard::new(settings.clone(), signals.clone(), limits.clone(), directory.clone(), store.clone());
+        let progress = Default::default();
+        let merger = BlockMerger { settings, signals, control, store, scratch, limits, retention, compute, progress };
         Compactor { merger: Arc::new(merger), directory, counts: Arc::default() }
     }
 
-    /// Runs until the process stops. Starts after one interval, so that a process that restarts repeatedly causes no
-    /// load.
-    pub async fn run(self, mut stopping: StopSignal) {
+    /// Runs until the process stops.
+    pub async fn run(self, stopping: StopSignal) {
+        let merger = self.merger.clone();
+        tokio::select! {
+            () = merger.retention.watch_held_rows(&merger.control) => {}
+            () = self.merge_and_maintain(stopping) => {}
+        }
+    }
+
+    /// Starts after one interval, so that a process that restarts repeatedly causes no load.
+    async fn merge_and_maintain(self, mut stopping: StopSignal) {
         tokio::select! {
             () = stopping.wait() => return,
             () = tokio::time::sleep(self.merger.settings.interval) => {}
@@ -91,5 +102,6 @@ impl Compactor {
     /// Writes this compactor's metrics.
     pub fn write_metrics(&self, out: &mut Exposition) {
         self.counts.write_metrics(out);
+        self.merger.retention.write_metrics(out);
     }
 }

@@ -2,12 +2,13 @@
 //! the catalog and the time.
 
 use crate::due_sampling::DueSampling;
+use crate::retention::RetentionLedger;
+use crate::settings::CompactorSettings;
 use catalog::{BlockEntry, Catalog, MergeInputs, SegmentEntry};
 use deletes::{DeleteRequest, DeleteRequests};
-use model::{Signal, TenantId};
+use model::{PerSignal, Signal, TenantId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 use tenancy::RetentionSettings;
 
 /// Open delete requests that are old enough to rewrite objects without their rows.
@@ -16,22 +17,31 @@ pub struct DueDeletes {
     requests: BTreeMap<TenantId, Vec<Arc<DeleteRequest>>>,
     /// Rows that have passed a shorter retention, as delete requests.
     expired: BTreeMap<TenantId, Vec<Arc<DeleteRequest>>>,
+    /// The oldest times within the retention.
+    oldest_kept: BTreeMap<TenantId, PerSignal<i64>>,
     pub sampling: DueSampling,
 }
 
 impl DueDeletes {
-    /// `now` is in Unix milliseconds.
-    pub fn new(deletes: &DeleteRequests, now: i64, delay: Duration) -> DueDeletes {
+    /// Returns all that the ledger allows to destroy.
+    pub fn from_ledger(catalog: &Catalog, ledger: &RetentionLedger, settings: &CompactorSettings) -> DueDeletes {
+        let now = ledger.expiry_time_ms();
+        let sampling = DueSampling::new(catalog, now, settings.segment_age, |tenant, signal| {
+            ledger.rules(tenant).of_signal(signal).sampling()
+        });
+        let due = DueDeletes::new(catalog.deletes(), |request| ledger.is_due(request, settings.delete_delay));
+        DueDeletes { sampling, ..due.with_retention(catalog, now, |tenant| ledger.rules(tenant).retention()) }
+    }
+
+    pub fn new(deletes: &DeleteRequests, is_due: impl Fn(&DeleteRequest) -> bool) -> DueDeletes {
         let mut requests: BTreeMap<TenantId, Vec<Arc<DeleteRequest>>> = BTreeMap::new();
-        // Use the absolute difference, so that a wrong clock does not delay a request for years.
-        let is_due = |request: &DeleteRequest| u128::from(now.abs_diff(request.created)) >= delay.as_millis();
         for (tenant, request) in deletes.open_requests().filter(|(_, request)| is_due(request)) {
             requests.entry(tenant.clone()).or_default().push(request.clone());
         }
         DueDeletes { requests, ..DueDeletes::default() }
     }
 
-    /// Adds the rows that have passed a shorter retention. `now` is in Unix milliseconds.
+    /// Adds the rows that have passed a retention. `now` is in Unix milliseconds.
     pub fn with_retention(
         self,
         catalog: &Catalog,
@@ -39,15 +49,24 @@ impl DueDeletes {
         retention: impl Fn(&TenantId) -> RetentionSettings,
     ) -> DueDeletes {
         let mut expired = BTreeMap::new();
+        let mut oldest_kept = BTreeMap::new();
         for tenant in catalog.tenants() {
             let retention = retention(tenant);
+            let oldest_times = Signal::all().map(|signal| (signal, retention.oldest_time(signal, now)));
+            oldest_kept.insert(tenant.clone(), oldest_times.collect());
+
             let all = Signal::all().flat_map(|signal| delete_filter::expired_requests(&retention, signal, now));
             let all: Vec<Arc<DeleteRequest>> = all.map(Arc::new).collect();
             if !all.is_empty() {
                 expired.insert(tenant.clone(), all);
             }
         }
-        DueDeletes { expired, ..self }
+        DueDeletes { expired, oldest_kept, ..self }
+    }
+
+    /// Merges leave out the rows before this time, which is in the signal's unit.
+    pub fn oldest_kept(&self, tenant: &TenantId, signal: Signal) -> i64 {
+        self.oldest_kept.get(tenant).and_then(|times| times.get(signal).copied()).unwrap_or(i64::MIN)
     }
 
     pub fn is_empty(&self) -> bool {
@@ -139,9 +158,9 @@ fn request_covers_block(block: &BlockEntry, tenant: &TenantId, request: &DeleteR
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::CompactorSettings;
     use crate::test_catalogs::{catalog_with, replace_by_block, segment_entry, test_planner};
     use catalog::{CatalogCommand, CatalogReply, ObjectName};
+    use std::time::Duration;
     use tenancy::ShorterRetention;
 
     fn request_delete(catalog: &mut Catalog, tenant: &str, signal: Signal, start: i64, end: i64, created: i64) -> u64 {
@@ -155,8 +174,8 @@ mod tests {
     }
 
     /// Returns the names of the objects that are rewritten next, at time 1000.
-    fn next_job_names(catalog: &Catalog, delay: u64) -> Vec<String> {
-        let due = Arc::new(DueDeletes::new(catalog.deletes(), 1000, Duration::from_millis(delay)));
+    fn next_job_names(catalog: &Catalog, delay: i64) -> Vec<String> {
+        let due = Arc::new(DueDeletes::new(catalog.deletes(), |request| request.created + delay <= 1000));
         let settings = CompactorSettings { segment_age: Duration::ZERO, ..CompactorSettings::default() };
         test_planner(catalog, &settings, 1000, &due).next_job().map(|job| job.names()).unwrap_or_default()
     }
@@ -184,7 +203,7 @@ mod tests {
                         .encode(),
                 );
             }
-            let due = DueDeletes::new(catalog.deletes(), now, Duration::ZERO).with_retention(&catalog, now, kept);
+            let due = DueDeletes::new(catalog.deletes(), |_| true).with_retention(&catalog, now, kept);
             let settings = CompactorSettings::default();
             let due = Arc::new(due);
             let found =
@@ -236,7 +255,7 @@ mod tests {
         assert!(!has_rows_left(&catalog, &tenant, &catalog.deletes().tenant_requests(&tenant)[0]));
         // A block merged from it must record that too, or it would be rewritten again.
         let again = MergeInputs::from_names(&catalog, &["new".to_owned()]).expect("it is there");
-        let due = DueDeletes::new(catalog.deletes(), 1000, Duration::ZERO);
+        let due = DueDeletes::new(catalog.deletes(), |_| true);
         assert_eq!(due.requests_for(&again, Signal::Logs, &tenant).len(), 1);
         // A request that was cancelled meanwhile is not applied.
         let cancel = ::deletes::DeleteCommand::Cancel { tenant, signal: Signal::Logs, request: version, force: false };

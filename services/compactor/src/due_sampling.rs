@@ -51,8 +51,10 @@ impl DueSampling {
     }
 
     pub fn is_due(&self, block: &BlockEntry) -> bool {
-        // The time of the flush counts too, so that one row from a wrong clock does not spare a block for years.
-        let newest = block.max.div_euclid(block.signal.units_per_milli()).min(block.created);
+        // A row from the future must not spare a block for years, so the time of the flush stands in for it. A flush
+        // before all of its rows was timed by a wrong clock itself.
+        let [oldest, newest] = [block.min, block.max].map(|time| time.div_euclid(block.signal.units_per_milli()));
+        let newest = if newest > self.now && block.created >= oldest { block.created } else { newest };
         // Until then, rows that must be kept together with its own can still arrive.
         let min_age = |rule: SamplingRule| rule.after.max(rule.reach.saturating_add(self.flush_margin));
         let is_old = |rule: SamplingRule| newest < self.now.saturating_sub(to_millis(min_age(rule)));
@@ -107,7 +109,7 @@ mod tests {
     fn inputs_of(blocks: &[(i64, i64, u64)]) -> MergeInputs {
         let entry = test_catalog().blocks().next().expect("a block").clone();
         let to_block = |&(max, created, version): &(i64, i64, u64)| {
-            Arc::new(BlockEntry { min: max, max, created, shortened: vec![version], ..(*entry).clone() })
+            Arc::new(BlockEntry { min: max.min(800), max, created, shortened: vec![version], ..(*entry).clone() })
         };
         MergeInputs { segments: Vec::new(), blocks: blocks.iter().map(to_block).collect() }
     }
@@ -121,6 +123,8 @@ mod tests {
         check(&[(899, 950, 0)], Some(true));
         check(&[(900, 950, 0)], None);
         check(&[(i64::MAX, 899, 0)], Some(true));
+        check(&[(900, 0, 0)], None);
+        check(&[(1001, 0, 0)], None);
         check(&[(899, 899, 7)], Some(false));
         check(&[(899, 899, 6)], Some(true));
         check(&[(899, 899, 7), (899, 899, 0)], Some(true));

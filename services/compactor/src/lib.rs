@@ -4,9 +4,10 @@
 //! in reading order:
 //!
 //! - `lease` acquires the leases. Every change of the catalog carries the epoch of a lease.
+//! - `retention` decides which rows may be destroyed, for merges and the maintenance alike.
 //! - `merge_planner` selects the objects to merge, `merge_loop` acquires a lease on them unless one of the
 //!   `peer_merges` includes them, and `merger` merges them.
-//! - `bucket_janitor` runs the maintenance: `retention` finds expired objects, `due_deletes` finds objects with deleted
+//! - `bucket_janitor` runs the maintenance: it removes expired objects, `due_deletes` finds objects with deleted
 //!   rows, `orphans` finds objects to delete, and `repair` verifies merged blocks before their inputs are deleted.
 //! - `api` reports the state and `counters` the metrics.
 

@@ -1,6 +1,7 @@
 //! Merges objects repeatedly, concurrently with other compactors: each merge needs a lease on its inputs.
 
 use crate::counters::CompactorCounters;
+use crate::due_deletes::DueDeletes;
 use crate::error::CompactorError;
 use crate::lease::{self, HeldLease, LeaseResult};
 use crate::merge_planner::{MergeJob, MergePlanner};
@@ -96,7 +97,8 @@ impl MergeLoop {
                 tracing::warn!(epoch = gone.epoch, "lease of a failed compactor ended");
                 self.peer_merges.remove(&gone);
             }
-            let Some(job) = node::run_blocking(|| self.plan_job(&catalog)) else { return Ok(None) };
+            let due = merger.due_deletes(&catalog).await?;
+            let Some(job) = node::run_blocking(|| self.plan_job(&catalog, &due)) else { return Ok(None) };
             // In a wrong bucket, the inputs would be missing, or be other objects of the same names.
             merger.store.check_owner().await?;
             match lease::acquire_merge_lease(control, ttl, job.names()).await? {
@@ -107,24 +109,14 @@ impl MergeLoop {
         }
     }
 
-    fn plan_job(&self, catalog: &Catalog) -> Option<MergeJob> {
+    fn plan_job(&self, catalog: &Catalog, due: &Arc<DueDeletes>) -> Option<MergeJob> {
         let BlockMerger { settings, limits, .. } = &*self.merger;
-        let due = self.merger.due_deletes(catalog);
         let kept = |tenant: &TenantId, signal| limits.tenant_limits(tenant).retention.period(signal);
         let unmergeable = &self.unmergeable;
         let leased = &self.peer_merges.inputs();
         let signals: &Vec<_> = &self.merger.signals.signals().collect();
-        MergePlanner {
-            catalog,
-            settings,
-            signals,
-            now: unix_millis(),
-            unmergeable,
-            leased,
-            due: &due,
-            retention: &kept,
-        }
-        .next_job()
+        MergePlanner { catalog, settings, signals, now: unix_millis(), unmergeable, leased, due, retention: &kept }
+            .next_job()
     }
 
     /// Runs a job. If its inputs cannot be read, it is not tried again.
@@ -133,7 +125,7 @@ impl MergeLoop {
         let signal = job.signal;
         let level = job.inputs.level();
         let span = task_span!(TaskFrequency::Rare, "merge", %signal, level, error = Empty);
-        let merged = self.merger.run_job(job, unix_millis(), lease).instrument(span.clone()).await;
+        let merged = self.merger.run_job(job, lease).instrument(span.clone()).await;
         span.record("error", merged.as_ref().err().map(display));
         match merged {
             Ok(done) => {

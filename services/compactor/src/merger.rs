@@ -2,17 +2,17 @@
 
 use crate::control_group::ControlGroup;
 use crate::due_deletes::DueDeletes;
-use crate::due_sampling::{DueSampling, MergeSampling, find_neighbours};
+use crate::due_sampling::{MergeSampling, find_neighbours};
 use crate::error::CompactorError;
 use crate::lease::HeldLease;
 use crate::merge_planner::MergeJob;
 use crate::merge_progress::{MergeProgress, ProgressGuard};
+use crate::retention::RetentionGuard;
 use crate::settings::CompactorSettings;
 use block::{BlockMeta, PartSections, SegmentReader, TenantPart};
 use bytes::Bytes;
 use catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, ObjectName, RowPlace};
 use deletes::DeleteRequest;
-use model::clock::unix_millis;
 use model::{TenantId, TimeRange};
 use node::{ComputePools, WorkKind};
 use objects::ObjectStorage;
@@ -36,6 +36,7 @@ pub struct BlockMerger {
     /// A folder for temporary copies of inputs, used if the object store is remote.
     pub scratch: PathBuf,
     pub limits: Arc<LimitTable>,
+    pub retention: RetentionGuard,
     pub compute: ComputePools,
     pub progress: MergeProgress,
 }
@@ -53,26 +54,20 @@ pub struct MergeSummary {
 }
 
 impl BlockMerger {
-    /// Returns the requests whose rows are left out of merges.
-    pub fn due_deletes(&self, catalog: &Catalog) -> Arc<DueDeletes> {
-        let due = DueDeletes::new(catalog.deletes(), unix_millis(), self.settings.delete_delay);
-        let retention = |tenant: &TenantId| self.limits.tenant_limits(tenant).retention.clone();
-        let mut due = due.with_retention(catalog, unix_millis(), retention);
-        due.sampling = DueSampling::new(catalog, unix_millis(), self.settings.segment_age, |tenant, signal| {
-            self.signals.get(signal).ok()?.sampling_rule(&self.limits.tenant_limits(tenant))
-        });
-        Arc::new(due)
+    /// Returns which rows are left out of merges.
+    pub async fn due_deletes(&self, catalog: &Catalog) -> Result<Arc<DueDeletes>, CompactorError> {
+        let ledger = self.retention.current(catalog).await?;
+        Ok(Arc::new(node::run_blocking(|| DueDeletes::from_ledger(catalog, &ledger, &self.settings))))
     }
 
-    /// Runs a job. If it fails, it leaves only unreferenced objects, which are deleted later. `now` is in Unix
-    /// milliseconds.
-    pub async fn run_job(&self, job: &MergeJob, now: i64, lease: &HeldLease) -> Result<MergeSummary, CompactorError> {
+    /// Runs a job. If it fails, it leaves only unreferenced objects, which are deleted later.
+    pub async fn run_job(&self, job: &MergeJob, lease: &HeldLease) -> Result<MergeSummary, CompactorError> {
         let progress = self.progress.begin(job, lease.epoch);
         let inputs = Arc::new(self.open_inputs(job).instrument(child_span!("open inputs")).await?);
         let mut added = Vec::new();
         let mut without = Vec::new();
         for tenant in job.inputs.tenants() {
-            let oldest = self.limits.tenant_limits(tenant).retention.oldest_time(job.signal, now);
+            let oldest = job.due.oldest_kept(tenant, job.signal);
             progress.set_tenant(tenant);
             if !job.due.deletes_everything(&job.inputs, job.signal, tenant) {
                 let span = child_span!("merge tenant", %tenant);
@@ -157,8 +152,8 @@ impl BlockMerger {
         let signal = self.signals.get(job.signal).map_err(CompactorError::UnknownSignal)?.clone();
         let limits = self.limits.tenant_limits(tenant);
         // A repair reads the sources of its blocks, which may not be sampled. The limits may have changed since the plan.
-        let is_valid =
-            |sampling: &MergeSampling| job.sources.is_none() && signal.sampling_rule(&limits) == Some(sampling.rule);
+        let version = signal.sampling_rule(&limits).map(|rule| rule.version);
+        let is_valid = |sampling: &MergeSampling| job.sources.is_none() && version == Some(sampling.rule.version);
         let sampling = job.due.sampling.for_merge(&job.inputs).filter(is_valid);
         let sampling_neighbours = match sampling {
             Some(MergeSampling { rule, is_needed: true }) => self.open_neighbours(job, tenant, rule.reach).await?,

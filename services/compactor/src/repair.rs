@@ -7,7 +7,6 @@ use crate::merger::BlockMerger;
 use catalog::{Catalog, MergeInputs, MergeRecord};
 use integrity::{IntegrityError, LoadedObject};
 use model::TenantId;
-use model::clock::unix_millis;
 use node::WorkKind;
 
 /// The result of verifying the blocks of one merge.
@@ -76,12 +75,13 @@ impl BlockMerger {
         let gone = |_| CompactorError::InputsGone { version: catalog.version() };
         let inputs = MergeInputs::from_names(catalog, names).map_err(gone)?;
         let Some(signal) = inputs.signals().into_iter().next() else { return Ok(0) };
+        let due = self.due_deletes(catalog).await?;
         let lease = match lease::acquire_merge_lease(&self.control, self.settings.lease, names.to_vec()).await? {
             LeaseResult::Acquired(lease) => lease,
             LeaseResult::HeldByOther(_) | LeaseResult::InputsGone { .. } => return Ok(0),
         };
-        let job = MergeJob { signal, inputs, due: self.due_deletes(catalog), sources: Some(record.of.clone()) };
-        let done = lease.run_while_held(self.run_job(&job, unix_millis(), &lease)).await?;
+        let job = MergeJob { signal, inputs, due, sources: Some(record.of.clone()) };
+        let done = lease.run_while_held(self.run_job(&job, &lease)).await?;
         tracing::warn!(%tenant, damaged = ?names, blocks = done.blocks, rows = done.rows, "damaged blocks rebuilt");
         Ok(done.blocks)
     }

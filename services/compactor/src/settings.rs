@@ -21,6 +21,10 @@ pub struct CompactorSettings {
     /// can be cancelled during this time.
     #[serde(with = "settings::duration")]
     pub delete_delay: Duration,
+    /// How long rows are only hidden if they expire sooner than before, because a retention or the sampling was changed
+    /// or the clock has jumped. Taking the change back during this time brings them back. 0 destroys them at once.
+    #[serde(with = "settings::duration")]
+    pub retention_delay: Duration,
     /// The minimum number of segments, or of blocks of one tenant and level, in a merge while more may follow. Higher
     /// values cause fewer merges and leave more objects for queries to read. It must be at least 2.
     pub fan_in: usize,
@@ -50,6 +54,7 @@ impl Default for CompactorSettings {
             grace: Duration::from_secs(60 * 60),
             segment_age: Duration::from_secs(60 * 60),
             delete_delay: Duration::from_secs(60 * 60),
+            retention_delay: Duration::from_secs(48 * 60 * 60),
             fan_in: 8,
             window: Duration::from_secs(24 * 60 * 60),
             block_bytes: ByteSize::mib(512),

@@ -101,6 +101,11 @@ impl LimitOverrides {
         &self.defaults
     }
 
+    /// The tenants that are named under `tenants`.
+    pub fn tenants(&self) -> impl Iterator<Item = &TenantId> {
+        self.tenants.keys()
+    }
+
     /// Sets a tenant's own limits by field name. Unknown names and invalid values are errors that name the limit.
     pub fn set(&mut self, tenant: TenantId, own: Map<String, Value>) -> Result<(), String> {
         let limits = merge_limits(&self.defaults, &own).map_err(|e| format!("limits of tenant {tenant}: {e}"))?;
@@ -214,6 +219,11 @@ impl LimitTable {
     pub fn tenant_limits(&self, tenant: &TenantId) -> Arc<TenantLimits> {
         let resolved = self.resolved.load();
         Arc::clone(resolved.tenants.get(tenant).unwrap_or(&resolved.defaults))
+    }
+
+    /// The current limits of tenants without their own. Every change of the table replaces this `Arc`.
+    pub fn default_limits(&self) -> Arc<TenantLimits> {
+        Arc::clone(&self.resolved.load().defaults)
     }
 
     /// The tenants that have limits of their own or a template.

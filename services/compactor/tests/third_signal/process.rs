@@ -86,6 +86,7 @@ impl ToyProcess {
             grace: Duration::ZERO,
             segment_age: Duration::ZERO,
             delete_delay: Duration::ZERO,
+            retention_delay: Duration::ZERO,
             fan_in: 2,
             // No window ends during a test.
             window: Duration::from_hours(1_000_000),

@@ -1,0 +1,199 @@
+//! Keeps the ledger in the bucket, as JSON in one zstd frame with a checksum.
+//!
+//! The janitor writes it at each maintenance. Everyone else brings a copy up to date and drops it after use, so a
+//! compactor whose settings differ from the janitor's destroys only what both allow. If two writes race, a wait gets
+//! longer.
+
+use super::held_rows::{HeldRows, find_held_rows};
+use super::ledger::{LedgerInputs, RetentionLedger};
+use super::rules::ConfiguredRules;
+use crate::control_group::ControlGroup;
+use crate::error::CompactorError;
+use crate::settings::CompactorSettings;
+use catalog::Catalog;
+use integrity::IntegrityError;
+use integrity::compression::{compress_json, decompress};
+use mesh::ShardDirectory;
+use model::TenantId;
+use node::ClockJumpLimits;
+use objects::{ObjectStorage, ObjectStorageError};
+use signals::SignalRegistry;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use telemetry::Exposition;
+use tenancy::LimitTable;
+use tokio::time::Instant;
+
+const LEDGER_NAME: &str = "retention/ledger.json.zst";
+/// How soon changed limits show in the metrics.
+const LIMIT_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+pub struct RetentionGuard {
+    settings: Arc<CompactorSettings>,
+    signals: SignalRegistry,
+    limits: Arc<LimitTable>,
+    directory: ShardDirectory,
+    store: ObjectStorage,
+    /// Locked from a read to the write that follows it, so that the janitor does not undo a confirmation.
+    known: tokio::sync::Mutex<Option<KnownLedger>>,
+    /// For the metrics.
+    held: Mutex<Vec<HeldRows>>,
+}
+
+struct KnownLedger {
+    ledger: RetentionLedger,
+    /// When this process first saw it.
+    seen_at: Instant,
+}
+
+impl RetentionGuard {
+    pub fn new(
+        settings: Arc<CompactorSettings>,
+        signals: SignalRegistry,
+        limits: Arc<LimitTable>,
+        directory: ShardDirectory,
+        store: ObjectStorage,
+    ) -> RetentionGuard {
+        RetentionGuard {
+            settings,
+            signals,
+            limits,
+            directory,
+            store,
+            known: Default::default(),
+            held: Mutex::default(),
+        }
+    }
+
+    /// Returns the ledger as of now.
+    pub async fn current(&self, catalog: &Catalog) -> Result<RetentionLedger, CompactorError> {
+        Ok(self.read_and_advance(&mut *self.known.lock().await, catalog).await?.ledger)
+    }
+
+    /// Stores the ledger as of now, and returns it.
+    pub async fn record(&self, catalog: &Catalog) -> Result<RetentionLedger, CompactorError> {
+        self.update(catalog, |_| {}).await
+    }
+
+    /// Ends the waits of one tenant, or all. Returns the rows that they held back.
+    pub async fn confirm(&self, catalog: &Catalog, only: Option<&TenantId>) -> Result<Vec<HeldRows>, CompactorError> {
+        let mut released = Vec::new();
+        let confirm = |ledger: &mut RetentionLedger| {
+            released = find_held_rows(catalog, ledger);
+            ledger.confirm(only);
+        };
+        let ledger = self.update(catalog, confirm).await?;
+
+        let still_held = self.count_held_rows(catalog, &ledger);
+        released.retain(|rows| !still_held.contains(rows));
+        Ok(released)
+    }
+
+    /// Returns the rows that wait.
+    pub async fn held_rows(&self, catalog: &Catalog) -> Result<Vec<HeldRows>, CompactorError> {
+        Ok(self.count_held_rows(catalog, &self.current(catalog).await?))
+    }
+
+    /// Keeps the metrics up to date. Never returns.
+    pub async fn watch_held_rows(&self, control: &ControlGroup) {
+        loop {
+            let limits = self.limits.default_limits();
+            let counted = async { self.held_rows(&control.catalog(0).await?).await }.await;
+            let pause = match counted {
+                // A new installation must be seen before its first flush.
+                Err(CompactorError::Control(_) | CompactorError::Timeout { .. }) => LIMIT_POLL_INTERVAL,
+                // The janitor reports errors of the store.
+                _ => self.settings.interval,
+            };
+
+            let limits_changed = async {
+                while Arc::ptr_eq(&limits, &self.limits.default_limits()) {
+                    tokio::time::sleep(LIMIT_POLL_INTERVAL).await;
+                }
+            };
+            let _ = tokio::time::timeout(pause, limits_changed).await;
+        }
+    }
+
+    pub fn write_metrics(&self, out: &mut Exposition) {
+        let held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+
+        let help = "At most this many rows have expired early, and wait for compactor.retention_delay.";
+        out.gauge("ouro_compactor_held_rows", help, &[], held.iter().map(|held| held.rows).sum::<u64>() as f64);
+        let help = "Stored bytes of the rows that wait for compactor.retention_delay.";
+        out.gauge("ouro_compactor_held_bytes", help, &[], held.iter().map(|held| held.bytes).sum::<u64>() as f64);
+        let help = "Time until the first held rows are destroyed; 0 if none are held.";
+        let remaining = held.iter().map(|held| held.remaining_seconds).min().unwrap_or(0);
+        out.gauge("ouro_compactor_held_remaining_seconds", help, &[], remaining as f64);
+    }
+
+    fn count_held_rows(&self, catalog: &Catalog, ledger: &RetentionLedger) -> Vec<HeldRows> {
+        let found = node::run_blocking(|| find_held_rows(catalog, ledger));
+        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        if found.len() > held.len() {
+            let rows: u64 = found.iter().map(|held| held.rows).sum();
+            tracing::warn!(rows, "rows have expired early and will be destroyed; see `ouro compactor expired`");
+        }
+        held.clone_from(&found);
+        found
+    }
+
+    async fn update(
+        &self,
+        catalog: &Catalog,
+        change: impl FnOnce(&mut RetentionLedger),
+    ) -> Result<RetentionLedger, CompactorError> {
+        let mut known = self.known.lock().await;
+        let mut next = self.read_and_advance(&mut known, catalog).await?;
+        change(&mut next.ledger);
+
+        let data = compress_json(&next.ledger).map_err(IntegrityError::from)?;
+        self.store.put(LEDGER_NAME, data.into()).await?;
+        Ok(known.insert(next).ledger.clone())
+    }
+
+    /// Updates `known` from the bucket, and returns a copy of it as of now.
+    async fn read_and_advance(
+        &self,
+        known: &mut Option<KnownLedger>,
+        catalog: &Catalog,
+    ) -> Result<KnownLedger, CompactorError> {
+        let stored = self.read_ledger().await?;
+        if let Some(ledger) = stored.filter(|stored| known.as_ref().is_none_or(|known| known.ledger != *stored)) {
+            *known = Some(KnownLedger { ledger, seen_at: Instant::now() });
+        }
+
+        let wall_ms = self.directory.agreed_time_ms().await;
+        let now = Instant::now();
+        let rules = ConfiguredRules::read(&self.limits, &self.signals);
+        let inputs = LedgerInputs { wall_ms, rules: &rules, deletes: catalog.deletes(), limits: self.jump_limits() };
+        let known = known.get_or_insert_with(|| {
+            let mut ledger = RetentionLedger::new(&inputs);
+            // The first settings of an installation replace no others.
+            if catalog.tenants().is_empty() {
+                ledger.confirm(None);
+            }
+            KnownLedger { ledger, seen_at: now }
+        });
+
+        let mut ledger = known.ledger.clone();
+        ledger.advance(now - known.seen_at, &inputs);
+        Ok(KnownLedger { ledger, seen_at: now })
+    }
+
+    /// Returns `None` if it is missing or damaged.
+    async fn read_ledger(&self) -> Result<Option<RetentionLedger>, CompactorError> {
+        let data = match self.store.get(LEDGER_NAME).await {
+            Err(ObjectStorageError::NotFound { .. }) => return Ok(None),
+            data => data?,
+        };
+        let decoded = decompress(&data).and_then(|json| Ok(serde_json::from_slice(&json)?));
+        Ok(decoded.inspect_err(|error| tracing::warn!(object = LEDGER_NAME, %error, "damaged object ignored")).ok())
+    }
+
+    fn jump_limits(&self) -> ClockJumpLimits {
+        // Around a restart or a change of the janitor, no process measures about this much time.
+        let max_step = self.settings.interval.saturating_mul(3).saturating_add(self.settings.lease);
+        ClockJumpLimits { max_step, delay: self.settings.retention_delay }
+    }
+}

@@ -1,0 +1,159 @@
+//! The recent rules of all tenants, and the time by which rows expire. It reads no clock and does no I/O.
+
+use super::rules::{ConfiguredRules, ExpiryRules};
+use deletes::{DeleteRequest, DeleteRequests};
+use model::{Signal, TenantId};
+use node::{ClockJumpLimits, SteadyClock};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Times are Unix milliseconds. Waits are counted down by monotonic clocks, so no wall clock can end one.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct RetentionLedger {
+    clock: SteadyClock,
+    /// The last reading of the wall clock.
+    wall_ms: i64,
+    defaults: RuleHistory,
+    /// The tenants whose history differs from `defaults`.
+    tenants: BTreeMap<TenantId, RuleHistory>,
+    /// When open delete requests arrived according to `clock`, by the time that they state.
+    delete_arrivals: BTreeMap<i64, i64>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+struct RuleHistory {
+    current: ExpiryRules,
+    /// Earlier rules that kept more than their successors. Oldest first.
+    replaced: Vec<ReplacedRules>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+struct ReplacedRules {
+    rules: ExpiryRules,
+    /// How long they still protect rows.
+    remaining: Duration,
+}
+
+/// What a compactor sees at one moment.
+pub struct LedgerInputs<'a> {
+    pub wall_ms: i64,
+    pub rules: &'a ConfiguredRules,
+    pub deletes: &'a DeleteRequests,
+    /// Their delay applies to changed rules too.
+    pub limits: ClockJumpLimits,
+}
+
+impl RetentionLedger {
+    /// Begins a ledger. The earlier rules are unknown, so they count as having kept everything.
+    pub fn new(inputs: &LedgerInputs<'_>) -> RetentionLedger {
+        let stated_times = inputs.deletes.open_requests().map(|(_, request)| (request.created, request.created));
+        let mut ledger = RetentionLedger {
+            clock: SteadyClock::new(inputs.wall_ms),
+            wall_ms: inputs.wall_ms,
+            defaults: RuleHistory::default(),
+            tenants: BTreeMap::new(),
+            delete_arrivals: stated_times.collect(),
+        };
+        ledger.advance(Duration::ZERO, inputs);
+        ledger
+    }
+
+    /// Brings the ledger up to date. At least `elapsed` has passed since the last call.
+    pub fn advance(&mut self, elapsed: Duration, inputs: &LedgerInputs<'_>) {
+        let before_ms = self.clock.now_ms();
+        self.clock.advance(elapsed, inputs.wall_ms, inputs.limits);
+        self.wall_ms = inputs.wall_ms;
+        self.record_deletes(inputs.deletes, before_ms);
+
+        for tenant in inputs.rules.tenants.keys() {
+            self.own_history(tenant);
+        }
+        self.defaults.advance(elapsed, &inputs.rules.defaults, inputs.limits.delay);
+        self.tenants.retain(|tenant, history| {
+            history.advance(elapsed, inputs.rules.of_tenant(tenant), inputs.limits.delay);
+            *history != self.defaults
+        });
+    }
+
+    /// A new request has arrived since `before_ms`. If it states another time, it was made by a wrong clock.
+    fn record_deletes(&mut self, deletes: &DeleteRequests, before_ms: i64) {
+        let now_ms = self.clock.now_ms();
+        let arrival_of = |stated: i64| {
+            let known = self.delete_arrivals.get(&stated).copied();
+            known.unwrap_or(if stated < before_ms { now_ms } else { stated }).min(now_ms)
+        };
+        let stated_times = deletes.open_requests().map(|(_, request)| request.created);
+        self.delete_arrivals = stated_times.map(|stated| (stated, arrival_of(stated))).collect();
+    }
+
+    /// Ends the waits for the rules of one tenant, or those of all tenants and the wait for the clock.
+    pub fn confirm(&mut self, only: Option<&TenantId>) {
+        if let Some(tenant) = only {
+            return self.own_history(tenant).replaced.clear();
+        }
+        self.clock = SteadyClock::new(self.wall_ms);
+        self.tenants.values_mut().chain([&mut self.defaults]).for_each(|history| history.replaced.clear());
+    }
+
+    /// The time by which rows are destroyed.
+    pub fn expiry_time_ms(&self) -> i64 {
+        self.clock.now_ms().min(self.wall_ms)
+    }
+
+    /// The rules by which a tenant's rows are destroyed.
+    pub fn rules(&self, tenant: &TenantId) -> ExpiryRules {
+        let RuleHistory { current, replaced } = self.history(tenant);
+        replaced.iter().fold(current.clone(), |rules, earlier| rules.intersect(&earlier.rules))
+    }
+
+    /// Whether a request arrived at least `delay` ago.
+    pub fn is_due(&self, request: &DeleteRequest, delay: Duration) -> bool {
+        let age_of = |arrival: &i64| Duration::from_millis((self.clock.now_ms() - arrival).max(0).unsigned_abs());
+        self.delete_arrivals.get(&request.created).map(age_of).is_some_and(|age| age >= delay)
+    }
+
+    /// The time by which queries hide rows.
+    pub(super) fn wall_ms(&self) -> i64 {
+        self.wall_ms
+    }
+
+    /// The rules of the settings.
+    pub(super) fn configured_rules(&self, tenant: &TenantId) -> &ExpiryRules {
+        &self.history(tenant).current
+    }
+
+    /// Returns when the first wait ends that holds back rows of a tenant and signal.
+    pub(super) fn remaining_delay(&self, tenant: &TenantId, signal: Signal) -> Option<Duration> {
+        let RuleHistory { current, replaced } = self.history(tenant);
+        let holding =
+            replaced.iter().filter(|old| old.rules.of_signal(signal).keeps_more_than(current.of_signal(signal)));
+        let of_clock = self.clock.remaining_delay().filter(|_| self.expiry_time_ms() < self.wall_ms);
+        holding.map(|old| old.remaining).chain(of_clock).min()
+    }
+
+    fn history(&self, tenant: &TenantId) -> &RuleHistory {
+        self.tenants.get(tenant).unwrap_or(&self.defaults)
+    }
+
+    fn own_history(&mut self, tenant: &TenantId) -> &mut RuleHistory {
+        self.tenants.entry(tenant.clone()).or_insert_with(|| self.defaults.clone())
+    }
+}
+
+impl RuleHistory {
+    fn advance(&mut self, elapsed: Duration, configured: &ExpiryRules, delay: Duration) {
+        for earlier in &mut self.replaced {
+            earlier.remaining = earlier.remaining.saturating_sub(elapsed).min(delay);
+        }
+
+        let rules = std::mem::replace(&mut self.current, configured.clone());
+        self.replaced.push(ReplacedRules { rules, remaining: delay });
+
+        // Where the current rules keep as much as earlier ones, they take over the protection of those rows.
+        self.replaced.retain(|earlier| !earlier.remaining.is_zero() && earlier.rules.keeps_more_than(configured));
+    }
+}
+
+#[cfg(test)]
+mod tests;
