@@ -176,6 +176,19 @@ tests:
           - {labels: 'ALERTS{alertname="OuroCompactorFailing", alertstate="firing", job="ouro", instance="c-1", severity="warning"}', value: 1}
           - {labels: 'ALERTS{alertname="OuroCompactorLags", alertstate="firing", job="ouro", severity="warning"}', value: 1}
 
+  - name: rows that expire early are reported until the change is taken back
+    interval: 1m
+    input_series:
+      - {series: 'ouro_compactor_held_rows{job="ouro", instance="c-0"}', values: '0x10 2000x20 0x20'}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing", alertname="OuroRowsExpireEarly"}
+        eval_time: 25m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="OuroRowsExpireEarly", alertstate="firing", job="ouro", severity="warning"}', value: 1}
+      - expr: ALERTS{alertname="OuroRowsExpireEarly"}
+        eval_time: 45m
+        exp_samples: []
+
   - name: every fault has an alert, and a small disk counts as the limit of the journal
     interval: 1m
     input_series:

@@ -153,6 +153,17 @@ groups:
             Without a compactor, nothing is merged or deleted, and queries get slower day by day.
           runbook: docs/runbook.md#ourocompactormissing
 
+      - alert: OuroRowsExpireEarly
+        expr: max by (namespace, job) (ouro_compactor_held_rows) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'up to {{ $value | humanize }} rows are about to be destroyed'
+          description: >-
+            A retention, the sampling or the clock has changed. `ouro compactor expired` shows the tenants, the cause,
+            and the time that is left to take a mistake back.
+          runbook: docs/runbook.md#ourorowsexpireearly
+
       - alert: OuroCompactorFailing
         expr: sum by (namespace, job, instance) (increase(ouro_compactor_failures_total[1h])) > 2
         for: 15m

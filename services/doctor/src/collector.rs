@@ -66,7 +66,7 @@ async fn collect_facts(
             let limits = reporter.sources.gate.store.limits();
             tokio::join!(
                 catalog_summary::summarize_catalog(querier, limits, params.tenant.as_ref()),
-                tenant_search::search_tenants(querier, query_routes.clone(), params.tenant.clone()),
+                tenant_search::search_tenants(querier, query_routes.clone(), limits, params.tenant.clone()),
             )
         }
     };

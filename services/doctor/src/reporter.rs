@@ -18,11 +18,14 @@ use telemetry::Exposition;
 use tenancy::{RefusalEntry, RequestCaller};
 
 /// The metrics that the checks read.
-const REPORTED_METRICS: [&str; 18] = [
+const REPORTED_METRICS: &[&str] = &[
     "ouro_access_copy_age_seconds",
     "ouro_access_open",
     "ouro_compactor_damaged_merges",
     "ouro_compactor_failures_total",
+    "ouro_compactor_held_bytes",
+    "ouro_compactor_held_remaining_seconds",
+    "ouro_compactor_held_rows",
     "ouro_control_state_bytes",
     "ouro_control_state_limit_bytes",
     "ouro_data_disk_bytes",

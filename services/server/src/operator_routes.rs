@@ -42,6 +42,8 @@ pub fn proxy_router(mesh: Mesh) -> Router {
         .route("/catalog/adopt", forward_to(Role::Ingester, MethodFilter::POST))
         .route("/catalog", forward_to(Role::Compactor, MethodFilter::GET))
         .route("/compactor/expired", forward_to(Role::Compactor, MethodFilter::GET))
+        .route("/compactor/held", forward_to(Role::Compactor, MethodFilter::GET))
+        .route("/compactor/confirm", forward_to(Role::Compactor, MethodFilter::POST))
         .route("/compactor/delete_tenant", forward_to(Role::Compactor, MethodFilter::POST))
         .route("/compactor/delete_tenant_status", forward_to(Role::Compactor, MethodFilter::GET))
         .route("/compactor/status", get(collect_statuses))

@@ -2,6 +2,7 @@
 //! that uses it.
 
 mod own_telemetry;
+mod short_retentions;
 mod zero_limits;
 
 use ::settings::{SettingsError, SettingsSources};
@@ -103,6 +104,17 @@ impl Default for OuroSettings {
 }
 
 impl OuroSettings {
+    /// Returns each section with limits, and its key. They are read over the built-in defaults, so that a warning is
+    /// not repeated where a value is inherited.
+    fn limits_as_written(&self) -> impl Iterator<Item = (String, TenantLimits)> {
+        let templates = self.limit_templates.iter().map(|(name, own)| (format!("limit_templates.{name}"), own));
+        let tenants = self.tenants.iter().map(|(name, own)| (format!("tenants.{name}"), own));
+        let overrides = templates
+            .chain(tenants)
+            .filter_map(|(section, own)| Some((section, serde_json::from_value(own.clone().into()).ok()?)));
+        std::iter::once(("limits".to_owned(), self.limits.clone())).chain(overrides)
+    }
+
     /// Loads and checks the settings of a member with one role, or of a single process.
     pub fn load(sources: &SettingsSources, role: Option<Role>) -> Result<OuroSettings, SettingsError> {
         let mut defaults = OuroSettings::default();

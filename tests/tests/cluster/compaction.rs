@@ -1,5 +1,6 @@
 //! Compaction while queries run, and while compactors crash or pause: each acked row must be readable exactly once.
 
+use crate::object_tools::run_client;
 use model::Role;
 use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::ledger::{LOKI_PUSH_PATH, PushGenerator, RowLedger, now_ms, read_lines, read_samples};
@@ -204,6 +205,7 @@ async fn a_changed_retention_applies_without_a_restart() {
     let objects = home.data().join("objects");
     wait_all_merged(&client, &objects).await;
     kept.check_rows(&client, "with a shorter retention, all merged").await;
+    run_client(&["compactor", "expired", "--confirm", "--of", "short", "--address", &process.url]).expect("confirmed");
     let left = |folder: &str| object_files(&objects.join("blocks").join(folder)).len();
     wait_until("the blocks of expired lines are deleted", async || left("short/logs") == 0).await;
     assert!(left("short/metrics") > 0 && left("long/logs") > 0, "{:?}", object_files(&objects));
@@ -212,6 +214,38 @@ async fn a_changed_retention_applies_without_a_restart() {
     wait_until("the limit is gone", async || process.stderr().contains("tenants.short.retention: nothing")).await;
     assert_eq!(lines().await, 0, "deleted lines do not come back");
     assert_eq!(read_samples(&client, "short", span).await.len(), 8 * 5);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_misspelt_tenant_loses_no_rows_in_merges_or_restarts() {
+    let settings = |name: &str| {
+        format!(
+            "{COMPACTOR_SETTINGS}{QUERIER_SETTINGS}[limits]\nretention = {{ logs = '6m', metrics = '6m' }}\n\
+             [tenants.{name}]\nretention = {{ logs = '180d', metrics = '180d' }}\n"
+        )
+    };
+    let mut home = crate::new_home(&settings("shop"));
+    let mut ledger = RowLedger::default();
+    let objects = home.data().join("objects");
+    let process = home.start();
+    wait_until("the retention is recorded", async || !object_files(&objects.join("retention")).is_empty()).await;
+    ledger.send_many(&process.client(), &PushGenerator::new("shop"), 4).await;
+    process.kill();
+
+    home.write_test_settings(&settings("shpo"));
+    let process = home.start();
+    process.client().flush().await;
+    wait_all_merged(&process.client(), &objects).await;
+    let listed = run_client(&["compactor", "expired", "--address", &process.url]).expect("a list");
+    assert!(listed.contains("retention 6m was 180d"), "{listed}");
+    let (Ok(found) | Err(found)) = run_client(&["doctor", "--address", &process.url]);
+    assert!(found.contains("about to be destroyed") && found.contains("tenants.shpo"), "{found}");
+    process.kill();
+
+    home.write_test_settings(&settings("shop"));
+    let process = home.start();
+    ledger.check_rows(&process.client(), "after the correction").await;
+    assert_eq!(process.client().get_text("/compactor/held").await, "[]");
 }
 
 fn keeps_bucket(process: &TestProcess) -> bool {
@@ -345,6 +379,8 @@ async fn a_selector_has_a_shorter_retention() {
     assert_eq!(count("audit").await, "20");
     let objects = home.data().join("objects");
     wait_all_merged(&client, &objects).await;
+    let confirmed = run_client(&["compactor", "expired", "--confirm", "--address", &process.url]).expect("confirmed");
+    assert!(confirmed.contains("keep 5m is new"), "{confirmed}");
     wait_until("they are deleted", async || {
         let named: Vec<serde_json::Value> = serde_json::from_str(&client.get_text("/catalog").await).expect("JSON");
         named.iter().map(|object| object["rows"].as_u64().expect("rows")).sum::<u64>() == 20

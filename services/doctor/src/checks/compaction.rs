@@ -1,6 +1,6 @@
 //! Checks that compactors keep up.
 
-use super::NOT_READ;
+use super::{NOT_READ, describe_bytes};
 use crate::facts::InstallationFacts;
 use crate::findings::{FindingKind, FindingList, FindingSeverity, describe_seconds};
 
@@ -14,6 +14,14 @@ const LAGS: FindingKind = FindingKind {
     advice: "`ouro compactor status` shows the remaining work. If compactors are always busy, add one. If they are \
              idle, lower compactor.window.",
     docs: "docs/runbook.md#ourocompactorlags",
+};
+const EXPIRING_EARLY: FindingKind = FindingKind {
+    name: "rows_expire_early",
+    severity: FindingSeverity::Warning,
+    message: "rows are about to be destroyed because a retention, the sampling or the clock has changed",
+    advice: "`ouro compactor expired` names the tenants and the cause. Take a mistake back, and all rows return. If the \
+             change is right, wait, or add --confirm.",
+    docs: "docs/runbook.md#ourorowsexpireearly",
 };
 const FAILING: FindingKind = FindingKind {
     name: "compaction_failing",
@@ -31,6 +39,7 @@ const DAMAGED: FindingKind = FindingKind {
 };
 
 pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {
+    check_held_rows(facts, findings);
     for (name, report) in facts.reports() {
         let failures = report.increases.get("ouro_compactor_failures_total").copied().unwrap_or(0.0);
         if failures > MAX_FAILURES_PER_HOUR {
@@ -48,6 +57,17 @@ pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {
             findings.add(NOT_READ, "all tenants", why);
             String::new()
         }
+    }
+}
+
+fn check_held_rows(facts: &InstallationFacts, findings: &mut FindingList) {
+    // All compactors count the same rows.
+    let highest = |metric| facts.metric(metric).map(|(_, value)| value).fold(0.0, f64::max);
+    let rows = highest("ouro_compactor_held_rows");
+    if rows > 0.0 {
+        let bytes = describe_bytes(highest("ouro_compactor_held_bytes"));
+        let remaining = describe_seconds(highest("ouro_compactor_held_remaining_seconds") as u64);
+        findings.add(EXPIRING_EARLY, "the bucket", format!("up to {rows} rows, {bytes}, in {remaining}"));
     }
 }
 

@@ -51,6 +51,13 @@ const ROWS_REFUSED: FindingKind = FindingKind {
              it names.",
     docs: "docs/access.md#why-is-my-log-not-here",
 };
+const UNKNOWN_TENANT: FindingKind = FindingKind {
+    name: "unknown_tenant",
+    severity: FindingSeverity::Warning,
+    message: "the settings have limits for tenants without rows; if a name is misspelt, the real tenant has the defaults",
+    advice: "Correct or remove the names under `tenants`. For a new tenant, this ends with its first push.",
+    docs: "docs/retention.md#mistakes-can-be-taken-back",
+};
 const CONFIGS_UNREADABLE: FindingKind = FindingKind {
     name: "configs_unreadable",
     severity: FindingSeverity::Problem,
@@ -76,6 +83,9 @@ const CONFIGS_OLDER_KEY: FindingKind = FindingKind {
 
 pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {
     check_configs(facts, findings);
+    for name in facts.tenants.iter().flat_map(|tenants| &tenants.unknown) {
+        findings.add(UNKNOWN_TENANT, &format!("tenants.{name}"), "");
+    }
     let at_series_limit = check_refusals(facts, findings);
     match &facts.catalog {
         Ok(catalog) => check_series(&catalog.series, &at_series_limit, findings),

@@ -1,4 +1,4 @@
-//! Searches all tenants for agents, in a bounded time.
+//! Compares the tenants with the settings and searches them for agents, in a bounded time.
 
 use super::agent_search::search_agents;
 use crate::facts::TenantFacts;
@@ -9,6 +9,7 @@ use querier::Querier;
 use std::collections::BTreeSet;
 use std::pin::pin;
 use std::time::Duration;
+use tenancy::LimitTable;
 use tokio::time::{sleep, timeout};
 
 const LIST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -20,15 +21,20 @@ const MAX_CONCURRENT_TENANTS: usize = 8;
 pub async fn search_tenants(
     querier: &Querier,
     query_routes: Router,
+    limits: &LimitTable,
     only: Option<TenantId>,
 ) -> Result<TenantFacts, String> {
-    let tenants = match only {
-        Some(tenant) => BTreeSet::from([tenant]),
+    let tenants = match &only {
+        Some(tenant) => BTreeSet::from([tenant.clone()]),
         None => timeout(LIST_TIMEOUT, querier.list_tenants())
             .await
             .map_err(|_| format!("the shards did not list their tenants within {LIST_TIMEOUT:?}"))?,
     };
-    let mut facts = TenantFacts { count: tenants.len(), skipped: tenants.len(), agents: Vec::new() };
+    let overrides = limits.overrides();
+    let is_unknown = |named: &&TenantId| only.is_none() && **named != TenantId::ouro() && !tenants.contains(*named);
+    let unknown = overrides.tenants().filter(is_unknown).map(TenantId::to_string).collect();
+
+    let mut facts = TenantFacts { count: tenants.len(), skipped: tenants.len(), agents: Vec::new(), unknown };
     let searches = stream::iter(tenants).map(|tenant| search_agents(query_routes.clone(), tenant));
     let mut results = pin!(searches.buffer_unordered(MAX_CONCURRENT_TENANTS).take_until(sleep(SEARCH_TIMEOUT)));
     while let Some(found) = results.next().await {

@@ -11,6 +11,8 @@ pub struct TenantFacts {
     pub skipped: usize,
     /// The tenants with metrics of agents, or with an error.
     pub agents: Vec<TenantAgents>,
+    /// The names under `tenants` in the settings that have no rows.
+    pub unknown: Vec<String>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

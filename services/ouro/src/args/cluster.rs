@@ -67,8 +67,8 @@ pub struct IssueArgs {
 pub enum CompactorSubcommand {
     /// Show the current merge, remaining work, and totals since the start.
     Status(ShowArgs),
-    /// List objects that have passed their retention and will be removed next. With --logs or --metrics: under another
-    /// retention.
+    /// List objects that have passed their retention, and rows that wait to be destroyed after a change. With --logs,
+    /// --metrics or --traces: the objects under another retention.
     Expired(ExpiredArgs),
     /// Delete all current rows of a tenant, or show the progress. Without --yes, only shows how many rows there are.
     DeleteTenant(DeleteTenantArgs),
@@ -95,9 +95,12 @@ pub struct ExpiredArgs {
     /// Retention of traces to assume [default: as in the settings].
     #[arg(long)]
     pub traces: Option<String>,
-    /// Only show objects of this tenant.
-    #[arg(long)]
-    pub of: Option<String>,
+    /// Only this tenant.
+    #[arg(long, value_parser = model::TenantId::new)]
+    pub of: Option<model::TenantId>,
+    /// Destroy the rows that wait, without the rest of compactor.retention_delay. This cannot be undone.
+    #[arg(long, conflicts_with_all = ["logs", "metrics", "traces"])]
+    pub confirm: bool,
     #[command(flatten)]
     pub show: ShowArgs,
 }

@@ -63,16 +63,7 @@ const ZERO_LIMITS: &[ZeroLimit] = &[
 impl OuroSettings {
     /// Returns a warning for each place that sets such a limit to 0.
     pub fn zero_limit_warnings(&self) -> Vec<String> {
-        let templates = self.limit_templates.iter().map(|(name, own)| (format!("limit_templates.{name}"), own));
-        let tenants = self.tenants.iter().map(|(name, own)| (format!("tenants.{name}"), own));
-        let mut warnings = warn_of_zeros("limits", &self.limits);
-        for (section, own) in templates.chain(tenants) {
-            // Read over the built-in defaults, so that an inherited 0 is not reported again.
-            if let Ok(limits) = serde_json::from_value(Value::Object(own.clone())) {
-                warnings.extend(warn_of_zeros(&section, &limits));
-            }
-        }
-        warnings
+        self.limits_as_written().flat_map(|(section, limits)| warn_of_zeros(&section, &limits)).collect()
     }
 }
 

@@ -8,11 +8,13 @@ use client::http::ApiClient;
 use model::ByteSize;
 use reqwest::Method;
 use serde_json::Value;
+use std::time::Duration;
 
 pub async fn run_compactor_command(command: CompactorSubcommand) -> anyhow::Result<()> {
     match command {
         CompactorSubcommand::Status(show) => show_status(show).await,
-        CompactorSubcommand::Expired(expired) => self::show_expired(expired).await,
+        CompactorSubcommand::Expired(expired) if expired.confirm => confirm_expiry(expired).await,
+        CompactorSubcommand::Expired(expired) => show_expired(expired).await,
         CompactorSubcommand::DeleteTenant(delete) => delete_tenant(delete).await,
     }
 }
@@ -74,15 +76,68 @@ fn print_work(name: &str, status: &Value) {
 }
 
 async fn show_expired(args: ExpiredArgs) -> anyhow::Result<()> {
-    let params = [("logs", args.logs), ("metrics", args.metrics), ("traces", args.traces), ("tenant", args.of)];
-    let params: Vec<(&str, String)> = params.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
-    let text = ApiClient::new(&args.show.server)?.get("/compactor/expired", &params).await?;
+    let client = ApiClient::new(&args.show.server)?;
+    let tenant = Vec::from_iter(args.of.map(|tenant| ("tenant", tenant.to_string())));
+    let periods = [("logs", args.logs), ("metrics", args.metrics), ("traces", args.traces)];
+    let periods = Vec::from_iter(periods.into_iter().filter_map(|(name, value)| Some((name, value?))));
+    let text = client.get("/compactor/expired", &[&periods[..], &tenant].concat()).await?;
     if args.show.json {
         println!("{text}");
         return Ok(());
     }
-    let all: Value = serde_json::from_str(&text)?;
-    let rows: Vec<Vec<String>> = array_items(&all)
+    print_expired_objects(&serde_json::from_str(&text)?);
+    if !periods.is_empty() {
+        return Ok(());
+    }
+
+    // An older server lacks this route.
+    let held = match client.get("/compactor/held", &tenant).await {
+        Ok(text) => serde_json::from_str::<Vec<Value>>(&text)?,
+        Err(error) => {
+            eprintln!("warning: cannot list the rows that wait to be destroyed: {error:#}");
+            Vec::new()
+        }
+    };
+    if !held.is_empty() {
+        println!("\nThese rows expire sooner than before, and wait to be destroyed:");
+        print_held_rows(&held);
+        println!("Take the change back to keep them, or add --confirm to destroy them now.");
+    }
+    Ok(())
+}
+
+async fn confirm_expiry(args: ExpiredArgs) -> anyhow::Result<()> {
+    let query = args.of.map(|tenant| format!("?tenant={tenant}")).unwrap_or_default();
+    let client = ApiClient::new(&args.show.server)?;
+    let text = client.change(Method::POST, &format!("/compactor/confirm{query}"), String::new()).await?;
+
+    let released: Vec<Value> = serde_json::from_str(&text)?;
+    if args.show.json {
+        println!("{text}");
+    } else if released.is_empty() {
+        println!("confirmed; no stored rows were waiting for that");
+    } else {
+        print_held_rows(&released);
+        println!("confirmed; the compactor destroys these rows without that wait");
+    }
+    Ok(())
+}
+
+fn print_held_rows(held: &[Value]) {
+    let to_row = |held: &Value| {
+        let minutes = held["remaining_seconds"].as_u64().unwrap_or(0).div_ceil(60);
+        let mut row: Vec<String> = ["tenant", "signal", "rows"].map(|key| format_value(&held[key])).into();
+        row.push(format_size(&held["bytes"]));
+        row.push(settings::duration::format(Duration::from_mins(minutes)));
+        row.push(Vec::from_iter(array_items(&held["causes"]).map(format_value)).join("; "));
+        row
+    };
+    let rows = Vec::from_iter(held.iter().map(to_row));
+    print!("{}", format_table(&["tenant", "signal", "rows at most", "bytes", "wait", "cause"], &rows));
+}
+
+fn print_expired_objects(all: &Value) {
+    let rows: Vec<Vec<String>> = array_items(all)
         .map(|object| {
             let tenants: Vec<String> = array_items(&object["tenants"]).map(format_value).collect();
             vec![
@@ -95,12 +150,11 @@ async fn show_expired(args: ExpiredArgs) -> anyhow::Result<()> {
         .collect();
     if rows.is_empty() {
         println!("nothing has passed its retention as a whole");
-        return Ok(());
+        return;
     }
     print!("{}", format_table(&["object", "rows", "bytes", "tenants"], &rows));
-    let bytes = array_items(&all).filter_map(|object| object["bytes"].as_u64()).sum();
+    let bytes = array_items(all).filter_map(|object| object["bytes"].as_u64()).sum();
     println!("{} objects, {}", rows.len(), ByteSize(bytes));
-    Ok(())
 }
 
 async fn delete_tenant(args: DeleteTenantArgs) -> anyhow::Result<()> {
