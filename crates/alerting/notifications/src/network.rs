@@ -7,7 +7,11 @@ use std::net::{IpAddr, SocketAddr};
 /// Not reachable from the internet, according to IANA's registries of special-purpose addresses. Of IPv6, these are
 /// all but `2000::/3`, and the tunnels in it that embed IPv4 addresses.
 const PRIVATE_NETWORKS: &str = "0.0.0.0/8 10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16 172.16.0.0/12 \
-    192.0.0.0/24 192.168.0.0/16 198.18.0.0/15 224.0.0.0/3 ::/3 4000::/2 8000::/1 2001::/32 2002::/16";
+    192.0.0.0/24 192.168.0.0/16 198.18.0.0/15 224.0.0.0/3 ::/3 4000::/2 8000::/1 2001::/32 2002::/16 \
+    192.88.99.0/24 2001:2::/48";
+/// Public by the registries, but clouds serve their own machines there: Azure's platform address, and the service
+/// networks of IBM Cloud.
+const PLATFORM_NETWORKS: &str = "168.63.129.16/32 161.26.0.0/16 166.8.0.0/14";
 
 const PRIVATE_ADDRESS: &str =
     "the address is private; the operator can allow it (ruler.notifications.allowed_networks)";
@@ -25,7 +29,7 @@ impl AddressPolicy<'_> {
         let failed = |why: &dyn std::fmt::Display| NotificationError::Undelivered(format!("{host}: {why}"));
         let found =
             tokio::net::lookup_host((host.trim_matches(['[', ']']), port)).await.map_err(|error| failed(&error))?;
-        let allowed: Vec<_> = found.filter(|address| self.allows(address.ip().to_canonical())).collect();
+        let allowed: Vec<_> = found.filter(|address| self.allows(address.ip())).collect();
         if allowed.is_empty() { Err(failed(&PRIVATE_ADDRESS)) } else { Ok(allowed) }
     }
 
@@ -36,7 +40,7 @@ impl AddressPolicy<'_> {
             return Ok(());
         }
         let found = tokio::net::lookup_host((host.trim_matches(['[', ']']), 0)).await;
-        if found.into_iter().flatten().all(|address| self.allows(address.ip().to_canonical())) {
+        if found.into_iter().flatten().all(|address| self.allows(address.ip())) {
             return Ok(());
         }
         Err(NotificationError::Undelivered(format!("{host}: {PRIVATE_ADDRESS}")))
@@ -44,9 +48,14 @@ impl AddressPolicy<'_> {
 
     fn allows(self, address: IpAddr) -> bool {
         let AddressPolicy::PublicAnd(allowed) = self else { return true };
-        let mut private = PRIVATE_NETWORKS.split(' ').flat_map(str::parse::<IpNet>);
+        let address = address.to_canonical();
+        let mut private = closed_networks().flat_map(str::parse::<IpNet>);
         allowed.iter().any(|network| network.contains(&address)) || !private.any(|network| network.contains(&address))
     }
+}
+
+fn closed_networks() -> impl Iterator<Item = &'static str> {
+    PRIVATE_NETWORKS.split(' ').chain(PLATFORM_NETWORKS.split(' '))
 }
 
 #[cfg(test)]
@@ -55,10 +64,12 @@ mod tests {
 
     #[test]
     fn tenants_reach_only_public_and_allowed_addresses() {
-        assert!(PRIVATE_NETWORKS.split(' ').all(|network| network.parse::<IpNet>().is_ok()));
+        assert!(closed_networks().all(|network| network.parse::<IpNet>().is_ok()));
         let allowed = ["10.1.0.0/16".parse().expect("a network")];
         for (addresses, want) in [
-            ("203.0.113.7 2001:db8::1 10.1.2.3", true),
+            ("203.0.113.7 2001:db8::1 10.1.2.3 168.63.129.17 ::ffff:203.0.113.7", true),
+            ("168.63.129.16 ::ffff:168.63.129.16 64:ff9b::a83f:8110 2002:a83f:8110::", false),
+            ("161.26.0.10 166.9.0.1 100.100.100.200 192.0.0.192 fd00:ec2::254 192.88.99.1 2001:2::1", false),
             (
                 "0.0.0.0 127.0.0.2 10.2.0.1 169.254.1.1 172.31.0.1 100.64.0.1 :: ::1 fd00::1 fe80::1 64:ff9b::a00:1",
                 false,
