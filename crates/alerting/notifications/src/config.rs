@@ -8,6 +8,8 @@ use crate::error::{NotificationError, invalid};
 use crate::inhibition::{InhibitRule, InhibitRuleText};
 use crate::integration::{ReceiverIntegration, ReceiverText};
 use crate::matchers::{MatcherSet, document_budget};
+use crate::message::NotificationMessage;
+use crate::planned::PlannedNotification;
 use crate::route::{AlertRoute, RouteText};
 use crate::shared_fields::{ConfigContext, ConfigSource, GlobalConfig};
 use crate::time_interval::{TimeInterval, TimeIntervalTable};
@@ -172,6 +174,14 @@ impl NotificationConfig {
             rule.add_sources(alerts, &mut sources, now);
         }
         sources
+    }
+
+    /// Notes where a notification of this configuration goes. This can expand templates and read files, so do not call
+    /// it on a thread that serves requests.
+    pub fn set_destination(&self, planned: &mut PlannedNotification, tenant: &str) {
+        let fields = self.integrations(&planned.receiver)[planned.integration].destination_fields();
+        let destination = fields.hash_for(&NotificationMessage::new(planned, &self.templates, tenant, ""));
+        planned.destination = destination;
     }
 }
 

@@ -60,6 +60,7 @@ pub fn plan_test_notifications(
         kind,
         reason: "first notification",
         integration,
+        destination: None,
         // Mail systems and PagerDuty would drop a second test with the same id or key.
         id: xxhash_rust::xxh3::xxh3_64(format!("{receiver} {integration} {now}").as_bytes()),
         group_key: format!("test/{now}"),

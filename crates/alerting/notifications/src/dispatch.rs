@@ -8,7 +8,8 @@
 //!
 //! 1. It waits for its due time, at which `planning` compares its group with what the receiver knows.
 //! 2. If there is news, it waits in the queue of its integration, until `budget` and `gates` let it go.
-//! 3. `sending` starts its notification, and logs the outcome.
+//! 3. `sending` starts its notification, and logs the outcome. If templates choose a destination that must wait, the
+//!    entry moves to the queue of that destination instead.
 //!
 //! Each step touches only the alerts and entries that it concerns. Only a new configuration goes through all.
 

@@ -1,6 +1,7 @@
 //! The ways in which a receiver is notified. A kind of integration is a module with an [`IntegrationKind`], and a line
 //! in the table below.
 
+mod destination;
 mod discord;
 mod email;
 mod http_endpoint;
@@ -26,6 +27,7 @@ use crate::error::{NotificationError, invalid};
 use crate::message::NotificationMessage;
 use crate::network::AddressPolicy;
 use crate::shared_fields::ConfigContext;
+use destination::DestinationFields;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
@@ -41,6 +43,9 @@ pub(crate) trait IntegrationKind: Sized {
     fn new(config: Self::Config, context: &ConfigContext<'_>) -> Result<Self, NotificationError>;
 
     fn sends_resolved(&self) -> bool;
+
+    /// A failure or a pause holds back only the messages for which these fields are equal.
+    fn destination_fields(&self) -> DestinationFields<'_>;
 
     /// Makes one attempt.
     async fn notify(
@@ -96,6 +101,12 @@ macro_rules! integration_kinds {
             pub fn sends_resolved(&self) -> bool {
                 match self {
                     $(Self::$variant(client) => client.sends_resolved(),)*
+                }
+            }
+
+            pub fn destination_fields(&self) -> DestinationFields<'_> {
+                match self {
+                    $(Self::$variant(client) => client.destination_fields(),)*
                 }
             }
 
@@ -166,6 +177,10 @@ impl IntegrationKind for email::EmailIntegration {
 
     fn sends_resolved(&self) -> bool {
         self.config.send_resolved
+    }
+
+    fn destination_fields(&self) -> DestinationFields<'_> {
+        DestinationFields::default().with_templates([&self.from, &self.to])
     }
 
     async fn notify(

@@ -5,8 +5,8 @@
 //!
 //! - `config_check` tries the templates of a configuration on a sample alert.
 //! - `delivery` sends a planned notification, and plans those that test a receiver.
-//! - `dispatch` has the alerts and the notification log of one tenant, and plans notifications. It does no I/O and has
-//!   no clock, so that its caller can save it and continue on another machine.
+//! - `dispatch` has the alerts and the notification log of one tenant, and plans notifications. It sends nothing and
+//!   has no clock, so that its caller can save it and continue on another machine.
 //! - `match_cost` bounds the work of applying all matchers of a tenant to an alert.
 //! - `config` reads Alertmanager's configuration file.
 //! - `integration` has the clients for webhooks, mail, chats and pagers.

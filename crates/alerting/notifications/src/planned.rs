@@ -14,6 +14,7 @@ pub struct PlannedNotification {
     pub reason: &'static str,
     /// The position among the receiver's integrations.
     pub(crate) integration: usize,
+    pub(crate) destination: Option<DestinationHash>,
     /// Equal for all attempts to send the same notification.
     pub(crate) id: u64,
     pub(crate) group_key: String,
@@ -25,17 +26,30 @@ pub struct PlannedNotification {
     pub(crate) next_due_at: i64,
 }
 
-/// One integration of a configuration.
+/// Stands for the address, channel or account that the templates of an integration have chosen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct DestinationHash(pub u64);
+
+/// One integration of a configuration, with one of its destinations. Each has its own queue and gate.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct IntegrationId {
     pub(crate) receiver: String,
     /// Among the receiver's integrations.
     pub(crate) position: usize,
+    /// `None` if the integration has only one, or if its templates have not chosen yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) destination: Option<DestinationHash>,
+}
+
+impl IntegrationId {
+    pub(crate) fn is_same_integration(&self, other: &IntegrationId) -> bool {
+        self.position == other.position && self.receiver == other.receiver
+    }
 }
 
 impl PlannedNotification {
     pub fn integration_id(&self) -> IntegrationId {
-        IntegrationId { receiver: self.receiver.clone(), position: self.integration }
+        IntegrationId { receiver: self.receiver.clone(), position: self.integration, destination: self.destination }
     }
 }
 

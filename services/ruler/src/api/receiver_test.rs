@@ -107,7 +107,10 @@ impl ReceiverTest {
         stream::iter(planned).map(|planned| self.send_one(planned)).buffered(MAX_CONCURRENT_SENDS).collect().await
     }
 
-    async fn send_one(&self, planned: PlannedNotification) -> IntegrationOutcome {
+    async fn send_one(&self, mut planned: PlannedNotification) -> IntegrationOutcome {
+        if Instant::now() < self.deadline {
+            self.config.set_destination(&mut planned, self.tenant.as_str());
+        }
         let error = match self.paused_until(&planned) {
             Some(until) => {
                 Some(format!("not tried, because the service has asked for a pause until {}", format_time(until)))

@@ -1,5 +1,5 @@
-//! A circuit breaker for each integration. A failure or a request to slow down closes its gate to all groups. When the
-//! backoff or the pause is over, one request probes the service, and an answer opens the gate.
+//! A circuit breaker for each destination of each integration. A failure or a request to slow down closes its gate to
+//! all groups. When the backoff or the pause is over, one request probes the service, and an answer opens the gate.
 
 use super::log_entry::SendLane;
 use crate::config::NotificationConfig;
@@ -20,14 +20,14 @@ const PROBE_POLL_MS: i64 = 1000;
 /// A gate without a failure for this long has nothing to send, or is no longer configured.
 const GATE_RETENTION_MS: i64 = 3_600_000;
 
-/// The integrations of the operator's file have no tenant, since all tenants reach the same service through them.
+/// The integrations of the operator's file have no tenant, since tenants with the same destination share its limits.
 type GateKey = (Option<Arc<str>>, IntegrationId);
 
 /// The gates of a ruler, as one tenant sees them. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct IntegrationGates {
     closed: Arc<Mutex<HashMap<GateKey, ClosedGate>>>,
-    tenant: Arc<str>,
+    pub(super) tenant: Arc<str>,
 }
 
 #[derive(Default)]

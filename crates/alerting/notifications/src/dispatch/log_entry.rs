@@ -1,7 +1,7 @@
 //! What one integration knows of one group of alerts.
 
 use super::alert_store::AlertStore;
-use crate::planned::{AlertsByFingerprint, IntegrationId};
+use crate::planned::{AlertsByFingerprint, DestinationHash, IntegrationId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -43,6 +43,12 @@ pub enum SendLane {
 impl NotificationLogEntry {
     pub fn lane(&self) -> SendLane {
         if self.failures == 0 { SendLane::First } else { SendLane::Retry }
+    }
+
+    pub fn set_destination(&mut self, destination: Option<DestinationHash>) {
+        if let Some(target) = &mut self.target {
+            target.integration.destination = destination;
+        }
     }
 
     /// Whether there is no news, whatever is muted.

@@ -55,7 +55,7 @@ impl NotificationLog {
             return;
         }
         entry.target = Some(LogEntryTarget {
-            integration: IntegrationId { receiver: route.receiver.clone(), position },
+            integration: IntegrationId { receiver: route.receiver.clone(), position, destination: None },
             group_interval_ms: route.group_interval_ms,
             repeat_interval_ms: route.repeat_interval_ms,
         });
@@ -91,6 +91,7 @@ impl NotificationLog {
         change(entry);
         if entry.failures == 0 {
             self.schedule.clear_failure(key, entry);
+            entry.set_destination(None);
         }
         self.schedule.add(key, entry);
     }

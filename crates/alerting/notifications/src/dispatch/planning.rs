@@ -16,6 +16,8 @@ use std::sync::Arc;
 pub struct PlanContext<'c> {
     pub config: &'c NotificationConfig,
     pub now: i64,
+    /// The entries that were moved to a destination that must wait.
+    pub deferred_count: usize,
     keys: LogKeyFinder<'c>,
     muted: MutedAlerts<'c>,
 }
@@ -60,7 +62,7 @@ impl DispatchState {
         self.follow_silences(config, silences, now);
         self.alerts.update_inhibition(config);
         let muted = MutedAlerts::new(config, silences, now);
-        let mut context = PlanContext { config, now, keys: LogKeyFinder::new(config), muted };
+        let mut context = PlanContext { config, now, deferred_count: 0, keys: LogKeyFinder::new(config), muted };
         while let Some(key) = self.log.schedule.pop_due(now) {
             // The news is not kept: it can change while the entry is queued.
             if self.find_news(key, &mut context).is_some()
@@ -69,6 +71,7 @@ impl DispatchState {
                 self.log.schedule.enqueue(key, entry);
             }
         }
+        self.log.schedule.remove_idle_destinations(now);
         self.start_queued(&mut context, max_count)
     }
 

@@ -11,8 +11,6 @@ use std::collections::BTreeMap;
 
 /// A reason can quote the result of a template.
 const MAX_REASON_CHARS: usize = 1000;
-/// How long a failure is shown when nothing is left to send, and nothing has been delivered since.
-const FAILURE_RETENTION_MS: i64 = 3_600_000;
 const MAX_PROBLEMS_PER_RECEIVER: usize = 3;
 const FAILED: &str = "the delivery failed";
 const THROTTLED: &str = "the service has asked for a pause";
@@ -65,9 +63,7 @@ impl DispatchState {
         queue: &IntegrationQueue,
         now: i64,
     ) -> Option<String> {
-        if let Some((reason, failed_at)) = &queue.last_failure
-            && (!queue.failing.is_empty() || now - failed_at < FAILURE_RETENTION_MS)
-        {
+        if let Some(reason) = queue.shown_failure(now) {
             return Some(reason.to_string());
         }
         // A test or another tenant can have closed the gate.

@@ -8,6 +8,8 @@ use std::sync::Arc;
 
 /// After this many first attempts have failed in a row, further ones count as retries.
 const MAX_FIRST_FAILURES: u32 = 3;
+/// How long a failure is shown when nothing is left to send, and nothing has been delivered since.
+const FAILURE_RETENTION_MS: i64 = 3_600_000;
 
 /// Due times and keys of entries.
 type EntriesByTime = BTreeSet<(i64, u64)>;
@@ -66,6 +68,13 @@ impl SendSchedule {
         self.queues.clear();
     }
 
+    /// Templates can choose ever new destinations.
+    pub fn remove_idle_destinations(&mut self, now: i64) {
+        self.queues.retain(|integration, queue| {
+            integration.destination.is_none() || queue.heads().next().is_some() || queue.shown_failure(now).is_some()
+        });
+    }
+
     pub fn next_due(&self) -> Option<i64> {
         self.timers.first().map(|(due_at, _)| *due_at)
     }
@@ -98,13 +107,18 @@ impl SendSchedule {
 }
 
 impl IntegrationQueue {
+    pub fn shown_failure(&self, now: i64) -> Option<&str> {
+        let (reason, failed_at) = self.last_failure.as_ref()?;
+        (!self.failing.is_empty() || now - failed_at < FAILURE_RETENTION_MS).then_some(&**reason)
+    }
+
     /// The due time and key of the entry that has waited longest in a lane.
     pub fn head(&self, lane: SendLane) -> Option<(i64, u64)> {
         self.waiting[lane as usize].first().copied()
     }
 
-    /// The key of the entry to send next. While first attempts fail, the newest entry probes the service: it may be for
-    /// another address, and would otherwise wait for a probe of each older one.
+    /// The key of the entry to send next. While first attempts fail, the newest entry probes the service: the older
+    /// ones may fail for their content, and it would otherwise wait for a probe of each.
     pub fn next_key(&self, lane: SendLane) -> Option<u64> {
         let waiting = &self.waiting[lane as usize];
         let next = if self.effective_lane(lane) == lane { waiting.first() } else { waiting.last() };

@@ -14,10 +14,12 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Receivers that hang must leave connections for others. These limits are for the attempts on their way.
 pub const MAX_SENDS_PER_INTEGRATION: usize = 4;
 const MAX_SENDING_RETRIES: usize = 4;
-/// From this many on, only integrations without an attempt start one.
+/// From this many on, only destinations without an attempt start one. No integration has more for all its destinations.
 const CROWDED_SENDS: usize = 8;
 /// Each notification has its own copies of its alerts.
 const MAX_SENDING_BYTES: usize = 2 * MAX_ALERT_BYTES;
+/// Finding a destination expands templates, so a plan leaves further entries to the next one.
+const MAX_DEFERRED_PER_PLAN: usize = 32;
 
 impl DispatchState {
     pub(super) fn start_queued(&mut self, context: &mut PlanContext<'_>, max_count: usize) -> Vec<PlannedNotification> {
@@ -45,7 +47,7 @@ impl DispatchState {
     ) -> Option<PlannedNotification> {
         let ticket = self.admit(integration, lane, context)?;
         let sending_bytes: usize = self.log.schedule.sending.values().map(|attempt| attempt.size_bytes).sum();
-        loop {
+        while context.deferred_count < MAX_DEFERRED_PER_PLAN {
             let key = self.log.schedule.queues.get(integration)?.next_key(lane)?;
             let entry = self.log.entries.get(key)?;
             let size_bytes = entry.size_bytes(&self.alerts);
@@ -54,12 +56,43 @@ impl DispatchState {
             }
             let notified_at = entry.notified_at;
             self.log.schedule.remove(key, entry);
-            if let Some(news) = self.find_news(key, context) {
-                self.budget.spend(ticket.lane);
-                self.log.schedule.sending.insert(key, SendAttempt { ticket, size_bytes });
-                return Some(build_notification(key, notified_at, integration.position, news, context));
-            }
+            let Some(news) = self.find_news(key, context) else { continue };
+
+            let mut notification = build_notification(key, notified_at, integration.position, news, context);
+            context.config.set_destination(&mut notification, &self.gates.tenant);
+            let ticket = if notification.destination == integration.destination {
+                ticket
+            } else if let Some(ticket) = self.move_to_destination(&notification, context) {
+                ticket
+            } else {
+                context.deferred_count += 1;
+                continue;
+            };
+
+            self.budget.spend(ticket.lane);
+            self.log.schedule.sending.insert(key, SendAttempt { ticket, size_bytes });
+            return Some(notification);
         }
+        self.unblocked_at = Some(context.now);
+        None
+    }
+
+    /// Returns a ticket of the notification's destination, or leaves its entry in the queue of that destination.
+    fn move_to_destination(
+        &mut self,
+        notification: &PlannedNotification,
+        context: &PlanContext<'_>,
+    ) -> Option<GateTicket> {
+        let key = notification.entry;
+        let entry = self.log.entries.get_mut(key)?;
+        let lane = entry.lane();
+        self.log.schedule.clear_failure(key, entry);
+        entry.set_destination(notification.destination);
+        self.log.schedule.enqueue(key, entry);
+
+        let ticket = self.admit(&notification.integration_id(), lane, context)?;
+        self.log.schedule.remove(key, self.log.entries.get(key)?);
+        Some(ticket)
     }
 
     /// Returns a ticket if an entry waits in the lane and may go now.
@@ -70,6 +103,7 @@ impl DispatchState {
         let max_own = if tickets().count() < CROWDED_SENDS { MAX_SENDS_PER_INTEGRATION } else { 1 };
         let retries = tickets().filter(|ticket| ticket.lane == SendLane::Retry).count();
         if tickets().filter(|ticket| ticket.integration() == integration).count() >= max_own
+            || tickets().filter(|ticket| ticket.integration().is_same_integration(integration)).count() >= CROWDED_SENDS
             || (lane == SendLane::Retry && retries >= MAX_SENDING_RETRIES)
         {
             return None;
@@ -134,6 +168,7 @@ impl DispatchState {
         let Some(lane) = self.log.entries.get(key).map(|entry| entry.lane()) else { return };
         self.log.reschedule(key, |entry| {
             entry.failures = entry.failures.saturating_add(1);
+            entry.set_destination(notification.destination);
             entry.due_at = match error {
                 NotificationError::Undelivered(_) => now + retry_delay_ms(entry.failures),
                 // The gate holds it back.
@@ -166,6 +201,7 @@ fn build_notification(
         kind: context.config.integrations(&route.receiver)[integration].kind(),
         reason,
         integration,
+        destination: None,
         id: xxh3_64(format!("{key} {notified_at} {starts:?}").as_bytes()),
         group_key: route.group_key(labels),
         group_labels: group_labels.collect(),

@@ -1,7 +1,8 @@
 //! Messages for Discord's webhooks, <https://discord.com/developers/docs/resources/webhook#execute-webhook>.
 
 use super::IntegrationKind;
-use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
+use super::destination::DestinationFields;
+use super::http_endpoint::{EndpointRequest, HttpEndpoint, parse_url, without_empty};
 use super::service_api::{is_firing, json_body, required_secret, throttled};
 use super::text::{FieldExpander, TextLimit, TextMarkup};
 use crate::error::NotificationError;
@@ -53,17 +54,31 @@ impl IntegrationKind for DiscordIntegration {
         self.config.send_resolved.unwrap_or(true)
     }
 
+    fn destination_fields(&self) -> DestinationFields<'_> {
+        DestinationFields::default()
+    }
+
     async fn notify(
         &self,
         message: &NotificationMessage<'_>,
         policy: AddressPolicy<'_>,
     ) -> Result<(), NotificationError> {
-        let response = self.endpoint.send(EndpointRequest::json(self.config.body(message)), policy).await?;
+        let mut request = EndpointRequest::json(self.config.body(message));
+        request.url = Some(with_confirmation(&self.endpoint.url().await?)?);
+        let response = self.endpoint.send(request, policy).await?;
         if response.status == StatusCode::TOO_MANY_REQUESTS {
             return Err(throttled(&response, &json_body(&response)["retry_after"]));
         }
         response.into_result().map(drop)
     }
+}
+
+/// Without `wait=true`, Discord reports success also for a message that it does not save.
+fn with_confirmation(webhook_url: &str) -> Result<String, NotificationError> {
+    let mut url = parse_url(webhook_url)?;
+    let others = Vec::from_iter(url.query_pairs().into_owned().filter(|(name, _)| name != "wait"));
+    url.query_pairs_mut().clear().extend_pairs(others).append_pair("wait", "true");
+    Ok(url.into())
 }
 
 impl DiscordConfig {

@@ -66,8 +66,8 @@ struct MailThreadingConfig {
 
 pub struct EmailIntegration {
     pub config: EmailConfig,
-    from: TemplateField,
-    to: TemplateField,
+    pub from: TemplateField,
+    pub to: TemplateField,
     server: SmtpServer,
 }
 

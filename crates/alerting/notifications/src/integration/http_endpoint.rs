@@ -106,7 +106,7 @@ impl HttpEndpoint {
     }
 }
 
-fn parse_url(text: &str) -> Result<Url, NotificationError> {
+pub fn parse_url(text: &str) -> Result<Url, NotificationError> {
     match Url::parse(text) {
         Ok(url) if matches!(url.scheme(), "http" | "https") => Ok(url),
         _ => invalid("the URL is not valid; write https://host/path"),

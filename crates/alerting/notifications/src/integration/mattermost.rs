@@ -1,6 +1,7 @@
 //! Posts for Mattermost's incoming webhooks, <https://developers.mattermost.com/integrate/webhooks/incoming/>.
 
 use super::IntegrationKind;
+use super::destination::DestinationFields;
 use super::http_endpoint::{HttpEndpoint, without_empty};
 use super::service_api::required_secret;
 use super::slack::AttachmentField;
@@ -106,6 +107,10 @@ impl IntegrationKind for MattermostIntegration {
 
     fn sends_resolved(&self) -> bool {
         self.config.send_resolved.unwrap_or(true)
+    }
+
+    fn destination_fields(&self) -> DestinationFields<'_> {
+        DestinationFields::default().with_templates(&self.config.channel)
     }
 
     async fn notify(

@@ -1,6 +1,7 @@
 //! Alerts for Opsgenie and Jira Service Management, <https://docs.opsgenie.com/docs/alert-api>.
 
 use super::IntegrationKind;
+use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
 use super::service_api::{api_endpoint, api_url, expand_secret, incident_key, is_firing, required_secret};
 use super::text::{FieldExpander, TextLimit, TextMarkup, shrink_json};
@@ -92,6 +93,10 @@ impl IntegrationKind for OpsgenieIntegration {
 
     fn sends_resolved(&self) -> bool {
         self.config.send_resolved.unwrap_or(true)
+    }
+
+    fn destination_fields(&self) -> DestinationFields<'_> {
+        DestinationFields::default().with_secrets([&self.api_key])
     }
 
     async fn notify(

@@ -1,6 +1,7 @@
 //! Events for PagerDuty: its Events API v2 with a `routing_key`, and v1 with a `service_key`.
 
 use super::IntegrationKind;
+use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
 use super::service_api::{expand_secret, find_secret, incident_key, is_firing, positive_duration, throttled};
 use super::text::{FieldExpander, LeafTyping, TemplateTree, TextLimit, TextMarkup, shrink_json};
@@ -86,6 +87,10 @@ impl IntegrationKind for PagerDutyIntegration {
 
     fn sends_resolved(&self) -> bool {
         self.config.send_resolved.unwrap_or(true)
+    }
+
+    fn destination_fields(&self) -> DestinationFields<'_> {
+        DestinationFields::default().with_secrets([&self.key])
     }
 
     async fn notify(

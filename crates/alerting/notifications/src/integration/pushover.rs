@@ -1,6 +1,7 @@
 //! Push notifications through Pushover, <https://pushover.net/api>.
 
 use super::IntegrationKind;
+use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, HttpEndpoint};
 use super::service_api::{api_endpoint, check_answer, expand_secret, is_firing, positive_duration, required_secret};
 use super::text::{FieldExpander, NestedSyntax, TextLimit, TextMarkup, cut_balanced};
@@ -77,6 +78,10 @@ impl IntegrationKind for PushoverIntegration {
 
     fn sends_resolved(&self) -> bool {
         self.config.send_resolved.unwrap_or(true)
+    }
+
+    fn destination_fields(&self) -> DestinationFields<'_> {
+        DestinationFields::default().with_secrets([&self.token, &self.user_key])
     }
 
     async fn notify(

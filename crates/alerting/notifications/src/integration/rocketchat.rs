@@ -1,6 +1,7 @@
 //! Messages for Rocket.Chat's REST API, <https://developer.rocket.chat/apidocs/post-message>.
 
 use super::IntegrationKind;
+use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
 use super::service_api::{api_endpoint, api_url, check_answer, required_secret};
 use super::slack::AttachmentField;
@@ -92,6 +93,10 @@ impl IntegrationKind for RocketChatIntegration {
 
     fn sends_resolved(&self) -> bool {
         self.config.send_resolved
+    }
+
+    fn destination_fields(&self) -> DestinationFields<'_> {
+        DestinationFields::default().with_templates(&self.config.channel)
     }
 
     async fn notify(

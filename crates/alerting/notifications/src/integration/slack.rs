@@ -1,6 +1,7 @@
 //! Messages for Slack, and for services that accept its incoming webhooks: Mattermost, Rocket.Chat, Discord.
 
 use super::IntegrationKind;
+use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, EndpointResponse, HttpEndpoint, without_empty};
 use super::service_api::{api_endpoint, find_secret, json_body, positive_duration, required_secret, throttled};
 use super::text::{FieldExpander, LeafTyping, TemplateTree, TextLimit, TextMarkup};
@@ -98,6 +99,10 @@ impl IntegrationKind for SlackIntegration {
 
     fn sends_resolved(&self) -> bool {
         self.config.send_resolved
+    }
+
+    fn destination_fields(&self) -> DestinationFields<'_> {
+        DestinationFields::default().with_templates(&self.config.channel)
     }
 
     async fn notify(

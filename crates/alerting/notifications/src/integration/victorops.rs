@@ -1,6 +1,7 @@
 //! Alerts for the REST endpoint of VictorOps, which is now Splunk On-Call.
 
 use super::IntegrationKind;
+use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, HttpEndpoint};
 use super::service_api::{api_endpoint, api_url, check_answer, incident_key, is_firing, required_secret};
 use super::text::TextLimit;
@@ -77,6 +78,10 @@ impl IntegrationKind for VictorOpsIntegration {
 
     fn sends_resolved(&self) -> bool {
         self.config.send_resolved.unwrap_or(true)
+    }
+
+    fn destination_fields(&self) -> DestinationFields<'_> {
+        DestinationFields::default().with_templates([&self.routing_key])
     }
 
     async fn notify(

@@ -1,6 +1,7 @@
 //! Messages of a Webex bot, <https://developer.webex.com/docs/api/v1/messages/create-a-message>.
 
 use super::IntegrationKind;
+use super::destination::DestinationFields;
 use super::http_endpoint::HttpEndpoint;
 use super::service_api::api_endpoint;
 use super::text::{FieldExpander, TextLimit, TextMarkup};
@@ -53,6 +54,10 @@ impl IntegrationKind for WebexIntegration {
 
     fn sends_resolved(&self) -> bool {
         self.config.send_resolved.unwrap_or(true)
+    }
+
+    fn destination_fields(&self) -> DestinationFields<'_> {
+        DestinationFields::default().with_templates([&self.room_id])
     }
 
     async fn notify(

@@ -1,6 +1,7 @@
 //! Webhooks with Alertmanager's payload, or with one that the configuration defines.
 
 use super::IntegrationKind;
+use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, HttpEndpoint};
 use super::service_api::{expand_secret, positive_duration};
 use super::text::{LeafTyping, TemplateTree};
@@ -53,6 +54,10 @@ impl IntegrationKind for WebhookIntegration {
 
     fn sends_resolved(&self) -> bool {
         self.config.send_resolved.unwrap_or(true)
+    }
+
+    fn destination_fields(&self) -> DestinationFields<'_> {
+        DestinationFields::default().with_secrets(&self.url_template)
     }
 
     async fn notify(

@@ -1,6 +1,7 @@
 //! Messages of an application in WeChat Work, <https://developer.work.weixin.qq.com/document/path/90236>.
 
 use super::IntegrationKind;
+use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, EndpointResponse, HttpEndpoint, without_empty};
 use super::service_api::{api_endpoint, api_url, expand_secret, json_body, required_secret, throttled};
 use super::text::{FieldExpander, TextLimit, TextMarkup};
@@ -83,6 +84,13 @@ impl IntegrationKind for WeChatIntegration {
 
     fn sends_resolved(&self) -> bool {
         self.config.send_resolved
+    }
+
+    fn destination_fields(&self) -> DestinationFields<'_> {
+        let WeChatConfig { agent_id, to_user, to_party, to_tag, .. } = &self.config;
+        DestinationFields::default()
+            .with_secrets([&self.corp_id, &self.api_secret])
+            .with_templates([agent_id, to_user, to_party, to_tag].into_iter().flatten())
     }
 
     async fn notify(

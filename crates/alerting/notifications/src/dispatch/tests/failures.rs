@@ -66,7 +66,7 @@ impl SimulatedTenants {
                     || state.config_digest != Some(self.config.digest);
                 while is_due {
                     let planned = state.plan(&self.config, &[], 12, now);
-                    is_due = !planned.is_empty();
+                    is_due = !planned.is_empty() || state.unblocked_at == Some(now);
                     for planned in planned {
                         let outcome = answer(self.second, &planned.group_labels["n"]);
                         *attempts.entry(self.second).or_default() += 1;
@@ -203,5 +203,58 @@ fn tenants_do_not_see_the_reasons_of_the_operators_receivers() {
         tenants.run(1, |_, _| failure());
         let problem = tenants.problem(0);
         assert!(problem.contains("the ruler's log") && !problem.contains("SECRET"), "{problem}");
+    }
+}
+
+/// An operator's file with one integration, in whose fields `CHOICE` stands for `template`.
+fn templated_config(kind: &str, fields: &str, template: &str) -> NotificationConfig {
+    let fields = fields.replace("CHOICE", template);
+    let text = format!(
+        "route: {{receiver: r, group_by: [n], group_wait: 0s}}\n\
+         receivers: [{{name: r, {kind}_configs: [{{{fields}}}]}}]"
+    );
+    NotificationConfig::parse(&text, ConfigSource::Operator { folder: ".".as_ref() }).expect(kind)
+}
+
+#[test]
+fn a_destination_that_waits_holds_back_only_its_own_groups() {
+    let template = r#"{{ if eq .CommonLabels.n "new" }}well{{ else }}busy{{ end }}"#;
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(&file, format!("http://unused/{template}")).expect("written");
+
+    for (kind, fields) in [
+        ("webhook", "url: 'http://unused/CHOICE'"),
+        ("webhook", &format!("url_file: {:?}", file.path())),
+        ("email", "to: 'CHOICE@example.org', from: a@example.org, smarthost: 'unused:25'"),
+        ("slack", "api_url: 'http://unused', channel: 'CHOICE'"),
+        ("mattermost", "webhook_url: 'http://unused', channel: 'CHOICE'"),
+        ("rocketchat", "api_url: 'http://unused', token: t, token_id: i, channel: 'CHOICE'"),
+        ("pagerduty", "routing_key: 'CHOICE'"),
+        ("opsgenie", "api_key: 'CHOICE'"),
+        ("pushover", "token: t, user_key: 'CHOICE'"),
+        ("wechat", "api_secret: s, corp_id: c, to_party: 'CHOICE'"),
+        ("victorops", "api_key: k, routing_key: 'CHOICE'"),
+        ("webex", "room_id: 'CHOICE', http_config: {authorization: {credentials: c}}"),
+    ] {
+        let mut tenants = SimulatedTenants::new(templated_config(kind, fields, template), 2, 50);
+        let answer = |_, name: &str| if name == "new" { Ok(()) } else { throttled(Some(60)) };
+        assert_eq!(tenants.run(10, answer), "0:4", "{kind}");
+        (0..2).for_each(|tenant| tenants.fire(tenant, "new"));
+        assert_eq!(tenants.run(20, answer), "10:2", "{kind}");
+        assert_eq!(tenants.run(99, |_, _| Ok(())), "60:100", "{kind}");
+        assert_eq!(tenants.states[0].log.schedule.queues.len(), 1, "{kind}");
+    }
+}
+
+#[test]
+fn a_tenant_with_its_own_address_notices_no_failure_of_another() {
+    for failure in [down, || throttled(Some(900))] {
+        let config = templated_config("webhook", "url: 'http://unused/CHOICE'", "{{ .Tenant }}");
+        let mut tenants = SimulatedTenants::new(config, 2, 0);
+        tenants.fire(0, "old");
+        tenants.run(20, |_, _| failure());
+        tenants.fire(1, "new");
+        assert_eq!(tenants.run(21, |_, _| Ok(())), "20:1");
+        assert_eq!([0, 1].map(|tenant| tenants.problem(tenant).is_empty()), [false, true]);
     }
 }

@@ -126,3 +126,10 @@ async fn resolved_groups_close_their_incidents() {
     check(resolved("pagerduty"), json!({ "/body/event_action": "resolve", "/body/dedup_key": alias })).await;
     check(resolved("pushover"), json!({ "/body/priority": "0" })).await;
 }
+
+#[tokio::test]
+async fn discord_is_asked_to_confirm_the_message() {
+    check(SendCase::new("discord", ""), json!({ "/line": "POST /hush-path?wait=true" })).await;
+    let in_thread = SendCase::new("discord", "only webhook_url: 'URL/a?wait=false&thread_id=7'");
+    check(in_thread, json!({ "/line": "POST /a?thread_id=7&wait=true" })).await;
+}
