@@ -5,6 +5,7 @@ use crate::error::OidcError;
 use crate::issuer::{build_http_client, fetch_json, parse_provider_url, send_request};
 use reqwest::Client;
 use serde_json::Value;
+use std::collections::BTreeSet;
 use url::Url;
 
 /// Shows private memberships of organisations, and teams. It gives no access to repositories.
@@ -12,6 +13,7 @@ const SCOPE: &str = "read:org";
 /// The most that GitHub allows.
 const PAGE_SIZE: usize = 100;
 const MAX_PAGES: usize = 20;
+const MAX_PARENT_LOOKUPS: usize = 100;
 
 /// Ouro as an OAuth app of github.com or of GitHub Enterprise.
 pub struct GithubClient {
@@ -28,8 +30,15 @@ pub struct GithubAccount {
     /// Never changes, whereas a login can pass to another person.
     pub id: u64,
     pub login: String,
-    /// `organisation` and `organisation/team`, in lower case.
+    /// `organisation` and `organisation/team`, in lower case. The member of a team is one of all teams above it.
     pub memberships: Vec<String>,
+}
+
+/// All names are in lower case.
+struct GithubTeam {
+    organisation: String,
+    slug: String,
+    parent_slug: Option<String>,
 }
 
 impl GithubClient {
@@ -83,31 +92,53 @@ impl GithubClient {
         let token = answer["access_token"].as_str().ok_or_else(|| missing("an access token"))?;
         let ((user, _), organisations, teams) = tokio::try_join!(
             self.fetch_page("user", token),
-            self.fetch_list("user/orgs", token, |organisation| Some(organisation["login"].as_str()?.to_owned())),
-            self.fetch_list("user/teams", token, team_name),
+            self.fetch_list("user/orgs", token, |organisation| read_name(&organisation["login"])),
+            self.fetch_list("user/teams", token, read_team),
         )?;
         Ok(GithubAccount {
             id: user["id"].as_u64().ok_or_else(|| missing("the id of the account"))?,
             login: user["login"].as_str().ok_or_else(|| missing("the login of the account"))?.to_owned(),
-            memberships: [organisations, teams].concat(),
+            memberships: [organisations, self.with_ancestors(teams, token).await].concat(),
         })
     }
 
+    /// Returns the names of these teams and of all above them. GitHub names only the direct parent of each.
+    async fn with_ancestors(&self, teams: Vec<GithubTeam>, token: &str) -> Vec<String> {
+        let mut names = BTreeSet::from_iter(teams.iter().map(|team| format!("{}/{}", team.organisation, team.slug)));
+        let mut lookups = 0;
+        for GithubTeam { organisation, mut parent_slug, .. } in teams {
+            while let Some(slug) = parent_slug.take()
+                && names.insert(format!("{organisation}/{slug}"))
+                && lookups < MAX_PARENT_LOOKUPS
+            {
+                lookups += 1;
+                match self.fetch_page(&format!("orgs/{organisation}/teams/{slug}"), token).await {
+                    Ok((team, _)) => parent_slug = read_name(&team["parent"]["slug"]),
+                    // The team may be of an unrelated organisation, which must not prevent the sign-in.
+                    Err(error) => {
+                        tracing::warn!(%error, organisation, team = slug, "cannot read a GitHub team's parent")
+                    }
+                }
+            }
+        }
+        names.into_iter().collect()
+    }
+
     /// Counts pages itself instead of following the address in `Link`, so that the token goes to no other host.
-    async fn fetch_list(
+    async fn fetch_list<T>(
         &self,
         path: &str,
         token: &str,
-        name_of: fn(&Value) -> Option<String>,
-    ) -> Result<Vec<String>, OidcError> {
-        let mut names = Vec::new();
+        read_item: fn(&Value) -> Option<T>,
+    ) -> Result<Vec<T>, OidcError> {
+        let mut list = Vec::new();
         for number in 1..=MAX_PAGES {
             let (page, has_next) =
                 self.fetch_page(&format!("{path}?per_page={PAGE_SIZE}&page={number}"), token).await?;
             let items = page.as_array().ok_or_else(|| missing(&format!("a list for /{path}")))?;
-            names.extend(items.iter().filter_map(name_of).map(|name| name.to_ascii_lowercase()));
+            list.extend(items.iter().filter_map(read_item));
             if !has_next {
-                return Ok(names);
+                return Ok(list);
             }
         }
         Err(OidcError::Unavailable(format!("/{path} has more than {MAX_PAGES} pages, which is the limit")))
@@ -126,8 +157,16 @@ impl GithubClient {
     }
 }
 
-fn team_name(team: &Value) -> Option<String> {
-    Some(format!("{}/{}", team["organization"]["login"].as_str()?, team["slug"].as_str()?))
+fn read_team(team: &Value) -> Option<GithubTeam> {
+    Some(GithubTeam {
+        organisation: read_name(&team["organization"]["login"])?,
+        slug: read_name(&team["slug"])?,
+        parent_slug: read_name(&team["parent"]["slug"]),
+    })
+}
+
+fn read_name(name: &Value) -> Option<String> {
+    name.as_str().map(str::to_ascii_lowercase)
 }
 
 fn missing(what: &str) -> OidcError {

@@ -18,4 +18,4 @@ pub use code_flow::{OidcClient, SignInAttempt};
 pub use error::OidcError;
 pub use github::{GithubAccount, GithubClient};
 pub use issuer::{TokenIssuer, parse_provider_url};
-pub use signed_token::{TokenClaims, unverified_issuer};
+pub use signed_token::{CLOCK_SKEW_SECONDS, TokenClaims, unverified_issuer};

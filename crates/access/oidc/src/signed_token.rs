@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 /// How much the clocks of an issuer and of Ouro may differ.
-const CLOCK_SKEW_SECONDS: u64 = 60;
+pub const CLOCK_SKEW_SECONDS: u64 = 60;
 
 /// The claims of a verified token.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -201,3 +201,19 @@ fn providers_on_other_machines_need_https() {
     let urls = ["https://id.example.org", "http://[::1]:1", "http://id.example.org", "http://127.0.0.1.example.org"];
     assert_eq!(urls.map(|url| parse_provider_url(url).is_ok()), [true, true, false, false]);
 }
+
+#[tokio::test]
+async fn a_member_of_a_github_team_is_one_of_all_teams_above_it() {
+    let provider = TestProvider::start().await;
+    let team = |slug, parent| json!({"slug": slug, "parent": {"slug": parent}, "organization": {"login": "Py"}});
+    provider.answer("/login/oauth/access_token", json!({"access_token": "token"}));
+    provider.answer("/api/v3/user", json!({"id": 7, "login": "kim"}));
+    provider.answer("/api/v3/user/orgs", json!([{"login": "Py"}]));
+    provider.answer("/api/v3/user/teams", json!([team("a", "B"), team("e", "c")]));
+    provider.answer("/api/v3/orgs/py/teams/b", team("b", "c"));
+    provider.answer("/api/v3/orgs/py/teams/c", team("c", "d"));
+
+    let client = GithubClient::new("ouro", String::new(), provider.issuer.url(), None, None).expect("valid");
+    let account = client.redeem_code(&SignInAttempt::generate(), "code", "secret").await.expect("an account");
+    assert_eq!(account.memberships, ["py", "py/a", "py/b", "py/c", "py/d", "py/e"]);
+}
