@@ -5,7 +5,7 @@ use crate::settings::OuroSettings;
 use crate::unknown_route;
 use anyhow::Context;
 use axum::Router;
-use axum::http::{Uri, header};
+use axum::http::{HeaderMap, Uri, header};
 use gate::AccessGate;
 use http_server::HttpServer;
 use mesh::ShardDirectory;
@@ -86,9 +86,9 @@ impl ApiPort {
     ) -> anyhow::Result<Option<T>> {
         let server = self.server.try_clone(&settings.http)?;
         let page = readiness_page(settings, node);
-        let routes = Router::new().fallback(move |uri: Uri| async move {
+        let routes = Router::new().fallback(move |uri: Uri, headers: HeaderMap| async move {
             let reason = page.health.unready_reason().unwrap_or_else(|| "starting".to_owned());
-            ([(header::RETRY_AFTER, "1")], page.render(&uri, Some(reason)))
+            ([(header::RETRY_AFTER, "1")], page.render(&uri, &headers, Some(reason)))
         });
         let (starting, mut started) = oneshot::channel::<()>();
         let (accepting, closed) = oneshot::channel::<()>();

@@ -5,7 +5,7 @@ use crate::services::ServiceRoles;
 use crate::settings::OuroSettings;
 use axum::Router;
 use axum::extract::State;
-use axum::http::{StatusCode, Uri, header};
+use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
 use node::ProcessNode;
@@ -29,8 +29,8 @@ pub fn router(process: ProcessStatus) -> Router {
         .with_state(process)
 }
 
-async fn ready(State(process): State<ProcessStatus>, uri: Uri) -> (StatusCode, String) {
-    readiness_page(&process.settings, &process.node).render(&uri, None)
+async fn ready(State(process): State<ProcessStatus>, uri: Uri, headers: HeaderMap) -> (StatusCode, String) {
+    readiness_page(&process.settings, &process.node).render(&uri, &headers, None)
 }
 
 async fn metrics(State(process): State<ProcessStatus>) -> impl IntoResponse {

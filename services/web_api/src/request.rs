@@ -6,11 +6,11 @@ use crate::settings::WebSettings;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use gate::AccessGate;
-use model::{MemoryPool, QueryMemory};
+use model::{MemoryPool, QueryMemory, TenantId};
 use objects::ObjectStorage;
 use querier::Querier;
 use std::sync::Arc;
-use tenancy::RequestCaller;
+use tenancy::{AccessGrants, RequestCaller, TenantRight};
 
 pub struct WebBackends {
     pub settings: WebSettings,
@@ -39,6 +39,19 @@ impl FromRequestParts<Arc<WebBackends>> for WebRequest {
 }
 
 impl WebRequest {
+    /// The caller's rights, for answers that cover several tenants. With open access, a request that names tenants may
+    /// come through a proxy that keeps them apart, so it has rights only for these.
+    pub fn grants(&self) -> Result<AccessGrants, WebError> {
+        if let Some(credential) = self.caller.credential() {
+            return Ok(credential.grants.clone());
+        }
+        let named = self.caller.requested_tenants(TenantRight::Read)?;
+        let admin = named == [TenantId::anonymous()];
+        let rights = [TenantRight::Read, TenantRight::Write, TenantRight::Manage];
+        let tenants = named.into_iter().map(|tenant| (tenant, rights.into())).collect();
+        Ok(AccessGrants { admin, tenants, ..AccessGrants::default() })
+    }
+
     pub fn readable_documents(&self, folder: &'static str) -> Result<TenantDocuments, WebError> {
         match &*tenancy::admit_reads(self.backends.gate.store.limits(), &self.caller)? {
             [only] => Ok(TenantDocuments::new(&self.backends.store, folder, only.tenant())),

@@ -67,8 +67,9 @@ struct RowWithRetention {
 }
 
 pub async fn report_usage(request: WebRequest, Query(params): Query<UsageParams>) -> Result<Response, WebError> {
-    let WebRequest { backends, caller, .. } = &request;
-    let rows = read_rows(backends, params.days()?, |tenant| caller.has_right(tenant, TenantRight::Read)).await?;
+    let backends = &request.backends;
+    let grants = request.grants()?;
+    let rows = read_rows(backends, params.days()?, |tenant| grants.allows(tenant, TenantRight::Read)).await?;
     let rows = rows.into_iter().map(|row| RowWithRetention::new(row, backends.gate.store.limits()));
     let prices = &backends.settings.prices;
     Ok(match params.is_csv() {

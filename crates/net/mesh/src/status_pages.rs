@@ -48,10 +48,10 @@ pub fn router(page: StatusPages) -> Router {
         .with_state(page)
 }
 
-async fn ready(State(page): State<StatusPages>, uri: Uri) -> (StatusCode, String) {
+async fn ready(State(page): State<StatusPages>, uri: Uri, headers: HeaderMap) -> (StatusCode, String) {
     let shards = page.table.borrow().writable();
     let members = page.mesh.members().borrow().clone();
-    page.readiness.render(&uri, not_ready_reason(page.mesh.me(), &members, shards.total()))
+    page.readiness.render(&uri, &headers, not_ready_reason(page.mesh.me(), &members, shards.total()))
 }
 
 /// Why the process is not ready: another process has its name, or it does not know any shards yet.
