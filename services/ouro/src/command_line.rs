@@ -118,7 +118,7 @@ pub enum OuroCommand {
     /// Create, list and revoke tokens for programs.
     #[command(subcommand)]
     Tokens(TokensSubcommand),
-    /// Invite, list and remove people who have no identity provider.
+    /// Invite, list and remove people, and end all access of one who leaves.
     #[command(subcommand)]
     People(PeopleSubcommand),
     /// Give groups of people rights for tenants.

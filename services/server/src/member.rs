@@ -163,6 +163,7 @@ impl MemberServer {
         start_usage_recorder(settings, &querier, &store, &gate, node);
         let for_rulers = gate.protect_internal(querier::ruler_router(querier.clone()));
         let mesh = joining.serve(querier.peer_services(), for_rulers, node);
+        node.spawn_until_stop("access: invitations", accounts::watch_invitations(gate.clone()));
         let for_operators = operator_routes::proxy_router(mesh.clone())
             .merge(ingester::recovery_router(mesh.clone(), directory.clone()))
             .merge(ingester::flush_router(directory.clone()));

@@ -52,6 +52,7 @@ impl ServiceRoles {
         let mut stopping = node.stop_signal();
         node.spawn("elections", distributor.clone().follow_elections(async move { stopping.wait().await }));
         let gate = start_gate(settings, &directory, limits.clone(), distributor.refusals().clone(), node)?;
+        node.spawn_until_stop("access: invitations", accounts::watch_invitations(gate.clone()));
         let own = settings.querier.clone().with_data_folder(&settings.data);
         let querier = Querier::new(directory.clone(), None, store.clone(), limits.clone(), &own, node);
         querier.read_heads_directly(ingester.head_parts());

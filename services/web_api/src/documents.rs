@@ -144,7 +144,7 @@ impl TenantDocuments {
     }
 }
 
-fn id_of(object: &ListedObject) -> Option<&str> {
+pub fn id_of(object: &ListedObject) -> Option<&str> {
     object.name.rsplit('/').next()?.strip_suffix(".json").filter(|id| is_valid_id(id))
 }
 

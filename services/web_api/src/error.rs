@@ -26,6 +26,8 @@ pub enum WebError {
     #[error(transparent)]
     Memory(#[from] model::MemoryError),
     #[error(transparent)]
+    Access(#[from] gate::AccessError),
+    #[error(transparent)]
     Tenancy(#[from] tenancy::TenancyError),
     #[error(transparent)]
     Query(#[from] querier::QueryError),
@@ -44,6 +46,7 @@ impl IntoResponse for WebError {
             }
             WebError::Stopping | WebError::Busy => Reason::Unavailable,
             WebError::Memory(error) => error.reason(),
+            WebError::Access(error) => error.reason(),
             WebError::Tenancy(error) => error.reason(),
             WebError::Query(error) => error.reason,
         };

@@ -5,6 +5,7 @@
 //! - `searches` keeps its saved searches there too, and `dismissals` the tiles that it has dismissed.
 //! - `public` shows the dashboard of a link to anyone who has its secret.
 //! - `usage` reports what tenants send and store, and what that costs.
+//! - `offboarding` lists and ends the credentials and links of a person who leaves.
 //! - `operator` lists all tenants with their limits.
 
 mod dashboards;
@@ -12,6 +13,7 @@ mod dismissals;
 mod documents;
 mod error;
 mod links;
+mod offboarding;
 mod operator;
 mod public;
 mod request;
@@ -58,6 +60,10 @@ pub fn router(backends: WebBackends) -> Router {
         .route("/api/v1/ouro/dismissals", get(dismissals::list_dismissals).post(dismissals::change_dismissal))
         .route("/api/v1/ouro/links", get(links::list_links).post(links::create_link))
         .route("/api/v1/ouro/links/{id}", delete(links::revoke_link))
+        .route(
+            "/api/v1/ouro/people/{id}/creations",
+            get(offboarding::list_creations).delete(offboarding::end_creations),
+        )
         .route("/api/v1/ouro/usage", get(usage::report_usage))
         .route("/api/v1/ouro/usage/applications", get(usage::report_applications).layer(axum::Extension(meter)))
         .route("/api/v1/ouro/usage/links", axum::routing::post(links::create_usage_link))

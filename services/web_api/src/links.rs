@@ -9,6 +9,7 @@ pub use usage_link::create_usage_link;
 use crate::documents::{ListedDocument, TenantDocuments, check_title, decode};
 use crate::error::WebError;
 use crate::request::WebRequest;
+use accounts::describe_creator;
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::Path;
@@ -19,6 +20,7 @@ use model::clock::unix_seconds;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
+use tenancy::TenantRight;
 use usage_link::PublicUsage;
 
 const MAX_QUERIES: usize = 500;
@@ -132,10 +134,18 @@ async fn store_link(
             links.delete(&id).await?;
         }
     }
+
     let secret = format!("{}.{}", links.tenant, hex::encode(rand::random::<[u8; 16]>()));
     let id = link_id(&secret);
-    let link = StoredLink { shown, usage, created_by: caller.credential().map(|credential| credential.name.clone()) };
+    let created_by = caller.credential().map(|creator| describe_creator(&backends.gate.store.table(), &creator.name));
+    let link = StoredLink { shown, usage, created_by };
     links.write(&id, serde_json::to_vec(&link)?.into(), &backends.write_locks).await?;
+    // The creator may have been removed while the request was under way.
+    if let Err(error) = caller.recheck(&links.tenant, TenantRight::Manage) {
+        links.delete(&id).await?;
+        return Err(error.into());
+    }
+
     telemetry::audit("public link created", caller.name(), format_args!("{id} of {}", links.tenant));
     let mut created = link.describe(&id);
     created["secret"] = secret.into();

@@ -4,6 +4,7 @@ use crate::{PROGRAM, new_home};
 use model::Role;
 use ouro_tests::access::{TOKEN_SETTINGS, admin_token, cluster_with_tokens, create_token, forge_token};
 use ouro_tests::client::{TestClient, wait_until};
+use ouro_tests::ledger::{PushGenerator, RowLedger};
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -19,7 +20,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
     (EVERYONE, "/api/v1/ouro/public/", "dashboard query usage"),
     (EVERYONE, "/auth/", "page.js page.css link login callback handover logout"),
     (EVERYONE, "/auth/", "token invitation invitation/accept github github/callback"),
-    (VALID_CREDENTIALS, "/api/v1/ouro/", "people people/{id}"),
+    (VALID_CREDENTIALS, "/api/v1/ouro/", "people people/{id} people/{id}/creations"),
     (VALID_CREDENTIALS, "/api/v1/ouro/", "whoami tokens tokens/{id} session usage"),
     (VALID_CREDENTIALS, "/loki/api/v1/", "format_query status/buildinfo"),
     (VALID_CREDENTIALS, "/prometheus/api/v1/", "format_query parse_query status/buildinfo"),
@@ -81,6 +82,9 @@ const MEMBER_ROUTES: [&str; 6] = [
     "/distributor/accepted",
     "/doctor/report",
 ];
+/// The paths below which a proxy for tenants passes requests, as in docs/http.md.
+const PROXIED_PREFIXES: &str =
+    "/graph /ready /loki /prometheus /tempo /jaeger /api /alertmanager /ui /auth /config/tenant";
 
 fn routes() -> impl Iterator<Item = (String, &'static str)> {
     ROUTES
@@ -216,4 +220,39 @@ async fn all_routes_of_a_cluster_check_rights() {
         walk_routes(cluster.client(&name), &credentials, &mut unseen).await;
     }
     assert!(unseen.is_empty(), "no member serves {unseen:?}");
+}
+
+#[tokio::test]
+async fn no_route_behind_a_proxy_names_another_tenant() {
+    let mut home = new_home("tenants.rival.max_series = 100000");
+    let process = home.start();
+    let server = process.client();
+    for tenant in ["team", "rival"] {
+        RowLedger::default().send_many(&server, &PushGenerator::new(tenant), 4).await;
+    }
+    server.flush().await;
+
+    // The only user of an open server names no tenant, and sees all.
+    home.write_test_settings("tenants.rival.max_series = 'many'");
+    server.wait_readiness(200, "rival").await;
+    for path in ["/api/v1/ouro/usage", "/api/v1/ouro/session"] {
+        assert!(server.get_text(path).await.contains("rival"), "{path}");
+        server.get("team", path, &[]).await.expect("an answer").assert_status(path, 200, &["team"]);
+    }
+
+    let headers = [("x-scope-orgid", "team"), ("x-ouro-all-tenants", "true")];
+    let is_proxied = |route: &str| PROXIED_PREFIXES.split(' ').any(|prefix| route.starts_with(prefix));
+    for (route, _) in routes().filter(|(route, _)| is_proxied(route)) {
+        let path = route.replace("{name}", "__tenant_id__").replace(['{', '}'], "");
+        // A tail with a query has no end.
+        let query = if route.ends_with("/tail") { "" } else { "query={job!=%22%22}&match[]={job!=%22%22}" };
+        for (method, parameters) in [("GET", query), ("GET", "verbose&format=csv"), ("POST", "")] {
+            let answer = server.send(method, &format!("{path}?{parameters}"), &headers, "").await.expect("an answer");
+            assert!(!answer.text.contains("rival"), "{method} {path}: {}", answer.text);
+        }
+    }
+
+    let link = r#"{"title": "Use", "tenants": ["rival"], "days": 31, "expires": 1}"#;
+    let answer = server.send("POST", "/api/v1/ouro/usage/links", &headers, link).await.expect("an answer");
+    answer.assert_status("a link to another tenant's costs", 400, &["can show only team"]);
 }

@@ -1,11 +1,12 @@
 //! Maps groups of people to tenants. A platform calls this when it creates a team or a namespace.
 
+use crate::delegation::{check_expiry, withdraw_orphaned_invitations};
 use crate::issuing::AuditedChange;
 use axum::extract::{Path, State};
 use axum::routing::{get, put};
 use axum::{Extension, Json, Router};
 use credentials::{AccessScope, CredentialCommand, GroupMapping};
-use gate::{AccessError, AccessGate};
+use gate::{AccessError, AccessGate, CredentialTable, group_key};
 use http::StatusCode;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -25,7 +26,7 @@ type GroupParts = (State<Arc<AccessGate>>, Extension<RequestCaller>, Path<String
 pub fn routes() -> Router<Arc<AccessGate>> {
     Router::new()
         .route("/api/v1/ouro/groups", get(list_groups))
-        .route("/api/v1/ouro/groups/{name}", put(put_group).delete(|parts| set_group(parts, None)))
+        .route("/api/v1/ouro/groups/{name}", put(put_group).delete(delete_group))
 }
 
 async fn list_groups(State(gate): State<Arc<AccessGate>>) -> Result<Json<Vec<GroupSummary>>, AccessError> {
@@ -43,29 +44,59 @@ async fn list_groups(State(gate): State<Arc<AccessGate>>) -> Result<Json<Vec<Gro
     Ok(Json(groups.into_iter().flatten().collect()))
 }
 
-async fn put_group(parts: GroupParts, body: String) -> Result<StatusCode, AccessError> {
-    let mapping = serde_json::from_str(&body).map_err(|why| AccessError::BadInput(format!("invalid group: {why}")))?;
-    set_group(parts, Some(mapping)).await
+async fn put_group(
+    (State(gate), Extension(caller), Path(name)): GroupParts,
+    body: String,
+) -> Result<StatusCode, AccessError> {
+    let mapping: GroupMapping =
+        serde_json::from_str(&body).map_err(|why| AccessError::BadInput(format!("invalid group: {why}")))?;
+    let table = gate.store.current_table().await?;
+    check_expiry(&table, &caller, "a group", None)?;
+    refuse_configured(&table, &name)?;
+    let mut others = table.groups().clone();
+    others.retain(|other, _| group_key(other) != group_key(&name));
+    mapping
+        .check(&name, &others, &|template| gate.store.limits().has_template(template))
+        .map_err(AccessError::BadInput)?;
+
+    let mut replaced = stored_spellings(&table, &name);
+    replaced.retain(|other| *other != name);
+    let change =
+        AuditedChange { event: "group set".into(), actor: caller.name().into(), detail: format!("{name}: {mapping}") };
+    change.commit(&gate, CredentialCommand::SetGroup { name, mapping: Some(mapping) }).await?;
+    remove_groups(&gate, &caller, replaced).await
 }
 
-async fn set_group(
-    (State(gate), Extension(caller), Path(name)): GroupParts,
-    mapping: Option<GroupMapping>,
-) -> Result<StatusCode, AccessError> {
+async fn delete_group((State(gate), Extension(caller), Path(name)): GroupParts) -> Result<StatusCode, AccessError> {
     let table = gate.store.current_table().await?;
-    let (event, detail) = match &mapping {
-        None if table.stored.groups.contains_key(&name) => ("group removed", name.clone()),
-        _ if table.configured.groups.contains_key(&name) => {
-            return Err(AccessError::BadInput(format!("group {name} is defined in access.groups; change it there")));
-        }
-        Some(mapping) => {
-            mapping
-                .check(&name, table.groups(), &|template| gate.store.limits().has_template(template))
-                .map_err(AccessError::BadInput)?;
-            ("group set", format!("{name}: {mapping}"))
-        }
-        None => return Err(AccessError::NotFound(format!("there is no group {name:?}"))),
-    };
-    let change = AuditedChange { event: event.into(), actor: caller.name().into(), detail };
-    change.commit(&gate, CredentialCommand::SetGroup { name, mapping }).await.map(|()| StatusCode::NO_CONTENT)
+    let names = stored_spellings(&table, &name);
+    if names.is_empty() {
+        refuse_configured(&table, &name)?;
+        return Err(AccessError::NotFound(format!("there is no group {name:?}")));
+    }
+    remove_groups(&gate, &caller, names).await
+}
+
+/// Also withdraws the invitations whose inviters now lack the rights for them.
+async fn remove_groups(
+    gate: &AccessGate,
+    caller: &RequestCaller,
+    names: Vec<String>,
+) -> Result<StatusCode, AccessError> {
+    for name in names {
+        let change = AuditedChange { event: "group removed".into(), actor: caller.name().into(), detail: name.clone() };
+        change.commit(gate, CredentialCommand::SetGroup { name, mapping: None }).await?;
+    }
+    withdraw_orphaned_invitations(gate).await.map(|()| StatusCode::NO_CONTENT)
+}
+
+fn stored_spellings(table: &CredentialTable, name: &str) -> Vec<String> {
+    table.stored.groups.keys().filter(|stored| group_key(stored) == group_key(name)).cloned().collect()
+}
+
+fn refuse_configured(table: &CredentialTable, name: &str) -> Result<(), AccessError> {
+    match table.configured.groups.keys().find(|configured| group_key(configured) == group_key(name)) {
+        Some(name) => Err(AccessError::BadInput(format!("group {name} is defined in access.groups; change it there"))),
+        None => Ok(()),
+    }
 }

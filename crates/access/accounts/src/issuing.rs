@@ -54,8 +54,8 @@ impl NewCredential {
         let NewCredential { record, proof, secret, creator } = self;
         let rights = match CredentialPurpose::of(&record) {
             CredentialPurpose::TokenSession(_) => "the rights of its token".into(),
-            _ if record.groups.is_empty() => record.scope.to_string(),
-            _ => format!("groups {}", record.groups.join(", ")),
+            CredentialPurpose::Plain if !record.groups.is_empty() => format!("groups {}", record.groups.join(", ")),
+            _ => record.scope.to_string(),
         };
         let change = AuditedChange {
             event: format!("{} created", credential_noun(&record)),

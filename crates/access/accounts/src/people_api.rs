@@ -1,13 +1,16 @@
 //! Invites, lists and removes people who have no account at an identity provider.
 
+use crate::creator::split_creator;
+use crate::delegation::{bind_invitation, has_lost_inviter};
 use crate::issuing::{NewCredential, revoke_with_invitations};
-use crate::token_api::{CallerParts, TokenRequest, issue_for_caller, latest_expiry};
+use crate::token_api::{CallerParts, TokenRequest, issue_for_caller};
 use axum::extract::{Path, State};
 use axum::routing::{delete, get};
 use axum::{Extension, Json, Router};
 use credentials::{AccessScope, CredentialError, CredentialKind, CredentialRecord};
 use gate::{AccessError, AccessGate, CredentialPurpose, CredentialTable, invitation_hash};
 use http::StatusCode;
+use model::clock::unix_seconds;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +29,7 @@ pub struct PersonSummary {
     pub invited_by: String,
     /// `None` for an invitation.
     pub joined: Option<u64>,
-    /// Of an invitation.
+    /// Of the invitation, or of the key.
     pub expires: Option<u64>,
     pub last_used: Option<u64>,
 }
@@ -51,7 +54,7 @@ impl PersonSummary {
             id: record.id.clone(),
             name: record.name.clone(),
             scope: record.scope.clone(),
-            invited_by: inviter.to_owned(),
+            invited_by: split_creator(inviter).take(1).collect(),
             joined,
             expires: record.expires,
             last_used: record.last_used,
@@ -78,12 +81,9 @@ async fn invite_person(
     if scope.rights.iter().eq([&TenantRight::Write]) {
         return Err(AccessError::BadInput("a person needs read or manage; to push, create a token".into()));
     }
-    if latest_expiry(&caller).is_some() {
-        let why = format!("{} expires, so it cannot invite a person, who would outlast it", caller.name());
-        return Err(AccessError::Forbidden(why));
-    }
+
     let mut invitation = NewCredential::new(CredentialKind::Link, name.trim(), scope, Some(lifetime), caller.name());
-    CredentialPurpose::Invitation { inviter: caller.name() }.mark(&mut invitation.record);
+    bind_invitation(&gate.store.table(), &caller, &mut invitation.record)?;
     invitation.hash_with(invitation_hash);
     let expires = invitation.record.expires;
     let secret = issue_for_caller(&gate, &caller, invitation).await.map_err(explain_limit)?;
@@ -104,7 +104,9 @@ fn explain_limit(error: AccessError) -> AccessError {
 
 async fn list_people((State(gate), Extension(caller)): CallerParts) -> Result<Json<Vec<PersonSummary>>, AccessError> {
     let table = gate.store.current_table().await?;
-    let mut people: Vec<_> = managed_records(&table, &caller).filter_map(PersonSummary::of).collect();
+    let now = unix_seconds();
+    let records = managed_records(&table, &caller).filter(|record| !has_lost_inviter(&table, record, now));
+    let mut people: Vec<_> = records.filter_map(PersonSummary::of).collect();
     people.sort_by_cached_key(|person| (person.name.to_lowercase(), person.id.clone()));
     Ok(Json(people))
 }

@@ -1,5 +1,7 @@
 //! Lists, creates and revokes tokens and sessions.
 
+use crate::creator::describe_creator;
+use crate::delegation::check_expiry;
 use crate::issuing::{NewCredential, revoke_credential, revoke_with_invitations};
 use axum::extract::{Path, State};
 use axum::routing::{delete, get};
@@ -67,7 +69,8 @@ async fn create_token(
             "expires_in is too short; leave it out for a token that does not expire".into(),
         ));
     }
-    let token = NewCredential::new(CredentialKind::Token, &name, scope, expires_in, caller.name());
+    let mut token = NewCredential::new(CredentialKind::Token, &name, scope, expires_in, caller.name());
+    token.record.created_by = describe_creator(&gate.store.table(), caller.name());
     let expires = token.record.expires;
     let secret = issue_for_caller(&gate, &caller, token).await?;
     Ok((StatusCode::CREATED, Json(json!({"id": secret.id(), "token": secret.expose(), "expires": expires}))))
@@ -88,9 +91,8 @@ pub(crate) async fn issue_for_caller(
             caller.name()
         )));
     }
-    if latest_expiry(caller).is_some_and(|latest| record.expires.is_none_or(|expires| expires > latest)) {
-        return Err(AccessError::Forbidden(format!("{} cannot create a token that outlasts it", caller.name())));
-    }
+    check_expiry(&gate.store.table(), caller, "a token", record.expires)?;
+
     let secret = new.issue(gate).await?;
     // The caller was admitted by an older copy of the credentials. A revoked one must not live on in new ones. A scope
     // without a list of tenants needs manage for every tenant, so any one stands for all.
@@ -101,12 +103,6 @@ pub(crate) async fn issue_for_caller(
         return Err(AccessError::Forbidden(error.to_string()));
     }
     Ok(secret)
-}
-
-/// When all that the caller grants must end. The administrator is exempt, because `ouro login` gives only a token for
-/// some hours.
-pub(crate) fn latest_expiry(caller: &RequestCaller) -> Option<u64> {
-    caller.credential().filter(|creator| !creator.grants.admin).and_then(|creator| creator.token_expires)
 }
 
 async fn list_credentials(

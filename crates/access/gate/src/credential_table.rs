@@ -2,9 +2,10 @@
 
 use crate::configured::ConfiguredAccess;
 use crate::credential_purpose::{CredentialPurpose, credential_name};
+use crate::group_name::{PLATFORM_PREFIX, group_key};
 use credentials::{CredentialKind, CredentialRecord, CredentialState, GroupMapping, SecretHash};
 use model::TenantId;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tenancy::{AccessGrants, VerifiedCredential};
@@ -17,7 +18,10 @@ pub struct CredentialTable {
     pub configured: Arc<ConfiguredAccess>,
     /// The settings override a stored group of the same name.
     groups: BTreeMap<String, GroupMapping>,
+    /// The names in `groups`, by their `group_key`.
+    spellings: HashMap<String, Vec<String>>,
     by_hash: HashMap<SecretHash, Arc<KnownCredential>>,
+    by_name: HashMap<String, Arc<KnownCredential>>,
 }
 
 pub struct KnownCredential {
@@ -26,7 +30,7 @@ pub struct KnownCredential {
     pub is_configured: bool,
     /// Unix seconds. For a session, this includes the idle timeout.
     pub expires: Option<u64>,
-    pub(crate) verified: Arc<VerifiedCredential>,
+    pub verified: Arc<VerifiedCredential>,
     /// For a session that began with a token, that token.
     pub token: Option<Arc<KnownCredential>>,
 }
@@ -58,9 +62,22 @@ impl CredentialTable {
         configured: Arc<ConfiguredAccess>,
         idle_timeout: Duration,
     ) -> CredentialTable {
-        let groups = stored.groups.clone().into_iter().chain(configured.groups.clone()).collect();
-        let mut table =
-            CredentialTable { stored: stored.clone(), configured: configured.clone(), groups, by_hash: HashMap::new() };
+        let overridden: HashSet<_> = configured.groups.keys().map(|name| group_key(name)).collect();
+        let in_effect = stored.groups.clone().into_iter().filter(|(name, _)| !overridden.contains(&*group_key(name)));
+        let groups: BTreeMap<_, _> = in_effect.chain(configured.groups.clone()).collect();
+        let mut spellings = HashMap::<String, Vec<String>>::new();
+        for name in groups.keys() {
+            spellings.entry(group_key(name).into_owned()).or_default().push(name.clone());
+        }
+
+        let mut table = CredentialTable {
+            stored: stored.clone(),
+            configured: configured.clone(),
+            groups,
+            spellings,
+            by_hash: HashMap::new(),
+            by_name: HashMap::new(),
+        };
         configured.tokens.values().for_each(|record| table.insert(record, true, idle_timeout));
         // A token that is defined twice keeps its id, so that lists show that it is stored.
         let (sessions, others): (Vec<_>, Vec<_>) =
@@ -84,20 +101,28 @@ impl CredentialTable {
         let token_end = token.as_ref().and_then(|token| token.expires);
         let expires = [record.expires, idle_end, token_end].into_iter().flatten().min();
         let verified = token.as_ref().map_or_else(|| Arc::new(self.verify(record)), |token| token.verified.clone());
-        let known = KnownCredential { record: record.clone(), is_configured, expires, verified, token };
-        self.by_hash.insert(record.hash, Arc::new(known));
+        let known = Arc::new(KnownCredential { record: record.clone(), is_configured, expires, verified, token });
+        self.by_name.insert(credential_name(record), known.clone());
+        self.by_hash.insert(record.hash, known);
     }
 
     fn verify(&self, record: &CredentialRecord) -> VerifiedCredential {
         let mut grants = self.grants_of(&record.groups);
         record.scope.add_to(&mut grants);
-        let token_expires = record.expires.filter(|_| record.kind == CredentialKind::Token);
+        // Whoever holds a platform's short token can exchange it for a session.
+        let is_handed_over = record.created_by.starts_with(PLATFORM_PREFIX);
+        let token_expires = record.expires.filter(|_| record.kind == CredentialKind::Token || is_handed_over);
         VerifiedCredential { name: credential_name(record), grants, token_expires }
     }
 
     /// Also finds expired credentials.
     pub fn find(&self, kind: CredentialKind, hash: &SecretHash) -> Option<Arc<KnownCredential>> {
         self.by_hash.get(hash).filter(|known| known.record.kind == kind).cloned()
+    }
+
+    /// Finds a credential by its [`credential_name`], also an expired one.
+    pub fn find_by_name(&self, name: &str) -> Option<&KnownCredential> {
+        self.by_name.get(name).map(|known| &**known)
     }
 
     /// In no particular order.
@@ -109,10 +134,15 @@ impl CredentialTable {
         &self.groups
     }
 
+    /// The rights of a group, under each spelling of its name.
+    pub fn mappings_of(&self, group: &str) -> impl Iterator<Item = &GroupMapping> {
+        self.spellings.get(&*group_key(group)).into_iter().flatten().filter_map(|name| self.groups.get(name))
+    }
+
     /// The rights of a member of all these groups.
     pub(crate) fn grants_of(&self, groups: &[String]) -> AccessGrants {
         let mut grants = AccessGrants::default();
-        groups.iter().filter_map(|name| self.groups.get(name)).for_each(|group| group.scope.add_to(&mut grants));
+        groups.iter().flat_map(|name| self.mappings_of(name)).for_each(|group| group.scope.add_to(&mut grants));
         grants
     }
 
@@ -150,6 +180,20 @@ mod tests {
 
     fn session(last_used: Option<u64>) -> Arc<KnownCredential> {
         table(last_used).find(CredentialKind::Session, &SecretHash::of("secret")).expect("known")
+    }
+
+    #[test]
+    fn groups_of_github_apply_and_override_in_any_letter_case() {
+        let group = |tenant| json!({"tenants": [tenant], "rights": ["read"]});
+        let mut stored = CredentialState::default();
+        let saved = json!({"github:Py": group("a"), "GitHub:PY": group("b"), "github:py/web": group("old")});
+        stored.groups = from_value(saved).expect("groups");
+        let groups = from_value(json!({"github:Py/Web": group("c")})).expect("groups");
+        let configured = ConfiguredAccess { groups, ..Default::default() };
+
+        let table = CredentialTable::new(Arc::new(stored), Arc::new(configured), Duration::from_hours(1));
+        let grants = table.grants_of(&["github:py".into(), "github:py/web".into()]);
+        assert_eq!(Vec::from_iter(grants.tenants.keys().map(TenantId::as_str)), ["a", "b", "c"]);
     }
 
     #[test]

@@ -12,7 +12,7 @@
 //!
 //! `credential_store` keeps the table current. It follows the control group through `credential_client`, and
 //! `file_watcher` brings it the `configured` tokens and groups. `credential_purpose` says which records stand for
-//! invitations, people and the sessions of tokens.
+//! invitations, people and the sessions of tokens, and `group_name` which names mean the same group.
 
 mod configured;
 mod cost;
@@ -24,6 +24,7 @@ mod error;
 mod failures;
 mod file_check;
 mod file_watcher;
+mod group_name;
 mod middleware;
 pub mod presented;
 mod providers;
@@ -37,6 +38,7 @@ pub use credential_store::CredentialStore;
 pub use credential_table::{CredentialTable, KnownCredential};
 pub use error::AccessError;
 pub use file_check::check_access_files;
+pub use group_name::group_key;
 pub use middleware::{AccessGate, trust_callers};
 pub use providers::{IdentityProviders, SignedIdentity};
 pub use route_policy::{AccessPolicy, CostPolicy, RoutePolicy, RouteWork};

@@ -208,7 +208,7 @@ impl AccessGate {
             let credential = VerifiedCredential {
                 name: format!("user {name} ({subject})"),
                 grants: store.table().grants_of(&groups),
-                token_expires: None,
+                token_expires: Some(expires.saturating_sub(oidc::CLOCK_SKEW_SECONDS)),
             };
             (unix_seconds() <= expires).then(|| Arc::new(credential))
         };

@@ -1,14 +1,11 @@
 //! The identity providers that the settings trust, and the groups that their answers stand for.
 
 use crate::error::AccessError;
+use crate::group_name::{GITHUB_PREFIX, PLATFORM_PREFIX, is_github_group};
 use crate::settings::{AccessSettings, read_text};
 use oidc::{GithubAccount, GithubClient, OidcClient, TokenClaims, TokenIssuer};
 use std::path::Path;
 
-/// Separates the platform's subjects from the identity provider's groups, so neither can claim the other's rights.
-const PLATFORM_PREFIX: &str = "platform:";
-/// The same for GitHub's organisations and teams, if GitHub is set up.
-const GITHUB_PREFIX: &str = "github:";
 const MAX_NAME_CHARS: usize = 100;
 
 pub struct IdentityProviders {
@@ -80,9 +77,8 @@ impl IdentityProviders {
 
     pub fn identify_person(&self, claims: &TokenClaims) -> SignedIdentity {
         let claim = &self.settings.oidc.groups_claim;
-        let is_reserved = |group: &str| {
-            group.starts_with(PLATFORM_PREFIX) || (self.github.is_some() && group.starts_with(GITHUB_PREFIX))
-        };
+        let is_reserved =
+            |group: &str| group.starts_with(PLATFORM_PREFIX) || (self.github.is_some() && is_github_group(group));
         let values = claims.values(claim);
         let missing_groups = values.is_empty().then(|| explain_missing_groups(claims, claim));
         let groups = values.into_iter().filter(|group| !is_reserved(group)).map(str::to_owned).collect();

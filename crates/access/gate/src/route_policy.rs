@@ -104,7 +104,7 @@ fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "ouro/dismissals" | "ouro/searches" | "ouro/searches/{id}" => (editor, DOCUMENT),
         "ouro/links" | "ouro/links/{id}" | "delete" | "admin/tsdb/delete_series" => (Tenant(Manage), DOCUMENT),
         "ouro/whoami" | "ouro/tokens" | "ouro/tokens/{id}" | "ouro/session" => (Authenticated, ACCOUNT),
-        "ouro/people" | "ouro/people/{id}" => (Authenticated, ACCOUNT),
+        "ouro/people" | "ouro/people/{id}" | "ouro/people/{id}/creations" => (Authenticated, ACCOUNT),
         // The handlers check the secret of the link.
         "ouro/public/dashboard" | "ouro/public/query" | "ouro/public/usage" => (Public, QUERY),
         _ => (Administrator, OPERATOR),

@@ -63,6 +63,20 @@ pub enum PeopleSubcommand {
         #[command(flatten)]
         server: ConnectionArgs,
     },
+    /// List all access that a person has or has made: keys, sessions, tokens, invitations, invited people and public
+    /// links. With --end, end it.
+    Offboard {
+        /// The person's name or id, their subject such as github:user:7, or the id of a token.
+        person: String,
+        /// End all that is listed. This cannot be undone.
+        #[arg(long)]
+        end: bool,
+        /// Leave out these ids, separated by commas: colleagues who stay, or tokens that are still needed.
+        #[arg(long, value_name = "IDS", value_delimiter = ',')]
+        keep: Vec<String>,
+        #[command(flatten)]
+        show: ShowArgs,
+    },
 }
 
 #[derive(Debug, Subcommand)]

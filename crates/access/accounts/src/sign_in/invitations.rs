@@ -4,6 +4,8 @@
 //! changes nothing, so a chat program's preview cannot use it up.
 
 use super::SignInStep;
+use crate::creator::describe_creator;
+use crate::delegation::{has_lost_inviter, latest_expiry};
 use crate::issuing::{NewCredential, revoke_credential};
 use crate::people_api::PersonSummary;
 use axum::Json;
@@ -27,11 +29,16 @@ impl SignInStep {
         let CredentialPurpose::Invitation { inviter } = CredentialPurpose::of(&invitation) else {
             return Err(unknown_invitation());
         };
+
+        let table = self.gate.store.table();
         let actor = credential_name(&invitation);
         let mut key =
             NewCredential::new(CredentialKind::Token, &invitation.name, invitation.scope.clone(), None, &actor);
+        key.record.expires = table.find_by_name(inviter).and_then(|known| latest_expiry(&table, &known.verified));
+        let inviter = &describe_creator(&table, inviter);
         CredentialPurpose::PersonKey { invitation_id: &invitation.id, inviter }.mark(&mut key.record);
         key.proof = Some(SingleUseProof { hash: invitation.hash, expires: unix_seconds() + PROOF_SECONDS });
+
         let person = key.record.clone();
         let secret = key.issue(&self.gate).await?;
         if let Err(error) = self.use_up(&invitation).await {
@@ -41,10 +48,12 @@ impl SignInStep {
         Ok(Json(json!({"key": secret.expose()})).into_response())
     }
 
-    /// Fails if the invitation was withdrawn, or lost a tenant, before the person's key was stored.
+    /// Fails if the invitation was withdrawn, or lost a tenant or its inviter, before the person's key was stored.
     async fn use_up(&self, invitation: &CredentialRecord) -> Result<(), AccessError> {
         let table = self.gate.store.current_table().await?;
-        if table.stored.records.get(&invitation.id) != Some(invitation) {
+        if table.stored.records.get(&invitation.id) != Some(invitation)
+            || has_lost_inviter(&table, invitation, unix_seconds())
+        {
             return Err(unknown_invitation());
         }
         self.gate.store.commit(CredentialCommand::Revoke { id: invitation.id.clone() }).await
@@ -54,6 +63,7 @@ impl SignInStep {
         let secret = SecretToken::parse(&self.params.token);
         let secret = secret.ok_or_else(|| AccessError::BadInput("the link is incomplete; copy all of it".into()))?;
         let known = self.gate.find_by_hash(&self.request, CredentialKind::Link, &invitation_hash(&secret)).await?;
+        let known = known.filter(|known| !has_lost_inviter(&self.gate.store.table(), &known.record, unix_seconds()));
         let known = known.ok_or_else(unknown_invitation)?;
         match known.has_expired(unix_seconds()) {
             true => Err(AccessError::Expired("this invitation".into())),

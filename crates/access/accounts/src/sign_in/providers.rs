@@ -97,7 +97,8 @@ impl SignInStep {
         let SignedIdentity { name, subject, groups, missing_groups, .. } = identity;
         let table = self.gate.store.current_table().await?;
         let groups = groups.into_iter().filter(|group| check_name(group).is_ok());
-        let (mapped, mut unmapped): (Vec<_>, Vec<_>) = groups.partition(|group| table.groups().contains_key(group));
+        let (mapped, mut unmapped): (Vec<_>, Vec<_>) =
+            groups.partition(|group| table.mappings_of(group).next().is_some());
         unmapped.truncate(MAX_UNMAPPED_GROUPS);
         if mapped.is_empty() {
             let advice = missing_groups.unwrap_or_else(|| {

@@ -124,7 +124,7 @@ pub(super) async fn remove_item(server: &ConnectionArgs, list: &str, name: &str)
 }
 
 /// Names of groups can contain slashes and spaces.
-fn item_path(list: &str, name: &str) -> String {
+pub(super) fn item_path(list: &str, name: &str) -> String {
     let encoded: String = url::form_urlencoded::byte_serialize(name.as_bytes()).collect();
     format!("{API_PATH}/{list}/{}", encoded.replace('+', "%20"))
 }

@@ -1,15 +1,18 @@
 //! `ouro people`.
 
-use super::credentials::{API_PATH, parse_scope, print_list, remove_item};
-use crate::args::PeopleSubcommand;
+use super::credentials::{API_PATH, item_path, parse_scope, print_list, remove_item};
+use crate::args::{PeopleSubcommand, ShowArgs};
+use crate::output::table::format_table;
 use crate::output::terminal::printable;
 use crate::output::time_range::format_relative;
-use accounts::{IssuedInvitation, PersonSummary, TokenRequest};
+use accounts::{CreationSummary, IssuedInvitation, PersonSummary, TokenRequest};
+use anyhow::bail;
 use client::ConnectionArgs;
 use client::http::{ApiClient, normalize_address};
 use credentials::SecretToken;
 use model::clock::unix_seconds;
 use reqwest::Method;
+use std::io::Write;
 
 /// Prints only the link to standard output.
 pub async fn run_people_command(command: PeopleSubcommand) -> anyhow::Result<()> {
@@ -21,12 +24,59 @@ pub async fn run_people_command(command: PeopleSubcommand) -> anyhow::Result<()>
             print_list(&show, "people", &["id", "name", "rights", "status", "invited by"], person_row).await
         }
         PeopleSubcommand::Remove { id, server } => {
-            // A whole key or link must not end in a URL.
-            let secret = id.rsplit('=').next().and_then(SecretToken::parse);
-            let id = secret.as_ref().map_or(id.as_str(), SecretToken::id);
-            remove_item(&server, "people", id).await.map(|()| eprintln!("{id} is removed"))
+            let id = without_secret(&id);
+            remove_item(&server, "people", &id).await?;
+            eprintln!("{id} is removed; `ouro people offboard {id}` lists what is left of theirs");
+            Ok(())
+        }
+        PeopleSubcommand::Offboard { person, end, keep, show } => {
+            offboard_person(&show, &without_secret(&person), &keep, end).await
         }
     }
+}
+
+/// Replaces a whole key or link, which must not end in a URL, with its id.
+fn without_secret(text: &str) -> String {
+    let secret = text.rsplit('=').next().and_then(SecretToken::parse);
+    secret.as_ref().map_or(text, SecretToken::id).to_owned()
+}
+
+async fn offboard_person(show: &ShowArgs, person: &str, keep: &[String], should_end: bool) -> anyhow::Result<()> {
+    let client = ApiClient::new(&show.server)?;
+    let path = format!("{}/creations", item_path("people", person));
+    let kept_ids = Vec::from_iter(keep.iter().map(|id| without_secret(id)));
+    if !kept_ids.is_empty() {
+        // A mistyped id would end what was meant to stay.
+        let all: Vec<CreationSummary> = serde_json::from_str(&client.get(&path, &[]).await?)?;
+        if let Some(unknown) = kept_ids.iter().find(|id| all.iter().all(|item| item.id != **id)) {
+            bail!("--keep: the list for {person} has no id {unknown}");
+        }
+    }
+
+    let method = if should_end { Method::DELETE } else { Method::GET };
+    let text = client.change(method, &format!("{path}?keep={}", kept_ids.join(",")), String::new()).await?;
+    if show.json {
+        return Ok(writeln!(std::io::stdout(), "{text}")?);
+    }
+
+    let items: Vec<CreationSummary> = serde_json::from_str(&text)?;
+    if items.is_empty() {
+        bail!(
+            "you manage nothing that {person} has or has made; `ouro people list` and `ouro sessions list` show names"
+        );
+    }
+    let rows = Vec::from_iter(items.into_iter().map(creation_row));
+    let table = format_table(&["kind", "name", "last used", "created by", "id"], &rows);
+    write!(std::io::stdout(), "{}", printable(&table))?;
+    eprintln!(
+        "{}",
+        if should_end { "All of these have ended." } else { "Nothing has changed; --end ends all of these." }
+    );
+    Ok(())
+}
+
+fn creation_row(item: CreationSummary) -> Vec<String> {
+    vec![item.kind, item.name, item.last_used.map_or("-".into(), format_relative), item.created_by, item.id]
 }
 
 async fn invite_person(server: &ConnectionArgs, request: TokenRequest) -> anyhow::Result<()> {
@@ -45,6 +95,7 @@ async fn invite_person(server: &ConnectionArgs, request: TokenRequest) -> anyhow
 
 fn person_row(person: PersonSummary) -> Vec<String> {
     let status = match (person.expires, person.last_used) {
+        (Some(expires), _) if person.joined.is_some() => format!("joined, key ends {}", format_relative(expires)),
         (Some(expires), _) if expires <= unix_seconds() => "invitation expired".into(),
         (Some(expires), _) => format!("invited, expires {}", format_relative(expires)),
         (None, Some(last_used)) => format!("last seen {}", format_relative(last_used)),
