@@ -1,6 +1,5 @@
 //! Rows as the store passes them to the query engines, in batches of one series or stream.
 
-use crate::shared_times::TimesJoiner;
 use crate::{Histogram, Labels, SharedTimes};
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128;
@@ -235,12 +234,7 @@ impl SeriesSamples {
 
     /// Adds the samples of `other`, which may overlap. If both have a sample at one time, of whatever kind, the
     /// existing one stays.
-    pub fn merge(&mut self, other: SeriesSamples) {
-        self.merge_with_joiner(other, &mut TimesJoiner::default());
-    }
-
-    /// Like `merge`, but reuses the joined times of the previous series if this one has the same.
-    pub fn merge_with_joiner(&mut self, mut other: SeriesSamples, joined: &mut TimesJoiner) {
+    pub fn merge(&mut self, mut other: SeriesSamples) {
         if !self.starts.is_empty() || !other.starts.is_empty() {
             self.starts.resize(self.times.len(), 0);
             other.starts.resize(other.times.len(), 0);
@@ -249,7 +243,7 @@ impl SeriesSamples {
         if !appends {
             other.remove_times_of(self);
         }
-        self.times = joined.join(std::mem::take(&mut self.times), other.times);
+        self.times.to_mut().extend_from_slice(&other.times);
         self.values.extend(other.values);
         self.starts.extend(other.starts);
         self.histograms.extend(other.histograms);

@@ -104,31 +104,6 @@ impl fmt::Debug for SharedTimes {
     }
 }
 
-/// Concatenates the times of two parts of a series. Remembers the last result, because neighbouring series usually have
-/// the same times and can share it.
-#[derive(Default)]
-pub struct TimesJoiner(Option<[SharedTimes; 3]>);
-
-impl TimesJoiner {
-    /// Returns `first` followed by `second`.
-    pub fn join(&mut self, mut first: SharedTimes, second: SharedTimes) -> SharedTimes {
-        if !first.is_shared() || !second.is_shared() {
-            first.to_mut().extend_from_slice(&second);
-            return first;
-        }
-        if let Some([a, b, both]) = &self.0
-            && a.ptr_eq(&first)
-            && b.ptr_eq(&second)
-        {
-            return both.clone();
-        }
-        let all: Arc<[i64]> = first.iter().chain(second.iter()).copied().collect();
-        let both = SharedTimes::shared(&all, 0..all.len());
-        self.0 = Some([first, second, both.clone()]);
-        both
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -142,22 +117,5 @@ mod tests {
         a.push(9);
         assert_eq!((&a[..], &b[..], &all[..]), (&[2, 3, 9][..], &[2, 3][..], &[1, 2, 3, 4][..]));
         assert!(!a.is_shared() && !a.ptr_eq(&b) && a == [2, 3, 9] && a != b);
-    }
-
-    #[test]
-    fn equal_joins_share_their_result() {
-        let first: Arc<[i64]> = [1, 2].into();
-        let second: Arc<[i64]> = [5, 6].into();
-        let mut joined = TimesJoiner::default();
-        let mut join =
-            |a: Range<usize>, b| joined.join(SharedTimes::shared(&first, a), SharedTimes::shared(&second, b));
-        let one = join(0..2, 0..1);
-        let two = join(0..2, 0..1);
-        assert!(one.ptr_eq(&two) && one == [1, 2, 5]);
-        assert_eq!(join(1..2, 0..1), [2, 5]);
-        assert_eq!(join(1..2, 0..2), [2, 5, 6]);
-        assert_eq!(join(0..2, 0..1), [1, 2, 5]);
-        let own = TimesJoiner::default().join(vec![7].into(), SharedTimes::shared(&first, 0..2));
-        assert!(own == [7, 1, 2] && !own.is_shared());
     }
 }

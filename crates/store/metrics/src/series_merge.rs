@@ -1,7 +1,7 @@
 //! Merges the series of several sorted sources. Holds one series of each source in memory.
 
+use crate::series_joiner::SeriesJoiner;
 use crate::series_order::compare_labels;
-use model::shared_times::TimesJoiner;
 use model::{Labels, SeriesSamples};
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
@@ -12,9 +12,7 @@ pub struct SeriesMerge<I, E> {
     sources: Vec<I>,
     queue: BinaryHeap<QueuedSeries>,
     failed: Option<E>,
-    /// The same series in the other sources, and for each what is known about its times.
-    others: Vec<SeriesSamples>,
-    joined: Vec<TimesJoiner>,
+    joiner: SeriesJoiner,
 }
 
 struct QueuedSeries {
@@ -26,7 +24,7 @@ struct QueuedSeries {
 impl<I: Iterator<Item = Result<SeriesSamples, E>>, E> SeriesMerge<I, E> {
     pub fn new(sources: Vec<I>) -> SeriesMerge<I, E> {
         let mut merge =
-            SeriesMerge { queue: BinaryHeap::new(), failed: None, others: Vec::new(), joined: Vec::new(), sources };
+            SeriesMerge { queue: BinaryHeap::new(), failed: None, joiner: SeriesJoiner::default(), sources };
         (0..merge.sources.len()).for_each(|source| merge.queue_next(source));
         merge
     }
@@ -48,20 +46,15 @@ impl<I: Iterator<Item = Result<SeriesSamples, E>>, E> Iterator for SeriesMerge<I
             self.queue.clear();
             return Some(Err(error));
         }
-        let QueuedSeries { labels, source, mut series, .. } = self.queue.pop()?;
+        let QueuedSeries { labels, source, series } = self.queue.pop()?;
+        self.joiner.push(series);
         self.queue_next(source);
         while self.queue.peek().is_some_and(|next| next.labels == labels) {
             let Some(other) = self.queue.pop() else { break };
             self.queue_next(other.source);
-            self.others.push(other.series);
+            self.joiner.push(other.series);
         }
-        // Avoids reallocations while the series grows.
-        series.values.reserve_exact(self.others.iter().map(|other| other.values.len()).sum());
-        self.joined.resize_with(self.joined.len().max(self.others.len()), TimesJoiner::default);
-        for (other, joined) in self.others.drain(..).zip(&mut self.joined) {
-            series.merge_with_joiner(other, joined);
-        }
-        Some(Ok(series))
+        self.joiner.finish().map(Ok)
     }
 }
 

@@ -6,8 +6,7 @@ use crate::metric_rows::head_series::HeadSeries;
 use crate::metric_rows::identity_index::IdentityIndex;
 use crate::metric_rows::object_series::ObjectSeries;
 use eval::source::SourceError;
-use metrics::{IdentifiedSeries, compare_labels};
-use model::shared_times::TimesJoiner;
+use metrics::{IdentifiedSeries, SeriesJoiner, compare_labels};
 use model::{Labels, SeriesSamples};
 
 /// Returns the series of objects first and then those that only heads have, or all in the order of objects. Of two
@@ -27,8 +26,7 @@ pub struct MergedSeries<F> {
     in_order: bool,
     /// The next series of the objects, while a series of the heads may come before it.
     next_from_objects: Option<SeriesSamples>,
-    /// How the times of each further source of a series relate to those of the first.
-    times: Vec<TimesJoiner>,
+    joiner: SeriesJoiner,
     failed: bool,
 }
 
@@ -48,7 +46,7 @@ pub type OpenedObjects = Vec<(Vec<u128>, ObjectSeries)>;
 
 impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> MergedSeries<F> {
     pub fn new(heads: Vec<IdentifiedSeries>, newest_only: bool, in_order: bool, open: F) -> MergedSeries<F> {
-        let (objects, leader, head_series, times) = Default::default();
+        let (objects, leader, head_series, joiner) = Default::default();
         let open = Some(open);
         let next_from_objects = None;
         let failed = false;
@@ -61,7 +59,7 @@ impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> MergedSeries<F> {
             newest_only,
             in_order,
             next_from_objects,
-            times,
+            joiner,
             failed,
         }
     }
@@ -107,16 +105,6 @@ impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> MergedSeries<F> {
 
     /// Merges all samples of a series that is next in some of the objects.
     fn merge_all_samples(&mut self, identity: u128) -> Result<Option<SeriesSamples>, QueryError> {
-        let mut whole: Option<SeriesSamples> = None;
-        let mut others: usize = 0;
-        let mut join = |series: SeriesSamples| match &mut whole {
-            None => whole = Some(series),
-            Some(whole) => {
-                self.times.resize_with(self.times.len().max(others + 1), TimesJoiner::default);
-                whole.merge_with_joiner(series, &mut self.times[others]);
-                others += 1;
-            }
-        };
         let in_heads = self.head_series.take(identity);
         let mut labels = in_heads.as_ref().and_then(|series| series.labels.clone());
         for object in self.objects.iter_mut().filter(|object| object.identity() == Some(identity)) {
@@ -124,10 +112,10 @@ impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> MergedSeries<F> {
             if labels.is_none() {
                 labels = Some(object.series.labels()?);
             }
-            series.into_iter().for_each(&mut join);
+            series.into_iter().for_each(|part| self.joiner.push(part));
         }
-        in_heads.into_iter().for_each(&mut join);
-        Ok(whole.map(|series| SeriesSamples { labels, ..series }))
+        in_heads.into_iter().for_each(|part| self.joiner.push(part));
+        Ok(self.joiner.finish().map(|series| SeriesSamples { labels, ..series }))
     }
 
     /// Like `merge_all_samples`, but skips objects whose samples are known to be older than one that was found.
