@@ -80,6 +80,8 @@ impl<'e> RangeCollector<'e> {
             ExprKind::Subquery(subquery) => {
                 let at = self.shift_range(&subquery.time_shift, at)?;
                 let range = self.millis(&subquery.range)?;
+                // Its step must not depend on the range of the query either.
+                subquery.step.as_ref().map_or(Some(0), |step| self.millis(step))?;
                 self.visit_expr(&subquery.expr, TimeRange::new(at.min.checked_sub(range)?, at.max))
             }
             _ => expr.children().into_iter().try_for_each(|child| self.visit_expr(child, at)),
@@ -131,6 +133,7 @@ mod tests {
         check("rate(up[step()*2])", Some((980_000 - BEFORE, 2_000_000)));
         check("up smoothed", Some((1_000_000 - BEFORE, 2_300_000)));
         check("sum by (a) (topk(2, up)) + on () vector(time())", Some((1_000_000 - BEFORE, 2_000_000)));
+        check("count_over_time(up[1h:range()/100])", None);
         for text in ["1", "vector(time())", "up @ end()", "rate(up[1m] @ start())", "info(up)"] {
             check(text, None);
         }

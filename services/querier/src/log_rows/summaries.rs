@@ -21,7 +21,7 @@ use delete_filter::HiddenRows;
 use eval::source::{RowProducer, produce_pages};
 use eval::threads::{SpareThreads, run_parallel};
 use insights::{COARSE_RESOLUTION_SECONDS, LogSummary, SecondsInterval, SummaryBuilder};
-use logs::{LineSelection, LogStoreError};
+use logs::{LineSelection, LogPartReader, LogStoreError};
 use model::{Labels, Matcher, TimeGrid, TimeRange};
 use std::cmp::Reverse;
 use std::ops::ControlFlow;
@@ -119,11 +119,8 @@ fn summarize_group(
 ) -> Result<Arc<LogSummary>, QueryError> {
     let is_zoomed = request.interval.seconds() <= MAX_FINE_SECONDS && times.overlaps(request.interval.nanoseconds());
     let resolution = if is_zoomed || rows.reader.rows() <= MAX_FINE_ROWS { 1 } else { COARSE_RESOLUTION_SECONDS };
-    let mut summarize = |view: &RowGroupView| {
-        summarize_rows(&tenant_rows.budget, view.row_producer(vec![rows.clone()]), resolution, builder)
-    };
     if may_hide(&tenant_rows.retention, &view.hidden, *times, || rows.reader.series(&request.matchers, *times)) {
-        return summarize(view);
+        return summarize_rows(&tenant_rows.budget, view.row_producer(vec![rows.clone()]), resolution, builder);
     }
     let key = SummaryKey {
         tenant: tenant_rows.tenant.clone(),
@@ -131,14 +128,35 @@ fn summarize_group(
         group: rows.first_group,
         resolution,
     };
-    tenant_rows.backends.summaries.get_or_insert_with(&key, || {
-        if resolution == COARSE_RESOLUTION_SECONDS
-            && let Some(summary) = read_stored_summary(rows)
-        {
-            return Ok(Arc::new(summary));
-        }
-        summarize(&RowGroupView { selection: LineSelection::all(), hidden: Arc::default(), ..view.clone() })
-    })
+    let summarize = || summarize_whole_group(&tenant_rows.budget, &rows.reader, &key, builder);
+    tenant_rows.backends.summaries.get_or_insert_with(&key, summarize)
+}
+
+/// Computes the cached value of a key. It takes nothing of a request, so that it cannot depend on one.
+fn summarize_whole_group(
+    budget: &ReadBudget,
+    reader: &LogPartReader,
+    key: &SummaryKey,
+    builder: &mut SummaryBuilder,
+) -> Result<Arc<LogSummary>, QueryError> {
+    if key.resolution == COARSE_RESOLUTION_SECONDS
+        && let Some(summary) = read_stored_summary(reader, key)
+    {
+        return Ok(Arc::new(summary));
+    }
+
+    let view = RowGroupView {
+        selection: LineSelection::all(),
+        hidden: Arc::default(),
+        as_templates: true,
+        time_grid: TimeGrid::ALL,
+        level_limits: None,
+        partials: None,
+        rows_per_thread: u64::MAX,
+    };
+    let all_groups = RowGroupRange::select(&key.object, reader.clone(), &view.selection);
+    let group = all_groups.and_then(|all| all.intersect_groups(key.group..key.group + 1));
+    summarize_rows(budget, view.row_producer(Vec::from_iter(group)), key.resolution, builder)
 }
 
 fn may_hide(
@@ -166,10 +184,10 @@ fn summarize_rows(
 }
 
 /// Returns `None` after an error too: the rows may still be readable, and otherwise their error is reported.
-fn read_stored_summary(rows: &RowGroupRange) -> Option<LogSummary> {
-    read_summary(&rows.reader, rows.first_group).unwrap_or_else(|error| {
+fn read_stored_summary(reader: &LogPartReader, key: &SummaryKey) -> Option<LogSummary> {
+    read_summary(reader, key.group).unwrap_or_else(|error| {
         if let LogStoreError::Corrupt { why } = error {
-            tracing::warn!(object = %rows.name, group = rows.first_group, why, "damaged summary; reading the rows instead");
+            tracing::warn!(object = %key.object, group = key.group, why, "damaged summary; reading the rows instead");
         }
         None
     })

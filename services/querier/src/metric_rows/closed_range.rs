@@ -49,10 +49,10 @@ impl ClosedRange {
         is_closed.then(objects).flatten()
     }
 
-    /// Whether a delete request hides samples in a range.
-    pub fn has_delete_requests(&self, rows: &TenantRows, range: TimeRange) -> bool {
+    /// Whether a delete request or a shorter retention hides samples in a range.
+    pub fn hides_samples(&self, rows: &TenantRows, range: TimeRange) -> bool {
         // No head has rows here, so every delete request applies, whatever version the heads know.
-        self.catalog.deletes().hiding_requests(&rows.tenant, rows.signal, range, u64::MAX).next().is_some()
+        rows.hiding_requests(&self.catalog, range, u64::MAX).next().is_some()
     }
 
     /// Returns the names of the objects and delete requests that determine the samples of a range, or `None` if these

@@ -86,7 +86,7 @@ pub fn share_with_peers<'r>(
     task: &[u8],
 ) -> Result<Option<PushdownPlan<'r>>, QueryError> {
     let peers = rows.backends.peers.available();
-    let hides = closed.has_delete_requests(rows, range);
+    let hides = closed.hides_samples(rows, range);
     let Some(objects) = closed.objects(rows, range).filter(|_| !peers.is_empty() && !hides) else {
         return Ok(None);
     };

@@ -7,6 +7,8 @@ use crate::rows::signal_reader::SignalReader;
 use eval::source::{PushdownPlan, SeriesIter, SeriesSource, SourceError};
 use model::{ByteSize, Labels, Matcher, Signal, TimeRange};
 use std::cell::Cell;
+use std::time::Duration;
+use tenancy::{RetentionSettings, ShorterRetention};
 
 /// Counts how often series are read.
 struct ReadCounter(SeriesReader, Cell<usize>);
@@ -129,12 +131,12 @@ fn peers_aggregate_partitions_of_closed_ranges() {
         }
     }
     let _within = RUNTIME.enter();
-    let ask = |text: &str| {
-        let rows = world.closed_series_reader();
+    let evaluate = |rows: SeriesReader, text: &str| {
         let options = promql::PromqlOptions { query_text: Some(text.into()), ..promql::PromqlOptions::default() };
         let answer = promql::range(&rows, &promql::parse(text).expect("a query"), 3_000, 4_000, 500, &options);
         collect_points(answer.expect("answers").value).into_values().collect::<Vec<f64>>()
     };
+    let ask = |text: &str| evaluate(world.closed_series_reader(), text);
     assert_eq!((ask("count(m)"), world.peer_task_counts()), (vec![200.0; 3], (0, 0)), "nobody else is there");
     world.add_queriers(&[true, true]);
     assert_eq!((ask("count(m)"), world.peer_task_counts()), (vec![200.0; 3], (2, 0)));
@@ -146,6 +148,12 @@ fn peers_aggregate_partitions_of_closed_ranges() {
     // The partition of a querier that fails is evaluated here.
     world.add_queriers(&[false]);
     assert_eq!((ask("count(m)"), world.peer_task_counts()), (vec![200.0; 3], (5, 1)));
+    // Peers do not know the tenant's retention.
+    let shorter = vec![ShorterRetention::new(Signal::Metrics, r#"{i=~"1.."}"#, Duration::from_secs(1))];
+    let reader =
+        SeriesReader::new(world.scope_with_retention(RetentionSettings { shorter, ..Default::default() }, 60_000));
+    let closed = RUNTIME.block_on(reader.restrict_to_closed(TimeRange::new(-1 << 40, 1 << 40)));
+    assert_eq!(evaluate(closed.expect("answers").expect("a closed range"), "count(m)"), [100.0; 3]);
     world.request_delete(r#"m{i="007"}"#, TimeRange::ALL);
     assert_eq!((ask("count(m)"), world.peer_task_counts()), (vec![199.0; 3], (5, 1)), "rows are hidden here");
 }
