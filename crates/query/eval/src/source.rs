@@ -71,6 +71,12 @@ pub trait SeriesSource {
     fn pushdown_start(&self, _matchers: &[Matcher], _range: TimeRange) -> Option<i64> {
         None
     }
+
+    /// Returns the time within `range` up to which one selection from its start takes little memory. Engines read the
+    /// rest with further selections, if they can. Returns `None` if the range must not be divided.
+    fn slice_end(&self, _matchers: &[Matcher], _range: TimeRange) -> Result<Option<i64>, SourceError> {
+        Ok(None)
+    }
 }
 
 /// Which parts of the series a query uses. A source may omit the rest.

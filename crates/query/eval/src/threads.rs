@@ -7,7 +7,7 @@ use std::thread;
 pub type SpareThreads = dyn Fn() -> Option<Box<dyn Send>> + Send + Sync;
 
 /// The maximum number of threads that a query uses in addition to its own.
-const MAX_EXTRA_THREADS: usize = 15;
+pub const MAX_EXTRA_THREADS: usize = 15;
 
 /// Divides work with `split`, whose parameter is the maximum number of runs, and calls `work` for each run, in parallel
 /// on as many threads as are idle. Returns the results in the order of the runs.

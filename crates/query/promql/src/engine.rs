@@ -10,19 +10,25 @@
 //! Range functions move a window along the samples of a series. Both ends only move forward, and counter resets are
 //! found once per series, so that the cost of a step of `rate` does not depend on the length of its range. Equal
 //! subexpressions are evaluated once ([`shared_exprs`]).
+//!
+//! Long times are read in slices that the source chooses: many steps by [`step_slices`], one window by
+//! [`long_windows`].
 
 mod aggregate;
 mod binary;
+mod concatenated_columns;
 mod function_calls;
 mod histograms;
 mod info;
 mod labels;
+mod long_windows;
 mod parallel;
 mod pushdown;
 mod sample_counts;
 mod scalar;
 mod selector;
 mod shared_exprs;
+mod step_slices;
 mod subquery;
 mod window_layout;
 mod windows;
@@ -111,8 +117,10 @@ pub fn range(
         PromqlEngine::new(source, options, expr, QueryTimes { start: start_ms, end: end_ms, step: step_ms }, &budget)?;
     let grid = StepGrid::range(start_ms, end_ms, step_ms);
     let columns = match expr.value_type() {
-        ValueType::Scalar => vec![SeriesColumn::from_floats(Labels::empty(), engine.evaluate_scalar(expr, grid)?)],
-        ValueType::Vector => engine.collect_final(expr, grid)?,
+        ValueType::Scalar => engine.collect_in_slices(expr, grid, |engine, slice| {
+            Ok(vec![SeriesColumn::from_floats(Labels::empty(), engine.evaluate_scalar(expr, slice)?)])
+        })?,
+        ValueType::Vector => engine.collect_in_slices(expr, grid, |engine, slice| engine.collect_final(expr, slice))?,
         other => {
             return Err(EvalError::bad_input(format!(
                 "invalid expression type {:?} for range query, must be Scalar or instant Vector",
@@ -161,6 +169,8 @@ struct PromqlEngine<'a> {
     source: &'a dyn SeriesSource,
     options: &'a PromqlOptions,
     query_times: QueryTimes,
+    /// The steps of the query itself that are being evaluated. Statistics count their samples.
+    counted_grid: StepGrid,
     lookback_ms: i64,
     budget: &'a EvalBudget<'a>,
     annotations: RefCell<QueryAnnotations>,
@@ -196,6 +206,7 @@ impl<'a> PromqlEngine<'a> {
             source,
             options,
             query_times,
+            counted_grid: StepGrid::range(query_times.start, query_times.end, query_times.step),
             lookback_ms,
             budget,
             annotations: RefCell::default(),

@@ -9,3 +9,4 @@ pub mod over_time;
 pub mod rate;
 pub mod regression;
 pub mod window;
+pub mod window_fold;

@@ -5,6 +5,8 @@
 mod obvious;
 #[path = "agreement/random.rs"]
 mod random;
+#[path = "evaluate/sliced.rs"]
+mod sliced;
 
 use eval::{
     aggregate::{SeriesGrouping, is_reserved},
@@ -13,7 +15,7 @@ use eval::{
     value::{QueryValue, SampleValue},
 };
 use model::{Labels, Matcher, SeriesSamples, TimeRange, labels::METRIC_NAME, rows::STALE_NAN_BITS};
-use ouro_promql::{PromqlOptions, evaluate_instant, parse, print::pretty, range, sample_range};
+use ouro_promql::{PromqlOptions, SampleStats, evaluate_instant, parse, print::pretty, range, sample_range};
 use proptest::prelude::*;
 use std::{
     cell::Cell,
@@ -242,6 +244,30 @@ proptest! {
         prop_assert_eq!(&got.annotations, &want.annotations, "{}", text);
         let got = points(got.value);
         let want = points(want.value);
+        prop_assert_eq!(got.keys().collect::<Vec<_>>(), want.keys().collect::<Vec<_>>(), "{}", text);
+        for (key, value) in got {
+            prop_assert!(is_near(f64::from_bits(value), f64::from_bits(want[&key])), "{}: {:?}", text, key);
+        }
+    }
+
+    #[test]
+    fn slices_do_not_change_results(source in source(), text in random::vector(), start in 0..200_000i64, step in 1_000..40_000i64, steps in prop::sample::select(vec![1, 13]), delayed: bool, slice_ms in 5_000..90_000i64) {
+        let expr = parse(&text).expect("a query");
+        let end = start + (steps - 1) * step;
+        let evaluate = |source: &dyn SeriesSource| {
+            let stats = Arc::new(SampleStats::new(start, end, step));
+            let options = PromqlOptions { delayed_name_removal: delayed, sample_stats: Some(stats.clone()), ..PromqlOptions::default() };
+            range(source, &expr, start, end, step, &options).map(|answer| {
+                // A repeated expression is evaluated and counted again in slices in which it has annotations.
+                (points(answer.value), answer.annotations.is_empty().then(|| stats.total()))
+            })
+        };
+        let got = evaluate(&sliced::SlicedSource { series: &source, slice_ms });
+        let want = evaluate(&source);
+        prop_assert_eq!(got.is_ok(), want.is_ok(), "{}", text);
+
+        let (Ok((got, got_samples)), Ok((want, want_samples))) = (got, want) else { return Ok(()) };
+        prop_assert_eq!(got_samples, want_samples, "{}", text);
         prop_assert_eq!(got.keys().collect::<Vec<_>>(), want.keys().collect::<Vec<_>>(), "{}", text);
         for (key, value) in got {
             prop_assert!(is_near(f64::from_bits(value), f64::from_bits(want[&key])), "{}: {:?}", text, key);

@@ -4,6 +4,8 @@
 mod elsewhere;
 #[path = "evaluate/notation.rs"]
 mod notation;
+#[path = "evaluate/sliced.rs"]
+mod sliced;
 #[path = "evaluate/tables.rs"]
 mod tables;
 

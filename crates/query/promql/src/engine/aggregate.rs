@@ -4,6 +4,7 @@ use crate::{
     ast::{ExprKind, PromqlExpr},
     engine::{
         PromqlEngine, SeriesSink,
+        concatenated_columns::ConcatenatedColumns,
         parallel::{RetainedData, select_hints},
     },
     lexer::go_quote,
@@ -14,7 +15,6 @@ use eval::{
     column::{SeriesColumn, StepGrid},
 };
 use model::{MatchOp, Matcher, labels::METRIC_NAME};
-use std::collections::HashMap;
 
 impl<'a> PromqlEngine<'a> {
     pub(super) fn stream_aggregation(
@@ -32,37 +32,16 @@ impl<'a> PromqlEngine<'a> {
             Some(first) => {
                 let before = columns(StepGrid { steps: first, ..grid })?;
                 let after = columns(StepGrid { start: grid.time(first), steps: grid.steps - first, ..grid })?;
-                self.concat_steps(before, after, grid.steps)?
+                let mut whole = ConcatenatedColumns::new(grid.steps, self.budget);
+                whole.extend(before, 0)?;
+                whole.extend(after, first)?;
+
+                let whole = whole.into_columns();
+                whole.iter().for_each(|column| self.budget.release(column.size()));
+                whole
             }
         };
         columns.into_iter().filter(|column| !column.is_empty()).try_for_each(sink)
-    }
-
-    /// Concatenates the results of the first steps and of the steps after them.
-    fn concat_steps(
-        &self,
-        before: Vec<SeriesColumn>,
-        after: Vec<SeriesColumn>,
-        steps: usize,
-    ) -> Result<Vec<SeriesColumn>, EvalError> {
-        let mut all = Vec::new();
-        let mut places = HashMap::new();
-        for (columns, is_after) in [(before, false), (after, true)] {
-            for column in columns {
-                self.budget.check_cancelled()?;
-                let first = if is_after { steps - column.steps() } else { 0 };
-                let place = *places.entry((column.labels.clone(), column.drop_name)).or_insert(all.len());
-                if place == all.len() {
-                    let mut whole = SeriesColumn::new(column.labels.clone(), steps);
-                    whole.drop_name = column.drop_name;
-                    self.budget.charge(whole.size())?;
-                    all.push(whole);
-                }
-                (0..column.steps()).for_each(|step| all[place].set_cell(first + step, column.get(step)));
-            }
-        }
-        all.iter().for_each(|column| self.budget.release(column.size()));
-        Ok(all)
     }
 
     /// Aggregates all series of `expr`, and returns the state before `finish`.

@@ -36,6 +36,11 @@ impl PromqlEngine<'_> {
                 None => sink(self.generate_column(grid, |step| f(grid.time(step) as f64 / 1000.0))),
             };
         }
+        if let Some(window) = self.plan_long_window(expr, grid)?
+            && self.stream_long_window(&window, grid, sink)?
+        {
+            return Ok(());
+        }
         match (name, args) {
             ("vector", [number]) => {
                 let numbers = self.evaluate_scalar(number, grid)?;
@@ -177,12 +182,7 @@ impl PromqlEngine<'_> {
         sink: SeriesSink<'_>,
     ) -> Result<(), EvalError> {
         let has_start_times = self.options.start_timestamps;
-        let difference = |is_counter, per_second| DifferenceKind { is_counter, per_second, has_start_times };
-        let how = match name {
-            "rate" | "irate" => difference(true, true),
-            "increase" => difference(true, false),
-            _ => difference(false, false),
-        };
+        let how = DifferenceKind::of_function(name, has_start_times);
         // The result depends only on the window, not on the step.
         let steady = WindowFunction { ignores_step: true, ..WindowFunction::default() };
         match (name, args) {

@@ -46,6 +46,7 @@ struct SharedContext<'a> {
     root: &'a PromqlExpr,
     options: &'a PromqlOptions,
     query_times: QueryTimes,
+    counted_grid: StepGrid,
     lookback_ms: i64,
     budget: &'a EvalBudget<'a>,
     needs_reset_hints: bool,
@@ -61,7 +62,7 @@ impl SharedContext<'_> {
         run: SeriesIter<'_>,
         work: impl FnOnce(&PromqlEngine<'_>) -> Result<T, EvalError>,
     ) -> Result<(T, CountedAnnotations), EvalError> {
-        let SharedContext { root, options, query_times, lookback_ms, budget, needs_reset_hints } = self;
+        let SharedContext { root, options, query_times, counted_grid, lookback_ms, budget, needs_reset_hints } = self;
         let source = &SeriesRun(Cell::new(Some(run)));
         let shared_exprs = SharedExprs::default();
         let needs_reset_hints = Cell::new(needs_reset_hints);
@@ -71,6 +72,7 @@ impl SharedContext<'_> {
             source,
             options,
             query_times,
+            counted_grid,
             lookback_ms,
             budget,
             annotations,
@@ -154,7 +156,7 @@ impl PromqlEngine<'_> {
     }
 
     /// Returns the matchers and the time range of an expression whose series each come from one stored series. Returns
-    /// `None` for other expressions.
+    /// `None` for other expressions, and for those that are read in slices.
     pub(super) fn single_selection<'e>(
         &self,
         expr: &'e PromqlExpr,
@@ -162,6 +164,9 @@ impl PromqlEngine<'_> {
     ) -> Result<Option<(&'e [Matcher], TimeRange)>, EvalError> {
         let kept = || expr.any(&mut |part| self.shared_exprs.slot_of(part).is_some());
         let Some((selector, leaf)) = only_selector(expr).filter(|_| grid.steps > 0 && !kept()) else { return Ok(None) };
+        if leaf.is_some() && self.has_long_window(expr, grid)? {
+            return Ok(None);
+        }
         Ok(Some((&selector.matchers, self.extend_for_reset_hints(self.selected_range(selector, leaf, grid)?))))
     }
 
@@ -171,11 +176,12 @@ impl PromqlEngine<'_> {
         split: impl FnOnce(usize) -> Result<Vec<SeriesIter<'s>>, SourceError>,
         evaluate: impl Fn(&PromqlEngine<'_>) -> Result<T, EvalError> + Sync,
     ) -> Result<Vec<T>, EvalError> {
-        let PromqlEngine { root, options, query_times, lookback_ms, budget, .. } = *self;
+        let PromqlEngine { root, options, query_times, counted_grid, lookback_ms, budget, .. } = *self;
         let common = SharedContext {
             root,
             options,
             query_times,
+            counted_grid,
             lookback_ms,
             budget,
             needs_reset_hints: self.needs_reset_hints.get(),

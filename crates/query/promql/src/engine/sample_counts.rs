@@ -10,13 +10,7 @@ use eval::column::{ColumnCell, SeriesColumn, StepGrid};
 impl PromqlEngine<'_> {
     /// Returns the statistics, if they are enabled and `grid` is that of the query itself.
     fn stats_of_grid(&self, grid: StepGrid) -> Option<&SampleStats> {
-        let query = self.query_times;
-        let own = if query.step == 0 {
-            StepGrid::instant(query.start)
-        } else {
-            StepGrid::range(query.start, query.end, query.step)
-        };
-        self.options.sample_stats.as_deref().filter(|_| grid == own)
+        self.options.sample_stats.as_deref().filter(|_| grid == self.counted_grid)
     }
 
     /// Counts the samples that an instant selector picked for a series.
@@ -31,6 +25,12 @@ impl PromqlEngine<'_> {
                 ColumnCell::Float(_) | ColumnCell::Histogram(_) => tally.add(grid.time(step), 1),
             }
         }
+    }
+
+    /// Counts the samples of a window that all steps have.
+    pub(super) fn count_at_all_steps(&self, samples: usize, grid: StepGrid) {
+        let Some(tally) = self.stats_of_grid(grid) else { return };
+        (0..grid.steps).for_each(|step| tally.add(grid.time(step), samples as u64));
     }
 
     /// Counts the samples in all windows of a series.

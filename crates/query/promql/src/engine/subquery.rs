@@ -37,10 +37,12 @@ impl PromqlEngine<'_> {
         grid: StepGrid,
         each: &mut dyn FnMut(SeriesColumn) -> Result<(), EvalError>,
     ) -> Result<(), EvalError> {
-        if self.has_unique_series(expr) {
+        // An aggregation holds all its groups anyway, so joining them from slices takes no more.
+        let is_aggregation = matches!(expr.without_parens().kind, ExprKind::Aggregate { .. });
+        if self.has_unique_series(expr) && (!is_aggregation || self.next_slice(expr, grid, 0)? == grid) {
             return self.stream(expr, grid, each);
         }
-        self.collect(expr, grid)?.into_iter().try_for_each(each)
+        self.collect_in_slices(expr, grid, |engine, slice| engine.collect(expr, slice))?.into_iter().try_for_each(each)
     }
 
     fn has_unique_series(&self, expr: &PromqlExpr) -> bool {

@@ -73,7 +73,7 @@ impl WindowedSamples {
     }
 
     /// Converts the values of a subquery to samples.
-    fn from_column(column: &SeriesColumn, grid: StepGrid) -> WindowedSamples {
+    pub(super) fn from_column(column: &SeriesColumn, grid: StepGrid) -> WindowedSamples {
         let floats = column.floats().iter().filter(|value| !is_absent(**value)).count();
         let times = SharedTimes::from(Vec::<i64>::with_capacity(floats));
         let values = Vec::with_capacity(floats);
@@ -98,7 +98,7 @@ impl WindowedSamples {
 
     /// Returns all samples as one window.
     pub(super) fn whole_window(&self) -> SampleWindow<'_> {
-        let drops = 0..self.drops().0.len();
+        let drops = 0..self.drops.get().map_or(0, |(places, _)| places.len());
         self.window(0..self.times.len(), drops, 0..self.histograms.len(), (i64::MIN, i64::MAX))
     }
 

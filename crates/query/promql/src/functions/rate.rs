@@ -18,6 +18,20 @@ pub struct DifferenceKind {
     pub has_start_times: bool,
 }
 
+impl DifferenceKind {
+    pub fn of_function(name: &str, has_start_times: bool) -> DifferenceKind {
+        let per_second = matches!(name, "rate" | "irate");
+        DifferenceKind { is_counter: per_second || name == "increase", per_second, has_start_times }
+    }
+
+    /// Whether a counter started within the window of which this is the `first` sample. It started at zero, which
+    /// counts as one more sample.
+    pub fn starts_at_zero(self, first: SampleTimes, window_start: i64) -> bool {
+        let is_known = self.has_start_times && first.start != 0;
+        self.is_counter && is_known && first.start > window_start && first.start < first.time
+    }
+}
+
 /// Returns the reason why a float series is probably not a counter, judged by its label `__type__`, or without that
 /// label by its name.
 pub fn non_counter_reason(labels: &Labels) -> Option<String> {
@@ -66,7 +80,7 @@ impl SampleTimes {
     }
 
     /// Whether both samples cover a common time.
-    fn overlaps(self, previous: SampleTimes) -> bool {
+    pub fn overlaps(self, previous: SampleTimes) -> bool {
         self.start != 0 && self.start < previous.time && self.start != previous.start
     }
 }
@@ -76,11 +90,15 @@ fn warn_of_overlaps(mut stamps: impl Iterator<Item = SampleTimes>, annotations: 
     let Some(mut previous) = stamps.next() else { return };
     let overlaps = stamps.any(|stamp| stamp.overlaps(std::mem::replace(&mut previous, stamp)));
     if overlaps {
-        annotations.warn(format!(
-            "sample has start time that overlaps with previous sample timestamp for metric {:?}",
-            annotations.metric
-        ));
+        warn_of_overlap(annotations);
     }
+}
+
+pub fn warn_of_overlap(annotations: &mut WindowAnnotations<'_>) {
+    annotations.warn(format!(
+        "sample has start time that overlaps with previous sample timestamp for metric {:?}",
+        annotations.metric
+    ));
 }
 
 /// The time that samples cover in a window, and how far it is extrapolated in both directions, in seconds.
@@ -104,6 +122,11 @@ impl CoveredSpan {
         let threshold = average * 1.1;
         let within = |distance: f64| if distance >= threshold { average / 2.0 } else { distance };
         CoveredSpan { sampled, to_start: within(seconds(first - window.0)), to_end: within(seconds(window.1 - last)) }
+    }
+
+    /// Returns the span of a counter that was zero at `start`, and has its last sample at `last`.
+    pub fn since_start(self, start: i64, last: i64) -> CoveredSpan {
+        CoveredSpan { sampled: seconds(last - start), to_start: 0.0, ..self }
     }
 
     /// Limits the extrapolation to the start so that a counter, which begins with `begin` and increases by `grown`,
@@ -136,10 +159,7 @@ pub fn extrapolated_difference(
     let (Some((first, start, _)), Some((last, ..))) = (window.first(), window.last()) else {
         return OwnedCell::Absent;
     };
-    // A counter that started within the window started at zero, which counts as one more sample. A start time of 0
-    // means unknown.
-    let known = how.has_start_times && start != 0;
-    let born = how.is_counter && known && start > window.start && start < first;
+    let born = how.starts_at_zero(SampleTimes { time: first, start }, window.start);
     let samples = window.len();
     if samples < 2 && !born {
         return OwnedCell::Absent;
@@ -155,8 +175,7 @@ pub fn extrapolated_difference(
     };
     let mut reach = CoveredSpan::new((first, last), samples, (window.start, window.end));
     if born {
-        reach.sampled = seconds(last - start);
-        reach.to_start = 0.0;
+        reach = reach.since_start(start, last);
     } else if how.is_counter {
         let (begin, grown) = match &result {
             OwnedCell::Float(value) => (window.values[0], *value),
@@ -329,14 +348,18 @@ pub fn last_difference(
     result
 }
 
+pub fn is_changed(before: f64, after: f64) -> bool {
+    before != after && !(before.is_nan() && after.is_nan())
+}
+
 /// Counts changes between consecutive samples.
 pub fn count_changes(window: &SampleWindow<'_>) -> OwnedCell {
     if window.histograms.is_empty() && !window.is_empty() {
-        let changed = |pair: &&[f64]| pair[0] != pair[1] && !(pair[0].is_nan() && pair[1].is_nan());
+        let changed = |pair: &&[f64]| is_changed(pair[0], pair[1]);
         return OwnedCell::Float(window.values.windows(2).filter(changed).count() as f64);
     }
     count_pairs(window, |(_, _, a), (_, _, b)| match (a, b) {
-        (SamplePoint::Float(a), SamplePoint::Float(b)) => a != b && !(a.is_nan() && b.is_nan()),
+        (SamplePoint::Float(a), SamplePoint::Float(b)) => is_changed(a, b),
         (SamplePoint::Histogram(a), SamplePoint::Histogram(b)) => !a.is_equivalent(b),
         _ => true,
     })

@@ -135,6 +135,10 @@ impl SeriesSource for BatchSeries<'_> {
         // The read that follows reports the error.
         self.is_passed_on(matchers, range).ok()?.then(|| self.stored.pushdown_start(matchers, range))?
     }
+
+    fn slice_end(&self, matchers: &[Matcher], range: TimeRange) -> Result<Option<i64>, SourceError> {
+        self.stored.slice_end(matchers, range)
+    }
 }
 
 impl RecordingTarget {

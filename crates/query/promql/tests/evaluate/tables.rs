@@ -14,6 +14,7 @@ mod format;
 
 use crate::elsewhere::PushdownSource;
 use crate::notation::{format_answer, parse_series};
+use crate::sliced::SlicedSource;
 use eval::source::SeriesSource;
 use format::{TableEntry, check_table};
 use ouro_promql::{PromqlOptions, evaluate_instant, parse, range};
@@ -41,7 +42,7 @@ fn evaluate(
     Ok(format_answer(&answer.value).into_iter().map(with_labels).collect())
 }
 
-/// Each query also runs with pushdown.
+/// Each query also runs with pushdown, and in slices.
 #[track_caller]
 fn check(table: &str) {
     let mut source = parse_series(&[]);
@@ -56,6 +57,10 @@ fn check(table: &str) {
                 let result = evaluate(&source, entry, source.last, &options);
                 let pushed_down = evaluate(&PushdownSource(&source), entry, source.last, &options);
                 assert_eq!(pushed_down, result, "pushdown: {}", entry.argument);
+                for slice_ms in [50_000, 130_000] {
+                    let sliced = evaluate(&SlicedSource { series: &source, slice_ms }, entry, source.last, &options);
+                    assert_eq!(sliced, result, "slices of {slice_ms} ms: {}", entry.argument);
+                }
                 return Some(result);
             }
         }
