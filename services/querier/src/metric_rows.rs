@@ -9,3 +9,4 @@ pub mod series_partitions;
 mod series_pushdown;
 pub mod series_reader;
 pub mod series_task;
+mod time_slices;

@@ -60,7 +60,8 @@ impl Querier {
         settings: &QuerierSettings,
         node: &ProcessNode,
     ) -> Querier {
-        Querier::with_splits(directory, mesh, store, limits, settings, node, SplitThresholds::default())
+        let splits = SplitThresholds::for_memory(node.compute().memory().total());
+        Querier::with_splits(directory, mesh, store, limits, settings, node, splits)
     }
 
     pub(crate) fn with_splits(

@@ -8,6 +8,7 @@ mod deleted;
 mod head_parts;
 mod held;
 mod log_scans;
+mod long_ranges;
 #[path = "../../../crates/query/logql/tests/source/memory.rs"]
 mod memory;
 #[path = "../../../crates/query/logql/tests/agreement/random.rs"]

@@ -148,7 +148,9 @@ impl ShardHeads {
             let text = format!("no shard of {} is known yet, because no ingester has answered", query.signal);
             return Err(QueryError::new(Reason::Unavailable, text));
         }
-        let shards = count.shards(query.signal);
+        // A query with many selections waits for a missing leader only once.
+        let skipped = partial.skipped_shards();
+        let shards = count.shards(query.signal).filter(|shard| !skipped.contains(shard));
         let answers = futures::future::join_all(
             shards.map(async |shard| (shard, self.query_shard(shard, query, LEADER_TIMEOUT).await)),
         )

@@ -1,5 +1,7 @@
 //! How much work a query must have before it is divided.
 
+use model::ByteSize;
+
 /// With less work than this for each, another thread or querier costs more than it saves. Tests lower the thresholds,
 /// so that their few rows are divided too.
 #[derive(Debug, Clone, Copy)]
@@ -7,10 +9,24 @@ pub struct SplitThresholds {
     pub rows_per_peer: u64,
     pub rows_per_thread: u64,
     pub samples_per_partition: u64,
+    /// What the objects of a time slice of metrics may take.
+    pub bytes_per_slice: u64,
+}
+
+impl SplitThresholds {
+    /// Returns the thresholds for a process with this `memory.limit`, of which queries can always use an eighth.
+    pub fn for_memory(limit: ByteSize) -> SplitThresholds {
+        SplitThresholds { bytes_per_slice: limit.0 / 8, ..SplitThresholds::default() }
+    }
 }
 
 impl Default for SplitThresholds {
     fn default() -> SplitThresholds {
-        SplitThresholds { rows_per_peer: 1 << 18, rows_per_thread: 1 << 15, samples_per_partition: 200_000 }
+        SplitThresholds {
+            rows_per_peer: 1 << 18,
+            rows_per_thread: 1 << 15,
+            samples_per_partition: 200_000,
+            bytes_per_slice: u64::MAX,
+        }
     }
 }

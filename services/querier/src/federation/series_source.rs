@@ -109,6 +109,19 @@ impl SeriesSource for FederatedRows<SeriesReader> {
         self.single_tenant()?.pushdown_start(matchers, range)
     }
 
+    fn slice_end(&self, matchers: &[Matcher], range: TimeRange) -> Result<Option<i64>, SourceError> {
+        if let Some(only) = self.single_tenant() {
+            return only.slice_end(matchers, range);
+        }
+        let split = SplitMatchers::new(matchers);
+        let mut earliest = range.max;
+        for reader in self.matching_tenants(&split) {
+            let Some(end) = reader.slice_end(&split.stored, range)? else { return Ok(None) };
+            earliest = earliest.min(end);
+        }
+        Ok(Some(earliest))
+    }
+
     fn select_runs(
         &self,
         matchers: &[Matcher],

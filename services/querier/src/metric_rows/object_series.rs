@@ -11,7 +11,10 @@ use model::{Labels, Matcher, SeriesSamples, TenantId, TimeRange};
 use std::sync::Arc;
 
 /// The bytes that a series' identity and its index entry take.
-const IDENTITY_BYTES: usize = 32;
+pub const IDENTITY_BYTES: usize = 32;
+/// What the readers of one selection prefetch together: at most this, and one part in this many of the query's limit.
+const MAX_PREFETCH_BYTES: u64 = 64 << 20;
+const PREFETCH_LIMIT_DIVISOR: u64 = 8;
 
 /// The matching series of an object, and the memory charged for them.
 pub struct MatchedObject {
@@ -22,6 +25,8 @@ pub struct MatchedObject {
     pub times: TimeRange,
     pub name: String,
     charge: MemoryCharge,
+    /// For the object's index, which all partitions share. It stays in memory even if the cache evicts it.
+    index_charge: Arc<MemoryCharge>,
 }
 
 /// Returns the length of a range, and at least 1.
@@ -33,19 +38,27 @@ pub fn milliseconds(range: TimeRange) -> f64 {
 pub type MatchedObjects = Vec<MatchedObject>;
 
 impl MatchedObject {
-    /// Finds the series that match all matchers, and charges the list to `budget`.
+    /// Finds the series that match all matchers, and charges the list to `budget`. A merge with other objects
+    /// needs all labels, so with `is_merged` these are decoded and charged too.
     fn find_series(
         reader: &Arc<MetricPartReader>,
         name: &str,
         times: TimeRange,
         matchers: &[Matcher],
+        is_merged: bool,
         budget: &Arc<ReadBudget>,
     ) -> Result<MatchedObject, QueryError> {
         let mut charge = budget.charge();
         charge.resize(reader.find_memory_bytes())?;
         let found = reader.find_series(matchers).map_err(in_object(name))?;
         charge.resize(found.memory_bytes())?;
-        Ok(MatchedObject { found, identities: None, times, name: name.to_owned(), charge })
+
+        let mut index_charge = budget.charge();
+        if is_merged && !found.is_empty() {
+            index_charge.add(reader.load_labels().map_err(in_object(name))? + found.kept_identity_bytes())?;
+        }
+        let index_charge = Arc::new(index_charge);
+        Ok(MatchedObject { found, identities: None, times, name: name.to_owned(), charge, index_charge })
     }
 
     /// Estimates the number of samples within a range, as if they were spread evenly over the object's times.
@@ -59,7 +72,8 @@ impl MatchedObject {
         let mut charge = self.charge.new_charge();
         charge.resize(found.memory_bytes())?;
         self.charge.resize(self.found.memory_bytes())?;
-        Ok(MatchedObject { found, identities: None, times: self.times, name: self.name.clone(), charge })
+        let index_charge = self.index_charge.clone();
+        Ok(MatchedObject { found, identities: None, times: self.times, name: self.name.clone(), charge, index_charge })
     }
 
     /// Computes the identities of the series, and keeps them for the merge.
@@ -73,30 +87,36 @@ impl MatchedObject {
         self.identities.take().map_or_else(|| self.found.identities().map_err(in_object(&self.name)), Ok)
     }
 
-    /// Starts reading the series. Also returns their identities.
+    /// Like [`Self::into_series`], and also returns the identities of the series.
     pub fn open_for_merge(
         mut self,
         range: TimeRange,
         projection: &SeriesProjection,
+        reader_count: usize,
     ) -> Result<(Vec<u128>, ObjectSeries), QueryError> {
         let identities = self.take_identities()?;
-        let mut object = self.into_series(range, projection);
+        let mut object = self.into_series(range, projection, reader_count);
         object.list_bytes += IDENTITY_BYTES * identities.len();
         // If only the newest samples count, the newest object may be enough, so the others are not prefetched.
         if !projection.newest_only {
             object.series.start_prefetch();
         }
+        object.update_charge()?;
         Ok((identities, object))
     }
 
-    pub fn into_series(self, range: TimeRange, projection: &SeriesProjection) -> ObjectSeries {
-        let MatchedObject { found, name, charge, .. } = self;
+    /// Starts reading the series, as one of `reader_count` readers of a selection.
+    pub fn into_series(self, range: TimeRange, projection: &SeriesProjection, reader_count: usize) -> ObjectSeries {
+        let MatchedObject { found, name, charge, index_charge, .. } = self;
+        let prefetch_bytes = MAX_PREFETCH_BYTES.min(charge.budget().limit() / PREFETCH_LIMIT_DIVISOR) as usize;
         ObjectSeries {
             list_bytes: found.memory_bytes(),
-            series: found.read(range, projection.clone()),
+            series: found.read(range, projection.clone()).with_prefetch_limit(prefetch_bytes / reader_count),
+            max_series_bytes: 0,
             counted_bytes: 0,
             name,
             charge,
+            _index_charge: index_charge,
         }
     }
 }
@@ -107,8 +127,11 @@ pub struct ObjectSeries {
     /// The bytes of the list of series, and the bytes read that were counted.
     list_bytes: usize,
     counted_bytes: u64,
+    /// The size of the largest series so far. A merge holds one of each object.
+    max_series_bytes: usize,
     name: String,
     charge: MemoryCharge,
+    _index_charge: Arc<MemoryCharge>,
 }
 
 impl ObjectSeries {
@@ -121,8 +144,17 @@ impl ObjectSeries {
             self.charge.budget().count_read(read - self.counted_bytes);
             self.counted_bytes = read;
         }
-        self.charge.resize(self.list_bytes + self.series.memory_bytes())?;
+
+        if let Ok(Some(Some(series))) = &next {
+            self.max_series_bytes = self.max_series_bytes.max(series.memory_bytes());
+        }
+        self.series.free_pages_at_end();
+        self.update_charge()?;
         next
+    }
+
+    fn update_charge(&mut self) -> Result<(), QueryError> {
+        self.charge.resize(self.list_bytes + self.max_series_bytes + self.series.memory_bytes())
     }
 
     /// Skips the next series if it has no samples since `time`. Returns whether it did.
@@ -159,7 +191,7 @@ impl Iterator for ObjectSeries {
     }
 }
 
-/// Returns the tenant's series in some objects that match all matchers.
+/// Returns the tenant's series in some objects that match all matchers. Objects without any are left out.
 pub fn find_matched_objects(
     backends: &QueryBackends,
     tenant: &TenantId,
@@ -171,12 +203,11 @@ pub fn find_matched_objects(
     let catalog = backends.catalog.last_fetched();
     let found = map_in_parallel(objects, needs_io, |name| {
         budget.check()?;
-        let reader = backends.object_readers.metrics(name, tenant, budget)?;
-        reader
-            .map(|reader| {
-                MatchedObject::find_series(&reader, name, stored_times(&catalog, name, tenant), matchers, budget)
-            })
-            .transpose()
+        let Some(reader) = backends.object_readers.metrics(name, tenant, budget)? else { return Ok(None) };
+        let times = stored_times(&catalog, name, tenant);
+        let matched = MatchedObject::find_series(&reader, name, times, matchers, objects.len() > 1, budget);
+        backends.object_readers.reweigh_metrics(name, tenant);
+        Ok(Some(matched?).filter(|matched| !matched.found.is_empty()))
     })?;
     Ok(found.into_iter().flatten().collect())
 }

@@ -54,8 +54,10 @@ pub fn partition_series<'a>(
     } else {
         distribute(&partitions_by_identity(&heads, &mut objects)?, heads, count)
     };
+    let reader_count = objects.iter().flatten().filter(|object| !object.found.is_empty()).count();
     let mut heads = heads.into_iter();
-    let partition = |objects| partition_iter(objects, heads.next().unwrap_or_default(), range, projection);
+    let partition =
+        |objects| partition_iter(objects, heads.next().unwrap_or_default(), range, projection, reader_count);
     Ok(objects.into_iter().map(partition).collect())
 }
 
@@ -183,10 +185,11 @@ fn partition_iter<'a>(
     heads: Vec<IdentifiedSeries>,
     range: TimeRange,
     projection: &SeriesProjection,
+    reader_count: usize,
 ) -> SeriesIter<'a> {
     // Only an answer with all labels is checked against the number.
     let min_size = if projection.labels.is_none() { min_series_count(&found, &heads, range) } else { 0 };
-    Box::new(MinSizeIter::new(min_size, merge_sources(found, heads, range, projection)))
+    Box::new(MinSizeIter::new(min_size, merge_sources(found, heads, range, projection, reader_count)))
 }
 
 fn merge_sources<'a>(
@@ -194,16 +197,17 @@ fn merge_sources<'a>(
     heads: Vec<IdentifiedSeries>,
     range: TimeRange,
     projection: &SeriesProjection,
+    reader_count: usize,
 ) -> SeriesIter<'a> {
     let mut found: Vec<MatchedObject> = found.into_iter().filter(|object| !object.found.is_empty()).collect();
     if heads.is_empty() && found.len() < 2 {
         return match found.pop() {
-            Some(only) => Box::new(only.into_series(range, projection)),
+            Some(only) => Box::new(only.into_series(range, projection, reader_count)),
             None => Box::new(std::iter::empty()),
         };
     }
     let projection = projection.clone();
     Box::new(MergedSeries::new(heads, projection.newest_only, is_in_order(&projection), move || {
-        found.into_iter().map(|object| object.open_for_merge(range, &projection)).collect()
+        found.into_iter().map(|object| object.open_for_merge(range, &projection, reader_count)).collect()
     }))
 }

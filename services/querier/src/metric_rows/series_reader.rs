@@ -8,6 +8,7 @@ use crate::metric_rows::head_series::read_head_series;
 use crate::metric_rows::object_series::find_matched_objects;
 use crate::metric_rows::series_partitions::{columns_to_read, partition_series};
 use crate::metric_rows::series_pushdown;
+use crate::metric_rows::time_slices::SlicePlanner;
 use crate::rows::signal_reader::{LabelValues, SignalReader};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
 use crate::span_series::SpanCounterReader;
@@ -33,6 +34,7 @@ pub struct SeriesReader {
     max_head_bytes: u64,
     /// `None` if only stored series are wanted.
     spans: Option<SpanCounterReader>,
+    slices: SlicePlanner,
 }
 
 impl SeriesReader {
@@ -108,8 +110,10 @@ impl SeriesReader {
         let range = self.rows.retention.clip(range);
         let snapshot = self.snapshot(&self.rows.head_query(SelectKind::Exemplars, matchers, range))?;
         let mut all: BTreeMap<Labels, Vec<Exemplar>> = BTreeMap::new();
+        let mut charge = self.rows.budget.charge();
         self.visit_objects(&snapshot.objects, |name, object| {
             for (labels, exemplars) in object.exemplars(matchers, range).map_err(in_object(name))? {
+                charge.add(exemplars.iter().map(|one| size_of::<Exemplar>() + one.labels.packed().len()).sum())?;
                 all.entry(labels).or_default().extend(exemplars);
             }
             Ok(())
@@ -176,7 +180,8 @@ impl SignalReader for SeriesReader {
 
     fn new(scope: TenantScope) -> SeriesReader {
         let spans = Some(SpanCounterReader::new(scope.clone()));
-        SeriesReader { rows: TenantRows::new(scope, Signal::Metrics), closed: None, max_head_bytes: u64::MAX, spans }
+        let rows = TenantRows::new(scope, Signal::Metrics);
+        SeriesReader { rows, closed: None, max_head_bytes: u64::MAX, spans, slices: SlicePlanner::default() }
     }
 
     fn rows(&self) -> &TenantRows {
@@ -189,6 +194,10 @@ impl SignalReader for SeriesReader {
 
     fn open_object(&self, name: &str) -> Result<Option<Self::Object>, QueryError> {
         self.rows.backends.object_readers.metrics(name, &self.rows.tenant, &self.rows.budget)
+    }
+
+    fn close_object(&self, name: &str) {
+        self.rows.backends.object_readers.reweigh_metrics(name, &self.rows.tenant);
     }
 
     fn object_series(object: &Self::Object, matchers: &[Matcher], range: TimeRange) -> Result<Vec<Labels>, QueryError> {
@@ -217,10 +226,18 @@ impl SignalReader for SeriesReader {
         range: TimeRange,
         visit: &mut dyn FnMut(&Labels),
     ) -> Result<(), QueryError> {
-        for series in self.without_span_series().select(matchers, range)? {
-            visit(&series?.labels());
+        let stored = self.without_span_series();
+        let mut rest = range;
+        loop {
+            let end = self.slices.slice_end(&self.rows, rest)?;
+            for series in stored.select(matchers, TimeRange::new(rest.min, end))? {
+                visit(&series?.labels());
+            }
+            if end == rest.max {
+                return Ok(());
+            }
+            rest.min = end + 1;
         }
-        Ok(())
     }
 
     fn computed_series(&self, matchers: &[Matcher], range: TimeRange) -> Result<Vec<Labels>, QueryError> {
@@ -293,6 +310,12 @@ impl SeriesSource for SeriesReader {
             return None;
         }
         series_pushdown::find_head_pushdown_start(&self.rows, matchers, self.rows.retention.clip(range))
+    }
+
+    fn slice_end(&self, matchers: &[Matcher], range: TimeRange) -> Result<Option<i64>, SourceError> {
+        let end = self.slices.slice_end(&self.rows, range)?;
+        // Whether pushed series replace those of spans depends on the whole range.
+        Ok((end == range.max || !self.may_have_span_series(matchers, range)?).then_some(end))
     }
 }
 

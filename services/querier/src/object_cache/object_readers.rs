@@ -25,7 +25,7 @@ pub struct ObjectReaders {
     logs: ReaderCache<logs::LogPartReader>,
     /// The encodings of log row groups.
     layouts: Arc<logs::LayoutCache>,
-    metrics: ReaderCache<metrics::MetricPartReader>,
+    metrics: ReaderCache<WeighedMetrics>,
     traces: ReaderCache<traces::TracePartReader>,
     pub decoded_spans: Arc<TraceCache>,
     pub span_counts: ReaderCache<VisibleSpanCounts>,
@@ -33,13 +33,19 @@ pub struct ObjectReaders {
     pub disjoint_runs: Cache<u64, ()>,
 }
 
+/// A reader grows while queries decode its labels, but its weight in the cache must stay the same.
+struct WeighedMetrics {
+    reader: Arc<metrics::MetricPartReader>,
+    bytes: usize,
+}
+
 /// The counts of the spans of a part that no request hides.
 pub struct VisibleSpanCounts {
     pub counts: Arc<SpanCounts>,
     /// The starts of all its spans.
     pub times: TimeRange,
-    /// Describes what was hidden within `times`.
-    pub hidden: String,
+    /// If the rows were counted, all that the result depends on besides them. `None` for the stored counts.
+    pub conditions: Option<String>,
 }
 
 type ReaderCache<R> = Cache<(String, TenantId), Arc<R>, ReaderWeighter<R>>;
@@ -90,7 +96,7 @@ impl ObjectReaders {
         let half = settings.indexes.0 / 2;
         let layouts = half / 4;
         let logs = new_reader_cache(half - layouts, logs::LogPartReader::memory_bytes);
-        let metrics = new_reader_cache(half, metrics::MetricPartReader::max_memory_bytes);
+        let metrics = new_reader_cache(half, |weighed: &WeighedMetrics| weighed.bytes);
         let layouts = Arc::new(logs::LayoutCache::new(layouts));
         let eighth = settings.spans.0 / 8;
         let traces = new_reader_cache(eighth, traces::TracePartReader::memory_bytes);
@@ -187,17 +193,28 @@ impl ObjectReaders {
     ) -> Result<Option<Arc<metrics::MetricPartReader>>, QueryError> {
         let key = (name.to_owned(), tenant.clone());
         let reader = match self.metrics.get(&key) {
-            Some(reader) => reader,
+            Some(weighed) => weighed.reader.clone(),
             None => {
                 let Some(part) = self.open_directory(name, budget)?.tenant_sections(tenant) else { return Ok(None) };
                 let reader = Arc::new(
                     metrics::MetricPartReader::open(part.with_costs(budget.tally())).map_err(in_object(name))?,
                 );
-                self.metrics.insert(key, reader.clone());
+                let bytes = reader.max_memory_bytes();
+                self.metrics.insert(key, Arc::new(WeighedMetrics { reader: reader.clone(), bytes }));
                 reader
             }
         };
         Ok(Some(Arc::new(reader.with_sections(|sections| sections.with_costs(budget.tally())))))
+    }
+
+    /// Corrects the weight of a reader whose labels have turned out larger than estimated.
+    pub fn reweigh_metrics(&self, name: &str, tenant: &TenantId) {
+        let key = (name.to_owned(), tenant.clone());
+        let Some(weighed) = self.metrics.peek(&key) else { return };
+        let bytes = weighed.reader.max_memory_bytes();
+        if bytes > weighed.bytes {
+            self.metrics.insert(key, Arc::new(WeighedMetrics { reader: weighed.reader.clone(), bytes }));
+        }
     }
 
     /// Whether the reader for a tenant's spans in an object is cached.

@@ -71,6 +71,8 @@ struct SubrangeCacheState {
     peers: Arc<PeerQueriers>,
     runtime: Handle,
     peer_read_permits: Semaphore,
+    /// One for each byte that may be on its way into the cache before a query needs it.
+    prefetch_permits: Semaphore,
     counters: SubrangeCounters,
 }
 
@@ -101,10 +103,20 @@ impl SubrangeCache {
         let cache = Cache::with_weighter((bytes / SUBRANGE_BYTES) as usize + 1, bytes, SubrangeWeighter);
         let disk = if store.is_local() { None } else { SubrangeDiskCache::open(&settings.disk_cache) };
         let peer_read_permits = Semaphore::new(MAX_PEER_READS);
+        let prefetch_permits = Semaphore::new((bytes / 2).clamp(MAX_CACHED_READ_BYTES, u32::MAX.into()) as usize);
         let counters = SubrangeCounters::default();
         let runtime = Handle::current();
         SubrangeCache {
-            state: Arc::new(SubrangeCacheState { store, cache, disk, peers, runtime, peer_read_permits, counters }),
+            state: Arc::new(SubrangeCacheState {
+                store,
+                cache,
+                disk,
+                peers,
+                runtime,
+                peer_read_permits,
+                prefetch_permits,
+                counters,
+            }),
         }
     }
 

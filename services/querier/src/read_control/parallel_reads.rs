@@ -14,7 +14,7 @@ use tracing::Span;
 /// How many sources are read at a time.
 pub const MAX_PARALLEL_SOURCES: usize = 4;
 /// How many slow items are processed at a time.
-const MAX_PARALLEL_ITEMS: usize = 32;
+pub const MAX_PARALLEL_ITEMS: usize = 32;
 /// How many items of a source are buffered before its reader blocks.
 const MAX_BUFFERED_ITEMS: usize = 16;
 

@@ -2,7 +2,7 @@
 
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::{QueryError, in_object};
-use crate::read_control::parallel_reads::map_in_parallel;
+use crate::read_control::parallel_reads::{MAX_PARALLEL_ITEMS, map_in_parallel};
 use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::{TenantRows, TenantScope};
 use model::{Labels, Matcher, PackedLabels, ShardId, TimeRange};
@@ -29,6 +29,9 @@ pub trait SignalReader: Clone + Send + Sync + 'static {
     /// Returns `None` if the object has no rows of the tenant.
     fn open_object(&self, name: &str) -> Result<Option<Self::Object>, QueryError>;
 
+    /// Is called after a visit, which may have changed the size of the object's cached reader.
+    fn close_object(&self, _name: &str) {}
+
     /// Returns the matching label sets that have rows in an object.
     fn object_series(object: &Self::Object, matchers: &[Matcher], range: TimeRange) -> Result<Vec<Labels>, QueryError>;
 
@@ -54,7 +57,7 @@ pub trait SignalReader: Clone + Send + Sync + 'static {
         Ok(Vec::new())
     }
 
-    /// Opens objects concurrently, and then visits them in order.
+    /// Visits objects in order. The next few are opened concurrently.
     fn visit_objects(
         &self,
         names: &[String],
@@ -64,11 +67,14 @@ pub trait SignalReader: Clone + Send + Sync + 'static {
             self.rows().budget.check()?;
             self.open_object(name)
         };
-        // This only fills the cache, which bounds the memory of open objects.
-        map_in_parallel(names, |name| !self.is_cached(name), |name| open(name).map(drop))?;
-        for name in names {
-            if let Some(object) = open(name)? {
-                visit(name, &object)?;
+        for round in names.chunks(MAX_PARALLEL_ITEMS) {
+            // This only fills the cache, which bounds the memory of open objects.
+            map_in_parallel(round, |name| !self.is_cached(name), |name| open(name).map(drop))?;
+            for name in round {
+                if let Some(object) = open(name)? {
+                    visit(name, &object)?;
+                    self.close_object(name);
+                }
             }
         }
         Ok(())

@@ -31,18 +31,29 @@ pub fn load_span_counts(rows: &TenantRows, parts: &[Arc<TracePart>]) -> Result<L
 
 fn cached_counts(rows: &TenantRows, part: &TracePart) -> Option<Arc<SpanCounts>> {
     let cached = rows.backends.object_readers.span_counts.get(&(part.name()?.to_owned(), rows.tenant.clone()))?;
-    (cached.hidden == part.hidden().describe_within(cached.times)).then(|| cached.counts.clone())
+    let is_valid = match &cached.conditions {
+        Some(conditions) => *conditions == counting_conditions(rows, part, cached.times),
+        None => !part.hidden().may_hide(cached.times),
+    };
+    is_valid.then(|| cached.counts.clone())
+}
+
+/// Describes all that [`count_visible_spans`] depends on besides the part, whose spans start within `times`.
+fn counting_conditions(rows: &TenantRows, part: &TracePart, times: TimeRange) -> String {
+    let hidden = part.hidden().describe_within(times);
+    format!("{hidden}{:?} {:?}", rows.retention.clip(times), rows.limits.traces.dimensions)
 }
 
 fn read_counts(rows: &TenantRows, part: &Arc<TracePart>) -> Result<Arc<SpanCounts>, QueryError> {
     let stored = read_section(part)?;
     let times = stored.as_ref().map_or(part.starts(), SpanCounts::time_range);
-    let counts = Arc::new(match stored {
-        Some(stored) if !part.hidden().may_hide(times) => stored,
-        stored => count_visible_spans(rows, part, stored.as_ref())?,
-    });
+    let (counts, conditions) = match stored {
+        Some(stored) if !part.hidden().may_hide(times) => (stored, None),
+        stored => (count_visible_spans(rows, part, stored.as_ref())?, Some(counting_conditions(rows, part, times))),
+    };
+    let counts = Arc::new(counts);
     if let Some(name) = part.name() {
-        let cached = VisibleSpanCounts { counts: counts.clone(), times, hidden: part.hidden().describe_within(times) };
+        let cached = VisibleSpanCounts { counts: counts.clone(), times, conditions };
         rows.backends.object_readers.span_counts.insert((name.to_owned(), rows.tenant.clone()), Arc::new(cached));
     }
     Ok(counts)

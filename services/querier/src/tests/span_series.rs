@@ -8,6 +8,8 @@ use crate::trace_rows::TraceRows;
 use model::Reason;
 use spans::SpanKind;
 use spans::fixture::{PlainSpan, encode_request};
+use std::time::Duration;
+use tenancy::RetentionSettings;
 use traceql::TraceqlBody;
 use traceql::metrics::{MetricsOptions, MetricsSteps};
 
@@ -74,6 +76,16 @@ fn promql_reads_the_spans_up_to_now_without_deleted_ones() {
     world.request_delete("{kind=client}", TimeRange::new(0, 60 * SECOND));
     assert_eq!(promql_at(&reader_at(&world, 60_000), CALLS), ["api 2", "web 1"]);
     assert_eq!(promql_at(&reader_at(&world, 60_000), GRAPH), ["user>web 1"]);
+}
+
+#[test]
+fn counted_rows_return_when_a_retention_is_taken_back() {
+    let world = world_with_calls();
+    world.request_delete("{kind=internal}", TimeRange::new(0, 60 * SECOND));
+    let periods = [(Signal::Traces, Duration::from_secs(48))].into_iter().collect();
+    let shortened = world.scope_with_retention(RetentionSettings { periods, shorter: Vec::new() }, 60_000);
+    assert_eq!(promql_at(&SeriesReader::new(shortened), CALLS), ["api 1", "web 1"]);
+    assert_eq!(promql_at(&reader_at(&world, 60_000), CALLS), ["api 1", "web 2"]);
 }
 
 #[test]

@@ -44,7 +44,7 @@ use transport::{ServiceLink, link, rows, v1};
 use wire::batch::BatchHeader;
 
 const SMALL_SPLITS: SplitThresholds =
-    SplitThresholds { rows_per_peer: 8, rows_per_thread: 4, samples_per_partition: 20 };
+    SplitThresholds { rows_per_peer: 8, rows_per_thread: 4, samples_per_partition: 20, bytes_per_slice: u64::MAX };
 
 pub static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("a runtime"));
 

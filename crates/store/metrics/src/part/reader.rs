@@ -5,7 +5,7 @@ use super::extras::PartExtras;
 use super::frame;
 use super::label_columns::{self, LabelColumn, LabelCursor};
 use super::section;
-use super::series_iter::{PartSeriesIter, SeriesProjection};
+use super::series_iter::{MAX_TIMES_PAGES, PartSeriesIter, SeriesProjection};
 use super::time_vectors;
 use crate::error::{MetricStoreError, corrupt};
 use crate::series_order::compare_labels;
@@ -17,6 +17,9 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 
 /// At most this much of the labels is prefetched when a part is opened, because most queries need it.
 pub(super) const LABELS_PREFETCH_BYTES: u64 = 2 << 20;
+/// A decoded float, the buffers that it passes, and its copy in a merged series.
+const READ_BYTES_PER_SAMPLE: u64 = 40;
+const READ_BYTES_PER_STORED_BYTE: u64 = 16;
 
 /// One tenant's samples in a segment or block. Holds the directory and the label columns that were used so far. Can be
 /// shared between threads.
@@ -80,12 +83,15 @@ pub(super) fn find_range(ranges: &[NumberedRange], number: u32) -> Option<usize>
 
 impl MetricPartReader {
     /// Estimated memory use in bytes once all labels are loaded. Assumes that labels take three times their stored
-    /// length. [`MetricPartReader::memory_bytes`] returns the current use.
+    /// length, until the decoded ones take more. [`MetricPartReader::memory_bytes`] returns the current use.
     pub fn max_memory_bytes(&self) -> usize {
+        self.estimated_index_bytes().max(self.index_bytes()) + size_of::<u128>() * self.directory.series as usize
+    }
+
+    /// Estimates the bytes of the decoded labels and directory from their stored lengths.
+    pub fn estimated_index_bytes(&self) -> usize {
         let section = |kind| self.sections.len(kind).unwrap_or(0) as usize;
-        3 * section(section::LABELS)
-            + 4 * section(section::DIRECTORY)
-            + size_of::<u128>() * self.directory.series as usize
+        3 * section(section::LABELS) + 4 * section(section::DIRECTORY)
     }
 
     /// Reads the directory.
@@ -127,13 +133,29 @@ impl MetricPartReader {
 
     /// Current memory use in bytes.
     pub fn memory_bytes(&self) -> usize {
+        self.index_bytes() + self.identities.get().map_or(0, |all| size_of_val(&all[..]))
+    }
+
+    /// Decodes all labels. Returns the bytes that they and the directory take.
+    pub fn load_labels(&self) -> Result<usize, MetricStoreError> {
+        self.for_each_column(|_| true, |_| {})?;
+        Ok(self.index_bytes())
+    }
+
+    /// Estimates the bytes that a thread holds while it reads: an average page with its series, and time vectors.
+    pub fn read_memory_bytes(&self) -> usize {
+        let stored_bytes = self.sections.len(section::PAGES).unwrap_or(0);
+        let decoded_bytes = self.rows().saturating_mul(READ_BYTES_PER_SAMPLE);
+        // Histograms take far more than floats, which only their stored size shows.
+        let decoded_bytes = decoded_bytes.max(stored_bytes.saturating_mul(READ_BYTES_PER_STORED_BYTE));
+        let page_bytes = decoded_bytes / self.directory.pages.len().max(1) as u64;
+        let times_bytes = self.directory.times.len().min(MAX_TIMES_PAGES) * size_of::<i64>() * time_vectors::PAGE_TIMES;
+        (page_bytes + stored_bytes.min(self.sections.read_size()) + decoded_bytes.min(times_bytes as u64)) as usize
+    }
+
+    fn index_bytes(&self) -> usize {
         let columns: usize = self.columns.iter().filter_map(OnceLock::get).map(|column| column.memory_bytes()).sum();
-        let identities = self.identities.get().map_or(0, |all| size_of_val(&all[..]));
-        columns
-            + identities
-            + 80 * (self.directory.pages.len() + self.directory.times.len())
-            + 96 * self.columns.len()
-            + 512
+        columns + 80 * (self.directory.pages.len() + self.directory.times.len()) + 96 * self.columns.len() + 512
     }
 
     /// Returns each series that meets all matchers and has samples within `range` (milliseconds), in the order of
@@ -468,7 +490,7 @@ impl FoundSeries {
         };
         let all = match reader.identities.get() {
             Some(all) => all,
-            None if self.numbers.len() < reader.directory.series as usize / IDENTITY_CACHE_RATIO => {
+            None if self.needs_few_identities() => {
                 return identities(&self.numbers);
             }
             None => {
@@ -477,6 +499,15 @@ impl FoundSeries {
             }
         };
         Ok(self.numbers.iter().map(|number| all[*number as usize]).collect())
+    }
+
+    /// The bytes that the part keeps because of [`Self::identities`].
+    pub fn kept_identity_bytes(&self) -> usize {
+        if self.needs_few_identities() { 0 } else { size_of::<u128>() * self.reader.directory.series as usize }
+    }
+
+    fn needs_few_identities(&self) -> bool {
+        self.numbers.len() < self.reader.directory.series as usize / IDENTITY_CACHE_RATIO
     }
 
     /// Memory use of the list in bytes.

@@ -17,7 +17,7 @@ const MAX_READ_GAP_BYTES: u64 = 16 << 10;
 /// Maximum number of reads that are prefetched.
 const MAX_PREFETCHED_READS: usize = 16;
 /// Maximum number of pages of time vectors that are kept during a selection.
-const MAX_TIMES_PAGES: usize = 32;
+pub(super) const MAX_TIMES_PAGES: usize = 32;
 /// Maximum number of label sets that are kept for reuse.
 pub const MAX_CACHED_LABEL_SETS: usize = 4096;
 
@@ -56,6 +56,9 @@ pub struct PartSeriesIter<R> {
     read: Option<(u64, Bytes)>,
     /// Index of the first series whose page is not prefetched yet.
     prefetched: usize,
+    /// The bytes of the last prefetch, which ends with the read that reaches the maximum.
+    prefetched_bytes: usize,
+    max_prefetched_bytes: usize,
     bytes_read: u64,
     buffers: PageBuffers,
     failed: bool,
@@ -83,9 +86,28 @@ impl<R: Deref<Target = MetricPartReader> + Clone> PartSeriesIter<R> {
             vectors,
             read: None,
             prefetched: 0,
+            prefetched_bytes: 0,
+            max_prefetched_bytes: usize::MAX,
             bytes_read: 0,
             buffers: PageBuffers::default(),
             failed: false,
+        }
+    }
+
+    /// Prefetches about this many bytes at most, and at least one read.
+    pub fn with_prefetch_limit(self, max_bytes: usize) -> PartSeriesIter<R> {
+        PartSeriesIter { max_prefetched_bytes: max_bytes.max(1), ..self }
+    }
+
+    /// Frees the pages and buffers if the last series was read. Its labels stay available.
+    pub fn free_pages_at_end(&mut self) {
+        if self.next == self.numbers.len() {
+            self.page = None;
+            self.read = None;
+            self.prefetched_bytes = 0;
+            self.buffers = PageBuffers::default();
+            self.vectors.pages.clear();
+            self.vectors.bytes = 0;
         }
     }
 
@@ -99,10 +121,10 @@ impl<R: Deref<Target = MetricPartReader> + Clone> PartSeriesIter<R> {
         self.bytes_read
     }
 
-    /// Current memory use in bytes, without the list of series.
+    /// Current memory use in bytes, with prefetched pages and without the list of series.
     pub fn memory_bytes(&self) -> usize {
         let read = self.read.as_ref().map_or(0, |(_, data)| data.len());
-        read + self.vectors.bytes + self.page.as_ref().map_or(0, PageReader::memory_bytes)
+        read + self.prefetched_bytes + self.vectors.bytes + self.page.as_ref().map_or(0, PageReader::memory_bytes)
     }
 
     /// Returns the next series without labels, or `Some(None)` if it has no samples within the range. `None` after the
@@ -222,7 +244,9 @@ impl<R: Deref<Target = MetricPartReader> + Clone> PartSeriesIter<R> {
     /// Prefetches the pages of the series from index `next` on, up to a maximum number of reads.
     fn prefetch(&mut self, mut next: usize) {
         let mut reads = 0;
+        self.prefetched_bytes = 0;
         while reads < MAX_PREFETCHED_READS
+            && self.prefetched_bytes < self.max_prefetched_bytes
             && let Some((at, count)) = self.reader.next_page(&self.numbers[next..])
         {
             next += count;
@@ -230,6 +254,7 @@ impl<R: Deref<Target = MetricPartReader> + Clone> PartSeriesIter<R> {
                 let first = self.reader.pages_places[at].bytes.clone();
                 let (end, after) = self.plan_read(&first, next);
                 self.reader.sections.prefetch(section::PAGES, first.start..end);
+                self.prefetched_bytes += (end - first.start) as usize;
                 (next, reads) = (after, reads + 1);
             }
         }

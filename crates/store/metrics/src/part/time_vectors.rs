@@ -12,7 +12,7 @@ use wire::varint::{put_bytes, put_signed, put_varint};
 use xxhash_rust::xxh3::xxh3_128;
 
 /// Approximate number of times per page.
-const PAGE_TIMES: usize = 8192;
+pub const PAGE_TIMES: usize = 8192;
 /// Maximum number of times in a page, and so of samples of a series in one part.
 pub const MAX_TIMES: usize = 4 << 20;
 

@@ -86,9 +86,12 @@ impl CachedObject {
             let tally = self.tally.clone();
             let origin = self.origin.clone();
             let part = start..around.end.min(start + MAX_CACHED_READ_BYTES);
-            self.ranges.state.runtime.spawn(
-                async move { ranges.read_subranges(&name, part, &origin, &tally).await.map(drop) }.in_current_span(),
-            );
+            let read = async move {
+                // The semaphore is never closed.
+                let _permits = ranges.state.prefetch_permits.acquire_many((part.end - part.start) as u32).await;
+                ranges.read_subranges(&name, part, &origin, &tally).await.map(drop)
+            };
+            self.ranges.state.runtime.spawn(read.in_current_span());
         }
     }
 }
