@@ -65,6 +65,8 @@ mod prometheus_replicas;
 mod push;
 #[path = "cluster/pushdown.rs"]
 mod pushdown;
+#[path = "cluster/read_history.rs"]
+mod read_history;
 #[path = "cluster/recovery.rs"]
 mod recovery;
 #[path = "cluster/result_cache.rs"]

@@ -92,6 +92,12 @@ fn routes() -> impl Iterator<Item = (String, &'static str)> {
         .flat_map(|(allowed, prefix, rest)| rest.split(' ').map(move |rest| (format!("{prefix}{rest}"), *allowed)))
 }
 
+/// Returns the routes that a credential with the right to read may call.
+pub fn reader_routes() -> impl Iterator<Item = String> {
+    let is_for_readers = |allowed: &str| [EVERYONE, EDITABLE].contains(&allowed) || allowed.contains("reader");
+    routes().filter(move |(_, allowed)| is_for_readers(allowed)).map(|(route, _)| route)
+}
+
 /// Collects the routes that source files register, except in tests. Routes before a `nest` are those that it nests.
 fn find_routes(path: &Path, found: &mut BTreeSet<String>) {
     // The agent has ports of its own.
