@@ -5,7 +5,7 @@ mod pushdown;
 mod select;
 
 use crate::error::BuiltinSignalError;
-use block::{HeadPart, PartSections, TenantPart};
+use block::{HeadPart, PartDamage, PartSections, TenantPart};
 use bytes::Bytes;
 use control_state::FeatureVersion;
 use logs::{FrozenLogs, LogHead, LogHeadView, LogPartReader, LogStoreSettings};
@@ -16,7 +16,7 @@ use signals::{
     ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
 };
 use std::sync::Arc;
-use stored_logs::summaries::add_summaries;
+use stored_logs::summaries::{add_summaries, read_summary};
 use tenancy::TenantLimits;
 use transport::v1;
 use wire::batch::ShardBatch;
@@ -159,7 +159,14 @@ impl SignalStore for LogSignal {
 
     fn verify(reader: &LogPartReader) -> Result<u64, Self::Error> {
         reader.verify()?;
+        for group in 0..reader.group_row_counts().count() {
+            read_summary(reader, group)?;
+        }
         Ok(reader.rows())
+    }
+
+    fn find_damage(sections: Arc<dyn PartSections>) -> Result<Option<PartDamage>, Self::Error> {
+        Ok(LogPartReader::find_damage(sections)?)
     }
 
     fn describe(reader: &LogPartReader) -> Result<PartContents, Self::Error> {

@@ -4,7 +4,7 @@ mod pushdown;
 mod select;
 
 use crate::error::BuiltinSignalError;
-use block::{PartSections, TenantPart};
+use block::{PartDamage, PartSections, TenantPart};
 use bytes::Bytes;
 use control_state::FeatureVersion;
 use delete_filter::HiddenRows;
@@ -152,6 +152,10 @@ impl SignalStore for MetricSignal {
     fn verify(reader: &Self::Reader) -> Result<u64, Self::Error> {
         reader.verify()?;
         Ok(reader.rows())
+    }
+
+    fn find_damage(sections: Arc<dyn PartSections>) -> Result<Option<PartDamage>, Self::Error> {
+        Ok(MetricPartReader::find_damage(sections)?)
     }
 
     fn describe(reader: &Self::Reader) -> Result<PartContents, Self::Error> {

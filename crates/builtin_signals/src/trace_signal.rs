@@ -6,7 +6,7 @@ mod sampling;
 mod select;
 
 use crate::error::BuiltinSignalError;
-use block::{HeadPart, PartSections, TenantPart};
+use block::{HeadPart, PartDamage, PartSections, TenantPart};
 use control_state::FeatureVersion;
 use counts::TenantSpanCounter;
 use merge::TraceMerge;
@@ -141,6 +141,10 @@ impl SignalStore for TraceSignal {
         reader.verify()?;
         counts::read_counts(reader)?;
         Ok(reader.rows())
+    }
+
+    fn find_damage(sections: Arc<dyn PartSections>) -> Result<Option<PartDamage>, Self::Error> {
+        Ok(TracePartReader::find_damage(sections)?)
     }
 
     fn describe(reader: &TracePartReader) -> Result<PartContents, Self::Error> {

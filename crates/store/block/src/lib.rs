@@ -3,15 +3,18 @@
 //! FORMAT.md in this crate specifies the bytes. A container has one part per tenant, and a part has sections. The
 //! crates `logs` and `metrics` define what the sections contain.
 
+mod damage;
 mod decompress;
 mod directory;
 mod error;
+mod flipped_bit;
 mod head_part;
 mod local_copy;
 mod part;
 mod segment;
 mod writer;
 
+pub use damage::{FrameChecksum, PartDamage, RowLoss};
 pub use decompress::decompress;
 pub use directory::{BlockMeta, ContainerDirectory, ContainerMeta, PartEntry, SectionEntry, SegmentMeta};
 pub use error::BlockError;

@@ -80,6 +80,12 @@ pub trait PartSections: Send + Sync {
     /// The length of a section. None if the part does not have it.
     fn len(&self, kind: u8) -> Option<u64>;
 
+    /// Whether a section is known to be damaged in the row group or page of this number. Readers ask this when they
+    /// are opened, and then leave it out.
+    fn is_unusable(&self, _kind: u8, _number: usize) -> bool {
+        false
+    }
+
     /// See [`ObjectSource::read_size`].
     fn read_size(&self) -> u64;
 

@@ -1,24 +1,66 @@
 //! Opens a segment or block by its trailer, and provides each tenant's sections.
 
+use crate::damage::PartDamage;
 use crate::directory::{ContainerDirectory, SectionEntry};
 use crate::error::BlockError;
+use crate::flipped_bit::{FrameState, MAX_CORRECTED_BYTES, find_flipped_bit, flip_bit};
 use crate::local_copy::LocalCopy;
 use crate::part::{MemorySections, ObjectSource, PartSections};
-use crate::writer::{TRAILER_BYTES, TRAILER_MAGIC, VERSION};
+use crate::writer::{TRAILER_BYTES, TRAILER_MAGIC, VERSION, container_version};
 use bytes::{Buf, Bytes};
 use model::TenantId;
 use objects::ReadCosts;
-use std::{ops::Range, path::Path, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, path::Path, sync::Arc};
 
 /// An opened segment or block. Reads may block.
 pub struct SegmentReader {
     object: Arc<dyn ObjectSource>,
     directory: ContainerDirectory,
+    is_corrected: bool,
+    damaged_parts: BTreeMap<TenantId, PartDamage>,
 }
 
 impl SegmentReader {
     /// Reads the directory. Blocks on I/O.
     pub fn open(object: impl ObjectSource + 'static) -> Result<SegmentReader, BlockError> {
+        let directory = SegmentReader::read_directory(&object)?;
+        Ok(SegmentReader { object: Arc::new(object), directory, is_corrected: false, damaged_parts: BTreeMap::new() })
+    }
+
+    /// Like `open`, and corrects one flipped bit in the trailer or the directory.
+    pub fn open_correcting(object: impl ObjectSource + 'static) -> Result<SegmentReader, BlockError> {
+        let (directory, is_corrected) = match SegmentReader::read_directory(&object) {
+            Err(error @ (BlockError::Corrupt { .. } | BlockError::Newer { .. })) => {
+                (correct_directory(&object)?.ok_or(error)?, true)
+            }
+            read => (read?, false),
+        };
+        Ok(SegmentReader { object: Arc::new(object), directory, is_corrected, damaged_parts: BTreeMap::new() })
+    }
+
+    /// Whether the trailer or the directory is damaged.
+    pub fn is_corrected(&self) -> bool {
+        self.is_corrected
+    }
+
+    /// Leaves the damaged rows out of a tenant's part. `None` leaves out the whole part.
+    pub fn skip_damage(&mut self, tenant: &TenantId, damage: Option<&PartDamage>) {
+        let parts = &mut self.directory.parts;
+        let Some(damage) = damage else { return parts.retain(|part| part.tenant != *tenant) };
+        if let Some((part, loss)) = parts.iter_mut().find(|part| part.tenant == *tenant).zip(damage.loss()) {
+            part.rows = part.rows.saturating_sub(loss.rows);
+        }
+        self.damaged_parts.insert(tenant.clone(), damage.clone());
+    }
+
+    fn apply_damage(&self, tenant: &TenantId, sections: impl PartSections + 'static) -> Arc<dyn PartSections> {
+        match self.damaged_parts.get(tenant) {
+            Some(damage) => damage.apply(Arc::new(sections)),
+            None => Arc::new(sections),
+        }
+    }
+
+    fn read_directory(object: &dyn ObjectSource) -> Result<ContainerDirectory, BlockError> {
         let size = object.size()?;
         // Contains the trailer and usually the whole directory. For remote objects it also contains what readers need
         // next.
@@ -26,6 +68,9 @@ impl SegmentReader {
         let end = object.read(start..size)?;
         let corrupt = |why| BlockError::Corrupt { name: object.name().to_owned(), why };
         let trailer = ContainerTrailer::decode(&end).map_err(corrupt)?;
+        if !end.ends_with(TRAILER_MAGIC) {
+            return Err(corrupt("it does not end like a segment"));
+        }
         if trailer.version > VERSION {
             let name = object.name().to_owned();
             return Err(BlockError::Newer { name, version: trailer.version, newest: VERSION });
@@ -42,8 +87,7 @@ impl SegmentReader {
         if crc32c::crc32c(&bytes) != trailer.crc {
             return Err(corrupt("the checksum of its directory is wrong"));
         }
-        let directory = ContainerDirectory::decode(&bytes).ok_or_else(|| corrupt("its directory cannot be read"))?;
-        Ok(SegmentReader { object: Arc::new(object), directory })
+        ContainerDirectory::decode(&bytes).ok_or_else(|| corrupt("its directory cannot be read"))
     }
 
     pub fn directory(&self) -> &ContainerDirectory {
@@ -53,7 +97,8 @@ impl SegmentReader {
     /// The sections of a tenant. None if the object has no rows of it.
     pub fn tenant_sections(&self, tenant: &TenantId) -> Option<Arc<dyn PartSections>> {
         let entry = self.directory.part(tenant)?;
-        Some(Arc::new(ObjectSections { object: self.object.clone(), sections: entry.sections.as_slice().into() }))
+        let sections = ObjectSections { object: self.object.clone(), sections: entry.sections.as_slice().into() };
+        Some(self.apply_damage(tenant, sections))
     }
 
     /// Like `tenant_sections`, for callers that read everything. Loads the sections into memory if they span at most
@@ -72,13 +117,35 @@ impl SegmentReader {
                 true => self.object.clone(),
                 false => Arc::new(LocalCopy::fetch(&*self.object, start..end, folder)?),
             };
-            return Ok(Some(Arc::new(ObjectSections { object, sections: entry.sections.as_slice().into() })));
+            let sections = ObjectSections { object, sections: entry.sections.as_slice().into() };
+            return Ok(Some(self.apply_damage(tenant, sections)));
         }
         let data = self.object.read(start..end)?;
         let slice =
             |s: &SectionEntry| (s.kind, data.slice((s.offset - start) as usize..(s.offset - start + s.len) as usize));
-        Ok(Some(Arc::new(MemorySections(entry.sections.iter().map(slice).collect()))))
+        Ok(Some(self.apply_damage(tenant, MemorySections(entry.sections.iter().map(slice).collect()))))
     }
+}
+
+/// Returns `None` if more than one bit is wrong.
+fn correct_directory(object: &dyn ObjectSource) -> Result<Option<ContainerDirectory>, BlockError> {
+    let size = object.size()?;
+    let end = size.saturating_sub(TRAILER_BYTES as u64);
+    let Ok(trailer) = ContainerTrailer::decode(&object.read(end..size)?) else { return Ok(None) };
+
+    // The directory ends at the trailer, so either its offset or its length is enough.
+    let starts = [trailer.offset, end.saturating_sub(trailer.len.into())];
+    for start in starts.into_iter().filter(|start| *start < end && end - start <= MAX_CORRECTED_BYTES) {
+        let mut bytes = Vec::from(object.read(start..end)?);
+        match find_flipped_bit(&bytes, trailer.crc) {
+            FrameState::Intact | FrameState::FlippedInChecksum(_) => {}
+            FrameState::FlippedInData(bit) => flip_bit(&mut bytes, bit),
+            FrameState::Unusable => continue,
+        }
+        let directory = ContainerDirectory::decode(&bytes);
+        return Ok(directory.filter(|own| (container_version(&own.meta) ^ trailer.version).count_ones() <= 1));
+    }
+    Ok(None)
 }
 
 struct ContainerTrailer {
@@ -92,9 +159,6 @@ impl ContainerTrailer {
     fn decode(end: &Bytes) -> Result<ContainerTrailer, &'static str> {
         let at = end.len().checked_sub(TRAILER_BYTES).ok_or("it is shorter than a trailer")?;
         let mut trailer = end.slice(at..);
-        if !trailer.ends_with(TRAILER_MAGIC) {
-            return Err("it does not end like a segment");
-        }
         let offset = trailer.get_u64_le();
         let len = trailer.get_u32_le();
         Ok(ContainerTrailer { offset, len, crc: trailer.get_u32_le(), version: trailer.get_u16_le() })
@@ -220,6 +284,8 @@ mod tests {
             let (_dir, store) = store_object(bytes.into()).await;
             let zeros = data.len() - 14..data.len() - 8; // reserved
             assert_eq!(SegmentReader::open(store.object("s")).is_ok(), zeros.contains(&at), "byte {at}");
+            let corrected = SegmentReader::open_correcting(store.object("s")).expect("corrected");
+            assert_eq!(corrected.directory().encode(), data[directory_at..data.len() - TRAILER_BYTES], "byte {at}");
         }
         for len in [0, 7, 31, 40, data.len() - 1] {
             let (_dir, store) = store_object(data.slice(..len)).await;

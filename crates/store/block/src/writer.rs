@@ -23,8 +23,12 @@ pub fn write_block(meta: BlockMeta, part: TenantPart) -> (Bytes, ContainerDirect
     assemble(ContainerMeta::Block(meta), vec![part])
 }
 
+pub(crate) fn container_version(meta: &ContainerMeta) -> u16 {
+    if matches!(meta, ContainerMeta::Segment(_)) { SEGMENT_VERSION } else { VERSION }
+}
+
 fn assemble(meta: ContainerMeta, parts: Vec<TenantPart>) -> (Bytes, ContainerDirectory) {
-    let version = if matches!(meta, ContainerMeta::Segment(_)) { SEGMENT_VERSION } else { VERSION };
+    let version = container_version(&meta);
     let size: usize = parts.iter().flat_map(|p| &p.sections).map(|(_, data)| data.len()).sum();
     let mut out = BytesMut::with_capacity(size + 4096 + 128 * parts.len());
     out.put_slice(HEADER_MAGIC);

@@ -1,6 +1,6 @@
 //! The errors of reading and checking objects.
 
-use model::{Signal, TenantId};
+use model::{Reason, Signal, TenantId};
 use signals::SignalError;
 
 #[derive(Debug, thiserror::Error)]
@@ -20,8 +20,21 @@ pub enum IntegrityError {
     Part { signal: Signal, tenant: TenantId, source: SignalError },
     #[error("tenant {tenant} has {found} rows, its directory says {rows}")]
     Rows { tenant: TenantId, rows: u64, found: u64 },
+    #[error("it marks {rows} rows of {object} as lost")]
+    LossMarker { object: String, rows: u64 },
     #[error("the object is named {name}, but contains {is}")]
     Name { name: String, is: String },
     #[error(transparent)]
     Catalog(#[from] catalog::CatalogError),
+}
+
+impl IntegrityError {
+    pub fn reason(&self) -> Reason {
+        match self {
+            IntegrityError::Store(error) => error.reason(),
+            IntegrityError::Block(error) => error.reason(),
+            IntegrityError::UnknownSignal(source) | IntegrityError::Part { source, .. } => source.reason(),
+            _ => Reason::Internal,
+        }
+    }
 }

@@ -1,20 +1,24 @@
 //! Tools for segments and blocks: `inspect` lists what an object contains, `verify` checks all of its data,
 //! `bucket_audit` compares a catalog with the bucket, and `catalog_rebuild` restores a lost catalog.
+//! `damage` finds what a damaged object still has, and `loss_marker` records what it has lost.
 //! `ownership` decides which installation may write to a bucket.
 
 mod bucket_audit;
 pub mod catalog_copies;
 mod catalog_rebuild;
 pub mod compression;
+mod damage;
 mod error;
 mod inspect;
 mod loaded_object;
+pub mod loss_marker;
 pub mod ownership;
 mod segment_entry;
 mod verify;
 
 pub use bucket_audit::{BucketAudit, CatalogObject};
 pub use catalog_rebuild::{RebuiltCatalog, find_later_segments, rebuild_catalog};
+pub use damage::{PartCondition, PartFinding, SalvagedObject, write_damage_metric};
 pub use error::IntegrityError;
 pub use inspect::{ContentSize, ObjectInspection, ObjectOrigin, PartInspection, inspect_object};
 pub use loaded_object::LoadedObject;

@@ -2,6 +2,7 @@
 
 use crate::error::IntegrityError;
 use crate::inspect::ObjectOrigin;
+use crate::loss_marker::LossMarker;
 use block::{ContainerMeta, ObjectSource, PartEntry, SegmentReader};
 use catalog::ObjectName;
 use model::TenantId;
@@ -50,6 +51,9 @@ pub fn count_tenant_rows(
 fn check_part(segment: &SegmentReader, signal: &dyn RegisteredSignal, entry: &PartEntry) -> Result<(), IntegrityError> {
     let tenant = &entry.tenant;
     let Some(sections) = segment.tenant_sections(tenant) else { return Ok(()) };
+    if let Some(LossMarker { object, rows }) = LossMarker::read(&*sections)? {
+        return Err(IntegrityError::LossMarker { object, rows });
+    }
     let failed = |source| IntegrityError::Part { signal: signal.profile().signal, tenant: tenant.clone(), source };
     let found = signal.verify(sections).map_err(failed)?;
     if found == entry.rows {
@@ -60,7 +64,7 @@ fn check_part(segment: &SegmentReader, signal: &dyn RegisteredSignal, entry: &Pa
 }
 
 /// Checks that an object's name fits its contents.
-fn check_name(name: &str, meta: &ContainerMeta) -> Result<(), IntegrityError> {
+pub(crate) fn check_name(name: &str, meta: &ContainerMeta) -> Result<(), IntegrityError> {
     let fits = match (ObjectName::parse(name), meta) {
         (Some(ObjectName::Segment { shard, after, through, term }), ContainerMeta::Segment(own)) => {
             (shard, after, through, term) == (own.shard, own.after, own.through, own.term)

@@ -2,6 +2,7 @@
 
 mod column;
 mod column_values;
+mod damage;
 mod filter_lookup;
 mod id_mention;
 mod layout_cache;
@@ -18,7 +19,7 @@ use crate::group_rows::GroupRows;
 use crate::index::{
     DATA_SECTION, FILTERS_SECTION, IDS_SECTION, INDEX_SECTION, LogPartIndex, PerSection, RowGroupEntry, TIMES_SECTION,
 };
-use crate::row_counts::{self, CountInterval};
+use crate::row_counts::CountInterval;
 use crate::selection::{LineSelection, RowQuota};
 use block::PartSections;
 use bytes::Bytes;
@@ -58,7 +59,8 @@ impl LogPartReader {
     /// The index cannot be read, is damaged, or has a newer version.
     pub fn open(sections: Arc<dyn PartSections>) -> Result<LogPartReader, LogStoreError> {
         let len = sections.len(INDEX_SECTION).ok_or(LogStoreError::Corrupt { why: "the part has no index" })?;
-        let index = LogPartIndex::decode(&sections.read(INDEX_SECTION, 0..len)?)?;
+        let mut index = LogPartIndex::decode(&sections.read(INDEX_SECTION, 0..len)?)?;
+        damage::skip_unusable(&mut index, &*sections);
         Ok(LogPartReader::from_index(index, sections, PerSection::default()))
     }
 
@@ -201,39 +203,6 @@ impl LogPartReader {
         }
         let streams = self.0.index.streams.iter().zip(present).filter(|(_, present)| *present);
         streams.map(|(labels, _)| labels).filter(|labels| Matcher::all_match(matchers, *labels))
-    }
-
-    /// Decodes everything.
-    ///
-    /// # Errors
-    /// The first error found.
-    pub fn verify(&self) -> Result<(), LogStoreError> {
-        let mut rows = 0;
-        for page in self.pages(&LineSelection::all()) {
-            rows += page?.len() as u64;
-        }
-        for (number, group) in self.0.index.groups.iter().enumerate() {
-            self.0.read_filter(group.filter.clone())?;
-            let mut reader = self.0.open_group(number)?;
-            reader.verify_ids(&self.0)?;
-            for interval in
-                CountInterval::ALL.into_iter().filter(|interval| !group.row_counts[*interval as usize].is_empty())
-            {
-                let pages = (0..group.pages.len()).map(|page| reader.times(&self.0, page, usize::MAX));
-                let times = pages.collect::<Result<Vec<_>, _>>()?;
-                let row_counts =
-                    row_counts::encode(&group.runs, times.iter().flat_map(|page| page.iter().copied()), interval);
-                if row_counts.is_none_or(|row_counts| self.0.read_row_counts(group, interval).ok() != Some(row_counts))
-                {
-                    return Err(LogStoreError::corrupt("the row counts of a row group do not match its times"));
-                }
-            }
-        }
-        if rows == self.rows() {
-            Ok(())
-        } else {
-            Err(LogStoreError::corrupt("the pages and the index have different numbers of rows"))
-        }
     }
 
     /// Compares the only row group with the rows that it was encoded from.

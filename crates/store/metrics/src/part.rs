@@ -1,5 +1,6 @@
 //! One tenant's samples in a segment or block: the encoder and the reader. FORMAT.md describes the bytes.
 
+mod damage;
 pub mod directory;
 pub mod encoder;
 pub mod extras;

@@ -7,7 +7,7 @@ use crate::head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHe
 use crate::query::{EmitReply, QueryResources, ShardQuery};
 use crate::store::{SignalProfile, SignalStore};
 use crate::stored_parts::{MergeRequest, PartContents, SamplingRule};
-use block::{HeadPart, PartSections, TenantPart};
+use block::{HeadPart, PartDamage, PartSections, TenantPart};
 use model::{Matcher, TenantId};
 use std::any::Any;
 use std::sync::Arc;
@@ -23,6 +23,7 @@ pub trait RegisteredSignal: Send + Sync {
     fn new_head(&self, context: &HeadContext) -> Arc<dyn ShardHead>;
     fn release_idle_buffers(&self);
     fn verify(&self, sections: Arc<dyn PartSections>) -> Result<u64, SignalError>;
+    fn find_damage(&self, sections: Arc<dyn PartSections>) -> Result<Option<PartDamage>, SignalError>;
     fn describe(&self, sections: Arc<dyn PartSections>) -> Result<PartContents, SignalError>;
     fn merge(&self, inputs: Vec<Arc<dyn PartSections>>, request: &MergeRequest<'_>)
     -> Result<MergedParts, SignalError>;
@@ -89,6 +90,10 @@ impl<S: SignalStore> RegisteredSignal for ErasedSignal<S> {
 
     fn verify(&self, sections: Arc<dyn PartSections>) -> Result<u64, SignalError> {
         S::open_part(sections).and_then(|reader| S::verify(&reader)).map_err(Into::into)
+    }
+
+    fn find_damage(&self, sections: Arc<dyn PartSections>) -> Result<Option<PartDamage>, SignalError> {
+        S::find_damage(sections).map_err(Into::into)
     }
 
     fn describe(&self, sections: Arc<dyn PartSections>) -> Result<PartContents, SignalError> {

@@ -4,7 +4,7 @@ use crate::error::SignalError;
 use crate::head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};
 use crate::query::{EmitReply, QueryResources, ShardQuery};
 use crate::stored_parts::{MergeRequest, PartContents, SamplingRule};
-use block::{HeadPart, PartSections, TenantPart};
+use block::{HeadPart, PartDamage, PartSections, TenantPart};
 use control_state::FeatureVersion;
 use model::{Matcher, Signal, TenantId};
 use std::sync::Arc;
@@ -132,6 +132,10 @@ pub trait SignalStore: Send + Sync + 'static {
 
     /// Decodes the whole part and checks its checksums. Returns the number of its rows.
     fn verify(reader: &Self::Reader) -> Result<u64, Self::Error>;
+
+    /// Reads the whole part, and returns what `open_part` must leave out. `None` if no row can be read. An error means
+    /// that nothing is known, as when the store is away.
+    fn find_damage(sections: Arc<dyn PartSections>) -> Result<Option<PartDamage>, Self::Error>;
 
     fn describe(reader: &Self::Reader) -> Result<PartContents, Self::Error>;
 

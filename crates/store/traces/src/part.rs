@@ -1,5 +1,6 @@
 //! A tenant's part of a segment or block: row groups, an index of them, an index of traces, and span counts.
 
+mod damage;
 mod index;
 mod reader;
 mod trace_index;

@@ -1,6 +1,6 @@
 //! A third signal, as one implementation of one trait. A row is a time and a word, and a selector is such a word.
 
-use block::{PartSections, TenantPart};
+use block::{PartDamage, PartSections, TenantPart};
 use control_state::FeatureVersion;
 use model::{Labels, Matcher, Reason, Signal, TenantId, TimeRange};
 use signals::{
@@ -135,6 +135,10 @@ impl<const MIN_VERSION: u32> SignalStore for ToySignal<MIN_VERSION> {
 
     fn verify(rows: &Vec<ToyRow>) -> Result<u64, SignalError> {
         Ok(rows.len() as u64)
+    }
+
+    fn find_damage(sections: Arc<dyn PartSections>) -> Result<Option<PartDamage>, SignalError> {
+        Ok(Self::open_part(sections).is_ok().then(PartDamage::default))
     }
 
     fn describe(_: &Vec<ToyRow>) -> Result<PartContents, SignalError> {

@@ -40,6 +40,8 @@ pub struct MetricPartState {
     times_pages: Mutex<HashMap<usize, Weak<TimeVectorPage>>>,
     /// Positions of the label frames in their section.
     frame_offsets: Vec<u64>,
+    /// `None` if the section is missing or unusable.
+    extras_len: Option<u64>,
     pub(super) times_places: Vec<NumberedRange>,
     pub(super) pages_places: Vec<NumberedRange>,
 }
@@ -102,7 +104,13 @@ impl MetricPartReader {
         let len =
             sections.len(section::DIRECTORY).ok_or(MetricStoreError::Corrupt { why: "the part has no directory" })?;
         sections.prefetch(section::LABELS, 0..LABELS_PREFETCH_BYTES);
-        let directory = PartDirectory::decode(&sections.read(section::DIRECTORY, 0..len)?)?;
+        let mut directory = PartDirectory::decode(&sections.read(section::DIRECTORY, 0..len)?)?;
+        for (number, page) in directory.pages.iter_mut().enumerate() {
+            if sections.is_unusable(section::PAGES, number) {
+                page.times = TimeRange::EMPTY;
+            }
+        }
+
         let frames = number_ranges(directory.frames.iter().map(|frame| (1, frame.len)))?;
         let state = MetricPartState {
             columns: directory.columns.iter().map(|_| OnceLock::new()).collect(),
@@ -110,6 +118,7 @@ impl MetricPartReader {
             identities: OnceLock::new(),
             times_pages: Mutex::default(),
             frame_offsets: frames.iter().map(|frame| frame.bytes.start).collect(),
+            extras_len: sections.len(section::EXTRAS).filter(|_| !sections.is_unusable(section::EXTRAS, 0)),
             times_places: number_ranges(directory.times.iter().map(|page| (page.vectors, page.len)))?,
             pages_places: number_ranges(directory.pages.iter().map(|page| (page.series, page.len)))?,
             directory,
@@ -297,7 +306,7 @@ impl MetricPartReader {
     }
 
     fn extras(&self) -> Result<PartExtras, MetricStoreError> {
-        match self.sections.len(section::EXTRAS) {
+        match self.extras_len {
             Some(len) => PartExtras::decode(&self.sections.read(section::EXTRAS, 0..len)?),
             None => Ok(PartExtras::default()),
         }

@@ -133,7 +133,7 @@ impl<R: Deref<Target = MetricPartReader> + Clone> PartSeriesIter<R> {
         let Some(number) = self.numbers.get(self.next).copied() else { return Ok(None) };
         self.find_next_page()?;
         self.next += 1;
-        if !self.reader.directory.pages[self.page_number].times.overlaps(self.range) {
+        if self.reader.directory.pages[self.page_number].times.intersect(self.range).is_empty() {
             return Ok(Some(None));
         }
         let page = match &mut self.page {

@@ -19,18 +19,42 @@ pub struct TracePartIndex {
     /// For each row group, its end in each section. It begins where the one before it ends.
     pub ends: Vec<PerSpanSection<u64>>,
     pub buckets: Vec<TraceBucket>,
+    /// The stored numbers of damaged row groups, ascending. `ends` has them, and `metas` does not.
+    pub skipped_groups: Vec<usize>,
+    /// The stored numbers of row groups whose filters are damaged.
+    pub skipped_filters: Vec<usize>,
 }
 
 impl TracePartIndex {
     pub fn entry(&self, group: usize) -> SpanGroupEntry {
-        let ranges = SpanSection::ALL.map(|section| self.range_of(group..group + 1, section));
+        let mut ranges = SpanSection::ALL.map(|section| self.range_of(group..group + 1, section));
+        if self.skipped_filters.contains(&self.stored_number(group)) {
+            ranges[SpanSection::Filters as usize] = 0..0;
+        }
         SpanGroupEntry { meta: self.metas[group], ranges }
     }
 
     /// Returns the bytes that consecutive row groups have in a section.
     pub fn range_of(&self, groups: Range<usize>, section: SpanSection) -> Range<u64> {
         let start_of = |group: usize| self.ends[..group].last().map_or(0, |ends| ends[section as usize]);
-        start_of(groups.start)..start_of(groups.end)
+        let first = self.stored_number(groups.start);
+        let end = if groups.is_empty() { first } else { self.stored_number(groups.end - 1) + 1 };
+        start_of(first)..start_of(end)
+    }
+
+    fn stored_number(&self, group: usize) -> usize {
+        self.skipped_groups.iter().fold(group, |number, skipped| number + usize::from(*skipped <= number))
+    }
+
+    fn skip_unusable(&mut self, sections: &dyn PartSections) {
+        let stored = self.ends.len();
+        let unusable =
+            |section: SpanSection| (0..stored).filter(move |group| sections.is_unusable(section.kind(), *group));
+        self.skipped_filters = unusable(SpanSection::Filters).collect();
+        self.skipped_groups = unusable(SpanSection::Core).collect();
+        for group in self.skipped_groups.iter().rev() {
+            self.metas.remove(*group);
+        }
     }
 
     pub fn trace_count(&self) -> usize {
@@ -75,6 +99,7 @@ impl TracePartIndex {
         }
         index.read_buckets(cursor)?;
         index.check_lengths(sections)?;
+        index.skip_unusable(sections);
         Ok(index)
     }
 

@@ -19,6 +19,10 @@ use std::sync::Arc;
 pub struct TracePartReader {
     sections: Arc<dyn PartSections>,
     index: Arc<TracePartIndex>,
+    /// Replaces an unusable index of traces.
+    rebuilt_traces: Option<Arc<TraceIndex>>,
+    /// `None` if the section of span counts is missing or unusable.
+    span_counts_len: Option<u64>,
 }
 
 impl TracePartReader {
@@ -27,17 +31,33 @@ impl TracePartReader {
     /// # Errors
     /// The index cannot be read, is damaged, or has a newer version.
     pub fn open(sections: Arc<dyn PartSections>) -> Result<TracePartReader, TraceStoreError> {
-        Ok(TracePartReader { index: Arc::new(TracePartIndex::read(&*sections)?), sections })
+        let index = Arc::new(TracePartIndex::read(&*sections)?);
+        let span_counts_len =
+            sections.len(SPAN_COUNTS_SECTION).filter(|_| !sections.is_unusable(SPAN_COUNTS_SECTION, 0));
+        let mut reader = TracePartReader { sections, index, rebuilt_traces: None, span_counts_len };
+        if reader.sections.is_unusable(TRACE_INDEX_SECTION, 0) {
+            reader.rebuilt_traces = Some(Arc::new(reader.rebuild_trace_index()?));
+        }
+        Ok(reader)
+    }
+
+    fn rebuild_trace_index(&self) -> Result<TraceIndex, TraceStoreError> {
+        let mut hashes: Vec<Vec<u64>> = Vec::new();
+        for group in 0..self.index.metas.len() {
+            hashes.push(self.row_group(group)?.read_trace_ids()?.into_iter().map(TraceId::stable_hash).collect());
+        }
+        Ok(TraceIndex::new(hashes.iter().map(Vec::as_slice)))
     }
 
     /// Returns a reader of the same part that reads through other sections.
     pub fn with_sections(&self, wrap: impl FnOnce(Arc<dyn PartSections>) -> Arc<dyn PartSections>) -> TracePartReader {
-        TracePartReader { sections: wrap(self.sections.clone()), index: self.index.clone() }
+        TracePartReader { sections: wrap(self.sections.clone()), ..self.clone() }
     }
 
     /// Approximate memory use in bytes. It does not grow.
     pub fn memory_bytes(&self) -> usize {
-        size_of::<TracePartIndex>() + self.index.memory_bytes()
+        let rebuilt = self.rebuilt_traces.as_ref().map_or(0, |index| index.memory_bytes());
+        size_of::<TracePartIndex>() + self.index.memory_bytes() + rebuilt
     }
 
     pub fn rows(&self) -> u64 {
@@ -98,6 +118,11 @@ impl TracePartReader {
     /// Returns the position in `ids` of each trace with each row group that may have spans of it, sorted. False
     /// positives are very rare; see [`TraceIndex`].
     pub fn find_traces(&self, ids: &[TraceId]) -> Result<Vec<(usize, usize)>, TraceStoreError> {
+        if let Some(index) = &self.rebuilt_traces {
+            let find = |(position, id): (usize, &TraceId)| index.row_groups_of(*id).map(move |group| (position, group));
+            return Ok(ids.iter().enumerate().flat_map(find).collect());
+        }
+
         let hashes = sorted_hashes(ids);
         let mut remaining = hashes.iter().peekable();
         let mut found = Vec::new();
@@ -118,7 +143,10 @@ impl TracePartReader {
 
     /// Reads the whole index of traces.
     pub fn trace_index(&self) -> Result<TraceIndex, TraceStoreError> {
-        self.read_buckets(0..self.index.buckets.len())
+        match &self.rebuilt_traces {
+            Some(index) => Ok(TraceIndex::clone(index)),
+            None => self.read_buckets(0..self.index.buckets.len()),
+        }
     }
 
     /// The memory that the result of [`Self::trace_index`] takes, in bytes.
@@ -146,7 +174,7 @@ impl TracePartReader {
 
     /// Returns what [`crate::add_span_counts`] stored.
     pub fn span_counts_section(&self) -> Result<Option<Bytes>, TraceStoreError> {
-        let Some(len) = self.sections.len(SPAN_COUNTS_SECTION) else { return Ok(None) };
+        let Some(len) = self.span_counts_len else { return Ok(None) };
         let sealed = read_range(&*self.sections, SPAN_COUNTS_SECTION, 0..len)?;
         Ok(Some(frame::unpack(frame::open(&sealed)?)?.into()))
     }

@@ -25,7 +25,7 @@ pub struct TraceBucket {
 
 /// The row groups of all traces of a part, or of some. Ids are represented by 40 bits of a hash, so a trace can be
 /// listed that is not there: of a million traces, one absent id in a million is.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TraceIndex {
     /// Sorted. Two traces of a row group can have the same entry.
     entries: Vec<u64>,

@@ -52,7 +52,7 @@ impl TracePartWriter {
         }
         let (trace_index, buckets) = TraceIndex::new(self.groups.iter().map(|group| &*group.trace_hashes)).encode();
         let metas = self.groups.iter().map(|group| group.meta).collect();
-        let index = TracePartIndex { metas, ends: self.section_ends(), buckets };
+        let index = TracePartIndex { metas, ends: self.section_ends(), buckets, ..TracePartIndex::default() };
         let mut sections = vec![(INDEX_SECTION, Bytes::from(index.encode()?))];
         sections.extend(SpanSection::ALL.map(|section| (section.kind(), self.take_section(section))));
         sections.push((TRACE_INDEX_SECTION, trace_index.into()));

@@ -4,8 +4,12 @@ use crate::error::TraceStoreError;
 use crate::sections::{PerSpanSection, SpanSection, read_range};
 use block::PartSections;
 use bytes::Bytes;
+use codecs::frame::CHECKSUM_BYTES;
 use model::TimeRange;
 use std::ops::Range;
+
+/// Replaces a damaged filter: an empty frame, which every text passes.
+const EMPTY_FILTER: [u8; CHECKSUM_BYTES] = [0; CHECKSUM_BYTES];
 
 /// Describes the spans of a row group. Times are Unix nanoseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +33,11 @@ pub struct SpanGroupEntry {
 
 impl SpanGroupEntry {
     pub fn read(&self, sections: &dyn PartSections, section: SpanSection) -> Result<Bytes, TraceStoreError> {
-        read_range(sections, section.kind(), self.ranges[section as usize].clone())
+        let range = self.ranges[section as usize].clone();
+        if section == SpanSection::Filters && range.is_empty() {
+            return Ok(Bytes::from_static(&EMPTY_FILTER));
+        }
+        read_range(sections, section.kind(), range)
     }
 
     /// See [`max_values`].

@@ -1,0 +1,100 @@
+//! Verifies a part, and finds the row groups that are damaged.
+
+use super::LogPartReader;
+use crate::error::LogStoreError;
+use crate::index::{COUNTS_SECTION, DATA_SECTION, FILTERS_SECTION, INDEX_SECTION, LogPartIndex, RowGroupEntry};
+use crate::row_counts::{self, CountInterval};
+use crate::selection::LineSelection;
+use block::{FrameChecksum, PartDamage, PartSections};
+use std::sync::Arc;
+
+impl LogPartReader {
+    /// Decodes everything.
+    ///
+    /// # Errors
+    /// The first error found.
+    pub fn verify(&self) -> Result<(), LogStoreError> {
+        for (number, group) in self.0.index.groups.iter().enumerate() {
+            self.verify_rows(number)?;
+            self.0.read_filter(group.filter.clone())?;
+            self.verify_row_counts(number)?;
+        }
+        Ok(())
+    }
+
+    /// Reads a whole part to find its damage. Returns `None` if no row can be read. Blocks.
+    pub fn find_damage(sections: Arc<dyn PartSections>) -> Result<Option<PartDamage>, LogStoreError> {
+        let mut damage = PartDamage::default();
+        if !damage.correct_section(&*sections, INDEX_SECTION, FrameChecksum::LastBytes)? {
+            return Ok(None);
+        }
+        let Some(reader) = unless_corrupt(LogPartReader::open(damage.apply(sections)))? else { return Ok(None) };
+
+        for (number, group) in reader.0.index.groups.iter().enumerate() {
+            if unless_corrupt(reader.verify_rows(number))?.is_none() {
+                damage.mark_unusable(DATA_SECTION, number);
+                damage.add_loss(group.rows.into(), group.times());
+                continue;
+            }
+            if unless_corrupt(reader.0.read_filter(group.filter.clone()))?.is_none() {
+                damage.mark_unusable(FILTERS_SECTION, number);
+            }
+            if unless_corrupt(reader.verify_row_counts(number))?.is_none() {
+                damage.mark_unusable(COUNTS_SECTION, number);
+            }
+        }
+        Ok(Some(damage))
+    }
+
+    fn verify_rows(&self, number: usize) -> Result<(), LogStoreError> {
+        let mut rows = 0;
+        for page in self.pages_in_groups(&LineSelection::all(), number..number + 1) {
+            rows += page?.len();
+        }
+        if rows != self.0.index.groups[number].rows as usize {
+            return Err(LogStoreError::corrupt("the pages and the index have different numbers of rows"));
+        }
+        self.0.open_group(number)?.verify_ids(&self.0)
+    }
+
+    fn verify_row_counts(&self, number: usize) -> Result<(), LogStoreError> {
+        let group = &self.0.index.groups[number];
+        let mut reader = self.0.open_group(number)?;
+        for interval in CountInterval::ALL {
+            if group.row_counts[interval as usize].is_empty() {
+                continue;
+            }
+            let pages = (0..group.pages.len()).map(|page| reader.times(&self.0, page, usize::MAX));
+            let times = pages.collect::<Result<Vec<_>, _>>()?;
+            let expected =
+                row_counts::encode(&group.runs, times.iter().flat_map(|page| page.iter().copied()), interval);
+            if expected != Some(self.0.read_row_counts(group, interval)?) {
+                return Err(LogStoreError::corrupt("the row counts of a row group do not match its times"));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Removes from an index what `find_damage` has marked. A damaged row group keeps its number, and has no rows.
+pub(super) fn skip_unusable(index: &mut LogPartIndex, sections: &dyn PartSections) {
+    for (number, group) in index.groups.iter_mut().enumerate() {
+        let no_filter = group.filter.start..group.filter.start;
+        if sections.is_unusable(DATA_SECTION, number) {
+            *group = RowGroupEntry { filter: no_filter, ..RowGroupEntry::default() };
+        } else if sections.is_unusable(FILTERS_SECTION, number) {
+            group.filter = no_filter;
+        }
+        if sections.is_unusable(COUNTS_SECTION, number) {
+            group.row_counts = Default::default();
+        }
+    }
+}
+
+/// Returns `None` if the stored bytes are at fault. Other errors, such as those of the store, say nothing about them.
+fn unless_corrupt<T>(result: Result<T, LogStoreError>) -> Result<Option<T>, LogStoreError> {
+    match result {
+        Err(LogStoreError::Corrupt { .. }) => Ok(None),
+        other => other.map(Some),
+    }
+}
