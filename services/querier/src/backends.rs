@@ -12,6 +12,7 @@ use crate::backends::summary_cache::{SummaryCache, new_summary_cache};
 use crate::error::QueryError;
 use crate::object_cache::catalog_copy::CatalogCopy;
 use crate::object_cache::head_parts::HeadPartClient;
+use crate::object_cache::object_alias::stored_name;
 use crate::object_cache::object_readers::ObjectReaders;
 use crate::object_cache::peer_queriers::PeerQueriers;
 use crate::object_cache::subrange_cache::SubrangeCache;
@@ -72,7 +73,7 @@ impl QueryBackends {
     /// Keeps the entries of objects in `catalog`, and of the parts that leaders listed last.
     pub fn forget_replaced_objects(&self, catalog: &Catalog) {
         let parts = self.object_readers.head_parts.listed_names();
-        let exists = |name: &str| parts.contains(name) || catalog.contains(name);
+        let exists = |name: &str| parts.contains(name) || catalog.contains(stored_name(name));
         self.object_readers.retain_objects(exists);
         self.summaries.retain(|key, _| exists(&key.object));
         self.results.iter().for_each(|results| results.retain_partials(exists));

@@ -4,6 +4,7 @@
 //! every cache with entries that cannot be used again.
 
 use crate::backends::QueryBackends;
+use crate::object_cache::salvaged_parts::MIN_RECHECK_INTERVAL;
 use node::StopSignal;
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,5 +28,22 @@ pub async fn sweep_caches(backends: Arc<QueryBackends>, mut stopping: StopSignal
     tokio::select! {
         () = stopping.wait() => {}
         () = sweep => {}
+        () = recheck_salvaged_parts(&backends) => {}
+    }
+}
+
+/// Examines damaged parts again, one at a time, so that a restored object is no longer reported. Never returns.
+async fn recheck_salvaged_parts(backends: &Arc<QueryBackends>) {
+    let salvaged = &backends.object_readers.salvaged;
+    loop {
+        tokio::time::sleep(MIN_RECHECK_INTERVAL).await;
+        if !salvaged.is_empty()
+            && let Ok(catalog) = backends.catalog.newest().await
+            && let Some(key) = salvaged.next_recheck(&catalog)
+        {
+            let backends = backends.clone();
+            // After an error, the part stays due.
+            let _ = tokio::task::spawn_blocking(move || backends.object_readers.examine(&key)).await;
+        }
     }
 }

@@ -13,6 +13,7 @@ use crate::execution::request_scope::RequestKind;
 use crate::federation::FederatedRows;
 use crate::federation::combined_limits::combine_limits;
 use crate::object_cache::head_parts::HeadPartName;
+use crate::object_cache::object_alias::stored_name;
 use crate::read_control::partial_response::PartialResponse;
 use crate::read_control::read_budget::ReadBudget;
 use crate::read_control::read_counters::ReadCounters;
@@ -90,7 +91,7 @@ pub struct QueryExecutor {
 
 impl QueryExecutor {
     /// Waits for a read permit of the tenant, then runs `work`. Returns its result, and warnings about missing rows. If an
-    /// object cannot be read, `work` runs again without it.
+    /// object cannot be read, `work` runs again with what is left of it.
     pub async fn run_query<T: Send + 'static>(
         &self,
         admitted: Vec<TenantAccess<ReadAccess>>,
@@ -132,24 +133,26 @@ impl QueryExecutor {
         let context = Arc::new(self.new_context(&admitted, &partials, limits, &deadline));
         let holder = permit_holder(&admitted);
         let mut query = self.query_log.start(&context);
-        let mut attempt = async || {
+        let mut attempt = async |work: QueryWork| {
             let left = timeout.saturating_sub(started.elapsed());
             let Ok(permit) = tokio::time::timeout(left, self.compute.read_permits().acquire(&holder)).await else {
                 return Err(QueryError::new(Reason::Timeout, "timeout while waiting for a read permit"));
             };
             query.waited.get_or_insert(started.elapsed());
-            self.run_with_permit(permit, timeout.saturating_sub(started.elapsed()), work(), context.clone())
+            self.run_with_permit(permit, timeout.saturating_sub(started.elapsed()), work, context.clone())
                 .instrument(query.span.clone())
                 .await
         };
-        let mut result = attempt().await;
+        let mut result = attempt(work()).await;
         for _ in 0..if options.no_retry { 0 } else { MAX_UNREADABLE_OBJECTS } {
-            let Err(error) = &result else { break };
-            if !self.skip_unreadable_object(error, &partials).await {
-                break;
-            }
+            let Some(object) = result.as_ref().err().and_then(QueryError::unreadable_object) else { break };
+            let damaged = self.is_stored(object).await.then(|| object.to_owned());
             context.traces.forget_parts();
-            result = attempt().await;
+            result = attempt(match damaged {
+                Some(object) => self.salvage_before(work(), object, partials.clone()),
+                None => work(),
+            })
+            .await;
         }
         let result = match result {
             // After the deadline, other errors are only consequences of the cancellation.
@@ -240,23 +243,21 @@ impl QueryExecutor {
         tokio::time::timeout(left.saturating_add(CANCEL_GRACE), running).await.map_err(late)?
     }
 
-    /// Whether a failed query can succeed without an object. It can if the object was merged while the query ran, or was a
-    /// part of a head, because its rows are then elsewhere. If the object is damaged or lost, it can if the client accepts
-    /// partial answers.
-    async fn skip_unreadable_object(&self, error: &QueryError, partials: &[Arc<PartialResponse>]) -> bool {
-        let Some(object) = error.unreadable_object() else { return false };
-        if HeadPartName::parse(object).is_some() {
-            return true;
-        }
-        match self.backends.catalog.newest().await {
-            Ok(catalog) if !catalog.contains(object) => true,
-            _ if partials.iter().any(|partial| partial.require_complete || partial.is_skipped(object)) => false,
-            _ => {
-                tracing::error!(object, why = error.text, "unreadable object skipped, the answer is partial");
-                partials.iter().for_each(|partial| partial.skip_object(object, &error.text));
-                true
+    /// False for a part of a head, and for an object that was merged while the query ran. Their rows are elsewhere now.
+    async fn is_stored(&self, object: &str) -> bool {
+        HeadPartName::parse(object).is_none()
+            && self.backends.catalog.newest().await.ok().is_none_or(|catalog| catalog.contains(stored_name(object)))
+    }
+
+    /// Returns work that first salvages an object for each tenant of the query.
+    fn salvage_before(&self, work: QueryWork, object: String, partials: Vec<Arc<PartialResponse>>) -> QueryWork {
+        let backends = self.backends.clone();
+        Box::new(move |context| {
+            for (tenant, partial) in context.tenants.iter().zip(&partials) {
+                backends.object_readers.salvage(&object, tenant, partial)?;
             }
-        }
+            work(context)
+        })
     }
 }
 

@@ -2,7 +2,9 @@
 
 pub mod catalog_copy;
 pub mod head_parts;
+pub mod object_alias;
 pub mod object_readers;
 pub mod peer_queriers;
 pub mod prefetch;
+pub mod salvaged_parts;
 pub mod subrange_cache;

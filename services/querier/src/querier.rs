@@ -138,6 +138,7 @@ impl Querier {
             out.gauge(name, help, &[], value as f64);
         }
         self.state.subranges.write_metrics(out);
+        self.backends().object_readers.salvaged.write_metrics(out);
         self.backends().pushdown_counters.write_metrics(out);
         self.backends().results.iter().for_each(|results| results.write_metrics(out));
     }

@@ -186,3 +186,36 @@ async fn answers_name_objects_that_cannot_be_read() {
         assert!(refused.status >= 400 && refused.text.contains("segments/"), "{refused:?}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_flipped_bit_costs_one_row_group_until_the_object_is_restored() {
+    let home = crate::new_home("[compactor]\ninterval = \"1h\"\n[ingester.logs]\ngroup_rows = 3000\n");
+    let process = home.start();
+    let client = process.client();
+    for _ in 0..3 {
+        push_rows(&client, "a").await;
+    }
+    client.flush().await;
+    let path = list_objects(&home).into_iter().find(|name| name.contains("logs-")).expect("a segment");
+    let name = path.split_once("objects/").expect("an object").1;
+    let intact = std::fs::read(&path).expect("read");
+    let mut damaged = intact.clone();
+    // The longest section comes first, and begins with the first row group.
+    damaged[10] ^= 1;
+    std::fs::write(&path, damaged).expect("written");
+
+    let route = "/loki/api/v1/query";
+    let query = ("query", "sum(count_over_time({app=\"a\"} |= \"took\" [1h]))");
+    let whole = [query, ("partial_response", "false")];
+    for _ in 0..2 {
+        let answer = client.get_json("a", route, &[query]).await;
+        assert_eq!(answer["data"]["result"][0]["value"][1], "6000", "{answer}");
+        assert!(answer["warnings"].to_string().contains(name), "{answer}");
+        client.get("a", route, &whole).await.expect("an answer").assert_status("complete", 503, &[name]);
+    }
+    let facts = client.get_json("a", "/doctor", &[]).await.to_string();
+    assert!(facts.contains(name), "{facts}");
+
+    std::fs::write(&path, intact).expect("restored");
+    assert_eq!(client.get_json("a", route, &whole).await["data"]["result"][0]["value"][1], "9000");
+}

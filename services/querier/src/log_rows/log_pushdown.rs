@@ -10,12 +10,12 @@
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
 use crate::log_rows::row_group_ranges::{RowGroupRange, assign_row_groups};
-use crate::object_cache::head_parts::HeadPartName;
 use crate::pushdown::head_pushdown::collect_head_answers;
 use crate::pushdown::peer_tasks::{PeerTasks, collect_partial_result};
 use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use bytes::Bytes;
+use catalog::ObjectName;
 use eval::source::PartialResult;
 use model::{LogPage, TimeRange};
 use std::sync::Arc;
@@ -70,7 +70,7 @@ pub fn share_with_peers(
 ) -> (Vec<RowGroupRange>, PeerTasks<Vec<RowGroupRange>>) {
     let mut tasks = PeerTasks::new();
     // Peers read only segments and blocks.
-    let is_stored = |group_range: &RowGroupRange| HeadPartName::parse(&group_range.name).is_none();
+    let is_stored = |group_range: &RowGroupRange| ObjectName::parse(&group_range.name).is_some();
     let total: u64 =
         group_ranges.iter().filter(|group_range| is_stored(group_range)).map(RowGroupRange::row_count).sum();
     let mut peers = rows.backends.peers.available();

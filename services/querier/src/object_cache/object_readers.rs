@@ -3,12 +3,16 @@
 use crate::error::{QueryError, in_object};
 use crate::object_cache::catalog_copy::CatalogCopy;
 use crate::object_cache::head_parts::{HeadPartClient, HeadPartName, ListedPart};
+use crate::object_cache::object_alias::{is_alias, stored_name};
+use crate::object_cache::salvaged_parts::{SalvagedPart, SalvagedParts, StoredPartKey};
 use crate::object_cache::subrange_cache::SubrangeCache;
 use crate::object_cache::subrange_cache::cached_object::CachedObject;
+use crate::read_control::partial_response::PartialResponse;
 use crate::read_control::read_budget::ReadBudget;
 use crate::settings::QuerierSettings;
-use block::SegmentReader;
+use block::{BlockError, ObjectSource, SegmentReader};
 use model::{ByteSize, ShardId, TenantId, TimeRange};
+use objects::ObjectStorageError;
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{OptionsBuilder, Weighter};
 use span_metrics::SpanCounts;
@@ -18,6 +22,7 @@ use stored_traces::TraceCache;
 /// Opened objects and readers. The tenant is part of each reader's key.
 pub struct ObjectReaders {
     subranges: SubrangeCache,
+    pub salvaged: SalvagedParts,
     pub head_parts: Arc<HeadPartClient>,
     /// Lists the sizes of objects.
     catalog: Arc<CatalogCopy>,
@@ -106,6 +111,7 @@ impl ObjectReaders {
         let disjoint_runs = Cache::new(MAX_DISJOINT_RUNS);
         let head_parts = Arc::new(head_parts);
         ObjectReaders {
+            salvaged: SalvagedParts::new(subranges.clone()),
             subranges,
             head_parts,
             catalog,
@@ -244,6 +250,40 @@ impl ObjectReaders {
         Ok(Some(reader.with_sections(|sections| budget.track_reads(sections))))
     }
 
+    /// Makes the next attempt of a query read what is left of an object that it could not read. Blocks.
+    ///
+    /// # Errors
+    /// The store is away, or rows are missing and the answer must be complete.
+    pub fn salvage(&self, name: &str, tenant: &TenantId, partial: &PartialResponse) -> Result<(), QueryError> {
+        let name = stored_name(name);
+        let key = (name.to_owned(), tenant.clone());
+        match partial.failed_reads(name) {
+            0 => {}
+            // The object has changed since it was examined.
+            1 => self.salvaged.forget(&key),
+            _ => return partial.replace_object(name, None, Some(format!("{name} cannot be read"))),
+        }
+
+        match self.salvaged.get(&key).map_or_else(|| self.examine(&key), |part| Ok(Some(part))) {
+            Ok(Some(SalvagedPart { alias, reader, finding, .. })) => {
+                let loss = finding.condition.lacks_rows().then(|| finding.to_string());
+                partial.replace_object(name, reader.map(|_| alias), loss)
+            }
+            Ok(None) => Ok(()),
+            Err(error) if error.is_transient() => Err(error),
+            Err(error) => partial.replace_object(name, None, Some(error.text)),
+        }
+    }
+
+    /// Examines a part. The caches forget its object, because they may hold bytes that the store does not have. Blocks.
+    pub fn examine(&self, key: &StoredPartKey) -> Result<Option<SalvagedPart>, QueryError> {
+        let part = self.salvaged.examine(&self.catalog.last_fetched(), key)?;
+        if let Some(part) = &part {
+            self.retain_objects(|name| stored_name(name) != key.0 || name == part.alias);
+        }
+        Ok(part)
+    }
+
     fn open_directory(&self, name: &str, budget: &ReadBudget) -> Result<Arc<SegmentReader>, QueryError> {
         if let Some(part) = HeadPartName::parse(name) {
             let opened = match self.head_parts.open_local(&part) {
@@ -252,16 +292,25 @@ impl ObjectReaders {
             };
             return opened.map(Arc::new).map_err(in_object(name));
         }
+        if is_alias(name) {
+            let gone = || ObjectStorageError::NotFound { name: name.to_owned() }.into();
+            return self.salvaged.open_alias(name).ok_or_else(gone);
+        }
         if let Some(segment) = self.directories.get(name) {
             return Ok(segment);
         }
-        let object = CachedObject::open(
-            &self.subranges,
-            name,
-            self.catalog.last_fetched().object_bytes(name),
-            budget.tally().clone(),
-        );
-        let segment = Arc::new(SegmentReader::open(object).map_err(in_object(name))?);
+
+        let listed_size = self.catalog.last_fetched().object_bytes(name);
+        let open = |size| CachedObject::open(&self.subranges, name, size, budget.tally().clone());
+        // A read past the end fails like one from a store that is away.
+        let is_truncated = || open(None).size().is_ok_and(|size| Some(size) < listed_size);
+        let opened = SegmentReader::open(open(listed_size)).map_err(|error| match error {
+            BlockError::Store(ObjectStorageError::Failed { .. }) if is_truncated() => {
+                BlockError::Corrupt { name: name.to_owned(), why: "it is shorter than the catalog states" }
+            }
+            other => other,
+        });
+        let segment = Arc::new(opened.map_err(in_object(name))?);
         self.directories.insert(name.to_owned(), segment.clone());
         Ok(segment)
     }

@@ -15,6 +15,7 @@ mod subrange_key;
 
 use crate::error::QueryError;
 use crate::object_cache::head_parts::{HeadPartClient, HeadPartName};
+use crate::object_cache::object_alias::{is_alias, stored_name};
 use crate::object_cache::peer_queriers::PeerQueriers;
 use crate::settings::QuerierSettings;
 use bytes::{Bytes, BytesMut};
@@ -151,8 +152,8 @@ impl SubrangeCache {
                 GuardResult::Timeout => {}
             }
         }
-        // Parts of heads do not live long enough for the disk.
-        let disk = inner.disk.as_ref().filter(|_| !matches!(origin, RangeOrigin::Head(..)));
+        // Parts of heads and aliases do not live long enough for the disk.
+        let disk = inner.disk.as_ref().filter(|_| !matches!(origin, RangeOrigin::Head(..)) && !is_alias(object));
         if let Some(disk) = disk.filter(|_| !wanted.is_empty()) {
             let found = disk.get_all(wanted.iter().map(|(at, _)| keys[*at].clone()).collect()).await;
             let mut rest = Vec::with_capacity(wanted.len());
@@ -249,7 +250,7 @@ impl SubrangeCache {
         counts.store_reads.fetch_add(1, Relaxed);
         counts.store_bytes.fetch_add(range.end.saturating_sub(range.start), Relaxed);
         let span = child_span!("read object", object, ?range);
-        self.state.store.get_range_counted(object, range, tally).instrument(span).await
+        self.state.store.get_range_counted(stored_name(object), range, tally).instrument(span).await
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {

@@ -2,7 +2,7 @@
 //! an error if it requires a complete answer.
 
 use crate::error::QueryError;
-use model::ShardId;
+use model::{Reason, ShardId};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -12,7 +12,16 @@ pub struct PartialResponse {
     /// Whether the client wants an error instead of a partial answer.
     pub require_complete: bool,
     missing_shards: Mutex<BTreeMap<ShardId, String>>,
-    unreadable_objects: Mutex<BTreeMap<String, String>>,
+    unreadable_objects: Mutex<BTreeMap<String, UnreadableObject>>,
+}
+
+#[derive(Debug)]
+struct UnreadableObject {
+    /// The name under which its remaining rows are read, if it has any.
+    alias: Option<String>,
+    /// Describes the rows that it lacks, if any.
+    loss: Option<String>,
+    failed_reads: usize,
 }
 
 impl PartialResponse {
@@ -30,17 +39,28 @@ impl PartialResponse {
         Ok(())
     }
 
-    /// Skips a segment or block that cannot be read.
-    pub fn skip_object(&self, name: &str, why: &str) {
-        lock_map(&self.unreadable_objects).insert(name.to_owned(), why.to_owned());
+    /// Reads an alias, or nothing, in place of a segment or block. Returns an error if that loses rows and the answer must
+    /// be complete.
+    pub fn replace_object(&self, name: &str, alias: Option<String>, loss: Option<String>) -> Result<(), QueryError> {
+        if let Some(loss) = loss.as_ref().filter(|_| self.require_complete) {
+            return Err(QueryError::new(Reason::Unavailable, loss));
+        }
+        let failed_reads = self.failed_reads(name) + 1;
+        lock_map(&self.unreadable_objects).insert(name.to_owned(), UnreadableObject { alias, loss, failed_reads });
+        Ok(())
     }
 
-    /// Whether an object is skipped.
-    pub fn is_skipped(&self, object: &str) -> bool {
-        lock_map(&self.unreadable_objects).contains_key(object)
+    /// How often an object was replaced.
+    pub fn failed_reads(&self, name: &str) -> usize {
+        lock_map(&self.unreadable_objects).get(name).map_or(0, |object| object.failed_reads)
     }
 
-    /// Whether anything was skipped.
+    /// Returns the name under which an object is read, or `None` if it is skipped.
+    pub fn readable_name(&self, name: String) -> Option<String> {
+        lock_map(&self.unreadable_objects).get(&name).map_or(Some(name), |object| object.alias.clone())
+    }
+
+    /// Whether anything was skipped or replaced.
     pub fn is_partial(&self) -> bool {
         !lock_map(&self.missing_shards).is_empty() || !lock_map(&self.unreadable_objects).is_empty()
     }
@@ -55,9 +75,10 @@ impl PartialResponse {
         let warning = |(shard, why): (&ShardId, &String)| {
             format!("the answer is partial: rows of shard {shard} that are not flushed yet are missing: {why}")
         };
-        let unreadable = |why: &String| format!("the answer is partial: the rows of one object are missing: {why}");
-        let unreadable: Vec<String> = lock_map(&self.unreadable_objects).values().map(unreadable).collect();
-        lock_map(&self.missing_shards).iter().map(warning).chain(unreadable).collect()
+        let unreadable = |why: &String| format!("the answer is partial: rows of one object are missing: {why}");
+        let losses: Vec<String> =
+            lock_map(&self.unreadable_objects).values().filter_map(|own| own.loss.clone()).collect();
+        lock_map(&self.missing_shards).iter().map(warning).chain(losses.iter().map(unreadable)).collect()
     }
 }
 
@@ -68,7 +89,7 @@ fn lock_map<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{Reason, Signal};
+    use model::Signal;
 
     #[test]
     fn skipped_shards_are_named_and_only_unavailable_ones_can_be_skipped() {

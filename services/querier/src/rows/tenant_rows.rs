@@ -13,6 +13,7 @@ use crate::backends::QueryBackends;
 use crate::backends::shard_heads::{HeadQuery, HeadStream};
 use crate::error::QueryError;
 use crate::object_cache::head_parts::ListedPart;
+use crate::object_cache::object_alias::stored_name;
 use crate::read_control::partial_response::PartialResponse;
 use crate::read_control::read_budget::ReadBudget;
 use crate::rows::head_replies::HeadReplies;
@@ -85,6 +86,7 @@ impl RowSnapshot {
 
 /// Returns the time range of a tenant's rows in a segment or block, or all times if the catalog does not list it.
 pub fn stored_times(catalog: &Catalog, name: &str, tenant: &TenantId) -> TimeRange {
+    let name = stored_name(name);
     let segment = catalog.segment(name).and_then(|segment| segment.tenant(tenant));
     let block = || catalog.block(name).map(|block| TimeRange::new(block.min, block.max));
     segment.map(|entry| TimeRange::new(entry.min, entry.max)).or_else(block).unwrap_or(TimeRange::ALL)
@@ -126,11 +128,10 @@ impl TenantRows {
         // If a head is missing, no segment can repeat its rows, so all its segments are read.
         let missing = self.partial.skipped_shards().into_iter().map(|shard| (shard, u64::MAX));
         let flushed: Vec<_> = heads.iter().map(|head| (head.shard, head.flushed)).chain(missing).collect();
-        let mut objects = match catalog.objects(self.signal, &self.tenant, query.range, &flushed) {
-            Ok(objects) => objects,
+        let mut objects: Vec<String> = match catalog.objects(self.signal, &self.tenant, query.range, &flushed) {
+            Ok(names) => names.into_iter().filter_map(|name| self.partial.readable_name(name)).collect(),
             Err(stale) => return Ok(Err(stale)),
         };
-        objects.retain(|name| !self.partial.is_skipped(name));
         let mut part_times = HashMap::new();
         for part in self.select_parts(query, &heads) {
             objects.push(part.name.to_string());

@@ -59,7 +59,8 @@ fn read_counts(rows: &TenantRows, part: &Arc<TracePart>) -> Result<Arc<SpanCount
     Ok(counts)
 }
 
-/// Returns `None` if the section is missing, damaged or of another version.
+/// Returns `None` if the section is missing or of another version. Damage is an error, so that the part is salvaged:
+/// only this section counts the spans that were sampled out.
 fn read_section(part: &TracePart) -> Result<Option<SpanCounts>, QueryError> {
     let why = match part.reader().span_counts_section() {
         Ok(None) => return Ok(None),
@@ -67,7 +68,6 @@ fn read_section(part: &TracePart) -> Result<Option<SpanCounts>, QueryError> {
             Ok(counts) => return Ok(Some(counts)),
             Err(error) => error.to_string(),
         },
-        Err(error) if error.reason() == model::Reason::Internal => error.to_string(),
         Err(error) => return Err(part.read_error(error).into()),
     };
     tracing::warn!(object = part.name(), why, "unreadable span counts; counting the rows instead");

@@ -4,6 +4,7 @@ use super::readahead::ReadaheadTracker;
 use super::subrange_key::SUBRANGE_BYTES;
 use super::{MAX_CACHED_READ_BYTES, RangeOrigin, SubrangeCache, concat_bytes};
 use crate::object_cache::head_parts::{HeadPartClient, HeadPartName};
+use crate::object_cache::object_alias::{is_alias, stored_name};
 use block::ObjectSource;
 use bytes::Bytes;
 use objects::{ObjectHandle, ObjectStorageError, ReadCosts};
@@ -38,9 +39,9 @@ impl CachedObject {
     pub fn open(ranges: &SubrangeCache, name: &str, size: Option<u64>, tally: Arc<ReadCosts>) -> CachedObject {
         // Threads started for a query are outside of the runtime.
         let _within = ranges.state.runtime.enter();
-        let object = Arc::new(ranges.state.store.object(name));
+        let object = Arc::new(ranges.state.store.object(stored_name(name)));
         let size = Arc::new(size.map(OnceLock::from).unwrap_or_default());
-        let origin = RangeOrigin::Peer;
+        let origin = if is_alias(name) { RangeOrigin::Store } else { RangeOrigin::Peer };
         CachedObject { ranges: ranges.clone(), name: name.into(), object, origin, size, tally, reads: Mutex::default() }
     }
 
