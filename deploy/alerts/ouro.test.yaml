@@ -153,6 +153,17 @@ tests:
           - {labels: 'ALERTS{alertname="OuroInFlightFilling", alertstate="firing", job="ouro", instance="d-0", severity="warning"}', value: 1}
           - {labels: 'ALERTS{alertname="OuroInFlightFilling", alertstate="firing", job="ouro", instance="i-0", severity="warning"}', value: 1}
 
+  - name: a damaged object has one alert, whoever has found it
+    interval: 5m
+    input_series:
+      - {series: 'ouro_damaged_object_rows{job="ouro", object="blocks/a", found_by="compactor"}', values: '20x10'}
+      - {series: 'ouro_damaged_object_rows{job="ouro", object="blocks/a", found_by="querier"}', values: '20x10'}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing", alertname="OuroObjectDamaged"}
+        eval_time: 30m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="OuroObjectDamaged", alertstate="firing", job="ouro", object="blocks/a", severity="warning"}', value: 1}
+
   - name: a compactor that hands its lease over is no news, one that is lost, fails or lags is
     interval: 5m
     input_series:

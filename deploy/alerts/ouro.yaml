@@ -183,6 +183,17 @@ groups:
             Queries answer without these rows, with a warning. The log of the compactor names the objects.
           runbook: docs/runbook.md#ouroblocksdamaged
 
+      - alert: OuroObjectDamaged
+        expr: max by (namespace, job, object, tenant, signal, from, to, condition) (ouro_damaged_object_rows)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.object }} is {{ $labels.condition }}'
+          description: >-
+            {{ $value }} rows of {{ $labels.signal }} of tenant {{ $labels.tenant }} from {{ $labels.from }} to
+            {{ $labels.to }} cannot be read. Copy a damaged or missing object back from a backup.
+          runbook: docs/runbook.md#ouroobjectdamaged
+
       - alert: OuroCompactorLags
         expr: max by (namespace, job) (ouro_compactor_lag_seconds) > 2 * 24 * 3600
         for: 1h

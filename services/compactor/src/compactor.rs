@@ -3,11 +3,14 @@
 use crate::bucket_janitor::BucketJanitor;
 use crate::control_group::ControlGroup;
 use crate::counters::CompactorCounters;
+use crate::damaged_objects::DamagedObjects;
 use crate::error::CompactorError;
 use crate::merge_loop::MergeLoop;
 use crate::merge_progress::MergeStatus;
 use crate::merger::BlockMerger;
 use crate::retention::RetentionGuard;
+use crate::salvage::SalvageLoop;
+use crate::scrubber::ObjectScrubber;
 use crate::settings::CompactorSettings;
 use catalog::{Catalog, CatalogCommand, CatalogReply};
 use mesh::ShardDirectory;
@@ -40,10 +43,12 @@ impl Compactor {
     ) -> Compactor {
         let settings = Arc::new(settings);
         let control = ControlGroup::new(directory.control_link());
+        let damaged = DamagedObjects::new(store.clone(), signals.clone(), compute.clone());
         let retention =
             RetentionGuard::new(settings.clone(), signals.clone(), limits.clone(), directory.clone(), store.clone());
         let progress = Default::default();
-        let merger = BlockMerger { settings, signals, control, store, scratch, limits, retention, compute, progress };
+        let merger =
+            BlockMerger { settings, signals, control, store, scratch, limits, retention, compute, progress, damaged };
         Compactor { merger: Arc::new(merger), directory, counts: Arc::default() }
     }
 
@@ -64,8 +69,15 @@ impl Compactor {
         }
         let Compactor { merger, directory, counts } = self;
         let merging = MergeLoop::new(merger.clone(), counts.clone());
+        let scrubber = ObjectScrubber::new(merger.clone(), counts.clone());
+        let salvage = SalvageLoop::new(merger.clone(), counts.clone());
         let janitor = BucketJanitor::new(merger, directory, counts);
-        tokio::join!(merging.run(stopping.clone()), janitor.run(stopping));
+        let until_stop = async { tokio::join!(merging.run(stopping.clone()), janitor.run(stopping)) };
+        tokio::select! {
+            _ = until_stop => {}
+            () = scrubber.run() => {}
+            () = salvage.run() => {}
+        }
     }
 
     /// Reads the catalog from any ingester, which may lag.
@@ -103,5 +115,6 @@ impl Compactor {
     pub fn write_metrics(&self, out: &mut Exposition) {
         self.counts.write_metrics(out);
         self.merger.retention.write_metrics(out);
+        self.merger.damaged.write_metrics(out);
     }
 }

@@ -29,6 +29,8 @@ pub struct CompactorCounters {
     pub rebuilt_blocks: AtomicU64,
     /// Merges with damaged blocks that cannot be rebuilt.
     pub damaged_merges: AtomicU64,
+    pub scrubbed_bytes: AtomicU64,
+    pub scrub_passes: AtomicU64,
     /// Bytes by tenant and signal, at the last maintenance.
     stored_bytes: Mutex<Vec<(String, PerSignal<u64>)>>,
     jobs: AtomicU64,
@@ -161,6 +163,8 @@ impl CompactorCounters {
                 "Segments and blocks removed because of retention.",
                 &self.expired,
             ),
+            ("ouro_compactor_scrubbed_bytes_total", "Bytes that the background check has read.", &self.scrubbed_bytes),
+            ("ouro_compactor_scrub_passes_total", "Background checks of all objects completed.", &self.scrub_passes),
             ("ouro_compactor_deleted_orphans_total", "Unreferenced objects deleted.", &self.swept),
             ("ouro_compactor_deleted_orphan_bytes_total", "Bytes of unreferenced objects deleted.", &self.swept_bytes),
         ] {

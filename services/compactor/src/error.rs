@@ -16,6 +16,10 @@ pub enum CompactorError {
     Catalog(#[from] catalog::CatalogError),
     #[error("writing the backup of the catalog failed: {0}")]
     CatalogBackup(#[from] integrity::IntegrityError),
+    #[error("checking {name} failed: {source}")]
+    Check { name: String, source: integrity::IntegrityError },
+    #[error("two reads of {name} returned different bytes")]
+    UnstableRead { name: String },
     #[error("the catalog refused the change: {0}")]
     Refused(String),
     #[error("the inputs of the merge are no longer in the catalog (version {version})")]
@@ -47,9 +51,11 @@ impl CompactorError {
         match self {
             CompactorError::Store(error) => error.reason(),
             CompactorError::Control(status) => transport::status::status_reason(status),
-            CompactorError::Timeout { .. } | CompactorError::Withdrawn | CompactorError::InputsGone { .. } => {
-                Reason::Unavailable
-            }
+            CompactorError::Check { source, .. } => source.reason(),
+            CompactorError::Timeout { .. }
+            | CompactorError::UnstableRead { .. }
+            | CompactorError::Withdrawn
+            | CompactorError::InputsGone { .. } => Reason::Unavailable,
             CompactorError::Block(error) => error.reason(),
             CompactorError::Merge { source, .. } | CompactorError::UnknownSignal(source) => source.reason(),
             CompactorError::Delete { .. }

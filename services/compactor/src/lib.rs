@@ -9,6 +9,8 @@
 //!   `peer_merges` includes them, and `merger` merges them.
 //! - `bucket_janitor` runs the maintenance: it removes expired objects, `due_deletes` finds objects with deleted
 //!   rows, `orphans` finds objects to delete, and `repair` verifies merged blocks before their inputs are deleted.
+//! - `scrubber` reads all objects slowly. `damaged_objects` has those that it or a merge found damaged, and `salvage`
+//!   rewrites them when that is due.
 //! - `api` reports the state and `counters` the metrics.
 
 mod api;
@@ -16,6 +18,7 @@ mod bucket_janitor;
 mod compactor;
 mod control_group;
 mod counters;
+mod damaged_objects;
 mod due_deletes;
 mod due_sampling;
 mod error;
@@ -28,6 +31,8 @@ mod orphans;
 mod peer_merges;
 mod repair;
 mod retention;
+mod salvage;
+mod scrubber;
 mod settings;
 mod shard_heads;
 mod tenant_deletion;

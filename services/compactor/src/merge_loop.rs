@@ -11,7 +11,7 @@ use catalog::Catalog;
 use model::TenantId;
 use model::clock::unix_millis;
 use node::StopSignal;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use telemetry::task_span;
@@ -20,14 +20,23 @@ use tokio::time::Instant;
 use tracing::Instrument;
 use tracing::field::{Empty, display};
 
+/// The longest pause after a failed merge, in units of `compactor.interval`.
+const MAX_RETRY_INTERVALS: u32 = 128;
+
+/// An input of a merge that failed although no damage was found. The pause doubles with each failure.
+struct FailedInput {
+    retry_at: Instant,
+    pause_intervals: u32,
+}
+
 pub struct MergeLoop {
     merger: Arc<BlockMerger>,
     counters: Arc<CompactorCounters>,
     peer_merges: PeerMerges,
     /// The catalog version after the last merge.
     catalog_version: u64,
-    /// Objects that could not be merged. They are skipped until the process restarts, so that they do not block other
-    /// merges.
+    failed: HashMap<String, FailedInput>,
+    /// Objects that are damaged, or wait for a retry. They are skipped, so that they do not block other merges.
     unmergeable: HashSet<String>,
 }
 
@@ -38,6 +47,7 @@ impl MergeLoop {
             counters,
             peer_merges: PeerMerges::default(),
             catalog_version: 0,
+            failed: HashMap::new(),
             unmergeable: HashSet::new(),
         }
     }
@@ -97,6 +107,7 @@ impl MergeLoop {
                 tracing::warn!(epoch = gone.epoch, "lease of a failed compactor ended");
                 self.peer_merges.remove(&gone);
             }
+            self.update_unmergeable(&catalog).await?;
             let due = merger.due_deletes(&catalog).await?;
             let Some(job) = node::run_blocking(|| self.plan_job(&catalog, &due)) else { return Ok(None) };
             // In a wrong bucket, the inputs would be missing, or be other objects of the same names.
@@ -119,7 +130,42 @@ impl MergeLoop {
             .next_job()
     }
 
-    /// Runs a job. If its inputs cannot be read, it is not tried again.
+    async fn update_unmergeable(&mut self, catalog: &Catalog) -> Result<(), CompactorError> {
+        self.merger.damaged.follow_catalog(catalog).await?;
+        self.failed.retain(|name, _| catalog.contains(name));
+        let waiting = self.failed.iter().filter(|(_, input)| Instant::now() < input.retry_at);
+        self.unmergeable = waiting.map(|(name, _)| name.clone()).chain(self.merger.damaged.names()).collect();
+        Ok(())
+    }
+
+    /// Finds the inputs that made a job fail. If none is at fault, all are tried again later.
+    async fn set_aside_inputs(&mut self, job: &MergeJob) -> Result<(), CompactorError> {
+        let catalog = self.merger.control.catalog(self.catalog_version).await?;
+        let mut has_cause = false;
+        for name in job.names() {
+            match self.merger.damaged.check(&catalog, &name).await {
+                Ok(is_damaged) => has_cause |= is_damaged,
+                Err(error) => {
+                    tracing::warn!(object = name, %error, "cannot check an object");
+                    has_cause = true;
+                    self.retry_later(name);
+                }
+            }
+        }
+        if !has_cause {
+            job.names().into_iter().for_each(|name| self.retry_later(name));
+        }
+        Ok(())
+    }
+
+    fn retry_later(&mut self, name: String) {
+        let pause_intervals =
+            self.failed.get(&name).map_or(1, |last| MAX_RETRY_INTERVALS.min(2 * last.pause_intervals));
+        let retry_at = Instant::now() + self.merger.settings.interval * pause_intervals;
+        self.failed.insert(name, FailedInput { retry_at, pause_intervals });
+    }
+
+    /// Runs a job. Inputs that cannot be read are left out of the next ones.
     async fn run_job(&mut self, job: &MergeJob, lease: &HeldLease) -> Result<(), CompactorError> {
         let begun = Instant::now();
         let signal = job.signal;
@@ -143,9 +189,8 @@ impl MergeLoop {
             Err(error) if error.is_transient() => Err(error),
             Err(error) => {
                 self.counters.failures.fetch_add(1, Ordering::Relaxed);
-                tracing::error!(%signal, level, %error, "merge failed permanently, its inputs are skipped");
-                self.unmergeable.extend(job.names());
-                Ok(())
+                tracing::error!(%signal, level, %error, "merge failed, checking its inputs");
+                self.set_aside_inputs(job).await
             }
         }
     }

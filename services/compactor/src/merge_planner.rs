@@ -7,6 +7,7 @@
 //! A small tenant has one small block per window. These are merged again, once or twice, in windows that are 8 and 64
 //! times as long. A year of such a tenant consists of about 20 objects.
 
+use crate::damaged_objects::DamagedObject;
 use crate::due_deletes::DueDeletes;
 use crate::settings::CompactorSettings;
 use catalog::{BlockEntry, Catalog, MergeInputs, RowPlace, SegmentEntry};
@@ -36,6 +37,8 @@ pub struct MergeJob {
     /// The sources of the inputs, oldest rows first, if these are read instead of the inputs, to rebuild damaged
     /// blocks.
     pub sources: Option<Vec<String>>,
+    /// The only input, if it is rewritten without its unreadable rows.
+    pub damaged: Option<Arc<DamagedObject>>,
 }
 
 impl MergeJob {
@@ -104,7 +107,7 @@ impl MergePlanner<'_> {
     }
 
     fn new_job(&self, signal: Signal, inputs: MergeInputs) -> MergeJob {
-        MergeJob { signal, inputs, due: self.due.clone(), sources: None }
+        MergeJob { signal, inputs, due: self.due.clone(), sources: None, damaged: None }
     }
 
     /// Returns the segments of a signal, oldest rows first, and the positions of blocks among them.
@@ -134,7 +137,12 @@ impl MergePlanner<'_> {
             // At the end of a window even a single segment is merged. All rows are then in blocks of one tenant, where
             // retention applies.
             let is_full = rest.get(len).is_some_and(|next| self.can_merge_segment(next));
+            // Segments do not wait longer because an unmergeable one has divided their run.
+            let before =
+                all[..all.len() - rest.len()].last().filter(|s| !has_barrier(&barriers, s.place(), first.place()));
+            let is_divided = before.into_iter().chain(rest.get(len)).any(|s| self.unmergeable.contains(&s.name));
             if run.len() >= self.settings.fan_in
+                || (is_divided && len > 0)
                 || (is_full && len > 1)
                 || (len > 0 && self.is_window_over(first.created, 0))
             {

@@ -108,6 +108,7 @@ mod tests {
             inputs: MergeInputs { segments, blocks: Vec::new() },
             due: Arc::default(),
             sources: None,
+            damaged: None,
         };
         let progress = MergeProgress::default();
         assert_eq!(progress.oldest_merge(), None);

@@ -1,6 +1,7 @@
 //! Merges the inputs of a job tenant by tenant. All blocks are uploaded before the catalog is changed.
 
 use crate::control_group::ControlGroup;
+use crate::damaged_objects::DamagedObjects;
 use crate::due_deletes::DueDeletes;
 use crate::due_sampling::{MergeSampling, find_neighbours};
 use crate::error::CompactorError;
@@ -13,6 +14,7 @@ use block::{BlockMeta, PartSections, SegmentReader, TenantPart};
 use bytes::Bytes;
 use catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, ObjectName, RowPlace};
 use deletes::DeleteRequest;
+use integrity::loss_marker::{LossMarker, MARKER_SERIAL_BIT};
 use model::{TenantId, TimeRange};
 use node::{ComputePools, WorkKind};
 use objects::ObjectStorage;
@@ -39,6 +41,7 @@ pub struct BlockMerger {
     pub retention: RetentionGuard,
     pub compute: ComputePools,
     pub progress: MergeProgress,
+    pub damaged: DamagedObjects,
 }
 
 /// The result of a merge.
@@ -74,6 +77,7 @@ impl BlockMerger {
                 self.merge_tenant(job, &inputs, tenant, oldest, (lease, &progress), &mut added)
                     .instrument(span)
                     .await?;
+                self.mark_loss(job, tenant, lease, &mut added).await?;
             }
             let left_out = job.due.requests_for(&job.inputs, job.signal, tenant);
             without.extend(left_out.iter().map(|request| (tenant.clone(), request.version)));
@@ -110,6 +114,9 @@ impl BlockMerger {
 
     /// Opens the inputs, oldest rows first.
     async fn open_inputs(&self, job: &MergeJob) -> Result<Vec<SegmentReader>, CompactorError> {
+        if let Some(damaged) = &job.damaged {
+            return Ok(Vec::from_iter(self.damaged.open(damaged).await?.reader));
+        }
         self.open_objects(job.sources.clone().unwrap_or_else(|| job.names())).await
     }
 
@@ -154,7 +161,7 @@ impl BlockMerger {
         // A repair reads the sources of its blocks, which may not be sampled. The limits may have changed since the plan.
         let version = signal.sampling_rule(&limits).map(|rule| rule.version);
         let is_valid = |sampling: &MergeSampling| job.sources.is_none() && version == Some(sampling.rule.version);
-        let sampling = job.due.sampling.for_merge(&job.inputs).filter(is_valid);
+        let sampling = job.due.sampling.for_merge(&job.inputs).filter(is_valid).filter(|_| job.damaged.is_none());
         let sampling_neighbours = match sampling {
             Some(MergeSampling { rule, is_needed: true }) => self.open_neighbours(job, tenant, rule.reach).await?,
             _ => None,
@@ -190,6 +197,32 @@ impl BlockMerger {
             added.push(entry);
         }
         tracing::debug!(%tenant, signal = %job.signal, rows = found, blocks = added.len() - first, "tenant merged");
+        Ok(())
+    }
+
+    /// Writes a loss marker if the job leaves out unreadable rows of the tenant.
+    async fn mark_loss(
+        &self,
+        job: &MergeJob,
+        tenant: &TenantId,
+        lease: &HeldLease,
+        added: &mut Vec<BlockEntry>,
+    ) -> Result<(), CompactorError> {
+        let loss = job.damaged.as_ref().and_then(|damaged| damaged.losses().find(|loss| loss.tenant == *tenant));
+        let Some(loss) = loss.filter(|loss| !self.settings.accepted_losses.contains(&loss.object)) else {
+            return Ok(());
+        };
+
+        let marker = LossMarker { object: loss.object.clone(), rows: loss.unreadable_rows };
+        let part = marker.to_part(tenant.clone(), loss.times);
+        let without = job.due.requests_for(&job.inputs, job.signal, tenant);
+        let passed = job.due.expired_for(&job.inputs, job.signal, tenant);
+        let serial = MARKER_SERIAL_BIT | added.len() as u32;
+        let (entry, data) = self.build_block(job, part, (&without, &passed), (lease.epoch, serial));
+
+        lease.check_valid()?;
+        self.store.put(&entry.name, data).await?;
+        added.push(entry);
         Ok(())
     }
 

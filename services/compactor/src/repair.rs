@@ -5,9 +5,8 @@ use crate::lease::{self, LeaseResult};
 use crate::merge_planner::MergeJob;
 use crate::merger::BlockMerger;
 use catalog::{Catalog, MergeInputs, MergeRecord};
-use integrity::{IntegrityError, LoadedObject};
+use integrity::loss_marker::is_loss_marker;
 use model::TenantId;
-use node::WorkKind;
 
 /// The result of verifying the blocks of one merge.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -24,7 +23,7 @@ impl BlockMerger {
     pub async fn repair_blocks(&self, catalog: &Catalog, record: &MergeRecord) -> Result<RepairResult, CompactorError> {
         let mut found = RepairResult::default();
         for (tenant, names) in &record.blocks {
-            if self.are_intact(names).await? {
+            if self.are_intact(names).await? && !self.is_loss_restored(record, names).await? {
                 continue;
             }
             found.is_damaged = true;
@@ -40,24 +39,18 @@ impl BlockMerger {
         Ok(found)
     }
 
+    /// Whether the blocks include a loss marker whose object is intact again. The janitor would delete that object next.
+    async fn is_loss_restored(&self, record: &MergeRecord, names: &[String]) -> Result<bool, CompactorError> {
+        match &record.of[..] {
+            [input] if names.iter().any(|name| is_loss_marker(name)) => self.damaged.verify(input).await,
+            _ => Ok(false),
+        }
+    }
+
     async fn are_intact(&self, names: &[String]) -> Result<bool, CompactorError> {
         for name in names {
-            let why = match self.store.get(name).await {
-                Ok(data) => {
-                    let object = LoadedObject { name: name.clone(), data };
-                    let name = name.clone();
-                    let signals = self.signals.clone();
-                    let verify = move || integrity::verify_object(object, Some(&name), &signals);
-                    match self.compute.run(WorkKind::Compactions, verify).await {
-                        Err(IntegrityError::UnknownSignal(error)) => return Err(CompactorError::UnknownSignal(error)),
-                        verified => verified.err().map(|error| error.to_string()),
-                    }
-                }
-                Err(error @ objects::ObjectStorageError::NotFound { .. }) => Some(error.to_string()),
-                Err(error) => return Err(error.into()),
-            };
-            if let Some(why) = why {
-                tracing::error!(block = name, why, "damaged block found");
+            if !is_loss_marker(name) && !self.damaged.verify(name).await? {
+                tracing::error!(block = name, "damaged block found");
                 return Ok(false);
             }
         }
@@ -80,7 +73,7 @@ impl BlockMerger {
             LeaseResult::Acquired(lease) => lease,
             LeaseResult::HeldByOther(_) | LeaseResult::InputsGone { .. } => return Ok(0),
         };
-        let job = MergeJob { signal, inputs, due, sources: Some(record.of.clone()) };
+        let job = MergeJob { signal, inputs, due, sources: Some(record.of.clone()), damaged: None };
         let done = lease.run_while_held(self.run_job(&job, &lease)).await?;
         tracing::warn!(%tenant, damaged = ?names, blocks = done.blocks, rows = done.rows, "damaged blocks rebuilt");
         Ok(done.blocks)

@@ -39,6 +39,11 @@ pub struct CompactorSettings {
     /// How long the leases of a compactor that has failed stay valid. Others take over its work after this time.
     #[serde(with = "settings::duration")]
     pub lease: Duration,
+    /// How many bytes a second the background check of stored objects reads at most. 0 turns it off.
+    pub scrub_rate: ByteSize,
+    /// Damaged or missing objects whose unreadable rows are given up for good. They are rewritten without these rows,
+    /// and answers are no longer partial.
+    pub accepted_losses: Vec<String>,
     /// How logs are encoded.
     pub logs: logs::LogStoreSettings,
     /// How metrics are encoded.
@@ -60,6 +65,8 @@ impl Default for CompactorSettings {
             block_bytes: ByteSize::mib(512),
             job_bytes: ByteSize::mib(2048),
             lease: Duration::from_secs(30),
+            scrub_rate: ByteSize::mib(1),
+            accepted_losses: Vec::new(),
             logs: logs::LogStoreSettings::default(),
             metrics: metrics::MetricStoreSettings::default(),
             traces: traces::TraceStoreSettings::default(),

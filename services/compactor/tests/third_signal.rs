@@ -1,6 +1,7 @@
 //! A signal that no service knows by name goes through the real ingester, compactor, catalog and backup.
 
 mod third_signal {
+    mod damage;
     pub mod process;
     pub mod toy;
 }

@@ -6,7 +6,7 @@ mod ring;
 mod tenants;
 
 pub use clock::{ClockOffset, ClockSpan};
-pub use report::{CertificateExpiry, CertificateUse, MetricValues, ProcessReport, ReportedFault};
+pub use report::{CertificateExpiry, CertificateUse, DamagedPart, MetricValues, ProcessReport, ReportedFault};
 pub use ring::{GroupFacts, MemberFacts, RingFacts};
 pub use tenants::{AgentReading, AgentSymptom, AgentSymptomKind, CatalogFacts, SeriesUsage, TenantAgents, TenantFacts};
 

@@ -3,7 +3,7 @@
 mod certificates;
 mod history;
 
-use crate::facts::{ClockSpan, MetricValues, ProcessReport, ReportedFault};
+use crate::facts::{ClockSpan, DamagedPart, MetricValues, ProcessReport, ReportedFault};
 use gate::AccessGate;
 use history::MetricHistory;
 use http_server::HttpTlsSettings;
@@ -97,6 +97,7 @@ impl ProcessReporter {
             release: env!("CARGO_PKG_VERSION").to_owned(),
             unready_reason: self.unready_reason(),
             faults: self.health.current_faults().into_iter().map(describe_fault).collect(),
+            damaged_parts: list_damaged_parts(&exposition),
             metrics,
             increases,
             is_flush_stalled,
@@ -126,6 +127,24 @@ fn select_metrics(exposition: &Exposition) -> MetricValues {
         *values.entry(metric.name.to_owned()).or_default() += metric.value;
     }
     values
+}
+
+fn list_damaged_parts(exposition: &Exposition) -> Vec<DamagedPart> {
+    let mut parts = Vec::new();
+    for metric in exposition.metrics().iter().filter(|metric| metric.name == "ouro_damaged_object_rows") {
+        let mut labels: HashMap<_, _> = metric.labels.iter().cloned().collect();
+        let mut label = |name: &str| labels.remove(name).unwrap_or_default();
+        parts.push(DamagedPart {
+            object: label("object"),
+            tenant: label("tenant"),
+            signal: label("signal"),
+            from: label("from"),
+            to: label("to"),
+            condition: label("condition"),
+            unreadable_rows: metric.value as u64,
+        });
+    }
+    parts
 }
 
 fn describe_fault(fault: CurrentFault) -> ReportedFault {

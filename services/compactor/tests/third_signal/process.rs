@@ -81,7 +81,11 @@ impl ToyProcess {
 
     /// Starts a compactor that does all its work at once.
     pub fn start_compactor(&self) -> Compactor {
-        let settings = CompactorSettings {
+        self.start_compactor_with(|_| {})
+    }
+
+    pub fn start_compactor_with(&self, change: impl FnOnce(&mut CompactorSettings)) -> Compactor {
+        let mut settings = CompactorSettings {
             interval: POLL_INTERVAL,
             grace: Duration::ZERO,
             segment_age: Duration::ZERO,
@@ -92,6 +96,7 @@ impl ToyProcess {
             window: Duration::from_hours(1_000_000),
             ..CompactorSettings::default()
         };
+        change(&mut settings);
         let storage = (self.store.clone(), self.folder.join("scratch"));
         let compute = self.node.compute().clone();
         let compactor = Compactor::new(
@@ -149,7 +154,7 @@ impl ToyProcess {
         let catalog = self.catalog();
         let names = catalog.segments().map(|segment| &segment.name).chain(catalog.blocks().map(|block| &block.name));
         let mut words = Vec::new();
-        for name in names {
+        for name in names.filter(|name| !integrity::loss_marker::is_loss_marker(name)) {
             integrity::verify_object(self.store.object(name), Some(name), &self.signals).expect("intact");
             let object = SegmentReader::open(self.store.object(name)).expect("opens");
             for part in &object.directory().parts {

@@ -1,7 +1,7 @@
-//! Checks that compactors keep up.
+//! Checks that compactors keep up, and that no object is damaged.
 
 use super::{NOT_READ, describe_bytes};
-use crate::facts::InstallationFacts;
+use crate::facts::{DamagedPart, InstallationFacts};
 use crate::findings::{FindingKind, FindingList, FindingSeverity, describe_seconds};
 
 const MAX_LAG_SECONDS: u64 = 2 * 86_400;
@@ -37,10 +37,33 @@ const DAMAGED: FindingKind = FindingKind {
     advice: "`ouro verify --config FILE` names them. Copy them back from a backup, and restart the compactor.",
     docs: "docs/runbook.md#ouroblocksdamaged",
 };
+const OBJECTS_DAMAGED: FindingKind = FindingKind {
+    name: "objects_damaged",
+    severity: FindingSeverity::Problem,
+    message: "objects are damaged or missing, so answers lack some of their rows",
+    advice: "Copy each object back from a backup or an older version of the bucket. If there is none, list it in \
+             compactor.accepted_losses.",
+    docs: "docs/runbook.md#ouroobjectdamaged",
+};
+const OBJECTS_REPAIRABLE: FindingKind = FindingKind {
+    name: "objects_repairable",
+    severity: FindingSeverity::Warning,
+    message: "objects are damaged, but all their rows can be read",
+    advice: "The compactor rewrites them. Check the disks of the object store.",
+    docs: "docs/runbook.md#ouroobjectdamaged",
+};
+const ROWS_LOST: FindingKind = FindingKind {
+    name: "stored_rows_lost",
+    severity: FindingSeverity::Warning,
+    message: "damaged objects were rewritten without their unreadable rows, so answers are partial",
+    advice: "Send the rows again if you have them. Then list each object in compactor.accepted_losses.",
+    docs: "docs/runbook.md#ouroobjectdamaged",
+};
 
 pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {
     check_held_rows(facts, findings);
     for (name, report) in facts.reports() {
+        report.damaged_parts.iter().for_each(|part| report_damage(part, findings));
         let failures = report.increases.get("ouro_compactor_failures_total").copied().unwrap_or(0.0);
         if failures > MAX_FAILURES_PER_HOUR {
             findings.add(FAILING, name, format!("{failures} times in the last hour"));
@@ -68,6 +91,16 @@ fn check_held_rows(facts: &InstallationFacts, findings: &mut FindingList) {
         let bytes = describe_bytes(highest("ouro_compactor_held_bytes"));
         let remaining = describe_seconds(highest("ouro_compactor_held_remaining_seconds") as u64);
         findings.add(EXPIRING_EARLY, "the bucket", format!("up to {rows} rows, {bytes}, in {remaining}"));
+    }
+}
+
+fn report_damage(part: &DamagedPart, findings: &mut FindingList) {
+    let DamagedPart { object, tenant, signal, from, to, condition, unreadable_rows } = part;
+    let rows = format!("{signal} of tenant {tenant} from {from} to {to}");
+    match condition.as_str() {
+        "repairable" => findings.add(OBJECTS_REPAIRABLE, object, rows),
+        "lost" => findings.add(ROWS_LOST, object, format!("{unreadable_rows} rows of {rows}")),
+        _ => findings.add(OBJECTS_DAMAGED, object, format!("{condition}, {unreadable_rows} rows of {rows}")),
     }
 }
 

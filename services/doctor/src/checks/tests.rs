@@ -5,7 +5,8 @@ mod tenant_cases;
 
 use super::*;
 use crate::facts::{
-    CatalogFacts, CertificateExpiry, CertificateUse, ProcessFacts, ProcessReport, ReportedFault, TenantFacts,
+    CatalogFacts, CertificateExpiry, CertificateUse, DamagedPart, ProcessFacts, ProcessReport, ReportedFault,
+    TenantFacts,
 };
 use serde_json::json;
 
@@ -86,6 +87,11 @@ impl InstallationFacts {
 
     fn set_metric(&mut self, name: &str, metric: &str, value: f64) {
         self.report(name).metrics.insert(metric.to_owned(), value);
+    }
+
+    fn add_damage(&mut self, condition: &str) {
+        let part = DamagedPart { object: "blocks/a".into(), condition: condition.into(), ..DamagedPart::default() };
+        self.report("c").damaged_parts.push(part);
     }
 
     fn add_fault(&mut self, name: &str, fault: &str) {
@@ -235,6 +241,9 @@ fn access_and_compaction_are_checked() {
             &["Warning compaction_failing: c (3 times in the last hour)"],
         ),
         (|facts| facts.set_metric("c", "ouro_compactor_damaged_merges", 1.0), &["Warning blocks_damaged: c"]),
+        (|facts| facts.add_damage("missing"), &["Problem objects_damaged: blocks/a"]),
+        (|facts| facts.add_damage("repairable"), &["Warning objects_repairable: blocks/a"]),
+        (|facts| facts.add_damage("lost"), &["Warning stored_rows_lost: blocks/a"]),
     ]);
 }
 

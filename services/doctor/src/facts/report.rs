@@ -16,6 +16,7 @@ pub struct ProcessReport {
     pub clock: ClockSpan,
     pub unready_reason: Option<String>,
     pub faults: Vec<ReportedFault>,
+    pub damaged_parts: Vec<DamagedPart>,
     pub metrics: MetricValues,
     /// How much the counters among `metrics` rose in the last hour.
     pub increases: MetricValues,
@@ -37,6 +38,18 @@ pub struct ReportedFault {
     pub name: String,
     pub summary: String,
     pub cause: String,
+}
+
+/// A series of the metric of damaged objects.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DamagedPart {
+    pub object: String,
+    pub tenant: String,
+    pub signal: String,
+    pub from: String,
+    pub to: String,
+    pub condition: String,
+    pub unreadable_rows: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

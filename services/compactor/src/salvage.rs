@@ -1,0 +1,115 @@
+//! Rewrites damaged objects.
+//!
+//! An object that lacks rows stays as long as it can, because a copy from a backup brings them back. It is rewritten
+//! only when rows must be deleted from it, and then leaves a loss marker, or when the operator accepts the loss.
+
+use crate::counters::CompactorCounters;
+use crate::damaged_objects::DamagedObject;
+use crate::due_deletes::DueDeletes;
+use crate::error::CompactorError;
+use crate::lease::{self, LeaseResult};
+use crate::merge_planner::MergeJob;
+use crate::merger::BlockMerger;
+use catalog::{Catalog, MergeInputs};
+use integrity::loss_marker::is_loss_marker;
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// A block that lacks no rows is rewritten after this time, in which its alert tells of the faulty storage.
+const REPAIRABLE_BLOCK_DELAY: Duration = Duration::from_hours(1);
+
+pub struct SalvageLoop {
+    merger: Arc<BlockMerger>,
+    counters: Arc<CompactorCounters>,
+    /// Blocks that could not be rebuilt from the inputs of their merge.
+    not_rebuilt: HashSet<String>,
+}
+
+impl SalvageLoop {
+    pub fn new(merger: Arc<BlockMerger>, counters: Arc<CompactorCounters>) -> SalvageLoop {
+        SalvageLoop { merger, counters, not_rebuilt: HashSet::new() }
+    }
+
+    /// Never returns. It can be interrupted anywhere, like a merge.
+    pub async fn run(mut self) {
+        loop {
+            tokio::time::sleep(self.merger.settings.interval).await;
+            if let Err(error) = self.salvage_all().await {
+                self.counters.failures.fetch_add(1, Ordering::Relaxed);
+                tracing::warn!(%error, "rewriting a damaged object failed, retrying after compactor.interval");
+            }
+        }
+    }
+
+    /// Tries all objects, and returns the first error.
+    async fn salvage_all(&mut self) -> Result<(), CompactorError> {
+        let mut damaged = self.merger.damaged.list();
+        // A fault of the store or the network gets this time to pass.
+        damaged.retain(|object| object.since.elapsed() >= self.merger.settings.interval);
+        if damaged.is_empty() {
+            return Ok(());
+        }
+
+        let catalog = self.merger.control.catalog(0).await?;
+        let due = self.merger.due_deletes(&catalog).await?;
+        self.not_rebuilt.retain(|name| catalog.contains(name));
+        let mut result = Ok(());
+        for object in damaged {
+            result = result.and(self.salvage(&catalog, &due, object).await);
+        }
+        result
+    }
+
+    async fn salvage(
+        &mut self,
+        catalog: &Catalog,
+        due: &Arc<DueDeletes>,
+        object: Arc<DamagedObject>,
+    ) -> Result<(), CompactorError> {
+        let names = vec![object.name.clone()];
+        let Ok(inputs) = MergeInputs::from_names(catalog, &names) else { return Ok(()) };
+        if self.rebuild(catalog, &object.name).await? || !self.is_rewrite_due(&object, &inputs, due) {
+            return Ok(());
+        }
+
+        let merger = &self.merger;
+        let Some(signal) = inputs.signals().pop_first() else { return Ok(()) };
+        let leased = lease::acquire_merge_lease(&merger.control, merger.settings.lease, names).await?;
+        let LeaseResult::Acquired(lease) = leased else { return Ok(()) };
+        let job = MergeJob { signal, inputs, due: due.clone(), sources: None, damaged: Some(object.clone()) };
+        let done = lease.run_while_held(merger.run_job(&job, &lease)).await?;
+
+        self.counters.add_merge(&done);
+        let lost_rows: u64 = object.losses().map(|loss| loss.unreadable_rows).sum();
+        tracing::warn!(object = object.name, rows = done.rows, lost_rows, "damaged object rewritten");
+        Ok(())
+    }
+
+    /// Merges a block again from its inputs. Returns false if these are deleted or damaged.
+    async fn rebuild(&mut self, catalog: &Catalog, name: &String) -> Result<bool, CompactorError> {
+        if is_loss_marker(name) || self.not_rebuilt.contains(name) {
+            return Ok(false);
+        }
+        let record = catalog.merge_records().iter().find(|record| record.blocks.values().any(|own| own.contains(name)));
+        let Some(record) = record else { return Ok(false) };
+
+        let result = self.merger.repair_blocks(catalog, record).await?;
+        self.counters.rebuilt_blocks.fetch_add(result.rebuilt_blocks, Ordering::Relaxed);
+        if result.is_unrecoverable {
+            self.not_rebuilt.insert(name.clone());
+        }
+        Ok(!result.is_unrecoverable)
+    }
+
+    fn is_rewrite_due(&self, object: &DamagedObject, inputs: &MergeInputs, due: &DueDeletes) -> bool {
+        let has_deleted_rows = inputs.segments.iter().any(|segment| due.affects_segment(segment))
+            || inputs.blocks.iter().any(|block| due.affects_block(block));
+        has_deleted_rows
+            || match object.losses().next() {
+                Some(loss) => self.merger.settings.accepted_losses.contains(&loss.object),
+                None => inputs.blocks.is_empty() || object.since.elapsed() >= REPAIRABLE_BLOCK_DELAY,
+            }
+    }
+}
