@@ -22,7 +22,8 @@ pub enum PushError {
     )]
     TooLarge { tenant: TenantId, len: ByteSize, exact: bool, limit: ByteSize, name: &'static str },
     #[error(
-        "the push of tenant {tenant} has {len} after its translation, the limit is {limit} (limits.max_push_inflated)"
+        "the push of tenant {tenant} has at least {len} after its translation, the limit is {limit} \
+         (limits.max_push_inflated)"
     )]
     TranslatedTooLarge { tenant: TenantId, len: ByteSize, limit: ByteSize },
     #[error("the body cannot be read: {0}")]

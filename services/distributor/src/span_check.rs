@@ -10,7 +10,6 @@ use delete_filter::{HiddenSpans, expired_requests};
 use model::{Signal, TimeRange};
 use span_requests::{RefusedSpan, SpanDefect, check_request, remove_hidden};
 use wire::batch::BodyFormat;
-use wire::error::DecodeError;
 
 /// Checks an uncompressed body. `payload` is the body as received, if it was compressed by snappy.
 pub fn check(body: Vec<u8>, payload: Option<Bytes>, rules: &CheckContext<'_>) -> Result<CheckedPush, PushError> {
@@ -20,14 +19,10 @@ pub fn check(body: Vec<u8>, payload: Option<Bytes>, rules: &CheckContext<'_>) ->
         refused.add(discard_reason(span.defect, rules), 1, || explain_refusal(&span, rules));
     };
     let allows_start = |start| rules.times.is_allowed(start);
-    let checked = check_request(&body, &limits.traces, allows_start, on_refusal).map_err(PushError::Body)?;
+    let checked = check_request(&body, &limits.traces, limits.max_push_inflated.as_usize(), allows_start, on_refusal)
+        .map_err(|error| translation_error(error, rules.admitted))?;
     let payload = payload.filter(|_| checked.rewritten.is_none());
     let body = checked.rewritten.unwrap_or(body);
-    // Translations and replaced characters make a body longer.
-    let limit = limits.max_push_inflated.as_usize();
-    if body.len() > limit {
-        return Err(translation_error(DecodeError::TooLarge { len: body.len(), limit }, rules.admitted));
-    }
     add_to_counter(&rules.counters.span_values_truncated, checked.truncated_values);
     let mut push = CheckedPush {
         format: BodyFormat::Opaque(Signal::Traces),

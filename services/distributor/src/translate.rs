@@ -11,6 +11,7 @@ use model::clock::unix_nanos;
 use span_requests::zipkin;
 use tenancy::{TenantAccess, TenantLimits, WriteAccess};
 use wire::batch::BodyFormat;
+use wire::conversion_limit::ConversionLimit;
 use wire::error::DecodeError;
 use wire::loki::LokiJsonBody;
 use wire::otlp::{self, OtlpJsonBody, OtlpSignal, logs};
@@ -63,7 +64,8 @@ pub fn translate(
             None => TranslatedPush { payload, is_new: false, ..new(PushKind::Loki, body) },
         },
         PushContent::LokiJson => {
-            let LokiJsonBody { body, refused, first_error } = wire::loki::from_json(&body)?;
+            let LokiJsonBody { body, refused, first_error } =
+                convert_json(body, admitted, wire::loki::from_json_within)?;
             let refused = RefusalSummary::from_reason(DiscardReason::InvalidEntry, refused, first_error);
             let kind = if body.is_empty() && !refused.is_empty() { PushKind::NoLines } else { PushKind::Loki };
             let found = add_wanted_fields(&body, admitted)?;
@@ -74,12 +76,16 @@ pub fn translate(
             TranslatedPush { payload, sent_unit, is_new: false, ..new(PushKind::RemoteWrite(version), body) }
         }
         PushContent::Lines => translate_lines(&body, admitted)?,
-        PushContent::Otlp { signal, json: true } => translate_json(signal, otlp::from_json(&body, signal)?, admitted)?,
+        PushContent::Otlp { signal, json: true } => {
+            let converted = convert_json(body, admitted, |json, limit| otlp::from_json_within(json, signal, limit))?;
+            translate_json(signal, converted, admitted)?
+        }
         PushContent::Otlp { signal, json: false } | PushContent::OtlpGrpc { signal } => {
             translate_otlp(signal, InflatedBody { body, payload }, admitted)?
         }
         PushContent::Zipkin => {
-            let translated = translate_json(OtlpSignal::Traces, zipkin::translate(&body, unix_nanos())?, admitted)?;
+            let converted = convert_json(body, admitted, |json, limit| zipkin::translate(json, unix_nanos(), limit))?;
+            let translated = translate_json(OtlpSignal::Traces, converted, admitted)?;
             TranslatedPush { sent_unit: TimeUnit::Microseconds, ..translated }
         }
     })
@@ -90,6 +96,17 @@ impl TranslatedPush {
     fn new(kind: PushKind, body: Vec<u8>, refused: RefusalSummary) -> TranslatedPush {
         TranslatedPush { kind, sent_unit: TimeUnit::Nanoseconds, body, payload: None, refused, is_new: true }
     }
+}
+
+/// Converts JSON to at most `limits.max_push_inflated` of protobuf, and frees it before the next step.
+fn convert_json<T, E: Into<PushError>>(
+    json: Vec<u8>,
+    admitted: &TenantAccess<WriteAccess>,
+    convert: impl FnOnce(&[u8], &ConversionLimit) -> Result<T, E>,
+) -> Result<T, PushError> {
+    let max_bytes = admitted.limits().max_push_inflated.as_usize();
+    let converted = ConversionLimit::apply(&json, max_bytes, |limit| convert(&json, limit));
+    converted.map_err(|error| translation_error(error, admitted))?.map_err(Into::into)
 }
 
 /// Converts an OTLP request that was made from JSON.

@@ -31,10 +31,12 @@ enum SpanAction {
 
 /// Checks an `ExportTraceServiceRequest`, and calls `on_refusal` for each span that it removes.
 ///
-/// Fails only if the lists of resources, scopes and spans are malformed.
+/// Fails only if the lists of resources, scopes and spans are malformed, or if the result has more than `max_bytes`.
+/// Replaced characters make a request up to three times as long.
 pub fn check_request<'a>(
     body: &'a [u8],
     limits: &'a TraceLimits,
+    max_bytes: usize,
     allows_start: impl Fn(i64) -> bool,
     mut on_refusal: impl FnMut(RefusedSpan<'_>),
 ) -> Result<CheckedSpans, DecodeError> {
@@ -55,7 +57,10 @@ pub fn check_request<'a>(
             }
         }
     }
-    Ok(check.finish(body, limits.max_value_size.as_usize()))
+
+    let checked = check.finish(body, limits.max_value_size.as_usize(), max_bytes);
+    let len = checked.rewritten.as_deref().unwrap_or(body).len();
+    if len > max_bytes { Err(DecodeError::TooLarge { len, limit: max_bytes }) } else { Ok(checked) }
 }
 
 struct SpanRequestCheck<'a> {
@@ -96,13 +101,17 @@ impl<'a> SpanRequestCheck<'a> {
         None
     }
 
-    fn finish(self, body: &[u8], max_value_bytes: usize) -> CheckedSpans {
+    fn finish(self, body: &[u8], max_value_bytes: usize, max_bytes: usize) -> CheckedSpans {
         let is_changed = self.has_changed_origins || self.actions.iter().any(|action| *action != SpanAction::Copy);
-        CheckedSpans { rewritten: is_changed.then(|| rewrite(body, &self.actions, max_value_bytes)), ..self.checked }
+        CheckedSpans {
+            rewritten: is_changed.then(|| rewrite(body, &self.actions, max_value_bytes, max_bytes)),
+            ..self.checked
+        }
     }
 }
 
-fn rewrite(body: &[u8], actions: &[SpanAction], max_value_bytes: usize) -> Vec<u8> {
+/// Stops once the result has more than `max_bytes`.
+fn rewrite(body: &[u8], actions: &[SpanAction], max_value_bytes: usize, max_bytes: usize) -> Vec<u8> {
     let put_origin = |out: &mut Vec<u8>, kind: SpanMessage, group: &SpanGroup<'_>| {
         put_message(out, ORIGIN_FIELD, |out| put_repaired(out, kind, group.origin, max_value_bytes));
         put_bytes(out, SCHEMA_URL_FIELD, repair_text(group.schema_url, max_value_bytes).as_bytes());
@@ -117,6 +126,9 @@ fn rewrite(body: &[u8], actions: &[SpanAction], max_value_bytes: usize) -> Vec<u
                 });
             }),
             SpanAction::Remove => {}
+        }
+        if writer.body.len() > max_bytes {
+            break;
         }
     }
     writer.body

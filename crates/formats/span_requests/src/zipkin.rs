@@ -11,11 +11,17 @@ use json_scanner::{JsonScanner, JsonSyntaxError};
 use spans::{SERVICE_NAME, TraceId};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use wire::conversion_limit::ConversionLimit;
 use wire::otlp::OtlpJsonBody;
 use wire::protobuf::{put_bytes, put_message};
 
 /// As in OpenTelemetry's SDKs.
 const UNKNOWN_SERVICE: &str = "unknown_service";
+/// Spans are grouped by their origin until they have this size, so that a large result is not in memory twice.
+const MAX_GROUPED_BYTES: usize = 1 << 20;
+
+/// The service of a span, and the name and version of its scope.
+type SpanOrigin<'a> = [Cow<'a, str>; 3];
 
 /// The reason for which a whole request is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -27,17 +33,17 @@ pub struct ZipkinError {
 /// Skips and reports invalid spans.
 ///
 /// A span without any time starts with the first span of its trace in the list, or else at `now` (Unix nanoseconds).
-pub fn translate(json: &[u8], now: i64) -> Result<OtlpJsonBody, ZipkinError> {
+pub fn translate(json: &[u8], now: i64, limit: &ConversionLimit) -> Result<OtlpJsonBody, ZipkinError> {
     let read = |trace_starts| {
         let mut translation = ZipkinTranslation { now, trace_starts, ..ZipkinTranslation::default() };
-        translation.add_list(json).map(|()| translation).map_err(|error| ZipkinError { why: error.to_string() })
+        translation.add_list(json, limit).map(|()| translation).map_err(|error| ZipkinError { why: error.to_string() })
     };
     let first = read(HashMap::new())?;
     if !first.has_untimed_spans {
         return Ok(first.finish());
     }
     // The spans that have a time may follow those that need it.
-    drop(first.groups);
+    drop(first.result);
     read(first.trace_starts).map(ZipkinTranslation::finish)
 }
 
@@ -46,15 +52,22 @@ struct ZipkinTranslation<'a> {
     now: i64,
     trace_starts: HashMap<TraceId, i64>,
     has_untimed_spans: bool,
-    /// The spans as fields, by their service and the name and version of their scope.
-    groups: BTreeMap<[Cow<'a, str>; 3], Vec<u8>>,
+    /// The spans that are not in `result` yet, as fields.
+    groups: BTreeMap<SpanOrigin<'a>, Vec<u8>>,
+    grouped_bytes: usize,
     result: OtlpJsonBody,
 }
 
 impl<'a> ZipkinTranslation<'a> {
-    fn add_list(&mut self, json: &'a [u8]) -> Result<(), JsonSyntaxError> {
+    fn add_list(&mut self, json: &'a [u8], limit: &ConversionLimit) -> Result<(), JsonSyntaxError> {
         let mut scanner = JsonScanner::new(json);
-        scanner.read_array(|scanner| ZipkinSpan::read(scanner).map(|span| self.add_span(span)))?;
+        scanner.read_array(|scanner| {
+            self.add_span(ZipkinSpan::read(scanner, limit)?);
+            if self.grouped_bytes > MAX_GROUPED_BYTES {
+                self.write_groups();
+            }
+            limit.check(self.result.body.len() + self.grouped_bytes, scanner)
+        })?;
         scanner.expect_end()
     }
 
@@ -66,7 +79,9 @@ impl<'a> ZipkinTranslation<'a> {
         }
         let start = self.find_start(&span);
         let spans = self.groups.entry(span.origin()).or_default();
+        let len_before = spans.len();
         put_message(spans, MEMBERS_FIELD, |out| span.write(out, start));
+        self.grouped_bytes += spans.len() - len_before;
     }
 
     fn find_start(&mut self, span: &ZipkinSpan<'_>) -> i64 {
@@ -80,7 +95,13 @@ impl<'a> ZipkinTranslation<'a> {
     }
 
     fn finish(mut self) -> OtlpJsonBody {
-        for ([service, scope_name, scope_version], spans) in self.groups {
+        self.write_groups();
+        self.result
+    }
+
+    fn write_groups(&mut self) {
+        self.grouped_bytes = 0;
+        for ([service, scope_name, scope_version], spans) in std::mem::take(&mut self.groups) {
             let service = if service.is_empty() { UNKNOWN_SERVICE } else { &*service };
             put_message(&mut self.result.body, RESOURCES_FIELD, |out| {
                 put_message(out, ORIGIN_FIELD, |out| put_text_attribute(out, 1, SERVICE_NAME, service));
@@ -93,6 +114,5 @@ impl<'a> ZipkinTranslation<'a> {
                 });
             });
         }
-        self.result
     }
 }

@@ -23,7 +23,8 @@ fn limits() -> TraceLimits {
 /// Also returns the error text for each refused span. Starts from 1000 on are refused.
 fn check(body: &[u8]) -> (CheckedSpans, Vec<String>) {
     let mut refusals = Vec::new();
-    let checked = check_request(body, &limits(), |start| start < 1000, |span| refusals.push(span.explain()));
+    let checked =
+        check_request(body, &limits(), usize::MAX, |start| start < 1000, |span| refusals.push(span.explain()));
     (checked.expect("well-formed lists"), refusals)
 }
 
@@ -184,7 +185,7 @@ proptest! {
             let position = position % body.len();
             body[position] = byte;
         }
-        if let Ok(checked) = check_request(&body, &limits(), |start| start < 1000, |span| drop(span.explain())) {
+        if let Ok(checked) = check_request(&body, &limits(), usize::MAX, |start| start < 1000, |span| drop(span.explain())) {
             let kept = checked.rewritten.unwrap_or(body);
             let mut batch = SpanBatch::default();
             prop_assert_eq!(batch.add_request(&kept), Ok(()));

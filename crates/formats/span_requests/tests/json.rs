@@ -4,7 +4,9 @@ use ouro_span_requests::zipkin;
 use serde_json::{Value, json};
 use spans::fixture::{PlainSpan, PlainValue, encode_request};
 use spans::{OtlpWriter, SpanBatch, SpanKind, SpanStatus, SpanTable};
-use wire::otlp::{OtlpSignal, from_json};
+use wire::conversion_limit::ConversionLimit;
+use wire::error::DecodeError;
+use wire::otlp::{OtlpSignal, from_json, from_json_within};
 
 const NOW: i64 = 9_000_000;
 
@@ -42,7 +44,7 @@ fn failed(message: &str) -> PlainSpan {
 #[track_caller]
 fn check_zipkin(spans: &[Value], want: &[PlainSpan]) {
     let json = Value::from_iter(spans.iter().map(zipkin_span)).to_string();
-    let translated = zipkin::translate(json.as_bytes(), NOW).expect("a list");
+    let translated = zipkin::translate(json.as_bytes(), NOW, &ConversionLimit::unlimited()).expect("a list");
     assert_eq!((translated.first_error, stored(&translated.body)), (None, stored(&encode_request(want))), "{json}");
 }
 
@@ -93,12 +95,12 @@ fn an_invalid_span_of_zipkin_is_skipped() {
         (json!(5), "its traceId"),
     ] {
         let json = json!([bad, zipkin_span(&json!({}))]).to_string();
-        let translated = zipkin::translate(json.as_bytes(), NOW).expect("a list");
+        let translated = zipkin::translate(json.as_bytes(), NOW, &ConversionLimit::unlimited()).expect("a list");
         assert!(translated.first_error.is_some_and(|error| error.contains(words)), "{words}");
         assert_eq!((translated.refused, stored(&translated.body)), (1, stored(&encode_request(&[plain()]))));
     }
     for bad in ["", "{}", "[{]", "[] []", &"[".repeat(10_000)] {
-        assert!(zipkin::translate(bad.as_bytes(), NOW).is_err(), "{bad}");
+        assert!(zipkin::translate(bad.as_bytes(), NOW, &ConversionLimit::unlimited()).is_err(), "{bad}");
     }
 }
 
@@ -120,4 +122,29 @@ fn otlp_json_gives_the_spans_of_protobuf() {
     want.events.push((1, "retry".into(), want.attributes.clone()));
     want.links.push((8, 9, want.attributes.clone()));
     assert_eq!((translated.refused, stored(&translated.body)), (1, stored(&encode_request(&[want]))));
+}
+
+#[test]
+fn a_conversion_stops_at_its_limit() {
+    const LIMIT: usize = 10_000;
+    let check = |start: &str, repeated: &str, convert: fn(&[u8], &ConversionLimit)| {
+        let json = start.to_owned() + &repeated.repeat((LIMIT - start.len()) / repeated.len());
+        let result = ConversionLimit::apply(json.as_bytes(), LIMIT, |limit| convert(json.as_bytes(), limit));
+        assert!(matches!(result, Err(DecodeError::TooLarge { len, .. }) if len < LIMIT + 100), "{start}: {result:?}");
+    };
+
+    check("[", r#"{"traceId":"1","id":"1"},"#, |json, limit| drop(zipkin::translate(json, NOW, limit)));
+    check(r#"[{"tags":{"#, r#""":0,"#, |json, limit| drop(zipkin::translate(json, NOW, limit)));
+    let times = r#"{"resourceSpans":[{"scopeSpans":[{"spans":[{"endTimeUnixNano":["#;
+    check(times, "1,", |json, limit| drop(from_json_within(json, OtlpSignal::Traces, limit)));
+    let metadata = r#"{"streams":[{"values":[["1","a",{"#;
+    check(metadata, r#""":0,"#, |json, limit| drop(wire::loki::from_json_within(json, limit)));
+    assert!(ConversionLimit::apply(&[0xff; LIMIT / 2], LIMIT, |_| ()).is_err());
+}
+
+#[test]
+fn a_long_list_of_zipkin_keeps_all_spans() {
+    let name = "x".repeat(300_000);
+    let spans = Vec::from_iter((1..10).map(|id| json!({"id": id.to_string(), "name": name})));
+    check_zipkin(&spans, &Vec::from_iter((1..10).map(|id| PlainSpan { id, name: name.clone(), ..plain() })));
 }

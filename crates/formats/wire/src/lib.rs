@@ -5,10 +5,12 @@
 //!   log lines.
 //! - [`push_reply`] reads the answer to a push, for senders.
 //! - [`batch`] has the entries of a shard's log, and [`payload`] compresses the bodies in them.
-//! - [`snappy`], [`gzip`], [`zstd`] and [`lz4`] decompress within a limit.
+//! - [`snappy`], [`gzip`], [`zstd`] and [`lz4`] decompress within a limit, and [`conversion_limit`] bounds what JSON
+//!   is converted to.
 //! - [`protobuf`], [`varint`] and [`cursor`] are low-level readers and writers. The stored formats use the last two.
 
 pub mod batch;
+pub mod conversion_limit;
 pub mod cursor;
 pub mod discover;
 pub mod error;

@@ -14,7 +14,7 @@ mod metadata_names;
 pub use builder::{LokiPushBuilder, TRUNCATED_FROM, put_entry, put_stream, sanitize};
 pub use cri::{CriLine, parse_cri_line, unwrap_cri};
 pub use discovered::{add_discovered_fields, with_service_name};
-pub use json::{LokiJsonBody, LokiJsonError, from_json};
+pub use json::{LokiJsonBody, LokiJsonError, from_json, from_json_within};
 pub use labels::{LabelTextError, label_text, parse_labels};
 pub use metadata_names::{is_label_name, stored_metadata};
 

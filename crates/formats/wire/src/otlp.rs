@@ -20,7 +20,7 @@ mod schema;
 mod symbols;
 mod value;
 
-pub use json::{OtlpJsonBody, OtlpJsonError, OtlpSignal, from_json};
+pub use json::{OtlpJsonBody, OtlpJsonError, OtlpSignal, from_json, from_json_within};
 pub(crate) use names::push_label;
 pub use sanitize::sanitize;
 pub use value::{AttributeValue, read_attribute};

@@ -6,8 +6,10 @@ use model::clock::unix_nanos;
 use outbox::{MAX_BODY_BYTES, RequestEncoding};
 use span_requests::zipkin;
 use std::borrow::Cow;
+use std::fmt::Display;
+use wire::conversion_limit::ConversionLimit;
 use wire::error::DecodeError;
-use wire::otlp::{OtlpSignal, from_json};
+use wire::otlp::{OtlpJsonBody, OtlpSignal, from_json_within};
 use wire::protobuf::ProtobufFields;
 
 /// As in the OpenTelemetry Collector.
@@ -30,7 +32,7 @@ pub fn count_rows(body: &[u8], signal: OtlpSignal, encoding: RequestEncoding) ->
     let mut message = decompress(body, encoding)?;
     let mut count = RowCount::default();
     if matches!(encoding, RequestEncoding::Json | RequestEncoding::GzipJson) {
-        let converted = from_json(&message, signal).map_err(|error| OtlpError::Malformed(error.to_string()))?;
+        let converted = convert_json(&message, |json, limit| from_json_within(json, signal, limit))?;
         count = RowCount { valid: 0, invalid: converted.refused, first_error: converted.first_error };
         message = converted.body.into();
     }
@@ -41,14 +43,23 @@ pub fn count_rows(body: &[u8], signal: OtlpSignal, encoding: RequestEncoding) ->
 /// Returns Zipkin's spans as OTLP in [`RequestEncoding::GzipProtobuf`]. Spans without a time get it here, so that it does
 /// not depend on how long they are queued.
 pub fn translate_zipkin(body: &[u8], encoding: RequestEncoding) -> Result<(Vec<u8>, RowCount), OtlpError> {
-    let translated = zipkin::translate(&decompress(body, encoding)?, unix_nanos());
-    let translated = translated.map_err(|error| OtlpError::Malformed(error.to_string()))?;
+    let translated =
+        convert_json(&decompress(body, encoding)?, |json, limit| zipkin::translate(json, unix_nanos(), limit))?;
     let valid = count_along(ProtobufFields::new(&translated.body), RECORD_PATH).map_err(to_refusal)?;
     let compressed = wire::gzip::compress(&translated.body);
     if compressed.len() > MAX_BODY_BYTES {
         return Err(OtlpError::TooLarge { limit: ByteSize(MAX_BODY_BYTES as u64), state: "as OTLP" });
     }
     Ok((compressed, RowCount { valid, invalid: translated.refused, first_error: translated.first_error }))
+}
+
+fn convert_json<E: Display>(
+    json: &[u8],
+    convert: impl FnOnce(&[u8], &ConversionLimit) -> Result<OtlpJsonBody, E>,
+) -> Result<OtlpJsonBody, OtlpError> {
+    ConversionLimit::apply(json, MAX_INFLATED_SIZE.as_usize(), |limit| convert(json, limit))
+        .map_err(|_| OtlpError::TooLarge { limit: MAX_INFLATED_SIZE, state: "as protobuf" })?
+        .map_err(|error| OtlpError::Malformed(error.to_string()))
 }
 
 fn decompress(body: &[u8], encoding: RequestEncoding) -> Result<Cow<'_, [u8]>, OtlpError> {

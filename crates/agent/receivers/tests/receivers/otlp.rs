@@ -8,6 +8,7 @@ use source_fixture::{AgentFixture, RecordedPush, wait_for};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpSocket;
 use tokio::sync::watch;
+use wire::conversion_limit::ConversionLimit;
 use wire::otlp::{OtlpSignal, from_json};
 
 const JSON: &str = "content-type: application/json\r\n";
@@ -98,7 +99,7 @@ async fn spans_reach_the_server_as_otlp() {
     let json = br#"{"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a"}, {"name": "b"}]}]}]}"#;
     let protobuf = from_json(json, OtlpSignal::Traces).expect("valid JSON").body;
     let zipkin = br#"[{"traceId": "1", "id": "2", "timestamp": 3}]"#;
-    let translated = span_requests::zipkin::translate(zipkin, 0).expect("a list").body;
+    let translated = span_requests::zipkin::translate(zipkin, 0, &ConversionLimit::unlimited()).expect("a list").body;
     let grpc_path = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
     let cases = [
         ("/v1/traces", JSON, json.to_vec(), "200 OK", json.to_vec()),

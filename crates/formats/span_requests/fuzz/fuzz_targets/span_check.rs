@@ -10,7 +10,7 @@ use wire::otlp::{OtlpSignal, from_json};
 
 fn check(body: &[u8]) {
     let limits = TraceLimits { max_value_size: ByteSize(8), max_attribute_keys: 4, ..TraceLimits::default() };
-    let Ok(checked) = check_request(body, &limits, |_| true, |span| drop(span.explain())) else { return };
+    let Ok(checked) = check_request(body, &limits, usize::MAX, |_| true, |span| drop(span.explain())) else { return };
     let kept = checked.rewritten.as_deref().unwrap_or(body);
     SpanBatch::table_of(kept).expect("what is kept can be stored");
     let mut batch = SpanBatch::default();

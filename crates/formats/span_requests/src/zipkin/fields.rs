@@ -6,6 +6,7 @@ use json_scanner::{JsonScanner, JsonSyntaxError};
 use spans::otlp::span_field;
 use spans::{SpanId, SpanKind, SpanStatus, TraceId};
 use std::borrow::Cow;
+use wire::conversion_limit::ConversionLimit;
 use wire::protobuf::{put_bytes, put_fixed64, put_message, put_uint};
 
 #[derive(Default)]
@@ -40,15 +41,19 @@ struct ZipkinEndpoint<'a> {
 }
 
 impl<'a> ZipkinSpan<'a> {
-    pub fn read(scanner: &mut JsonScanner<'a>) -> Result<ZipkinSpan<'a>, JsonSyntaxError> {
+    pub fn read(scanner: &mut JsonScanner<'a>, limit: &ConversionLimit) -> Result<ZipkinSpan<'a>, JsonSyntaxError> {
         let mut span = ZipkinSpan::default();
         read_members(scanner, |scanner, name| match &*name {
             "localEndpoint" => span.local.read(scanner),
             "remoteEndpoint" => span.remote.read(scanner),
-            "tags" => read_members(scanner, |scanner, key| scanner.read_text().map(|value| span.add_tag(&key, value))),
-            "annotations" if scanner.peek() == Some(b'[') => {
-                scanner.read_array(|scanner| span.read_annotation(scanner))
-            }
+            "tags" => read_members(scanner, |scanner, key| {
+                span.add_tag(&key, scanner.read_text()?);
+                limit.check(span.encoded.len(), scanner)
+            }),
+            "annotations" if scanner.peek() == Some(b'[') => scanner.read_array(|scanner| {
+                span.read_annotation(scanner)?;
+                limit.check(span.encoded.len(), scanner)
+            }),
             _ => scanner.read_text().map(|text| span.set_field(&name, text)),
         })?;
         Ok(span)

@@ -7,9 +7,13 @@
 
 use super::LokiPushBuilder;
 use super::labels::label_text;
+use crate::conversion_limit::ConversionLimit;
 use json_scanner::{JsonScanner, JsonSyntaxError};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+
+/// What a name and a value take in a list, besides their texts.
+const PAIR_BYTES: usize = 2 * size_of::<Cow<'_, str>>();
 
 /// The reason for which a whole JSON push is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -31,11 +35,16 @@ pub struct LokiJsonBody {
     pub first_error: Option<String>,
 }
 
+/// Like [`from_json_within`], without a limit.
+pub fn from_json(json: &[u8]) -> Result<LokiJsonBody, LokiJsonError> {
+    from_json_within(json, &ConversionLimit::unlimited())
+}
+
 /// Converts a JSON push. Where a string is expected, numbers, booleans, objects and arrays are used as written. Invalid
 /// Unicode is replaced by U+FFFD, as in Loki.
-pub fn from_json(json: &[u8]) -> Result<LokiJsonBody, LokiJsonError> {
+pub fn from_json_within(json: &[u8], limit: &ConversionLimit) -> Result<LokiJsonBody, LokiJsonError> {
     let mut push =
-        JsonPushReader { builder: LokiPushBuilder::new(), refused: 0, first_error: None, metadata: Vec::new() };
+        JsonPushReader { limit, builder: LokiPushBuilder::new(), refused: 0, first_error: None, metadata: Vec::new() };
     let mut scanner = JsonScanner::new(json);
     let mut streams = Ok(());
     scanner.read_object(|scanner, name| match name.as_ref() {
@@ -53,6 +62,7 @@ pub fn from_json(json: &[u8]) -> Result<LokiJsonBody, LokiJsonError> {
 
 /// The state of the conversion.
 struct JsonPushReader<'a> {
+    limit: &'a ConversionLimit,
     builder: LokiPushBuilder,
     refused: u64,
     first_error: Option<String>,
@@ -88,7 +98,7 @@ impl<'a> JsonPushReader<'a> {
         self.builder.begin_stream("");
         scanner.read_object(|scanner, name| {
             match (name.as_ref(), scanner.peek()) {
-                ("stream" | "labels", Some(b'{')) => labels = read_labels(scanner)?,
+                ("stream" | "labels", Some(b'{')) => labels = read_labels(scanner, self.limit)?,
                 ("stream" | "labels", _) if !scanner.take_null() => labels = scanner.read_text()?.into_owned(),
                 ("values" | "entries", Some(b'[')) => self.read_entries(scanner, place, &name)?,
                 ("values" | "entries", _) if !scanner.take_null() => {
@@ -102,7 +112,7 @@ impl<'a> JsonPushReader<'a> {
             Ok(())
         })?;
         self.builder.set_labels(&labels);
-        Ok(())
+        self.limit.check(self.builder.len(), scanner)
     }
 
     fn read_entries(&mut self, scanner: &mut JsonScanner<'a>, place: &str, list: &str) -> Result<(), JsonSyntaxError> {
@@ -121,7 +131,7 @@ impl<'a> JsonPushReader<'a> {
                 self.first_error.get_or_insert_with(|| format!("{place}.{list}[{at}]: {why}"));
             }
             at += 1;
-            Ok(())
+            self.limit.check(self.builder.len(), scanner)
         })
     }
 
@@ -172,7 +182,7 @@ impl<'a> JsonPushReader<'a> {
                 let value = scanner.read_text()?;
                 self.metadata.push((name, value));
             }
-            Ok(())
+            self.limit.check(self.metadata.len() * PAIR_BYTES, scanner)
         })
     }
 
@@ -201,13 +211,14 @@ impl<'a> JsonPushReader<'a> {
     }
 }
 
-fn read_labels(scanner: &mut JsonScanner<'_>) -> Result<String, JsonSyntaxError> {
+fn read_labels(scanner: &mut JsonScanner<'_>, limit: &ConversionLimit) -> Result<String, JsonSyntaxError> {
     let mut pairs = BTreeMap::new();
     scanner.read_object(|scanner, name| {
         if !scanner.take_null() {
             pairs.insert(name, scanner.read_text()?);
         }
-        Ok(())
+        // The nodes of the map are half full.
+        limit.check(2 * pairs.len() * PAIR_BYTES, scanner)
     })?;
     Ok(label_text(pairs.iter().map(|(name, value)| (name.as_ref(), value.as_ref()))))
 }

@@ -7,6 +7,7 @@
 
 use super::schema::{FieldKind, LOGS, METRICS, MessageSchema, TRACES};
 use super::value::decode_base64;
+use crate::conversion_limit::ConversionLimit;
 use crate::protobuf::{put_bytes, put_double, put_sint, put_uint, varint_len};
 use crate::varint::put_varint;
 use json_scanner::{JsonScanner, JsonSyntaxError};
@@ -47,10 +48,19 @@ pub struct OtlpJsonBody {
     pub first_error: Option<String>,
 }
 
-/// Converts a JSON request to protobuf.
+/// Like [`from_json_within`], without a limit.
 pub fn from_json(json: &[u8], request: OtlpSignal) -> Result<OtlpJsonBody, OtlpJsonError> {
+    from_json_within(json, request, &ConversionLimit::unlimited())
+}
+
+/// Converts a JSON request to protobuf.
+pub fn from_json_within(
+    json: &[u8],
+    request: OtlpSignal,
+    limit: &ConversionLimit,
+) -> Result<OtlpJsonBody, OtlpJsonError> {
     let error = |error: JsonSyntaxError| OtlpJsonError { why: error.to_string() };
-    let mut writer = JsonTranscoder { error: None, result: OtlpJsonBody::default() };
+    let mut writer = JsonTranscoder { limit, error: None, result: OtlpJsonBody::default() };
     writer.result.body.reserve(json.len() / 2);
     let mut scanner = JsonScanner::new(json);
     writer.write_fields(&mut scanner, request.schema()).map_err(error)?;
@@ -61,7 +71,8 @@ pub fn from_json(json: &[u8], request: OtlpSignal) -> Result<OtlpJsonBody, OtlpJ
     }
 }
 
-struct JsonTranscoder {
+struct JsonTranscoder<'l> {
+    limit: &'l ConversionLimit,
     result: OtlpJsonBody,
     /// The first error in the current row. Outside of rows, an error that makes the whole request invalid.
     error: Option<String>,
@@ -74,7 +85,7 @@ const LENGTH_BYTES: usize = 5;
 /// longer ones at each level of nesting would take long.
 const MAX_MOVED_BYTES: usize = 16 << 10;
 
-impl JsonTranscoder {
+impl JsonTranscoder<'_> {
     fn write_fields(
         &mut self,
         scanner: &mut JsonScanner<'_>,
@@ -98,6 +109,7 @@ impl JsonTranscoder {
         number: u32,
         kind: FieldKind,
     ) -> Result<(), JsonSyntaxError> {
+        self.limit.check(self.result.body.len(), scanner)?;
         let is_object = scanner.peek() == Some(b'{');
         match kind {
             FieldKind::Nested(message) if is_object => self.write_message(scanner, number, message),
