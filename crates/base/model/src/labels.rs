@@ -29,11 +29,16 @@ impl Labels {
 
     /// Builds a set from pairs in any order. If a name occurs twice, the later pair wins.
     pub fn from_pairs<N: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = (N, V)>) -> Labels {
-        let mut builder = LabelsBuilder::default();
-        for (name, value) in pairs {
-            builder.set(name, value);
-        }
-        builder.build()
+        Labels::from_unsorted(pairs.into_iter().map(|(name, value)| (name.into(), value.into())).collect())
+    }
+
+    /// Sorts once, since a log line can have tens of thousands of fields.
+    fn from_unsorted(mut pairs: Vec<(String, String)>) -> Labels {
+        pairs.reverse();
+        pairs.sort_by(|a, b| a.0.cmp(&b.0));
+        pairs.dedup_by(|a, b| a.0 == b.0);
+        pairs.retain(|(_, value)| !value.is_empty());
+        LabelsBuilder(pairs).build()
     }
 
     /// Packs pairs that are already sorted by name and unique; returns `None` if they are not. Skips empty values.

@@ -1,16 +1,28 @@
 //! Detects the fields of log lines: structured metadata, labels that the query parsed, and fields that `json` or
 //! `logfmt` would extract.
 
-use crate::ast::LogqlExpr;
-use crate::entries::{StreamEntries, select_entries};
+use crate::entries::{LogEntry, StreamEntries};
 use crate::error::LogqlError;
+use crate::line_parsers::json;
+use crate::line_parsers::logfmt::{self, LogfmtMode};
 use crate::options::LogqlOptions;
-use crate::parse::parse;
-use crate::row::sanitize_label_name;
-use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SourceError};
-use model::{Labels, LogPage};
+use crate::row::{extracted_name, sanitize_label_name};
+use eval::EvalError;
+use eval::budget::EvalBudget;
+use hashbrown::HashSet;
+use model::Labels;
 use serde_json::{Map, Value};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+
+const LENIENT_LOGFMT: LogfmtMode = LogfmtMode { strict: false, keep_empty: false };
+/// What a field takes besides its texts: its place in the map, and the first nodes of its two sets.
+const FIELD_BYTES: usize = 768;
+/// What a text takes in a set or a list, besides its bytes.
+const TEXT_BYTES: usize = 2 * size_of::<String>();
+
+/// Names and values. Of several with one name, the first counts.
+pub type LineFieldList<'l> = Vec<(Cow<'l, str>, Cow<'l, str>)>;
 
 /// A field that some of the lines have.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -78,118 +90,160 @@ impl FieldType {
     }
 }
 
+/// Returns the metadata and the parsed labels of an entry, and what `| json | logfmt` would add. It costs much less than
+/// these stages, which sort and copy all fields. `labels` are those of its [`StreamEntries`].
+pub fn list_fields<'e>(labels: &Labels, entry: &'e LogEntry) -> LineFieldList<'e> {
+    let own = entry.parsed.iter().chain(&entry.structured_metadata);
+    let mut fields: LineFieldList<'e> = own.map(|(name, value)| (name.into(), value.into())).collect();
+    let mut stored_names: HashSet<&str> = labels.iter().map(|(name, _)| name).collect();
+    for (name, _) in &entry.parsed {
+        stored_names.remove(name);
+    }
+
+    let mut add = |name: Cow<'e, str>, value| {
+        fields.push((if stored_names.contains(&*name) { extracted_name(&name) } else { name }, value));
+    };
+    // The fields before a fault count.
+    let _ = json::parse_fields(&entry.line, &mut add);
+    if entry.line.contains('=') {
+        let _ = logfmt::parse_pairs(&entry.line, LENIENT_LOGFMT, &mut add);
+    }
+    fields
+}
+
 /// Detects the fields in the results of a log query, by name. Stream labels are not fields.
 ///
 /// # Errors
-/// As [`select_entries`]: the query exceeds its memory limit or was cancelled.
+/// The query exceeds its memory limit or was cancelled.
 pub fn detect_fields(
     found: &[StreamEntries],
     options: &LogqlOptions,
 ) -> Result<BTreeMap<String, DetectedField>, LogqlError> {
-    let mut all = BTreeMap::new();
-    let mut json = LogPage::new(Labels::empty());
-    let mut logfmt = LogPage::new(Labels::empty());
-    for stream in found {
-        for entry in &stream.entries {
-            let own = entry.structured_metadata.iter().chain(&entry.parsed);
-            own.for_each(|(name, value)| add_value(&mut all, name, value, None));
-            let page = if entry.line.trim_start().starts_with('{') { &mut json } else { &mut logfmt };
-            page.push(entry.time_ns, &entry.line, Labels::empty());
+    let budget = EvalBudget::new(options.max_memory, &*options.is_cancelled)
+        .with_shared_memory(options.shared_memory.as_deref());
+    let mut detector = FieldDetector { fields: BTreeMap::new(), budget };
+    for entry in found.iter().flat_map(|stream| &stream.entries) {
+        detector.budget.check_cancelled()?;
+        for (name, value) in entry.structured_metadata.iter().chain(&entry.parsed) {
+            detector.add_value(name, value, None)?;
         }
+        detector.add_line(&entry.line)?;
     }
-    let paths = json_paths(&json);
-    for (parser, page) in [("json", json), ("logfmt", logfmt)] {
-        for entry in parse_page(parser, page, options)?.iter().flat_map(|stream| &stream.entries) {
-            if entry.parsed.get("__error__").is_none() {
-                entry.parsed.iter().for_each(|(name, value)| add_value(&mut all, name, value, Some(parser)));
+
+    detector.budget.hold_answer(detector.budget.used())?;
+    Ok(detector.fields)
+}
+
+struct FieldDetector<'b> {
+    fields: BTreeMap<String, DetectedField>,
+    budget: EvalBudget<'b>,
+}
+
+impl FieldDetector<'_> {
+    /// Ignores a line that cannot be parsed to its end.
+    fn add_line(&mut self, line: &str) -> Result<(), EvalError> {
+        let mut fields = LineFieldList::new();
+        let mut add = |name, value| fields.push((name, value));
+        let is_json = line.trim_start().starts_with('{');
+        let (parser, is_valid) = match is_json {
+            true => ("json", json::parse_fields(line, &mut add).is_ok()),
+            false => ("logfmt", logfmt::parse_pairs(line, LENIENT_LOGFMT, &mut add).is_ok()),
+        };
+        if !is_valid {
+            return Ok(());
+        }
+
+        let mut seen = HashSet::with_capacity(fields.len());
+        let mut lacks_path = false;
+        for (name, value) in fields.iter().filter(|field| seen.insert(&field.0) && !field.1.is_empty()) {
+            lacks_path |= self.add_value(name, value, Some(parser))?.is_some_and(|field| field.json_path.is_empty());
+        }
+
+        if is_json
+            && lacks_path
+            && let Ok(object) = serde_json::from_str(line)
+        {
+            self.add_json_paths(&object, &mut Vec::new())?;
+        }
+        Ok(())
+    }
+
+    /// Returns the field, unless its name is reserved.
+    fn add_value(
+        &mut self,
+        name: &str,
+        value: &str,
+        parser: Option<&'static str>,
+    ) -> Result<Option<&DetectedField>, EvalError> {
+        if name.starts_with("__") {
+            return Ok(None);
+        }
+        let kind = FieldType::detect(value);
+        let field = self.fields.entry(name.to_owned()).or_insert_with(|| DetectedField {
+            kind,
+            values: BTreeSet::new(),
+            parsers: BTreeSet::new(),
+            json_path: Vec::new(),
+        });
+        field.kind = field.kind.widen(kind);
+        field.parsers.extend(parser);
+
+        if field.values.is_empty() {
+            self.budget.charge(FIELD_BYTES + name.len())?;
+        }
+        if field.values.insert(value.to_owned()) {
+            self.budget.charge(TEXT_BYTES + value.len())?;
+        }
+        Ok(Some(field))
+    }
+
+    /// The recursion is bounded, because `serde_json` parses at most 128 nested objects.
+    fn add_json_paths(&mut self, object: &Map<String, Value>, path: &mut Vec<String>) -> Result<(), EvalError> {
+        for (key, value) in object {
+            self.budget.check_cancelled()?;
+            path.push(key.clone());
+            match value {
+                Value::Object(inner) => self.add_json_paths(inner, path)?,
+                Value::Array(_) | Value::Null => {}
+                _ => self.add_json_path(path)?,
             }
+            path.pop();
         }
+        Ok(())
     }
-    for (name, path) in paths {
-        if let Some(field) = all.get_mut(&name).filter(|field| field.parsers.contains("json")) {
-            field.json_path = path;
+
+    fn add_json_path(&mut self, path: &[String]) -> Result<(), EvalError> {
+        let joined = path.join("_");
+        if let Some(field) = self.fields.get_mut(&*sanitize_label_name(&joined))
+            && field.json_path.is_empty()
+            && field.parsers.contains("json")
+        {
+            self.budget.charge(joined.len() + path.len() * TEXT_BYTES)?;
+            field.json_path = path.to_vec();
         }
+        Ok(())
     }
-    Ok(all)
-}
-
-/// Returns the key path of each field in JSON lines, by the label name that `json` gives the field.
-fn json_paths(lines: &LogPage) -> BTreeMap<String, Vec<String>> {
-    let mut found = BTreeMap::new();
-    for row in 0..lines.len() {
-        if let Ok(Value::Object(fields)) = serde_json::from_str(lines.line(row)) {
-            collect_json_paths(&fields, &mut Vec::new(), &mut found);
-        }
-    }
-    found
-}
-
-/// The recursion is bounded, because `serde_json` parses at most 128 nested objects.
-fn collect_json_paths(fields: &Map<String, Value>, path: &mut Vec<String>, found: &mut BTreeMap<String, Vec<String>>) {
-    for (name, value) in fields {
-        path.push(name.clone());
-        match value {
-            Value::Object(inner) => collect_json_paths(inner, path, found),
-            _ => {
-                let label = sanitize_label_name(&path.join("_")).into_owned();
-                found.entry(label).or_insert_with(|| path.clone());
-            }
-        }
-        path.pop();
-    }
-}
-
-fn add_value(all: &mut BTreeMap<String, DetectedField>, name: &str, value: &str, parser: Option<&'static str>) {
-    if name.starts_with("__") {
-        return;
-    }
-    let kind = FieldType::detect(value);
-    let field = all.entry(name.to_owned()).or_insert_with(|| DetectedField {
-        kind,
-        values: BTreeSet::new(),
-        parsers: BTreeSet::new(),
-        json_path: Vec::new(),
-    });
-    field.kind = field.kind.widen(kind);
-    field.values.insert(value.to_owned());
-    field.parsers.extend(parser);
-}
-
-/// A source that returns one page for every selection.
-struct SinglePage(LogPage);
-
-impl LogSource for SinglePage {
-    fn select(&self, _: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        Ok(Box::new(std::iter::once(Ok(self.0.clone()))))
-    }
-}
-
-fn parse_page(parser: &str, page: LogPage, options: &LogqlOptions) -> Result<Vec<StreamEntries>, LogqlError> {
-    let limit = page.len();
-    if limit == 0 {
-        return Ok(Vec::new());
-    }
-    // `SinglePage` ignores the selector.
-    let expr: LogqlExpr = parse(&format!("{{of=\"lines\"}} | {parser}"))?;
-    select_entries(&SinglePage(page), &expr, i64::MIN, i64::MAX, limit, LogDirection::Forward, options)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::entries::LogEntry;
 
-    fn check(lines: &[&str], want: &[(&str, FieldType, usize, &[&str])]) {
+    fn stream_of(lines: &[&str]) -> StreamEntries {
+        let labels = Labels::from_pairs([("trace_id", "x")]);
         let entry = |line: &&str| LogEntry {
             time_ns: 1,
             position: 0,
             line: (*line).to_owned(),
-            structured_metadata: Labels::from_pairs([("trace_id", "x")]),
+            structured_metadata: labels.clone(),
             parsed: Labels::empty(),
             empty_fields: Vec::new(),
         };
-        let stream = StreamEntries { labels: Labels::empty(), entries: lines.iter().map(entry).collect() };
-        let mut found = detect_fields(&[stream], &LogqlOptions::default()).expect("fields");
+        StreamEntries { entries: lines.iter().map(entry).collect(), labels }
+    }
+
+    fn check(lines: &[&str], want: &[(&str, FieldType, usize, &[&str])]) {
+        let mut found = detect_fields(&[stream_of(lines)], &LogqlOptions::default()).expect("fields");
         let metadata = found.remove("trace_id").expect("structured metadata");
         assert!(metadata.parsers.is_empty() && metadata.kind == FieldType::String);
         let found: Vec<_> = found.iter().map(|(n, f)| (&**n, f.kind, f.values.len(), f.parsers.clone())).collect();
@@ -199,11 +253,7 @@ mod tests {
 
     #[test]
     fn json_fields_have_a_path() {
-        let line = r#"{"a": {"b-c": {"d": 1}}, "e": 2, "f": [3]}"#.to_owned();
-        let structured_metadata = Labels::empty();
-        let parsed = Labels::empty();
-        let entry = LogEntry { time_ns: 1, position: 0, line, structured_metadata, parsed, empty_fields: Vec::new() };
-        let stream = StreamEntries { labels: Labels::empty(), entries: vec![entry] };
+        let stream = stream_of(&[r#"{"a": {"b-c": {"d": 1}}, "e": 2, "f": [3]}"#]);
         let found = detect_fields(&[stream], &LogqlOptions::default()).expect("fields");
         assert_eq!(
             (&found["a_b_c_d"].json_path[..], &found["e"].json_path[..]),
@@ -231,5 +281,27 @@ mod tests {
         );
         check(&["a=1", r#"{"a": 2}"#], &[("a", FieldType::Int, 2, &["json", "logfmt"])]);
         check(&["{broken", ""], &[]);
+    }
+
+    #[test]
+    fn detected_fields_count_towards_the_memory_of_the_query() {
+        let line = Vec::from_iter((0..2000).map(|number| format!("k{number}=1"))).join(" ");
+        let options = LogqlOptions { max_memory: 1 << 20, ..LogqlOptions::default() };
+        let error = detect_fields(&[stream_of(&[&line])], &options).expect_err("too many fields");
+        assert!(error.to_string().contains("limits.query_memory"), "{error}");
+    }
+
+    #[test]
+    fn a_long_name_is_not_copied_for_all_fields_of_its_object() {
+        let line = format!(r#"{{"{}": {{{}"b": 1}}}}"#, "x".repeat(100_000), r#""a": 1,"#.repeat(1000));
+        let stream = stream_of(&[&line]);
+        assert!(list_fields(&stream.labels, &stream.entries[0]).len() < 100);
+    }
+
+    #[test]
+    fn listed_fields_are_named_as_by_the_stages() {
+        let stream = stream_of(&[r#"{"trace_id": 1, "a": {"b": "c d=e f"}}"#]);
+        let fields = Labels::from_pairs(list_fields(&stream.labels, &stream.entries[0]));
+        assert_eq!(fields.to_string(), r#"{a_b="c d=e f", d="e", trace_id="x", trace_id_extracted="1"}"#);
     }
 }

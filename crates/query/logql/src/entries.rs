@@ -15,6 +15,11 @@ use eval::source::{LogDirection, LogSelection, LogSource};
 use model::{Labels, TimeRange};
 use std::collections::BTreeMap;
 
+/// Approximate memory of an entry in addition to its strings, in bytes.
+const ENTRY_BYTES: usize = 256;
+/// The response text needs as much memory as the lines themselves.
+const ANSWER_COPIES: usize = 2;
+
 /// Lines with the same labels, in the order of the query.
 #[derive(Debug, Clone, PartialEq)]
 pub struct StreamEntries {
@@ -26,8 +31,19 @@ pub struct StreamEntries {
 impl StreamEntries {
     /// Returns the stream labels of an entry: all labels except its structured metadata and parsed labels.
     pub fn stream_labels(&self, entry: &LogEntry) -> Labels {
-        let own = |name: &str| entry.structured_metadata.get(name).is_some() || entry.parsed.get(name).is_some();
-        self.labels.without(own)
+        // All three sets are sorted.
+        let mut own = [&entry.structured_metadata, &entry.parsed].map(|labels| labels.iter().peekable());
+        self.labels.without(|name| {
+            own.iter_mut().any(|labels| {
+                while labels.next_if(|(other, _)| *other < name).is_some() {}
+                labels.peek().is_some_and(|(other, _)| *other == name)
+            })
+        })
+    }
+
+    /// Returns the bytes of shared memory that [`select_entries`] has left charged for these lines.
+    pub fn charged_bytes(&self) -> usize {
+        ANSWER_COPIES * self.entries.iter().map(|entry| entry.memory_bytes(&self.labels)).sum::<usize>()
     }
 }
 
@@ -44,6 +60,14 @@ pub struct LogEntry {
     pub parsed: Labels,
     /// Names of parsed fields with an empty value, which [`Labels`] cannot represent.
     pub empty_fields: Vec<String>,
+}
+
+impl LogEntry {
+    fn memory_bytes(&self, all_labels: &Labels) -> usize {
+        let labels = [all_labels, &self.structured_metadata, &self.parsed].map(|labels| labels.packed().len());
+        let empty_fields = self.empty_fields.iter().map(|name| size_of::<String>() + name.len());
+        ENTRY_BYTES + self.line.len() + empty_fields.chain(labels).sum::<usize>()
+    }
 }
 
 /// Evaluates a log query: returns at most `limit` lines with `start_ns <= time < end_ns`, the earliest (`Forward`) or
@@ -91,10 +115,9 @@ pub fn select_entries(
         // The source may have counted duplicates towards the limit, so lines may be missing. Read again without the
         // limit.
         if !best.has_repeats() || selection.limit.take().is_none() {
-            let lines = best.into_lines();
-            // The response text needs as much memory as the lines themselves.
-            budget.hold_answer(2 * lines.iter().map(LineCandidate::size).sum::<usize>())?;
-            return Ok(group_by_labels(lines, direction));
+            let streams = group_by_labels(best.into_lines(), direction);
+            budget.hold_answer(streams.iter().map(StreamEntries::charged_bytes).sum())?;
+            return Ok(streams);
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::id_search::IdSearch;
 use crate::label_filter::CompiledLabelFilter;
 use crate::line_filter::{CompiledLineFilter, candidate_rows, required_text};
 use crate::line_parsers::{json, logfmt};
-use crate::row::{MAX_ADDED_BYTES, PRESERVE_ERROR, PipelineRow, is_error, too_large_text};
+use crate::row::{LABEL_SIZE_ERROR, MAX_ADDED_BYTES, PRESERVE_ERROR, PipelineRow, is_error, too_large_text};
 use crate::template_fields::FieldParser;
 use crate::term_search::TermSearch;
 use crate::text_template::{TemplateScope, TextTemplate};
@@ -267,7 +267,10 @@ impl LogPipeline {
         if self.has_found_all(row) {
             return;
         }
-        row.set_error(error, details);
+        // A parser also gives up at a line whose labels are too large.
+        if row.error() != LABEL_SIZE_ERROR {
+            row.set_error(error, details);
+        }
         if self.wants_errors {
             row.set_label(PRESERVE_ERROR, "true".into());
         }

@@ -1,5 +1,8 @@
 //! A log line in the pipeline, with its labels by origin.
 
+mod label_list;
+
+use label_list::{RowLabel, RowLabelList};
 use line_reading::LineClassifier;
 use model::{Labels, LogPage};
 use std::borrow::Cow;
@@ -11,7 +14,7 @@ pub(crate) const PRESERVE_ERROR: &str = "__preserve_error__";
 
 /// What the stages may add to one row. A short query can copy a line into thousands of labels.
 pub(crate) const MAX_ADDED_BYTES: usize = 8 << 20;
-const LABEL_SIZE_ERROR: &str = "LabelSizeErr";
+pub(crate) const LABEL_SIZE_ERROR: &str = "LabelSizeErr";
 
 /// Returns whether a label describes an error. Only stages set these labels.
 pub(crate) fn is_error(name: &str) -> bool {
@@ -35,19 +38,12 @@ pub(crate) struct PipelineRow<'p> {
     page_labels: &'p [(&'p str, &'p str)],
     stream: Vec<(&'p str, &'p str)>,
     stream_changed: bool,
-    metadata: Vec<(RowText<'p>, RowText<'p>)>,
-    parsed: Vec<ParsedLabel<'p>>,
+    metadata: RowLabelList<'p>,
+    parsed: RowLabelList<'p>,
     /// Of all names and values that were put in `parsed`.
     added_bytes: usize,
     error: Option<RowText<'static>>,
     error_details: String,
-}
-
-struct ParsedLabel<'p> {
-    name: RowText<'p>,
-    value: RowText<'p>,
-    /// Whether a parser set the label. If parsers find several values for one name, the first one is kept.
-    extracted: bool,
 }
 
 impl<'p> PipelineRow<'p> {
@@ -61,8 +57,8 @@ impl<'p> PipelineRow<'p> {
             page_labels,
             stream: page_labels.to_vec(),
             stream_changed: false,
-            metadata: Vec::new(),
-            parsed: Vec::new(),
+            metadata: RowLabelList::default(),
+            parsed: RowLabelList::default(),
             added_bytes: 0,
             error: None,
             error_details: String::new(),
@@ -80,7 +76,7 @@ impl<'p> PipelineRow<'p> {
             } else {
                 Cow::Borrowed(name)
             };
-            self.metadata.push((name, Cow::Borrowed(value)));
+            self.metadata.push(RowLabel { name, value: Cow::Borrowed(value), is_extracted: false });
         }
     }
 
@@ -109,10 +105,8 @@ impl<'p> PipelineRow<'p> {
             ERROR_DETAILS => return Some(self.error_details.as_str()).filter(|d| !d.is_empty()),
             _ => {}
         }
-        let parsed = self.parsed.iter().find(|p| p.name == name).map(|p| p.value.as_ref());
-        parsed
-            .or_else(|| self.metadata.iter().find(|(n, _)| n == name).map(|(_, v)| v.as_ref()))
-            .or_else(|| self.stream.iter().find(|(n, _)| *n == name).map(|(_, v)| *v))
+        let own = self.parsed.get(name).or_else(|| self.metadata.get(name));
+        own.map(|label| &*label.value).or_else(|| self.stream.iter().find(|(n, _)| *n == name).map(|(_, v)| *v))
     }
 
     /// Adds a label that a parser extracted. The name gets the suffix `_extracted` if the stream or the metadata has
@@ -121,16 +115,16 @@ impl<'p> PipelineRow<'p> {
         if is_error(&name) {
             return;
         }
-        let exists = self.page_labels.iter().any(|(n, _)| *n == name) || self.metadata.iter().any(|(n, _)| *n == name);
+        let exists = self.page_labels.iter().any(|(n, _)| *n == name) || self.metadata.get(&name).is_some();
         let name = if exists { extracted_name(&name) } else { name };
-        if !self.parsed.iter().any(|p| p.extracted && p.name == name) {
+        if !self.was_extracted(&name) {
             self.put_label(name, value, true);
         }
     }
 
     /// Returns whether a parser extracted a label with this name.
     pub(crate) fn was_extracted(&self, name: &str) -> bool {
-        self.parsed.iter().any(|p| p.extracted && p.name == name)
+        self.parsed.get(name).is_some_and(|label| label.is_extracted)
     }
 
     /// Sets a label, and replaces a label of the same name from any origin.
@@ -147,19 +141,19 @@ impl<'p> PipelineRow<'p> {
         self.put_label(Cow::Borrowed(name), Cow::Owned(value), true);
     }
 
-    fn put_label(&mut self, name: RowText<'p>, value: RowText<'p>, extracted: bool) {
+    fn put_label(&mut self, name: RowText<'p>, value: RowText<'p>, is_extracted: bool) {
         self.added_bytes += name.len() + value.len();
         if self.added_bytes > MAX_ADDED_BYTES {
             return self.set_error(LABEL_SIZE_ERROR, too_large_text());
         }
-        if let Some(old) = self.parsed.iter_mut().find(|p| p.name == name) {
+        if let Some(old) = self.parsed.get_mut(&name) {
             old.value = value;
-            old.extracted |= extracted;
+            old.is_extracted |= is_extracted;
             return;
         }
-        self.metadata.retain(|(n, _)| *n != name);
+        self.metadata.remove(&name);
         self.remove_stream_label(&name);
-        self.parsed.push(ParsedLabel { name, value, extracted });
+        self.parsed.push(RowLabel { name, value, is_extracted });
     }
 
     fn remove_stream_label(&mut self, name: &str) {
@@ -175,8 +169,8 @@ impl<'p> PipelineRow<'p> {
             ERROR_DETAILS => self.error_details.clear(),
             _ => {
                 self.remove_stream_label(name);
-                self.metadata.retain(|(n, _)| n != name);
-                self.parsed.retain(|p| p.name != name);
+                self.metadata.remove(name);
+                self.parsed.remove(name);
             }
         }
     }
@@ -186,8 +180,8 @@ impl<'p> PipelineRow<'p> {
         let before = self.stream.len();
         self.stream.retain(|(n, v)| keep(n, v));
         self.stream_changed |= self.stream.len() != before;
-        self.metadata.retain(|(n, v)| keep(n, v));
-        self.parsed.retain(|p| p.name == PRESERVE_ERROR || keep(&p.name, &p.value));
+        self.metadata.retain(&keep);
+        self.parsed.retain(|name, value| name == PRESERVE_ERROR || keep(name, value));
     }
 
     pub(crate) fn has_error(&self) -> bool {
@@ -220,19 +214,18 @@ impl<'p> PipelineRow<'p> {
     }
 
     pub(crate) fn metadata_labels(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.metadata.iter().map(|(n, v)| (n.as_ref(), v.as_ref()))
+        self.metadata.pairs()
     }
 
     /// Returns the labels that stages added, including error labels.
     pub(crate) fn parsed_labels(&self) -> impl Iterator<Item = (&str, &str)> {
         let errors = [(ERROR, self.error()), (ERROR_DETAILS, self.error_details.as_str())];
-        let parsed = self.parsed.iter().map(|p| (p.name.as_ref(), p.value.as_ref()));
-        parsed.chain(errors).filter(|(_, v)| !v.is_empty())
+        self.parsed.pairs().chain(errors).filter(|(_, v)| !v.is_empty())
     }
 
     /// Returns the names of parsed fields with an empty value.
     pub(crate) fn empty_fields(&self) -> impl Iterator<Item = &str> {
-        self.parsed.iter().filter(|p| p.value.is_empty()).map(|p| p.name.as_ref())
+        self.parsed.pairs().filter(|(_, value)| value.is_empty()).map(|(name, _)| name)
     }
 
     /// Returns all labels as one label set.
@@ -241,7 +234,7 @@ impl<'p> PipelineRow<'p> {
     }
 }
 
-fn extracted_name(name: &str) -> Cow<'static, str> {
+pub(crate) fn extracted_name(name: &str) -> Cow<'static, str> {
     Cow::Owned(format!("{name}_extracted"))
 }
 

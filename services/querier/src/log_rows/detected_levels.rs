@@ -81,7 +81,9 @@ pub fn add_to_entries(found: &mut [StreamEntries], discover: &DiscoverySettings)
         let labels = stream.labels.clone();
         for entry in &mut stream.entries {
             let mut level = LevelDetector::new(&discover.level_fields);
-            let own = labels.iter().filter(|(name, _)| entry.parsed.get(name).is_none());
+            // The parsed labels are among those of the stream, in the same order.
+            let mut parsed = entry.parsed.iter().peekable();
+            let own = labels.iter().filter(|(name, _)| parsed.next_if(|(other, _)| other == name).is_none());
             own.for_each(|(name, value)| level.add_field(name, value));
             if entry.parsed.get(DETECTED_LEVEL).is_none()
                 && let Some(level) = level.detect(&entry.line)

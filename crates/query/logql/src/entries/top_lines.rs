@@ -10,8 +10,6 @@ use hashbrown::hash_map::Entry as Slot;
 use model::{Labels, LogPage};
 use std::collections::BTreeMap;
 
-/// Approximate memory of a candidate in addition to its strings, in bytes.
-const CANDIDATE_BYTES: usize = 256;
 /// With more lines at one time than this, only those are kept that are needed if none of them is a duplicate.
 const MAX_CANDIDATES_PER_TIME: usize = 10_000;
 
@@ -49,9 +47,7 @@ pub struct TopLines<'b> {
 impl LineCandidate {
     /// Returns the approximate memory of the candidate in bytes.
     pub fn size(&self) -> usize {
-        let LogEntry { line, structured_metadata, parsed, .. } = &self.entry;
-        let labels = [&self.labels, structured_metadata, parsed].map(|labels| labels.packed().len());
-        line.len() + labels.iter().sum::<usize>() + CANDIDATE_BYTES
+        self.entry.memory_bytes(&self.labels)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The `json` and `unpack` stages. They allocate only for keys and values that they return.
 
-use crate::row::sanitize_label_name;
+use crate::row::{MAX_ADDED_BYTES, sanitize_label_name, too_large_text};
 use json_scanner::{JsonExpected, JsonResult, JsonScanner, JsonSyntaxError, RawString, decode_escape};
 use std::borrow::Cow;
 
@@ -74,8 +74,12 @@ impl<'l> RawJsonValue<'l> {
 /// Returns the message of the parser that Loki uses. Fields before the fault have been passed to `found`.
 pub(crate) fn parse_fields<'l>(line: &'l str, found: &mut FieldSink<'l, '_>) -> Result<usize, String> {
     let mut scanner = JsonScanner::new(line.as_bytes());
-    flatten_object(&mut scanner, line, &mut String::new(), 0, found).map_err(loki_message)?;
-    Ok(scanner.offset())
+    let mut copied_bytes = 0;
+    match flatten_object(&mut scanner, line, &mut String::new(), 0, &mut copied_bytes, found) {
+        Ok(()) => Ok(scanner.offset()),
+        Err(_) if copied_bytes > MAX_ADDED_BYTES => Err(too_large_text()),
+        Err(error) => Err(loki_message(error)),
+    }
 }
 
 /// Returns the text that Loki puts in `__error_details__` for an error.
@@ -116,11 +120,13 @@ pub(crate) fn classify_unquoted(text: &str) -> Option<UnquotedValue> {
     (scanner.offset() == text.len()).then_some(bare)
 }
 
+/// Each field of an object repeats the object's name. `copied_bytes` counts these copies, and too many end the scan.
 fn flatten_object<'l>(
     scanner: &mut JsonScanner<'_>,
     line: &'l str,
     prefix: &mut String,
     depth: usize,
+    copied_bytes: &mut usize,
     found: &mut FieldSink<'l, '_>,
 ) -> JsonResult<()> {
     scanner.read_raw_object(|scanner, key| {
@@ -128,7 +134,7 @@ fn flatten_object<'l>(
         if scanner.peek() == Some(b'{') && depth < MAX_DEPTH {
             let length = prefix.len();
             push_key(prefix, &key_text);
-            let result = flatten_object(scanner, line, prefix, depth + 1, found);
+            let result = flatten_object(scanner, line, prefix, depth + 1, copied_bytes, found);
             prefix.truncate(length);
             return result;
         }
@@ -139,7 +145,9 @@ fn flatten_object<'l>(
         let name = match (prefix.is_empty(), key_text) {
             (true, Cow::Borrowed(key)) => sanitize_label_name(key),
             (true, Cow::Owned(key)) => Cow::Owned(sanitize_label_name(&key).into_owned()),
+            (false, _) if *copied_bytes > MAX_ADDED_BYTES => return Err(scanner.error(JsonExpected::Value)),
             (false, key) => {
+                *copied_bytes += prefix.len();
                 let mut name = prefix.clone();
                 push_key(&mut name, &key);
                 Cow::Owned(name)
