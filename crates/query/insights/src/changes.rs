@@ -4,12 +4,10 @@ mod fields;
 mod sampled_fields;
 
 pub use fields::FieldChange;
-pub use sampled_fields::{SampledChange, compare_samples};
+pub use sampled_fields::{FieldSampler, SampledChange, compare_samples};
 
 use crate::health::{HealthFinding, HealthVerdict};
-use crate::report::{
-    CountedPattern, InsightInput, PatternReport, ReleaseReport, largest_patterns, list_releases, patterns_of,
-};
+use crate::report::{CountedPattern, InsightInput, PatternReport, ReleaseReport, largest_patterns, patterns_of};
 use crate::statistics::{StepComparison, find_rise, g_squared, score_threshold};
 use crate::steps::{COARSE_RESOLUTION_SECONDS, CountSteps, DAY_SECONDS, SecondsInterval, sum_of, to_seconds};
 use crate::summary::LogSummary;
@@ -164,7 +162,8 @@ fn start_of_history(input: &InsightInput<'_>, selection: SecondsInterval) -> i64
 pub fn find_changes(input: &InsightInput<'_>, selection: SecondsInterval) -> ChangeReport {
     let history_start = start_of_history(input, selection);
     let comparison = plan_comparison(input, selection, history_start);
-    let tally = LogTally::new(&[input.source(comparison.steps.interval())], input.matchers, comparison.steps);
+    let tally =
+        LogTally::new(&[input.source(comparison.steps.interval())], input.matchers, comparison.steps, input.reserve);
     report_changes(input, &tally, &comparison, history_start)
 }
 
@@ -181,7 +180,7 @@ pub fn compare_with_last_week(
         SecondsInterval { start: selected.start - WEEK_SECONDS, end: selected.start - WEEK_SECONDS + length };
     let steps = CountSteps { start: selected.start - length, ..selected };
     let earlier = TallySource { summaries: earlier, counted: baseline, shift_seconds: WEEK_SECONDS - length };
-    let tally = LogTally::new(&[input.source(selected.interval()), earlier], input.matchers, steps);
+    let tally = LogTally::new(&[input.source(selected.interval()), earlier], input.matchers, steps, input.reserve);
     let has_baseline = sum_of(&tally.total(|application| &application.line_counts), 0..count) > 0;
     let comparison =
         StepComparison { steps, baseline: 0..if has_baseline { count } else { 0 }, selection: count..2 * count };
@@ -201,8 +200,7 @@ fn report_changes(
 ) -> ChangeReport {
     let StepComparison { steps, baseline, selection } = comparison;
     let line_counts = tally.total(|application| &application.line_counts);
-    let mut releases: Vec<_> = tally.applications.values().flat_map(list_releases).collect();
-    releases.retain(|release| release.time.is_some_and(|time| time >= steps.start));
+    let releases = input.new_releases(tally);
     let largest = largest_patterns(tally, selection.clone()).into_iter().take(MAX_LARGEST);
     ChangeReport {
         steps: *steps,

@@ -18,8 +18,9 @@ mod tally;
 mod variants;
 
 pub use changes::{
-    ApplicationFinding, ChangeKind, ChangeReport, FieldChange, PatternChange, SampledChange, compare_samples,
-    compare_with_last_week, compared_interval, find_changes, find_error_rise, find_trouble, week_earlier,
+    ApplicationFinding, ChangeKind, ChangeReport, FieldChange, FieldSampler, PatternChange, SampledChange,
+    compare_samples, compare_with_last_week, compared_interval, find_changes, find_error_rise, find_trouble,
+    week_earlier,
 };
 pub use health::{
     ApplicationHealth, DurationSample, HABIT_SECONDS, HealthFinding, HealthInput, HealthVerdict, MeasuredApplication,

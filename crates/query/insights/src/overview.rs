@@ -76,10 +76,10 @@ pub fn build_overview(
         let without_lines = ApplicationTally::new(key, &stream, steps);
         describe_application(input, tally.applications.get(&key).unwrap_or(&without_lines), steps, measured, &verdict)
     };
-    let mut applications: Vec<_> = verdicts.into_iter().map(describe).collect();
+    let fits = |report: &ApplicationReport| (input.reserve)(report.name.len() + report.selector.len());
+    let mut applications: Vec<_> = verdicts.into_iter().map(describe).take_while(fits).collect();
     applications.sort_by_key(|application| (application.health, application.last_seen < steps.start));
-    let mut releases: Vec<_> = tally.applications.values().flat_map(list_releases).collect();
-    releases.retain(|release| release.time.is_some_and(|time| time >= steps.start));
+    let releases = input.new_releases(&tally);
     OverviewReport { steps, applications, releases, warnings: tally.warnings() }
 }
 
@@ -121,7 +121,7 @@ fn describe_application(
         has_only_tasks: requests.is_of_spans && measured.is_some_and(|measured| measured.has_only_tasks),
         requests,
         newest_error: newest_error.map(|found| input.describe(found, steps, 0..steps.count())),
-        release: list_releases(application).pop(),
+        release: list_releases(application).next_back(),
         settings_url: expand_url(input.settings_url, application.newest_stream),
     }
 }
@@ -198,6 +198,7 @@ pub fn list_errors(input: &InsightInput<'_>, interval: SecondsInterval, limit: u
     let steps = tally.steps;
     let all = 0..tally.steps.count();
     let mut found = largest_patterns(&tally, all.clone()).into_iter().filter(|found| found.pattern.is_error());
-    let errors = found.by_ref().take(limit).map(|found| input.describe(found, steps, all.clone())).collect();
+    let shown = found.by_ref().take(limit).take_while(|_| (input.reserve)(0));
+    let errors = shown.map(|found| input.describe(found, steps, all.clone())).collect();
     ErrorReport { steps, errors, omitted: found.count(), warnings: tally.warnings() }
 }

@@ -3,7 +3,7 @@
 use crate::explanation::explain_error;
 use crate::steps::{CountSteps, SecondsInterval, sum_of, to_seconds};
 use crate::summary::LogSummary;
-use crate::tally::{ApplicationTally, LogTally, PatternTally, TallySource};
+use crate::tally::{ApplicationTally, LogTally, MemoryReserver, PatternTally, TallySource};
 use line_reading::{LinePattern, LineSeverity, PatternKind, WILDCARD};
 use model::{Labels, Matcher};
 use serde::{Deserialize, Serialize};
@@ -25,6 +25,7 @@ pub struct InsightInput<'a> {
     /// The address of an application's settings, with stream labels in braces. May be empty.
     pub settings_url: &'a str,
     pub read_event: EventReader<'a>,
+    pub reserve: MemoryReserver<'a>,
 }
 
 /// Times are Unix seconds.
@@ -80,7 +81,7 @@ pub(crate) fn largest_patterns<'t>(tally: &'t LogTally<'t>, steps: Range<usize>)
 }
 
 /// Returns the releases of an application, oldest first.
-pub(crate) fn list_releases(application: &ApplicationTally<'_>) -> Vec<ReleaseReport> {
+pub(crate) fn list_releases(application: &ApplicationTally<'_>) -> impl DoubleEndedIterator<Item = ReleaseReport> {
     let mut all: Vec<_> = application.releases.iter().map(|(name, times)| (times.min, *name)).collect();
     all.sort_unstable();
     let report = |(first_ns, name): (i64, &str)| ReleaseReport {
@@ -88,7 +89,7 @@ pub(crate) fn list_releases(application: &ApplicationTally<'_>) -> Vec<ReleaseRe
         name: name.to_owned(),
         time: (first_ns > application.times.min).then(|| to_seconds(first_ns)),
     };
-    all.into_iter().map(report).collect()
+    all.into_iter().map(report)
 }
 
 impl InsightInput<'_> {
@@ -100,7 +101,15 @@ impl InsightInput<'_> {
 
     pub(crate) fn tally(&self, interval: SecondsInterval, max_steps: i64) -> LogTally<'_> {
         let steps = CountSteps::new(interval, max_steps, self.resolution(interval));
-        LogTally::new(&[self.source(steps.interval())], self.matchers, steps)
+        LogTally::new(&[self.source(steps.interval())], self.matchers, steps, self.reserve)
+    }
+
+    /// Returns the releases of all applications since the first step.
+    pub(crate) fn new_releases(&self, tally: &LogTally<'_>) -> Vec<ReleaseReport> {
+        let all = tally.applications.values().flat_map(list_releases);
+        let new = all.filter(|release| release.time.is_some_and(|time| time >= tally.steps.start));
+        new.take_while(|release| (self.reserve)(size_of_val(release) + release.application.len() + release.name.len()))
+            .collect()
     }
 
     pub(crate) fn source(&self, counted: SecondsInterval) -> TallySource<'_> {
@@ -117,7 +126,7 @@ impl InsightInput<'_> {
         let CountedPattern { application, pattern, tally } = found;
         let (time_ns, stream) = tally.example;
         let last_step = tally.counts.iter().rposition(|count| *count > 0).unwrap_or(0);
-        PatternReport {
+        let report = PatternReport {
             application: application.name.to_owned(),
             severity: pattern.severity,
             title: pattern.title.clone(),
@@ -129,7 +138,12 @@ impl InsightInput<'_> {
             query: self.selector(application) + &format_filters(pattern, tally.is_merged),
             example: EventLocation { stream: stream.to_string(), time_ns: time_ns.to_string() },
             settings_url: expand_url(self.settings_url, stream),
-        }
+        };
+
+        // Each report repeats the labels of its stream and the selector of the request.
+        let texts = [&report.application, &report.title, &report.query, &report.example.stream];
+        (self.reserve)(texts.into_iter().map(String::capacity).sum());
+        report
     }
 
     pub(crate) fn selector(&self, application: &ApplicationTally<'_>) -> String {

@@ -16,6 +16,10 @@ const MAX_PATTERNS: usize = 20_000;
 const MAX_STREAMS: usize = 20_000;
 pub const MAX_APPLICATIONS: usize = 2000;
 
+/// Charges bytes to a request, and returns whether they fit. Once it has returned false, it always does: the work then
+/// ends early, and the caller must discard the report.
+pub type MemoryReserver<'a> = &'a dyn Fn(usize) -> bool;
+
 /// The label that names an application, and its value.
 pub type ApplicationKey<'s> = (&'s str, &'s str);
 
@@ -80,17 +84,25 @@ impl<'s> PatternTally<'s> {
 }
 
 impl<'s> LogTally<'s> {
-    pub fn new(sources: &[TallySource<'s>], matchers: &[Matcher], steps: CountSteps) -> LogTally<'s> {
+    pub fn new(
+        sources: &[TallySource<'s>],
+        matchers: &[Matcher],
+        steps: CountSteps,
+        reserve: MemoryReserver<'_>,
+    ) -> LogTally<'s> {
         let mut tally = LogTally {
             steps,
             applications: BTreeMap::new(),
             streams: HashMap::new(),
             patterns_by_severity: Default::default(),
         };
-        for source in sources {
+        'sources: for source in sources {
             for summary in source.summaries {
                 for stream in summary.streams.iter().filter(|stream| Matcher::all_match(matchers, &stream.labels)) {
-                    tally.add_stream(stream, &summary.patterns, *source);
+                    let added_bytes = tally.add_stream(stream, &summary.patterns, *source);
+                    if !reserve(added_bytes) {
+                        break 'sources;
+                    }
                 }
             }
         }
@@ -117,15 +129,17 @@ impl<'s> LogTally<'s> {
         total
     }
 
-    fn add_stream(&mut self, stream: &'s StreamSummary, patterns: &[LinePattern], source: TallySource<'s>) {
+    /// Returns about the bytes by which the tally has grown.
+    fn add_stream(&mut self, stream: &'s StreamSummary, patterns: &[LinePattern], source: TallySource<'s>) -> usize {
         let steps = self.steps;
         let labels = &stream.labels;
         let last_ns = source.counted.nanoseconds().max;
-        let Some(key) = application_of(labels) else { return };
+        let Some(key) = application_of(labels) else { return 0 };
         if self.applications.len() >= MAX_APPLICATIONS && !self.applications.contains_key(&key) {
-            return;
+            return 0;
         }
         let application = self.applications.entry(key).or_insert_with(|| ApplicationTally::new(key, labels, steps));
+        let mut added_bytes = 0;
         let mut lines = vec![0; steps.count()];
         let mut times = TimeRange::EMPTY;
         for series in stream.series.iter().filter(|series| series.times.min <= last_ns) {
@@ -145,7 +159,10 @@ impl<'s> LogTally<'s> {
                     let count = &mut self.patterns_by_severity[pattern.severity as usize];
                     *count += 1;
                     let pattern = if *count > MAX_PATTERNS { pattern.overflow() } else { pattern.clone() };
-                    application.patterns.entry(pattern).or_insert(PatternTally { counts: Vec::new(), ..seen })
+                    application.patterns.entry(pattern).or_insert_with_key(|pattern| {
+                        added_bytes += size_of_val(&seen) + pattern.title.len() + size_of_val(&lines[..]);
+                        PatternTally { counts: Vec::new(), ..seen }
+                    })
                 }
             };
             tally.merge(&seen);
@@ -159,8 +176,11 @@ impl<'s> LogTally<'s> {
         if times.overlaps(source.counted.nanoseconds())
             && (self.streams.len() < MAX_STREAMS || self.streams.contains_key(labels))
         {
-            add_counts(self.streams.entry(labels).or_default(), &lines);
+            let counts = self.streams.entry(labels).or_default();
+            added_bytes += size_of_val(&lines[counts.len()..]);
+            add_counts(counts, &lines);
         }
+        added_bytes
     }
 }
 

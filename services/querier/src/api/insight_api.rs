@@ -8,6 +8,7 @@ use crate::api::loki::request::{LokiRequest, check_query_range, failure, parse_l
 use crate::api::loki_json::json_response;
 use crate::api::request_metrics::{MeasuredApplications, measure_figures, measure_history};
 use crate::api::request_params::parse_loki_time;
+use crate::api::tempo::response::json_bytes;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use crate::execution::{QueryOptions, request_scope};
@@ -23,8 +24,9 @@ use insights::{
 use logql::ast::{LogExpr, LogqlExpr};
 use model::clock::unix_nanos;
 use model::{Labels, LogPage, Matcher, Reason, TimeRange};
+use serde::Serialize;
 use serde_json::{Value, json};
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 
 /// A pattern is new if it has no line for this long before the selection.
@@ -94,9 +96,9 @@ impl InsightRequest {
         }
         let verdicts = judge(context, &logs, &matchers, interval, &mut measured, &mut warnings);
         let build = |input: &InsightInput<'_>| insights::build_overview(input, interval, &measured, verdicts);
-        let mut overview = self.with_input(context, &logs, &matchers, interval.start, build);
+        let mut overview = self.with_input(context, &logs, &matchers, interval.start, build)?;
         overview.warnings.extend(warnings);
-        Ok(json!(overview))
+        charged_json(context, overview)
     }
 
     fn trace_operations(&self, context: &QueryContext) -> Result<Value, QueryError> {
@@ -112,7 +114,7 @@ impl InsightRequest {
         let limit = self.request.parse_count("limit", DEFAULT_ERRORS, MAX_ERRORS)?;
         let logs = summarize(context, &matchers, interval, interval.start)?;
         let list = |input: &InsightInput<'_>| insights::list_errors(input, interval, limit);
-        Ok(json!(self.with_input(context, &logs, &matchers, interval.start, list)))
+        charged_json(context, self.with_input(context, &logs, &matchers, interval.start, list)?)
     }
 
     fn changes(&self, context: &QueryContext) -> Result<Value, QueryError> {
@@ -136,10 +138,10 @@ impl InsightRequest {
             let baseline = insights::week_earlier(selection);
             let earlier = summarize(context, &matchers, baseline, baseline.start)?;
             Ok::<_, QueryError>(insights::compare_with_last_week(input, &earlier.summaries, selection))
-        })?;
+        })??;
         report.findings = findings;
         report.warnings.extend(warnings);
-        Ok(json!(report))
+        charged_json(context, report)
     }
 
     fn wants_last_week(&self, selection: SecondsInterval) -> Result<bool, QueryError> {
@@ -185,10 +187,11 @@ impl InsightRequest {
         matchers: &[Matcher],
         since: i64,
         answer: impl FnOnce(&InsightInput<'_>) -> T,
-    ) -> T {
+    ) -> Result<T, QueryError> {
         let since_ns = SecondsInterval { start: since, end: since }.aligned(60).nanoseconds().min;
         let summaries: Vec<_> =
             logs.summaries.iter().filter(|summary| summary.times().max >= since_ns).cloned().collect();
+
         // Without its traceback, an error only lacks the explanation.
         let reads_left = Cell::new(MAX_EVENT_READS);
         let read_event = &|stream: &Labels, time_ns, title: &str| {
@@ -201,14 +204,31 @@ impl InsightRequest {
             )
             .ok()?
         };
-        answer(&InsightInput {
+
+        let refusal = OnceCell::new();
+        let reserve = &|bytes| {
+            if let Err(error) = context.budget.check().and_then(|()| context.budget.hold(bytes)) {
+                refusal.get_or_init(|| error);
+            }
+            refusal.get().is_none()
+        };
+
+        let report = answer(&InsightInput {
             summaries: &summaries,
             complete_since: logs.complete_since.max(since),
             matchers,
             settings_url: &self.settings_url,
             read_event,
-        })
+            reserve,
+        });
+        refusal.into_inner().map_or(Ok(report), Err)
     }
+}
+
+/// Charges the tree of a report and its text before either exists.
+fn charged_json(context: &QueryContext, report: impl Serialize) -> Result<Value, QueryError> {
+    context.reserve_answer(2 * json_bytes(&report)?)?;
+    Ok(json!(report))
 }
 
 /// Lines are counted within `interval`. Those since `history_start` are added, unless they are too many.

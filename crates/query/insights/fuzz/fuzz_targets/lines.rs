@@ -13,7 +13,8 @@ fuzz_target!(|text: &str| {
     builder.add_rows(RowBatch::Lines(page.clone()), 1).expect("lines need no reading");
     let summaries = &[builder.finish().into()];
     let read_event = &|_: &Labels, time_ns, title: &str| insights::fold_event(&page, time_ns, title);
-    let input = InsightInput { summaries, complete_since: 0, matchers: &[], settings_url: "", read_event };
+    let reserve = &|_| true;
+    let input = InsightInput { summaries, complete_since: 0, matchers: &[], settings_url: "", read_event, reserve };
     let report = insights::find_changes(&input, SecondsInterval { start: 1, end: 40 });
     assert_eq!(report.line_counts.iter().sum::<u64>(), page.len() as u64);
     for pattern in report.largest {

@@ -4,12 +4,15 @@
 use super::fields::INSTANCE_LABELS;
 use crate::statistics::{g_squared, score_threshold};
 use crate::summary::RELEASE_LABELS;
+use hashbrown::HashSet;
 use model::Labels;
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 
 const MAX_CHANGES: usize = 10;
 const MAX_FIELDS: usize = 200;
+const MAX_NAME_BYTES: usize = 200;
 const MAX_VALUE_BYTES: usize = 200;
 const MIN_LINES: f64 = 10.0;
 /// A share must have doubled, and risen by this much.
@@ -55,17 +58,37 @@ pub struct SampledChange {
     pub score: f64,
 }
 
+/// Reduces lines to the fields that are compared: the first that it meets, and within a line the first by name.
+#[derive(Default)]
+pub struct FieldSampler {
+    names: HashSet<Box<str>>,
+}
+
+impl FieldSampler {
+    /// Takes all fields of a line. Of several with one name, the first counts.
+    pub fn reduce(&mut self, fields: &[(Cow<'_, str>, Cow<'_, str>)]) -> Labels {
+        let room = MAX_FIELDS - self.names.len();
+        if room > 0 {
+            let names = fields.iter().filter(|(_, value)| !value.is_empty()).map(|(name, _)| &**name);
+            let new_names: BTreeSet<&str> = names.filter(|name| !self.names.contains(*name)).collect();
+            self.names.extend(new_names.into_iter().filter(|name| is_compared(name)).take(room).map(Box::from));
+        }
+
+        // A long value is never reported, but its line has the field.
+        let kept = fields.iter().rev().filter(|(name, _)| self.names.contains(&**name));
+        Labels::from_pairs(kept.map(|(name, value)| (&**name, &value[..value.ceil_char_boundary(MAX_VALUE_BYTES + 1)])))
+    }
+}
+
 /// The lines with each value of a field, in the selection and in the baseline.
 type ValueCounts<'l> = BTreeMap<&'l str, [f64; 2]>;
 
-/// Takes the fields of each line. Returns at most one value for each field, the clearest first.
+/// Takes the lines of one [`FieldSampler`]. Returns at most one value for each field, the clearest first.
 pub fn compare_samples(selection: &[Labels], baseline: &[Labels]) -> Vec<SampledChange> {
     let mut fields: BTreeMap<&str, ValueCounts<'_>> = BTreeMap::new();
     for (side, lines) in [selection, baseline].into_iter().enumerate() {
-        for (name, value) in lines.iter().flat_map(Labels::iter).filter(|(name, _)| is_compared(name)) {
-            if fields.len() < MAX_FIELDS || fields.contains_key(name) {
-                fields.entry(name).or_default().entry(value).or_default()[side] += 1.0;
-            }
+        for (name, value) in lines.iter().flat_map(Labels::iter) {
+            fields.entry(name).or_default().entry(value).or_default()[side] += 1.0;
         }
     }
     let threshold = score_threshold(fields.values().map(BTreeMap::len).sum());
@@ -77,7 +100,8 @@ pub fn compare_samples(selection: &[Labels], baseline: &[Labels]) -> Vec<Sampled
 }
 
 fn is_compared(name: &str) -> bool {
-    !(KNOWN_FIELDS.iter().any(|start| name.starts_with(start))
+    !(name.len() > MAX_NAME_BYTES
+        || KNOWN_FIELDS.iter().any(|start| name.starts_with(start))
         || RELEASE_LABELS[..3].contains(&name)
         || INSTANCE_LABELS.iter().any(|part| name.contains(part))
         || ["process", "thread", "pid", "scope_", "otel"].iter().any(|part| name.contains(part)))
@@ -111,7 +135,7 @@ mod tests {
     fn sample(backend: impl Fn(usize) -> usize, first_id: usize) -> Vec<Labels> {
         let fields = |line: usize| {
             let pairs = [("backend", backend(line)), ("id", first_id + line), ("pod", first_id), ("user", line % 7)];
-            Labels::from_pairs(pairs.map(|(name, value)| (name, value.to_string())))
+            FieldSampler::default().reduce(&pairs.map(|(name, value)| (name.into(), value.to_string().into())))
         };
         (0..200).map(fields).collect()
     }
@@ -123,5 +147,14 @@ mod tests {
         let changes = compare_samples(&sample(|_| 3, 1000), &usual);
         assert!(changes.iter().map(|one| (&*one.name, &*one.value, one.baseline_share)).eq([("backend", "3", 0.25)]));
         assert!(compare_samples(&usual, &[]).is_empty());
+    }
+
+    #[test]
+    fn a_wide_line_keeps_few_and_short_fields() {
+        let field = |number| (format!("k{number:04}").into(), "é".repeat(1000).into());
+        let mut sampler = FieldSampler::default();
+        let line = sampler.reduce(&Vec::from_iter((0..1000).rev().map(field)));
+        assert_eq!((line.len(), line.value("k0000").len()), (MAX_FIELDS, MAX_VALUE_BYTES + 2));
+        assert_eq!(sampler.reduce(&[field(7), field(999)]).len(), 1);
     }
 }

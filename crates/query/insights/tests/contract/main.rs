@@ -3,6 +3,7 @@
 mod health;
 mod healthy_community;
 mod healthy_days;
+mod memory;
 mod planted_faults;
 mod stories;
 mod usual_day;
@@ -43,5 +44,6 @@ fn input(summaries: &[Arc<LogSummary>]) -> InsightInput<'_> {
         matchers: &[],
         settings_url: "https://platform/{service_name}",
         read_event: &|_, _, _| Some("os.environ[name]".into()),
+        reserve: &|_| true,
     }
 }

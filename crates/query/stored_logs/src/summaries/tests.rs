@@ -54,6 +54,7 @@ fn describe(summary: LogSummary) -> serde_json::Value {
         matchers: &[],
         settings_url: "",
         read_event: &|_, _, _| None,
+        reserve: &|_| true,
     };
     let measured = &Default::default();
     let history = insights::HealthInput { summaries: input.summaries, matchers: &[], measured, now: interval.end };

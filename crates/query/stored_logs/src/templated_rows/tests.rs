@@ -268,6 +268,7 @@ fn describe_summary(reader: &LogPartReader, as_templates: bool) -> serde_json::V
         matchers: &[],
         settings_url: "",
         read_event: &|_, _, _| None,
+        reserve: &|_| true,
     };
     let measured = &Default::default();
     let history = insights::HealthInput { summaries: input.summaries, matchers: &[], measured, now: interval.end };

@@ -6,7 +6,9 @@ use crate::api::request_params::parse_loki_time;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use eval::source::LogDirection;
+use insights::FieldSampler;
 use logql::ast::{LogExpr, LogqlExpr, PipelineStage};
+use logql::detected_fields::list_fields;
 use model::{Labels, Matcher};
 use serde_json::{Value, json};
 use std::collections::HashSet;
@@ -14,8 +16,13 @@ use std::collections::HashSet;
 /// A sample is taken from the starts of this many equal parts of a range.
 const SAMPLE_PARTS: i64 = 8;
 const LINES_PER_PART: usize = 125;
-/// The selector is replaced.
-const ALL_FIELDS: &str = r#"{any="stream"} | json | logfmt | classify | drop __error__, __error_details__"#;
+
+/// The compared fields of some lines, and the pattern of each.
+#[derive(Default)]
+struct FieldSample {
+    lines: Vec<Labels>,
+    patterns: Vec<String>,
+}
 
 impl InsightRequest {
     /// `lines` compares the range with `baseline_start` to `baseline_end`. `pattern` compares the lines of the query
@@ -28,41 +35,51 @@ impl InsightRequest {
         let selection = self.request.time_range()?;
         let baseline_start = parse_loki_time(params.get_required("baseline_start")?)?;
         let baseline_end = parse_loki_time(params.get_required("baseline_end")?)?;
-        let selected = sample_fields(context, &matchers, Vec::new(), selection)?;
-        let usual = sample_fields(context, &matchers, Vec::new(), (baseline_start, baseline_end))?;
-        let of_pattern =
-            if stages.is_empty() { Vec::new() } else { sample_fields(context, &matchers, stages, selection)? };
-        let titles: HashSet<&str> = of_pattern.iter().map(|fields| fields.value("line_pattern")).collect();
-        let others = selected.iter().filter(|fields| !titles.contains(fields.value("line_pattern")));
-        let others: Vec<Labels> = others.cloned().collect();
+
+        let mut sampler = FieldSampler::default();
+        let mut sample = |stages, range| sample_fields(context, &mut sampler, &matchers, stages, range);
+        let selected = sample(Vec::new(), selection)?;
+        let usual = sample(Vec::new(), (baseline_start, baseline_end))?;
+        let of_pattern = if stages.is_empty() { FieldSample::default() } else { sample(stages, selection)? };
+
+        let titles: HashSet<&String> = of_pattern.patterns.iter().collect();
+        let others = selected.lines.iter().zip(&selected.patterns).filter(|(_, title)| !titles.contains(title));
+        let others: Vec<Labels> = others.map(|(fields, _)| fields.clone()).collect();
         Ok(json!({
-            "lines": insights::compare_samples(&selected, &usual),
-            "pattern": insights::compare_samples(&of_pattern, &others),
+            "lines": insights::compare_samples(&selected.lines, &usual.lines),
+            "pattern": insights::compare_samples(&of_pattern.lines, &others),
         }))
     }
 }
 
-/// Returns the metadata and the parsed fields of some lines between two times in nanoseconds.
+/// Samples the lines between two times in nanoseconds. Only the lines of one part are in memory at a time.
 fn sample_fields(
     context: &QueryContext,
+    sampler: &mut FieldSampler,
     matchers: &[Matcher],
     mut stages: Vec<PipelineStage>,
     (start, end): (i64, i64),
-) -> Result<Vec<Labels>, QueryError> {
+) -> Result<FieldSample, QueryError> {
     check_query_range(&context.limits, start, end)?;
-    if let LogqlExpr::Log(parsers) = parse_logql(ALL_FIELDS)? {
-        stages.extend(parsers.stages);
-    }
+    stages.push(PipelineStage::Classify);
     let expr = LogqlExpr::Log(LogExpr { matchers: matchers.to_vec(), stages });
     let options = query_options(context);
     let part_ns = end.saturating_sub(start).max(0) / SAMPLE_PARTS;
-    let mut sample = Vec::new();
+
+    let mut sample = FieldSample::default();
     for from in (0..SAMPLE_PARTS).map(|part| start + part * part_ns) {
         let direction = LogDirection::Forward;
         let streams =
             logql::select_entries(&context.logs, &expr, from, from + part_ns, LINES_PER_PART, direction, &options)?;
-        for entry in streams.iter().flat_map(|stream| &stream.entries) {
-            sample.push(Labels::from_pairs(entry.structured_metadata.iter().chain(entry.parsed.iter())));
+        for stream in streams {
+            for entry in &stream.entries {
+                context.budget.check()?;
+                let fields = sampler.reduce(&list_fields(&stream.labels, entry));
+                context.budget.hold(fields.packed().len())?;
+                sample.lines.push(fields);
+                sample.patterns.push(entry.parsed.value("line_pattern").to_owned());
+            }
+            context.memory.release(stream.charged_bytes() as u64);
         }
     }
     Ok(sample)

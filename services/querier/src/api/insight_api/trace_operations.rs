@@ -1,5 +1,6 @@
 //! Reports the database queries of each view and task, from the newest spans of a range.
 
+use super::charged_json;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use model::TimeRange;
@@ -30,7 +31,9 @@ pub fn report_operations(context: &QueryContext, range: TimeRange, service: Opti
     stored_traces::visit_traces(&context.traces, None, analyzed, || (), add_traces)?;
     let analysis = analysis.into_inner().unwrap_or_else(PoisonError::into_inner);
     let is_complete = analysis.is_complete() && analyzed == range;
-    Ok(json!({ "operations": analysis.finish(), "is_complete": is_complete }))
+    let mut report = json!({ "is_complete": is_complete });
+    report["operations"] = charged_json(context, analysis.finish())?;
+    Ok(report)
 }
 
 /// Shortens a range from its start until it has about `max_spans`.

@@ -108,6 +108,7 @@ fn changed_bytes_are_refused_or_can_be_reported() {
                 matchers: &[],
                 settings_url: "",
                 read_event: &|_, _, _| None,
+                reserve: &|_| true,
             };
             let interval = SecondsInterval { start: START_SECOND + 110, end: START_SECOND + 300 };
             let measured = &Default::default();
