@@ -6,6 +6,7 @@ mod dialect;
 pub mod insight_api;
 mod jaeger;
 mod json;
+mod label_counts;
 mod loki;
 mod loki_json;
 mod prometheus;

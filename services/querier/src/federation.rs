@@ -96,7 +96,7 @@ impl<R: SignalReader> FederatedRows<R> {
         let mut all = HashSet::new();
         for found in self.query_tenants(self.matching_tenants(&split), move |reader| reader.series(&stored, range)) {
             let (reader, found) = found?;
-            all.extend(found.iter().filter_map(|labels| split.label_if_matching(labels, &reader.rows().tenant)));
+            all.extend(found.into_iter().filter_map(|labels| split.label_if_matching(&labels, &reader.rows().tenant)));
         }
         Ok(all)
     }
@@ -121,7 +121,8 @@ impl<R: SignalReader> FederatedRows<R> {
         let split = SplitMatchers::new(matchers);
         if name.is_empty() {
             let found = self.series(matchers, range)?;
-            return Ok(merge_values(vec![found.iter().flat_map(Labels::iter).map(|(name, _)| name.into()).collect()]));
+            let names: HashSet<&str> = found.iter().flat_map(Labels::iter).map(|(name, _)| name).collect();
+            return Ok(merge_values(vec![names.into_iter().map(Box::from).collect()]));
         }
         if name == TENANT_LABEL || name == ORIGINAL_TENANT_LABEL || split.filters_rows() {
             let found = self.series(matchers, range)?;

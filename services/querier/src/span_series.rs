@@ -4,5 +4,5 @@ mod counter_reader;
 mod metrics_query;
 mod part_counts;
 
-pub use counter_reader::SpanCounterReader;
+pub use counter_reader::{ChargedFamilies, SpanCounterReader};
 pub use metrics_query::run_metrics_query;

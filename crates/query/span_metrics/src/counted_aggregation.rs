@@ -17,6 +17,9 @@ use traceql::metrics::{AggregationEvaluator, CountedSpans, MetricsExemplar, Part
 use traceql::{Intrinsic, SpanField, TraceqlResult};
 use wire::protobuf::{put_bytes, put_message, put_uint};
 
+/// A table has copies of the names of its keys, which no budget counts.
+const KEYS_PER_TABLE: usize = 1024;
+
 /// A function of spans that needs nothing but what counts can have.
 pub struct CountedAggregation<'a> {
     evaluator: &'a AggregationEvaluator<'a>,
@@ -101,14 +104,13 @@ impl<'a> CountedAggregation<'a> {
 
     fn assign_groups<'k>(&mut self, keys: impl Iterator<Item = &'k SpanCountKey>) -> TraceqlResult<()> {
         let new_keys: Vec<&SpanCountKey> = keys.filter(|key| !self.groups.contains_key(*key)).collect();
-        if new_keys.is_empty() {
-            return Ok(());
+        for keys in new_keys.chunks(KEYS_PER_TABLE) {
+            let mut groups = vec![None; keys.len()];
+            for (row, group) in self.evaluator.counted_groups(&key_table(keys.iter().copied())?)? {
+                groups[row as usize] = Some(group);
+            }
+            self.groups.extend(keys.iter().copied().cloned().zip(groups));
         }
-        let mut groups = vec![None; new_keys.len()];
-        for (row, group) in self.evaluator.counted_groups(&key_table(new_keys.iter().copied())?)? {
-            groups[row as usize] = Some(group);
-        }
-        self.groups.extend(new_keys.into_iter().cloned().zip(groups));
         Ok(())
     }
 

@@ -15,6 +15,7 @@ pub use metrics::span_metric_metadata;
 use crate::cells::{intervals_of, times_of};
 use crate::counts::SpanCounts;
 use crate::open_ends::MAX_CALL_DELAY_NANOS;
+use eval::source::SourceError;
 use labels::{BUCKET_LABEL, DimensionLabels};
 use metrics::{CountedThing, SPAN_METRICS, SpanMetric};
 use model::labels::METRIC_NAME;
@@ -23,6 +24,12 @@ use sources::CellSource;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use timeline::SampleRange;
+
+/// What one series of one part takes while it is selected: its key and its source, in two maps.
+const SOURCE_BYTES: usize = 256;
+
+/// Charges bytes to a query. An error ends the selection.
+type ChargeBytes<'c> = dyn FnMut(usize) -> Result<(), SourceError> + 'c;
 
 /// A selector of PromQL that can match series of counts.
 pub struct SpanCounterSelector<'m> {
@@ -64,23 +71,33 @@ impl<'m> SpanCounterSelector<'m> {
     /// Returns the matching series that have samples in a range (Unix milliseconds).
     ///
     /// `parts` must have all counts of the [`Self::counted_starts`]. Spans outside of `retained` (nanoseconds) are left out.
-    pub fn select(&self, parts: &[Arc<SpanCounts>], range: TimeRange, retained: TimeRange) -> Vec<CounterFamily> {
+    pub fn select(
+        &self,
+        parts: &[Arc<SpanCounts>],
+        range: TimeRange,
+        retained: TimeRange,
+        charge: &mut ChargeBytes<'_>,
+    ) -> Result<Vec<CounterFamily>, SourceError> {
         let range = SampleRange::new(range);
         let intervals = range.counted_intervals().intersect(intervals_of(retained));
         let (of_spans, of_calls): (Vec<_>, Vec<_>) =
             self.metrics.iter().copied().partition(|metric| metric.counts == CountedThing::Spans);
+        let sets = || parts.iter().flat_map(|counts| counts.sets());
+
         let mut families = Vec::new();
         if !of_spans.is_empty() {
+            charge(sets().map(|set| set.spans.len() * SOURCE_BYTES).sum())?;
             let sources = sources::span_sources(parts, intervals, self.dimensions.attributes);
             let labeled = sources.into_iter().map(|(key, sources)| (self.dimensions.span_labels(&key), sources));
-            families.extend(self.families(&of_spans, labeled, range));
+            families.extend(self.families(&of_spans, labeled, range, charge)?);
         }
         if !of_calls.is_empty() {
+            charge(sets().map(|set| (set.calls.len() + set.ends.count()) * SOURCE_BYTES).sum())?;
             let sources = sources::call_sources(parts, intervals);
             let labeled = sources.into_iter().map(|(key, sources)| (labels::call_labels(&key), sources));
-            families.extend(self.families(&of_calls, labeled, range));
+            families.extend(self.families(&of_calls, labeled, range, charge)?);
         }
-        families
+        Ok(families)
     }
 
     fn families(
@@ -88,16 +105,19 @@ impl<'m> SpanCounterSelector<'m> {
         metrics: &[&'static SpanMetric],
         labeled: impl Iterator<Item = (Labels, Vec<CellSource>)>,
         range: SampleRange,
-    ) -> Vec<CounterFamily> {
+        charge: &mut ChargeBytes<'_>,
+    ) -> Result<Vec<CounterFamily>, SourceError> {
         let label_matchers =
             || self.matchers.iter().filter(|matcher| ![METRIC_NAME, BUCKET_LABEL].contains(&&*matcher.name));
         // Different keys can have equal labels: `200` is a number in one span, and a text in another.
         let mut matching: BTreeMap<Labels, Vec<CellSource>> = BTreeMap::new();
         for (labels, sources) in labeled {
             if label_matchers().all(|matcher| matcher.matches(labels.value(&matcher.name))) {
+                charge(labels.packed().len())?;
                 matching.entry(labels).or_default().extend(sources);
             }
         }
+
         let mut families = Vec::new();
         for metric in metrics {
             let mut bounds: Vec<(usize, String)> = metric.bound_labels().into_iter().enumerate().collect();
@@ -105,10 +125,13 @@ impl<'m> SpanCounterSelector<'m> {
             let bounds: Arc<[(usize, String)]> = bounds.into();
             for (labels, sources) in &matching {
                 let sources = sources.iter().filter(|source| source.is_of(metric.counts)).cloned().collect();
-                families.extend(CounterFamily::new(metric, labels, bounds.clone(), sources, range));
+                if let Some(family) = CounterFamily::new(metric, labels, bounds.clone(), sources, range) {
+                    charge(family.memory_bytes())?;
+                    families.push(family);
+                }
             }
         }
-        families
+        Ok(families)
     }
 }
 

@@ -67,7 +67,10 @@ impl CountSet {
         let dimension_bytes = |dimension: &DimensionValue| size_of::<DimensionValue>() + dimension.value.len();
         let key_bytes = |key: &SpanCountKey| key.name.len() + key.dimensions.iter().map(dimension_bytes).sum::<usize>();
         let spans: usize = self.spans.iter().map(|series| series_bytes(series) + key_bytes(&series.key)).sum();
-        let calls: usize = self.calls.iter().map(|series| series_bytes(series) + series.key.server.name.len()).sum();
+        let call_bytes = |CallCountKey { client, server, .. }: &CallCountKey| {
+            server.name.len() + client.namespace.iter().chain(&server.namespace).map(|name| name.len()).sum::<usize>()
+        };
+        let calls: usize = self.calls.iter().map(|series| series_bytes(series) + call_bytes(&series.key)).sum();
         spans + calls + self.ends.count() * size_of::<CallerEnd>()
     }
 }

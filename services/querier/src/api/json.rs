@@ -1,7 +1,7 @@
 //! Writes JSON directly into a buffer, because responses can have millions of points.
 
 use eval::histogram::buckets::HistogramBucket;
-use model::{Histogram, Labels};
+use model::{Histogram, Labels, MemoryError, QueryMemory};
 use std::fmt::Write;
 
 /// Writes any text as a JSON string.
@@ -106,6 +106,24 @@ pub fn write_list<T>(out: &mut String, all: impl IntoIterator<Item = T>, mut wri
         write(out, item);
     }
     out.push(']');
+}
+
+/// Like [`write_list`], for a list whose size only the stored rows bound. Charges each item when it is written.
+pub fn write_charged_list<T>(
+    out: &mut String,
+    memory: &QueryMemory,
+    all: impl IntoIterator<Item = T>,
+    mut write: impl FnMut(&mut String, T),
+) -> Result<(), MemoryError> {
+    out.push('[');
+    for (at, item) in all.into_iter().enumerate() {
+        let start = out.len();
+        out.extend((at > 0).then_some(','));
+        write(out, item);
+        memory.charge((out.len() - start) as u64)?;
+    }
+    out.push(']');
+    Ok(())
 }
 
 /// Writes Unix milliseconds as seconds, like Prometheus: with three decimals unless they are zero.

@@ -277,7 +277,7 @@ async fn metadata(request: PrometheusRequest) -> Response {
                     }
                     json::write_string(&mut out, family);
                     out.push(':');
-                    json::write_list(&mut out, entries.iter().take(each), |out, entry| {
+                    json::write_charged_list(&mut out, &context.memory, entries.iter().take(each), |out, entry| {
                         for (name, text) in
                             [("{\"type\":", &entry.kind), (",\"help\":", &entry.help), (",\"unit\":", &entry.unit)]
                         {
@@ -285,7 +285,7 @@ async fn metadata(request: PrometheusRequest) -> Response {
                             json::write_string(out, text);
                         }
                         out.push('}');
-                    });
+                    })?;
                 }
                 out.push('}');
                 Ok((out, QueryAnnotations::default()))
@@ -307,7 +307,7 @@ async fn exemplars(request: PrometheusRequest) -> Response {
                 for matchers in &selectors {
                     all.extend(context.metrics.exemplars(matchers, range)?);
                 }
-                json::write_list(&mut out, &all, |out, (labels, exemplars)| {
+                json::write_charged_list(&mut out, &context.memory, &all, |out, (labels, exemplars)| {
                     out.push_str("{\"seriesLabels\":");
                     json::write_labels(out, labels);
                     out.push_str(",\"exemplars\":");
@@ -321,7 +321,7 @@ async fn exemplars(request: PrometheusRequest) -> Response {
                         out.push('}');
                     });
                     out.push('}');
-                });
+                })?;
                 Ok((out, QueryAnnotations::default()))
             })
             .await

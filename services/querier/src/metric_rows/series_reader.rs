@@ -11,7 +11,7 @@ use crate::metric_rows::series_pushdown;
 use crate::metric_rows::time_slices::SlicePlanner;
 use crate::rows::signal_reader::{LabelValues, SignalReader};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
-use crate::span_series::SpanCounterReader;
+use crate::span_series::{ChargedFamilies, SpanCounterReader};
 use delete_filter::HiddenRows;
 use eval::source::{PushdownPlan, SelectHints, SeriesIter, SeriesSource, SourceError};
 use metrics::MetricPartReader;
@@ -60,15 +60,19 @@ impl SeriesReader {
 
     /// Returns the matching series of spans. A metric that the tenant pushes itself in the range has none, because
     /// the same spans would count twice.
-    fn span_families(&self, matchers: &[Matcher], range: TimeRange) -> Result<Vec<CounterFamily>, QueryError> {
-        let Some(spans) = &self.spans else { return Ok(Vec::new()) };
-        let Some(mut selector) = spans.selector(matchers, range)? else { return Ok(Vec::new()) };
+    fn span_families(&self, matchers: &[Matcher], range: TimeRange) -> Result<ChargedFamilies, QueryError> {
+        let Some(spans) = &self.spans else { return Ok(ChargedFamilies::default()) };
+        let Some(mut selector) = spans.selector(matchers, range)? else { return Ok(ChargedFamilies::default()) };
         let names = Matcher::new(METRIC_NAME, MatchOp::Regex, selector.metric_names().join("|"));
         let names = names.map_err(|error| QueryError::new(Reason::Internal, error.to_string()))?;
         for pushed in self.without_span_series().label_values(METRIC_NAME, &[names], range)? {
             selector.remove_metric(&pushed);
         }
         spans.families(&selector, range)
+    }
+
+    fn listed_span_families(&self, matchers: &[Matcher], range: TimeRange) -> Result<ChargedFamilies, QueryError> {
+        self.span_families(matchers, self.spans.as_ref().map_or(range, |spans| spans.listed_range(range)))
     }
 
     /// See [`ClosedRange::source_names`].
@@ -128,9 +132,12 @@ impl SeriesReader {
             snapshot.hidden.remove_exemplars(labels, exemplars);
             !exemplars.is_empty()
         });
-        all.extend(of_spans.iter().flat_map(CounterFamily::exemplars));
-        let sizes = all.iter().map(|(labels, of)| labels.packed().len() + of.len() * size_of::<Exemplar>());
-        self.rows.budget.hold(sizes.sum())?;
+
+        self.rows.budget.hold(exemplar_bytes(&all))?;
+        for exemplars in of_spans.iter().map(CounterFamily::exemplars) {
+            self.rows.budget.hold(exemplar_bytes(&exemplars))?;
+            all.extend(exemplars);
+        }
         all.values_mut().for_each(|exemplars| exemplars.sort_by_key(|e| e.time));
         Ok(all)
     }
@@ -241,8 +248,22 @@ impl SignalReader for SeriesReader {
     }
 
     fn computed_series(&self, matchers: &[Matcher], range: TimeRange) -> Result<Vec<Labels>, QueryError> {
-        let range = self.spans.as_ref().map_or(range, |spans| spans.listed_range(range));
-        Ok(self.span_families(matchers, range)?.iter().flat_map(CounterFamily::label_sets).collect())
+        let families = self.listed_span_families(matchers, range)?;
+        self.rows.budget.hold(families.iter().map(CounterFamily::label_set_bytes).sum())?;
+        Ok(families.iter().flat_map(CounterFamily::label_sets).collect())
+    }
+
+    fn add_computed_values(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+        values: &mut LabelValues<'_>,
+    ) -> Result<(), QueryError> {
+        let families = self.listed_span_families(matchers, range)?;
+        families
+            .iter()
+            .flat_map(CounterFamily::distinct_labels)
+            .try_for_each(|(name, value)| values.add_label(name, value))
     }
 }
 
@@ -317,6 +338,11 @@ impl SeriesSource for SeriesReader {
         // Whether pushed series replace those of spans depends on the whole range.
         Ok((end == range.max || !self.may_have_span_series(matchers, range)?).then_some(end))
     }
+}
+
+fn exemplar_bytes(all: &BTreeMap<Labels, Vec<Exemplar>>) -> usize {
+    let exemplars = all.values().flatten().map(|exemplar| size_of_val(exemplar) + exemplar.labels.packed().len());
+    all.keys().map(|labels| labels.packed().len()).chain(exemplars).sum()
 }
 
 /// Removes hidden samples from series.

@@ -52,9 +52,20 @@ pub trait SignalReader: Clone + Send + Sync + 'static {
         visit: &mut dyn FnMut(&Labels),
     ) -> Result<(), QueryError>;
 
-    /// Returns the matching label sets of series that are not stored, but computed from another signal.
+    /// Returns the matching label sets of series that are not stored, but computed from another signal. It charges
+    /// them before it builds them.
     fn computed_series(&self, _matchers: &[Matcher], _range: TimeRange) -> Result<Vec<Labels>, QueryError> {
         Ok(Vec::new())
+    }
+
+    /// Adds the values that a label has in the [`Self::computed_series`].
+    fn add_computed_values(
+        &self,
+        _matchers: &[Matcher],
+        _range: TimeRange,
+        _values: &mut LabelValues<'_>,
+    ) -> Result<(), QueryError> {
+        Ok(())
     }
 
     /// Visits objects in order. The next few are opened concurrently.
@@ -82,11 +93,14 @@ pub trait SignalReader: Clone + Send + Sync + 'static {
 
     /// Returns the label sets that have rows within the range.
     fn series(&self, matchers: &[Matcher], range: TimeRange) -> Result<HashSet<Labels>, QueryError> {
+        let mut all = self.stored_series(matchers, range)?;
+        all.extend(self.computed_series(matchers, range)?);
+        Ok(all)
+    }
+
+    /// Like [`Self::series`], without the computed ones.
+    fn stored_series(&self, matchers: &[Matcher], range: TimeRange) -> Result<HashSet<Labels>, QueryError> {
         let tenant_rows = self.rows();
-        let computed = self.computed_series(matchers, range)?;
-        tenant_rows
-            .budget
-            .hold(computed.iter().map(|labels| labels.packed().len() + LABEL_SET_OVERHEAD_BYTES).sum())?;
         let range = tenant_rows.retention.clip(range);
         let snapshot = tenant_rows.snapshot(&tenant_rows.head_query(SelectKind::Series, matchers, range))?;
         let mut all = HashSet::new();
@@ -108,14 +122,24 @@ pub trait SignalReader: Clone + Send + Sync + 'static {
             // Only their rows show whether a delete request hides them completely.
             self.visit_visible_series(matchers, range, &mut |labels| visible.extend(doubtful.take(labels)))?;
         }
-        visible.extend(computed);
         Ok(visible)
     }
 
     /// Returns the sorted values of a label. An empty `label` returns the names of all labels.
     fn label_values(&self, label: &str, matchers: &[Matcher], range: TimeRange) -> Result<Vec<Box<str>>, QueryError> {
+        let mut values = self.stored_values(label, matchers, range)?;
+        self.add_computed_values(matchers, range, &mut values)?;
+        Ok(values.into_sorted())
+    }
+
+    /// Returns the values that a label has in the [`Self::stored_series`].
+    fn stored_values<'r>(
+        &'r self,
+        label: &'r str,
+        matchers: &[Matcher],
+        range: TimeRange,
+    ) -> Result<LabelValues<'r>, QueryError> {
         let tenant_rows = self.rows();
-        let computed = self.computed_series(matchers, range)?;
         let range = tenant_rows.retention.clip(range);
         let query = tenant_rows.head_query(SelectKind::LabelValues, matchers, range);
         let mut snapshot = tenant_rows.snapshot(&HeadQuery { argument: label.as_bytes(), ..query })?;
@@ -132,14 +156,13 @@ pub trait SignalReader: Clone + Send + Sync + 'static {
         // With hidden rows, values may belong to series that are completely hidden.
         if has_old_leader || !snapshot.hidden.is_empty() {
             values.values.clear();
-            self.series(matchers, range)?.iter().try_for_each(|labels| values.add_from_labels(labels.into()))?;
+            self.stored_series(matchers, range)?.iter().try_for_each(|labels| values.add_from_labels(labels.into()))?;
         } else {
             self.visit_objects(&snapshot.objects, |name, object| {
                 Self::add_object_values(name, object, matchers, range, &mut values)
             })?;
         }
-        computed.iter().try_for_each(|labels| values.add_from_labels(labels.into()))?;
-        Ok(values.into_sorted())
+        Ok(values)
     }
 }
 
@@ -158,6 +181,14 @@ impl LabelValues<'_> {
             Some(value) => self.add_value(value),
             None if self.label.is_empty() => labels.iter().try_for_each(|(name, _)| self.add_value(name)),
             None => Ok(()),
+        }
+    }
+
+    pub fn add_label(&mut self, name: &str, value: &str) -> Result<(), QueryError> {
+        match self.label {
+            "" => self.add_value(name),
+            label if label == name => self.add_value(value),
+            _ => Ok(()),
         }
     }
 

@@ -2,11 +2,13 @@
 
 use super::part_counts::{LoadedSpanCounts, load_span_counts};
 use crate::error::QueryError;
+use crate::read_control::read_budget::MemoryCharge;
 use crate::rows::tenant_rows::TenantScope;
 use crate::trace_rows::trace_reader::TraceReader;
 use eval::source::{SeriesIter, SourceError};
 use model::{Matcher, SeriesSamples, TimeRange};
 use span_metrics::{CounterFamily, SpanCounterSelector};
+use std::ops::Deref;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Lists of series and labels are often requested without a range, and must not read all counts that there are.
@@ -14,6 +16,21 @@ const MAX_LISTED_MILLIS: i64 = 7 * 86_400_000;
 
 /// Counts that have all spans which start in a range.
 type CountsOfRange = (TimeRange, Arc<LoadedSpanCounts>);
+
+/// Selected series. They are charged to the query until this is dropped.
+#[derive(Default)]
+pub struct ChargedFamilies {
+    families: Vec<CounterFamily>,
+    _charge: Option<MemoryCharge>,
+}
+
+impl Deref for ChargedFamilies {
+    type Target = [CounterFamily];
+
+    fn deref(&self) -> &[CounterFamily] {
+        &self.families
+    }
+}
 
 /// Reads block. Cheap to clone.
 #[derive(Clone)]
@@ -48,21 +65,23 @@ impl SpanCounterReader {
         &self,
         selector: &SpanCounterSelector<'_>,
         range: TimeRange,
-    ) -> Result<Vec<CounterFamily>, QueryError> {
+    ) -> Result<ChargedFamilies, QueryError> {
         let rows = self.traces.rows();
+        let mut charge = rows.budget.charge();
         let families = selector.select(
             &self.counts(selector, range)?.counts,
             self.until_now(range),
             rows.retention.clip(TimeRange::ALL),
-        );
-        rows.budget.hold(families.iter().map(CounterFamily::memory_bytes).sum())?;
-        Ok(families)
+            &mut |bytes| Ok(rows.budget.check().and_then(|()| charge.add(bytes))?),
+        )?;
+        Ok(ChargedFamilies { families, _charge: Some(charge) })
     }
 
     /// Computes the samples of one family at a time.
-    pub fn samples(&self, families: Vec<CounterFamily>) -> SeriesIter<'static> {
+    pub fn samples(&self, families: ChargedFamilies) -> SeriesIter<'static> {
         let mut charge = self.traces.rows().budget.charge();
-        Box::new(families.into_iter().flat_map(move |family| -> Vec<Result<SeriesSamples, SourceError>> {
+        Box::new((0..families.len()).flat_map(move |position| -> Vec<Result<SeriesSamples, SourceError>> {
+            let family = &families[position];
             match charge.budget().check().and_then(|()| charge.resize(family.sample_bytes())) {
                 Ok(()) => family.series().into_iter().map(Ok).collect(),
                 Err(error) => vec![Err(error.into())],

@@ -2,12 +2,14 @@
 
 use super::*;
 use crate::metric_rows::series_reader::SeriesReader;
+use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::TenantScope;
 use crate::span_series::run_metrics_query;
 use crate::trace_rows::TraceRows;
-use model::Reason;
+use model::{ByteSize, Reason};
 use spans::SpanKind;
 use spans::fixture::{PlainSpan, encode_request};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tenancy::RetentionSettings;
 use traceql::TraceqlBody;
@@ -136,4 +138,22 @@ fn traceql_reads_only_the_rows_that_counts_cannot_answer() {
     ] {
         assert_eq!(traceql_values(&world, query, steps), (values, rows), "{query}");
     }
+}
+
+#[test]
+fn label_values_do_not_build_the_series_of_spans() {
+    let world = TestWorld::new(Signal::Traces, 1);
+    let span = |id: u64| PlainSpan::new(7, id, 0, &format!("{id:01000}")).in_service("web").at(SECOND, 1);
+    let body = encode_request(&Vec::from_iter((1..=100).map(span)));
+    let times = TimeRange::new(SECOND, SECOND);
+    world.append(0, &batch_header(BodyFormat::Opaque(Signal::Traces), 100, &body, times, Vec::new()), &body);
+    let all = reader_at(&world, 60_000).series(&[], TimeRange::ALL).expect("series");
+
+    let budget = ReadBudget::new(ByteSize::mib(1), ByteSize(u64::MAX), Arc::new(|| false));
+    let reader = SeriesReader::new(TenantScope { now_ms: 60_000, budget, ..world.scope() });
+    for label in ["service", "span_name", "le", "__name__", "other"] {
+        let want = BTreeSet::from_iter(all.iter().filter_map(|labels| labels.get(label)).map(Box::from));
+        assert_eq!(reader.label_values(label, &[], TimeRange::ALL), Ok(Vec::from_iter(want)), "{label}");
+    }
+    assert_eq!(reader.series(&[], TimeRange::ALL).map_err(|error| error.reason), Err(Reason::Unprocessable));
 }

@@ -7,13 +7,17 @@ use super::timeline::{SampleRange, day_of};
 use crate::cells::CountCell;
 use crate::weight::WEIGHT_UNITS_PER_SPAN;
 use model::labels::METRIC_NAME;
-use model::{Exemplar, Labels, SeriesSamples, SharedTimes, TimeRange};
+use model::{Exemplar, Labels, LabelsBuilder, SeriesSamples, SharedTimes, TimeRange};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// The name of the metric, the bucket, and the place of a label set in a list.
+const ADDED_LABEL_BYTES: usize = 128;
 
 /// The selected series of one metric that differ only in their bucket. It has no samples until they are requested.
 pub struct CounterFamily {
     metric: &'static SpanMetric,
+    /// Without the name and the bucket, so that all metrics share them.
     labels: Labels,
     /// For each series, its bucket and the value of `le`.
     bounds: Arc<[(usize, String)]>,
@@ -35,24 +39,36 @@ impl CounterFamily {
         counted.sort_unstable();
         let sampled = range.sampled_intervals(&counted);
         let has_samples = !sampled.is_empty() && !bounds.is_empty();
-        has_samples.then(|| CounterFamily {
-            metric,
-            labels: labels.with(METRIC_NAME, metric.name),
-            bounds,
-            sources,
-            range,
-            sampled,
-        })
+        has_samples.then(|| CounterFamily { metric, labels: labels.clone(), bounds, sources, range, sampled })
     }
 
     pub fn label_sets(&self) -> impl Iterator<Item = Labels> {
-        self.bounds.iter().map(|(_, bound)| self.labels.with(BUCKET_LABEL, bound))
+        let mut labels = self.named_labels();
+        self.bounds.iter().map(move |(_, bound)| labels.set(BUCKET_LABEL, bound).build())
     }
 
-    /// Returns the memory of the family without its samples.
-    pub fn memory_bytes(&self) -> usize {
+    fn named_labels(&self) -> LabelsBuilder {
+        let mut labels = LabelsBuilder::from(&self.labels);
+        labels.set(METRIC_NAME, self.metric.name);
+        labels
+    }
+
+    /// Returns each label that occurs in [`Self::label_sets`] once, without building them.
+    pub fn distinct_labels(&self) -> impl Iterator<Item = (&str, &str)> {
+        let bounds = self.bounds.iter().filter(|(_, bound)| !bound.is_empty());
+        let buckets = bounds.map(|(_, bound)| (BUCKET_LABEL, bound.as_str()));
+        self.labels.iter().chain([(METRIC_NAME, self.metric.name)]).chain(buckets)
+    }
+
+    /// Returns about the memory that [`Self::label_sets`] need together.
+    pub fn label_set_bytes(&self) -> usize {
+        self.bounds.len() * (self.labels.packed().len() + ADDED_LABEL_BYTES)
+    }
+
+    /// Returns the memory of the family without its labels and samples.
+    pub(super) fn memory_bytes(&self) -> usize {
         let lists = size_of_val(&self.sources[..]) + size_of_val(&self.sampled[..]);
-        size_of::<CounterFamily>() + self.labels.packed().len() + lists
+        size_of::<CounterFamily>() + lists
     }
 
     /// Returns about the memory that [`Self::series`] needs.
@@ -135,7 +151,7 @@ impl CounterFamily {
             {
                 let ids = [("trace_id", span.trace_id.to_string()), ("span_id", span.span_id.to_string())];
                 let exemplar = Exemplar { labels: Labels::from_pairs(ids), value: span.nanos as f64 / 1e9, time };
-                all.entry(self.labels.with(BUCKET_LABEL, bound)).or_default().push(exemplar);
+                all.entry(self.named_labels().set(BUCKET_LABEL, bound).build()).or_default().push(exemplar);
             }
         }
         all

@@ -51,7 +51,7 @@ impl CountedParts {
         let Some(selector) = SpanCounterSelector::new(matchers, &DIMENSIONS) else { return Vec::new() };
         let mut parts = self.0.clone();
         parts.retain(|counts| counts.time_range().overlaps(selector.counted_starts(range)));
-        selector.select(&parts, range, TimeRange::ALL)
+        selector.select(&parts, range, TimeRange::ALL, &mut |_| Ok(())).expect("no limit")
     }
 
     /// Returns all series with their samples between two seconds.

@@ -1,6 +1,7 @@
 //! The labels and fields of log lines, for Logs Drilldown.
 
 use crate::api::json;
+use crate::api::label_counts::count_series_by_value;
 use crate::api::loki::request::{
     DataWithWarnings, LokiRequest, check_query_range, failure, parse_logql, parse_selector, query_options,
     rows_for_entries,
@@ -14,7 +15,7 @@ use axum::response::Response;
 use eval::source::LogDirection;
 use logql::detected_fields::{self, DetectedField};
 use model::TimeRange;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 /// The default number of newest lines to inspect, and of fields or values to return.
@@ -36,19 +37,15 @@ async fn answer_labels(request: &LokiRequest) -> Result<DataWithWarnings, QueryE
     let selectors: Vec<_> = request.params.get("query").map(parse_selector).transpose()?.into_iter().collect();
     request
         .run_query(move |context| {
-            let mut values: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-            for labels in context.logs.matching_series(&selectors, TimeRange::new(start, end))? {
-                for (name, value) in &labels {
-                    values.entry(name.to_owned()).or_default().insert(value.to_owned());
-                }
-            }
+            let streams = context.logs.matching_series(&selectors, TimeRange::new(start, end))?;
+            let values = count_series_by_value(&streams, |_| true, &context.budget)?;
             let mut out = String::from("{\"detectedLabels\":");
-            json::write_list(&mut out, &values, |out, (name, values)| {
+            json::write_charged_list(&mut out, &context.memory, &values, |out, (name, values)| {
                 out.push_str("{\"label\":");
                 json::write_string(out, name);
                 // Writing to a string cannot fail.
                 let _ = write!(out, ",\"cardinality\":{}}}", values.len());
-            });
+            })?;
             out.push('}');
             Ok(out)
         })
@@ -58,7 +55,10 @@ async fn answer_labels(request: &LokiRequest) -> Result<DataWithWarnings, QueryE
 /// Finds the fields of the newest lines and writes them with `write`, which also gets the maximum number to write.
 async fn answer_with_fields(
     request: &LokiRequest,
-    write: impl FnOnce(&BTreeMap<String, DetectedField>, usize) -> String + Clone + Send + 'static,
+    write: impl FnOnce(&QueryContext, &BTreeMap<String, DetectedField>, usize) -> Result<String, QueryError>
+    + Clone
+    + Send
+    + 'static,
 ) -> Result<DataWithWarnings, QueryError> {
     let (start, end) = request.time_range()?;
     let expr = parse_logql(request.params.get("query").unwrap_or(""))?;
@@ -81,15 +81,15 @@ async fn answer_with_fields(
             if add_levels {
                 detected_levels::add_to_entries(&mut found, &context.limits.discover);
             }
-            Ok(write(&detected_fields::detect_fields(&found, &options)?, limit))
+            write(context, &detected_fields::detect_fields(&found, &options)?, limit)
         })
         .await
 }
 
 pub async fn fields(request: LokiRequest) -> Response {
-    let result = answer_with_fields(&request, |fields, limit| {
+    let result = answer_with_fields(&request, |context, fields, limit| {
         let mut out = String::from("{\"fields\":");
-        json::write_list(&mut out, fields.iter().take(limit), |out, (name, field)| {
+        json::write_charged_list(&mut out, &context.memory, fields.iter().take(limit), |out, (name, field)| {
             out.push_str("{\"label\":");
             json::write_string(out, name);
             let _ = write!(out, ",\"type\":\"{}\",\"cardinality\":{}", field.kind.name(), field.values.len());
@@ -103,21 +103,26 @@ pub async fn fields(request: LokiRequest) -> Response {
                 json::write_strings(out, field.json_path.iter().map(String::as_str));
             }
             out.push('}');
-        });
+        })?;
         let _ = write!(out, ",\"limit\":{limit}}}");
-        out
+        Ok(out)
     });
     respond_bare(result.await)
 }
 
 pub async fn values(request: LokiRequest) -> Response {
     let name = request.path_name.clone();
-    let result = answer_with_fields(&request, move |fields, limit| {
+    let result = answer_with_fields(&request, move |context, fields, limit| {
         let mut out = String::from("{\"values\":");
         let values = fields.get(&name).into_iter().flat_map(|field| &field.values);
-        json::write_strings(&mut out, values.take(limit).map(String::as_str));
+        json::write_charged_list(
+            &mut out,
+            &context.memory,
+            values.take(limit).map(String::as_str),
+            json::write_string,
+        )?;
         let _ = write!(out, ",\"limit\":{limit}}}");
-        out
+        Ok(out)
     });
     respond_bare(result.await)
 }

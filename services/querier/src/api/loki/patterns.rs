@@ -25,7 +25,7 @@ async fn answer_patterns(request: &LokiRequest) -> Result<DataWithWarnings, Quer
             let rows = rows_for(context, &expr);
             let found = logql::mine_patterns(&rows, &expr, (start, end), step, &query_options(context))?;
             let mut out = String::new();
-            json::write_list(&mut out, &found, |out, template| {
+            json::write_charged_list(&mut out, &context.memory, &found, |out, template| {
                 out.push_str("{\"pattern\":");
                 json::write_string(out, &template.text());
                 out.push_str(",\"samples\":");
@@ -34,7 +34,7 @@ async fn answer_patterns(request: &LokiRequest) -> Result<DataWithWarnings, Quer
                     let _ = write!(out, "[{},{lines}]", time / 1_000_000_000);
                 });
                 out.push('}');
-            });
+            })?;
             Ok(out)
         })
         .await

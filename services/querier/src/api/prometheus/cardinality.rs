@@ -1,10 +1,12 @@
 //! The number of series and label values per label, with Mimir's cardinality API.
 
 use crate::api::json;
+use crate::api::label_counts::count_series_by_value;
 use crate::api::prometheus::request::PrometheusRequest;
 use crate::api::prometheus_json;
 use crate::api::request_params::RequestParams;
 use crate::error::QueryError;
+use crate::execution::query_context::QueryContext;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use eval::value::QueryAnnotations;
@@ -61,36 +63,24 @@ fn check_method(params: &RequestParams) -> Result<(), QueryError> {
 async fn answer_from_recent_series(
     request: &PrometheusRequest,
     matchers: Vec<Matcher>,
-    write: impl FnOnce(&HashSet<Labels>) -> String + Clone + Send + 'static,
+    write: impl FnOnce(&QueryContext, &HashSet<Labels>) -> Result<String, QueryError> + Clone + Send + 'static,
 ) -> Result<(String, QueryAnnotations), QueryError> {
     let now = unix_millis();
     request
         .run_query(move |context| {
             let range = TimeRange::new(now.saturating_sub(ACTIVE_WINDOW_MS), i64::MAX);
             let found = context.metrics.without_span_series().series(&matchers, range)?;
-            Ok((write(&found), QueryAnnotations::default()))
+            Ok((write(context, &found)?, QueryAnnotations::default()))
         })
         .await
-}
-
-/// Counts the series of each value of each wanted label.
-fn count_series_by_value(
-    found: &HashSet<Labels>,
-    wanted: impl Fn(&str) -> bool,
-) -> BTreeMap<&str, BTreeMap<&str, u64>> {
-    let mut counts: BTreeMap<&str, BTreeMap<&str, u64>> = BTreeMap::new();
-    for (name, value) in found.iter().flatten().filter(|(name, _)| wanted(name)) {
-        *counts.entry(name).or_default().entry(value).or_default() += 1;
-    }
-    counts
 }
 
 pub async fn label_names(request: PrometheusRequest) -> Response {
     let result = async {
         check_method(&request.params)?;
         let limit = parse_cardinality_limit(&request.params)?;
-        answer_from_recent_series(&request, parse_selector_param(&request.params)?, move |found| {
-            let counts = count_series_by_value(found, |_| true);
+        answer_from_recent_series(&request, parse_selector_param(&request.params)?, move |context, found| {
+            let counts = count_series_by_value(found, |_| true, &context.budget)?;
             let total: usize = counts.values().map(BTreeMap::len).sum();
             let mut sorted: Vec<(&str, usize)> = counts.iter().map(|(name, values)| (*name, values.len())).collect();
             sorted.sort_by_key(|(name, values)| (Reverse(*values), *name));
@@ -102,7 +92,7 @@ pub async fn label_names(request: PrometheusRequest) -> Response {
                 out.push_str(&format!(",\"label_values_count\":{values}}}"));
             });
             out.push('}');
-            out
+            Ok(out)
         })
         .await
     };
@@ -117,10 +107,11 @@ pub async fn label_values(request: PrometheusRequest) -> Response {
         if wanted.is_empty() {
             return Err(QueryError::bad_input("'label_names[]' param is required"));
         }
-        answer_from_recent_series(&request, parse_selector_param(&request.params)?, move |found| {
-            let counts = count_series_by_value(found, |name| wanted.iter().any(|w| w == name));
+        answer_from_recent_series(&request, parse_selector_param(&request.params)?, move |context, found| {
+            let names: HashSet<&str> = wanted.iter().map(String::as_str).collect();
+            let counts = count_series_by_value(found, |name| names.contains(name), &context.budget)?;
             let mut out = format!("{{\"series_count_total\":{},\"labels\":", found.len());
-            json::write_list(&mut out, &wanted, |out, name| {
+            json::write_charged_list(&mut out, &context.memory, &wanted, |out, name| {
                 let none = BTreeMap::new();
                 let values = counts.get(name.as_str()).unwrap_or(&none);
                 out.push_str("{\"label_name\":");
@@ -136,9 +127,9 @@ pub async fn label_values(request: PrometheusRequest) -> Response {
                     out.push_str(&format!(",\"series_count\":{series}}}"));
                 });
                 out.push('}');
-            });
+            })?;
             out.push('}');
-            out
+            Ok(out)
         })
         .await
     };
@@ -148,13 +139,13 @@ pub async fn label_values(request: PrometheusRequest) -> Response {
 pub async fn active_series(request: PrometheusRequest) -> Response {
     let result = async {
         request.params.get_required("selector")?;
-        answer_from_recent_series(&request, parse_selector_param(&request.params)?, |found| {
+        answer_from_recent_series(&request, parse_selector_param(&request.params)?, |context, found| {
             let mut sorted: Vec<&Labels> = found.iter().collect();
             sorted.sort();
             let mut out = String::from("{\"data\":");
-            json::write_list(&mut out, sorted, json::write_labels);
+            json::write_charged_list(&mut out, &context.memory, sorted, json::write_labels)?;
             out.push('}');
-            out
+            Ok(out)
         })
         .await
     };

@@ -16,6 +16,7 @@ pub async fn labels(request: PrometheusRequest) -> Response {
         request
             .run_query(move |context| {
                 let names = context.metrics.label_values("", &selectors, range)?;
+                context.reserve_answer(names.iter().map(|name| answer_size::text_bytes(name)).sum())?;
                 Ok(write_limited_list(names.iter().map(|name| &**name), limit))
             })
             .await

@@ -3,6 +3,7 @@
 use crate::api::api_request::ApiRequest;
 use crate::api::dialect::PROMETHEUS_API;
 use crate::api::json;
+use crate::api::label_counts::{LabelCounts, count_series_by_value};
 use crate::api::prometheus::request::{PrometheusRequest, parse_limit, respond};
 use crate::api::prometheus_json;
 use crate::api::request_params::parse_metadata_range;
@@ -11,11 +12,11 @@ use crate::federation::combined_limits::combine_limits;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use eval::value::QueryAnnotations;
-use model::TimeRange;
 use model::clock::unix_millis;
+use model::labels::METRIC_NAME;
+use model::{QueryMemory, TimeRange};
 use serde_json::json;
-use std::cmp::Reverse;
-use std::collections::{HashMap, HashSet};
+use std::cmp::Ordering;
 
 /// The default number of entries in each list.
 const DEFAULT_LIMIT: usize = 10;
@@ -68,32 +69,15 @@ pub async fn tsdb(request: PrometheusRequest) -> Response {
         }
         request.run_query(move |context| {
             let found = context.metrics.without_span_series().matching_series(&[], range)?;
-            let mut names: HashMap<&str, u64> = HashMap::new();
-            let mut pairs: HashMap<String, u64> = HashMap::new();
-            let mut values: HashMap<&str, HashSet<&str>> = HashMap::new();
-            for labels in &found {
-                *names.entry(labels.metric_name()).or_default() += 1;
-                for (name, value) in labels {
-                    *pairs.entry(format!("{name}={value}")).or_default() += 1;
-                    values.entry(name).or_default().insert(value);
-                }
-            }
-            let by_label = values.iter().map(|(name, values)| ((*name).to_owned(), values.len() as u64));
-            let bytes = |values: &HashSet<&str>| values.iter().map(|value| value.len() as u64).sum::<u64>();
-            let memory = values.iter().map(|(name, values)| ((*name).to_owned(), bytes(values)));
-            let names = names.into_iter().filter(|(name, _)| !name.is_empty());
-            let names = names.map(|(name, count)| (name.to_owned(), count));
+            let counts = count_series_by_value(&found, |_| true, &context.budget)?;
             let series = found.len();
-            let label_pairs = pairs.len();
+            let label_pairs: usize = counts.values().map(|values| values.len()).sum();
             let min = range.min;
             let max = range.max.min(unix_millis());
             let mut out = format!(
                 "{{\"headStats\":{{\"numSeries\":{series},\"numLabelPairs\":{label_pairs},\"minTime\":{min},\"maxTime\":{max}}}"
             );
-            write_largest(&mut out, "seriesCountByMetricName", names, limit);
-            write_largest(&mut out, "labelValueCountByLabelName", by_label, limit);
-            write_largest(&mut out, "memoryInBytesByLabelName", memory, limit);
-            write_largest(&mut out, "seriesCountByLabelValuePair", pairs.into_iter(), limit);
+            write_rankings(&mut out, &context.memory, &counts, limit)?;
             out.push('}');
             Ok((out, QueryAnnotations::default()))
         })
@@ -102,13 +86,40 @@ pub async fn tsdb(request: PrometheusRequest) -> Response {
     respond(result.await)
 }
 
-fn write_largest(out: &mut String, title: &str, counts: impl Iterator<Item = (String, u64)>, limit: usize) {
-    let mut sorted: Vec<(String, u64)> = counts.collect();
-    sorted.sort_by(|a, b| Reverse(a.1).cmp(&Reverse(b.1)).then_with(|| a.0.cmp(&b.0)));
-    out.push_str(&format!(",\"{title}\":"));
-    json::write_list(out, sorted.iter().take(limit), |out, (name, count)| {
-        out.push_str("{\"name\":");
-        json::write_string(out, name);
-        out.push_str(&format!(",\"value\":{count}}}"));
-    });
+/// A name, the value that follows it after `=`, and a count.
+type RankedName<'l> = (&'l str, Option<&'l str>, u64);
+
+fn write_rankings(
+    out: &mut String,
+    memory: &QueryMemory,
+    counts: &LabelCounts<'_>,
+    limit: usize,
+) -> Result<(), QueryError> {
+    let mut write_largest = |title: &str, mut all: Vec<RankedName<'_>>| {
+        all.sort_unstable_by(|a, b| b.2.cmp(&a.2).then_with(|| compare_texts(a, b)));
+        out.push_str(&format!(",\"{title}\":"));
+        json::write_charged_list(out, memory, all.iter().take(limit), |out, ranked| {
+            out.push_str("{\"name\":");
+            json::write_string(out, &String::from_iter(text_parts(ranked)));
+            out.push_str(&format!(",\"value\":{}}}", ranked.2));
+        })
+    };
+
+    let metrics = counts.get(METRIC_NAME).into_iter().flatten().map(|(name, count)| (*name, None, *count));
+    write_largest("seriesCountByMetricName", metrics.collect())?;
+    let sizes = counts.iter().map(|(name, values)| (*name, None, values.len() as u64));
+    write_largest("labelValueCountByLabelName", sizes.collect())?;
+    let bytes = counts.iter().map(|(name, values)| (*name, None, values.keys().map(|value| value.len() as u64).sum()));
+    write_largest("memoryInBytesByLabelName", bytes.collect())?;
+    let pairs =
+        counts.iter().flat_map(|(name, values)| values.iter().map(|(value, count)| (*name, Some(*value), *count)));
+    Ok(write_largest("seriesCountByLabelValuePair", pairs.collect())?)
+}
+
+fn compare_texts(a: &RankedName<'_>, b: &RankedName<'_>) -> Ordering {
+    if a.0 == b.0 { a.1.cmp(&b.1) } else { text_parts(a).flat_map(str::bytes).cmp(text_parts(b).flat_map(str::bytes)) }
+}
+
+fn text_parts<'l>((name, value, _): &RankedName<'l>) -> impl Iterator<Item = &'l str> {
+    [*name, value.map_or("", |_| "="), value.unwrap_or("")].into_iter()
 }
