@@ -16,7 +16,7 @@ mod versions;
 use self::body::{DashboardBody, DashboardHead};
 use self::history::{DashboardHistory, DashboardSave, SaveCondition, VersionSummary};
 use self::versions::content_hash;
-use crate::documents::ListedDocument;
+use crate::documents::{DocumentDescriptions, ListedDocument};
 use crate::error::WebError;
 use crate::request::WebRequest;
 use axum::Json;
@@ -26,7 +26,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::IntoResponse;
 use catalog::object_name::DASHBOARD_FOLDER;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
 const NO_SUCH_DASHBOARD: WebError = WebError::NotFound("this tenant has no such dashboard");
 
@@ -35,12 +35,12 @@ pub struct DashboardSaveParams {
     message: Option<String>,
 }
 
-pub async fn list_dashboards(request: WebRequest) -> Result<Json<Value>, WebError> {
+pub async fn list_dashboards(request: WebRequest) -> Result<Json<DocumentDescriptions>, WebError> {
     let dashboards = request.readable_documents(DASHBOARD_FOLDER)?;
-    let mut all = dashboards.list(&request.memory, |_, dashboard: DashboardHead| dashboard.title).await?;
-    all.sort_by_cached_key(|dashboard| dashboard.content.to_lowercase());
-    let describe = |ListedDocument { id, updated, content }| json!({ "id": id, "title": content, "updated": updated });
-    Ok(Json(all.into_iter().map(describe).collect()))
+    let describe = |ListedDocument { id, updated, content }: ListedDocument<DashboardHead>| {
+        Some(json!({ "id": id, "title": content.title, "updated": updated }))
+    };
+    dashboards.describe_by_title(&request.memory, describe).await.map(Json)
 }
 
 pub async fn read_dashboard(request: WebRequest, Path(id): Path<String>) -> Result<impl IntoResponse, WebError> {

@@ -26,7 +26,10 @@ struct DismissalChange {
 }
 
 pub async fn list_dismissals(request: WebRequest) -> Result<Json<DismissalTimes>, WebError> {
-    read_dismissals(&request.readable_documents(DISMISSAL_FOLDER)?).await.map(Json)
+    // The document can have megabytes, and a listing charges it before it is read.
+    let all =
+        request.readable_documents(DISMISSAL_FOLDER)?.list(&request.memory, |_, times: DismissalTimes| times).await?;
+    Ok(Json(all.into_iter().flat_map(|document| document.content).collect()))
 }
 
 pub async fn change_dismissal(request: WebRequest, json: Bytes) -> Result<StatusCode, WebError> {

@@ -8,13 +8,18 @@ use model::clock::since_epoch;
 use model::{QueryMemory, TenantId};
 use objects::{ListedObject, ObjectStorage, ObjectStorageError};
 use serde::de::DeserializeOwned;
+use serde_json::Value;
+use serde_json::value::{RawValue, to_raw_value};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
+use tokio::sync::Semaphore;
 
 /// A listing reads all documents.
 const MAX_DOCUMENTS: usize = 200;
 const MAX_TOTAL_BYTES: u64 = 32 << 20;
 const MAX_CONCURRENT_READS: usize = 8;
+/// A listing reads fewer documents at once if they are large.
+const MAX_READING_BYTES: u64 = 2 << 20;
 const MAX_ID_BYTES: usize = 64;
 const MAX_TITLE_CHARS: usize = 200;
 
@@ -31,6 +36,9 @@ pub struct ListedDocument<T> {
     pub updated: u64,
     pub content: T,
 }
+
+/// The items of an answer. As trees they could take twenty times the size of their documents.
+pub type DocumentDescriptions = Vec<Box<RawValue>>;
 
 /// Lets the writes to each folder of each tenant take turns.
 #[derive(Default)]
@@ -107,22 +115,56 @@ impl TenantDocuments {
         Ok(self.store.delete(&self.object_name(id)?).await?)
     }
 
-    /// Returns a summary of each document, and leaves out objects that are not such documents. The documents that are
-    /// being read are charged to `memory`.
+    /// Returns a summary of each document. Summaries are not charged, so they must be small.
     pub async fn list<T: DeserializeOwned, S>(
         &self,
         memory: &QueryMemory,
         summarize: impl Fn(&str, T) -> S,
     ) -> Result<Vec<ListedDocument<S>>, WebError> {
+        let keep = |ListedDocument { id, updated, content }: ListedDocument<T>| {
+            Ok(Some(ListedDocument { content: summarize(&id, content), id, updated }))
+        };
+        self.read_all(memory, keep).await
+    }
+
+    /// Describes the documents for an answer, in the order of the descriptions' `title`, and charges them.
+    pub async fn describe_by_title<T: DeserializeOwned>(
+        &self,
+        memory: &QueryMemory,
+        describe: impl Fn(ListedDocument<T>) -> Option<Value>,
+    ) -> Result<DocumentDescriptions, WebError> {
+        let keep = |document| {
+            let Some(description) = describe(document) else { return Ok(None) };
+            let json = to_raw_value(&description)?;
+            // The answer is a second copy.
+            memory.charge(2 * json.get().len() as u64)?;
+            Ok(Some((description["title"].as_str().map(str::to_lowercase), json)))
+        };
+
+        let mut all = self.read_all(memory, keep).await?;
+        all.sort_by(|a, b| a.0.cmp(&b.0));
+        Ok(all.into_iter().map(|(_, json)| json).collect())
+    }
+
+    /// Leaves out objects that are not such documents. The documents that are being read are charged to `memory`.
+    async fn read_all<T: DeserializeOwned, S>(
+        &self,
+        memory: &QueryMemory,
+        keep: impl Fn(ListedDocument<T>) -> Result<Option<S>, WebError>,
+    ) -> Result<Vec<S>, WebError> {
         let objects = self.store.list(&self.folder_name()).await?;
         let largest_bytes = objects.iter().map(|object| object.bytes).max().unwrap_or(0);
-        memory.charge(largest_bytes * objects.len().min(MAX_CONCURRENT_READS) as u64)?;
-        let summarize = &summarize;
+        let reading_bytes = largest_bytes * objects.len().min(MAX_CONCURRENT_READS) as u64;
+        memory.charge(reading_bytes.min(MAX_READING_BYTES).max(largest_bytes))?;
+
+        let room = &Semaphore::new(MAX_READING_BYTES as usize);
+        let keep = &keep;
         let reads = stream::iter(objects).map(|object| async move {
             let Some(id) = id_of(&object) else { return Ok(None) };
-            let content = decode(&self.read(id).await?.unwrap_or_default()).ok().map(|content| summarize(id, content));
-            let updated = since_epoch(object.modified).as_secs();
-            Ok::<_, WebError>(content.map(|content| ListedDocument { id: id.to_owned(), updated, content }))
+            let _room = room.acquire_many(object.bytes.min(MAX_READING_BYTES) as u32).await;
+            let json = self.read(id).await?.unwrap_or_default();
+            let Ok(content) = decode(&json) else { return Ok(None) };
+            keep(ListedDocument { id: id.to_owned(), updated: since_epoch(object.modified).as_secs(), content })
         });
         Ok(reads.buffered(MAX_CONCURRENT_READS).try_collect::<Vec<_>>().await?.into_iter().flatten().collect())
     }

@@ -1,6 +1,6 @@
 //! A tenant's saved searches: queries of the Logs page, each with a title and its columns.
 
-use crate::documents::{ListedDocument, check_title, decode};
+use crate::documents::{DocumentDescriptions, ListedDocument, check_title, decode};
 use crate::error::WebError;
 use crate::request::WebRequest;
 use axum::Json;
@@ -22,11 +22,9 @@ struct SavedSearch {
     columns: Vec<String>,
 }
 
-pub async fn list_searches(request: WebRequest) -> Result<Json<Value>, WebError> {
+pub async fn list_searches(request: WebRequest) -> Result<Json<DocumentDescriptions>, WebError> {
     let searches = request.readable_documents(SEARCH_FOLDER)?;
-    let mut all = searches.list(&request.memory, |_, search: SavedSearch| search).await?;
-    all.sort_by_cached_key(|search| search.content.title.to_lowercase());
-    Ok(Json(all.into_iter().map(describe_search).collect()))
+    searches.describe_by_title(&request.memory, |search| Some(describe_search(search))).await.map(Json)
 }
 
 fn describe_search(search: ListedDocument<SavedSearch>) -> Value {

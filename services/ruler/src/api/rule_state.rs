@@ -33,10 +33,11 @@ struct GroupPage<'a> {
     groups: Vec<ShownGroup<'a>>,
 }
 
+/// Groups and rules are converted only while they are written: as trees they take many times their size.
 #[derive(Serialize)]
 struct ShownGroup<'a> {
-    #[serde(flatten)]
-    fields: Value,
+    #[serde(flatten, serialize_with = "write_group")]
+    fields: (&'a RuleGroup, Option<&'a GroupView>),
     rules: Vec<ShownRule<'a>>,
 }
 
@@ -44,8 +45,8 @@ struct ShownGroup<'a> {
 struct ShownRule<'a> {
     #[serde(flatten)]
     alerts: Option<ShownAlerts<'a>>,
-    #[serde(flatten)]
-    fields: Value,
+    #[serde(flatten, serialize_with = "write_rule")]
+    fields: (&'a RuleSpec, Option<&'a RuleView>),
 }
 
 /// Alerts can be many, so each is converted only while it is written.
@@ -83,7 +84,7 @@ pub async fn list_rules(request: RulerRequest) -> RulerResponse {
         }
         // Groups without matching rules are omitted if there is a filter.
         if !rules.is_empty() || !params.has_rule_filter() {
-            shown.push((params::group_token(group), ShownGroup { fields: group_json(group, view), rules }));
+            shown.push((params::group_token(group), ShownGroup { fields: (group, view), rules }));
         }
     }
     let (groups, group_next_token) = params.page(shown).map_err(RulerError::Invalid)?;
@@ -135,9 +136,9 @@ fn group_json(group: &RuleGroup, view: Option<&GroupView>) -> Value {
     shown
 }
 
-fn show_rule<'a>(rule: &RuleSpec, view: Option<&'a RuleView>, with_alerts: bool) -> ShownRule<'a> {
+fn show_rule<'a>(rule: &'a RuleSpec, view: Option<&'a RuleView>, with_alerts: bool) -> ShownRule<'a> {
     let alerts = view.filter(|_| with_alerts).into_iter().flat_map(|view| &view.alerts).collect();
-    ShownRule { alerts: rule.alerting.is_some().then_some(ShownAlerts { alerts }), fields: rule_json(rule, view) }
+    ShownRule { alerts: rule.alerting.is_some().then_some(ShownAlerts { alerts }), fields: (rule, view) }
 }
 
 fn rule_json(rule: &RuleSpec, view: Option<&RuleView>) -> Value {
@@ -182,6 +183,17 @@ fn alert_json(alert: &AlertView) -> Value {
         shown["keepFiringSince"] = json!(format_time(since));
     }
     shown
+}
+
+fn write_group<S: Serializer>(
+    (group, view): &(&RuleGroup, Option<&GroupView>),
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    group_json(group, *view).serialize(serializer)
+}
+
+fn write_rule<S: Serializer>((rule, view): &(&RuleSpec, Option<&RuleView>), serializer: S) -> Result<S::Ok, S::Error> {
+    rule_json(rule, *view).serialize(serializer)
 }
 
 fn write_alerts<S: Serializer>(alerts: &[&AlertView], serializer: S) -> Result<S::Ok, S::Error> {

@@ -29,7 +29,15 @@ pub async fn list(request: RulerRequest) -> RulerResponse {
             silences.retain(|silence| silence.state(now) != state);
         }
     }
-    json_response(silences.into_iter().map(|silence| silence_json(&saved, silence, now)).collect())
+
+    let mut answer = request.new_answer();
+    answer.push_raw("[")?;
+    for silence in silences {
+        answer.begin_item()?;
+        answer.push(&silence_json(&saved, silence, now))?;
+    }
+    answer.push_raw("]")?;
+    answer.finish()
 }
 
 pub async fn get(request: RulerRequest) -> RulerResponse {

@@ -5,7 +5,7 @@ use super::body::{DashboardBody, DashboardHead};
 use super::history::{DashboardSave, SaveCondition};
 use super::versions::content_hash;
 use super::{NO_SUCH_DASHBOARD, managed_history, readable_history};
-use crate::documents::{ListedDocument, decode};
+use crate::documents::{DocumentDescriptions, ListedDocument, decode};
 use crate::error::WebError;
 use crate::request::WebRequest;
 use axum::Json;
@@ -17,7 +17,7 @@ use model::TenantId;
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use url::form_urlencoded;
 
 const DEFAULT_SEARCH_LIMIT: usize = 1000;
@@ -48,9 +48,6 @@ pub struct GrafanaDashboard {
     dashboard: BTreeMap<String, Box<RawValue>>,
     meta: Value,
 }
-
-/// The title and the tags of a dashboard.
-type SearchEntry = ListedDocument<(String, Vec<String>)>;
 
 pub async fn save_dashboard(request: WebRequest, body: Bytes) -> Result<Json<Value>, GrafanaApiError> {
     let history = managed_history(&request)?;
@@ -111,18 +108,21 @@ pub async fn delete_dashboard(request: WebRequest, Path(uid): Path<String>) -> R
 pub async fn search_dashboards(
     request: WebRequest,
     Query(params): Query<Vec<(String, String)>>,
-) -> Result<Json<Value>, GrafanaApiError> {
+) -> Result<Json<DocumentDescriptions>, GrafanaApiError> {
     let dashboards = request.readable_documents(DASHBOARD_FOLDER)?;
     let search = DashboardSearch::parse(params)?;
-    let mut all = dashboards.list(&request.memory, |_, head: DashboardHead| (head.title.clone(), head.tags())).await?;
-    all.retain(|entry| search.matches(entry));
-    all.sort_by_cached_key(|entry| entry.content.0.to_lowercase());
-    let describe = |ListedDocument { id, content: (title, tags), .. }: SearchEntry| {
+    let describe = |ListedDocument { id, content: head, .. }: ListedDocument<DashboardHead>| {
+        let tags = head.tags();
+        let title = head.title;
         let url = page_url(&dashboards.tenant, &id);
-        json!({ "type": "dash-db", "id": numeric_id(&id), "uid": id, "title": title, "tags": tags, "url": url })
+        search.matches(&id, &title, &tags).then(
+            || json!({ "type": "dash-db", "id": numeric_id(&id), "uid": id, "title": title, "tags": tags, "url": url }),
+        )
     };
+
+    let all = dashboards.describe_by_title(&request.memory, describe).await?;
     let skipped = search.limit.saturating_mul(search.page.saturating_sub(1));
-    Ok(Json(all.into_iter().skip(skipped).take(search.limit).map(describe).collect()))
+    Ok(Json(all.into_iter().skip(skipped).take(search.limit).collect()))
 }
 
 #[derive(Default)]
@@ -162,11 +162,12 @@ impl DashboardSearch {
         Ok(search)
     }
 
-    fn matches(&self, ListedDocument { id, content: (title, tags), .. }: &SearchEntry) -> bool {
+    fn matches(&self, id: &str, title: &str, tags: &[String]) -> bool {
+        let tags: HashSet<&String> = if self.tags.is_empty() { HashSet::new() } else { tags.iter().collect() };
         !self.matches_nothing
             && title.to_lowercase().contains(&self.text)
             && self.tags.iter().all(|tag| tags.contains(tag))
-            && (self.uids.is_empty() || self.uids.contains(id))
+            && (self.uids.is_empty() || self.uids.iter().any(|uid| uid == id))
     }
 }
 

@@ -73,8 +73,8 @@ impl DashboardHistory {
     pub async fn read_current(&self, id: &str) -> Result<Option<CurrentDashboard>, WebError> {
         // In this order, a concurrent save can only make the number too low, which no later condition matches.
         let mut versions = self.versions.list().await?;
-        let Some(json) = self.documents.read(id).await? else { return Ok(None) };
         versions.retain(|version| version.id == id);
+        let Some(json) = self.documents.read(id).await? else { return Ok(None) };
         let is_archived = versions.first().is_some_and(|newest| newest.hash == content_hash(&json));
         let number = versions.first().map_or(0, |newest| newest.number) + u64::from(!is_archived);
         Ok(Some(CurrentDashboard { json, number, is_archived, versions }))
@@ -83,6 +83,8 @@ impl DashboardHistory {
     /// Newest first. The first one is the current dashboard.
     pub async fn list_versions(&self, id: &str) -> Result<Vec<VersionSummary>, WebError> {
         let current = self.read_current(id).await?.ok_or(NO_SUCH_DASHBOARD)?;
+        drop(current.json);
+
         let mut summaries = Vec::new();
         if !current.is_archived {
             summaries.push(VersionSummary { version: current.number, note: self.note_of_document(id).await? });
@@ -100,7 +102,10 @@ impl DashboardHistory {
     pub async fn read_version(&self, id: &str, number: u64) -> Result<Bytes, WebError> {
         let current = self.read_current(id).await?.ok_or(NO_SUCH_DASHBOARD)?;
         match current.versions.iter().find(|version| version.number == number) {
-            Some(version) => self.versions.read_dashboard(version).await,
+            Some(version) => {
+                drop(current.json);
+                self.versions.read_dashboard(version).await
+            }
             None if number == current.number => Ok(current.json),
             None => Err(WebError::NotFound("this dashboard has no such version")),
         }

@@ -6,12 +6,13 @@ use super::history::{DashboardHistory, DashboardSave, SaveCondition};
 use super::lease::CLAIM_EXPIRY;
 use super::parse_etag;
 use super::versions::{MAX_VERSIONS_PER_DASHBOARD, StoredVersion, VersionObjects, content_hash, surplus_versions};
-use crate::documents::{TenantDocuments, WriteLocks};
+use crate::documents::{ListedDocument, TenantDocuments, WriteLocks};
 use crate::error::WebError;
 use catalog::object_name::DASHBOARD_FOLDER;
 use futures::future::join_all;
-use model::TenantId;
+use model::{ByteSize, MemoryPool, TenantId};
 use objects::{ObjectStorage, ObjectStorageSettings};
+use serde_json::{Value, json};
 use std::time::{Duration, SystemTime};
 use tempfile::TempDir;
 
@@ -159,4 +160,21 @@ fn a_body_is_a_dashboard_or_its_wrapper() {
 #[test]
 fn an_etag_survives_proxies() {
     assert_eq!(["\"1f\"", "W/\"1f\"", "\"1f-gzip\"", "*"].map(parse_etag), [Some(31), Some(31), Some(31), None]);
+}
+
+#[tokio::test]
+async fn a_listing_is_charged_for_what_it_keeps() {
+    let bucket = SharedBucket::new();
+    let documents = bucket.documents();
+    for (id, title) in [("1", "c"), ("2", "B"), ("3", "a"), ("4", "D")] {
+        let json = json!({ "title": title, "text": "x".repeat(1 << 20) }).to_string();
+        documents.write_within_quota(id, json.into()).await.unwrap();
+    }
+    let pool = MemoryPool::new(ByteSize::mib(3), ByteSize::mib(6));
+
+    let only_title = |document: ListedDocument<Value>| Some(json!({ "title": document.content["title"] }));
+    let titles = documents.describe_by_title(&pool.new_query(), only_title).await.unwrap();
+    assert_eq!(json!(titles), json!(["a", "B", "c", "D"].map(|title| json!({ "title": title }))));
+    let whole = documents.describe_by_title(&pool.new_query(), |document| Some(document.content)).await;
+    assert!(matches!(whole, Err(WebError::Memory(_))));
 }

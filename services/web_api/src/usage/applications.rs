@@ -8,19 +8,29 @@ use super::{
 };
 use crate::error::WebError;
 use crate::request::WebRequest;
+use crate::settings::UsagePrices;
 use axum::extract::Query;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use catalog::usage::TenantUsage;
-use futures::{StreamExt, stream};
+use futures::{StreamExt, TryStreamExt, stream};
 use model::TenantId;
 use model::clock::unix_millis;
 use serde::Serialize;
-use serde_json::json;
 use usage_reports::parse_day;
 
 const CSV_HEADER: &str = "day,tenant,application,log_lines,log_bytes,samples,series,stored_log_bytes,\
     stored_metric_bytes,cost,currency,spans,span_bytes,stored_trace_bytes\n";
+
+/// What an application takes for each day: its share, its row, and its text in the answer.
+const ROW_BYTES: u64 = 1024;
+
+#[derive(Serialize)]
+struct ApplicationUsageResponse<'a> {
+    prices: &'a UsagePrices,
+    rows: Vec<ApplicationRow>,
+    warnings: Vec<String>,
+}
 
 #[derive(Serialize)]
 struct ApplicationRow {
@@ -42,18 +52,20 @@ pub async fn report_applications(
     let prices = &backends.settings.prices;
     let tenant = &only_tenant(&request)?;
     let totals = read_rows(backends, params.days()?, |other| other == tenant).await?;
+    let memory = &request.memory;
     let load_shares = |total: UsageRow| async move {
         let day = parse_day(&total.day).unwrap_or_default();
-        let shares = DayShares::load(&backends.store, day).await.map(|mut all| all.tenants.remove(tenant));
-        (day, total, shares)
+        let shares: TenantShares =
+            DayShares::load(&backends.store, day).await?.tenants.remove(tenant).unwrap_or_default();
+        memory.charge(shares.applications.len() as u64 * ROW_BYTES)?;
+        Ok::<_, WebError>((day, total, shares))
     };
     // All reads end before the first query begins, which would stall them.
-    let days: Vec<_> = stream::iter(totals).map(load_shares).buffered(MAX_CONCURRENT_READS).collect().await;
+    let days: Vec<_> = stream::iter(totals).map(load_shares).buffered(MAX_CONCURRENT_READS).try_collect().await?;
     let now = unix_millis() / 1000 + 1;
     let mut rows = Vec::new();
     let mut warnings = Vec::new();
-    for (day, total, shares) in days {
-        let mut shares: TenantShares = shares?.unwrap_or_default();
+    for (day, total, mut shares) in days {
         let elapsed_seconds = (now - day * DAY_SECONDS).min(DAY_SECONDS);
         // The recorder is up to an hour and a half behind, so the end of today and of yesterday can be missing.
         if backends.settings.usage_by_application && day >= now / DAY_SECONDS - 1 {
@@ -71,7 +83,7 @@ pub async fn report_applications(
     }
     Ok(match params.is_csv() {
         true => csv_response(CSV_HEADER, rows.iter().map(|row| row.format_csv(&prices.currency))),
-        false => Json(json!({ "prices": prices, "rows": rows, "warnings": warnings })).into_response(),
+        false => Json(ApplicationUsageResponse { prices, rows, warnings }).into_response(),
     })
 }
 
