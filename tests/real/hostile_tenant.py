@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""One tenant sends the costliest requests to every route of a server with `memory.limit: 1GiB`.
+"""One tenant stores the costliest data, and sends the costliest requests to every route of a server with `memory.limit: 1GiB`.
 
+The test fails for a route without such a request, unless the route refuses tenants.
 The server must stay below that limit, take another tenant's pushes all the time, and name the limit of each refusal.
 Times are printed and not judged. For figures, run a release build with --full.
 """
@@ -8,7 +9,6 @@ Times are printed and not judged. For figures, run a release build with --full.
 import argparse
 import contextlib
 import http.client
-import itertools
 import json
 import os
 import re
@@ -20,13 +20,30 @@ import time
 import urllib.parse
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, replace
 from pathlib import Path
 
+import costliest_data
 import worst_requests
 from harness import Failed, Story
 from worst_requests import JSON, MIB, WorstRequest
 
 MEMORY_LIMIT = 1024 * MIB
+
+
+@dataclass
+class Scale:
+    push_bytes: int
+    copies: int
+    listing_copies: int
+    connections: int
+    inhibitions: int
+    # Makes stored rows and documents fewer and smaller.
+    data_divisor: int
+
+
+QUICK = Scale(push_bytes=2 * MIB, copies=2, listing_copies=2, connections=50, inhibitions=5, data_divisor=500)
+FULL = Scale(push_bytes=100 * MIB, copies=8, listing_copies=64, connections=3000, inhibitions=500, data_divisor=1)
 
 
 class Server:
@@ -43,6 +60,13 @@ class Server:
     def create_token(self, tenant: str) -> str:
         body = json.dumps({"name": tenant, "tenants": [tenant], "rights": ["read", "write", "manage"]})
         return str(json.loads(self.call(self.admin, "POST", "/api/v1/ouro/tokens", body.encode())[1])["token"])
+
+    def create_link(self, route: str, link: object) -> str:
+        return str(json.loads(self.call(self.hostile, "POST", route, json.dumps(link).encode())[1])["secret"])
+
+    def list_methods(self, route: str) -> list[str]:
+        """Returns none for a route that only clusters have."""
+        return re.findall(r"\w+", self.call(self.admin, "OPTIONS", re.sub(r"[{}*]", "", route))[1])
 
     def call(self, token: str, method: str, target: str, body: bytes = b"", headers: dict[str, str] = JSON) -> tuple[int, str]:
         """Returns the status and the start of the answer; for OPTIONS the allowed methods."""
@@ -109,11 +133,14 @@ def observe(server: Server, name: str, requests: int) -> Iterator[None]:
 
 
 def send(server: Server, request: WorstRequest, route: str) -> int:
-    target = re.sub(r"[{}*]", "", route) + "?" + urllib.parse.urlencode(request.query, safe="{}`,!~\\[]()")
+    path = re.sub(r"\{\*?(\w+)\}", lambda name: request.path.get(name[1], name[1]), route)
+    target = path + "?" + urllib.parse.urlencode(request.query, safe="{}`,!~\\[]()")
     status, text = server.call(server.hostile, request.method, target, request.body, request.headers)
     is_busy = status in (429, 503) or (status == 504 and "(limits." in text)
     if request.refusal:
         is_right = is_busy or (400 <= status < 500 and request.refusal in text)
+    elif request.is_valid:
+        is_right = is_busy or status < 300 or (status < 500 and ("(limits." in text or "(memory.limit" in text))
     else:
         is_right = status < 300 if request.is_ordinary else is_busy or status < 500
     if not is_right:
@@ -121,7 +148,8 @@ def send(server: Server, request: WorstRequest, route: str) -> int:
     return status
 
 
-def flood(server: Server, request: WorstRequest, copies: int) -> None:
+def flood(server: Server, request: WorstRequest, scale: Scale) -> None:
+    copies = scale.listing_copies if request.is_listing else scale.copies
     routes = [request.routes[0]] * copies + request.routes[1:]
     label = f"{request.method} {request.routes[0]}: {request.name}" + (" (refused)" if request.refusal else "")
     with observe(server, label, len(routes)), ThreadPoolExecutor(min(len(routes), 64)) as pool:
@@ -133,8 +161,8 @@ def flood(server: Server, request: WorstRequest, copies: int) -> None:
 def send_fillers(server: Server, routes: list[str]) -> None:
     with observe(server, "every method of every route: filler", len(routes)):
         for route in routes:
-            for method in server.call(server.admin, "OPTIONS", re.sub(r"[{}*]", "", route))[1].split(","):
-                send(server, worst_requests.filler(route, method), route)
+            for method in server.list_methods(route):
+                send(server, worst_requests.filler([route], method), route)
 
 
 def stall(server: Server, method: str, target: str, body: bytes, connections: int) -> None:
@@ -150,26 +178,61 @@ def stall(server: Server, method: str, target: str, body: bytes, connections: in
                 connection.sendall(head.encode() + body)
 
 
+def list_requests(server: Server, scale: Scale) -> list[WorstRequest]:
+    usage = {"title": "t", "tenants": ["hostile"], "days": 366, "expires": int(time.time()) + 86_400}
+    usage_secret = server.create_link("/api/v1/ouro/usage/links", usage)
+    dashboard_secret = server.create_link("/api/v1/ouro/links", costliest_data.link(scale.data_divisor))
+    return [*costliest_data.read_all(), *costliest_data.read_links(dashboard_secret, usage_secret),
+            *worst_requests.queries(), *worst_requests.documents(), *worst_requests.sign_ins(), *worst_requests.fixed_answers(),
+            *worst_requests.alerting(scale.inhibitions), *worst_requests.growing_pushes(scale.push_bytes),
+            *worst_requests.pushes(scale.push_bytes), *worst_requests.span_pushes(scale.push_bytes), *worst_requests.trace_queries()]
+
+
+def find_uncovered(server: Server, routes: list[str], requests: list[WorstRequest]) -> Iterator[str]:
+    """Yields the routes that the tenant may call, and for none of whose methods there is a request."""
+    covered = {(request.method, route) for request in requests for route in request.routes}
+    if unknown := {route for _, route in covered} - set(routes):
+        raise Failed(f"there is no route {unknown}")
+
+    for route in routes:
+        methods = server.list_methods(route)
+        is_covered = any((method, route) in covered for method in methods)
+        if not is_covered and any(send(server, worst_requests.filler([route], method), route) != 403 for method in methods):
+            yield route
+
+
+def store_data(server: Server, scale: Scale) -> None:
+    with observe(server, "storing the costliest data", 1):
+        for request in costliest_data.store_all(scale.data_divisor):
+            if send(server, request, request.routes[0]) >= 300:
+                # A full head refuses pushes until it is flushed.
+                server.call(server.admin, "POST", "/flush")
+                send(server, replace(request, is_valid=False, is_ordinary=True), request.routes[0])
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(add_help=False)
-    parser.add_argument("--full", action="store_true", help="the default limit for pushes, and more requests at once")
+    parser.add_argument("--full", action="store_true", help="the default limit for pushes, data up to the limits, and more requests at once")
     parser.add_argument("--only", default="", help="only the requests whose route or name matches this regex")
     options, sys.argv[1:] = parser.parse_known_args()
-    push_bytes, copies, connections, inhibitions = (100 * MIB, 8, 3000, 500) if options.full else (2 * MIB, 2, 50, 5)
+    scale = FULL if options.full else QUICK
+
     with Story("hostile-tenant", __doc__) as story:
-        server = Server(story, push_bytes)
+        server = Server(story, scale.push_bytes)
         server.push(server.hostile, 2000)
-        routes = [route for route, callers in worst_requests.list_routes().items() if callers != "admin"]
-        story.check("the table of routes was read", len(routes) > 90, routes)
+        table = worst_requests.list_routes()
+        requests = list_requests(server, scale)
+        uncovered = list(find_uncovered(server, list(table), requests))
+        story.check("every route has a worst request", not uncovered, uncovered)
+
         print("CPU ms each  neighbour ms  peak MiB")
+        routes = [route for route, callers in table.items() if callers != "admin"]
         send_fillers(server, routes)
-        for request in itertools.chain(worst_requests.queries(), worst_requests.documents(), worst_requests.alerting(inhibitions),
-                                       worst_requests.pushes(push_bytes), worst_requests.span_pushes(push_bytes),
-                                       worst_requests.trace_queries()):
-            if unknown := set(request.routes) - set(routes):
-                raise Failed(f"{request.name}: there is no route {unknown}")
+        store_data(server, scale)
+        for request in requests:
             if re.search(options.only, f"{request.routes} {request.name}"):
-                flood(server, request, copies)
+                flood(server, request, scale)
+
         if options.full:
             # Now the routes also answer with all that the tenant has stored, which takes many times as long.
             send_fillers(server, routes)
@@ -179,7 +242,7 @@ def main() -> None:
                                          ("POST", "/loki/api/v1/push", b" " * MIB),
                                          ("POST", "/ingest/lines?label=app=a", b"a line\n" * 30_000),
                                          ("POST", "/ingest/lines?label=app=b", worst_requests.zstd_of_one_byte(b"x", 16 * MIB))]:
-                stall(server, method, target, body, connections)
+                stall(server, method, target, body, scale.connections)
 
 
 if __name__ == "__main__":

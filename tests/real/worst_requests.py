@@ -17,6 +17,7 @@ MIB = 1 << 20
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 JSON = {"Content-Type": "application/json"}
 PROTOBUF = {"Content-Type": "application/x-protobuf"}
+GRPC = {"Content-Type": "application/grpc"}
 GZIP = {"Content-Encoding": "gzip"}
 ROUTE_TABLE = Path(__file__).parents[1] / "tests/cluster/access_routes.rs"
 
@@ -34,14 +35,24 @@ class WorstRequest:
     refusal: str | None = None
     # Whether the server must accept the request: it is large, but ordinary.
     is_ordinary: bool = False
+    # Whether the server must answer it, or else name a limit. A mistaken parameter would make it cheap.
+    is_valid: bool = False
+    # Whether it needs no permit for queries, so that many more copies run at once.
+    is_listing: bool = False
+    # The values of the route's parameters. The default is the parameter's name.
+    path: dict[str, str] = field(default_factory=dict)
 
 
 def list_routes() -> dict[str, str]:
     """Returns every route of the server, and who may call it. Another test keeps that table complete."""
     source = ROUTE_TABLE.read_text()
     constants = dict(re.findall(r'const (\w+): &str = "(.*)";', source))
+    rows = re.findall(r'(?m)^    \(\s*(\w+|".*?"),\s+"(.*?)",\s+(\w+|".*"),?\s*\),$', source)
+    if len(rows) != source.split("const ROUTES")[1].split("\n];")[0].count("\n    ("):
+        raise ValueError(f"{ROUTE_TABLE} has rows in an unknown form")
+
     routes: dict[str, str] = {}
-    for row in re.findall(r'(?m)^    \(\s*(\w+|".*?"),\s+"(.*?)",\s+(\w+|".*"),?\s*\),$', source):
+    for row in rows:
         callers, prefix, rest = (constants.get(cell, cell.strip('"')) for cell in row)
         routes |= {prefix + route: callers for route in rest.split()}
     return routes
@@ -123,6 +134,8 @@ def queries() -> Iterator[WorstRequest]:
     deletes = ["/loki/api/v1/delete", "/prometheus/api/v1/admin/tsdb/delete_series"]
     parameters = {"start": span["start"]} | dict.fromkeys(["query", "match[]"], selector("[a-z]{900}", 70))
     yield WorstRequest("too many regexes", "POST", deletes, parameters, refusal="256 KiB")
+    spans = "{" + "||".join(f".a=~`[a-z]{{900}}{number}`" for number in range(70)) + "}"
+    yield WorstRequest("too many regexes", "POST", ["/tempo/api/delete"], {"query": spans}, refusal="256 KiB")
 
 
 def trace_queries() -> Iterator[WorstRequest]:
@@ -142,7 +155,7 @@ def trace_queries() -> Iterator[WorstRequest]:
     yield post("many steps", ["/tempo/api/metrics/query_range"], q="{} | rate() by (span:id)", since="9000s", step="1")
     message = zstd_of_one_byte(b"x", 64 * MIB)
     call = struct.pack(">BI", 1, len(message)) + message
-    headers = {"Content-Type": "application/grpc", "grpc-encoding": "zstd"}
+    headers = GRPC | {"grpc-encoding": "zstd"}
     yield WorstRequest("too much in zstd", "POST", ["/tempopb.StreamingQuerier/Search"], {}, call, headers)
 
 
@@ -218,7 +231,7 @@ def pushes(size: int) -> Iterator[WorstRequest]:
     for service, body in [("logs.v1.LogsService", logs), ("metrics.v1.MetricsService", metrics)]:
         message = struct.pack(">BI", 0, len(body)) + body
         route = f"/opentelemetry.proto.collector.{service}/Export"
-        yield WorstRequest("a resource for many rows", "POST", [route], {}, message, {"Content-Type": "application/grpc"})
+        yield WorstRequest("a resource for many rows", "POST", [route], {}, message, GRPC)
 
 
 def span_pushes(size: int) -> Iterator[WorstRequest]:
@@ -246,9 +259,26 @@ def span_pushes(size: int) -> Iterator[WorstRequest]:
         yield WorstRequest(name, "POST", ["/otlp/v1/traces", "/v1/traces"], {}, pack(body), PROTOBUF | GZIP)
     packed = pack(chain)
     yield WorstRequest("a chain of spans", "POST", ["/opentelemetry.proto.collector.trace.v1.TraceService/Export"], {},
-                       struct.pack(">BI", 1, len(packed)) + packed, {"Content-Type": "application/grpc", "grpc-encoding": "gzip"})
+                       struct.pack(">BI", 1, len(packed)) + packed, GRPC | {"grpc-encoding": "gzip"})
     untimed = b"[" + b",".join(b'{"traceId":"%x","id":"1"}' % (number + 1) for number in numbers) + b"]"
     yield WorstRequest("spans without times", "POST", ["/api/v2/spans", "/zipkin/api/v2/spans"], {}, pack(untimed), JSON | GZIP)
+
+
+def growing_pushes(size: int) -> Iterator[WorstRequest]:
+    """Bodies of `size` bytes that would be several times as large after their translation."""
+    buckets = b'{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"histogram":{"dataPoints":[{"bucketCounts":['
+    for name, route, parts in [
+        ("short spans", "/api/v2/spans", (b"[", b'{"traceId":"1","id":"1"},', b"{}]")),
+        ("short tags", "/api/v2/spans", (b'[{"traceId":"1","id":"1","tags":{', b'"":0,', b'"":0}}]')),
+        ("invalid UTF-8", "/api/v2/spans", (b'[{"traceId":"1","id":"1","name":"', b"\xff", b'"}]')),
+        ("short buckets", "/v1/metrics", (buckets, b"0,", b"0]}]}}]}]}]}")),
+        ("short metadata", "/loki/api/v1/push", (b'{"streams":[{"values":[["1","a",{', b'"":0,', b'"":0}]]}]}')),
+    ]:
+        yield WorstRequest(name, "POST", [route], {}, pack(fill(*parts, size)), JSON | GZIP, "max_push_inflated")
+
+    span = proto(1, b"1" * 16) + proto(2, b"1" * 8) + b"\x39" + struct.pack("<Q", time.time_ns()) + proto(5, b"\xff" * 50_000)
+    spans = fill(b"", proto(1, proto(2, proto(2, span))), b"", size)
+    yield WorstRequest("invalid UTF-8", "POST", ["/v1/traces"], {}, pack(spans), PROTOBUF | GZIP, "max_push_inflated")
 
 
 def documents() -> Iterator[WorstRequest]:
@@ -261,7 +291,29 @@ def documents() -> Iterator[WorstRequest]:
     reports = under("/api/v1/ouro/", "usage usage/applications")
     yield WorstRequest("a long report", "GET", reports, {"from": time.strftime("%F", time.gmtime(time.time() - 3e7))})
     token = fill(b'{"name":"t","rights":["read"],"tenants":[', b'"hostile",', b'"hostile"]}', 256 << 10)
-    yield WorstRequest("a long list of tenants", "POST", ["/api/v1/ouro/tokens"], {}, token)
+    yield WorstRequest("a long list of tenants", "POST", under("/api/v1/ouro/", "tokens people"), {}, token)
+    usage = fill(b'{"title":"t","days":366,"expires":1,"tenants":[', b'"hostile",', b'"hostile"]}', 2 * MIB)
+    yield WorstRequest("a long list of tenants", "POST", ["/api/v1/ouro/usage/links"], {}, usage)
+    wrapped = fill(b'{"dashboard":{"title":"t","panels":[', b"{},", b"{}]}}", 2 * MIB)
+    yield WorstRequest("a title among all dashboards", "POST", ["/api/dashboards/db"], {}, wrapped)
+    yield WorstRequest("too large", "PUT", ["/api/v1/ouro/searches/{id}"], {}, dashboard, refusal="the limit is")
+    yield WorstRequest("a long id", "DELETE", under("/api/v1/ouro/", "links/{id} tokens/{id} people/{id}"), path={"id": "x" * 60_000})
+
+
+def sign_ins() -> Iterator[WorstRequest]:
+    """The server has no identity provider."""
+    names = ["token", "secret", "code", "state", "next"]
+    posts = under("/auth/", "token link invitation invitation/accept handover logout")
+    yield WorstRequest("long secrets", "POST", posts, {}, form(**dict.fromkeys(names, "x" * 50_000)), FORM)
+    yield WorstRequest("long secrets", "GET", under("/auth/", "login callback github github/callback"), dict.fromkeys(names, "x" * 12_000))
+
+
+def fixed_answers() -> Iterator[WorstRequest]:
+    """For routes whose answers depend on nothing that a tenant sends or stores."""
+    routes = under("", "/ /graph /ready /.well-known/fastly/logging/challenge /ui /ui/ /ui/{*path} /auth /auth/page.js /auth/page.css")
+    routes += under("/prometheus/api/v1/", "features status/buildinfo status/config status/flags")
+    routes += under("/loki/api/v1/", "status/buildinfo drilldown-limits") + under("/tempo/api/", "status/buildinfo echo")
+    yield filler([*routes, "/config/tenant/v1/limits"], "GET")
 
 
 def alerting(inhibitions: int) -> Iterator[WorstRequest]:
@@ -279,24 +331,28 @@ def alerting(inhibitions: int) -> Iterator[WorstRequest]:
     exprs = [f"up{{a=~'[ab]{{900}}{number}'}}" if number < 300 else "up" for number in range(2000)]
     groups = [group(number, expr, labels={"l": "x" * 400}) for number, expr in enumerate(exprs)]
     yield send("2,000 groups", "PUT", bases[:1], {"namespace": groups})
-    yield send("2,000 groups", "GET", [*bases, *namespaces, *under("/prometheus/api/v1/", "rules alerts")])
+    lists = [*under("/prometheus/api/v1/", "rules alerts"), *bases, *namespaces, *(route + "/{group}" for route in namespaces)]
+    yield WorstRequest("2,000 groups", "GET", lists, is_listing=True, path={"group": "g0"})
     routes = [{"matchers": [f"x!={number}"], "continue": True} for number in range(20)]
     routes += [{"match_re": {"a": f"[ab]{{900}}{number}"}} for number in range(38)]
     config = {"route": {"receiver": "r", "group_by": ["..."], "routes": routes}, "receivers": [{"name": "r"}],
               "inhibit_rules": [{"equal": ["i"]}] * inhibitions}
     templates = {"a": '{{define "a"}}' + "{{.}}" * 20_000 + "{{end}}"}
     yield send("many routes", "POST", ["/api/v1/alerts"], {"alertmanager_config": json.dumps(config), "template_files": templates})
+    yield send("many routes", "GET", ["/api/v1/alerts/config"])
+    yield send("many routes", "POST", ["/api/v1/alerts/test"], {"receiver": "r", "config": config})
     api = "/alertmanager/api/v2/"
     times = {"startsAt": time.strftime("%FT%TZ", time.gmtime()), "endsAt": time.strftime("%FT%TZ", time.gmtime(time.time() + 3600))}
     silence = {"matchers": [{"name": "a", "value": "[ab]*b[ab]{14}", "isRegex": True, "isEqual": False}], "createdBy": "x",
                "comment": "x" * 3700, **times}
     yield send("200 silences", "POST", [api + "silences"] * 200, silence)
+    yield WorstRequest("200 silences", "GET", under(api, "silences silences/ silence/{id}"), is_listing=True)
     alerts = [{"labels": {"alertname": "A", "i": str(number)}, "annotations": {"a": "x" * 700}} for number in range(5000)]
-    yield send("5,000 alerts", "POST", [api + "alerts", "/api/v2/alerts"], alerts)
+    yield send("5,000 alerts", "POST", [api + "alerts/", "/api/v2/alerts"], alerts)
     yield send("5,000 alerts", "GET", [*under(api, "alerts/groups alerts silences status receivers"), "/api/v2/alerts", "/api/v1/alerts"])
     yield send("all that is saved", "DELETE", [namespaces[0], "/api/v1/alerts"])
 
 
-def filler(route: str, method: str) -> WorstRequest:
+def filler(routes: list[str], method: str) -> WorstRequest:
     """For every route: a URL and a body of the largest size, of parameters that it does not know."""
-    return WorstRequest("filler", method, [route], [("x", "y" * 30)] * 1900, b"x" * (64 << 10), FORM)
+    return WorstRequest("filler", method, routes, [("x", "y" * 30)] * 1900, b"x" * (64 << 10), FORM)
