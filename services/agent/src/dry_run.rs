@@ -6,7 +6,7 @@ use anyhow::{Context, ensure};
 use log_stages::{LogJob, PipelineLine};
 use model::{Labels, TenantId};
 use scraper::{ScrapeJob, ScrapeTarget};
-use std::io::{IsTerminal, Read, Write};
+use std::io::{IsTerminal, Read};
 use wire::loki::label_text;
 
 pub fn print_preview(plan: &AgentPlan, args: &PreviewArgs) -> anyhow::Result<()> {
@@ -18,8 +18,7 @@ pub fn print_preview(plan: &AgentPlan, args: &PreviewArgs) -> anyhow::Result<()>
     }
     let preview = describe_preview(plan, args, &lines, model::clock::unix_nanos());
     ensure!(!preview.is_empty(), "no job fits; lines need a log job, and a target needs a scrape job (see --job)");
-    // The reader may be `head`.
-    let _ = writeln!(std::io::stdout(), "{}", preview.join("\n"));
+    println!("{}", preview.join("\n"));
     Ok(())
 }
 

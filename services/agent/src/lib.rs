@@ -7,6 +7,9 @@
 //! - `running` starts a plan, and stops it again.
 //! - `status` shows the state of the sources and the queue: as a page, as metrics, and in the logs of the tenants.
 
+#[macro_use]
+extern crate printing;
+
 mod args;
 mod dry_run;
 mod plan;

@@ -3,6 +3,9 @@
 //! Release builds optimize this crate, but not the other commands in `ouro`. An `async fn` is compiled in the crate
 //! that awaits it, so both commands return boxed futures.
 
+#[macro_use]
+extern crate printing;
+
 mod connection;
 mod export;
 pub mod http;

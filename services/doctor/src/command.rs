@@ -8,7 +8,6 @@ use anyhow::{Context, anyhow, bail};
 use client::ConnectionArgs;
 use client::http::{api_client_builder, normalize_address};
 use reqwest::StatusCode;
-use std::io::Write;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -52,8 +51,7 @@ pub async fn run_doctor(mut args: DoctorArgs) -> anyhow::Result<ExitCode> {
     let mut areas = PageClient::new(&args.server)?.diagnose(tenant.as_deref()).await?;
     areas.iter_mut().for_each(|area| area.ignore(&args.ignore));
     let text = if args.json { output::format_json(&areas) } else { output::format_text(&areas) };
-    // A closed pipe must not change the exit code.
-    let _ = std::io::stdout().write_all(text.as_bytes());
+    print!("{text}");
     Ok(ExitCode::from(match worst_severity(&areas) {
         FindingSeverity::Ok | FindingSeverity::Ignored => 0,
         FindingSeverity::Warning => EXIT_WARNING,

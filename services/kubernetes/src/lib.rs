@@ -9,6 +9,9 @@
 //! - `prepare` runs before an install, upgrade or rollback, `rollout` after one, and `flush` before an uninstall.
 //! - `round_trip` is `helm test`.
 
+#[macro_use]
+extern crate printing;
+
 mod api;
 mod certificates;
 mod flush;

@@ -31,7 +31,7 @@ fn run_boxed_command(command: Pin<Box<dyn Future<Output = anyhow::Result<()>> + 
     };
     match runtime.block_on(command) {
         Ok(()) => ExitCode::SUCCESS,
-        // A closed pipe is no failure: `ouro query … | head`.
+        // A closed pipe is no failure: `ouro tail … | head`.
         Err(error)
             if error.downcast_ref::<std::io::Error>().is_some_and(|e| e.kind() == std::io::ErrorKind::BrokenPipe) =>
         {

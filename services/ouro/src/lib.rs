@@ -4,6 +4,9 @@
 //! - `commands` runs them.
 //! - `output` formats their results.
 
+#[macro_use]
+extern crate printing;
+
 mod args;
 mod command_line;
 mod commands;

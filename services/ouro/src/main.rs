@@ -4,5 +4,6 @@ use allocator as _;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    ouro::run(ouro::OuroArgs::parse_command_line())
+    let code = ouro::run(ouro::OuroArgs::parse_command_line());
+    printing::report_lost_output(code)
 }

@@ -1,5 +1,7 @@
 //! The settings of the built program: checks, error messages, and that messages and docs name existing keys.
 
+#[path = "settings/lost_output.rs"]
+mod lost_output;
 #[path = "settings/named_keys.rs"]
 mod named_keys;
 #[path = "settings/reference_page.rs"]
@@ -135,8 +137,8 @@ fn secrets_are_neither_printed_nor_quoted_in_errors() {
 /// A server on a free port. It is killed when dropped.
 struct OuroServer {
     child: Child,
-    /// Keeps the pipe open, because the server prints more than its first line.
-    _output: BufReader<ChildStdout>,
+    /// What the server prints after its first line.
+    output: BufReader<ChildStdout>,
     first: String,
 }
 
@@ -147,7 +149,7 @@ impl OuroServer {
         let mut output = BufReader::new(child.stdout.take().expect("its output"));
         let mut first = String::new();
         output.read_line(&mut first).expect("it is ready");
-        OuroServer { child, _output: output, first }
+        OuroServer { child, output, first }
     }
 }
 

@@ -8,7 +8,7 @@ use cluster::ClusterMember;
 use gate::AccessGate;
 use model::Role;
 use node::ProcessNode;
-use std::io::{IsTerminal, Write};
+use std::io::IsTerminal;
 use std::time::Duration;
 use tower::ServiceExt;
 
@@ -24,8 +24,7 @@ pub fn announce_member(me: &ClusterMember, url: &str, routes: Router, node: &Pro
         while !is_ready(routes.clone()).await {
             tokio::time::sleep(READY_CHECK_INTERVAL).await;
         }
-        // A script may have closed the pipe after the first line.
-        let _ = writeln!(std::io::stdout(), "{member} is ready: {addresses}");
+        println!("{member} is ready: {addresses}");
     });
 }
 

@@ -8,6 +8,9 @@
 //!   to `ouro doctor`.
 //! - `preflight` implements `--check`, and `data_lock` keeps a second server out of the data folder.
 
+#[macro_use]
+extern crate printing;
+
 mod api_port;
 mod banner;
 mod data_lock;

@@ -1,6 +1,9 @@
 //! The runtime of a process: named tasks, a stop signal, thread pools, fair read permits, a memory limit for queries,
 //! tenant limits that follow the settings file, its faults, its ports, and the common part of all `main` functions.
 
+#[macro_use]
+extern crate printing;
+
 mod blocking;
 mod compute_pools;
 mod health;

@@ -13,7 +13,6 @@ use client::language::{
     QueryLanguage, as_trace_id, choose_language, is_plain_text, is_traceql, resembles_traceql, with_double_quotes,
 };
 use model::clock::unix_time;
-use std::io::Write;
 use std::time::Duration;
 
 /// Maximum number of points in a range query.
@@ -49,9 +48,8 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
     {
         return show_trace(&client, id, args.json).await;
     }
-    let mut out = std::io::stdout().lock();
     if args.json {
-        writeln!(out, "{}", text.trim_end())?;
+        println!("{}", text.trim_end());
         return Ok(());
     }
     let answer: QueryResponse = serde_json::from_str(&text).context("cannot parse the response")?;
@@ -59,7 +57,7 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
         eprintln!("ouro: {}", printable(warning));
     }
     let is_empty = answer.data.is_empty();
-    out.write_all(printable(&format_data(answer.data)).as_bytes())?;
+    print!("{}", printable(&format_data(answer.data)));
     if is_empty {
         let since = since.unwrap_or(DEFAULT_LOGS_LOOKBACK);
         let empty = EmptyResult { client: &client, language, query: &args.query, now, since };

@@ -5,21 +5,17 @@ use crate::output::json_output::fetch_or_print;
 use crate::output::terminal::printable;
 use crate::output::time_range::format_relative;
 use accounts::RefusalReport;
-use std::io::Write;
 use tenancy::{REFUSAL_HOURS, RefusalEntry};
 
 pub async fn show_refusals(args: ShowArgs) -> anyhow::Result<()> {
     let Some(report) = fetch_or_print::<RefusalReport>(&args, "/api/v1/ouro/refused").await? else { return Ok(()) };
     report.warnings.iter().for_each(|warning| eprintln!("warning: {}", printable(warning)));
-    let mut out = std::io::stdout();
     if report.refused.is_empty() {
-        writeln!(out, "nothing of {} was refused in the last {REFUSAL_HOURS} hours", args.server.describe_tenant())?;
-        writeln!(
-            out,
-            "If rows are missing, check the sender's address, token and tenant, and the time range of the query."
-        )?;
+        println!("nothing of {} was refused in the last {REFUSAL_HOURS} hours", args.server.describe_tenant());
+        println!("If rows are missing, check the sender's address, token and tenant, and the time range of the query.");
     }
-    Ok(report.refused.iter().try_for_each(|entry| writeln!(out, "{}", printable(&format_entry(entry))))?)
+    report.refused.iter().for_each(|entry| println!("{}", printable(&format_entry(entry))));
+    Ok(())
 }
 
 fn format_entry(entry: &RefusalEntry) -> String {

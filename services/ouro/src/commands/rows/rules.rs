@@ -12,7 +12,6 @@ use ruler::{GroupText, NamespaceTexts};
 use serde_json::Value;
 use similar::TextDiff;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{Write, stdout};
 use std::path::PathBuf;
 
 #[derive(Debug, clap::Subcommand)]
@@ -53,10 +52,11 @@ pub struct RuleSyncArgs {
 pub async fn run_rules_command(command: RulesSubcommand) -> anyhow::Result<()> {
     match command {
         RulesSubcommand::Lint(args) => {
-            Ok(writeln!(stdout(), "valid groups: {}", args.lint()?.values().flatten().count())?)
+            println!("valid groups: {}", args.lint()?.values().flatten().count());
+            Ok(())
         }
         RulesSubcommand::Test(args) => args.run_tests().await,
-        RulesSubcommand::Diff(args) => print_lines(&args.plan().await?.1),
+        RulesSubcommand::Diff(args) => args.plan().await.map(|(_, text)| print_lines(&text)),
         RulesSubcommand::Sync(args) => args.sync().await,
         RulesSubcommand::List(show) => list_rules(&show).await,
     }
@@ -97,8 +97,8 @@ impl RuleFileArgs {
                 }
                 Err(error) => vec![error.to_string()],
             };
-            writeln!(stdout(), "{}: {}", path.display(), if failures.is_empty() { "passed" } else { "FAILED" })?;
-            failures.iter().try_for_each(|failure| writeln!(stdout(), "{failure}"))?;
+            println!("{}: {}", path.display(), if failures.is_empty() { "passed" } else { "FAILED" });
+            failures.iter().for_each(|failure| println!("{failure}"));
             failed += usize::from(!failures.is_empty());
         }
         ensure!(failed == 0, "{failed} of {} test files failed", self.files.len());
@@ -131,7 +131,8 @@ impl RuleSyncArgs {
     async fn sync(&self) -> anyhow::Result<()> {
         let (changed, text) = self.plan().await?;
         ApiClient::new(&self.server)?.change(Method::PUT, self.path(), serde_yaml_ng::to_string(&changed)?).await?;
-        print_lines(&text)
+        print_lines(&text);
+        Ok(())
     }
 }
 
@@ -152,8 +153,8 @@ fn describe_changes(namespace: &str, saved: &[GroupText], wanted: &[GroupText]) 
     BTreeSet::from_iter(saved.keys().chain(wanted.keys())).into_iter().map(describe).collect()
 }
 
-fn print_lines(text: &str) -> anyhow::Result<()> {
-    Ok(text.lines().try_for_each(|line| writeln!(stdout(), "{}", printable(line)))?)
+fn print_lines(text: &str) {
+    text.lines().for_each(|line| println!("{}", printable(line)));
 }
 
 async fn list_rules(show: &ShowArgs) -> anyhow::Result<()> {
@@ -177,7 +178,8 @@ async fn list_rules(show: &ShowArgs) -> anyhow::Result<()> {
         eprintln!("this tenant has no rules; add some with `ouro rules sync FILE`");
         return Ok(());
     }
-    print_lines(&format_table(&["SOURCE", "NAMESPACE", "GROUP", "RULE", "STATE"], &rows))
+    print_lines(&format_table(&["SOURCE", "NAMESPACE", "GROUP", "RULE", "STATE"], &rows));
+    Ok(())
 }
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {

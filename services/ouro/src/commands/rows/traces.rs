@@ -10,7 +10,6 @@ use anyhow::{Context, bail};
 use client::http::ApiClient;
 use model::clock::unix_seconds;
 use spans::TraceId;
-use std::io::Write;
 use trace_api::Message;
 use trace_api::tempo::{
     TempoRangeResponse, TempoRangeSeries, TempoSearchResponse, TempoTraceMatch, TempoTraceResponse,
@@ -49,10 +48,11 @@ pub async fn run_trace_query(client: &ApiClient, args: &QueryArgs) -> anyhow::Re
             "ouro: {} has no such traces in the last {since}; use --since for a longer range",
             client.describe_tenant()
         );
-        return print_text("no traces\n");
+        println!("no traces");
+        return Ok(());
     };
     let has_select = pipeline.stages().iter().any(|stage| matches!(stage, SpansetStage::Select(_)));
-    print_text(&format_matches(&traces, has_select))?;
+    print_text(&format_matches(&traces, has_select));
     eprintln!("\nto see a trace:  {}", args.server.client_command("query --traces", &printable(&newest.trace_id)));
     Ok(())
 }
@@ -67,7 +67,10 @@ pub async fn show_trace(client: &ApiClient, id: TraceId, is_json: bool) -> anyho
     }
     match is_json {
         true => print_json(client, &path, &[]).await,
-        false => print_text(&format_trace(&response.trace)?),
+        false => {
+            print_text(&format_trace(&response.trace)?);
+            Ok(())
+        }
     }
 }
 
@@ -78,7 +81,8 @@ async fn show_series(client: &ApiClient, params: QueryParams<'_>, is_json: bool)
     }
     let response: TempoRangeResponse = fetch_message(client, path, params).await?;
     warn(&response.message);
-    print_text(&format_data(QueryData::Matrix(response.series.iter().map(to_matrix_series).collect())))
+    print_text(&format_data(QueryData::Matrix(response.series.iter().map(to_matrix_series).collect())));
+    Ok(())
 }
 
 async fn fetch_message<M: Message + Default>(
@@ -93,11 +97,12 @@ async fn fetch_message<M: Message + Default>(
 
 async fn print_json(client: &ApiClient, path: &str, params: QueryParams<'_>) -> anyhow::Result<()> {
     let text = client.get(path, params).await?;
-    Ok(writeln!(std::io::stdout(), "{text}")?)
+    println!("{text}");
+    Ok(())
 }
 
-fn print_text(text: &str) -> anyhow::Result<()> {
-    Ok(std::io::stdout().write_all(printable(text).as_bytes())?)
+fn print_text(text: &str) {
+    print!("{}", printable(text));
 }
 
 fn warn(message: &str) {
