@@ -99,12 +99,32 @@ def start_from_fallback(cluster: Ipv6Cluster) -> None:
     story.check("a corrected file ends the fault", not has_fault())
 
 
+def start_without_fallback(cluster: Ipv6Cluster) -> None:
+    story = cluster.story
+    name = "compactor-0"
+    cluster.children[name].end(signal.SIGKILL)
+    (story.folder / f"{name}.fallback.yaml").unlink()
+    cluster.write_settings(name, cluster.settings(name) | {"limits": {"ingestion_rat": "1MiB"}})
+    cluster.start(name)
+    cluster.wait_for_output(name, "is ready")
+    config = request(f"{url_of(name)}/config", headers={"Authorization": f"Bearer {cluster.admin_token}"})[1]
+    output = cluster.children[name].output()
+    story.check("a member takes the limits of a seed", "limits from the ingester" in output and "deletion = true" in config, output)
+    story.check("and deletes nothing by them", "retention wait" in output and "compaction resumes" not in output, output)
+
+    name = INGESTERS[0]
+    good = cluster.settings(name)
+    cluster.write_settings(name, good | {"cluster": good["cluster"] | {"name": "other"}})
+    expect(cluster, f"run ingester --config {name}.yaml --check", "failed: cluster.name is")
+
+
 def main() -> None:
     enter_namespaces()
     with Story("operators", __doc__) as story:
         cluster = Ipv6Cluster(story)
         try:
-            for scene in (start_members, use_commands, refuse_others, accept_ipv4, lose_a_compactor, start_from_fallback):
+            for scene in (start_members, use_commands, refuse_others, accept_ipv4, lose_a_compactor, start_from_fallback,
+                          start_without_fallback):
                 scene(cluster)
         finally:
             for child in cluster.children.values():

@@ -222,7 +222,8 @@ spec:
                 - key: rules-{{ $i }}.yaml
                   path: {{ printf "rules/%s/rules.yaml" $tenant | quote }}
                 {{- end }}
-          # The settings that the hook `prepare` has accepted last.
+          # The settings that the hook `prepare` has accepted last. Without them, a pod uses the copy on its volume,
+          # or the limits of other pods.
           - configMap:
               name: {{ include "ouro.fullname" $root }}-{{ .role }}-accepted
               optional: true

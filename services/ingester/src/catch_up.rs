@@ -15,7 +15,12 @@ use transport::v1::GroupStatus;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-pub fn stay_unready_until_caught_up(mesh: Mesh, table: watch::Receiver<Arc<PlacementTable>>, node: &ProcessNode) {
+pub fn stay_unready_until_caught_up(
+    mesh: Mesh,
+    table: watch::Receiver<Arc<PlacementTable>>,
+    node: &ProcessNode,
+    before_ready: impl FnOnce() + Send + 'static,
+) {
     let health = node.health().clone();
     health.set_unready_reason(Some("replicas are catching up".to_owned()));
     node.spawn_until_stop("ingester: catching up", async move {
@@ -31,6 +36,7 @@ pub fn stay_unready_until_caught_up(mesh: Mesh, table: watch::Receiver<Arc<Place
             }
             health.set_unready_reason(Some(format!("replicas are catching up: {}", behind.join(", "))));
         }
+        before_ready();
         tracing::info!("all replicas have caught up");
         health.set_unready_reason(None);
     });

@@ -3,6 +3,7 @@
 
 use crate::bucket_owner::BucketClaims;
 use crate::catch_up;
+use crate::cluster_identity::ClusterIdentity;
 use crate::control::{self, ControlReplica};
 use crate::error::IngesterError;
 use crate::groups::GroupsService;
@@ -91,7 +92,12 @@ impl Ingester {
         let (ingester, services) = Ingester::start(joining_node, limits, store, node).map_err(open_failed)?;
         let for_queriers = ingester.control().snapshot_router().merge(ingester.bucket_claims().router());
         let mesh = joining.serve(services, for_queriers, node);
-        catch_up::stay_unready_until_caught_up(mesh.clone(), ingester.control().table(), node);
+
+        let identity = ClusterIdentity::new(cluster, &settings.placement);
+        let data = options.data.to_owned();
+        identity.warn_of_other_origin(&data, &member, me);
+        let record_identity = move || identity.record(&data);
+        catch_up::stay_unready_until_caught_up(mesh.clone(), ingester.control().table(), node, record_identity);
         ingester.guard_stops_and_recoveries(&mesh, settings, node);
         Ok((ingester, mesh))
     }

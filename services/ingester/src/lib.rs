@@ -10,7 +10,8 @@
 //! based on the state that every node's `groups` service reports. `catch_up` decides when the node is ready, and
 //! `stop_guard` when it may stop. `zstd_readers` keeps log entries from versions that cannot read them.
 //!
-//! `bucket_owner` keeps all members from writing to the bucket of another installation.
+//! `bucket_owner` keeps all members from writing to the bucket of another installation. `cluster_identity` ties a disk
+//! to its cluster.
 //!
 //! For operators, `api` flushes everything, `drain_api` and `drain` move the replicas off a node, `recovery` lets groups
 //! continue without their majority, and `journal_watcher` reports faults of the disk.
@@ -20,6 +21,7 @@ mod append;
 mod bucket_owner;
 mod catalog_rebuild;
 mod catch_up;
+mod cluster_identity;
 mod control;
 mod drain;
 mod drain_api;
@@ -52,6 +54,7 @@ mod zstd_readers;
 
 pub use api::flush_router;
 pub use bucket_owner::{BucketClaims, BucketGuard};
+pub use cluster_identity::ClusterIdentity;
 pub use drain_api::{DrainProgress, drain_router};
 pub use error::IngesterError;
 pub use ingester::Ingester;

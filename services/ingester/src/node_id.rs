@@ -39,6 +39,10 @@ pub fn initial_id(cluster: &str, member: &str) -> NodeId {
     NodeId(xxh3_64(format!("{cluster}/{member}").as_bytes()) | NAMED_ID_BIT)
 }
 
+pub fn is_initial(id: NodeId) -> bool {
+    id.0 & NAMED_ID_BIT != 0
+}
+
 /// Whether a log has ever been opened in the folder.
 pub fn has_log(folder: &Path) -> bool {
     folder.join(ID_FILE).exists()

@@ -1,9 +1,19 @@
-//! `--fallback-config`: a second settings file, from which a process starts if its own cannot be used.
+//! `--fallback-config`: a second settings file, from which a process starts if its own cannot be used. If the
+//! second one does not help either, the process starts from the `last_valid` settings, which a `recorder` has kept.
 //!
 //! The process then follows the refused file like the processes that were running when it was edited: valid limits and
 //! tokens apply. It has the fault `invalid_limits` until the whole file is good.
 
+mod checked_load;
+mod last_valid;
+mod recorder;
+
+pub use recorder::record_valid_settings;
+
 use crate::settings::OuroSettings;
+use checked_load::{has_content, load_for_disk, load_successor, load_usable};
+use ingester::ClusterIdentity;
+use last_valid::FallbackCandidate;
 use model::Role;
 use node::{FileCheck, ProcessFault, ProcessNode};
 use settings::SettingsSources;
@@ -31,58 +41,63 @@ impl StartSettings {
         fallback: Option<&Path>,
         role: Option<Role>,
     ) -> Result<StartSettings, String> {
-        let Some(path) = fallback.filter(|path| has_content(path)) else {
-            return StartSettings::without_fallback(sources, role);
+        let Some(path) = fallback else {
+            let settings = load_for_disk(&sources, role, ClusterIdentity::check_same_name)?;
+            return Ok(StartSettings::from_file(settings, sources));
         };
-        let previous = match OuroSettings::load(&sources.clone().with_file(Some(path)), role) {
+        if !has_content(path) {
+            return Ok(StartSettings::from_file(load_usable(&sources, role)?, sources));
+        }
+
+        let fallback = FallbackCandidate {
+            description: format!("the fallback {}", path.display()),
+            sources: sources.clone().with_file(Some(path)),
+        };
+        let previous = match load_usable(&fallback.sources, role) {
             Ok(previous) => previous,
             Err(error) => {
-                let warning = format!("the fallback {} is invalid: {error}", path.display());
-                let start =
-                    StartSettings::without_fallback(sources, role).map_err(|why| format!("{why}\n{warning}"))?;
-                return Ok(StartSettings { fallback_warning: Some(warning), ..start });
+                let warning = format!("{} is invalid: {error}", fallback.description);
+                let settings = load_usable(&sources, role).map_err(|why| format!("{why}\n{warning}"))?;
+                return Ok(StartSettings {
+                    fallback_warning: Some(warning),
+                    ..StartSettings::from_file(settings, sources)
+                });
             }
         };
         Ok(match load_successor(&sources, &previous, role) {
-            Ok(settings) => StartSettings { settings, sources, refusal: None, fallback_warning: None },
-            Err(why) => StartSettings {
-                settings: previous,
-                sources: sources.with_fallback_in_use(path),
-                refusal: Some(describe_refusal(&why, path)),
-                fallback_warning: None,
-            },
+            Ok(settings) => StartSettings::from_file(settings, sources),
+            Err(why) => StartSettings::from_fallback(previous, sources, fallback, &why),
         })
     }
 
-    fn without_fallback(sources: SettingsSources, role: Option<Role>) -> Result<StartSettings, String> {
-        let settings = OuroSettings::load(&sources, role).map_err(|error| error.to_string())?;
-        Ok(StartSettings { settings, sources, refusal: None, fallback_warning: None })
+    /// For a process whose files were both refused with `why`. Blocks while it asks other members.
+    pub fn load_last_valid(sources: SettingsSources, role: Option<Role>, why: String) -> Result<StartSettings, String> {
+        let load = |candidate: FallbackCandidate| Some((load_usable(&candidate.sources, role).ok()?, candidate));
+        let found = last_valid::find_on_disk(&sources, role).into_iter().find_map(load);
+        match found.or_else(|| last_valid::ask_members(&sources, role?)?.into_iter().find_map(load)) {
+            Some((settings, fallback)) => Ok(StartSettings::from_fallback(settings, sources, fallback, &why)),
+            None => Err(why),
+        }
+    }
+
+    fn from_file(settings: OuroSettings, sources: SettingsSources) -> StartSettings {
+        StartSettings { settings, sources, refusal: None, fallback_warning: None }
+    }
+
+    fn from_fallback(
+        settings: OuroSettings,
+        sources: SettingsSources,
+        fallback: FallbackCandidate,
+        why: &str,
+    ) -> StartSettings {
+        let refusal = Some(describe_refusal(why, &fallback.description));
+        let sources = sources.with_fallback_in_use(fallback.description, fallback.sources);
+        StartSettings { settings, sources, refusal, fallback_warning: None }
     }
 }
 
-/// An empty file would stand for the defaults, which include open access.
-fn has_content(path: &Path) -> bool {
-    match std::fs::read(path) {
-        Ok(bytes) => !bytes.trim_ascii().is_empty(),
-        Err(error) => error.kind() != std::io::ErrorKind::NotFound,
-    }
-}
-
-/// Loads settings that are to replace `previous`.
-fn load_successor(
-    sources: &SettingsSources,
-    previous: &OuroSettings,
-    role: Option<Role>,
-) -> Result<OuroSettings, String> {
-    let settings = OuroSettings::load(sources, role).map_err(|error| error.to_string())?;
-    if role.is_some() {
-        settings.check_same_cluster(previous)?;
-    }
-    Ok(settings)
-}
-
-fn describe_refusal(why: &str, fallback: &Path) -> String {
-    format!("{why}; the fallback {} is used instead", fallback.display())
+fn describe_refusal(why: &str, fallback: &str) -> String {
+    format!("{why}; {fallback} is used instead")
 }
 
 /// For a process that has started from the fallback with `running`, returns the check that its settings file has failed.

@@ -51,12 +51,18 @@ pub enum StartMode {
 /// Runs one service as a member of a cluster, or all services in one process. `fallback` is a settings file for the case
 /// that the one in `sources` cannot be used.
 pub fn run(sources: SettingsSources, fallback: Option<&Path>, role: Option<Role>, mode: StartMode) -> ExitCode {
-    let start = match StartSettings::load(sources.for_single_service(role.is_some()), fallback, role) {
+    let sources = sources.for_single_service(role.is_some());
+    let mut start = StartSettings::load(sources.clone(), fallback, role);
+    if mode == StartMode::Serve && fallback.is_some() {
+        start = start.or_else(|why| StartSettings::load_last_valid(sources, role, why));
+    }
+    let start = match start {
         Ok(start) => start,
         Err(why) => return print_failure(why, ExitCode::from(EXIT_BAD_SETTINGS)),
     };
+
     match mode {
-        StartMode::Serve => serve(start, role),
+        StartMode::Serve => serve(start, role, fallback.is_some()),
         StartMode::PrintSettings => {
             print_warnings(&start, role);
             start.refusal.iter().for_each(print_message);
@@ -72,7 +78,7 @@ pub fn run(sources: SettingsSources, fallback: Option<&Path>, role: Option<Role>
     }
 }
 
-fn serve(start: StartSettings, role: Option<Role>) -> ExitCode {
+fn serve(start: StartSettings, role: Option<Role>, has_fallback: bool) -> ExitCode {
     let warnings = collect_warnings(&start, role);
     let StartSettings { settings, sources, refusal, .. } = start;
     let _lock = match role {
@@ -93,8 +99,10 @@ fn serve(start: StartSettings, role: Option<Role>) -> ExitCode {
         for warning in warnings {
             tracing::warn!(warning, "a setting needs attention");
         }
+
+        let offered_limits = has_fallback.then(|| fallback::record_valid_settings(&settings, role, &node));
         match role {
-            Some(role) => member::MemberServer { role, settings, node }.serve(captured).await,
+            Some(role) => member::MemberServer { role, settings, node, offered_limits }.serve(captured).await,
             None => single_process::serve(settings, node, captured).await,
         }
     })

@@ -11,7 +11,7 @@ use compactor::Compactor;
 use distributor::{Distributor, LeaderAppender};
 use gate::{AccessGate, trust_callers};
 use ingester::{BucketGuard, ClusterJoinOptions, Ingester};
-use mesh::{JoiningMember, Mesh, ShardDirectory, StatusPages};
+use mesh::{JoiningMember, Mesh, OfferedLimits, ShardDirectory, StatusPages};
 use model::Role;
 use node::ProcessNode;
 use objects::ObjectStorage;
@@ -28,6 +28,8 @@ pub struct MemberServer {
     pub role: Role,
     pub settings: OuroSettings,
     pub node: ProcessNode,
+    /// For members that start with invalid limits.
+    pub offered_limits: Option<OfferedLimits>,
 }
 
 type MetricsWriter = Box<dyn Fn(&mut Exposition) + Send + Sync>;
@@ -231,7 +233,7 @@ impl MemberServer {
     }
 
     fn watch_limits(&self) -> anyhow::Result<Arc<LimitTable>> {
-        let MemberServer { role, settings, node } = self;
+        let MemberServer { role, settings, node, .. } = self;
         settings.watch_limits(node, fallback::file_check(settings, Some(*role), node))
     }
 
@@ -251,9 +253,12 @@ impl MemberServer {
 
     /// Serves the member's routes and the status pages until the stop signal, then leaves the cluster.
     async fn serve_api(&self, port: ApiPort, member: StartedMember, captured: CapturedLog) -> anyhow::Result<()> {
-        let MemberServer { role, settings, node } = self;
+        let MemberServer { role, settings, node, offered_limits } = self;
         let StartedMember { mesh, table, gate, routes, write_metrics: write_service_metrics, handover, querier } =
             member;
+        if let Some(limits) = offered_limits {
+            mesh.serve_limits(limits.clone());
+        }
         if *role == Role::Ingester {
             port.accept_local_logins(&gate, &settings.data, node);
         }

@@ -14,7 +14,7 @@ use own_telemetry::{ObserveSettings, TraceSettings};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value};
 use signals::SignalRegistry;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -161,21 +161,8 @@ impl OuroSettings {
         }
     }
 
-    /// Checks the keys that must never change once a cluster is formed.
-    pub fn check_same_cluster(&self, previous: &OuroSettings) -> Result<(), String> {
-        let name = &self.cluster.name;
-        let old_name = &previous.cluster.name;
-        if name != old_name {
-            return Err(format!("cluster.name is {name:?}, but was {old_name:?} and must never change"));
-        }
-        let control = &self.ingester.placement.control;
-        let old_control = &previous.ingester.placement.control;
-        if BTreeSet::from_iter(control) != BTreeSet::from_iter(old_control) {
-            return Err(format!(
-                "ingester.placement.control is {control:?}, but was {old_control:?} and must never change"
-            ));
-        }
-        Ok(())
+    pub fn cluster_identity(&self) -> ingester::ClusterIdentity {
+        ingester::ClusterIdentity::new(&self.cluster, &self.ingester.placement)
     }
 
     fn overrides(&self) -> Result<LimitOverrides, String> {

@@ -6,8 +6,7 @@ use crate::error::SettingsError;
 use figment::value::{Dict, Value};
 use std::path::Path;
 
-/// Reads a settings file. `defaults` determines which keys are sections; empty sections are treated as absent.
-pub fn read_file(path: &Path, defaults: &Dict) -> Result<Dict, SettingsError> {
+pub fn read_file(path: &Path) -> Result<Dict, SettingsError> {
     let text =
         std::fs::read_to_string(path).map_err(|e| SettingsError::File { path: path.to_owned(), why: e.to_string() })?;
     let read = match path.extension().and_then(|e| e.to_str()) {
@@ -15,10 +14,7 @@ pub fn read_file(path: &Path, defaults: &Dict) -> Result<Dict, SettingsError> {
         Some("yaml" | "yml") => parse_yaml(&text),
         _ => return Err(SettingsError::FileFormat { path: path.to_owned() }),
     };
-    let mut read: Dict =
-        read.map_err(|why| SettingsError::Invalid { why: format!("{why} (in {})", path.display()) })?;
-    remove_empty_sections(&mut read, defaults);
-    Ok(read)
+    read.map_err(|why| SettingsError::Invalid { why: format!("{why} (in {})", path.display()) })
 }
 
 /// The error's own text quotes the whole line, which may have a secret.
@@ -48,8 +44,8 @@ fn parse_yaml(text: &str) -> Result<Dict, String> {
 }
 
 /// Removes empty sections, such as `limits:` with nothing below it. Empty single values stay, because they can mean "no
-/// limit".
-fn remove_empty_sections(read: &mut Dict, defaults: &Dict) {
+/// limit". `defaults` determines which keys are sections.
+pub fn remove_empty_sections(read: &mut Dict, defaults: &Dict) {
     let is_section = |key: &str| matches!(defaults.get(key), Some(Value::Dict(..) | Value::Array(..)));
     read.retain(|key, value| !(matches!(value, Value::Empty(..)) && is_section(key)));
     for (key, value) in read {

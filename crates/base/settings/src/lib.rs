@@ -3,11 +3,12 @@
 //!
 //! Each crate defines the settings of its own code. This crate merges the sources, and its errors name the wrong key
 //! and its source. `file` reads TOML and YAML, `env_variables` the environment; `nearest_key` suggests the key for a
-//! misspelled one; `secrets` hides secrets in all that is printed.
+//! misspelled one; `secrets` hides secrets in all that is printed. An `excerpt` replaces some keys of the file.
 
 pub mod duration;
 mod env_variables;
 mod error;
+mod excerpt;
 mod file;
 mod file_pattern;
 mod load;
@@ -17,6 +18,7 @@ mod secrets;
 mod value_deserializer;
 
 pub use error::SettingsError;
+pub use excerpt::SettingsExcerpt;
 pub use file_pattern::matching_files;
 pub use load::SettingsSources;
 pub use memory_limit::{MemoryLimit, MemorySettings};

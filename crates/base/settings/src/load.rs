@@ -2,6 +2,7 @@
 
 use crate::env_variables::{self, EnvVariable, variable_name};
 use crate::error::SettingsError;
+use crate::excerpt::SettingsExcerpt;
 use crate::file;
 use crate::memory_limit;
 use crate::nearest_key::{find_nearest, list_keys};
@@ -20,8 +21,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 #[derive(Debug, Clone, Default)]
 pub struct SettingsSources {
     settings_file: Option<PathBuf>,
-    /// The file from which the process has started, if `settings_file` was refused.
-    fallback_file: Option<PathBuf>,
+    /// The keys of the file that `replacement` stands in for.
+    replaced_keys: &'static [&'static str],
+    replacement: SettingsExcerpt,
+    /// What the process has started from, if `settings_file` was refused.
+    fallback: Option<Arc<FallbackSources>>,
     /// The top-level keys that the file may have. If empty, each load decides.
     known_sections: Vec<String>,
     env_variables: Vec<EnvVariable>,
@@ -30,6 +34,12 @@ pub struct SettingsSources {
     single_service: bool,
     /// Warnings of all loads, without duplicates.
     warnings: Arc<Mutex<BTreeSet<String>>>,
+}
+
+#[derive(Debug)]
+struct FallbackSources {
+    description: String,
+    sources: SettingsSources,
 }
 
 /// The settings of one source.
@@ -61,9 +71,31 @@ impl SettingsSources {
         self.settings_file.as_deref()
     }
 
-    /// Records that the process starts from another file. Loads still read the settings file, which may be corrected.
-    pub fn with_fallback_in_use(mut self, path: &Path) -> SettingsSources {
-        self.fallback_file = Some(path.to_owned());
+    /// Takes these dotted keys from `excerpt` instead of the settings file.
+    pub fn with_replaced_keys(mut self, keys: &'static [&'static str], excerpt: SettingsExcerpt) -> SettingsSources {
+        self.replaced_keys = keys;
+        self.replacement = excerpt;
+        self
+    }
+
+    /// Reads these dotted keys of the settings file, with its replacements. Empty without a file.
+    ///
+    /// # Errors
+    /// The file cannot be read or parsed.
+    pub fn read_excerpt(&self, keys: &[&str]) -> Result<SettingsExcerpt, SettingsError> {
+        let settings = self.file_path().map(|path| self.read_file(path)).transpose()?;
+        Ok(SettingsExcerpt::select(settings.unwrap_or_default(), keys))
+    }
+
+    fn read_file(&self, path: &Path) -> Result<Dict, SettingsError> {
+        let mut settings = file::read_file(path)?;
+        self.replacement.replace_keys(self.replaced_keys, &mut settings);
+        Ok(settings)
+    }
+
+    /// Records that the process starts from other sources. Loads still read the settings file, which may be corrected.
+    pub fn with_fallback_in_use(mut self, description: String, sources: SettingsSources) -> SettingsSources {
+        self.fallback = Some(Arc::new(FallbackSources { description, sources }));
         self
     }
 
@@ -74,13 +106,14 @@ impl SettingsSources {
         self
     }
 
-    pub fn fallback_in_use(&self) -> Option<&Path> {
-        self.fallback_file.as_deref()
+    /// The description of the fallback from which the process has started.
+    pub fn fallback_in_use(&self) -> Option<&str> {
+        self.fallback.as_ref().map(|fallback| fallback.description.as_str())
     }
 
     /// The sources from which the process has started.
     pub fn at_start(&self) -> SettingsSources {
-        self.clone().with_file(self.fallback_in_use().or(self.file_path()))
+        self.fallback.as_ref().map_or(self, |fallback| &fallback.sources).clone()
     }
 
     /// Reads environment variables named `OURO_KEY`, with `__` between the parts of a key.
@@ -149,7 +182,8 @@ impl SettingsSources {
     fn merge_sources(&self, begin: &Figment, defaults: &Dict, fault: &FindFault<'_>) -> Result<Figment, SettingsError> {
         let mut figment = Figment::new();
         if let Some(path) = &self.settings_file {
-            let settings = file::read_file(path, defaults)?;
+            let mut settings = self.read_file(path)?;
+            file::remove_empty_sections(&mut settings, defaults);
             self.check_sections(&settings, path)?;
             figment = figment.merge(SourceLayer { name: format!("in {}", path.display()), settings });
         }

@@ -1,5 +1,6 @@
 //! Which role may call which path.
 
+use crate::shared_limits::LIMITS_PATH;
 use model::Role;
 
 use Role::{Compactor, Distributor, Ingester, Querier, Ruler};
@@ -39,6 +40,8 @@ const ALLOWED_ROLES: &[(&str, &[Role])] = &[
     ("/api/v1/ouro/refused", &[Querier]),
     // Queriers collect the reports of all members for `ouro doctor`.
     ("/doctor/report", &[Querier]),
+    // For members that start with invalid limits.
+    (LIMITS_PATH, ALL_ROLES),
     // Distributors tell each other how much of the ingestion rates they have used.
     ("/distributor/", &[Distributor]),
     // The state of rule groups and alerts that another ruler has.

@@ -13,6 +13,7 @@
 //!   leader, and `control_watcher` reports them as faults.
 //! - `status_pages` and `readiness` serve status pages, with the cluster state that `overview` collects.
 //! - `own_report` serves what `ouro doctor` asks of each member.
+//! - `shared_limits` passes valid limits to a member that starts without any.
 
 mod access;
 mod control_watcher;
@@ -30,6 +31,7 @@ mod own_report;
 mod readiness;
 mod seed_checks;
 mod shard_directory;
+mod shared_limits;
 mod status_pages;
 
 pub use error::MeshError;
@@ -41,4 +43,5 @@ pub use overview::{ClusterOverview, GroupOverview, ReplicaOverview, collect_over
 pub use own_report::ReportEncoder;
 pub use readiness::ReadinessPage;
 pub use shard_directory::ShardDirectory;
+pub use shared_limits::{OfferedLimits, SeedLimits, fetch_seed_limits};
 pub use status_pages::{StatusPages, router};

@@ -7,6 +7,7 @@ use crate::link_pool::{LinkPool, LinkTarget};
 use crate::member_server;
 use crate::own_report::{OwnReport, ReportEncoder};
 use crate::seed_checks::SeedChecks;
+use crate::shared_limits::{OfferedLimits, OwnLimits};
 use axum::Router;
 use cluster::{ClusterMember, MemberList, Membership, MembershipDriver, OutgoingPackets};
 use identity::{ExpectedPeer, OwnIdentity};
@@ -35,6 +36,7 @@ pub struct Mesh {
     named: bool,
     closed: watch::Sender<bool>,
     report: OwnReport,
+    limits: OwnLimits,
     /// Replaces random choices in simulations.
     turn: Option<Arc<AtomicUsize>>,
 }
@@ -90,6 +92,7 @@ impl Mesh {
             named,
             closed: watch::Sender::new(false),
             report: OwnReport::default(),
+            limits: OwnLimits::default(),
             turn: None,
         };
         Ok(JoiningMember { mesh, identity, listener, driver, outgoing, seeds })
@@ -114,6 +117,7 @@ impl Mesh {
             named: false,
             closed: watch::Sender::new(false),
             report: OwnReport::default(),
+            limits: OwnLimits::default(),
             turn: Some(Arc::default()),
         };
         Ok((mesh, membership, driver, outgoing))
@@ -167,6 +171,11 @@ impl Mesh {
     /// Answers queriers' requests for this member's report, as long as the caller keeps `encoder`.
     pub fn serve_report(&self, encoder: &Arc<ReportEncoder>) {
         self.report.set_encoder(encoder);
+    }
+
+    /// Answers members that start with invalid limits.
+    pub fn serve_limits(&self, limits: OfferedLimits) {
+        self.limits.set(limits);
     }
 
     /// Announces whether this member is draining.
@@ -242,6 +251,7 @@ impl JoiningMember {
         let own_name = mesh.me.name.clone();
         let gossip = GossipServer::new(gossip_transport::GossipReceiver { membership, own_name });
         let routes = services.add_service(gossip).into_axum_router().merge(routes).merge(mesh.report.router());
+        let routes = routes.merge(mesh.limits.clone().router());
         let door = member_server::serve(listener, identity.acceptor(), routes, mesh.closed.subscribe());
         node.spawn("mesh: door", door);
         node.spawn("mesh: gossip out", gossip_transport::send_packets(mesh.links.clone(), outgoing));

@@ -10,7 +10,7 @@ pub struct ServeArgs {
     #[arg(long)]
     config: Option<PathBuf>,
     /// Start from this file if that of --config is invalid, or has another cluster.name or ingester.placement.control.
-    /// Ignored if it does not exist.
+    /// If it does not exist, start from the last valid settings in the data folder, or with the limits of a seed.
     #[arg(long, value_name = "FILE", requires = "config")]
     pub fallback_config: Option<PathBuf>,
     /// Data folder [default: ./data].
