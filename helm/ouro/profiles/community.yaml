@@ -4,7 +4,7 @@ limits:
   ingestion_rate: 256KiB
   ingestion_burst: 8MiB
   max_series: 20000
-  retention: {logs: 14d, metrics: 90d}
+  retention: {logs: 14d, metrics: unlimited}
   query_memory: 256MiB
   query_bytes: 16GiB
   query_timeout: 30s

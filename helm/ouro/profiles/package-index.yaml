@@ -1,9 +1,9 @@
-# 5 billion requests a day in three zones, as `ouro plan --requests-per-day 5e9 --retention 30d` sizes it.
+# 5 billion requests a day in three zones, as `ouro plan --requests-per-day 5e9 --retention 30d` sizes its logs.
 # Set objects.url and ingester.zones. `loadtest run pypi` is its load.
 access: {mode: tokens}
 limits:
   shards: 8
-  retention: {logs: 30d, metrics: 30d}
+  retention: {logs: 30d, metrics: unlimited}
   query_memory: 1GiB
 distributor:
   autoscaling: {enabled: true}

@@ -2,6 +2,7 @@
 mode: single
 access: {mode: tokens}
 limits:
+  # All rows are on the volume, which metrics would fill without a retention.
   retention: {logs: 30d, metrics: 90d}
   query_memory: 256MiB
 single:
