@@ -288,12 +288,16 @@ hooks:
   # An entry of access.tokens with admin: true, to drain and flush with. Empty: the Secret NAME-hooks, which a hook creates.
   token: ""
   # Afterwards: `ouro rollout` enlarges volumes, and restarts ingesters one by one. Without it, Kubernetes restarts
-  # those without `zones`, even while another one is down.
+  # those without `zones`, even while another one is down, and the supervisor restarts the others only on request.
   rollout: true
   # For the hooks' pods, for example to keep a sidecar out. They also get pod.nodeSelector and pod.tolerations.
   pod:
     annotations: {}
     labels: {}
+
+# A small pod that looks after the ingesters when no hook runs (docs/kubernetes/changes.md#the-supervisor). It gets hooks.pod.
+supervisor:
+  enabled: true
 
 serviceAccount:
   create: true

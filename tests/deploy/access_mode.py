@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Any
 
 import yaml
-from manifests import expect, of, title
+from manifests import expect, is_of_hook, of, title
 
 Json = dict[str, Any]
 
@@ -25,7 +25,7 @@ def check_access(documents: list[Json], notes: str, mode: str) -> None:
 def check_restarts(render: Callable[[Json], list[Json]]) -> None:
     """Checks that a new team restarts no pod, and a new mode all of them."""
     def pods(values: Json) -> list[Json]:
-        return [workload["spec"]["template"] for workload in of(render(values), "Deployment", "StatefulSet")]
+        return [workload["spec"]["template"] for workload in of(render(values), "Deployment", "StatefulSet") if not is_of_hook(workload)]
 
     team = {"access": {"settings": {"groups": {"new": {"admin": True}}}}, "tenants": {"new": {"shards": 2}}}
     expect("a new team", pods(team) == pods({}), "restarts pods")

@@ -3,13 +3,14 @@
 import re
 
 import yaml
-from api_server import Json
+from api_server import Json, is_allowed
 from manifests import expect, fits, is_of_hook, of, pods, title
 
 
 def hook_pods(documents: list[Json]) -> list[tuple[Json, Json]]:
-    """Returns each Job, CronJob and Pod with its pod template."""
-    jobs = [(job, job["spec"].get("jobTemplate", job)["spec"]["template"]) for job in of(documents, "Job", "CronJob")]
+    """Returns each Job, CronJob and Pod, and the supervisor, with its pod template."""
+    owners = filter(is_of_hook, of(documents, "Job", "CronJob", "Deployment"))
+    jobs = [(job, job["spec"].get("jobTemplate", job)["spec"]["template"]) for job in owners]
     return jobs + [(pod, pod) for pod in of(documents, "Pod")]
 
 
@@ -52,6 +53,17 @@ def check_hooks(documents: list[Json]) -> None:
             clients = policy["spec"]["ingress"][-1].get("from", [{"podSelector": {"matchLabels": {}}}])
             selectors = [client["podSelector"]["matchLabels"] for client in clients if "podSelector" in client]
             expect(title(policy), any(fits(selector, labels) for selector in selectors), f"keeps {where} out")
+
+
+def check_supervisor(documents: list[Json], values: Json) -> None:
+    is_manual = "--only-on-request" in hook_command(documents, "supervisor")
+    expect("the supervisor", is_manual != values["hooks"]["rollout"], "ignores hooks.rollout")
+    rules = hook_rules(documents, "supervisor")
+    for workload in of(documents, "StatefulSet"):
+        name = workload["metadata"]["name"]
+        added_pod = f"{name}-{workload['spec']['replicas'] + 1}"
+        for verb, path in [("patch", ["statefulsets", name, "scale"]), ("create", ["pods", added_pod, "eviction"])]:
+            expect("the supervisor", is_allowed(rules, verb, path), f"may not {verb} {path}")
 
 
 def check_stops(documents: list[Json], values: Json) -> None:

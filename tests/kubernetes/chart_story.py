@@ -12,6 +12,7 @@ import scenes_install  # noqa: E402
 import scenes_operate  # noqa: E402
 import scenes_scale  # noqa: E402
 import scenes_settings  # noqa: E402
+import scenes_without_hooks  # noqa: E402
 from harness import Failed, Story  # noqa: E402
 from stage import Stage  # noqa: E402
 
@@ -31,11 +32,14 @@ ORDER: list[Scene] = [
     scenes_settings.upgrade_during_outage,
     scenes_settings.typo_without_hooks,
     scenes_settings.typo_by_kubectl,
+    scenes_without_hooks.rollout_restart,
+    scenes_without_hooks.reinstall_with_fewer,
     scenes_operate.lost_majority,
     scenes_operate.lost_control_group,
     scenes_install.reinstall,
     scenes_install.deleted_namespace,
     scenes_settings.rendered_chart,
+    scenes_without_hooks.kubectl_apply,
     scenes_operate.commands_with_tls,
     scenes_operate.certificate_renewal,
     scenes_install.plain_http_store,

@@ -20,8 +20,8 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     {{- if or $set.zone (and (eq $role "ingester") $.Values.hooks.rollout) }}
-    # Kubernetes would restart a pod while another one is down, or one of each zone at the same time. The hook `rollout`
-    # restarts them one by one.
+    # Kubernetes would restart a pod while another one is down, or one of each zone at the same time. The supervisor
+    # and the hook `rollout` restart them one by one.
     type: OnDelete
     {{- else }}
     type: RollingUpdate

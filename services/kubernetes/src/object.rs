@@ -72,12 +72,29 @@ pub fn parse_quantity(text: &str) -> Result<u64, String> {
     format!("{text}B").parse().map(|size: ByteSize| size.0).map_err(|_| format!("{text:?} is not a size such as 20Gi"))
 }
 
+pub fn wanted_replicas(set: &Value) -> u64 {
+    set["spec"]["replicas"].as_u64().unwrap_or(1)
+}
+
+/// A pod is available once it has been ready for `minReadySeconds`.
+pub fn available_replicas(set: &Value) -> u64 {
+    set["status"]["availableReplicas"].as_u64().unwrap_or(0)
+}
+
+pub fn is_deleted(object: &Value) -> bool {
+    !object["metadata"]["deletionTimestamp"].is_null()
+}
+
 pub fn pod_names(set: &Value) -> impl Iterator<Item = String> {
-    (0..set["spec"]["replicas"].as_u64().unwrap_or(1)).map(move |ordinal| format!("{}-{ordinal}", name_of(set)))
+    (0..wanted_replicas(set)).map(move |ordinal| format!("{}-{ordinal}", name_of(set)))
 }
 
 pub fn is_ready(pod: &Value) -> bool {
     items_at(pod, "/status/conditions").iter().any(|state| state["type"] == "Ready" && state["status"] == "True")
+}
+
+pub fn is_running(pod: &Value) -> bool {
+    pod.pointer("/status/containerStatuses/0/state/running").is_some()
 }
 
 /// The sources of a pod's projected volumes.

@@ -5,10 +5,11 @@
 
 mod next_step;
 
+pub use next_step::{RolloutStep, WorkloadState};
+
 use crate::api::{NamespaceApi, ObjectKind};
 use crate::object::parse_quantity;
 use anyhow::{Context, ensure};
-use next_step::{RolloutStep, WorkloadState};
 use serde_json::json;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -41,7 +42,7 @@ pub async fn roll_out(args: RolloutArgs) -> anyhow::Result<()> {
     let mut volumes = Ok(());
     let mut must_wait = !args.if_outdated;
     loop {
-        let state = args.read_state().await?;
+        let state = read_state(&args.api, &args.selector).await?;
         let step = state.next_step(if volumes.is_ok() { args.volume_size } else { 0 });
         if !must_wait && matches!(step, RolloutStep::Wait { .. } | RolloutStep::Done) && state.is_current() {
             println!("no pod has to be restarted");
@@ -54,9 +55,7 @@ pub async fn roll_out(args: RolloutArgs) -> anyhow::Result<()> {
         match &step {
             RolloutStep::Done => return volumes,
             RolloutStep::Wait { .. } => {}
-            RolloutStep::Grow { claim } => {
-                volumes = args.grow_volume(claim).await.with_context(|| format!("cannot enlarge {claim}"))
-            }
+            RolloutStep::Grow { claim } => volumes = grow_volume(&args.api, claim, args.volume_size).await,
             RolloutStep::Evict { pod, uid } => {
                 must_wait = true;
                 args.api.evict_pod(pod, uid).await?;
@@ -68,17 +67,16 @@ pub async fn roll_out(args: RolloutArgs) -> anyhow::Result<()> {
     }
 }
 
-impl RolloutArgs {
-    async fn read_state(&self) -> anyhow::Result<WorkloadState> {
-        let sets = self.api.list(ObjectKind::StatefulSet, &self.selector).await?;
-        ensure!(!sets.is_empty(), "no StatefulSet in {} has the labels {}", self.api.namespace, self.selector);
-        let pods = self.api.list(ObjectKind::Pod, &self.selector).await?;
-        let claims = self.api.list(ObjectKind::PersistentVolumeClaim, &self.selector).await?;
-        Ok(WorkloadState { sets, pods, claims })
-    }
+pub async fn read_state(api: &NamespaceApi, selector: &str) -> anyhow::Result<WorkloadState> {
+    let sets = api.list(ObjectKind::StatefulSet, selector).await?;
+    ensure!(!sets.is_empty(), "no StatefulSet in {} has the labels {selector}", api.namespace);
+    let pods = api.list(ObjectKind::Pod, selector).await?;
+    let claims = api.list(ObjectKind::PersistentVolumeClaim, selector).await?;
+    Ok(WorkloadState { sets, pods, claims })
+}
 
-    async fn grow_volume(&self, claim: &str) -> anyhow::Result<()> {
-        let patch = json!({"spec": {"resources": {"requests": {"storage": self.volume_size.to_string()}}}});
-        self.api.patch(ObjectKind::PersistentVolumeClaim, claim, &patch).await.map(drop)
-    }
+pub async fn grow_volume(api: &NamespaceApi, claim: &str, bytes: u64) -> anyhow::Result<()> {
+    let patch = json!({"spec": {"resources": {"requests": {"storage": bytes.to_string()}}}});
+    let patched = api.patch(ObjectKind::PersistentVolumeClaim, claim, &patch).await;
+    patched.map(drop).with_context(|| format!("cannot enlarge {claim}"))
 }

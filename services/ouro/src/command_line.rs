@@ -137,7 +137,7 @@ pub enum OuroCommand {
     Drain(DrainArgs),
     /// Let shards continue whose ingesters are lost for good.
     Recover(RecoverArgs),
-    /// The hooks and the test of the Helm chart.
+    /// The hooks, the supervisor and the test of the Helm chart.
     #[command(subcommand)]
     Kubernetes(KubernetesSubcommand),
     /// In Kubernetes: enlarge volumes, and restart outdated ingesters one by one.

@@ -64,11 +64,16 @@ spec:
   {{- include "ouro.hookJobSpec" . | nindent 2 }}
 {{- end }}
 
+{{/* The flags by which a pod reaches Kubernetes, as JSON. */}}
+{{- define "ouro.kubernetesFlags" -}}
+{{- $account := "/var/run/secrets/kubernetes.io/serviceaccount" -}}
+{{- list (printf "--namespace=%s" .Release.Namespace) "--address=https://kubernetes.default.svc"
+  (printf "--token-file=%s/token" $account) (printf "--ca-file=%s/ca.crt" $account) | toJson -}}
+{{- end }}
+
 {{/* (root, name, args, and optionally volume) */}}
 {{- define "ouro.hookJobSpec" -}}
-{{- $account := "/var/run/secrets/kubernetes.io/serviceaccount" -}}
-{{- $args := concat .args (list (printf "--namespace=%s" .root.Release.Namespace) "--address=https://kubernetes.default.svc"
-  (printf "--token-file=%s/token" $account) (printf "--ca-file=%s/ca.crt" $account)) -}}
+{{- $args := concat .args (include "ouro.kubernetesFlags" .root | fromJsonArray) -}}
 # Runs again only if its pod is evicted or preempted.
 backoffLimit: 0
 podFailurePolicy:
