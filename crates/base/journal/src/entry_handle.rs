@@ -34,7 +34,11 @@ impl EntryHandle {
     /// Reads the entry's payload. Blocks on the disk unless the page cache has it.
     pub fn read(&self) -> Result<Bytes, JournalError> {
         let StoredRecord { file, place } = lock(&self.0).clone();
-        Ok(file.record(place)?.1)
+        let record = file.record(place);
+        if record.is_err() {
+            file.damage.lock().entry(place.offset).or_default().is_needed = true;
+        }
+        Ok(record?.1)
     }
 
     /// The payload's length in bytes.

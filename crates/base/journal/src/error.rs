@@ -11,8 +11,7 @@ pub enum JournalError {
     Locked { dir: PathBuf },
     #[error("cannot {action} {}: {source}", path.display())]
     Io { action: &'static str, path: PathBuf, source: io::Error },
-    /// Synced bytes differ from what was written. The replica must not start from them, because it may have
-    /// acknowledged the lost entries. It has to rejoin under a new replica id.
+    /// Synced bytes differ from what was written.
     #[error("journal file {segment} is corrupt at byte {offset}: {what}")]
     Corrupt { segment: u64, offset: u64, what: String },
     /// The journal exceeds `max_size`, or its disk is full (`disk`). Flush the group that [`Journal::oldest_group`]

@@ -169,26 +169,44 @@ pub(crate) fn encode_trailer(index: &[u8], offset: u32, salt: FileSalt) -> [u8; 
     out
 }
 
+pub(crate) struct FileTrailer {
+    pub mark: u64,
+    pub index_offset: u32,
+    index_len: u32,
+    index_sum: u32,
+}
+
+impl FileTrailer {
+    /// Returns `None` unless the file ends with a trailer that is valid for its number.
+    pub(crate) fn read(segment: &JournalFile) -> Result<Option<FileTrailer>, JournalError> {
+        let bytes = segment.read(segment.capacity.saturating_sub(TRAILER_BYTES as u64), TRAILER_BYTES)?;
+        let is_valid = bytes.len() == TRAILER_BYTES
+            && bytes[..8] == *MAGIC
+            && u32_at(&bytes, 28) == segment.salt.checksum(&bytes[..28]);
+        Ok(is_valid.then(|| FileTrailer {
+            mark: u64_at(&bytes, 8),
+            index_offset: u32_at(&bytes, 16),
+            index_len: u32_at(&bytes, 20),
+            index_sum: u32_at(&bytes, 24),
+        }))
+    }
+}
+
 /// Reads the index of a sealed file. Returns `None` if there is no valid trailer, or if the index does not match its
 /// checksum.
 pub(crate) fn read_index(segment: &JournalFile) -> Result<Option<Vec<RecordedGroup>>, JournalError> {
     let salt = segment.salt;
     let end = segment.capacity.saturating_sub(TRAILER_BYTES as u64);
-    let trailer = segment.read(end, TRAILER_BYTES)?;
-    let valid = trailer.len() == TRAILER_BYTES
-        && trailer[..8] == *MAGIC
-        && u64_at(&trailer, 8) == salt.mark
-        && u32_at(&trailer, 28) == salt.checksum(&trailer[..28]);
-    if !valid {
+    let Some(trailer) = FileTrailer::read(segment)?.filter(|trailer| trailer.mark == salt.mark) else {
         return Ok(None);
-    }
-    let offset = u64::from(u32_at(&trailer, 16));
-    let len = u64::from(u32_at(&trailer, 20));
+    };
+    let offset = u64::from(trailer.index_offset);
+    let len = u64::from(trailer.index_len);
     if offset + len > end {
         return Ok(None);
     }
     let index = segment.read(offset, len as usize)?;
-    match salt.checksum(&index) == u32_at(&trailer, 24) {
+    match salt.checksum(&index) == trailer.index_sum {
         true => Ok(decode(Bytes::from(index))),
         false => Ok(None),
     }

@@ -85,6 +85,12 @@ impl GroupIndex {
         self.places.get(usize::try_from(at).ok()?).copied()
     }
 
+    /// The entry whose record is at this position. Later entries of a log are always at later positions.
+    pub(crate) fn index_at(&self, segment: u32, offset: u32) -> Option<u64> {
+        let at = self.places.binary_search_by_key(&(segment, offset), |place| (place.segment, place.offset)).ok()?;
+        Some(self.base + at as u64)
+    }
+
     /// The locations of all entries, in log order.
     pub(crate) fn places(&self) -> impl Iterator<Item = RecordLocation> {
         self.places.iter().copied()

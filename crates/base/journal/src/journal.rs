@@ -3,6 +3,7 @@
 mod append;
 mod new_file;
 mod reclaim;
+mod repair;
 
 use crate::error::JournalError;
 use crate::file_index::{self, ENTRY_COST, GROUP_COST, TRAILER_BYTES};

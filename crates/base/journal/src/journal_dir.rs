@@ -1,5 +1,6 @@
 //! File operations in the directory of a journal.
 
+use crate::damage::synced_end::SyncedEnd;
 use crate::{error::JournalError, faults::DiskFaults};
 use rustix::{fs::FallocateFlags, io::Errno};
 use std::fs::{self, File, OpenOptions};
@@ -13,6 +14,8 @@ const MAX_BUFFERS_PER_WRITE: usize = 1024;
 pub(crate) struct JournalDir {
     pub dir: PathBuf,
     dir_file: File,
+    /// `None` if the disk had no room for it.
+    synced_end_file: Option<File>,
     sync: bool,
     syncs: AtomicU64,
     faults: Arc<DiskFaults>,
@@ -21,7 +24,8 @@ pub(crate) struct JournalDir {
 impl JournalDir {
     pub(crate) fn open(dir: &Path, sync: bool, faults: Arc<DiskFaults>) -> Result<JournalDir, JournalError> {
         let dir_file = File::open(dir).map_err(JournalError::io_error("open", dir))?;
-        Ok(JournalDir { dir: dir.to_owned(), dir_file, sync, syncs: AtomicU64::new(0), faults })
+        let synced_end_file = SyncedEnd::open_file(dir).ok();
+        Ok(JournalDir { dir: dir.to_owned(), dir_file, synced_end_file, sync, syncs: AtomicU64::new(0), faults })
     }
 
     /// See [`Faults::simulated`].
@@ -100,6 +104,13 @@ impl JournalDir {
             file.sync_data()?;
         }
         self.faults.forget_writes(file)
+    }
+
+    pub(crate) fn note_synced(&self, end: SyncedEnd) {
+        if let Some(file) = &self.synced_end_file {
+            // After a failure the file has an earlier end, which is still true.
+            let _ = end.write(file);
+        }
     }
 
     /// Makes the file names in the directory durable.

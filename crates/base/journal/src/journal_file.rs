@@ -1,5 +1,6 @@
 //! A journal file: its header, and reading single records.
 
+use crate::damage::entries::DamageMarks;
 use crate::entry_handle::FileHandles;
 use crate::error::JournalError;
 use crate::group_log::RecordLocation;
@@ -29,9 +30,22 @@ pub(crate) struct JournalFile {
     pub file: File,
     pub path: PathBuf,
     pub handles: FileHandles,
+    pub damage: DamageMarks,
 }
 
 impl JournalFile {
+    pub(crate) fn new(file: File, path: PathBuf, salt: FileSalt, capacity: u64, small: bool) -> JournalFile {
+        JournalFile {
+            salt,
+            capacity,
+            small,
+            file,
+            path,
+            handles: FileHandles::default(),
+            damage: DamageMarks::default(),
+        }
+    }
+
     pub(crate) fn number(&self) -> u32 {
         self.salt.number
     }
@@ -54,8 +68,7 @@ impl JournalFile {
 
     /// Opens the file with this number in its name.
     pub(crate) fn open(path: &Path, number: u32) -> Result<JournalFile, JournalError> {
-        let options = std::fs::OpenOptions::new().read(true).write(true).open(path);
-        let file = options.map_err(JournalError::io_error("open", path))?;
+        let file = open_for_writing(path)?;
         let mut bytes = [0; FILE_HEADER_BYTES as usize];
         let read = read_at(&file, 0, FILE_HEADER_BYTES as usize).map_err(JournalError::io_error("read", path))?;
         bytes[..read.len()].copy_from_slice(&read);
@@ -72,7 +85,14 @@ impl JournalFile {
         if capacity > u64::from(u32::MAX) {
             return Err(JournalError::corrupt(number, 24, format!("its header has a capacity of {capacity} bytes")));
         }
-        Ok(JournalFile { salt, capacity, small, file, path: path.to_owned(), handles: FileHandles::default() })
+        Ok(JournalFile::new(file, path.to_owned(), salt, capacity, small))
+    }
+
+    /// Opens a file whose header is damaged. The caller must find its mark.
+    pub(crate) fn open_without_header(path: &Path, number: u32) -> Result<JournalFile, JournalError> {
+        let file = open_for_writing(path)?;
+        let len = file.metadata().map_err(JournalError::io_error("open", path))?.len();
+        Ok(JournalFile::new(file, path.to_owned(), FileSalt { number, mark: 0 }, len.min(u32::MAX.into()), false))
     }
 
     pub(crate) fn write(&self, disk: &JournalDir, bytes: &[u8], offset: u64) -> io::Result<()> {
@@ -110,21 +130,39 @@ impl JournalFile {
         }
     }
 
-    /// Reads and verifies the record at `place`.
+    /// Reads and verifies the record at `place`. Marks it as damaged if that fails.
     pub(crate) fn record(&self, place: RecordLocation) -> Result<(JournalRecordHeader, Bytes), JournalError> {
+        self.read_verified(place).inspect_err(|_| {
+            self.damage.lock().entry(place.offset).or_default();
+        })
+    }
+
+    fn read_verified(&self, place: RecordLocation) -> Result<(JournalRecordHeader, Bytes), JournalError> {
         let corrupt = |what: &str| JournalError::corrupt(self.number(), u64::from(place.offset), what);
         let bytes = Bytes::from(self.read(u64::from(place.offset), HEADER_BYTES + place.len as usize)?);
-        let header =
-            JournalRecordHeader::decode(&bytes, self.salt).ok_or_else(|| corrupt("a record's header is not valid"))?;
+        let intact_header = JournalRecordHeader::decode(&bytes, self.salt);
+        let header = intact_header.or_else(|| JournalRecordHeader::decode_corrected(&bytes, self.salt));
+        let header = header.ok_or_else(|| corrupt("a record's header is not valid"))?;
         if header.len != place.len || bytes.len() != HEADER_BYTES + place.len as usize {
             return Err(corrupt("the length of a record differs from the index"));
         }
-        let payload = bytes.slice(HEADER_BYTES..);
-        if self.salt.checksum(&payload) != header.payload_sum {
-            return Err(corrupt("a record's payload does not match its checksum"));
+
+        let mut payload = bytes.slice(HEADER_BYTES..);
+        let difference = self.salt.checksum(&payload) ^ header.payload_sum;
+        if difference != 0 {
+            let corrected = header.correct_payload(&payload, difference);
+            payload = corrected.ok_or_else(|| corrupt("a record's payload does not match its checksum"))?.into();
+        }
+        if difference != 0 || intact_header.is_none() {
+            // The journal's owner writes the correction.
+            self.damage.lock().entry(place.offset).or_default();
         }
         Ok((header, payload))
     }
+}
+
+fn open_for_writing(path: &Path) -> Result<File, JournalError> {
+    File::options().read(true).write(true).open(path).map_err(JournalError::io_error("open", path))
 }
 
 /// Reads without zeroing the buffer first.
@@ -151,8 +189,7 @@ mod tests {
         let path = JournalFile::path_of(dir.path(), 7);
         let file = File::create_new(&path).unwrap();
         let salt = FileSalt { number: 7, mark: 99 };
-        let handles = FileHandles::default();
-        let segment = JournalFile { salt, capacity: 4096, small: true, file, path: path.clone(), handles };
+        let segment = JournalFile::new(file, path.clone(), salt, 4096, true);
         let mut bytes = segment.header().to_vec();
         change(&mut bytes);
         std::fs::write(&path, bytes).unwrap();

@@ -5,7 +5,7 @@ use crate::file_index::{self, TRAILER_BYTES};
 use crate::group_log::RecordLocation;
 use crate::index::JournalIndex;
 use crate::journal_file::{FILE_HEADER_BYTES, JournalFile};
-use crate::record::{HEADER_BYTES, JournalRecordHeader, RecordOp, RecordTag, u64_at};
+use crate::record::{FileSalt, HEADER_BYTES, JournalRecordHeader, RecordOp, RecordTag, u64_at};
 use bytes::Bytes;
 use std::ops::Range;
 
@@ -29,7 +29,7 @@ pub(crate) struct ReplayEnd {
 /// if a later round exists, the invalid bytes are corruption. Remains of a failed or incomplete round never look like a
 /// later round, because they start no later than the current end.
 pub(crate) fn replay(segment: &JournalFile, index: &mut JournalIndex) -> Result<ReplayEnd, JournalError> {
-    let mut window = ReadWindow { segment, written: segment.written_ranges(), start: 0, bytes: Vec::new() };
+    let mut window = ReadWindow::new(segment);
     let mut end = ReplayEnd { offset: FILE_HEADER_BYTES, attempt: 0, entries: 0, torn: 0 };
     let bad = loop {
         match read_round(&mut window, end.offset)? {
@@ -120,40 +120,24 @@ struct TornTail {
 
 /// Searches for record headers after the end of the valid rounds.
 fn scan_tail(window: &mut ReadWindow<'_>, end: u32) -> Result<TornTail, JournalError> {
-    let salt = window.segment.salt;
     let capacity = window.segment.capacity;
     // A file that was cut ends with its last bytes.
     let held = window.segment.len()?;
     let mut tail = TornTail { proof: None, attempt: 0, end: if held < capacity { held } else { 0 } };
-    let mut at = u64::from(end);
-    loop {
-        at = window.written_from(at);
-        let len = window.part(at);
-        let bytes = window.get(at, len)?;
-        if bytes.len() < HEADER_BYTES {
-            return Ok(tail);
+    let mut from = u64::from(end);
+    while let Some((place, header)) = window.find_header(from, JournalRecordHeader::decode)? {
+        tail.attempt = tail.attempt.max(header.attempt.wrapping_add(1));
+        tail.end = tail.end.max(place + header.size());
+        if header.round > end {
+            tail.proof = tail.proof.or(Some(place));
         }
-        let starts = (0..=bytes.len() - HEADER_BYTES).step_by(8);
-        let mut next = bytes.len();
-        for start in starts {
-            next = start + 8;
-            if u64_at(bytes, start) != salt.mark {
-                continue;
-            }
-            let Some(header) = JournalRecordHeader::decode(&bytes[start..], salt) else { continue };
-            let place = at + start as u64;
-            tail.attempt = tail.attempt.max(header.attempt.wrapping_add(1));
-            tail.end = tail.end.max(place + header.size());
-            if header.round > end {
-                tail.proof = tail.proof.or(Some(place));
-            }
-        }
-        at += next as u64;
+        from = place + 8;
     }
+    Ok(tail)
 }
 
 /// A part of the file in memory.
-struct ReadWindow<'a> {
+pub(crate) struct ReadWindow<'a> {
     segment: &'a JournalFile,
     written: Vec<Range<u64>>,
     start: u64,
@@ -161,6 +145,34 @@ struct ReadWindow<'a> {
 }
 
 impl ReadWindow<'_> {
+    pub(crate) fn new(segment: &JournalFile) -> ReadWindow<'_> {
+        ReadWindow { segment, written: segment.written_ranges(), start: 0, bytes: Vec::new() }
+    }
+
+    /// The first record header at or after `from` that `decode` accepts, and its offset.
+    pub(crate) fn find_header(
+        &mut self,
+        mut from: u64,
+        decode: fn(&[u8], FileSalt) -> Option<JournalRecordHeader>,
+    ) -> Result<Option<(u64, JournalRecordHeader)>, JournalError> {
+        let salt = self.segment.salt;
+        loop {
+            from = self.written_from(from);
+            if self.get(from, HEADER_BYTES)?.len() < HEADER_BYTES {
+                return Ok(None);
+            }
+
+            let bytes = &self.bytes[(from - self.start) as usize..];
+            for start in (0..=bytes.len() - HEADER_BYTES).step_by(8) {
+                let resembles_mark = (u64_at(bytes, start) ^ salt.mark).count_ones() <= 1;
+                if resembles_mark && let Some(header) = decode(&bytes[start..], salt) {
+                    return Ok(Some((from, header)));
+                }
+                from += 8;
+            }
+        }
+    }
+
     /// The next multiple of eight at or after `offset` in a written part of the file; the capacity if there is none.
     fn written_from(&self, offset: u64) -> u64 {
         let part = self.written.iter().find(|part| part.end > offset);
@@ -175,7 +187,7 @@ impl ReadWindow<'_> {
     }
 
     /// Returns bytes of the file; fewer than `len` only at its end.
-    fn get(&mut self, offset: u64, len: usize) -> Result<&[u8], JournalError> {
+    pub(crate) fn get(&mut self, offset: u64, len: usize) -> Result<&[u8], JournalError> {
         let held = self.start..self.start + self.bytes.len() as u64;
         if !held.contains(&offset) || offset + len as u64 > held.end {
             let left = self.segment.capacity.saturating_sub(offset);

@@ -6,9 +6,10 @@
 //! exists. [`Journal::reclaim_space`] frees files that only a few entries keep.
 //!
 //! After a crash, the last round is either complete or absent, and every acknowledged round is present. Bytes that are
-//! invalid anywhere else cause [`JournalError::Corrupt`], never a silently shorter log. ARCHITECTURE.md describes the
-//! format and its reasons.
+//! invalid anywhere else cause [`JournalError::Corrupt`], never a silently shorter log. A [`JournalSurvey`] reads
+//! what is left of such a journal. ARCHITECTURE.md describes the format and its reasons.
 
+mod damage;
 mod disk_space;
 mod entry_handle;
 mod error;
@@ -29,6 +30,9 @@ mod record;
 mod round;
 mod settings;
 
+pub use damage::entries::{EntryDamage, EntryRemains};
+pub use damage::flipped_bit::correct_flipped_bit;
+pub use damage::survey::{JournalGap, JournalSurvey};
 pub use disk_space::DiskSpace;
 pub use entry_handle::EntryHandle;
 pub use error::JournalError;

@@ -1,9 +1,11 @@
 //! Opens a journal: reads the indexes of its sealed files, and every record of the last file.
 
+use crate::damage::synced_end::SyncedEnd;
 use crate::error::JournalError;
 use crate::faults::DiskFaults;
 use crate::file_pool::FilePool;
 use crate::file_recycler::FileRecycler;
+use crate::group_log::GroupIndex;
 use crate::index::JournalIndex;
 use crate::journal::{ActiveFile, Journal};
 use crate::journal_dir::JournalDir;
@@ -67,13 +69,15 @@ impl Journal {
                 FileRecycler::start(Arc::clone(&pool)).map_err(JournalError::io_error("start the sweeper of", dir))?
             }
         };
-        let groups = index.logs.iter().map(|(group, log)| {
-            (*group, GroupLog { hard_state: log.hard_state.clone(), first: log.first, last: log.last })
-        });
-        let groups = groups.collect();
+        let groups = list_groups(&index);
         let journal = Journal::new(settings, disk, pool, sweeper, index, active, lock);
         Ok(OpenedJournal { journal, groups })
     }
+}
+
+pub(crate) fn list_groups(index: &JournalIndex) -> BTreeMap<GroupId, GroupLog> {
+    let describe = |log: &GroupIndex| GroupLog { hard_state: log.hard_state.clone(), first: log.first, last: log.last };
+    index.logs.iter().map(|(group, log)| (*group, describe(log))).collect()
 }
 
 /// Number of attempts to lock the directory, and the pause between them.
@@ -82,7 +86,7 @@ const LOCK_PAUSE: Duration = Duration::from_millis(10);
 
 /// Locks the directory for this process. Retries for a moment, because the previous owner may be about to exit, or a
 /// child process may still hold the inherited lock between fork and exec.
-fn lock_dir(dir: &Path) -> Result<File, JournalError> {
+pub(crate) fn lock_dir(dir: &Path) -> Result<File, JournalError> {
     let path = dir.join("lock");
     let file = File::options().create(true).truncate(false).write(true).open(&path);
     let file = file.map_err(JournalError::io_error("open", &path))?;
@@ -96,12 +100,12 @@ fn lock_dir(dir: &Path) -> Result<File, JournalError> {
     Err(JournalError::Locked { dir: dir.to_owned() })
 }
 
-struct JournalListing {
-    segments: BTreeMap<u32, PathBuf>,
+pub(crate) struct JournalListing {
+    pub segments: BTreeMap<u32, PathBuf>,
     spares: Vec<PathBuf>,
 }
 
-fn list_files(dir: &Path) -> Result<JournalListing, JournalError> {
+pub(crate) fn list_files(dir: &Path) -> Result<JournalListing, JournalError> {
     let mut found = JournalListing { segments: BTreeMap::new(), spares: Vec::new() };
     for entry in fs::read_dir(dir).map_err(JournalError::io_error("list", dir))? {
         let entry = entry.map_err(JournalError::io_error("list", dir))?;
@@ -141,6 +145,7 @@ fn load_files(
                 restore_length(&segment, disk)?;
                 // The records may be in the page cache only, but the journal relies on them from now on.
                 disk.sync_file(&segment.file).map_err(JournalError::io_error("sync", path))?;
+                disk.note_synced(SyncedEnd { salt: segment.salt, offset: end.offset });
                 let segment = Arc::new(segment);
                 index.segments.insert(*number, Arc::clone(&segment));
                 return Ok(Some(ActiveFile::resume(segment, end)));

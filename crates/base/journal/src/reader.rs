@@ -39,6 +39,7 @@ impl JournalReader {
         })?;
         let (header, payload) = file.record(place)?;
         if (header.tag, header.group, header.index) != (RecordTag::Entry, group, index) {
+            file.damage.lock().entry(place.offset).or_default();
             let what = format!("the record is not entry {index} of group {}", group.0);
             return Err(JournalError::corrupt(place.segment, u64::from(place.offset), what));
         }

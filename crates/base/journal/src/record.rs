@@ -1,5 +1,6 @@
 //! The format of a record: a header of 56 bytes, the payload, and zeros up to a multiple of eight.
 
+use crate::damage::flipped_bit::correct_flipped_bit;
 use bytes::Bytes;
 use model::GroupId;
 
@@ -128,6 +129,26 @@ impl JournalRecordHeader {
             index: u64_at(bytes, 40),
             term: u64_at(bytes, 48),
         })
+    }
+
+    /// Like `decode`, but also accepts a header in which one bit has flipped.
+    pub(crate) fn decode_corrected(bytes: &[u8], salt: FileSalt) -> Option<JournalRecordHeader> {
+        let bytes: &[u8; HEADER_BYTES] = bytes.first_chunk()?;
+        let decode_flipped = |bit: usize| {
+            let mut flipped = *bytes;
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            JournalRecordHeader::decode(&flipped, salt)
+        };
+        JournalRecordHeader::decode(bytes, salt).or_else(|| (0..HEADER_BYTES * 8).find_map(decode_flipped))
+    }
+
+    /// Corrects one flipped bit in the payload; `difference` is the XOR of its stored and computed checksums. The
+    /// chance of a wrong correction grows with the length, so entries are corrected only up to that of a header.
+    pub(crate) fn correct_payload(&self, payload: &[u8], difference: u32) -> Option<Vec<u8>> {
+        if difference == 0 || (self.tag == RecordTag::Entry && payload.len() > HEADER_BYTES) {
+            return None;
+        }
+        correct_flipped_bit(payload, difference)
     }
 
     /// Size of the record on disk in bytes.

@@ -1,6 +1,7 @@
 //! Writes rounds: finds space for their records, writes them with one call, and syncs once.
 
 use super::{ActiveFile, Journal, START_COST, usable_bytes};
+use crate::damage::synced_end::SyncedEnd;
 use crate::error::{JournalError, is_full};
 use crate::file_index::{self, ENTRY_COST, GROUP_COST};
 use crate::group_log::RecordLocation;
@@ -117,6 +118,7 @@ impl Journal {
             Err(error) => return Err(self.poison("write", &error)),
         };
         self.disk.sync_file(&active.segment.file).map_err(|error| self.poison("sync", &error))?;
+        self.disk.note_synced(SyncedEnd { salt: active.segment.salt, offset: end });
         self.counters.written += u64::from(end - active.end);
         active.end = end;
         active.entries += ops.iter().filter(|op| op.tag == RecordTag::Entry).count() as u64;

@@ -1,7 +1,7 @@
 //! Starts new files: takes a spare one, seals the active one, and writes the head of the next.
 
 use super::{ActiveFile, Journal, START_COST, usable_bytes};
-use crate::entry_handle::FileHandles;
+use crate::damage::synced_end::SyncedEnd;
 use crate::error::{JournalError, is_full};
 use crate::file_index::{self, TRAILER_BYTES};
 use crate::file_pool::SpareFile;
@@ -101,8 +101,7 @@ impl Journal {
         let mark = RandomState::new().build_hasher().finish() | 1;
         let path = JournalFile::path_of(&self.disk.dir, number);
         let salt = FileSalt { number, mark };
-        let segment =
-            JournalFile { salt, capacity: spare.size, small, file: spare.file, path, handles: FileHandles::default() };
+        let segment = JournalFile::new(spare.file, path, salt, spare.size, small);
         let state = Bytes::from(file_index::encode(&self.reader.index(), None));
         let head = RecordOp { payload: state, ..RecordOp::without_payload(RecordTag::Head, GroupId(0), 0) };
         let mut bytes = segment.header().to_vec();
@@ -119,6 +118,7 @@ impl Journal {
         named.map_err(|error| self.poison("begin a segment", &error))?;
 
         let end = bytes.len() as u32;
+        self.disk.note_synced(SyncedEnd { salt, offset: end });
         let segment = Arc::new(segment);
         self.index().segments.insert(number, Arc::clone(&segment));
         self.pool.live.fetch_add(segment.capacity, Relaxed);

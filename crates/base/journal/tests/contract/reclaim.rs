@@ -36,7 +36,8 @@ fn check_entries(journal: &Journal, group: GroupId, first: u64, last: u64, len: 
 }
 
 fn folder_bytes(dir: &Path) -> u64 {
-    std::fs::read_dir(dir).unwrap().map(|file| file.unwrap().metadata().unwrap().len()).sum()
+    let files = std::fs::read_dir(dir).unwrap().map(|file| file.unwrap());
+    files.filter(|file| file.file_name() != "synced").map(|file| file.metadata().unwrap().len()).sum()
 }
 
 #[test]
