@@ -40,6 +40,15 @@ impl ApplyScheduler {
         }
     }
 
+    /// Schedules a group again whose work has stopped at a damaged entry.
+    pub(crate) fn resume(&self, slot: &Arc<GroupSlot>) {
+        let mut queue = slot.queue();
+        if !queue.work.is_empty() && !std::mem::replace(&mut queue.is_scheduled, true) {
+            drop(queue);
+            self.queue_of(slot).push(Arc::clone(slot));
+        }
+    }
+
     /// Tells the threads to finish the work that is in memory and to end.
     pub(crate) fn stop(&self) {
         self.queues.iter().for_each(|lane| lane.stop());

@@ -50,7 +50,7 @@ pub enum ConsensusError {
     /// The files of a group are damaged or inconsistent. The replica must not start from them.
     #[error("the log of group {group} cannot be opened: {why}")]
     Corrupt { group: GroupId, why: String },
-    /// A file of the journal is damaged; the text names it.
+    /// Files are damaged; the text names one. At the start, only a [`LogSalvage`](crate::LogSalvage) can go on.
     #[error("{0}")]
     JournalCorrupt(String),
     #[error("the node is stopping")]

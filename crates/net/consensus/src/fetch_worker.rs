@@ -81,7 +81,7 @@ fn read_entries(shared: &HostShared, wanted: FetchRequest) -> FetchedEntries {
     let mut entries = Vec::new();
     let mut size = 0;
     for index in low..high {
-        match shared.reader.read(group, index) {
+        match shared.reader.read_or_empty(group, index) {
             Ok(record) => {
                 size += record.payload.len() as u64;
                 entries.push(entry_from_record(record));

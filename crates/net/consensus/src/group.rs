@@ -6,8 +6,9 @@ use crate::error::ConsensusError;
 use crate::group_slot::{GroupSlot, GroupStatus};
 use crate::inbox::{self, AnswerSender, HostCommand, MAX_QUEUED_READS, MemberChange, Proposal, ReadRequest};
 use crate::progress::{FollowerProgress, best_successor};
+use crate::repair::ReplicaDamage;
 use crate::replica_state::LogBase;
-use crate::shared::HostShared;
+use crate::shared::{HostShared, lock};
 use crate::state_machine::NodeId;
 use crate::truncation::TruncationEntry;
 use bytes::Bytes;
@@ -235,11 +236,17 @@ impl RaftGroup {
 
     /// The progress of the other members, ordered by id. Empty unless this node leads. At most a few ticks old.
     pub fn progress(&self) -> Vec<FollowerProgress> {
-        let election_timeout = self.shared.settings.tick * self.shared.settings.election_ticks as u32;
-        let mut all: Vec<FollowerProgress> =
-            self.slot.follower_progress().iter().map(|heard| heard.to_progress(election_timeout)).collect();
-        all.sort_unstable_by_key(|progress| progress.node);
-        all
+        self.slot.progress(&self.shared.settings)
+    }
+
+    /// The known damage of this replica. At most a tick old.
+    pub fn damage(&self) -> ReplicaDamage {
+        lock(&self.slot.damage).clone()
+    }
+
+    /// The unverified bytes of a damaged entry, to describe its loss. Blocks on disk I/O.
+    pub fn read_remains(&self, index: u64) -> Bytes {
+        self.shared.reader.read_remains(self.slot.group, index).payload
     }
 
     /// The live voter with the longest log, for `transfer_leadership`. None unless this node leads.

@@ -4,8 +4,10 @@ use crate::byte_charge::{ByteCharge, ByteGauge};
 use crate::error::ConsensusError;
 use crate::group::AppliedProposal;
 use crate::inbox::AnswerSender;
-use crate::progress::ObservedProgress;
+use crate::progress::{FollowerProgress, ObservedProgress};
+use crate::repair::ReplicaDamage;
 use crate::replica_state::LogBase;
+use crate::settings::ConsensusSettings;
 use crate::state_machine::{FollowerMode, NodeId, StateMachine};
 use bytes::Bytes;
 use model::GroupId;
@@ -105,6 +107,7 @@ pub(crate) struct GroupSlot {
     pub uncommitted: Arc<ByteGauge>,
     pub unapplied: Arc<ByteGauge>,
     pub status: watch::Sender<GroupStatus>,
+    pub damage: Mutex<ReplicaDamage>,
     queue: Mutex<GroupQueue>,
     /// The membership from each index on. The first item is at or before the log's base.
     members: Mutex<VecDeque<(u64, ConfState)>>,
@@ -126,6 +129,7 @@ impl GroupSlot {
             uncommitted: Arc::default(),
             unapplied: Arc::default(),
             status: watch::Sender::new(GroupStatus::default()),
+            damage: Mutex::default(),
             queue: Mutex::default(),
             members: Mutex::new(VecDeque::from([(base.index, base.members.clone())])),
             heard: Mutex::default(),
@@ -210,6 +214,15 @@ impl GroupSlot {
             status.voters = nodes(&members.voters);
             status.learners = nodes(&members.learners);
         });
+    }
+
+    /// The progress of the other members, ordered by id.
+    pub(crate) fn progress(&self, settings: &ConsensusSettings) -> Vec<FollowerProgress> {
+        let election_timeout = settings.tick * settings.election_ticks as u32;
+        let mut all: Vec<FollowerProgress> =
+            self.follower_progress().iter().map(|heard| heard.to_progress(election_timeout)).collect();
+        all.sort_unstable_by_key(|progress| progress.node);
+        all
     }
 
     pub(crate) fn follower_progress(&self) -> MutexGuard<'_, Vec<ObservedProgress>> {

@@ -6,9 +6,11 @@ use crate::fetch_worker::{FetchQueue, FetchWorker};
 use crate::group::RaftGroup;
 use crate::group_slot::ApplyWork;
 use crate::inbox::{HostCommand, Inbox};
+use crate::node_file;
 use crate::recovery;
 use crate::removal;
 use crate::rounds::RoundRunner;
+use crate::salvage;
 use crate::settings::ConsensusSettings;
 use crate::shared::{GroupPhase, HostShared, lock};
 use crate::snapshot::SnapshotDirectory;
@@ -20,8 +22,7 @@ use bytes::Bytes;
 use journal::{Journal, OpenedJournal, faults::DiskFaults};
 use model::GroupId;
 use std::collections::hash_map::Entry;
-use std::fs::{self, File};
-use std::io::Write;
+use std::fs;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::{self, Builder, JoinHandle};
@@ -48,7 +49,7 @@ struct HostThreads {
 
 impl RaftHost {
     /// Opens or creates the logs of node `me` in a directory, and starts the threads. The directory is bound to that
-    /// node id. Blocks on disk I/O.
+    /// node id. Returns `JournalCorrupt` for damage that no other voter can repair. Blocks on disk I/O.
     pub fn open(
         dir: &Path,
         me: NodeId,
@@ -245,10 +246,13 @@ impl HostParts {
             return Err(ConsensusError::Settings { text: "the node id must not be zero".to_owned() });
         }
         fs::create_dir_all(dir).map_err(|e| ConsensusError::io("make", dir, &e))?;
+        node_file::check_owner(dir, me)?;
+        let repairs = salvage::salvage_without_loss(dir, me, transport.has_peers())?;
         let OpenedJournal { journal, groups } =
             Journal::open_with(&dir.join("journal"), settings.journal.clone(), faults)?;
         // The journal's lock protects this file too.
-        claim_directory(dir, me)?;
+        node_file::claim_directory(dir, me)?;
+
         let reserve = settings.journal.reserve.0 / SNAPSHOT_RESERVE_DIVISOR;
         let files = Arc::new(SnapshotDirectory::open(&dir.join("snapshots"), reserve)?);
         let reader = journal.reader();
@@ -259,6 +263,7 @@ impl HostParts {
             settings,
             inbox: Inbox::default(),
             reader,
+            original: salvage::open_original(dir, &groups),
             files,
             appliers,
             must_retire_files: Default::default(),
@@ -272,7 +277,7 @@ impl HostParts {
         });
         let (fetcher, fetches) = FetchQueue::new(&shared);
         let (cutter, jobs) = SnapshotQueue::new(&shared);
-        let rounds = RoundRunner::new(Arc::clone(&shared), journal, transport, fetcher, cutter);
+        let rounds = RoundRunner::new(Arc::clone(&shared), journal, transport, fetcher, cutter, repairs);
         Ok(HostParts { shared, rounds, workers, fetches, jobs })
     }
 }
@@ -299,26 +304,5 @@ fn join_thread(thread: JoinHandle<()>) {
     if thread.thread().id() != thread::current().id() {
         // The panic hook has reported a panic already.
         let _ = thread.join();
-    }
-}
-
-/// Binds the directory to a node id. A node that ran on another node's directory could vote twice in a term.
-fn claim_directory(dir: &Path, me: NodeId) -> Result<(), ConsensusError> {
-    let path = dir.join("node");
-    match fs::read_to_string(&path) {
-        Ok(text) => match text.trim().parse() {
-            Ok(found) if found == me.0 => Ok(()),
-            Ok(found) => Err(ConsensusError::WrongNode { dir: dir.to_owned(), found: NodeId(found), me }),
-            Err(_) => Err(ConsensusError::Failed(format!("{} does not contain a node id", path.display()))),
-        },
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            let temporary = dir.join("node.tmp");
-            File::create(&temporary)
-                .and_then(|mut file| writeln!(file, "{me}").and_then(|()| file.sync_all()))
-                .and_then(|()| fs::rename(&temporary, &path))
-                .and_then(|()| File::open(dir)?.sync_all())
-                .map_err(|error| ConsensusError::io("write", &path, &error))
-        }
-        Err(error) => Err(ConsensusError::io("read", &path, &error)),
     }
 }

@@ -11,6 +11,8 @@
 //! [`RaftGroup::progress`] and [`RaftGroup::best_follower`] help to place replicas and leaders, and
 //! [`RaftHost::remove_group`] removes a group from a node.
 //!
+//! Replicas repair each other's damaged files. A [`LogSalvage`] saves what is left of a log that has no other copy.
+//!
 //! ARCHITECTURE.md describes a round, the bounds on memory, and the effects of crashes and full disks.
 
 mod apply;
@@ -24,15 +26,18 @@ mod host;
 mod inbox;
 mod logger;
 mod message_batch;
+mod node_file;
 mod outbox;
 mod pending_reads;
 mod progress;
 mod recovery;
 mod removal;
+mod repair;
 mod replica;
 mod replica_log;
 mod replica_state;
 mod rounds;
+mod salvage;
 mod settings;
 mod shared;
 mod snapshot;
@@ -48,6 +53,9 @@ pub use error::ConsensusError;
 pub use group::{AppliedProposal, ForcedLeadership, RaftGroup};
 pub use group_slot::GroupStatus;
 pub use host::RaftHost;
+pub use node_file::read_node_id;
 pub use progress::FollowerProgress;
+pub use repair::ReplicaDamage;
+pub use salvage::{LogLoss, LogSalvage, SalvageOutcome};
 pub use state_machine::{CommittedEntry, FollowerMode, NoPeers, NodeId, RaftTransport, StateMachine};
 pub use stats::ConsensusStats;

@@ -9,6 +9,7 @@ use model::GroupId;
 use protobuf::Message as _;
 use raft::eraftpb::Message;
 
+/// Repair messages begin with 2.
 const VERSION: u8 = 1;
 const MESSAGE_HEADER_BYTES: usize = 12;
 

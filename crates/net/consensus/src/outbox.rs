@@ -1,6 +1,7 @@
 //! Batches outgoing messages by peer.
 
 use crate::message_batch::MessageBatch;
+use crate::repair::message::RepairMessage;
 use crate::state_machine::{NodeId, RaftTransport};
 use model::GroupId;
 use protobuf::Message as _;
@@ -31,6 +32,10 @@ impl Outbox {
         }
         batch.push(group, message);
         self.messages += 1;
+    }
+
+    pub(crate) fn send_repair(&self, to: NodeId, group: GroupId, message: &RepairMessage) {
+        self.transport.send(to, message.encode(to, group));
     }
 
     /// Sends all pending batches.

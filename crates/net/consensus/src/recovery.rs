@@ -1,6 +1,6 @@
 //! Opens one group from its journal state and its snapshot file.
 
-use crate::entry_mark::entry_from_record;
+use crate::entry_mark::{entry_from_record, is_member_change};
 use crate::error::ConsensusError;
 use crate::group_slot::GroupSlot;
 use crate::replica::RaftReplica;
@@ -32,11 +32,8 @@ pub(crate) fn open_replica(
 ) -> Result<OpenedGroup, ConsensusError> {
     let corrupt = |why: String| ConsensusError::Corrupt { group, why };
     let known = lock(&shared.known_logs).get(&group).cloned();
-    let state = known.as_ref().and_then(|log| log.hard_state.as_ref()).map(|bytes| {
-        ReplicaState::decode(bytes)
-            .ok_or_else(|| corrupt("its state cannot be read: it was written by another version".into()))
-    });
-    let state = state.transpose()?;
+    let stored = known.as_ref().and_then(|log| log.hard_state.as_ref());
+    let state = stored.map(|bytes| ReplicaState::decode_stored(group, bytes)).transpose()?;
     let removed = state.as_ref().is_some_and(|state| state.removed);
     if removed && !voters.is_empty() {
         return Err(ConsensusError::Removed { group });
@@ -48,6 +45,8 @@ pub(crate) fn open_replica(
     let file = shared.files.newest(group)?;
     let begun = state.is_some();
     let mut state = state.map_or_else(|| initial_state(voters, after), ReplicaState::revive);
+    // Damage may have cost all records of a group.
+    state.is_rebuilding |= !begun && shared.original.is_some() && voters != [shared.me];
     let file = file.filter(|file| file.base.index >= state.base.index);
     match &file {
         Some(file) => {
@@ -116,7 +115,15 @@ fn read_tracked(
     let mut found = TrackedEntries::default();
     let mut indexes = BTreeSet::new();
     for index in state.tracked.range(state.base.index + 1..).take_while(|index| **index <= last) {
-        if found.track(&entry_from_record(shared.reader.read(group, *index)?)) {
+        let is_truncation =
+            || shared.reader.read_remains(group, *index).kind.is_some_and(|kind| !is_member_change(kind));
+        let is_tracked = match shared.reader.read(group, *index) {
+            Ok(record) => found.track(&entry_from_record(record)),
+            // It can wait for its repair.
+            Err(_) if is_truncation() => true,
+            Err(error) => return Err(error.into()),
+        };
+        if is_tracked {
             indexes.insert(*index);
         }
     }

@@ -1,6 +1,7 @@
 //! One group on the round thread: Raft's state machine and the calls that wait for it.
 
 mod committed;
+mod damaged_entries;
 mod forced_leader;
 mod in_flight;
 mod journal_space;
@@ -8,6 +9,7 @@ mod members;
 mod progress;
 mod reads;
 mod ready;
+mod rebuild;
 mod split;
 mod truncation;
 
@@ -21,17 +23,21 @@ use crate::replica_log::ReplicaLog;
 use crate::replica_state::{LogBase, ReplicaState};
 use crate::settings::ConsensusSettings;
 use crate::state_machine::{FollowerMode, NodeId};
+use damaged_entries::CopySearch;
 use in_flight::InFlightEntries;
 use members::PendingChange;
 use raft::eraftpb::{Message, MessageType};
 use raft::{Config, ProgressState, RawNode, ReadOnlyOption, SnapshotStatus, StateRole};
+use rebuild::PositionInquiry;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use tokio::time::Instant;
 use truncation::TruncationState;
 
+pub(crate) use damaged_entries::MAX_CONCURRENT_REPAIRS;
 pub(crate) use journal_space::JournalSpace;
+pub(crate) use members::decode_change;
 pub(crate) use ready::PreparedReady;
 
 /// The most bytes of entries in one message. A single entry may be larger.
@@ -48,6 +54,10 @@ pub(crate) struct RaftReplica {
     reads: PendingReads,
     in_flight: InFlightEntries,
     truncations: TruncationState,
+    /// The damaged entries that are not given up, by index.
+    copy_searches: BTreeMap<u64, CopySearch>,
+    /// Set while the replica does not know what it has forgotten.
+    inquiry: Option<PositionInquiry>,
     /// When each member was last heard from, while this node leads.
     last_heard: BTreeMap<u64, Instant>,
     /// The journal has no record of the replica yet.
@@ -94,6 +104,7 @@ impl RaftReplica {
             ..Config::default()
         };
         let group = store.group;
+        let inquiry = store.state.is_rebuilding.then(|| PositionInquiry::new(seed));
         let node = RawNode::new(&config, store, &crate::logger::logger());
         let node = node.map_err(|error| ConsensusError::Corrupt { group, why: error.to_string() })?;
         Ok(RaftReplica {
@@ -104,6 +115,8 @@ impl RaftReplica {
             reads: PendingReads::default(),
             in_flight: InFlightEntries::default(),
             truncations: TruncationState::default(),
+            copy_searches: BTreeMap::new(),
+            inquiry,
             last_heard: BTreeMap::new(),
             is_new,
             campaigns_at_start: true,
@@ -141,6 +154,11 @@ impl RaftReplica {
         ConsensusError::LeadershipLost { group: self.slot.group, me: NodeId(self.node.raft.id) }
     }
 
+    /// Ordered by id.
+    fn voters(&self) -> Vec<u64> {
+        self.slot.status.borrow().voters.iter().map(|node| node.0).collect()
+    }
+
     /// Whether this node is the only voter.
     fn is_only_voter(&self) -> bool {
         let prs = self.node.raft.prs();
@@ -159,7 +177,11 @@ impl RaftReplica {
     }
 
     fn should_campaign(&self) -> bool {
-        self.campaigns_at_start && self.is_only_voter() && !self.is_leader() && !self.lacks_former_entries()
+        self.campaigns_at_start
+            && self.is_only_voter()
+            && !self.is_leader()
+            && !self.lacks_former_entries()
+            && self.may_lead()
     }
 
     /// Waits until all committed entries are handed over, because they may change the members.
@@ -172,7 +194,9 @@ impl RaftReplica {
     }
 
     pub(crate) fn campaign(&mut self) {
-        if let Err(error) = self.node.campaign() {
+        if self.may_lead()
+            && let Err(error) = self.node.campaign()
+        {
             tracing::warn!(group = %self.slot.group, %error, "cannot start an election");
         }
     }
@@ -182,7 +206,11 @@ impl RaftReplica {
         self.current_tick = now;
         self.seed_election_timeout(election_ticks);
         // The only effect of ticks on a follower is to start an election.
-        let mut wants = (self.is_leader() || !self.lacks_former_entries()) && self.node.tick();
+        let mut wants = match self.is_leader() {
+            true => self.node.tick(),
+            false if self.may_lead() => !self.lacks_former_entries() && self.node.tick(),
+            false => self.tick_without_campaign(election_ticks),
+        };
         if !self.reads.is_idle() {
             self.reads.tick(now);
             wants = true;
@@ -220,8 +248,12 @@ impl RaftReplica {
         !overdue.is_empty()
     }
 
-    /// Passes a peer's message to Raft. Returns false if it was dropped because Raft would panic at it.
+    /// Passes a peer's message to Raft. Returns false if it was dropped.
     pub(crate) fn step_message(&mut self, message: Message) -> bool {
+        self.note_peer(message.from);
+        if self.must_ignore(&message) {
+            return false;
+        }
         if !self.is_valid_message(&message) {
             tracing::warn!(
                 group = %self.slot.group,
@@ -255,7 +287,9 @@ impl RaftReplica {
             MessageType::MsgHeartbeat => message.commit <= log.last_index() || message.term < self.node.raft.term,
             MessageType::MsgSnapshot => message.get_snapshot().get_metadata().index > 0,
             MessageType::MsgReadIndex | MessageType::MsgReadIndexResp => message.entries.len() == 1,
-            MessageType::MsgRequestVote | MessageType::MsgRequestPreVote => !self.lacks_former_entries(),
+            MessageType::MsgRequestVote | MessageType::MsgRequestPreVote => {
+                self.store().state.is_rebuilding || !self.lacks_former_entries()
+            }
             MessageType::MsgAppendResponse
             | MessageType::MsgRequestVoteResponse
             | MessageType::MsgRequestPreVoteResponse

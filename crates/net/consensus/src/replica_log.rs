@@ -118,6 +118,11 @@ impl ReplicaLog {
         }
     }
 
+    /// Tracks an entry of the log that could not be read before.
+    pub(crate) fn track(&mut self, entry: &Entry) {
+        self.tracked.track(entry);
+    }
+
     /// Called after a snapshot was installed: the log is empty and begins after it.
     pub(crate) fn reset(&mut self, base: LogBase) {
         self.clear_cache();

@@ -1,7 +1,9 @@
 //! The state that a replica must not lose beside its entries: term, vote, the beginning of its log, and the entries
 //! that the host tracks.
 
+use crate::error::ConsensusError;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use model::GroupId;
 use raft::eraftpb::{ConfState, HardState};
 use std::collections::BTreeSet;
 
@@ -10,6 +12,7 @@ const VERSION: u8 = 2;
 const VERSION_1: u8 = 1;
 const IN_FILE: u8 = 1;
 const REMOVED: u8 = 2;
+const REBUILDING: u8 = 4;
 /// The index before the first entry of every group. Not zero: Raft treats a log that begins at zero as unknown, and
 /// would send it entries without their membership.
 pub(crate) const INITIAL_INDEX: u64 = 1;
@@ -43,16 +46,32 @@ pub(crate) struct ReplicaState {
     pub tracked: BTreeSet<u64>,
     /// The replica was removed from this node. Only term, vote and `removed_last` are kept.
     pub removed: bool,
-    /// Term and index of the last entry that the node had when the group was removed. The node must not vote until it
-    /// has as much again, because entries may be committed on the strength of its copy.
+    /// Term and index of the last entry that the node had when the group was removed or damaged. The node must not vote
+    /// with its log until it has as much again, because entries may be committed on the strength of its copy.
     pub removed_last: (u64, u64),
+    /// Damage has cost records, so term, vote and log may be older than what the replica has told others.
+    pub is_rebuilding: bool,
 }
 
 impl ReplicaState {
     /// The state that remains when a replica is removed whose log ended at `last`.
     pub(crate) fn tombstone(&self, last: (u64, u64)) -> ReplicaState {
         let hard_state = HardState { commit: 0, ..self.hard_state.clone() };
-        ReplicaState { hard_state, removed: true, removed_last: self.removed_last.max(last), ..ReplicaState::default() }
+        ReplicaState {
+            hard_state,
+            removed: true,
+            removed_last: self.removed_last.max(last),
+            is_rebuilding: self.is_rebuilding,
+            ..ReplicaState::default()
+        }
+    }
+
+    /// Notes the loss of records of a log that ended at `last` or later.
+    pub(crate) fn begin_rebuild(&mut self, last: (u64, u64)) {
+        self.is_rebuilding = true;
+        self.removed_last = self.removed_last.max(last);
+        // Lost records may have replaced the entries that the commit index refers to.
+        self.hard_state.commit = 0;
     }
 
     /// The state with which a removed replica starts again.
@@ -70,11 +89,18 @@ impl ReplicaState {
         }
         put_base(&mut out, &self.base);
         let flag = |set, flag| if set { flag } else { 0 };
-        out.put_u8(flag(self.has_snapshot_file, IN_FILE) | flag(self.removed, REMOVED));
+        out.put_u8(
+            flag(self.has_snapshot_file, IN_FILE) | flag(self.removed, REMOVED) | flag(self.is_rebuilding, REBUILDING),
+        );
         put_list(&mut out, self.tracked.iter().copied());
         out.put_u64_le(self.removed_last.0);
         out.put_u64_le(self.removed_last.1);
         out.freeze()
+    }
+
+    pub(crate) fn decode_stored(group: GroupId, data: &[u8]) -> Result<ReplicaState, ConsensusError> {
+        let unknown = || format!("the state of group {group} cannot be read: it was written by another version");
+        ReplicaState::decode(data).ok_or_else(|| ConsensusError::Failed(unknown()))
     }
 
     /// Returns None if the bytes are malformed. The journal has already verified their checksum.
@@ -92,7 +118,16 @@ impl ReplicaState {
         };
         let has_snapshot_file = flags & IN_FILE != 0;
         let removed = flags & REMOVED != 0;
-        data.is_empty().then_some(ReplicaState { hard_state, base, has_snapshot_file, tracked, removed, removed_last })
+        let is_rebuilding = flags & REBUILDING != 0;
+        data.is_empty().then_some(ReplicaState {
+            hard_state,
+            base,
+            has_snapshot_file,
+            tracked,
+            removed,
+            removed_last,
+            is_rebuilding,
+        })
     }
 }
 
@@ -117,13 +152,13 @@ pub(crate) fn get_base(data: &mut &[u8]) -> Option<LogBase> {
     Some(base)
 }
 
-fn put_list(out: &mut BytesMut, list: impl ExactSizeIterator<Item = u64>) {
+pub(crate) fn put_list(out: &mut BytesMut, list: impl ExactSizeIterator<Item = u64>) {
     // A group has a handful of members, and its log a handful of tracked entries.
     out.put_u32_le(u32::try_from(list.len()).unwrap_or(u32::MAX));
     list.for_each(|value| out.put_u64_le(value));
 }
 
-fn get_list(data: &mut &[u8]) -> Option<Vec<u64>> {
+pub(crate) fn get_list(data: &mut &[u8]) -> Option<Vec<u64>> {
     let count = data.try_get_u32_le().ok()? as usize;
     if data.len() / 8 < count {
         return None;

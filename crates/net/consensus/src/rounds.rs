@@ -3,6 +3,7 @@
 mod intake;
 mod pace;
 mod peers;
+mod repair;
 mod truncation;
 
 use crate::error::ConsensusError;
@@ -46,6 +47,7 @@ pub(crate) struct RoundRunner {
     ticks: u64,
     next_reclaim_tick: u64,
     stats: ConsensusStats,
+    journal_repairs: u64,
     /// Commands that wait until the journal has room for what they write, or until a machine has applied what they
     /// truncate.
     waiting_commands: Vec<HostCommand>,
@@ -62,6 +64,7 @@ impl RoundRunner {
         transport: Arc<dyn RaftTransport>,
         fetcher: FetchQueue,
         snapshots: SnapshotQueue,
+        journal_repairs: u64,
     ) -> RoundRunner {
         let pace = RoundPacer::new(shared.settings.round_pace);
         let peers = PeerLimiter::new(shared.settings.max_inflight.0);
@@ -81,6 +84,7 @@ impl RoundRunner {
             ticks: 0,
             next_reclaim_tick: RECLAIM_INTERVAL_TICKS,
             stats: ConsensusStats::default(),
+            journal_repairs,
             waiting_commands: Vec::new(),
             is_full: false,
             is_stalled: false,
@@ -136,7 +140,7 @@ impl RoundRunner {
         }
         let before = (self.stats.proposals, self.stats.entry_bytes);
         self.accept_contents(mail);
-        self.tick(begun);
+        let has_ticked = self.tick(begun);
         self.confirm_reads();
         self.persist()?;
         self.start_fetches();
@@ -144,6 +148,9 @@ impl RoundRunner {
         let proposals = self.stats.proposals - before.0;
         let bytes = self.stats.entry_bytes - before.1;
         self.pace.record_round(begun, proposals, bytes);
+        if has_ticked {
+            self.repair_damage();
+        }
         self.reclaim_space_if_due();
         self.publish();
         Ok(!stop)
@@ -187,9 +194,10 @@ impl RoundRunner {
         self.stats.journal_full_count += u64::from(is_full);
     }
 
-    fn tick(&mut self, now: Instant) {
+    /// Returns false if no tick is due.
+    fn tick(&mut self, now: Instant) -> bool {
         if now < self.next_tick {
-            return;
+            return false;
         }
         // Ticks that were missed on a slow disk are skipped: catching up would only start elections.
         self.next_tick = now + self.shared.settings.tick;
@@ -202,6 +210,7 @@ impl RoundRunner {
         }
         self.peers.reapply(&mut self.replicas);
         self.start_truncations();
+        true
     }
 
     fn confirm_reads(&mut self) {
@@ -294,6 +303,7 @@ impl RoundRunner {
         stats.groups = self.replicas.len() as u64;
         stats.leading = self.replicas.values().filter(|replica| replica.is_leader()).count() as u64;
         (stats.syncs, stats.journal_segments, stats.journal_bytes) = (journal.syncs, journal.files, journal.bytes);
+        stats.repairs = self.journal_repairs + self.shared.files.repairs();
         stats.journal_spare_bytes = journal.spare_bytes;
         (stats.messages_sent, stats.batches_sent) = (self.outbox.messages, self.outbox.sent_batches);
         *lock(&self.shared.stats) = *stats;

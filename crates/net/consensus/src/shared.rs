@@ -18,6 +18,8 @@ pub(crate) struct HostShared {
     pub settings: ConsensusSettings,
     pub inbox: Inbox,
     pub reader: JournalReader,
+    /// The damaged journal that a salvage has replaced, if replicas were still being rebuilt at the start.
+    pub original: Option<JournalReader>,
     pub files: Arc<SnapshotDirectory>,
     pub appliers: ApplyScheduler,
     /// The journal's contents of each group when it was opened, or when the group was removed.

@@ -8,15 +8,20 @@
 
 use crate::error::ConsensusError;
 use crate::replica_state::{LogBase, get_base, put_base};
+use crate::shared::lock;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::GroupId;
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 const MAGIC: &[u8; 8] = b"OUROSNP1";
 const HEADER_BYTES: usize = 12;
+/// Snapshots up to this size stay in memory. A larger damaged one is replaced by the group's next truncation.
+const MAX_REMEMBERED_BYTES: usize = 256 << 10;
 
 /// A snapshot on disk.
 #[derive(Debug, Clone, PartialEq)]
@@ -31,6 +36,9 @@ pub(crate) struct SnapshotDirectory {
     /// Bytes of a reserve file, which is deleted when the disk is full, so that a log can still be truncated.
     reserve: u64,
     has_reserve: AtomicBool,
+    /// The newest snapshot of each group, to repair its file.
+    remembered: Mutex<BTreeMap<GroupId, StoredSnapshot>>,
+    repairs: AtomicU64,
 }
 
 impl SnapshotDirectory {
@@ -48,6 +56,8 @@ impl SnapshotDirectory {
             serial: AtomicU64::new(0),
             reserve,
             has_reserve: AtomicBool::new(false),
+            remembered: Mutex::default(),
+            repairs: AtomicU64::new(0),
         };
         directory.allocate_reserve();
         Ok(directory)
@@ -66,7 +76,9 @@ impl SnapshotDirectory {
             }
             done => done.inspect(|()| self.allocate_reserve()),
         };
-        done.map_err(|error| ConsensusError::io("write", &path, &error))
+        done.map_err(|error| ConsensusError::io("write", &path, &error))?;
+        self.remember(group, base, data);
+        Ok(())
     }
 
     fn write_file(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
@@ -89,15 +101,52 @@ impl SnapshotDirectory {
         }
     }
 
+    /// Reads a snapshot. Repairs its file if memory has a copy, or if only one bit has flipped.
     pub(crate) fn read(&self, group: GroupId, index: u64) -> Result<StoredSnapshot, ConsensusError> {
         let path = self.path(group, index);
-        let bytes = Bytes::from(fs::read(&path).map_err(|e| ConsensusError::io("read", &path, &e))?);
-        let corrupt = || ConsensusError::Corrupt { group, why: format!("its snapshot {} is damaged", path.display()) };
-        let snapshot = decode(group, bytes).ok_or_else(corrupt)?;
-        match snapshot.base.index == index {
-            true => Ok(snapshot),
-            false => Err(corrupt()),
+        let stored = fs::read(&path).map(Bytes::from);
+        let decode = |bytes: Bytes| decode(group, bytes).filter(|snapshot| snapshot.base.index == index);
+        if let Some(snapshot) = stored.as_ref().ok().cloned().and_then(decode) {
+            self.remember(group, &snapshot.base, &snapshot.data);
+            return Ok(snapshot);
         }
+
+        // Locked until the file is written, so that a removal cannot come in between.
+        let remembered = lock(&self.remembered);
+        let snapshot = match remembered.get(&group).filter(|copy| copy.base.index == index) {
+            Some(copy) => copy.clone(),
+            None => {
+                let stored = stored.map_err(|error| ConsensusError::io("read", &path, &error))?;
+                let why = format!("its snapshot {} is damaged", path.display());
+                correct_file(&stored).and_then(decode).ok_or(ConsensusError::Corrupt { group, why })?
+            }
+        };
+        match self.write_file(&path, &encode(group, &snapshot.base, &snapshot.data)) {
+            Ok(()) => {
+                tracing::warn!(%group, index, "repaired a damaged snapshot");
+                self.repairs.fetch_add(1, Relaxed);
+            }
+            Err(error) => tracing::warn!(%group, index, %error, "cannot repair a damaged snapshot"),
+        }
+        Ok(snapshot)
+    }
+
+    fn remember(&self, group: GroupId, base: &LogBase, data: &[u8]) {
+        let mut remembered = lock(&self.remembered);
+        if data.len() <= MAX_REMEMBERED_BYTES && remembered.get(&group).is_none_or(|old| old.base.index < base.index) {
+            remembered.insert(group, StoredSnapshot { base: base.clone(), data: Bytes::copy_from_slice(data) });
+        }
+    }
+
+    /// Verifies and repairs the file of the group's snapshot in memory. Returns the bytes read.
+    pub(crate) fn verify_remembered(&self, group: GroupId) -> usize {
+        let index = lock(&self.remembered).get(&group).map(|snapshot| snapshot.base.index);
+        index.and_then(|index| self.read(group, index).ok()).map_or(0, |snapshot| snapshot.data.len())
+    }
+
+    /// The number of files that were repaired.
+    pub(crate) fn repairs(&self) -> u64 {
+        self.repairs.load(Relaxed)
     }
 
     /// Deletes a group's snapshots before `index`. Files that cannot be deleted are tried again after the next
@@ -121,6 +170,7 @@ impl SnapshotDirectory {
 
     pub(crate) fn remove(&self, group: GroupId, index: u64) -> Result<(), ConsensusError> {
         let path = self.path(group, index);
+        lock(&self.remembered).retain(|owner, snapshot| (*owner, snapshot.base.index) != (group, index));
         match fs::remove_file(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(ConsensusError::io("remove", &path, &error)),
             _ => Ok(()),
@@ -128,19 +178,26 @@ impl SnapshotDirectory {
     }
 
     /// The indexes of a group's snapshots, ascending.
-    fn indexes(&self, group: GroupId) -> Result<Vec<u64>, ConsensusError> {
-        let prefix = format!("{:016x}-", group.0);
+    pub(crate) fn indexes(&self, group: GroupId) -> Result<Vec<u64>, ConsensusError> {
+        Ok(self.list()?.into_iter().filter(|(owner, _)| *owner == group).map(|(_, index)| index).collect())
+    }
+
+    /// The group and index of all snapshots, ascending.
+    pub(crate) fn list(&self) -> Result<Vec<(GroupId, u64)>, ConsensusError> {
+        let parse = |name: &str| {
+            let (group, index) = name.split_once('-')?;
+            Some((GroupId(u64::from_str_radix(group, 16).ok()?), u64::from_str_radix(index, 16).ok()?))
+        };
         let mut found = Vec::new();
         for entry in fs::read_dir(&self.dir).map_err(|e| ConsensusError::io("list", &self.dir, &e))? {
             let name = entry.map_err(|e| ConsensusError::io("list", &self.dir, &e))?.file_name();
-            let index = name.to_str().and_then(|name| name.strip_prefix(&prefix));
-            found.extend(index.and_then(|index| u64::from_str_radix(index, 16).ok()));
+            found.extend(name.to_str().and_then(parse));
         }
         found.sort_unstable();
         Ok(found)
     }
 
-    fn path(&self, group: GroupId, index: u64) -> PathBuf {
+    pub(crate) fn path(&self, group: GroupId, index: u64) -> PathBuf {
         self.dir.join(format!("{:016x}-{index:016x}", group.0))
     }
 
@@ -181,6 +238,18 @@ fn encode(group: GroupId, base: &LogBase, data: &[u8]) -> Bytes {
     let sum = crc32c::crc32c(&out[HEADER_BYTES..]);
     out[8..HEADER_BYTES].copy_from_slice(&sum.to_le_bytes());
     out.freeze()
+}
+
+/// Returns the original of a file in which one bit has flipped.
+fn correct_file(bytes: &[u8]) -> Option<Bytes> {
+    let mut rest = bytes;
+    let magic_difference = rest.try_get_u64_le().ok()? ^ u64::from_le_bytes(*MAGIC);
+    let difference = rest.try_get_u32_le().ok()? ^ crc32c::crc32c(rest);
+    let content = match magic_difference.count_ones() + difference.count_ones() {
+        1 => rest.to_vec(),
+        _ => journal::correct_flipped_bit(rest, difference)?,
+    };
+    Some([&MAGIC[..], &crc32c::crc32c(&content).to_le_bytes(), &content].concat().into())
 }
 
 fn decode(group: GroupId, bytes: Bytes) -> Option<StoredSnapshot> {

@@ -6,6 +6,7 @@ use crate::entry_mark::{decode_truncation, entry_from_record};
 use crate::error::ConsensusError;
 use crate::group_slot::GroupSlot;
 use crate::inbox::{self, AnswerSender, HostCommand};
+use crate::repair::scrub::LogScrubber;
 use crate::replica_state::LogBase;
 use crate::shared::HostShared;
 use bytes::Bytes;
@@ -18,6 +19,8 @@ const MAX_QUEUED_JOBS: usize = 4096;
 
 pub(crate) enum SnapshotJob {
     Truncate(TruncationJob),
+    /// One step of the [`LogScrubber`].
+    Scrub,
     /// Removes the snapshots before an index.
     RemoveOlder {
         group: GroupId,
@@ -56,7 +59,7 @@ impl SnapshotQueue {
     /// Also returns the worker that runs the jobs.
     pub(crate) fn new(shared: &Arc<HostShared>) -> (SnapshotQueue, SnapshotWorker) {
         let (queue, jobs) = sync_channel(MAX_QUEUED_JOBS);
-        (SnapshotQueue { queue }, SnapshotWorker { jobs, shared: Arc::downgrade(shared) })
+        (SnapshotQueue { queue }, SnapshotWorker { jobs, shared: Arc::downgrade(shared), scrubber: LogScrubber::new() })
     }
 
     /// Returns false, and drops the job, if the queue is full.
@@ -69,28 +72,30 @@ impl SnapshotQueue {
 pub(crate) struct SnapshotWorker {
     jobs: Receiver<SnapshotJob>,
     shared: Weak<HostShared>,
+    scrubber: LogScrubber,
 }
 
 impl SnapshotWorker {
     /// Runs until the queue is dropped.
-    pub(crate) fn run(self) {
+    pub(crate) fn run(mut self) {
         while let Ok(job) = self.jobs.recv() {
             self.run_job(job);
         }
     }
 
     /// Runs one job without waiting. Returns false if none was queued.
-    pub(crate) fn step(&self) -> bool {
+    pub(crate) fn step(&mut self) -> bool {
         self.jobs.try_recv().is_ok_and(|job| {
             self.run_job(job);
             true
         })
     }
 
-    fn run_job(&self, job: SnapshotJob) {
+    fn run_job(&mut self, job: SnapshotJob) {
         let Some(shared) = self.shared.upgrade() else { return };
         match job {
             SnapshotJob::Truncate(cut) => shared.inbox.push_command(write_snapshot(&shared, cut)),
+            SnapshotJob::Scrub => self.scrubber.step(&shared),
             SnapshotJob::RemoveOlder { group, before } => shared.files.remove_before(group, before),
             SnapshotJob::RemoveAll { group, answer } => {
                 // The caller retries after an error.

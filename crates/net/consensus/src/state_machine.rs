@@ -78,6 +78,11 @@ pub trait StateMachine: Send + 'static {
 pub trait RaftTransport: Send + Sync + 'static {
     /// Must not block. Messages may be dropped, delayed, duplicated and reordered.
     fn send(&self, to: NodeId, messages: Bytes);
+
+    /// Whether there can be other nodes, from which damage could be repaired.
+    fn has_peers(&self) -> bool {
+        true
+    }
 }
 
 /// For nodes whose groups have no other member.
@@ -86,4 +91,8 @@ pub struct NoPeers;
 
 impl RaftTransport for NoPeers {
     fn send(&self, _to: NodeId, _messages: Bytes) {}
+
+    fn has_peers(&self) -> bool {
+        false
+    }
 }

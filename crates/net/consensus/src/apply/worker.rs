@@ -9,7 +9,7 @@ use crate::inbox::AnswerSender;
 use crate::snapshot::{SnapshotDirectory, StoredSnapshot};
 use crate::state_machine::{CommittedEntry, FollowerMode, NodeId, StateMachine};
 use bytes::Bytes;
-use journal::JournalReader;
+use journal::{JournalError, JournalReader};
 use model::GroupId;
 use std::any::Any;
 use std::collections::{BTreeMap, HashMap};
@@ -81,6 +81,8 @@ struct GroupRunner {
     reads: BTreeMap<u64, Vec<AnswerSender<u64>>>,
     /// A machine of [`FollowerMode::KeepLog`] was restored and is being fed entries.
     has_state: bool,
+    /// Set when the next entry is damaged: the epoch of the queue at that time.
+    blocked_epoch: Option<u64>,
     /// Answered once the machine is dropped.
     closed: Option<AnswerSender<()>>,
 }
@@ -95,6 +97,7 @@ impl GroupRunner {
             machine: None,
             reads: BTreeMap::new(),
             has_state: false,
+            blocked_epoch: None,
             closed: None,
         }
     }
@@ -104,6 +107,10 @@ impl GroupRunner {
         let mut left = MAX_ENTRIES_PER_TURN;
         let more = loop {
             let mut queue = self.slot.queue();
+            if self.blocked_epoch.take() == Some(queue.epoch) {
+                queue.is_scheduled = false;
+                break false;
+            }
             if left == 0 {
                 break true;
             }
@@ -209,10 +216,7 @@ impl GroupRunner {
             Ok((index, data)) => {
                 self.has_state = true;
                 self.restore(index, data);
-                let mut queue = self.slot.queue();
-                if index < last && queue.epoch == epoch {
-                    queue.work.push_front(ApplyWork::Range { next: index + 1, last });
-                }
+                self.requeue_range(index + 1, last, epoch);
             }
             // The node lost leadership meanwhile, or a snapshot replaced the log.
             Err(_) if self.slot.queue().epoch != epoch => {}
@@ -272,24 +276,35 @@ impl GroupRunner {
                 self.drop_waiters();
                 return left;
             }
-            match self.reader.read(self.slot.group, index) {
+            match self.reader.read_or_empty(self.slot.group, index) {
                 Ok(record) => {
                     let entry = entry_from_record(record);
                     self.apply(QueuedEntry { index, term: entry.term, data: machine_data(&entry), charge: None });
                 }
                 // A snapshot has replaced these entries, or the work was discarded.
                 Err(_) if self.slot.queue().epoch != epoch => return left,
+                Err(JournalError::Corrupt { .. } | JournalError::Io { .. }) => {
+                    // The host repairs the entry or gives it up, and resumes this group.
+                    self.requeue_range(index, last, epoch);
+                    self.blocked_epoch = Some(epoch);
+                    return left;
+                }
                 Err(error) => {
                     self.fail(format!("entry {index} of group {} cannot be applied: {error}", self.slot.group.0));
                     return left;
                 }
             }
         }
-        let mut queue = self.slot.queue();
-        if end < last && queue.epoch == epoch {
-            queue.work.push_front(ApplyWork::Range { next: end + 1, last });
-        }
+        self.requeue_range(end + 1, last, epoch);
         (end + 1 - next) as usize
+    }
+
+    /// Makes these entries the next work, unless the queue was discarded since `epoch`.
+    fn requeue_range(&self, next: u64, last: u64, epoch: u64) {
+        let mut queue = self.slot.queue();
+        if next <= last && queue.epoch == epoch {
+            queue.work.push_front(ApplyWork::Range { next, last });
+        }
     }
 
     fn restore(&mut self, index: u64, data: Bytes) {

@@ -17,7 +17,8 @@ impl RaftReplica {
         if self.is_leader() {
             return;
         }
-        let term = self.node.raft.term.max(forced.term) + 1;
+        self.inquiry = None;
+        let term = self.node.raft.term.max(forced.term).max(self.store().state.removed_last.0) + 1;
         self.node.raft.become_follower(term, raft::INVALID_ID);
         let min_last_index = forced.used_through.max(INITIAL_INDEX);
         if self.node.raft.raft_log.last_index() < min_last_index {

@@ -112,7 +112,7 @@ impl RaftReplica {
 }
 
 /// Returns `None` for other entries than changes of members.
-pub(super) fn decode_change(entry: &Entry) -> Option<protobuf::ProtobufResult<ConfChangeV2>> {
+pub(crate) fn decode_change(entry: &Entry) -> Option<protobuf::ProtobufResult<ConfChangeV2>> {
     match entry.get_entry_type() {
         EntryType::EntryNormal => None,
         EntryType::EntryConfChange => Some(ConfChange::parse_from_carllerche_bytes(&entry.data).map(into_v2)),

@@ -90,6 +90,7 @@ impl RaftReplica {
         let group = self.slot.group;
         let hard = self.node.raft.hard_state();
         let fresh = std::mem::take(&mut self.is_new);
+        let is_rebuilt = self.finish_rebuild();
         let store = self.node.mut_store();
         let mut state = store.state.clone();
         if let Some(base) = snapshot {
@@ -107,7 +108,8 @@ impl RaftReplica {
         let changes = store.changes_between(state.hard_state.commit, hard.commit)
             || entries.iter().any(|entry| is_member_change(record_kind(entry)) && entry.index <= hard.commit);
         let noted = state.tracked.len() > known;
-        if fresh || snapshot.is_some() || noted || changes || !is_only_commit_change(&state.hard_state, &hard) {
+        let is_changed = fresh || is_rebuilt || snapshot.is_some() || noted || changes;
+        if is_changed || !is_only_commit_change(&state.hard_state, &hard) {
             state.hard_state = hard;
             round.set_hard_state(group, state.encode());
             store.state.hard_state = state.hard_state;

@@ -4,6 +4,7 @@ use crate::entry_mark::EntryMark;
 use crate::error::ConsensusError;
 use crate::inbox::{AnswerSender, HostCommand, InboxContents, Proposal};
 use crate::message_batch;
+use crate::repair::message::RepairMessage;
 use crate::replica::{JournalSpace, RaftReplica};
 use crate::rounds::{RoundRunner, schedule};
 use crate::state_machine::NodeId;
@@ -117,6 +118,9 @@ impl RoundRunner {
     }
 
     fn receive_batch(&mut self, from: NodeId, batch: Bytes, needs: &mut JournalSpace) {
+        if let Some((group, message)) = RepairMessage::decode(&batch, self.shared.me) {
+            return self.receive_repair(from, group, message);
+        }
         for message in message_batch::decode_messages(batch) {
             self.stats.messages_received += 1;
             let taken = message.is_some_and(|(group, message)| self.receive_message(from, group, message, needs));

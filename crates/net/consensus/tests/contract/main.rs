@@ -2,11 +2,14 @@
 
 mod chaos;
 mod cluster;
+mod damage;
 mod forced_leader;
 mod full_journal;
 mod keep_log;
 mod members;
 mod removal;
+mod repair;
+mod salvage;
 mod single_node;
 mod truncation;
 mod world;

@@ -242,10 +242,8 @@ async fn groups_with_inconsistent_files_are_not_opened() {
     for file in std::fs::read_dir(node.dir.path().join("snapshots")).expect("lists") {
         std::fs::remove_file(file.expect("is there").path()).expect("removes");
     }
-    let host = node.open_host();
-    let opened = open_recorded(&host, GROUP, &[ME]).map(|(group, _)| group);
-    assert!(matches!(opened, Err(ConsensusError::Corrupt { .. })), "{opened:?}");
-    open_recorded(&host, GroupId(9), &[ME]).expect("others open");
+    let opened = node.try_open_host().map(drop);
+    assert!(matches!(opened, Err(ConsensusError::JournalCorrupt(_))), "{opened:?}");
 }
 
 #[test]

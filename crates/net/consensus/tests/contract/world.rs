@@ -319,8 +319,12 @@ impl RaftTestCluster {
         Ok(())
     }
 
+    pub fn dir(&self, node: NodeId) -> &std::path::Path {
+        self.dirs[&node.0].path()
+    }
+
     pub fn count_snapshots(&self, node: NodeId) -> usize {
-        count_snapshots(self.dirs[&node.0].path())
+        count_snapshots(self.dir(node))
     }
 
     /// Transfers leadership to a node, retrying until it leads.
