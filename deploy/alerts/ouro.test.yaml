@@ -207,6 +207,8 @@ tests:
       - {series: 'ouro_fault{instance="a", fault="bucket_owner"}', values: '0x20 1x130'}
       - {series: 'ouro_fault{instance="a", fault="journal_full"}', values: '0x20 1x130'}
       - {series: 'ouro_fault{instance="a", fault="journal_failed"}', values: '0x20 1x130'}
+      - {series: 'ouro_fault{instance="a", fault="journal_damaged"}', values: '0x20 1x130'}
+      - {series: 'ouro_journal_repairs_total{instance="b"}', values: '0x100 1x50'}
       - {series: 'ouro_fault{instance="a", fault="invalid_limits"}', values: '0x20 1x130'}
       - {series: 'ouro_fault{instance="a", fault="no_members"}', values: '0x20 1x130'}
       - {series: 'ouro_fault{instance="a", fault="control_lost"}', values: '0x20 1x130'}
@@ -233,6 +235,8 @@ tests:
           - {labels: '{alertname="OuroObjectStoreAway", instance="a"}', value: 1}
           - {labels: '{alertname="OuroJournalFull", instance="a"}', value: 1}
           - {labels: '{alertname="OuroJournalFailed", instance="a"}', value: 1}
+          - {labels: '{alertname="OuroJournalDamaged", instance="a"}', value: 1}
+          - {labels: '{alertname="OuroJournalDamaged", instance="b"}', value: 1}
           - {labels: '{alertname="OuroJournalFilling", instance="a"}', value: 1}
           - {labels: '{alertname="OuroLimitsInvalid", instance="a"}', value: 1}
           - {labels: '{alertname="OuroMemberAlone", instance="a"}', value: 1}

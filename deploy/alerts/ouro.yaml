@@ -114,6 +114,18 @@ groups:
             After an I/O error, this ingester stores nothing until it is restarted. Check its disk.
           runbook: docs/runbook.md#ourojournalfailed
 
+      - alert: OuroJournalDamaged
+        expr: |
+          max by (namespace, job, instance) (
+            ouro_fault{fault="journal_damaged"} == 1 or increase(ouro_journal_repairs_total[1h]) > 0
+          )
+        labels: {severity: warning}
+        annotations:
+          summary: 'the journal of {{ $labels.instance }} was damaged'
+          description: >-
+            Its disk has returned other bytes than were written. Other replicas repair that. Check the disk.
+          runbook: docs/runbook.md#ourojournaldamaged
+
       - alert: OuroHeadsFilling
         expr: |
           sum by (namespace, job, instance) (ouro_head_memory_bytes)

@@ -68,6 +68,7 @@ pub async fn append_entry(
     let batches = decode_batches(shard, entry.clone())?;
     // Wait for the replay: a head without all rows could accept samples that contradict them.
     shard.wait_until_serving(REPLAY_TIMEOUT).await?;
+    shard.skip_flushed_indexes().await?;
     if ShardLogEntry::has_zstd(&entry) && !zstd_readers.contains_members(shard.group()?) {
         return Err(IngesterError::ZstdNotReadable { shard: shard.id });
     }

@@ -2,15 +2,12 @@
 
 use integrity::ownership::MAX_OWNER_SILENCE;
 use model::{ByteSize, Reason, ShardId};
-use std::path::PathBuf;
-
-const DAMAGE_ADVICE: &str = "; no row was changed or dropped: restore a good copy of the file (those of the journal \
-    are journal/<number>.log), or start with another data folder and keep this one";
+use std::path::{Path, PathBuf};
 
 #[derive(Debug, thiserror::Error)]
 pub enum IngesterError {
     /// Opening changed and dropped no row.
-    #[error("the log in {} cannot be opened: {cause}{}", folder.display(), if cause.is_damaged_log() { DAMAGE_ADVICE } else { "" })]
+    #[error("the log in {} cannot be opened: {cause}{}", folder.display(), damage_advice(folder, cause))]
     OpenLog { folder: PathBuf, cause: Box<IngesterError> },
     #[error(transparent)]
     RaftHost(consensus::ConsensusError),
@@ -178,6 +175,14 @@ impl IngesterError {
     }
 }
 
+fn damage_advice(folder: &Path, cause: &IngesterError) -> String {
+    let data = folder.parent().unwrap_or(folder).display();
+    match cause.is_damaged_log() {
+        true => format!(". To save all that is readable and see what is lost, run `ouro salvage --data {data}`"),
+        false => String::new(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -189,8 +194,8 @@ mod tests {
         let locked = JournalError::Locked { dir: "corrupt".into() };
         for (error, has_advice) in [(damaged, true), (locked, false)] {
             let cause = Box::new(IngesterError::RaftHost(error.into()));
-            let text = IngesterError::OpenLog { folder: "raft".into(), cause }.to_string();
-            assert_eq!(text.ends_with(DAMAGE_ADVICE), has_advice, "{text}");
+            let text = IngesterError::OpenLog { folder: "data/raft".into(), cause }.to_string();
+            assert_eq!(text.ends_with("`ouro salvage --data data`"), has_advice, "{text}");
         }
     }
 }

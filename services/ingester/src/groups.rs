@@ -38,6 +38,7 @@ fn group_status(group: &RaftGroup, serves: bool) -> GroupStatus {
         applied: now.applied,
         last_term: now.last_term,
         serves,
+        is_damaged: group.damage().is_pending(),
         progress: progress
             .iter()
             .map(|p| MemberProgress { node: p.node.0, matched: p.matched, active: p.is_active })

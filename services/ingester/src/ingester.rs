@@ -4,14 +4,15 @@ use crate::append::{self, InFlightBytes};
 use crate::bucket_owner::BucketClaims;
 use crate::catalog_rebuild;
 use crate::control::{self, ControlReplica, StateRestore};
+use crate::damage_watcher::DamageWatcher;
 use crate::error::IngesterError;
 use crate::flush::{self, FlushCounters, HeadFlusher};
 use crate::head_parts::PartWorker;
 use crate::journal_watcher::watch_journal;
-use crate::node_id::WAITING_FOR_STORE;
+use crate::node_id::{SINGLE_NODE_ID, WAITING_FOR_STORE};
 use crate::open_shards::OpenShards;
 use crate::peers::IngesterPeers;
-use crate::recovery::RecoveryLedger;
+use crate::recovery::{self, RecoveryLedger};
 use crate::select::{self, SelectMessages};
 use crate::settings::{HeadMemorySettings, IngesterSettings};
 use crate::shard::LocalShard;
@@ -37,8 +38,6 @@ use tonic::{Request, Response, Status};
 use transport::v1::StopPhase;
 use transport::{rows, status, v1};
 
-/// The Raft id of a node that runs alone.
-const SINGLE_NODE_ID: consensus::NodeId = consensus::NodeId(1);
 /// The delay between attempts of the first start to reach the object store.
 const STORE_RETRY_DELAY: Duration = Duration::from_secs(2);
 /// How often the journal is checked for a shard that keeps its oldest file.
@@ -133,9 +132,14 @@ impl Ingester {
         if control.feature_version() < FeatureVersion::SUPPORTED {
             control.commit_to_cluster(&ClusterCommand::RaiseVersion { version: FeatureVersion::SUPPORTED }).await?;
         }
-        let recovery_ledger = RecoveryLedger::default();
+        let recovery_ledger = RecoveryLedger::open(folder)?;
         let opened = OpenedLog { host, me: SINGLE_NODE_ID, control, peers: IngesterPeers::none(), recovery_ledger };
         let (supervisor, ingester) = Ingester::assemble(opened, settings, signals, limits, claims, node);
+        while let Err(error) = recovery::repair_catalog(&ingester).await {
+            tracing::warn!(%error, "first start after a salvage: waiting for the object store");
+            tokio::time::sleep(STORE_RETRY_DELAY).await;
+        }
+
         let table = supervisor.place_all(shards).await?;
         supervisor.open_placed(&table)?;
         supervisor.wait_for_leadership().await?;
@@ -208,7 +212,11 @@ impl Ingester {
             me,
             peers,
         };
-        (supervisor, Ingester { inner: Arc::new(inner) })
+        let ingester = Ingester { inner: Arc::new(inner) };
+
+        let damage_watcher = DamageWatcher::new(ingester.clone(), supervisor.shards.clone(), node.clone());
+        node.spawn_until_stop("ingester: damage", damage_watcher.run());
+        (supervisor, ingester)
     }
 
     /// Flushes the shard that keeps the oldest journal file, so that the file can be deleted, and shards whose log
@@ -224,7 +232,8 @@ impl Ingester {
             self.inner.control.truncate_long_log().await;
             secret_removal.advance(&self.inner.control, &self.inner.host).await;
             if let Some(oldest) = self.inner.host.journal_pressure() {
-                self.flush_oldest(oldest).await;
+                tracing::debug!(group = %oldest, "journal under pressure; flushing its oldest shard");
+                self.flush_group(oldest).await;
             }
             self.flush_unreadable_logs();
         }
@@ -252,14 +261,13 @@ impl Ingester {
     }
 
     /// The control group's log is truncated instead of flushed. The host truncates logs without data by itself.
-    async fn flush_oldest(&self, oldest: GroupId) {
-        tracing::debug!(group = %oldest, "journal under pressure; flushing its oldest shard");
-        let Some(shard) = ShardId::from_group(oldest) else { return self.inner.control.truncate_log().await };
-        let Ok(group) = self.group(oldest) else { return };
+    pub(crate) async fn flush_group(&self, id: GroupId) {
+        let Some(shard) = ShardId::from_group(id) else { return self.inner.control.truncate_log().await };
+        let Ok(group) = self.group(id) else { return };
         match group.status().leader {
             Some(leader) if leader != self.inner.me => {
                 if let Err(error) = self.inner.peers.request_flush(leader.0, shard).await {
-                    tracing::warn!(%shard, %error, "journal under pressure, and the leader of its oldest shard does not flush");
+                    tracing::warn!(%shard, %error, "the journal needs a flush, and the leader of the shard does not flush");
                 }
             }
             _ => self.notify_flush(shard),

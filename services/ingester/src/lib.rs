@@ -14,7 +14,8 @@
 //! to its cluster.
 //!
 //! For operators, `api` flushes everything, `drain_api` and `drain` move the replicas off a node, `recovery` lets groups
-//! continue without their majority, and `journal_watcher` reports faults of the disk.
+//! continue without their majority, and `salvage` saves what is left of a log without other replicas.
+//! `journal_watcher` and `damage_watcher` report faults of the disk.
 
 mod api;
 mod append;
@@ -23,6 +24,7 @@ mod catalog_rebuild;
 mod catch_up;
 mod cluster_identity;
 mod control;
+mod damage_watcher;
 mod drain;
 mod drain_api;
 mod error;
@@ -41,6 +43,7 @@ mod own_metrics;
 mod peers;
 mod placement_loop;
 mod recovery;
+mod salvage;
 mod select;
 mod settings;
 mod shard;
@@ -61,4 +64,5 @@ pub use ingester::Ingester;
 pub use join::ClusterJoinOptions;
 pub use node_id::INITIAL_INGESTERS_PREFIX;
 pub use recovery::{GroupRecovery, RecoveryPlan, recovery_router};
+pub use salvage::{IngesterSalvage, SalvageLoss};
 pub use settings::{FlushSettings, HeadMemorySettings, IngesterSettings, PlacementSettings};

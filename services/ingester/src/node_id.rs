@@ -20,6 +20,8 @@ use std::time::Duration;
 use tokio::time::sleep;
 use xxhash_rust::xxh3::xxh3_64;
 
+/// The id of a node that runs alone.
+pub const SINGLE_NODE_ID: NodeId = NodeId(1);
 /// Set in ids that are hashes of names, and not in drawn ones.
 const NAMED_ID_BIT: u64 = 1 << 63;
 /// The delay between requests while the object store does not answer.
@@ -89,10 +91,8 @@ pub async fn node_id(
     let first = control.iter().any(|name| name == member);
     let failed = |error: io::Error| IngesterError::DataFolder { folder: folder.to_owned(), error };
     fs::create_dir_all(folder).map_err(failed)?;
-    match fs::read_to_string(folder.join(ID_FILE)) {
-        Ok(text) => return text.trim().parse().map(NodeId).map_err(|_| failed(io::ErrorKind::InvalidData.into())),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-        Err(error) => return Err(failed(error)),
+    if let Some(id) = consensus::read_node_id(folder).map_err(failed)? {
+        return Ok(id);
     }
     let name = format!("{INITIAL_INGESTERS_PREFIX}/{member}");
     let mut names = control.to_vec();

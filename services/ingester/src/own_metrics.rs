@@ -28,6 +28,8 @@ pub fn write_counters(
     out.counter("ouro_journal_syncs_total", "Syncs of the log.", &[], log.syncs);
     let help = "Bytes of entries written to the log. Followers receive them from leaders.";
     out.counter("ouro_journal_entry_bytes_total", help, &[], log.entry_bytes);
+    let help = "Damaged entries and files of the log that were repaired or replaced.";
+    out.counter("ouro_journal_repairs_total", help, &[], log.repairs);
     out.gauge("ouro_journal_bytes", "Segments of the log on disk.", &[], log.journal_bytes as f64);
 }
 

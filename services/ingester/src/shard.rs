@@ -63,6 +63,10 @@ struct ShardState {
     is_serving: bool,
     /// The error after which the shard cannot serve.
     failure: Option<String>,
+    /// Why the last rebuild of the head has failed. The shard cannot serve until one succeeds.
+    rebuild_failure: Option<String>,
+    /// Lost entries that the head was rebuilt without.
+    omitted_entries: BTreeSet<u64>,
 }
 
 /// The frozen rows of one flush.
@@ -86,6 +90,8 @@ impl ShardState {
             frozen: VecDeque::new(),
             is_serving: false,
             failure: None,
+            rebuild_failure: None,
+            omitted_entries: BTreeSet::new(),
         }
     }
 
@@ -152,6 +158,17 @@ impl LocalShard {
             Ok(true) => Ok(()),
             Ok(false) | Err(_) => Err(IngesterError::NotLeading { shard: self.id, leader: self.leader() }),
         }
+    }
+
+    /// Fills a salvaged log that has lost its flushed end with empty entries. Rows at those indexes would count as
+    /// flushed. This node must serve the shard.
+    pub async fn skip_flushed_indexes(&self) -> Result<(), IngesterError> {
+        let group = self.group()?;
+        let flushed = *self.flushed_through.borrow();
+        while group.applied() < flushed {
+            group.propose(Bytes::new()).await.map_err(|source| IngesterError::Consensus { shard: self.id, source })?;
+        }
+        Ok(())
     }
 
     /// The leader, as far as this node knows.
@@ -322,20 +339,52 @@ impl LocalShard {
         let gone = state.frozen.partition_point(|frozen| frozen.through <= flushed.through);
         if state.frozen.drain(..gone).next_back().is_some_and(|frozen| frozen.through == flushed.through) {
             state.head.drop_frozen(flushed.through);
-        } else if let Err(error) = self.rebuild_head(state) {
-            tracing::error!(shard = %self.id, %error, "cannot rebuild the head from the log");
-            state.failure = Some(error.to_string());
+        } else {
+            // Another leader's flush ended at a different index than this node's frozen rows.
+            self.rebuild_head(state);
         }
     }
 
-    /// Rebuilds the head from the log, because another leader's flush ended at a different index than this node's
-    /// frozen rows. Batches that were repeats when they were applied are skipped.
-    fn rebuild_head(&self, state: &mut ShardState) -> Result<(), IngesterError> {
+    /// Whether the head has failed to read a lost entry, or is incomplete. Does not wait for a busy shard.
+    pub fn needs_head_repair(&self) -> bool {
+        let (Ok(group), Ok(state)) = (self.group(), self.state.try_lock()) else { return false };
+        let is_in_head = |index: &u64| *index > state.flushed.through && !state.omitted_entries.contains(index);
+        let misses_entry =
+            group.damage().entries.iter().any(|(index, entry)| entry.is_lost && entry.is_needed && is_in_head(index));
+        state.is_serving && (misses_entry || state.rebuild_failure.is_some())
+    }
+
+    /// Rebuilds the head without lost entries, and requests the flush that removes them from the log. Blocks.
+    pub fn repair_head(&self) {
+        let mut state = self.lock();
+        if state.is_serving {
+            self.rebuild_head(&mut state);
+            self.flush_requested.notify_one();
+        }
+    }
+
+    fn rebuild_head(&self, state: &mut ShardState) {
+        state.rebuild_failure = self.replay_into_new_head(state).err().map(|error| error.to_string());
+        if let Some(error) = &state.rebuild_failure {
+            tracing::error!(shard = %self.id, error, "cannot rebuild the head from the log; will retry");
+        }
+    }
+
+    /// Skips lost entries, and batches that were repeats when they were applied.
+    fn replay_into_new_head(&self, state: &mut ShardState) -> Result<(), IngesterError> {
         state.head = self.new_head();
         state.frozen.clear();
         state.oldest_arrival = None;
         let group = self.group()?;
+        let damage = group.damage();
+        let mut rows_through = state.flushed.through;
+
         for index in state.flushed.through + 1..=state.applied {
+            if damage.entries.get(&index).is_some_and(|entry| entry.is_lost) {
+                state.omitted_entries.insert(index);
+                state.recent_batches.forget(index);
+                continue;
+            }
             let Some(handle) = group.locate_entry(index) else { continue };
             let unreadable = |why: String| IngesterError::LogEntry { shard: self.id, index, why };
             let data = handle.read().map_err(|e| unreadable(e.to_string()))?;
@@ -352,10 +401,12 @@ impl LocalShard {
                 let location =
                     PayloadLocation { entry: Some(handle.clone()), range: start..start + batch.payload.len() };
                 state.oldest_arrival.get_or_insert_with(Instant::now);
+                rows_through = index;
                 state.head.apply(index, batch, None, location)?;
             }
             self.freeze_if_full(state, index);
         }
+        state.rows_through = rows_through;
         Ok(())
     }
 
@@ -366,7 +417,8 @@ impl LocalShard {
         match shard_snapshot::decode_snapshot(data) {
             None => state.failure = Some(IngesterError::Snapshot(self.id).to_string()),
             Some((flushed, recent)) => {
-                state.flushed = if known.through > flushed.through { known } else { flushed };
+                // A catalog that was rebuilt has other versions than the snapshot.
+                state.flushed = if known.through >= flushed.through { known } else { flushed };
                 state.recent_batches = recent;
                 state.applied = index.max(state.flushed.through);
             }
@@ -386,7 +438,7 @@ impl LocalShard {
     }
 
     fn check_serving(&self, state: &ShardState) -> Result<(), IngesterError> {
-        match &state.failure {
+        match state.failure.as_ref().or(state.rebuild_failure.as_ref()) {
             None if state.is_serving => Ok(()),
             None => Err(IngesterError::NotLeading { shard: self.id, leader: self.leader() }),
             Some(why) => Err(IngesterError::LogEntry { shard: self.id, index: state.applied, why: why.clone() }),

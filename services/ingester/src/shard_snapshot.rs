@@ -37,6 +37,11 @@ impl RecentBatches {
         }
         true
     }
+
+    /// Forgets the batches of a lost entry, so that they can be sent again.
+    pub fn forget(&mut self, entry: u64) {
+        self.order.retain(|(index, id)| *index != entry || !self.known.remove(id));
+    }
 }
 
 /// Encodes the snapshot at log index `through`. Later batches are left out, because they will be replayed.

@@ -2,8 +2,8 @@
 
 use crate::args::{
     BackupArgs, CatalogSubcommand, CertsSubcommand, CompactorSubcommand, DevArgs, GroupsSubcommand, InsightArgs,
-    InspectArgs, LabelsArgs, LoginArgs, MetricsArgs, PeopleSubcommand, QueryArgs, RestoreArgs, RunArgs, ServeArgs,
-    SessionsSubcommand, ShowArgs, TailArgs, TokensSubcommand, VerifyArgs,
+    InspectArgs, LabelsArgs, LoginArgs, MetricsArgs, PeopleSubcommand, QueryArgs, RestoreArgs, RunArgs, SalvageArgs,
+    ServeArgs, SessionsSubcommand, ShowArgs, TailArgs, TokensSubcommand, VerifyArgs,
 };
 use crate::commands::cluster::{DrainArgs, PlanArgs, RecoverArgs, RolloutArgs};
 use crate::commands::rows::RulesSubcommand;
@@ -52,7 +52,7 @@ const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
             "rollout",
         ],
     ),
-    ("Stored data", &["flush", "backup", "restore", "inspect", "verify", "catalog"]),
+    ("Stored data", &["flush", "backup", "restore", "inspect", "verify", "salvage", "catalog"]),
 ];
 
 impl OuroArgs {
@@ -157,6 +157,8 @@ pub enum OuroCommand {
     Inspect(InspectArgs),
     /// Read whole segments and blocks, and report damaged ones.
     Verify(VerifyArgs),
+    /// Save what is readable of a stopped server's damaged journal, and show what is lost.
+    Salvage(SalvageArgs),
     /// Check or rebuild the catalog, the list of all segments and blocks.
     #[command(subcommand)]
     Catalog(CatalogSubcommand),

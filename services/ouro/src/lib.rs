@@ -52,6 +52,7 @@ pub fn run(args: OuroArgs) -> ExitCode {
         Some(OuroCommand::Backup(backup)) => run_command(stored::create_backup(backup)),
         Some(OuroCommand::Restore(restore)) => run_command(stored::restore_backup(restore)),
         Some(OuroCommand::Inspect(inspect)) => run_command(stored::inspect_object(inspect)),
+        Some(OuroCommand::Salvage(args)) => run_command(async move { stored::salvage_journal(&args) }),
         Some(OuroCommand::Verify(verify)) => run_command(stored::verify_objects(verify)),
         Some(OuroCommand::Catalog(CatalogSubcommand::Verify(verify))) => run_command(stored::verify_catalog(verify)),
         Some(OuroCommand::Catalog(CatalogSubcommand::Adopt(adopt))) => run_command(stored::adopt_bucket(adopt)),

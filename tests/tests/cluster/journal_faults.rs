@@ -1,6 +1,7 @@
 //! Torn, damaged and full journals: no acked row is lost, and damage that cannot be repaired is reported.
 
 use crate::new_home;
+use crate::object_tools::run_client;
 use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::journal_records::{last_round_range, list_journal_files, list_records};
 use ouro_tests::ledger::{GeneratedPush, PushGenerator, RowLedger, random_text};
@@ -93,6 +94,8 @@ async fn a_partly_written_round() {
         let (start, end) = last_round_range(&list_records(&bytes));
         let cut = start + (end - start) * keep / 4;
         bytes[cut..end].fill(0);
+        // The fail point comes after the sync, of which an interrupted write would have left no note.
+        std::fs::remove_file(newest.with_file_name("synced")).expect("removed");
         std::fs::write(&newest, bytes).expect("written");
         let process = home.start();
         ledger.check_rows(&process.client(), "after a partly written round").await;
@@ -137,7 +140,7 @@ async fn check_refused_start(home: &ProgramHome, ledger: &RowLedger, path: &Path
     println!("{what}: {}", end.stderr.lines().last().unwrap_or_default());
     let log = end.stderr.to_lowercase();
     assert_eq!(end.status.code(), Some(1), "{what}: {end:?}");
-    for word in ["corrupt", &format!("journal file {number}")] {
+    for word in ["corrupt", "ouro salvage --data", &format!("journal file {number}")] {
         assert!(log.contains(word), "{what}: {word:?} is not in {log}");
     }
     std::fs::write(path, good).expect("written");
@@ -146,24 +149,31 @@ async fn check_refused_start(home: &ProgramHome, ledger: &RowLedger, path: &Path
 }
 
 #[tokio::test]
-async fn a_damaged_journal_is_refused() {
+async fn a_damaged_journal_is_repaired_or_salvaged() {
     let (home, ledger) = write_long_journal().await;
-    let all = list_journal_files(home.data());
-    let oldest = &all[0];
-    let newest = all.last().expect("a segment");
-    let bytes = std::fs::read(newest).expect("read");
-    let found = list_records(&bytes);
-    let middle = found[found.len() / 2];
-    check_refused_start(&home, &ledger, newest, middle.payload_offset() + middle.len / 2, "a payload in the open file")
-        .await;
-    let bytes = std::fs::read(oldest).expect("read");
+    let oldest = &list_journal_files(home.data())[0];
+    let mut bytes = std::fs::read(oldest).expect("read");
     let found = list_records(&bytes);
     let large = found.iter().rev().find(|record| record.len > 1000).expect("an entry");
-    check_refused_start(&home, &ledger, oldest, large.payload_offset() + large.len / 2, "a payload in a sealed file")
-        .await;
-    check_refused_start(&home, &ledger, oldest, large.offset + 40, "a record's header in a sealed file").await;
-    check_refused_start(&home, &ledger, oldest, 17, "the header of a sealed file").await;
-    check_refused_start(&home, &ledger, oldest, bytes.len() - 20, "the index of a sealed file").await;
+    let in_payload = large.payload_offset() + large.len - 1;
+
+    // A record's header, the file's header and its trailer need no operator.
+    for at in [large.offset + 40, 17, bytes.len() - 20] {
+        bytes[at] ^= 0x10;
+    }
+    std::fs::write(oldest, &bytes).expect("written");
+    check_refused_start(&home, &ledger, oldest, in_payload, "a payload in a sealed file").await;
+
+    bytes[in_payload] ^= 0x10;
+    std::fs::write(oldest, &bytes).expect("written");
+    let salvage = || run_client(&["salvage", "--data", &home.data().to_string_lossy()]);
+    for expected in ["of tenant damage, from 20", "Nothing is lost"] {
+        let report = salvage().expect("salvages");
+        assert!(report.contains(expected), "{report}");
+    }
+    let process = home.start();
+    process.client().flush().await;
+    assert!(salvage().expect_err("the server runs").contains("in use"));
 }
 
 /// If a query wants a complete answer, a damaged object causes an error with its name, and never an answer without its

@@ -21,10 +21,11 @@ impl GroupReports {
         self.replicas_of(group).max_by_key(|(member, status)| (status.last_term, status.last, Reverse(member.id)))
     }
 
-    /// Whether the group has a leader, or enough running voters to elect one.
+    /// Whether the group has a leader, or enough running, undamaged voters to elect one.
     pub fn has_majority(&self, group: GroupId) -> bool {
         let Some((_, newest)) = self.newest_replica(group) else { return false };
-        let running = self.replicas_of(group).filter(|(member, _)| newest.voters.contains(&member.id));
+        let running =
+            self.replicas_of(group).filter(|(member, status)| newest.voters.contains(&member.id) && !status.is_damaged);
         2 * running.count() > newest.voters.len()
             || self.replicas_of(group).any(|(member, status)| status.leader == member.id)
     }
@@ -64,6 +65,13 @@ mod tests {
             let status = GroupStatus { group: 7, last_term, last, voters: voters.to_vec(), ..Default::default() };
             GroupsReply { node, groups: vec![status], ..Default::default() }
         }))
+    }
+
+    #[test]
+    fn a_damaged_replica_is_no_part_of_a_majority() {
+        let mut reports = reports(&[(1, 2, 9, &[1, 2, 3]), (2, 2, 8, &[1, 2, 3])]);
+        reports.replies[0].1.groups[0].is_damaged = true;
+        assert!(!reports.has_majority(GroupId(7)));
     }
 
     #[test]

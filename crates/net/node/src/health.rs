@@ -17,6 +17,7 @@ pub enum ProcessFault {
     NoMajority,
     StopDelayed,
     JournalFailed,
+    JournalDamaged,
     JournalFull,
     NoMembers,
     ObjectStore,
@@ -26,11 +27,12 @@ pub enum ProcessFault {
 }
 
 impl ProcessFault {
-    const ALL: [ProcessFault; 10] = [
+    const ALL: [ProcessFault; 11] = [
         Self::ControlLost,
         Self::NoMajority,
         Self::StopDelayed,
         Self::JournalFailed,
+        Self::JournalDamaged,
         Self::JournalFull,
         Self::NoMembers,
         Self::ObjectStore,
@@ -45,6 +47,7 @@ impl ProcessFault {
             Self::NoMajority => "no_majority",
             Self::StopDelayed => "stop_delayed",
             Self::JournalFailed => "journal_failed",
+            Self::JournalDamaged => "journal_damaged",
             Self::JournalFull => "journal_full",
             Self::NoMembers => "no_members",
             Self::ObjectStore => "object_store",
@@ -56,7 +59,7 @@ impl ProcessFault {
 
     /// Whether the cause names only shards, so that anyone may see it.
     fn has_public_cause(self) -> bool {
-        matches!(self, Self::NoMajority | Self::StopDelayed)
+        matches!(self, Self::NoMajority | Self::StopDelayed | Self::JournalDamaged)
     }
 
     fn summary(self) -> &'static str {
@@ -74,6 +77,7 @@ impl ProcessFault {
                  (ingester.stop_timeout)"
             }
             Self::JournalFailed => "the journal has failed; check the disk and restart this process",
+            Self::JournalDamaged => "the journal is damaged; check the disk",
             Self::JournalFull => "the journal is full, so writes are refused",
             Self::NoMembers => "no other member of the cluster is reachable (cluster.seeds)",
             Self::ObjectStore => "the object store is unavailable",

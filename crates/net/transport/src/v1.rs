@@ -2638,6 +2638,9 @@ pub struct GroupStatus {
     /// The term of the last entry.
     #[prost(uint64, tag = "12")]
     pub last_term: u64,
+    /// This replica waits for the others to repair it, and cannot lead until then.
+    #[prost(bool, tag = "13")]
+    pub is_damaged: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberProgress {

@@ -69,6 +69,14 @@ const JOURNAL_FAILED: FindingKind = FindingKind {
     advice: "Repair the disk, and restart the ingester.",
     docs: "docs/runbook.md#ourojournalfailed",
 };
+const JOURNAL_DAMAGED: FindingKind = FindingKind {
+    name: "journal_damaged",
+    severity: FindingSeverity::Problem,
+    message: "disks have returned other bytes than were written to their journals",
+    advice: "Check the disks. Start all absent ingesters, because the repair needs the other replicas. The log names \
+             rows that had no good copy.",
+    docs: "docs/runbook.md#ourojournaldamaged",
+};
 const INVALID_LIMITS: FindingKind = FindingKind {
     name: "invalid_limits",
     severity: FindingSeverity::Warning,
@@ -85,7 +93,7 @@ pub const OTHER_FAULT: FindingKind = FindingKind {
 };
 
 /// The area of each known fault. The finding has the name of the fault.
-const KNOWN_FAULTS: [(&str, FindingKind); 10] = [
+const KNOWN_FAULTS: [(&str, FindingKind); 11] = [
     ("members", NO_MEMBERS),
     ("members", STOP_DELAYED),
     ("shards", NO_MAJORITY),
@@ -95,6 +103,7 @@ const KNOWN_FAULTS: [(&str, FindingKind); 10] = [
     ("bucket", UPLOAD),
     ("disks", JOURNAL_FULL),
     ("disks", JOURNAL_FAILED),
+    ("disks", JOURNAL_DAMAGED),
     ("tenants", INVALID_LIMITS),
 ];
 

@@ -121,8 +121,8 @@ pub(crate) async fn resume_catalog_repair(ingester: Ingester) {
     }
 }
 
-/// Shards have dropped the rows of segments that the lost majority had added to the catalog.
-async fn repair_catalog(ingester: &Ingester) -> Result<(), IngesterError> {
+/// Shards have dropped the rows of segments that a lost majority, or lost entries, had added to the catalog.
+pub(crate) async fn repair_catalog(ingester: &Ingester) -> Result<(), IngesterError> {
     let ledger = ingester.recovery_ledger();
     if ledger.needs_catalog_repair() {
         add_later_segments(ingester).await?;

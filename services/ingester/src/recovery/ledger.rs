@@ -8,12 +8,13 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use transport::v1::{GroupsReply, RecoveryRecord};
+use xxhash_rust::xxh3::xxh3_64;
 
 const LEDGER_FILE: &str = "recovery.json";
 /// Replaces the extension of the folder of a log that was given up.
 const SET_ASIDE_EXTENSION: &str = "given-up";
 
-/// Cheap to clone. The default has no file, for a process without peers and for simulations.
+/// Cheap to clone. The default has no file, for simulations.
 #[derive(Clone, Default)]
 pub(crate) struct RecoveryLedger {
     folder: Option<Arc<Path>>,
@@ -30,8 +31,19 @@ struct LedgerContents {
     lost: Vec<u64>,
     /// The log beside this file must not be opened again.
     is_given_up: bool,
-    /// This node has taken the control group over, and has not yet added the segments that its catalog lacks.
+    /// This node has taken the control group over or salvaged it, and has not yet added the segments that its catalog
+    /// lacks.
     needs_catalog_repair: bool,
+    /// Of the other fields, as stored. Missing if an older version wrote the file.
+    checksum: Option<u64>,
+}
+
+impl LedgerContents {
+    fn compute_checksum(&self) -> u64 {
+        let flags = [self.is_given_up, self.needs_catalog_repair].map(u64::from);
+        let numbers = [&[self.created, self.generation][..], &flags, &self.survivors, &self.lost].concat();
+        xxh3_64(&numbers.into_iter().flat_map(u64::to_le_bytes).collect::<Vec<u8>>())
+    }
 }
 
 impl RecoveryLedger {
@@ -110,11 +122,20 @@ impl RecoveryLedger {
     }
 }
 
+/// Replaces a damaged file. The other ingesters tell this one of the last recovery again.
 fn read_contents(folder: &Path) -> io::Result<LedgerContents> {
-    match fs::read(folder.join(LEDGER_FILE)) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(LedgerContents::default()),
-        json => Ok(serde_json::from_slice(&json?)?),
+    let json = match fs::read(folder.join(LEDGER_FILE)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(LedgerContents::default()),
+        json => json?,
+    };
+    let is_intact = |contents: &LedgerContents| contents.checksum.is_none_or(|sum| sum == contents.compute_checksum());
+    if let Some(contents) = serde_json::from_slice(&json).ok().filter(is_intact) {
+        return Ok(contents);
     }
+
+    tracing::error!(file = LEDGER_FILE, "replacing a damaged file of the log");
+    let contents = LedgerContents { needs_catalog_repair: true, ..LedgerContents::default() };
+    write_durably(folder, &contents).map(|()| contents)
 }
 
 /// Replaces a log that was set aside earlier.
@@ -132,7 +153,8 @@ fn write_durably(folder: &Path, contents: &LedgerContents) -> io::Result<()> {
     let path = folder.join(LEDGER_FILE);
     let temporary = path.with_extension("tmp");
     let mut file = File::create(&temporary)?;
-    file.write_all(&serde_json::to_vec(contents)?)?;
+    let stored = LedgerContents { checksum: Some(contents.compute_checksum()), ..contents.clone() };
+    file.write_all(&serde_json::to_vec(&stored)?)?;
     file.sync_all()?;
     fs::rename(temporary, path)?;
     File::open(folder)?.sync_all()
@@ -170,9 +192,12 @@ mod tests {
             assert_eq!(reopened.admits(&reply), expected, "{reply:?}");
         }
 
-        fs::write(data.path().join(LEDGER_FILE), "{").expect("written");
-        let error = RecoveryLedger::open(data.path()).err().expect("damaged").to_string();
-        assert!(error.contains(LEDGER_FILE), "{error}");
+        let path = data.path().join(LEDGER_FILE);
+        let other_node = fs::read_to_string(&path).expect("read").replace("[12]", "[13]");
+        for damaged in ["{", &other_node] {
+            fs::write(&path, damaged).expect("written");
+            assert_eq!(RecoveryLedger::open(data.path()).expect("opens").record(), RecoveryRecord::default());
+        }
     }
 
     #[test]

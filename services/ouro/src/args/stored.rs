@@ -1,4 +1,4 @@
-//! The arguments of `ouro inspect`, `ouro verify` and `ouro catalog`.
+//! The arguments of `ouro inspect`, `ouro verify`, `ouro salvage` and `ouro catalog`.
 
 use super::shared::StoreArgs;
 use clap::Subcommand;
@@ -25,6 +25,15 @@ pub struct VerifyArgs {
     /// Only check that no object contains rows of this tenant, for example after it was deleted.
     #[arg(long, value_name = "TENANT")]
     pub without: Option<String>,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct SalvageArgs {
+    /// Only show what would be lost.
+    #[arg(long)]
+    pub dry_run: bool,
     #[command(flatten)]
     pub store: StoreArgs,
 }

@@ -1,4 +1,4 @@
-//! Commands that concern the object store, next to running servers: flush, show, verify, rebuild, adopt and back up.
+//! Commands that concern stored data: flush, show, verify, salvage, rebuild, adopt and back up.
 
 mod adopt;
 mod backup;
@@ -6,6 +6,7 @@ mod flush;
 mod inspect;
 mod object_location;
 mod rebuild;
+mod salvage;
 mod verify;
 
 pub use adopt::adopt_bucket;
@@ -14,4 +15,5 @@ pub use flush::flush_rows;
 pub use inspect::inspect_object;
 pub use object_location::data_folder;
 pub use rebuild::rebuild_catalog;
+pub use salvage::salvage_journal;
 pub use verify::{verify_catalog, verify_objects};
