@@ -1,8 +1,13 @@
 //! Suspends the tasks of a simulated process: while the gate is shut, they are not polled.
 
+use std::cell::RefCell;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
+
+thread_local! {
+    static POLLED_PROCESS: RefCell<Option<Arc<str>>> = const { RefCell::new(None) };
+}
 
 /// The gate is open initially. Cheap to clone.
 #[derive(Clone, Default)]
@@ -10,6 +15,7 @@ pub struct TaskGate(Arc<Mutex<TaskGateState>>);
 
 #[derive(Default)]
 struct TaskGateState {
+    process: Option<Arc<str>>,
     shut: bool,
     waiting: Vec<Waker>,
 }
@@ -21,6 +27,15 @@ pub struct GatedFuture<F> {
 }
 
 impl TaskGate {
+    pub fn for_process(name: &str) -> TaskGate {
+        TaskGate(Arc::new(Mutex::new(TaskGateState { process: Some(name.into()), ..TaskGateState::default() })))
+    }
+
+    /// Returns the process of the innermost gate around the running code. A simulation gives each its own wall clock.
+    pub fn polled_process() -> Option<Arc<str>> {
+        POLLED_PROCESS.with_borrow(Clone::clone)
+    }
+
     pub fn shut(&self) {
         self.lock().shut = true;
     }
@@ -51,8 +66,11 @@ impl<F: Future> Future for GatedFuture<F> {
             state.waiting.push(context.waker().clone());
             return Poll::Pending;
         }
+        let outer = POLLED_PROCESS.replace(state.process.clone());
         drop(state);
-        self.future.as_mut().poll(context)
+        let polled = self.future.as_mut().poll(context);
+        POLLED_PROCESS.set(outer);
+        polled
     }
 }
 
