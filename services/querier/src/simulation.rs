@@ -4,21 +4,22 @@
 use crate::backends::QueryBackends;
 use crate::backends::shard_heads::HeadQuery;
 use crate::backends::split_thresholds::SplitThresholds;
-use crate::error::QueryError;
-use crate::log_rows::log_reader::LogReader;
+use crate::error::{QueryError, in_object};
 use crate::object_cache::head_parts::HeadPartName;
+use crate::object_cache::object_alias::stored_name;
 use crate::object_cache::subrange_cache::SubrangeCache;
 use crate::read_control::partial_response::PartialResponse;
 use crate::read_control::read_budget::ReadBudget;
-use crate::rows::signal_reader::SignalReader;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
 use crate::settings::QuerierSettings;
 use bytes::Bytes;
+use deletes::{DeleteCommand, DeleteReply};
 use mesh::ShardDirectory;
 use model::clock::unix_millis;
-use model::{ByteSize, LogPage, ShardId, Signal, TenantId, TimeRange};
+use model::{ByteSize, LogPage, SeriesSamples, ShardId, Signal, TenantId, TimeRange};
 use objects::ObjectStorage;
 use std::sync::Arc;
+use tenancy::{RequestCaller, TenantLimits};
 use transport::rows;
 use transport::v1::select_reply::Reply;
 use transport::v1::{PartUse, SelectKind};
@@ -29,10 +30,16 @@ pub struct SimulatedQuerier {
     store: ObjectStorage,
 }
 
-/// All log rows of a tenant, except those in the heads of `missing` shards.
+/// The visible rows of a tenant, except those in the heads of `missing_shards`, and some of `unreadable_objects`. Rows
+/// that are stored twice are returned twice.
+#[derive(Default)]
 pub struct SimulatedRead {
     pub pages: Vec<LogPage>,
+    pub series: Vec<SeriesSamples>,
     pub missing_shards: Vec<ShardId>,
+    pub unreadable_objects: Vec<String>,
+    /// Whether the client is warned that rows of these objects are missing.
+    pub reports_loss: bool,
 }
 
 /// The head parts and objects with all spans of a tenant, except those in the heads of `missing_shards`.
@@ -82,18 +89,47 @@ impl SimulatedQuerier {
         Ok(SimulatedSpanRead { objects, missing_shards: partial.skipped_shards() })
     }
 
-    pub async fn read_logs(&self, tenant: &TenantId) -> Result<SimulatedRead, QueryError> {
+    /// Reads logs or metrics. Leaves out what delete requests and the retention in `limits` hide.
+    pub async fn read_rows(
+        &self,
+        tenant: &TenantId,
+        signal: Signal,
+        limits: Arc<TenantLimits>,
+    ) -> Result<SimulatedRead, QueryError> {
         let partial = Arc::new(PartialResponse::new(false));
-        let reader = LogReader::new(self.tenant_scope(tenant, &partial));
-        let query = reader.rows().head_query(SelectKind::Rows, &[], TimeRange::ALL);
-        let RowSnapshot { heads, objects, .. } = reader.rows().wait_for_snapshot(&query).await?;
-        let mut pages = Vec::new();
+        let rows = TenantRows::new(TenantScope { limits, ..self.tenant_scope(tenant, &partial) }, signal);
+        let mut unreadable_objects = Vec::new();
+        loop {
+            let error = match SimulatedRead::attempt(&rows).await {
+                Ok(read) => return Ok(SimulatedRead { unreadable_objects, ..read }),
+                Err(error) => error,
+            };
+            let Some(name) = error.unreadable_object().map(stored_name) else { return Err(error) };
+            if self.backends.catalog.newest().await?.contains(name) {
+                self.backends.object_readers.salvage(name, tenant, &partial)?;
+                unreadable_objects.push(name.to_owned());
+            }
+        }
+    }
+
+    /// When this returns, reads of this querier respect the command.
+    pub async fn commit_delete(&self, command: &DeleteCommand) -> Result<DeleteReply, QueryError> {
+        self.backends.commit_delete(command, &RequestCaller::trusted(&Default::default())).await
+    }
+}
+
+impl SimulatedRead {
+    async fn attempt(rows: &TenantRows) -> Result<SimulatedRead, QueryError> {
+        let partial = &rows.partial;
+        let range = rows.retention.clip(TimeRange::ALL);
+        let query = rows.head_query(SelectKind::Rows, &[], range);
+        let RowSnapshot { heads, objects, hidden, .. } = rows.wait_for_snapshot(&query).await?;
+
+        let mut read = SimulatedRead::default();
         for mut head in heads.heads {
-            loop {
-                match head.next_reply().await {
-                    Ok(Some(Reply::Logs(message))) => pages.push(rows::decode_log_page(message)?),
-                    Ok(Some(_)) => {}
-                    Ok(None) => break,
+            while let Some(reply) = head.next_reply().await.transpose() {
+                match reply {
+                    Ok(reply) => read.add_reply(reply)?,
                     Err(error) => {
                         partial.skip_shard(head.shard, error)?;
                         break;
@@ -101,12 +137,44 @@ impl SimulatedQuerier {
                 }
             }
         }
-        for name in &objects {
-            let Some(object) = reader.open_object(name)? else { continue };
-            for page in object.pages(&logs::LineSelection::all()) {
-                pages.push(page?);
+        for name in objects {
+            read.add_object(rows, &name, range).map_err(in_object(&name))?;
+        }
+
+        read.pages = read.pages.into_iter().map(|page| hidden.remove_hidden(page)).collect();
+        read.series.iter_mut().for_each(|series| hidden.remove_from_series(series));
+        read.missing_shards = partial.skipped_shards();
+        read.reports_loss = partial.warnings().len() > read.missing_shards.len();
+        Ok(read)
+    }
+
+    fn add_reply(&mut self, reply: Reply) -> Result<(), QueryError> {
+        match reply {
+            Reply::Logs(message) => self.pages.push(rows::decode_log_page(message)?),
+            Reply::Encoded(page) => {
+                let mut decoded = Vec::new();
+                metrics::read_series_page(&page, &mut decoded)?;
+                self.series.extend(decoded.into_iter().map(|head| head.series));
+            }
+            Reply::Page(page) => self.series.extend(rows::decode_series_page(page)?),
+            Reply::Series(message) => self.series.push(rows::decode_series(message)?),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn add_object(&mut self, rows: &TenantRows, name: &str, range: TimeRange) -> Result<(), QueryError> {
+        let readers = &rows.backends.object_readers;
+        if rows.signal == Signal::Metrics {
+            let Some(object) = readers.metrics(name, &rows.tenant, &rows.budget)? else { return Ok(()) };
+            for series in object.select(&[], range)? {
+                self.series.push(series?);
+            }
+        } else if let Some(object) = readers.logs(name, &rows.tenant, &rows.budget)? {
+            for page in object.pages(&logs::LineSelection { range, ..logs::LineSelection::all() }) {
+                self.pages.push(page?);
             }
         }
-        Ok(SimulatedRead { pages, missing_shards: partial.skipped_shards() })
+        Ok(())
     }
 }

@@ -4,17 +4,21 @@
 use crate::random::SeededRandom;
 use crate::run_trace::RunTrace;
 use async_trait::async_trait;
-use futures::stream::BoxStream;
+use bytes::Bytes;
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
+use integrity::catalog_copies::COPIES_FOLDER;
+use node::TaskGate;
 use object_store::memory::InMemory;
 use object_store::path::Path;
 use object_store::{
-    CopyOptions, Error, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta, ObjectStore,
+    CopyOptions, Error, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta, ObjectStore, ObjectStoreExt,
     PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
 };
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -25,6 +29,8 @@ pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A bucket that all members share.
 pub struct SimulatedBucket {
+    /// For streams, which outlive the call that returns them.
+    shared: Weak<SimulatedBucket>,
     random: SeededRandom,
     trace: RunTrace,
     /// The objects, for asynchronous requests.
@@ -35,13 +41,42 @@ pub struct SimulatedBucket {
     pub is_flaky: AtomicBool,
     /// Whether all requests hang.
     pub is_away: AtomicBool,
+    /// Whether delays and faults also apply to listings.
+    pub disturbs_listings: AtomicBool,
+    /// Copies of the catalog that were written. The janitor writes one in each run, after it has applied the retention.
+    pub catalog_copies: AtomicU64,
 }
 
 impl SimulatedBucket {
     pub fn new(folder: PathBuf, random: SeededRandom, trace: RunTrace) -> Arc<SimulatedBucket> {
-        let is_flaky = AtomicBool::new(false);
-        let is_away = AtomicBool::new(false);
-        Arc::new(SimulatedBucket { random, trace, objects: InMemory::new(), folder, is_flaky, is_away })
+        Arc::new_cyclic(|shared| SimulatedBucket {
+            shared: shared.clone(),
+            random,
+            trace,
+            objects: InMemory::new(),
+            folder,
+            is_flaky: AtomicBool::new(false),
+            is_away: AtomicBool::new(false),
+            disturbs_listings: AtomicBool::new(false),
+            catalog_copies: AtomicU64::new(0),
+        })
+    }
+
+    /// Reads an object without delay or fault.
+    pub fn peek(&self, name: &str) -> Option<Vec<u8>> {
+        std::fs::read(self.folder.join(name)).ok()
+    }
+
+    /// Changes the bytes of an object, also for readers that have it open.
+    pub async fn overwrite(&self, name: &str, data: Bytes) -> anyhow::Result<()> {
+        std::fs::write(self.folder.join(name), &data)?;
+        self.objects.put(&Path::parse(name)?, data.into()).await?;
+        Ok(())
+    }
+
+    /// Lists a folder without delay or fault.
+    pub async fn list_names(&self, folder: &str) -> Result<Vec<String>> {
+        self.objects.list(Some(&folder.into())).map_ok(|object| object.location.to_string()).try_collect().await
     }
 
     pub fn open_store(self: &Arc<SimulatedBucket>) -> objects::ObjectStorage {
@@ -72,6 +107,17 @@ impl SimulatedBucket {
     }
 }
 
+async fn delete_object(bucket: Weak<SimulatedBucket>, at: Path) -> Result<Path> {
+    let bucket = bucket.upgrade().ok_or_else(unavailable_error)?;
+    bucket.delay_request().await?;
+    bucket.objects.delete(&at).await?;
+    // The file is missing if this is a retry.
+    let _ = std::fs::remove_file(bucket.folder.join(at.as_ref()));
+    bucket.trace.count_event("objects deleted", 0);
+    bucket.delay_response().await?;
+    Ok(at)
+}
+
 fn unavailable_error() -> Error {
     Error::Generic { store: "bucket", source: "503 Service Unavailable".into() }
 }
@@ -98,7 +144,9 @@ impl ObjectStore for SimulatedBucket {
         std::fs::create_dir_all(folder)
             .and_then(|()| std::fs::write(&path, &bytes))
             .map_err(|error| Error::Generic { store: "bucket", source: error.into() })?;
-        let done = self.objects.put_opts(at, payload, options).await?;
+        // The store has its own clock, which is right.
+        let done = TaskGate::default().wrap_future(self.objects.put_opts(at, payload, options)).await?;
+        self.catalog_copies.fetch_add(at.as_ref().starts_with(COPIES_FOLDER).into(), Relaxed);
         self.trace.count_event("objects written", bytes.len() as u64);
         self.delay_response().await?;
         Ok(done)
@@ -114,11 +162,17 @@ impl ObjectStore for SimulatedBucket {
     }
 
     fn delete_stream(&self, at: BoxStream<'static, Result<Path>>) -> BoxStream<'static, Result<Path>> {
-        self.objects.delete_stream(at)
+        let shared = self.shared.clone();
+        at.and_then(move |at| delete_object(shared.clone(), at)).boxed()
     }
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
-        self.objects.list(prefix)
+        let Some(bucket) = self.shared.upgrade().filter(|_| self.disturbs_listings.load(Relaxed)) else {
+            return self.objects.list(prefix);
+        };
+        let prefix = prefix.cloned();
+        let listing = async move { bucket.delay_request().await.map(|()| bucket.objects.list(prefix.as_ref())) };
+        stream::once(listing).try_flatten().boxed()
     }
 
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {

@@ -28,6 +28,19 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Joins the cluster. The name must not start with `i`, like those of ingesters.
 pub fn join_cluster(sim: &Simulation, name: &str, role: Role) -> Result<ShardDirectory> {
+    let gate = TaskGate::for_process(name);
+    let node = ProcessNode::simulated(gate.clone());
+    Ok(join_as_process(sim, name, role, &node, gate)?.1)
+}
+
+/// Like [`join_cluster`], for a member that can be paused and crashed.
+pub fn join_as_process(
+    sim: &Simulation,
+    name: &str,
+    role: Role,
+    node: &ProcessNode,
+    gate: TaskGate,
+) -> Result<(Mesh, ShardDirectory)> {
     let cluster = simulation::cluster_settings(name);
     let address = simulation::member_address(name);
     let net = sim.network.clone();
@@ -35,16 +48,16 @@ pub fn join_cluster(sim: &Simulation, name: &str, role: Role) -> Result<ShardDir
     let me = describe_member(name, sim.random.next_u64() >> 1, role);
     let id = me.id;
     let (mesh, membership, driver, outgoing) =
-        Mesh::simulated(&cluster, me, (sim.wall_time(), sim.random.next_u64()), move |to| net.link(&from, to))?;
-    let node = ProcessNode::simulated(TaskGate::default());
-    run_gossip(sim, &node, driver, outgoing, address.clone());
-    let directory = ShardDirectory::for_cluster(mesh);
+        Mesh::simulated(&cluster, me, (sim.wall_time(name), sim.random.next_u64()), move |to| net.link(&from, to))?;
+    run_gossip(sim, node, driver, outgoing, address.clone());
+
+    let directory = ShardDirectory::for_cluster(mesh.clone());
     node.spawn("placement", directory.clone().follow_placement(std::future::pending()));
-    // This member never crashes, so the sender of `gone` must live as long as the run.
+    // The sender of `gone` must live as long as the process.
     let (alive, gone) = watch::channel(false);
     node.spawn("life", async move { alive.closed().await });
-    sim.network.add_member(&address, NetworkMember { id, membership, services: None, gate: TaskGate::default(), gone });
-    Ok(directory)
+    sim.network.add_member(&address, NetworkMember { id, membership, services: None, gate, gone });
+    Ok((mesh, directory))
 }
 
 /// Writes batches until `stop` is set. Retries each until it is acked.
@@ -63,27 +76,37 @@ pub async fn write_batches(sim: Simulation, directory: ShardDirectory, writer: u
             Signal::Traces => build_span_batch(tenant(), &rows, FIRST_ROW_NS + number),
             _ => build_batch(tenant(), &rows, number),
         };
-        loop {
-            match leaders.append(shard, vec![batch.clone()], Instant::now() + WRITE_TIMEOUT).await {
-                Ok(done) if done.iter().all(|one| one.refused.is_empty()) => break,
-                Ok(done) => {
-                    return sim.trace.record_violation(format!("batch w{writer}-{number} was refused: {done:?}"));
-                }
-                Err(_) => {
-                    sim.trace.count_event("writes retried", 0);
-                    sleep(sim.random.millis_in(50..500)).await;
-                }
-            }
+        if let Some(refusal) = append_until_answered(&sim, &leaders, shard, batch).await {
+            return sim.trace.record_violation(format!("batch w{writer}-{number} was refused: {refusal}"));
         }
         sim.rows.record_acked(&rows);
         sim.trace.count_event("batches acked", number as u64);
     }
 }
 
+/// Retries a batch until its shard answers. Returns why rows were refused, if any were.
+pub async fn append_until_answered(
+    sim: &Simulation,
+    leaders: &LeaderAppender,
+    shard: ShardId,
+    batch: ShardBatch,
+) -> Option<String> {
+    loop {
+        if let Ok(done) = leaders.append(shard, vec![batch.clone()], Instant::now() + WRITE_TIMEOUT).await {
+            return done.iter().flat_map(|one| &one.refused).next().map(|refusal| refusal.text.clone());
+        }
+        sim.trace.count_event("writes retried", 0);
+        sleep(sim.random.millis_in(50..500)).await;
+    }
+}
+
 /// Returns a batch of lines that are `offset_ns` newer than the first row of a run.
 pub fn build_batch(tenant: TenantId, rows: &[String], offset_ns: i64) -> ShardBatch {
-    let time = FIRST_ROW_NS + offset_ns;
-    let labels = "{app=\"sim\"}";
+    build_stream_batch(tenant, "{app=\"sim\"}", rows, FIRST_ROW_NS + offset_ns)
+}
+
+/// `time` is in Unix nanoseconds.
+pub fn build_stream_batch(tenant: TenantId, labels: &str, rows: &[String], time: i64) -> ShardBatch {
     let mut body = LokiPushBuilder::new();
     body.begin_stream(labels);
     for row in rows {
@@ -120,7 +143,7 @@ async fn read_rows(sim: &Simulation, reader: &SimulatedQuerier) -> Result<(Vec<S
         let read = reader.read_spans(&tenant()).await?;
         return Ok((read_span_names(read.objects, &tenant())?, read.missing_shards));
     }
-    let read = reader.read_logs(&tenant()).await?;
+    let read = reader.read_rows(&tenant(), Signal::Logs, Arc::default()).await?;
     let lines = read.pages.iter().flat_map(|page| (0..page.len()).map(|row| page.line(row).to_owned()));
     Ok((lines.collect(), read.missing_shards))
 }

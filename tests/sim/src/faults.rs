@@ -10,11 +10,51 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::time::sleep;
 
+#[derive(Debug, Clone, Copy)]
+pub enum ClusterFault {
+    StartMissing,
+    Crash,
+    CrashInWrite,
+    PowerFailure,
+    Partition,
+    EndPartitions,
+    Pause,
+    SlowDisk,
+    BadNetwork,
+    BadStore,
+    TransferLead,
+    LoseDisk,
+    AddIngester,
+    ShutDown,
+    RaiseShards,
+    SkipTime,
+}
+
+/// The faults with their weights. A change gives every seed another run.
+pub const CLUSTER_FAULTS: [(ClusterFault, u64); 16] = [
+    (ClusterFault::StartMissing, 3),
+    (ClusterFault::Crash, 2),
+    (ClusterFault::CrashInWrite, 2),
+    (ClusterFault::PowerFailure, 1),
+    (ClusterFault::Partition, 3),
+    (ClusterFault::EndPartitions, 2),
+    (ClusterFault::Pause, 1),
+    (ClusterFault::SlowDisk, 1),
+    (ClusterFault::BadNetwork, 2),
+    (ClusterFault::BadStore, 1),
+    (ClusterFault::TransferLead, 1),
+    (ClusterFault::LoseDisk, 1),
+    (ClusterFault::AddIngester, 1),
+    (ClusterFault::ShutDown, 1),
+    (ClusterFault::RaiseShards, 1),
+    (ClusterFault::SkipTime, 1),
+];
+
 /// Limits how often rare events may happen in a run.
 #[derive(Default)]
 pub struct FaultBudget {
-    /// Disks that may still be lost. No shard may lose a majority of its disks.
-    disks_to_lose: u64,
+    /// Only one disk is lost or damaged, so that every shard keeps a majority of its disks.
+    pub has_failed_disk: bool,
     joined_ingesters: usize,
     has_raised_shards: bool,
 }
@@ -22,10 +62,12 @@ pub struct FaultBudget {
 /// Injects faults for a time.
 pub async fn inject_faults(sim: &Simulation, length: Duration) {
     let begun = tokio::time::Instant::now();
-    let mut budget = FaultBudget { disks_to_lose: 1, ..FaultBudget::default() };
+    let mut budget = FaultBudget::default();
     while begun.elapsed() < length {
         sleep(sim.random.millis_in(100..2500)).await;
-        inject_fault(sim, &mut budget).await;
+        if let Some(fault) = sim.random.choose_weighted(&CLUSTER_FAULTS) {
+            inject_fault(sim, fault, &mut budget).await;
+        }
         if sim.random.happens(100) {
             sim.check_logs();
             sim.check_catalogs();
@@ -33,47 +75,47 @@ pub async fn inject_faults(sim: &Simulation, length: Duration) {
     }
 }
 
-async fn inject_fault(sim: &Simulation, budget: &mut FaultBudget) {
+pub async fn inject_fault(sim: &Simulation, fault: ClusterFault, budget: &mut FaultBudget) {
     let running = sim.running_names();
     let someone = || sim.random.choose(&running).and_then(|name| sim.process(name));
-    match sim.random.in_range(0..24) {
-        0..3 => start_missing(sim).await,
-        3..5 => {
+    match fault {
+        ClusterFault::StartMissing => start_missing(sim).await,
+        ClusterFault::Crash => {
             if let Some(process) = someone() {
                 ingester_process::crash_ingester(sim, &process.name).await;
             }
         }
-        5 | 6 => {
+        ClusterFault::CrashInWrite => {
             if let Some(process) = someone() {
                 crash_soon(sim, &process);
             }
         }
-        7 => {
-            // A power failure hits all members.
+        ClusterFault::PowerFailure => {
+            sim.trace.add_count("power failures", 1);
             for name in &running {
                 ingester_process::crash_ingester(sim, name).await;
             }
         }
-        8..11 => partition_network(sim),
-        11 | 12 => sim.network.unblock_all(),
-        13 => {
+        ClusterFault::Partition => partition_network(sim),
+        ClusterFault::EndPartitions => sim.network.unblock_all(),
+        ClusterFault::Pause => {
             if let Some(process) = someone() {
                 pause_process(sim, process);
             }
         }
-        14 => slow_down_disk(sim, &running),
-        15 | 16 => change_network_quality(sim),
-        17 => disturb_store(sim),
-        18 => transfer_lead(sim, someone()),
-        19 => lose_disk(sim, budget, someone()).await,
-        20 => add_ingester(sim, budget).await,
-        21 => {
+        ClusterFault::SlowDisk => slow_down_disk(sim, &running),
+        ClusterFault::BadNetwork => change_network_quality(sim),
+        ClusterFault::BadStore => disturb_store(sim),
+        ClusterFault::TransferLead => transfer_lead(sim, someone()),
+        ClusterFault::LoseDisk => lose_disk(sim, budget, someone()).await,
+        ClusterFault::AddIngester => add_ingester(sim, budget).await,
+        ClusterFault::ShutDown => {
             if let Some(process) = someone() {
                 shut_down(sim, process);
             }
         }
-        22 => raise_shards(sim, budget),
-        _ => {
+        ClusterFault::RaiseShards => raise_shards(sim, budget),
+        ClusterFault::SkipTime => {
             let ahead = sim.random.millis_in(500..8000);
             sim.trace.record_event(format!("the clock jumps by {ahead:?}"));
             sim.trace.add_count("clock jumps", 1);
@@ -100,11 +142,9 @@ fn crash_soon(sim: &Simulation, process: &SimulatedIngester) {
 
 /// Partitions the network: splits the members into two halves, or cuts off one member, in both directions or only one.
 fn partition_network(sim: &Simulation) {
-    let all = ["d0", "q0"]
-        .map(str::to_owned)
-        .into_iter()
-        .chain((0..simulation::MAX_INGESTERS).map(simulation::ingester_name));
-    let all: Vec<String> = all.collect();
+    let others = ["d0", "q0"].iter().chain(sim.profile.compactors).map(|name| (*name).to_owned());
+    let ingesters = (0..sim.profile.ingesters + simulation::MAX_JOINING_INGESTERS).map(simulation::ingester_name);
+    let all: Vec<String> = others.chain(ingesters).collect();
     let kind = sim.random.in_range(0..4);
     let half: Vec<&String> = match kind {
         0 => all.iter().filter(|_| sim.random.happens(500)).collect(),
@@ -191,8 +231,8 @@ async fn lose_disk(sim: &Simulation, budget: &mut FaultBudget, process: Option<S
     let may_lose = |process: &SimulatedIngester| {
         simulated::groups(&process.ingester).iter().all(|(group, _)| group.status().voters.len() != 2)
     };
-    let Some(process) = process.filter(|process| budget.disks_to_lose > 0 && may_lose(process)) else { return };
-    budget.disks_to_lose -= 1;
+    let Some(process) = process.filter(|process| !budget.has_failed_disk && may_lose(process)) else { return };
+    budget.has_failed_disk = true;
     ingester_process::wipe_ingester(sim, &process.name).await;
     if sim.random.happens(300) && !sim.profile.settings.placement.control.contains(&process.name) {
         sim.trace.record_event(format!("{} is lost for good", process.name));
@@ -201,8 +241,8 @@ async fn lose_disk(sim: &Simulation, budget: &mut FaultBudget, process: Option<S
 }
 
 async fn add_ingester(sim: &Simulation, budget: &mut FaultBudget) {
-    if simulation::INITIAL_INGESTERS + budget.joined_ingesters < simulation::MAX_INGESTERS {
-        let name = simulation::ingester_name(simulation::INITIAL_INGESTERS + budget.joined_ingesters);
+    if budget.joined_ingesters < simulation::MAX_JOINING_INGESTERS {
+        let name = simulation::ingester_name(sim.profile.ingesters + budget.joined_ingesters);
         budget.joined_ingesters += 1;
         sim.trace.record_event(format!("{name} joins"));
         sim.trace.add_count("joins", 1);

@@ -38,7 +38,8 @@ pub struct SimulatedIngester {
 
 /// Starts an ingester. With `operations`, it crashes after that many disk operations.
 pub async fn start_ingester(sim: &Simulation, name: &str, operations: Option<i64>) {
-    match timeout(START_TIMEOUT, open_ingester(sim, name, operations)).await {
+    let open = TaskGate::for_process(name).wrap_future(open_ingester(sim, name, operations));
+    match timeout(START_TIMEOUT, open).await {
         Err(_) => sim.trace.record_event(format!("{name} did not start: the object store did not answer")),
         Ok(Err(error)) if operations.is_some() => {
             sim.trace.record_event(format!("{name} crashed during its start: {}", sim.format_error(&error)));
@@ -48,7 +49,7 @@ pub async fn start_ingester(sim: &Simulation, name: &str, operations: Option<i64
     }
 }
 
-fn raft_folder(sim: &Simulation, name: &str) -> PathBuf {
+pub fn raft_folder(sim: &Simulation, name: &str) -> PathBuf {
     sim.folder.join(name).join("raft")
 }
 
@@ -64,7 +65,7 @@ async fn open_ingester(sim: &Simulation, name: &str, operations: Option<i64>) ->
     let net = sim.network.clone();
     let from = address.clone();
     let (mesh, membership, driver, outgoing) =
-        Mesh::simulated(&cluster, me, (sim.wall_time(), sim.random.next_u64()), move |to| net.link(&from, to))?;
+        Mesh::simulated(&cluster, me, (sim.wall_time(name), sim.random.next_u64()), move |to| net.link(&from, to))?;
     let faults = Arc::new(DiskFaults::simulated());
     if let Some(operations) = operations {
         faults.operations.store(operations, Relaxed);
@@ -79,7 +80,7 @@ async fn open_ingester(sim: &Simulation, name: &str, operations: Option<i64>) ->
             return Err(error.into());
         }
     };
-    let gate = TaskGate::default();
+    let gate = TaskGate::for_process(name);
     let node = ProcessNode::simulated(gate.clone());
     let shards = sim.lock().shards;
     let seat = (host.clone(), id);
@@ -160,7 +161,11 @@ async fn run_steps(sim: Simulation, process: SimulatedIngester, host: RaftHost) 
         sim.trace.count_event("steps", 0);
         let done = run();
         drop(guard);
-        sim.trace.record_max("snapshots installed", host.stats().snapshots_installed);
+        let stats = host.stats();
+        sim.trace.record_max("snapshots installed", stats.snapshots_installed);
+        if stats.repairs > 0 {
+            sim.trace.record_max("journal repairs", stats.repairs);
+        }
         match done {
             Ok(()) => sim.check_leaders(&process),
             Err(error) => {

@@ -118,23 +118,31 @@ impl Simulation {
         None
     }
 
-    /// Checks that the segments of each shard follow each other without a gap, that catalogs of the same version are
-    /// equal, and that the bucket has all segments.
+    /// Checks that catalogs of the same version are equal. Without compactors, also checks the segments of the newest.
     pub fn check_catalogs(&self) {
-        let catalogs: Vec<(String, Arc<Catalog>)> =
-            self.processes().iter().map(|p| (p.name.clone(), p.ingester.control().catalog())).collect();
-        let mut by_version: BTreeMap<u64, (&String, &Arc<Catalog>, Vec<u8>)> = BTreeMap::new();
-        for (name, catalog) in &catalogs {
-            let encoded = catalog.encode();
-            let (other, _, first) =
-                by_version.entry(catalog.version()).or_insert_with(|| (name, catalog, encoded.clone()));
+        let mut by_version: BTreeMap<(u64, Option<u64>), (String, Arc<Catalog>)> = BTreeMap::new();
+        for SimulatedIngester { name, ingester, .. } in self.processes() {
+            let catalog = ingester.control().catalog();
+            // The leases of compactors change a catalog without a new version.
+            let control = simulated::groups(&ingester).into_iter().find(|(group, _)| group.id() == GroupId::CONTROL);
+            let applied = control.map(|(group, _)| group.applied()).filter(|_| !self.profile.compactors.is_empty());
+            let (other, first) =
+                by_version.entry((catalog.version(), applied)).or_insert((name.clone(), catalog.clone()));
             // The installation gets its id in version 0.
-            if catalog.version() > 0 && *first != encoded {
+            if catalog.version() > 0 && first.encode() != catalog.encode() {
                 let version = catalog.version();
                 self.trace.record_violation(format!("the catalogs of {other} and {name} differ at version {version}"));
             }
         }
-        let Some((_, (_, catalog, _))) = by_version.last_key_value() else { return };
+        if let Some((_, (_, catalog))) = by_version.last_key_value()
+            && self.profile.compactors.is_empty()
+        {
+            self.check_segments(catalog);
+        }
+    }
+
+    /// Checks that the segments of each shard follow each other without a gap, and that the bucket has them all.
+    fn check_segments(&self, catalog: &Catalog) {
         let mut ends: BTreeMap<ShardId, u64> = BTreeMap::new();
         let mut segments: Vec<_> = catalog.segments().collect();
         segments.sort_by_key(|segment| (segment.shard, segment.after));

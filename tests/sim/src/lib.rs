@@ -3,7 +3,8 @@
 //! The cluster runs the production code: Raft host and journal, control group, placement, flushes, gossip, and the way
 //! in which distributors and queriers find shards. Its environment is simulated: the [`network`], the object store
 //! ([`bucket`]), disks (`journal::faults` tears what was not synced when a process crashes), the scheduling of threads
-//! (`consensus::stepper`), random numbers ([`random`] and [`entropy`]) and time (tokio's paused clock).
+//! (`consensus::stepper` and [`blocking_pool`]), random numbers ([`random`] and [`entropy`]) and time (tokio's paused
+//! clock, and a [`wall_clock`] for each member).
 //!
 //! [`scenario`] runs one seed. It starts a cluster in three zones, in which [`clients`] write and read while [`faults`]
 //! crashes, partitions, pauses and wipes members. Then all faults end, and the cluster must recover by itself.
@@ -13,16 +14,20 @@
 //!
 //! The rows are lines of logs, or in one of eight seeds [`span_rows`].
 //!
+//! [`lifecycle`] adds compactors, metrics, retentions, delete requests, wrong clocks and flipped bits.
+//!
 //! [`scale`] runs a large cluster instead, with few faults, and reports its [`traffic`].
 //!
 //! The seed decides everything, so a failed run can be repeated: see `main`.
 
+pub mod blocking_pool;
 pub mod bucket;
 pub mod clients;
 pub mod entropy;
 pub mod faults;
 pub mod ingester_process;
 pub mod invariants;
+pub mod lifecycle;
 pub mod network;
 pub mod random;
 pub mod regressions;
@@ -32,4 +37,5 @@ pub mod scenario;
 pub mod simulation;
 pub mod span_rows;
 pub mod traffic;
+pub mod wall_clock;
 pub mod written_rows;

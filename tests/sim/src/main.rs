@@ -5,10 +5,10 @@
 //!
 //! `ouro-sim --ingesters 100 --tenants 10000` runs a large cluster, and prints what it measures.
 
-use clap::Parser;
+use clap::{Parser, ValueEnum};
 use ouro_sim::scale::{self, ClusterSize};
 use ouro_sim::scenario::RunOutcome;
-use ouro_sim::{entropy, scenario};
+use ouro_sim::{entropy, lifecycle, scenario};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
@@ -19,8 +19,43 @@ use std::time::{Duration, Instant};
 /// After this time a run is killed and counts as failed. Most take about a second.
 const RUN_TIMEOUT: Duration = Duration::from_secs(180);
 
+/// So many seeds must have every event that their scenario expects.
+const SEEDS_FOR_ALL_EVENTS: u64 = 300;
+
+#[derive(Clone, Copy, ValueEnum)]
+enum ScenarioName {
+    /// Compactors, retention, deletes, wrong clocks and flipped bits, with some faults of the cluster.
+    Lifecycle,
+    /// Many faults of the cluster, in fine steps, without compactors.
+    Replication,
+}
+
+impl ScenarioName {
+    fn as_str(self) -> &'static str {
+        match self {
+            ScenarioName::Lifecycle => "lifecycle",
+            ScenarioName::Replication => "replication",
+        }
+    }
+}
+
+/// How often one kind of event occurred, and in how many seeds.
+#[derive(Default)]
+struct EventTotal {
+    events: u64,
+    seeds: u64,
+}
+
+#[derive(Default)]
+struct SeedTotals {
+    events: BTreeMap<String, EventTotal>,
+    failed: Vec<u64>,
+}
+
 #[derive(Parser)]
 struct SimulationArgs {
+    #[arg(long, value_enum, default_value_t = ScenarioName::Lifecycle)]
+    scenario: ScenarioName,
     /// Run only this seed, and print its events.
     #[arg(long, env = "OURO_SEED")]
     seed: Option<u64>,
@@ -52,7 +87,10 @@ fn main() -> anyhow::Result<ExitCode> {
             let size = ClusterSize { ingesters: ingesters.into(), tenants: arguments.tenants as usize };
             run_one(seed.unwrap_or(0), move |seed, folder| scale::run_cluster(seed, folder, shown, size))?
         }
-        (None, Some(seed)) => run_one(seed, move |seed, folder| scenario::run_seed(seed, folder, shown))?,
+        (None, Some(seed)) => run_one(seed, move |seed, folder| match arguments.scenario {
+            ScenarioName::Lifecycle => lifecycle::run_seed(seed, folder, shown),
+            ScenarioName::Replication => scenario::run_seed(seed, folder, shown),
+        })?,
         (None, None) => run_many(&arguments),
     };
     Ok(if is_ok { ExitCode::SUCCESS } else { ExitCode::FAILURE })
@@ -85,7 +123,7 @@ fn run_many(arguments: &SimulationArgs) -> bool {
     let end = arguments.from + arguments.seeds;
     let begun = Instant::now();
     let done = AtomicU64::new(0);
-    let sums: Mutex<(BTreeMap<String, u64>, Vec<u64>)> = Mutex::default();
+    let sums: Mutex<SeedTotals> = Mutex::default();
     std::thread::scope(|scope| {
         for _ in 0..arguments.jobs.max(1) {
             scope.spawn(|| {
@@ -94,12 +132,12 @@ fn run_many(arguments: &SimulationArgs) -> bool {
                     if seed >= end {
                         return;
                     }
-                    let (is_ok, text) = run_in_process(seed);
+                    let (is_ok, text) = run_in_process(arguments.scenario, seed);
                     let mut sums = sums.lock().unwrap_or_else(PoisonError::into_inner);
-                    parse_counts(&text).for_each(|(kind, count)| *sums.0.entry(kind.to_owned()).or_default() += count);
+                    sums.add_counts(&text);
                     if !is_ok {
-                        sums.1.push(seed);
-                        print_failure(seed, &text);
+                        sums.failed.push(seed);
+                        print_failure(arguments.scenario, seed, &text);
                     }
                     let done = done.fetch_add(1, Relaxed) + 1;
                     if done.is_multiple_of(100) {
@@ -109,11 +147,29 @@ fn run_many(arguments: &SimulationArgs) -> bool {
             });
         }
     });
-    let (sums, failed) = sums.into_inner().unwrap_or_else(PoisonError::into_inner);
+
+    let SeedTotals { events, failed } = sums.into_inner().unwrap_or_else(PoisonError::into_inner);
     println!("{} seeds from {} on in {:.1?}:", arguments.seeds, arguments.from, begun.elapsed());
-    sums.iter().for_each(|(kind, count)| println!("{count:>14} {kind}"));
+    println!("{:>14} {:>8}", "events", "in seeds");
+    events.iter().for_each(|(kind, total)| println!("{:>14} {:>8} {kind}", total.events, total.seeds));
     println!("{} of them failed {failed:?}", failed.len());
-    failed.is_empty()
+
+    let missing: Vec<&String> = events.iter().filter(|(_, total)| total.events == 0).map(|(kind, _)| kind).collect();
+    if !missing.is_empty() {
+        println!("no seed had {missing:?}");
+    }
+    failed.is_empty() && (missing.is_empty() || arguments.seeds < SEEDS_FOR_ALL_EVENTS)
+}
+
+impl SeedTotals {
+    /// Adds the counts in the output of one seed.
+    fn add_counts(&mut self, text: &str) {
+        for (kind, count) in parse_counts(text) {
+            let total = self.events.entry(kind.to_owned()).or_default();
+            total.events += count;
+            total.seeds += u64::from(count > 0);
+        }
+    }
 }
 
 fn parse_counts(text: &str) -> impl Iterator<Item = (&str, u64)> {
@@ -121,18 +177,18 @@ fn parse_counts(text: &str) -> impl Iterator<Item = (&str, u64)> {
     counts.filter_map(|(count, kind)| Some((kind, count.parse().ok()?)))
 }
 
-fn print_failure(seed: u64, text: &str) {
+fn print_failure(scenario: ScenarioName, seed: u64, text: &str) {
     println!("seed {seed} failed:");
     text.lines().filter_map(|line| line.strip_prefix("broken ")).take(5).for_each(|line| println!("    {line}"));
-    println!("    to repeat it: OURO_SEED={seed} cargo run -p ouro-sim");
+    println!("    to repeat it: OURO_SEED={seed} cargo run -p ouro-sim -- --scenario {}", scenario.as_str());
 }
 
 /// Runs a seed in its own process. Returns whether it succeeded, and its output.
-fn run_in_process(seed: u64) -> (bool, String) {
+fn run_in_process(scenario: ScenarioName, seed: u64) -> (bool, String) {
     let run = || {
         // This starts the running program even if its file was rebuilt meanwhile.
         let mut child = Command::new("/proc/self/exe")
-            .args(["--brief", "--seed", &seed.to_string()])
+            .args(["--brief", "--scenario", scenario.as_str(), "--seed", &seed.to_string()])
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn()?;

@@ -43,6 +43,23 @@ impl SeededRandom {
         self.in_range(0..1000) < thousandths
     }
 
+    /// Returns one of some values, of which there must be at least one.
+    pub fn one_of<T: Copy, const N: usize>(&self, values: [T; N]) -> T {
+        values[self.in_range(0..N as u64) as usize]
+    }
+
+    /// Returns a value with a probability that follows its weight, or `None` if all weights are zero.
+    pub fn choose_weighted<T: Copy>(&self, from: &[(T, u64)]) -> Option<T> {
+        let mut drawn = self.in_range(0..from.iter().map(|(_, weight)| weight).sum());
+        for (value, weight) in from {
+            if drawn < *weight {
+                return Some(*value);
+            }
+            drawn -= weight;
+        }
+        None
+    }
+
     /// Returns a random element, or `None` if there is none.
     pub fn choose<'a, T>(&self, from: &'a [T]) -> Option<&'a T> {
         from.get(self.in_range(0..from.len() as u64) as usize)

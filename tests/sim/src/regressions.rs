@@ -1,6 +1,7 @@
 //! Seeds that once found a bug, each with a description of the bug. The tests run them every time.
 
-/// After a change of the simulation, a seed may no longer reach the situation described here.
+/// Seeds of the scenario `replication`. After a change of the simulation, a seed may no longer reach the situation
+/// described here.
 pub const REGRESSION_SEEDS: &[(u64, &str)] = &[
     (40, "a head that was rebuilt from the log after a flush of another leader contained repeated batches twice"),
     (56, "like seed 40, with the first of the repeated batches already in a segment"),

@@ -5,6 +5,9 @@ use std::fmt::Display;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::time::Instant;
 
+/// Later ones follow from the first, and would fill the pipe to the process that runs many seeds.
+const MAX_VIOLATIONS: usize = 20;
+
 /// The events of a run. Clones share them.
 #[derive(Clone)]
 pub struct RunTrace {
@@ -42,7 +45,13 @@ impl RunTrace {
         if self.is_printed && tracing::enabled!(tracing::Level::TRACE) {
             println!("{at:>9} {kind} {detail}");
         }
-        self.mix_hash(&[at.to_le_bytes(), detail.to_le_bytes()].concat());
+        self.mix_hash([at.to_le_bytes(), detail.to_le_bytes()].as_flattened());
+        self.add_count(kind, 1);
+    }
+
+    /// Records an event, and counts it as one of `kind`.
+    pub fn record_counted(&self, kind: &'static str, what: impl Display) {
+        self.record_event(what);
         self.add_count(kind, 1);
     }
 
@@ -59,7 +68,10 @@ impl RunTrace {
     /// Records a violated invariant, which fails the run.
     pub fn record_violation(&self, what: impl Display) {
         self.record_event(format!("BROKEN {what}"));
-        self.lock().violations.push(what.to_string());
+        let mut state = self.lock();
+        if state.violations.len() < MAX_VIOLATIONS {
+            state.violations.push(what.to_string());
+        }
     }
 
     pub fn violations(&self) -> Vec<String> {

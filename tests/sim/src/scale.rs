@@ -48,6 +48,7 @@ fn scale_profile(size: ClusterSize) -> SimulationProfile {
     // Idle steps are most of the work of a run, so there are fewer and larger ones than with random faults.
     SimulationProfile {
         ingesters: size.ingesters,
+        compactors: &[],
         settings,
         signal: model::Signal::Logs,
         shards,

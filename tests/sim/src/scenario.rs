@@ -1,9 +1,8 @@
 //! One run of the simulation: starts a cluster with writers and readers, injects faults, stops them, waits for
 //! recovery, and checks the result.
 
-use crate::clients;
-use crate::faults;
 use crate::simulation::{self, Simulation, SimulationProfile};
+use crate::{blocking_pool, clients, faults, wall_clock};
 use model::Role;
 use querier::simulation::SimulatedQuerier;
 use std::collections::BTreeMap;
@@ -42,8 +41,11 @@ pub fn simulate(
     profile: SimulationProfile,
     scenario: impl AsyncFnOnce(&Simulation) -> anyhow::Result<()>,
 ) -> anyhow::Result<RunOutcome> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    blocking_pool::take_turns(&mut builder);
+    let runtime = builder.enable_time().start_paused(true).build()?;
     let outcome = runtime.block_on(async {
+        let _clocks = wall_clock::start();
         let sim = Simulation::new(folder.to_owned(), seed, shown, profile);
         record_panics(&sim);
         let begun = Instant::now();
@@ -82,16 +84,21 @@ async fn run_scenario(sim: &Simulation) -> anyhow::Result<()> {
     faults::end_faults(sim).await;
     wait_healthy(sim).await;
     stop.store(true, Relaxed);
-    if timeout(REQUEST_TIMEOUT, async { while clients.join_next().await.is_some() {} }).await.is_err() {
-        sim.trace
-            .record_violation(format!("a write or a read did not end within {REQUEST_TIMEOUT:?} in a healthy cluster"));
-    }
+    wait_for_clients(sim, clients).await;
     check_all_rows(sim, &clients::new_reader(sim, querier)).await;
     Ok(())
 }
 
+/// Waits for the last requests of clients that were told to stop.
+pub async fn wait_for_clients(sim: &Simulation, mut clients: JoinSet<()>) {
+    if timeout(REQUEST_TIMEOUT, async { while clients.join_next().await.is_some() {} }).await.is_err() {
+        sim.trace
+            .record_violation(format!("a write or a read did not end within {REQUEST_TIMEOUT:?} in a healthy cluster"));
+    }
+}
+
 /// Waits until the cluster is healthy. It must recover by itself, except that crashed processes are restarted.
-async fn wait_healthy(sim: &Simulation) {
+pub async fn wait_healthy(sim: &Simulation) {
     let begun = Instant::now();
     while let Some(problem) = sim.find_problem() {
         if begun.elapsed() > RECOVERY_TIMEOUT {

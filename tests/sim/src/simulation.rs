@@ -5,6 +5,7 @@ use crate::ingester_process::SimulatedIngester;
 use crate::network::SimulatedNetwork;
 use crate::random::SeededRandom;
 use crate::run_trace::RunTrace;
+use crate::wall_clock;
 use crate::written_rows::WrittenRows;
 use model::{ByteSize, ShardCounts};
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,21 +13,18 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// Name of the cluster.
 pub const CLUSTER_NAME: &str = "sim";
-/// Wall-clock time at the start of a run, since 1970.
-const START_TIME: Duration = Duration::from_secs(1_700_000_000);
-/// Ingesters at the start of a run. The first three vote in the control group.
-pub const INITIAL_INGESTERS: usize = 5;
-/// Ingesters at the start and those that join later.
-pub const MAX_INGESTERS: usize = 7;
+/// How many ingesters may join during a run.
+pub const MAX_JOINING_INGESTERS: usize = 2;
 
 /// What differs between the kinds of runs.
 pub struct SimulationProfile {
-    /// The number of ingesters at the start.
+    /// The number of ingesters at the start. The first three vote in the control group.
     pub ingesters: usize,
+    /// The names of the compactors.
+    pub compactors: &'static [&'static str],
     pub settings: ingester::IngesterSettings,
     /// What the clients write and read.
     pub signal: model::Signal,
@@ -48,7 +46,6 @@ pub struct Simulation {
     pub bucket: Arc<SimulatedBucket>,
     pub rows: WrittenRows,
     pub folder: Arc<PathBuf>,
-    started: Instant,
     state: Arc<Mutex<SimulationState>>,
 }
 
@@ -89,7 +86,6 @@ impl Simulation {
             bucket,
             rows: WrittenRows::default(),
             folder: Arc::new(root),
-            started: Instant::now(),
             state: Arc::new(Mutex::new(state)),
         }
     }
@@ -98,11 +94,11 @@ impl Simulation {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the wall-clock time since 1970, which is different for each call.
-    pub fn wall_time(&self) -> Duration {
+    /// Returns the wall-clock time of a member since 1970, which is different for each call.
+    pub fn wall_time(&self, name: &str) -> Duration {
         let mut state = self.lock();
         state.starts += 1;
-        START_TIME + self.started.elapsed() + Duration::from_millis(state.starts)
+        wall_clock::member_time(name) + Duration::from_millis(state.starts)
     }
 
     /// Formats an error without the path of the run's folder, which differs between runs of a seed.
@@ -165,7 +161,8 @@ pub fn fault_profile(seed: u64) -> SimulationProfile {
     settings.placement.shards_per_ingester = u32::from(seed % 8 == 1);
     let signal = if seed % 8 == 5 { model::Signal::Traces } else { model::Signal::Logs };
     SimulationProfile {
-        ingesters: INITIAL_INGESTERS,
+        ingesters: 5,
+        compactors: &[],
         settings,
         signal,
         shards: ShardCounts::from_iter([(signal, 2), (model::Signal::Metrics, 1)]),
@@ -175,7 +172,7 @@ pub fn fault_profile(seed: u64) -> SimulationProfile {
 }
 
 /// Returns settings with small limits and short intervals, so that a short run flushes, cuts logs and moves shards.
-fn ingester_settings() -> ingester::IngesterSettings {
+pub fn ingester_settings() -> ingester::IngesterSettings {
     let mut settings = ingester::IngesterSettings::default();
     settings.flush.rows = 40;
     settings.traces.group_rows = 16;

@@ -61,7 +61,7 @@ impl TenantLoad {
     pub async fn check_reads(&self) -> Result<()> {
         for _ in 0..TENANTS_PER_READ_CHECK {
             let tenant = self.sim.random.choose(&self.tenants).context("there is no tenant")?;
-            let read = self.reader.read_logs(tenant).await?;
+            let read = self.reader.read_rows(tenant, Signal::Logs, Default::default()).await?;
             let lines = read.pages.iter().flat_map(|page| (0..page.len()).map(|row| page.line(row)));
             let mut lines: Vec<&str> = lines.collect();
             lines.sort_unstable();
