@@ -43,5 +43,5 @@ pub use overview::{ClusterOverview, GroupOverview, ReplicaOverview, collect_over
 pub use own_report::ReportEncoder;
 pub use readiness::ReadinessPage;
 pub use shard_directory::ShardDirectory;
-pub use shared_limits::{OfferedLimits, SeedLimits, fetch_seed_limits};
+pub use shared_limits::{LimitOffer, OfferedLimits, fetch_seed_limits};
 pub use status_pages::{StatusPages, router};

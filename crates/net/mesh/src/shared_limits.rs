@@ -42,7 +42,7 @@ impl OwnLimits {
 }
 
 /// What one seed offers.
-pub struct SeedLimits {
+pub struct LimitOffer {
     pub address: String,
     pub role: Role,
     pub encoded: Bytes,
@@ -50,18 +50,18 @@ pub struct SeedLimits {
 
 /// Returns the limits of the seeds that have this member's role, followed by those of ingesters. Other roles must not
 /// decide what this member allows.
-pub async fn fetch_seed_limits(cluster: &ClusterSettings, identity: &OwnIdentity) -> Vec<SeedLimits> {
+pub async fn fetch_seed_limits(cluster: &ClusterSettings, identity: &OwnIdentity) -> Vec<LimitOffer> {
     let role = identity.own_peer().role;
     let seeds = cluster::resolve_seeds(cluster.seeds.clone(), cluster.address().unwrap_or_default()).await;
     let ask = async |address| timeout(SEED_TIMEOUT, ask_seed(identity.connector(), address, role)).await.ok()?;
     let answers: Vec<_> = stream::iter(seeds).map(ask).buffer_unordered(MAX_CONCURRENT_SEEDS).collect().await;
 
-    let mut offers: Vec<SeedLimits> = answers.into_iter().flatten().collect();
+    let mut offers: Vec<LimitOffer> = answers.into_iter().flatten().collect();
     offers.sort_by_key(|offer| offer.role != role);
     offers
 }
 
-async fn ask_seed(connector: PeerConnector, address: String, own_role: Role) -> Option<SeedLimits> {
+async fn ask_seed(connector: PeerConnector, address: String, own_role: Role) -> Option<LimitOffer> {
     // Expecting a role at once would count every other seed as a refused certificate.
     let stream = TcpStream::connect(&address).await.ok()?;
     let (_, peer) = connector.connect(stream, ExpectedPeer::default()).await.ok()?;
@@ -75,5 +75,5 @@ async fn ask_seed(connector: PeerConnector, address: String, own_role: Role) -> 
     let (head, body) = link_pool::connect(connector, target).oneshot(request).await.ok()?.into_parts();
     let encoded = axum::body::to_bytes(Body::new(body), transport::link::MAX_MESSAGE_BYTES).await.ok()?;
     // The refusal of an older version has an empty body too.
-    (head.status == StatusCode::OK && !encoded.is_empty()).then_some(SeedLimits { address, role: peer.role, encoded })
+    (head.status == StatusCode::OK && !encoded.is_empty()).then_some(LimitOffer { address, role: peer.role, encoded })
 }

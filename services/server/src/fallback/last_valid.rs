@@ -5,7 +5,7 @@
 use super::checked_load::{has_content, load_usable};
 use crate::settings::OuroSettings;
 use identity::OwnIdentity;
-use mesh::SeedLimits;
+use mesh::LimitOffer;
 use model::Role;
 use serde::{Deserialize, Serialize};
 use settings::{SettingsExcerpt, SettingsSources};
@@ -61,14 +61,14 @@ pub fn ask_members(sources: &SettingsSources, role: Role) -> Option<Vec<Fallback
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
     let offers = runtime.block_on(wait_for_offers(&cluster, &identity));
 
-    let to_candidates = |SeedLimits { address, role, encoded }| {
+    let to_candidates = |LimitOffer { address, role, encoded }| {
         let excerpt = serde_json::from_slice(&encoded).ok()?;
         Some(replace_reloaded_keys(sources, &excerpt, &format!("the {role} at {address}")))
     };
     Some(offers.into_iter().filter_map(to_candidates).flatten().collect())
 }
 
-async fn wait_for_offers(cluster: &cluster::ClusterSettings, identity: &OwnIdentity) -> Vec<SeedLimits> {
+async fn wait_for_offers(cluster: &cluster::ClusterSettings, identity: &OwnIdentity) -> Vec<LimitOffer> {
     let deadline = Instant::now() + MAX_SEED_WAIT;
     loop {
         let offers = mesh::fetch_seed_limits(cluster, identity).await;
