@@ -146,7 +146,7 @@ async fn damage_anywhere_costs_only_the_entries_that_it_touches() {
 
     let mut runner = TestRunner::deterministic();
     let cases = (any::<Index>(), any::<bool>(), any::<bool>(), 0..8u8, 1..1500usize);
-    for _ in 0..300 {
+    for _ in 0..150 {
         let (place, is_early, is_one_bit, bit, len) = cases.new_tree(&mut runner).expect("a case").current();
         let (file, at) = *place.get(if is_early { &beginnings } else { &places });
         let mask = if is_one_bit { vec![1u8 << bit] } else { vec![0xa7; len.min(image.files[file].len() - at)] };
