@@ -46,7 +46,9 @@ pub struct ObjectScrubber {
 impl ObjectScrubber {
     pub fn new(merger: Arc<BlockMerger>, counters: Arc<CompactorCounters>) -> ObjectScrubber {
         let now = Instant::now();
-        ObjectScrubber { merger, counters, saved: None, rechecks: BTreeMap::new(), next_pass: now, next_read: now }
+        // Perhaps only a querier has met their damage.
+        let rechecks = merger.settings.accepted_losses.iter().map(|name| (name.clone(), now)).collect();
+        ObjectScrubber { merger, counters, saved: None, rechecks, next_pass: now, next_read: now }
     }
 
     /// Never returns. An interruption repeats the reads of one interval.
