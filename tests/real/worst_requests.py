@@ -288,6 +288,8 @@ def documents() -> Iterator[WorstRequest]:
     link = {"title": "t", "dashboard": {}, "queries": [query] * 500, "range_seconds": 60, "expires": int(time.time()) + 3600}
     yield WorstRequest("a large link", "POST", ["/api/v1/ouro/links"], {}, json.dumps(link).encode())
     yield WorstRequest("all documents", "GET", under("/api/v1/ouro/", "links dashboards dashboards/{id}"), is_ordinary=True)
+    for method in ("GET", "DELETE"):
+        yield WorstRequest("a search of all links", method, ["/api/v1/ouro/people/{id}/creations"], is_ordinary=True)
     reports = under("/api/v1/ouro/", "usage usage/applications")
     yield WorstRequest("a long report", "GET", reports, {"from": time.strftime("%F", time.gmtime(time.time() - 3e7))})
     token = fill(b'{"name":"t","rights":["read"],"tenants":[', b'"hostile",', b'"hostile"]}', 256 << 10)
