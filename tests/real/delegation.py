@@ -129,16 +129,20 @@ def id_of(secret: str) -> str:
 
 def nothing_outlasts_a_token(story: Story, server: Server) -> None:
     signed = server.sign("root")
-    derived = server.create_token(signed, ADMIN, "30m")
+    derived = server.create_token(signed, MANAGER, "30m")
     callers = {"a signed token": signed, "its token": derived, "its session": server.hand_over("root"),
                "the session of its token": server.browse("/auth/token", form=f"token={derived}")[0],
-               "the key of its guest": server.accept(server.invite(derived))}
+               "the key of its guest": server.accept(server.invite(server.hand_over("team")))}
     for what, caller in callers.items():
         statuses = [server.call(caller, "POST", "tokens", {"name": "t", "expires_in": life, **READER})[0] for life in ("1m", "31d", None)]
-        statuses.append(server.call(caller, "PUT", "groups/mine", ADMIN)[0])
-        story.check(f"{what} creates no lasting token or group", statuses == [201, 403, 403, 403], statuses)
+        statuses.append(server.call(caller, "POST", "tokens", {"name": "t", "expires_in": "1m", **ADMIN})[0])
+        story.check(f"{what} creates no lasting token, and no administrator", statuses == [201, 403, 403, 403], statuses)
         story.check(f"{what} creates no lasting link", server.create_link(caller)["expires"] < time.time() + 31 * 86400)
     story.check("a signed token cannot invite", server.call(signed, "POST", "people", {"name": "Eve", **READER})[0] == 403)
+
+    rotated = server.create_token(server.owner, ADMIN, "90d")
+    statuses = [server.call(rotated, "POST", "tokens", {"name": "t", **READER})[0], server.call(rotated, "PUT", "groups/new", READER)[0]]
+    story.check("an administrator's own token makes lasting tokens and groups", statuses == [201, 204], statuses)
 
 
 def invitations_end_with_their_inviter(story: Story, server: Server) -> None:

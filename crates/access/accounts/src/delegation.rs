@@ -1,6 +1,7 @@
 //! How long the access that a credential passes on may last.
 //!
-//! Nothing outlasts a token that expires. An open invitation is valid only while its inviter could make it again.
+//! No credential outlasts the token that made it, unless that is an administrator's. An open invitation is valid only
+//! while its inviter could make it again.
 
 use crate::issuing::{LOCAL_OWNER, revoke_credential};
 use credentials::{CredentialKind, CredentialRecord};
@@ -12,26 +13,26 @@ use tenancy::{RequestCaller, VerifiedCredential};
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const WITHDRAWING_ACTOR: &str = "end of the inviter's access";
 
-/// When all that a credential grants must end. Administrators of `ouro login` and of the settings are exempt: they
-/// stand for whoever runs the server, and no other credential can create them.
+/// When all that a credential grants must end. An administrator's `ouro_…` token is exempt, because `ouro login` gives
+/// only one for some hours.
 pub fn latest_expiry(table: &CredentialTable, creator: &VerifiedCredential) -> Option<u64> {
-    let is_exempt = |known: &KnownCredential| is_local_owner(known) || (known.is_configured && creator.grants.admin);
+    let is_exempt = |known: &KnownCredential| known.record.kind == CredentialKind::Token && creator.grants.admin;
     creator.token_expires.filter(|_| !table.find_by_name(&creator.name).is_some_and(is_exempt))
 }
 
-/// Refuses to make `what` if it would outlast the caller. `expires` is `None` for something without an end.
+/// Refuses a new credential by which access could outlast the caller.
 pub fn check_expiry(
     table: &CredentialTable,
     caller: &RequestCaller,
-    what: &str,
-    expires: Option<u64>,
+    new: &CredentialRecord,
 ) -> Result<(), AccessError> {
-    let latest = caller.credential().and_then(|creator| latest_expiry(table, creator));
-    if latest.is_some_and(|latest| expires.is_none_or(|expires| expires > latest)) {
-        return Err(AccessError::Forbidden(format!(
-            "{} expires, and cannot create {what} that outlasts it",
-            caller.name()
-        )));
+    let Some(latest) = caller.credential().and_then(|creator| latest_expiry(table, creator)) else { return Ok(()) };
+    let refuse = |what| Err(AccessError::Forbidden(format!("{} expires, and cannot create {what}", caller.name())));
+    if new.scope.admin {
+        return refuse("an administrator, whose tokens could outlast it");
+    }
+    if new.expires.is_none_or(|expires| expires > latest) {
+        return refuse("a token that outlasts it");
     }
     Ok(())
 }

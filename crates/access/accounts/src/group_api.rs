@@ -1,6 +1,6 @@
 //! Maps groups of people to tenants. A platform calls this when it creates a team or a namespace.
 
-use crate::delegation::{check_expiry, withdraw_orphaned_invitations};
+use crate::delegation::withdraw_orphaned_invitations;
 use crate::issuing::AuditedChange;
 use axum::extract::{Path, State};
 use axum::routing::{get, put};
@@ -51,7 +51,6 @@ async fn put_group(
     let mapping: GroupMapping =
         serde_json::from_str(&body).map_err(|why| AccessError::BadInput(format!("invalid group: {why}")))?;
     let table = gate.store.current_table().await?;
-    check_expiry(&table, &caller, "a group", None)?;
     refuse_configured(&table, &name)?;
     let mut others = table.groups().clone();
     others.retain(|other, _| group_key(other) != group_key(&name));

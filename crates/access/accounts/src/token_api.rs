@@ -91,7 +91,7 @@ pub(crate) async fn issue_for_caller(
             caller.name()
         )));
     }
-    check_expiry(&gate.store.table(), caller, "a token", record.expires)?;
+    check_expiry(&gate.store.table(), caller, &record)?;
 
     let secret = new.issue(gate).await?;
     // The caller was admitted by an older copy of the credentials. A revoked one must not live on in new ones. A scope
