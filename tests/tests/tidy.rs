@@ -24,6 +24,9 @@ fn read_sources() -> Vec<SourceFile> {
     for (member, _) in tidy::list_members(&read_file("Cargo.toml")) {
         collect_sources(&member, &mut found);
     }
+    // The folder of one member can lie in that of another.
+    let mut seen = std::collections::HashSet::new();
+    found.retain(|file| seen.insert(file.path.clone()));
     assert!(found.len() > 50, "only {} files found", found.len());
     found
 }

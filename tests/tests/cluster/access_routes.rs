@@ -74,13 +74,14 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("admin", "/api/v1/ouro/", "sessions sessions/{id} groups groups/{name}"),
 ];
 /// Served only on the port for members.
-const MEMBER_ROUTES: [&str; 6] = [
+const MEMBER_ROUTES: [&str; 7] = [
     "/ruler/groups",
     "/ruler/alerts",
     "/ruler/encryption-key",
     "/prometheus/rule_batch/1",
     "/distributor/accepted",
     "/doctor/report",
+    "/settings/limits",
 ];
 /// The paths below which a proxy for tenants passes requests, as in docs/http.md.
 const PROXIED_PREFIXES: &str =

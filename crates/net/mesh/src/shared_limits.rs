@@ -37,7 +37,7 @@ impl OwnLimits {
 
     pub fn router(self) -> Router {
         let send = move || async move { self.0.get().map(|limits| limits.borrow().clone()).unwrap_or_default() };
-        Router::new().route(LIMITS_PATH, get(send))
+        Router::new().route("/settings/limits", get(send))
     }
 }
 
