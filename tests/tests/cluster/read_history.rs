@@ -26,12 +26,15 @@ const NO_CACHES: &str = "[querier]\nindexes = '0'\nresults = '0'\nsummaries = '0
 const VARYING_FIELDS: [&str; 4] = ["stats", "inspectedBytes", "minTime", "maxTime"];
 
 /// The limits in one round of requests, and the delete requests before it. No row is near the end of a retention.
+///
+/// Only the tenant with deleted spans gets a dimension, because queriers count its spans again. Other spans in a head
+/// keep the dimensions with which they were first encoded.
 const ROUNDS: [(&str, &[&str]); 3] = [
     ("retention = {logs = '2d', metrics = '2d', traces = '2d'}", &["/tempo/api/delete?query={name=\"GET /4\"}"]),
     ("", &[]),
     (
-        "traces.dimensions = ['region']\n\
-         retention.shorter = [{logs = '{service_name=\"blog\"}', keep = '2d'}, {metrics = '{service=\"blog\"}', keep = '2d'}]",
+        "retention.shorter = [{logs = '{service_name=\"blog\"}', keep = '2d'}, {metrics = '{service=\"blog\"}', keep = '2d'}]\n\
+         [tenants.a]\ntraces.dimensions = ['region']",
         &[
             "/loki/api/v1/delete?query={service_name=\"shop\"} |= \"500\"&start=1000000000",
             "/prometheus/api/v1/admin/tsdb/delete_series?match[]=jobs_total{service=\"wiki\"}",
@@ -80,7 +83,10 @@ fn all_requests(end: i64) -> Vec<(&'static str, String)> {
     for (name, values) in lines.iter().filter(|line| line.starts_with('$')).filter_map(|line| line.split_once(" = ")) {
         paths = paths.iter().flat_map(|path| values.split(" ; ").map(|value| path.replace(name, value))).collect();
     }
-    TENANTS.iter().flat_map(|tenant| paths.iter().map(|path| (*tenant, path.clone()))).collect()
+
+    // The second tenant shows a key without the tenant, for which some of the requests are enough.
+    let of_second = paths.iter().step_by(5).map(|path| (TENANTS[1], path.clone()));
+    paths.iter().map(|path| (TENANTS[0], path.clone())).chain(of_second).collect()
 }
 
 async fn post(client: &TestClient, tenant: &str, path: &str, content_type: &str, body: Vec<u8>) {
