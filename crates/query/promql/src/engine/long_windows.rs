@@ -30,10 +30,10 @@ enum WindowInput<'e> {
 }
 
 /// The labels of a series, and whether its name is marked for removal.
-type SeriesKey = (Labels, bool);
+type FoldKey = (Labels, bool);
 
 /// A hash table has up to twice as many slots as entries.
-const ENTRY_BYTES: usize = 2 * size_of::<(SeriesKey, WindowFold)>();
+const ENTRY_BYTES: usize = 2 * size_of::<(FoldKey, WindowFold)>();
 
 /// The folds of all series. Threads share it, but never a series.
 struct SeriesFolds {
@@ -43,7 +43,7 @@ struct SeriesFolds {
 
 #[derive(Default)]
 struct SeriesFoldsState {
-    by_series: HashMap<SeriesKey, WindowFold>,
+    by_series: HashMap<FoldKey, WindowFold>,
     charged_bytes: usize,
     has_histograms: bool,
 }
@@ -53,7 +53,7 @@ impl SeriesFolds {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn add(&self, key: SeriesKey, samples: &WindowedSamples, budget: &EvalBudget<'_>) -> Result<(), EvalError> {
+    fn add(&self, key: FoldKey, samples: &WindowedSamples, budget: &EvalBudget<'_>) -> Result<(), EvalError> {
         let part = samples.whole_window();
         let known = self.lock().by_series.get(&key).copied();
         let mut fold = known.unwrap_or(self.empty_fold);
@@ -181,7 +181,7 @@ impl PromqlEngine<'_> {
     fn finish_fold(
         &self,
         window: &LongWindow<'_>,
-        (labels, drop_name): &SeriesKey,
+        (labels, drop_name): &FoldKey,
         fold: &WindowFold,
         grid: StepGrid,
     ) -> Option<SeriesColumn> {

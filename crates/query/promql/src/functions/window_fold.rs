@@ -25,13 +25,13 @@ enum FoldState {
 }
 
 #[derive(Debug, Clone, Copy)]
-struct FloatSample {
+struct FoldedFloat {
     times: SampleTimes,
     value: f64,
 }
 
-impl FloatSample {
-    fn is_reset_after(self, previous: FloatSample) -> bool {
+impl FoldedFloat {
+    fn is_reset_after(self, previous: FoldedFloat) -> bool {
         self.value < previous.value || self.times.is_reset_after(previous.times)
     }
 }
@@ -42,8 +42,8 @@ pub struct WindowFold {
     state: FoldState,
     has_start_times: bool,
     count: usize,
-    first: Option<FloatSample>,
-    last: Option<FloatSample>,
+    first: Option<FoldedFloat>,
+    last: Option<FoldedFloat>,
 }
 
 impl WindowFold {
@@ -89,7 +89,7 @@ impl WindowFold {
         let starts = if self.has_start_times { part.starts } else { &[] };
         let sample = |at: usize| {
             let times = SampleTimes { time: part.times[at], start: starts.get(at).copied().unwrap_or(0) };
-            FloatSample { times, value: values[at] }
+            FoldedFloat { times, value: values[at] }
         };
         let Some(last) = values.len().checked_sub(1) else { return };
         let across_parts = self.last.map(|previous| (previous, sample(0)));
