@@ -4,9 +4,10 @@
 use libfuzzer_sys::fuzz_target;
 use wire::batch::ShardLogEntry;
 
-fuzz_target!(|data: Vec<u8>| {
-    let Ok(entry) = ShardLogEntry::decode(data.clone().into()) else { return };
-    assert_eq!(entry.encode(), data);
+fuzz_target!(|data: &[u8]| {
+    let Ok(entry) = ShardLogEntry::decode(data.to_vec().into()) else { return };
+    // The second byte says whether a payload is in Zstandard. The encoder derives it, and the decoder ignores it.
+    assert_eq!(entry.encode()[2..], data[2..]);
     if let ShardLogEntry::Batches(batches) = entry {
         batches.iter().for_each(|batch| drop(batch.body()));
     }
