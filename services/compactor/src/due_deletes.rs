@@ -98,6 +98,16 @@ impl DueDeletes {
         self.requests().any(|(tenant, request)| segment_has_rows(segment, tenant, request))
     }
 
+    /// Whether all rows of some tenant in a segment have passed its retention, or the time of a shorter one.
+    pub fn has_expired_part(&self, segment: &SegmentEntry) -> bool {
+        let signal = segment.shard.signal;
+        segment.tenants.iter().filter(|part| part.rows > 0).any(|part| {
+            let mut shorter = self.expired.get(&part.tenant).into_iter().flatten();
+            part.max < self.oldest_kept(&part.tenant, signal)
+                || shorter.any(|passed| passed.signal == signal && part.max <= passed.end)
+        })
+    }
+
     pub fn affects_block(&self, block: &BlockEntry) -> bool {
         self.requests().any(|(tenant, request)| block_has_rows(block, tenant, request)) || self.is_fully_expired(block)
     }
@@ -178,6 +188,22 @@ mod tests {
         let due = Arc::new(DueDeletes::new(catalog.deletes(), |request| request.created + delay <= 1000));
         let settings = CompactorSettings { segment_age: Duration::ZERO, ..CompactorSettings::default() };
         test_planner(catalog, &settings, 1000, &due).next_job().map(|job| job.names()).unwrap_or_default()
+    }
+
+    #[test]
+    fn a_part_of_a_segment_expires_with_its_newest_row() {
+        let segment = segment_entry(Signal::Metrics, 0, 0, 0);
+        let catalog = catalog_with([segment.clone()]);
+        let keep = Duration::from_millis(100);
+        for signal in [Signal::Metrics, Signal::Logs] {
+            let whole = RetentionSettings::default().with_period(signal, keep);
+            let shorter = vec![ShorterRetention::new(signal, "{a=\"b\"}", keep)];
+            for retention in [whole, RetentionSettings { shorter, ..RetentionSettings::default() }] {
+                let due_at = |now| DueDeletes::default().with_retention(&catalog, now, |_| retention.clone());
+                assert!(!due_at(101).has_expired_part(&segment), "{retention:?}");
+                assert_eq!(due_at(102).has_expired_part(&segment), signal == Signal::Metrics, "{retention:?}");
+            }
+        }
     }
 
     #[test]

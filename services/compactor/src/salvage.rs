@@ -106,7 +106,10 @@ impl SalvageLoop {
     fn is_rewrite_due(&self, object: &DamagedObject, inputs: &MergeInputs, due: &DueDeletes) -> bool {
         let has_deleted_rows = inputs.segments.iter().any(|segment| due.affects_segment(segment))
             || inputs.blocks.iter().any(|block| due.affects_block(block));
+        // The janitor removes a segment only when the rows of all its tenants have expired, which may be never.
+        let has_expired_rows = inputs.segments.iter().any(|segment| due.has_expired_part(segment));
         has_deleted_rows
+            || has_expired_rows
             || match object.losses().next() {
                 Some(loss) => self.merger.settings.accepted_losses.contains(&loss.object),
                 None => inputs.blocks.is_empty() || object.since.elapsed() >= REPAIRABLE_BLOCK_DELAY,
