@@ -20,3 +20,7 @@ pub const REGRESSION_SEEDS: &[(u64, &str)] = &[
          grace period that readers need",
     ),
 ];
+
+/// The same for the scenario `lifecycle`.
+pub const LIFECYCLE_REGRESSION_SEEDS: &[(u64, &str)] =
+    &[(90, "a damaged segment kept the expired rows of one tenant for as long as those of any other")];

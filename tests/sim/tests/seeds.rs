@@ -3,7 +3,7 @@
 //!
 //! `OURO_SEEDS` sets the number of seeds, and `OURO_FROM` the first one. `.ci/run long_tests` runs 5,000.
 
-use ouro_sim::regressions::REGRESSION_SEEDS;
+use ouro_sim::regressions::{LIFECYCLE_REGRESSION_SEEDS, REGRESSION_SEEDS};
 use std::process::{Command, Output};
 
 const DEFAULT_SEED_COUNT: u64 = 10;
@@ -61,10 +61,12 @@ fn rows_are_readable_as_the_model_says() {
 
 #[test]
 fn fixed_bugs_stay_fixed() {
-    for (seed, what) in REGRESSION_SEEDS {
-        let output = run_simulation("replication", &["--brief", "--seed", &seed.to_string()]);
-        let text = String::from_utf8_lossy(&output.stdout);
-        assert!(output.status.success(), "seed {seed} ({what}):\n{text}");
+    for (scenario, seeds) in [("replication", REGRESSION_SEEDS), ("lifecycle", LIFECYCLE_REGRESSION_SEEDS)] {
+        for (seed, what) in seeds {
+            let output = run_simulation(scenario, &["--brief", "--seed", &seed.to_string()]);
+            let text = String::from_utf8_lossy(&output.stdout);
+            assert!(output.status.success(), "seed {seed} ({what}):\n{text}");
+        }
     }
 }
 

@@ -8,12 +8,11 @@ use super::clock_faults;
 use super::compactor_process::CompactorProcesses;
 use super::retention_changes::draw_change;
 use super::retention_model::RETENTION_DELAY_MS;
-use super::run_state::{COMPACTORS, LifecycleRun};
+use super::run_state::{COMPACTORS, COPIES_AFTER_CHANGE, LifecycleRun};
 use crate::faults::{self, CLUSTER_FAULTS, ClusterFault, FaultBudget};
 use crate::ingester_process::crash_ingester;
 use anyhow::Result;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
@@ -47,8 +46,6 @@ const LIFECYCLE_FAULTS: [(LifecycleFault, u64); 10] = [
     (LifecycleFault::SegmentBit, 1),
     (LifecycleFault::BlockBit, 1),
 ];
-/// The first copy of the catalog after a change may be from a run of the janitor that began before it.
-const COPIES_AFTER_CHANGE: u64 = 2;
 
 pub struct FaultMix {
     run: Arc<LifecycleRun>,
@@ -57,8 +54,6 @@ pub struct FaultMix {
     compactors: CompactorProcesses,
     /// Takes back the current mistake.
     correction: Option<JoinHandle<Result<()>>>,
-    /// The number of copies of the catalog at the last change of the retention.
-    copies_at_change: u64,
     damaged_ingester: Option<String>,
 }
 
@@ -75,7 +70,7 @@ impl FaultMix {
 
         let compactors = CompactorProcesses::new(run.clone());
         let budget = FaultBudget::default();
-        FaultMix { run, weights, budget, compactors, correction: None, copies_at_change: 0, damaged_ingester: None }
+        FaultMix { run, weights, budget, compactors, correction: None, damaged_ingester: None }
     }
 
     pub async fn inject_for(&mut self, length: Duration) -> Result<()> {
@@ -87,7 +82,6 @@ impl FaultMix {
             sleep(random.millis_in(100..2_500)).await;
             if let Some(correction) = self.correction.take_if(|correction| correction.is_finished()) {
                 correction.await??;
-                self.copies_at_change = self.catalog_copies();
             }
             if let Some(fault) = random.choose_weighted(&self.weights) {
                 self.inject(fault).await?;
@@ -127,7 +121,7 @@ impl FaultMix {
             LifecycleFault::ChangedRetention => self.change_retention(false).await?,
             LifecycleFault::OneWrongClock => self.set_one_clock().await?,
             LifecycleFault::AllClocksAhead => {
-                if clock_faults::may_set_clock(&run) && self.catalog_copies() >= COPIES_AFTER_CHANGE {
+                if clock_faults::may_set_clock(&run) && run.catalog_copies() >= COPIES_AFTER_CHANGE {
                     clock_faults::set_all_clocks(&run);
                 }
             }
@@ -146,10 +140,6 @@ impl FaultMix {
         Ok(())
     }
 
-    fn catalog_copies(&self) -> u64 {
-        self.run.sim.bucket.catalog_copies.load(Relaxed)
-    }
-
     async fn restart_compactors(&mut self) -> Result<()> {
         for name in COMPACTORS {
             self.compactors.crash(name).await;
@@ -159,14 +149,13 @@ impl FaultMix {
 
     /// Does nothing until the janitor has seen the current retention, because only then does that protect rows.
     async fn change_retention(&mut self, is_mistake: bool) -> Result<()> {
-        if self.correction.is_some() || self.catalog_copies() < self.copies_at_change + COPIES_AFTER_CHANGE {
+        if self.correction.is_some() || !self.run.is_policy_seen() {
             return Ok(());
         }
         let run = self.run.clone();
         let before = run.model().policies.current.clone();
         run.set_policy(draw_change(&run.sim.random, &before))?;
         run.sim.trace.add_count(if is_mistake { "retention mistakes" } else { "retention changes that stay" }, 1);
-        self.copies_at_change = self.catalog_copies();
 
         if is_mistake {
             let noticed = sleep(run.sim.random.millis_in(1_000..RETENTION_DELAY_MS as u64));

@@ -106,15 +106,20 @@ fn check_replicas(sim: &Simulation) -> Result<()> {
     Ok(())
 }
 
-/// A row that had expired at `stopped_at` must be gone, unless it shares a block with times that had not. Returns the
-/// number of such rows.
+/// A row that had expired at `stopped_at` must be gone, unless it shares an object with times of its tenant
+/// that had not. Returns the number of such rows.
 fn check_expired_rows(run: &LifecycleRun, catalog: &Catalog, read: &ObservedRead, stopped_at: i64) -> Result<u64> {
     let model = run.model();
-    let blocks = catalog.tenant_blocks(&tenant_id(read.tenant), read.signal);
+    let tenant = tenant_id(read.tenant);
+    let in_blocks = catalog.tenant_blocks(&tenant, read.signal).iter().map(|block| block.min..=block.max);
+    let segments = catalog.segments().filter(|segment| segment.shard.signal == read.signal);
+    let in_segments = segments.filter_map(|segment| segment.tenant(&tenant)).map(|part| part.min..=part.max);
+    let stored_times: Vec<_> = in_blocks.chain(in_segments).collect();
+
     let units = read.signal.units_per_milli();
     let must_be_gone = |row: &&ModelRow| {
-        let around = blocks.iter().filter(|block| (block.min..=block.max).contains(&(row.time * units)));
-        let newest = around.map(|block| block.max / units).max().unwrap_or(row.time);
+        let around = stored_times.iter().filter(|times| times.contains(&(row.time * units)));
+        let newest = around.map(|times| times.end() / units).max().unwrap_or(row.time);
         model.policies.current.expiry(row.source, newest) < stopped_at
     };
 

@@ -43,10 +43,17 @@ impl RetentionPolicy {
     }
 }
 
+struct ReplacedPolicy {
+    policy: RetentionPolicy,
+    /// True times.
+    replaced_at: i64,
+    protects_until: i64,
+}
+
 /// All policies of a run.
 pub struct PolicyTimeline {
-    /// Oldest first, each with the true time at which it was replaced.
-    replaced: Vec<(RetentionPolicy, i64)>,
+    /// Oldest first.
+    replaced: Vec<ReplacedPolicy>,
     pub current: RetentionPolicy,
 }
 
@@ -55,16 +62,19 @@ impl PolicyTimeline {
         PolicyTimeline { replaced: Vec::new(), current }
     }
 
-    pub fn replace(&mut self, policy: RetentionPolicy, now: i64) {
-        self.replaced.push((std::mem::replace(&mut self.current, policy), now));
+    /// The current policy protects rows during the delay only if it `was_seen` by a janitor.
+    pub fn replace(&mut self, next: RetentionPolicy, now: i64, was_seen: bool) {
+        let policy = std::mem::replace(&mut self.current, next);
+        let protects_until = if was_seen { now + RETENTION_DELAY_MS } else { now };
+        self.replaced.push(ReplacedPolicy { policy, replaced_at: now, protects_until });
     }
 
     /// Returns the true time up to which a row must be stored: until it has expired under every policy that was in
     /// force within the delay.
     pub fn protected_until(&self, source: RowSource, row_time: i64, sent_at: i64) -> i64 {
         let mut until = sent_at;
-        for (policy, replaced_at) in &self.replaced {
-            until = until.max(policy.expiry(source, row_time).min(replaced_at + RETENTION_DELAY_MS));
+        for ReplacedPolicy { policy, replaced_at, protects_until } in &self.replaced {
+            until = until.max(policy.expiry(source, row_time).min(*protects_until));
             if until < *replaced_at {
                 // The next policy came too late for it.
                 return until;
@@ -87,7 +97,7 @@ mod tests {
         };
         let protected_seconds = |first, changes: &[(i64, i64)]| {
             let mut timeline = PolicyTimeline::new(policy(first));
-            changes.iter().for_each(|(at, period)| timeline.replace(policy(*period), at * 1000));
+            changes.iter().for_each(|(at, period)| timeline.replace(policy(*period), at * 1000, true));
             timeline.protected_until(RowSource { tenant: "blog", signal: Signal::Logs, app: "web" }, 0, 0) / 1000
         };
         assert_eq!(protected_seconds(100, &[]), 100);

@@ -13,12 +13,14 @@ use mesh::ShardDirectory;
 use model::{ByteSize, ShardCounts, Signal};
 use querier::QuerierSettings;
 use querier::simulation::SimulatedQuerier;
-use std::sync::atomic::{AtomicBool, AtomicI64};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tenancy::LimitTable;
 
 pub const COMPACTORS: [&str; 2] = ["c0", "c1"];
+/// The first copy of the catalog after a change may be from a run of the janitor that began before it.
+pub const COPIES_AFTER_CHANGE: u64 = 2;
 
 pub struct LifecycleRun {
     pub sim: Simulation,
@@ -31,6 +33,8 @@ pub struct LifecycleRun {
     /// The true time up to which some clock was or will be wrong.
     pub clocks_wrong_until: AtomicI64,
     pub querier: ShardDirectory,
+    /// The number of copies of the catalog at the last change of the policy.
+    copies_at_change: AtomicU64,
     model: Mutex<RowModel>,
 }
 
@@ -46,6 +50,7 @@ impl LifecycleRun {
             is_stopping: AtomicBool::new(false),
             clocks_wrong_until: AtomicI64::new(0),
             querier,
+            copies_at_change: AtomicU64::new(0),
             model: Mutex::new(RowModel::new(policy)),
         })
     }
@@ -57,8 +62,18 @@ impl LifecycleRun {
     pub fn set_policy(&self, policy: RetentionPolicy) -> Result<()> {
         self.sim.trace.record_event(format!("the retention is {policy:?}"));
         self.limits.replace(&build_overrides(&policy)?);
-        self.model().policies.replace(policy, wall_clock::true_ms());
+        self.model().policies.replace(policy, wall_clock::true_ms(), self.is_policy_seen());
+        self.copies_at_change.store(self.catalog_copies(), Relaxed);
         Ok(())
+    }
+
+    /// Whether a janitor has run with the current policy.
+    pub fn is_policy_seen(&self) -> bool {
+        self.catalog_copies() >= self.copies_at_change.load(Relaxed) + COPIES_AFTER_CHANGE
+    }
+
+    pub fn catalog_copies(&self) -> u64 {
+        self.sim.bucket.catalog_copies.load(Relaxed)
     }
 
     /// Returns a reader with empty caches.

@@ -164,13 +164,13 @@ async fn request_deletion(run: &LifecycleRun) {
     let random = &run.sim.random;
     let signal = random.one_of(SIGNALS);
     let source = draw_source(run, signal);
+    let sent_at = true_ms();
     let created = run.querier.agreed_time_ms().await;
     // The API refuses an end after `created`.
     let end = created.min(true_ms()) - random.in_range(0..5_000) as i64;
     let start = end - random.in_range(1_000..20_000) as i64;
     let position = run.model().deletes.len();
-    let delete =
-        ModelDelete { source, times: start..=end, sent_at: true_ms(), accepted_at: NEVER, cancelled_at: NEVER };
+    let delete = ModelDelete { source, times: start..=end, sent_at, accepted_at: NEVER, cancelled_at: NEVER };
     run.model().deletes.push(delete);
 
     let command = DeleteCommand::Request {
