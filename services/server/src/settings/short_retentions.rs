@@ -15,6 +15,7 @@ impl OuroSettings {
         for (section, limits) in self.limits_as_written() {
             let mut check = |key: &str, period: Duration, usual: Duration| {
                 if !period.is_zero() && period < usual {
+                    let key = key.trim_start_matches("limits.");
                     warnings.push(format!(
                         "{section}.{key} is only {}, and older rows are destroyed; `m` means minutes, and a month is `30d`",
                         format(period)
@@ -23,13 +24,13 @@ impl OuroSettings {
             };
 
             for (signal, period) in limits.retention.periods.iter() {
-                check(&format!("retention.{signal}"), *period, MIN_USUAL_RETENTION);
+                check(&format!("limits.retention.{signal}"), *period, MIN_USUAL_RETENTION);
             }
             for shorter in &limits.retention.shorter {
-                check("retention.shorter.keep", shorter.keep, MIN_USUAL_SELECTIVE_RETENTION);
+                check("limits.retention.shorter", shorter.keep, MIN_USUAL_SELECTIVE_RETENTION);
             }
             let sampled_after = limits.traces.sampling.after.unwrap_or_default();
-            check("traces.sampling.after", sampled_after, MIN_USUAL_SELECTIVE_RETENTION);
+            check("limits.traces.sampling.after", sampled_after, MIN_USUAL_SELECTIVE_RETENTION);
         }
         warnings
     }
@@ -53,7 +54,7 @@ mod tests {
             [
                 "limits.retention.logs is only 23h",
                 "tenants.a.retention.metrics is only 6m",
-                "tenants.b.retention.shorter.keep is only 3m"
+                "tenants.b.retention.shorter is only 3m"
             ]
         );
     }
