@@ -13,6 +13,7 @@ use crate::tenant_deletion::find_missing_request;
 use crate::tenant_removal::TenantRemovals;
 use catalog::object_name::OBJECT_FOLDERS;
 use catalog::{Catalog, CatalogCommand, CatalogReply};
+use deletes::DeleteReply;
 use mesh::ShardDirectory;
 use node::StopSignal;
 use objects::ListedObject;
@@ -99,6 +100,7 @@ impl BucketJanitor {
         let catalog = self.current_catalog(lease).await?;
         let ledger = self.merger.retention.record(&catalog).await?;
         self.remove_expired(lease, &catalog, &ledger).await?;
+        self.correct_deletes(lease, &catalog, &ledger).await?;
         self.save_catalog(lease).await?;
         self.sweep_orphans(lease).await?;
         let reported = self.save_usage(lease).await;
@@ -122,6 +124,28 @@ impl BucketJanitor {
                 }
                 CatalogReply::Fenced { .. } => return Err(CompactorError::LeaseLost { epoch: lease.epoch }),
                 other => return Err(CompactorError::Refused(format!("{other:?}"))),
+            }
+        }
+        Ok(())
+    }
+
+    async fn correct_deletes(
+        &self,
+        lease: &HeldLease,
+        catalog: &Catalog,
+        ledger: &RetentionLedger,
+    ) -> Result<(), CompactorError> {
+        for (tenant, request) in catalog.deletes().open_requests() {
+            for command in ledger.correct_request(tenant, request) {
+                match self.merger.control.propose(&CatalogCommand::Delete { command, epoch: Some(lease.epoch) }).await?
+                {
+                    CatalogReply::Delete { reply: DeleteReply::Accepted { .. }, .. } => {}
+                    CatalogReply::Delete { reply: DeleteReply::Done, .. } => {
+                        tracing::warn!(%tenant, request = request.version, "delete request of a wrong clock shortened");
+                    }
+                    // Without room for the new request, the old one stays until the next maintenance.
+                    _ => break,
+                }
             }
         }
         Ok(())

@@ -1,12 +1,15 @@
 //! The recent rules of all tenants, and the time by which rows expire. It reads no clock and does no I/O.
 
 use super::rules::{ConfiguredRules, ExpiryRules};
-use deletes::{DeleteRequest, DeleteRequests};
+use deletes::{DeleteCommand, DeleteRequest, DeleteRequests};
 use model::{Signal, TenantId};
 use node::{ClockJumpLimits, SteadyClock};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
+
+/// A delete request that states a time further ahead was made by a wrong clock.
+const MAX_CLOCK_SKEW_MS: i64 = 60_000;
 
 /// Times are Unix milliseconds. Waits are counted down by monotonic clocks, so no wall clock can end one.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -18,7 +21,13 @@ pub struct RetentionLedger {
     /// The tenants whose history differs from `defaults`.
     tenants: BTreeMap<TenantId, RuleHistory>,
     /// When open delete requests arrived according to `clock`, by the time that they state.
-    delete_arrivals: BTreeMap<i64, i64>,
+    delete_arrivals: BTreeMap<i64, DeleteArrival>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+struct DeleteArrival {
+    earliest_ms: i64,
+    latest_ms: i64,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -47,13 +56,13 @@ pub struct LedgerInputs<'a> {
 impl RetentionLedger {
     /// Begins a ledger. The earlier rules are unknown, so they count as having kept everything.
     pub fn new(inputs: &LedgerInputs<'_>) -> RetentionLedger {
-        let stated_times = inputs.deletes.open_requests().map(|(_, request)| (request.created, request.created));
+        let stated_times = inputs.deletes.open_requests().map(|(_, request)| request.created);
         let mut ledger = RetentionLedger {
             clock: SteadyClock::new(inputs.wall_ms),
             wall_ms: inputs.wall_ms,
             defaults: RuleHistory::default(),
             tenants: BTreeMap::new(),
-            delete_arrivals: stated_times.collect(),
+            delete_arrivals: stated_times.map(|stated| (stated, DeleteArrival::at(stated))).collect(),
         };
         ledger.advance(Duration::ZERO, inputs);
         ledger
@@ -80,8 +89,12 @@ impl RetentionLedger {
     fn record_deletes(&mut self, deletes: &DeleteRequests, before_ms: i64) {
         let now_ms = self.clock.now_ms();
         let arrival_of = |stated: i64| {
-            let known = self.delete_arrivals.get(&stated).copied();
-            known.unwrap_or(if stated < before_ms { now_ms } else { stated }).min(now_ms)
+            let arrival = match self.delete_arrivals.get(&stated) {
+                Some(known) => *known,
+                None if (before_ms..=now_ms).contains(&stated) => DeleteArrival::at(stated),
+                None => DeleteArrival { earliest_ms: before_ms, latest_ms: now_ms },
+            };
+            DeleteArrival { earliest_ms: arrival.earliest_ms.min(now_ms), latest_ms: arrival.latest_ms.min(now_ms) }
         };
         let stated_times = deletes.open_requests().map(|(_, request)| request.created);
         self.delete_arrivals = stated_times.map(|stated| (stated, arrival_of(stated))).collect();
@@ -109,8 +122,27 @@ impl RetentionLedger {
 
     /// Whether a request arrived at least `delay` ago.
     pub fn is_due(&self, request: &DeleteRequest, delay: Duration) -> bool {
-        let age_of = |arrival: &i64| Duration::from_millis((self.clock.now_ms() - arrival).max(0).unsigned_abs());
-        self.delete_arrivals.get(&request.created).map(age_of).is_some_and(|age| age >= delay)
+        let Some(arrival) = self.delete_arrivals.get(&request.created) else { return false };
+        let age = Duration::from_millis((self.clock.now_ms() - arrival.latest_ms).max(0).unsigned_abs());
+        age >= delay && !self.ends_in_future(request)
+    }
+
+    /// Returns the commands that replace a request of a clock that was ahead, by one that ends before it arrived. It
+    /// would otherwise delete the rows that follow it.
+    pub fn correct_request(&self, tenant: &TenantId, request: &DeleteRequest) -> Vec<DeleteCommand> {
+        let arrival = self.delete_arrivals.get(&request.created).filter(|_| self.ends_in_future(request));
+        let Some(created) = arrival.map(|arrival| arrival.earliest_ms) else { return Vec::new() };
+
+        let DeleteRequest { version, signal, query, start, .. } = request.clone();
+        let end = created.saturating_mul(signal.units_per_milli());
+        let shorter = DeleteCommand::Request { tenant: tenant.clone(), signal, query, start, end, created };
+        let cancel = DeleteCommand::Cancel { tenant: tenant.clone(), signal, request: version, force: true };
+        if start <= end { vec![shorter, cancel] } else { vec![cancel] }
+    }
+
+    fn ends_in_future(&self, request: &DeleteRequest) -> bool {
+        let end_ms = request.end / request.signal.units_per_milli();
+        end_ms.min(request.created) > self.clock.now_ms().max(self.wall_ms) + MAX_CLOCK_SKEW_MS
     }
 
     /// The time by which queries hide rows.
@@ -138,6 +170,12 @@ impl RetentionLedger {
 
     fn own_history(&mut self, tenant: &TenantId) -> &mut RuleHistory {
         self.tenants.entry(tenant.clone()).or_insert_with(|| self.defaults.clone())
+    }
+}
+
+impl DeleteArrival {
+    fn at(time_ms: i64) -> DeleteArrival {
+        DeleteArrival { earliest_ms: time_ms, latest_ms: time_ms }
     }
 }
 

@@ -4,7 +4,6 @@ use super::*;
 use crate::retention::held_rows::find_held_rows;
 use crate::test_catalogs::{catalog_with, segment_entry};
 use catalog::{Catalog, CatalogCommand};
-use deletes::DeleteCommand;
 use proptest::prelude::*;
 use signals::SamplingRule;
 use tenancy::{RetentionSettings, ShorterRetention};
@@ -199,4 +198,29 @@ fn no_wrong_clock_shortens_or_stalls_the_delay_of_a_delete_request() {
         });
         assert_eq!(due_second, Some(want_second), "{created} {clock_error_ms}");
     }
+}
+
+#[test]
+fn a_request_of_a_clock_that_was_ahead_spares_later_rows() {
+    let mut janitor = TestJanitor::start(PlainSettings::default());
+    janitor.run_after(10, PlainSettings::default(), 0);
+    let until = |end| DeleteCommand::Request {
+        tenant: tenant("a"),
+        signal: Signal::Metrics,
+        query: "up".into(),
+        start: 0,
+        end,
+        created: end,
+    };
+    janitor.catalog.apply(&CatalogCommand::Delete { command: until(YEAR_MS), epoch: None }.encode());
+    let request = janitor.catalog.deletes().tenant_requests(&tenant("a"))[0].clone();
+
+    janitor.run_after(10, PlainSettings::default(), YEAR_MS);
+    assert_eq!(janitor.ledger.correct_request(&tenant("a"), &request), [], "the new time may be the right one");
+
+    janitor.run_after(10, PlainSettings::default(), 0);
+    assert!(!janitor.ledger.is_due(&request, Duration::ZERO));
+    let cancel =
+        DeleteCommand::Cancel { tenant: tenant("a"), signal: Signal::Metrics, request: request.version, force: true };
+    assert_eq!(janitor.ledger.correct_request(&tenant("a"), &request), [until(10_000), cancel]);
 }
