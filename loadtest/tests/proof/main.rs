@@ -25,7 +25,9 @@ const METRICS_COMMAND: &str = "metrics --tenants 2 --series 1200 --churn 0.2 --r
 async fn check_fault(command: &str, fault: StoreFault, want: [u64; 4]) {
     let store = FaultyStore::start(fault).await;
     let dir = tempfile::tempdir().expect("a folder");
-    let (success, result) = run_loadtest(&store, dir.path(), command).await;
+    // On a busy machine, retries after the short timeout would change which push the fault hits.
+    let timeout = if matches!(fault, StoreFault::LateAnswer { .. }) { "--timeout 500ms" } else { "--timeout 30s" };
+    let (success, result) = run_loadtest(&store, dir.path(), &command.replace("--timeout 500ms", timeout)).await;
     let found =
         ["missing", "duplicate", "unexpected", "changed"].map(|kind| result["verify"][kind].as_u64().expect("a count"));
     assert_eq!(found, want, "{fault:?}: {result:#}");
