@@ -73,7 +73,7 @@ const JOURNAL_DAMAGED: FindingKind = FindingKind {
     name: "journal_damaged",
     severity: FindingSeverity::Problem,
     message: "disks have returned other bytes than were written to their journals",
-    advice: "Check the disks. Start all absent ingesters, because the repair needs the other replicas. The log names \
+    advice: "Check the disks. In a cluster, start all absent ingesters, because the repair needs them. The log names \
              rows that had no good copy.",
     docs: "docs/runbook.md#ourojournaldamaged",
 };

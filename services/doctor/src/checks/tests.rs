@@ -90,7 +90,15 @@ impl InstallationFacts {
     }
 
     fn add_damage(&mut self, condition: &str) {
-        let part = DamagedPart { object: "blocks/a".into(), condition: condition.into(), ..DamagedPart::default() };
+        let part = DamagedPart {
+            object: "blocks/a".into(),
+            condition: condition.into(),
+            tenant: "a".into(),
+            signal: "logs".into(),
+            from: "1".into(),
+            to: "2".into(),
+            unreadable_rows: 5,
+        };
         self.report("c").damaged_parts.push(part);
     }
 
@@ -241,9 +249,18 @@ fn access_and_compaction_are_checked() {
             &["Warning compaction_failing: c (3 times in the last hour)"],
         ),
         (|facts| facts.set_metric("c", "ouro_compactor_damaged_merges", 1.0), &["Warning blocks_damaged: c"]),
-        (|facts| facts.add_damage("missing"), &["Problem objects_damaged: blocks/a"]),
-        (|facts| facts.add_damage("repairable"), &["Warning objects_repairable: blocks/a"]),
-        (|facts| facts.add_damage("lost"), &["Warning stored_rows_lost: blocks/a"]),
+        (
+            |facts| facts.add_damage("missing"),
+            &["Problem objects_damaged: blocks/a (missing, 5 rows of logs of tenant a from 1 to 2)"],
+        ),
+        (
+            |facts| facts.add_damage("repairable"),
+            &["Warning objects_repairable: blocks/a (logs of tenant a from 1 to 2)"],
+        ),
+        (
+            |facts| facts.add_damage("lost"),
+            &["Warning stored_rows_lost: blocks/a (5 rows of logs of tenant a from 1 to 2)"],
+        ),
     ]);
 }
 

@@ -98,7 +98,7 @@ pub struct ExpiredArgs {
     /// Only this tenant.
     #[arg(long, value_parser = model::TenantId::new)]
     pub of: Option<model::TenantId>,
-    /// Destroy the rows that wait, without the rest of compactor.retention_delay. This cannot be undone.
+    /// Let the compactor destroy the rows that wait, without the rest of compactor.retention_delay. This cannot be undone.
     #[arg(long, conflicts_with_all = ["logs", "metrics", "traces"])]
     pub confirm: bool,
     #[command(flatten)]

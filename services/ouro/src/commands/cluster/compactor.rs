@@ -101,7 +101,7 @@ async fn show_expired(args: ExpiredArgs) -> anyhow::Result<()> {
     if !held.is_empty() {
         println!("\nThese rows expire sooner than before, and wait to be destroyed:");
         print_held_rows(&held);
-        println!("Take the change back to keep them, or add --confirm to destroy them now.");
+        println!("To keep them, correct the settings or the clock. To end the wait, add --confirm.");
     }
     Ok(())
 }
@@ -115,10 +115,10 @@ async fn confirm_expiry(args: ExpiredArgs) -> anyhow::Result<()> {
     if args.show.json {
         println!("{text}");
     } else if released.is_empty() {
-        println!("confirmed; no stored rows were waiting for that");
+        println!("no stored rows were waiting for a confirmation");
     } else {
         print_held_rows(&released);
-        println!("confirmed; the compactor destroys these rows without that wait");
+        println!("confirmed; objects without other rows go at the compactor's next run, and the rest with merges");
     }
     Ok(())
 }
