@@ -39,7 +39,8 @@ async fn push_rows(client: &TestClient, tenant: &str) {
     let body = serde_json::json!({"streams": [{"stream": {"app": "a"}, "values": lines}]}).to_string();
     let headers = [("content-type", "application/json"), ("x-scope-orgid", tenant)];
     client.send("POST", LOKI_PUSH_PATH, &headers, body).await.expect("an answer").assert_status("lines", 204, &[]);
-    let samples: Vec<(i64, f64)> = (0..100).map(|n| (now + n, n as f64)).collect();
+    // Calls can overlap in time, so a value depends only on its time.
+    let samples: Vec<(i64, f64)> = (now..now + 100).map(|time| (time, (time % 100) as f64)).collect();
     let body = wire::snappy::compress(&encode_v1(&[WriteSeries::new(&[("__name__", "up"), ("job", "a")], &samples)]));
     let headers = [("content-encoding", "snappy"), ("x-scope-orgid", tenant)];
     client.send("POST", REMOTE_WRITE_PATH, &headers, body).await.expect("an answer").assert_status("samples", 204, &[]);
