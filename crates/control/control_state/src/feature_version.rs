@@ -28,8 +28,10 @@ impl FeatureVersion {
     pub const SPREAD_RULE_GROUPS: FeatureVersion = FeatureVersion(3);
     /// Ingesters hold shards of traces.
     pub const TRACES: FeatureVersion = FeatureVersion(4);
+    /// Expired tokens stay until their room is needed.
+    pub const KEPT_TOKENS: FeatureVersion = FeatureVersion(5);
     /// The highest one of this program.
-    pub const SUPPORTED: FeatureVersion = FeatureVersion::TRACES;
+    pub const SUPPORTED: FeatureVersion = FeatureVersion::KEPT_TOKENS;
 
     /// Returns the text by which a member tells others its release and what it supports, such as `0.1.0+features.2`.
     /// Gossip has no other field that older releases pass on.

@@ -16,7 +16,7 @@ const MAX_RECORDS: usize = 20_000;
 const MAX_TOKENS_PER_TENANT: usize = 100;
 /// A further session replaces the person's oldest one.
 const MAX_SESSIONS_PER_PERSON: usize = 50;
-/// Expired tokens stay for a week if there is room, so that lists and errors can explain why an agent is refused.
+/// How long expired tokens stay before [`FeatureVersion::KEPT_TOKENS`].
 const EXPIRED_TOKEN_SECONDS: u64 = 7 * 86_400;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,16 +103,10 @@ impl CredentialState {
         map_changes(&older.generations, &self.generations).filter_map(|(tenant, number)| number.map(|_| tenant))
     }
 
-    /// Applies an encoded command, and returns a [`CredentialReply`] as JSON.
-    pub fn apply_encoded(&mut self, command: &[u8]) -> Vec<u8> {
-        let command = serde_json::from_slice(command).map_err(|_| CredentialError::UnknownCommand);
-        serde_json::to_vec(&command.and_then(|command| self.apply(command))).unwrap_or_default()
-    }
-
-    pub fn apply(&mut self, command: CredentialCommand) -> CredentialReply {
+    fn apply(&mut self, command: CredentialCommand, features: FeatureVersion) -> CredentialReply {
         self.version += 1;
         match command {
-            CredentialCommand::Create { record, proof } => self.create(*record, proof)?,
+            CredentialCommand::Create { record, proof } => self.create(*record, proof, features)?,
             CredentialCommand::Revoke { id } => drop(self.records.remove(&id)),
             CredentialCommand::RecordUse { ids, now } => {
                 for id in ids {
@@ -132,14 +126,24 @@ impl CredentialState {
         Ok(())
     }
 
-    fn create(&mut self, record: CredentialRecord, proof: Option<SingleUseProof>) -> CredentialReply {
+    fn create(
+        &mut self,
+        record: CredentialRecord,
+        proof: Option<SingleUseProof>,
+        features: FeatureVersion,
+    ) -> CredentialReply {
         if self.records.contains_key(&record.id) {
             return Ok(());
         }
         if proof.is_some_and(|proof| self.used_proofs.iter().any(|used| used.hash == proof.hash)) {
             return Err(CredentialError::AlreadyUsed);
         }
-        self.remove_expired(record.created, EXPIRED_TOKEN_SECONDS);
+
+        // Expired tokens stay while there is room. The time is that of one member, whose clock may be wrong, and lists
+        // and errors can then explain why an agent is refused.
+        let token_grace_seconds =
+            if features >= FeatureVersion::KEPT_TOKENS { u64::MAX } else { EXPIRED_TOKEN_SECONDS };
+        self.remove_expired(record.created, token_grace_seconds);
         if self.make_room(&record).is_err() {
             self.remove_expired(record.created, 0);
             self.make_room(&record)?;
@@ -194,8 +198,10 @@ impl ControlPart for CredentialState {
         role == Role::Querier || matches!(serde_json::from_slice(command), Ok(CredentialCommand::RecordUse { .. }))
     }
 
-    fn apply_command(&mut self, command: &[u8], _: FeatureVersion) -> Vec<u8> {
-        self.apply_encoded(command)
+    /// Returns a [`CredentialReply`] as JSON.
+    fn apply_command(&mut self, command: &[u8], features: FeatureVersion) -> Vec<u8> {
+        let command = serde_json::from_slice(command).map_err(|_| CredentialError::UnknownCommand);
+        serde_json::to_vec(&command.and_then(|command| self.apply(command, features))).unwrap_or_default()
     }
 
     fn version(&self) -> u64 {

@@ -22,7 +22,7 @@ fn record(kind: CredentialKind, owner: &str, created: u64) -> Box<CredentialReco
 }
 
 fn apply(state: &mut CredentialState, command: CredentialCommand) -> CredentialReply {
-    serde_json::from_slice(&state.apply_encoded(&command.encode())).expect("a reply")
+    serde_json::from_slice(&state.apply_command(&command.encode(), FeatureVersion::SUPPORTED)).expect("a reply")
 }
 
 fn create(state: &mut CredentialState, kind: CredentialKind, owner: &str, now: u64) -> CredentialReply {
@@ -64,12 +64,22 @@ fn one_tenant_or_person_cannot_fill_the_state() {
 }
 
 #[test]
-fn expired_records_are_removed() {
+fn a_clock_that_is_ahead_removes_no_token() {
+    let mut state = CredentialState::default();
+    for (kind, now) in [(Token, 1), (Session, 2), (Session, 40_000_000)] {
+        create(&mut state, kind, "a", now).expect("created");
+    }
+    assert_eq!(Vec::from_iter(state.records.keys()), ["1", "40000000"]);
+}
+
+#[test]
+fn beside_older_replicas_expired_records_are_removed_as_they_do() {
     let mut state = CredentialState::default();
     for (kind, now, left) in
         [(Token, 1, 1), (Session, 2, 2), (Session, 2000, 2), (Token, 2000 + EXPIRED_TOKEN_SECONDS, 1)]
     {
-        create(&mut state, kind, "a", now).expect("created");
+        let command = CredentialCommand::Create { record: record(kind, "a", now), proof: None };
+        state.apply(command, FeatureVersion::TRACES).expect("created");
         assert_eq!(state.records.len(), left, "at {now}");
     }
 }
@@ -77,6 +87,6 @@ fn expired_records_are_removed() {
 #[test]
 fn an_unknown_command_changes_nothing() {
     let mut state = CredentialState::default();
-    assert_eq!(state.apply_encoded(br#"{"rotate":{}}"#), br#"{"Err":"unknown_command"}"#);
+    assert_eq!(state.apply_command(br#"{"rotate":{}}"#, FeatureVersion::SUPPORTED), br#"{"Err":"unknown_command"}"#);
     assert_eq!(state, CredentialState::default());
 }
