@@ -13,6 +13,7 @@ use metrics::{
     MetricStoreSettings, SampleRefusal,
 };
 use model::clock::{unix_millis, unix_time};
+use model::labels::batch_id;
 use model::{Matcher, Signal, TenantId};
 use signals::{
     AdmittedBatch, EmitReply, HeadContext, MergeRequest, PartContents, PayloadLocation, QueryResources, ShardHeadStats,
@@ -83,6 +84,8 @@ impl SignalStore for MetricSignal {
         let version = RemoteWriteVersion::from_format(batch.header.format).unwrap_or(RemoteWriteVersion::V1);
         let rest = prometheus::remove_samples(&body, version, &admission.refused);
         let mut header = batch.header;
+        // More of the same push may be admitted when it is sent again. That must not count as a repeat.
+        header.id = batch_id(header.tenant.as_str(), &rest);
         header.rows -= rows;
         header.body_len = rest.len() as u32;
         let batch = ShardBatch { header, payload: wire::snappy::compress(&rest).into() };
@@ -209,6 +212,8 @@ fn shard_stats(head: metrics::MetricHeadStats) -> ShardHeadStats {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::{Labels, TimeRange};
+    use wire::batch::BatchHeader;
 
     #[test]
     fn active_series_do_not_count_towards_a_flush() {
@@ -223,5 +228,34 @@ mod tests {
             frozen_generations: 1,
         });
         assert_eq!((stats.flushed_bytes, stats.active_raw_bytes), (4000, 2000 * metrics::RAW_SAMPLE_BYTES));
+    }
+
+    #[test]
+    fn a_push_is_no_repeat_of_the_part_that_was_admitted_before() {
+        let mut body = Vec::new();
+        for name in ["a", "b"] {
+            wire::protobuf::put_message(&mut body, 1, |out| {
+                prometheus::write::put_labels(out, &Labels::from_pairs([("__name__", name)]));
+                prometheus::write::put_sample(out, 1000, 1.0);
+            });
+        }
+        let header = BatchHeader {
+            id: batch_id("", &body),
+            tenant: TenantId::anonymous(),
+            format: RemoteWriteVersion::V1.format(),
+            rows: 2,
+            body_len: body.len() as u32,
+            times: TimeRange::new(1000, 1000),
+            streams: Vec::new(),
+        };
+        let push = ShardBatch { header, payload: wire::snappy::compress(&body).into() };
+
+        let [part, same_part, whole] = [1, 1, 2].map(|max_series| {
+            let limits = TenantLimits { max_series: Some(max_series), ..TenantLimits::default() };
+            let admitted = MetricSignal::admit(&MetricHead::new(Default::default()), push.clone(), &limits, 1);
+            admitted.expect("valid").batch.expect("has rows").header
+        });
+        assert_eq!([part.rows, whole.rows], [1, 2]);
+        assert!(part.id == same_part.id && part.id != whole.id);
     }
 }
