@@ -73,6 +73,7 @@ impl RetentionLedger {
         let before_ms = self.clock.now_ms();
         self.clock.advance(elapsed, inputs.wall_ms, inputs.limits);
         self.wall_ms = inputs.wall_ms;
+        self.postpone_deletes(self.clock.now_ms() - before_ms - elapsed.as_millis() as i64);
         self.record_deletes(inputs.deletes, before_ms);
 
         for tenant in inputs.rules.tenants.keys() {
@@ -83,6 +84,13 @@ impl RetentionLedger {
             history.advance(elapsed, inputs.rules.of_tenant(tenant), inputs.limits.delay);
             *history != self.defaults
         });
+    }
+
+    /// A request that arrived while `clock` lagged does not age when it catches up.
+    fn postpone_deletes(&mut self, jump_ms: i64) {
+        for (stated, arrival) in &mut self.delete_arrivals {
+            arrival.latest_ms += jump_ms.min(stated.saturating_sub(arrival.latest_ms)).max(0);
+        }
     }
 
     /// A new request has arrived since `before_ms`. If it states another time, it was made by a wrong clock.
@@ -105,6 +113,7 @@ impl RetentionLedger {
         if let Some(tenant) = only {
             return self.own_history(tenant).replaced.clear();
         }
+        self.postpone_deletes(self.wall_ms - self.clock.now_ms());
         self.clock = SteadyClock::new(self.wall_ms);
         self.tenants.values_mut().chain([&mut self.defaults]).for_each(|history| history.replaced.clear());
     }

@@ -81,6 +81,14 @@ impl TestJanitor {
         TestJanitor { ledger, catalog, true_ms: 0 }
     }
 
+    fn request_deletion(&mut self, created: i64) -> std::sync::Arc<DeleteRequest> {
+        let query = "{a=\"b\"}".into();
+        let command =
+            DeleteCommand::Request { tenant: tenant("a"), signal: Signal::Logs, query, start: 0, end: 1, created };
+        self.catalog.apply(&CatalogCommand::Delete { command, epoch: None }.encode());
+        self.catalog.deletes().tenant_requests(&tenant("a"))[0].clone()
+    }
+
     fn run_after(&mut self, seconds: u64, settings: PlainSettings, clock_error_ms: i64) {
         self.true_ms += seconds as i64 * 1000;
         let wall_ms = self.true_ms + clock_error_ms;
@@ -185,11 +193,7 @@ fn no_wrong_clock_shortens_or_stalls_the_delay_of_a_delete_request() {
         [(5000, 0, 25), (5000, YEAR_MS, 25), (5000, -YEAR_MS, 25), (-YEAR_MS, 0, 30), (YEAR_MS, 0, 30)]
     {
         let mut janitor = TestJanitor::start(PlainSettings::default());
-        let query = "{a=\"b\"}".into();
-        let command =
-            DeleteCommand::Request { tenant: tenant("a"), signal: Signal::Logs, query, start: 0, end: 1, created };
-        janitor.catalog.apply(&CatalogCommand::Delete { command, epoch: None }.encode());
-        let request = janitor.catalog.deletes().tenant_requests(&tenant("a"))[0].clone();
+        let request = janitor.request_deletion(created);
 
         janitor.run_after(10, PlainSettings::default(), clock_error_ms);
         let due_second = (11..40).find(|_| {
@@ -197,6 +201,22 @@ fn no_wrong_clock_shortens_or_stalls_the_delay_of_a_delete_request() {
             janitor.ledger.is_due(&request, Duration::from_secs(20))
         });
         assert_eq!(due_second, Some(want_second), "{created} {clock_error_ms}");
+    }
+}
+
+#[test]
+fn a_request_does_not_age_when_a_jump_is_accepted() {
+    for is_confirmed in [false, true] {
+        let mut janitor = TestJanitor::start(PlainSettings::default());
+        let request = janitor.request_deletion(YEAR_MS);
+        janitor.run_after(0, PlainSettings::default(), YEAR_MS);
+        if is_confirmed {
+            janitor.ledger.confirm(None);
+        }
+
+        janitor.run_after(DELAY_SECONDS, PlainSettings::default(), YEAR_MS);
+        assert!(janitor.ledger.is_due(&request, LIMITS.delay));
+        assert!(!janitor.ledger.is_due(&request, LIMITS.delay + Duration::from_secs(1)));
     }
 }
 
