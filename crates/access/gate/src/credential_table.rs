@@ -52,7 +52,9 @@ impl KnownCredential {
     }
 
     fn should_record_use(&self, now: u64) -> bool {
-        !self.is_configured && self.record.last_used.is_none_or(|last| last / LAST_USE_SECONDS < now / LAST_USE_SECONDS)
+        // A time that lies far ahead came from a wrong clock.
+        let is_outdated = |last: u64| last / LAST_USE_SECONDS < now / LAST_USE_SECONDS || last > now + LAST_USE_SECONDS;
+        !self.is_configured && self.record.last_used.is_none_or(is_outdated)
     }
 }
 
@@ -240,5 +242,6 @@ mod tests {
     fn use_extends_a_session_up_to_its_lifetime() {
         assert_eq!([None, Some(1000), Some(8000)].map(|used| session(used).expires), [3600, 4600, 9000].map(Some));
         assert_eq!([1199, 1200].map(|now| session(Some(1000)).should_record_use(now)), [false, true]);
+        assert_eq!([999, 0].map(|now| session(Some(1000)).should_record_use(now)), [false, true]);
     }
 }
