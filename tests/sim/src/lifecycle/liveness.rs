@@ -85,7 +85,17 @@ async fn check_bucket(run: &LifecycleRun, catalog: &Catalog, earlier: &[String])
     if let Some(block) = catalog.blocks().find(|block| !stored.contains(&block.name)) {
         bail!("{} is not in the bucket", block.name);
     }
-    if let Some(name) = earlier.iter().find(|name| stored.contains(name) && !catalog.contains(name)) {
+
+    // If a new block and one of its inputs are both damaged, all inputs stay for the operator.
+    let damaged = &run.model().damaged_objects;
+    let is_kept = |name: &String| {
+        catalog.merge_records().iter().any(|record| {
+            record.of.contains(name)
+                && record.of.iter().any(|input| damaged.contains(input))
+                && record.blocks.values().flatten().any(|block| damaged.contains(block))
+        })
+    };
+    if let Some(name) = earlier.iter().find(|name| stored.contains(name) && !catalog.contains(name) && !is_kept(name)) {
         bail!("{name} is neither in the catalog nor deleted");
     }
     Ok(())
