@@ -158,13 +158,10 @@ impl NativeHistogram {
         self.zero_count += sign * other_zero;
         let schema = self.schema.min(other.schema);
         self.reduce_to(schema);
-        let threshold = self.zero_threshold;
-        let theirs = |buckets: &[(i32, f64)]| -> Vec<(i32, f64)> {
-            let outside = buckets.iter().filter(|(index, _)| buckets::lower_bound(*index, other.schema) >= threshold);
-            buckets::reduce_resolution(outside.copied(), other.schema, schema)
-        };
-        add_buckets(&mut self.positive, &theirs(&other.positive), sign);
-        add_buckets(&mut self.negative, &theirs(&other.negative), sign);
+        let positive = buckets::in_layout_of(self, &other.positive, other.schema);
+        let negative = buckets::in_layout_of(self, &other.negative, other.schema);
+        add_buckets(&mut self.positive, &positive, sign);
+        add_buckets(&mut self.negative, &negative, sign);
         Ok(adjustments)
     }
 
@@ -225,6 +222,11 @@ impl NativeHistogram {
     /// Returns the count of a zero bucket up to `threshold`, and the threshold that it needs so that it splits no
     /// bucket.
     fn zero_count_within(&self, threshold: f64) -> (f64, f64) {
+        // The histogram's own threshold may lie within a bucket, which then has only the observations above it.
+        if threshold == self.zero_threshold {
+            return (self.zero_count, threshold);
+        }
+
         let mut threshold = threshold;
         loop {
             let mut count = self.zero_count;
@@ -293,9 +295,20 @@ fn merge_into_bounds(from: &[(i32, f64)], bounds: &[f64], common: &[f64]) -> Vec
 }
 
 fn add_buckets(to: &mut Vec<(i32, f64)>, from: &[(i32, f64)], sign: f64) {
+    // Add in place up to the first bucket that `to` lacks.
+    let mut added = 0;
+    for (index, count) in to.iter_mut() {
+        let Some(other) = from.get(added) else { break };
+        if other.0 == *index {
+            *count += sign * other.1;
+            added += 1;
+        }
+    }
+    let from = &from[added..];
     if from.is_empty() {
         return;
     }
+
     let mut out = Vec::with_capacity(to.len().max(from.len()));
     let mut mine = to.iter().peekable();
     let mut theirs = from.iter().peekable();

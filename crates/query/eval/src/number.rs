@@ -44,6 +44,7 @@ pub struct RunningMean {
 }
 
 impl RunningMean {
+    #[inline]
     pub fn add(&mut self, value: f64) {
         self.count += 1.0;
         if !self.running {
@@ -126,6 +127,7 @@ pub struct RunningVariance {
 }
 
 impl RunningVariance {
+    #[inline]
     pub fn add(&mut self, value: f64) {
         self.count += 1.0;
         let delta = value - (self.mean.sum + self.mean.compensation);

@@ -18,6 +18,7 @@ mod aggregate;
 mod binary;
 mod concatenated_columns;
 mod function_calls;
+mod histogram_totals;
 mod histograms;
 mod info;
 mod labels;

@@ -8,5 +8,6 @@ pub mod math;
 pub mod over_time;
 pub mod rate;
 pub mod regression;
+pub mod sliding;
 pub mod window;
 pub mod window_fold;

@@ -5,7 +5,7 @@ use crate::whole_numbers::as_int;
 use model::Histogram;
 use model::histogram::{BucketSpan, ResetHint};
 use wire::cursor::ByteCursor;
-use wire::varint::{put_signed, put_varint};
+use wire::varint::{put_signed, put_varint, unzigzag};
 
 /// 2^-128, the zero threshold of nearly all histograms.
 const DEFAULT_ZERO_THRESHOLD_BITS: u64 = (1023 - 128) << 52;
@@ -74,7 +74,8 @@ pub fn decode(cursor: &mut ByteCursor<'_>) -> Result<Histogram, MetricStoreError
     let schema = i32::try_from(cursor.read_signed()?).or(corrupt("a histogram's schema is too large"))?;
     let threshold = if flags & FLAG_ZERO_THRESHOLD != 0 { cursor.read_u64_le()? } else { DEFAULT_ZERO_THRESHOLD_BITS };
     let sum = f64::from_bits(cursor.read_u64_le()?);
-    let counts = read_counts(cursor, 2, whole)?;
+    let mut counts = [0.0; 2];
+    read_counts(cursor, whole, &mut counts)?;
     let (positive_spans, positive) = read_side(cursor, whole)?;
     let (negative_spans, negative) = read_side(cursor, whole)?;
     let mut custom_values = Vec::new();
@@ -106,22 +107,41 @@ fn read_side(cursor: &mut ByteCursor<'_>, whole: bool) -> Result<(Vec<BucketSpan
         let offset = i32::try_from(cursor.read_signed()?).or(corrupt("a histogram's span is too large"))?;
         spans.push(BucketSpan { offset, length: cursor.read_u32()? });
     }
-    let buckets = cursor.read_count(if whole { 1 } else { 8 })?;
-    Ok((spans, read_counts(cursor, buckets, whole)?))
+    let mut counts = vec![0.0; cursor.read_count(if whole { 1 } else { 8 })?];
+    read_counts(cursor, whole, &mut counts)?;
+    Ok((spans, counts))
 }
 
-fn read_counts(cursor: &mut ByteCursor<'_>, n: usize, whole: bool) -> Result<Vec<f64>, MetricStoreError> {
-    let mut counts = Vec::with_capacity(n);
-    let mut last = 0i64;
-    for _ in 0..n {
-        counts.push(if whole {
-            last = last.wrapping_add(cursor.read_signed()?);
-            last as f64
-        } else {
-            f64::from_bits(cursor.read_u64_le()?)
-        });
+fn read_counts(cursor: &mut ByteCursor<'_>, whole: bool, counts: &mut [f64]) -> Result<(), MetricStoreError> {
+    if !whole {
+        for count in counts {
+            *count = f64::from_bits(cursor.read_u64_le()?);
+        }
+        return Ok(());
     }
-    Ok(counts)
+
+    let mut rest = cursor.rest();
+    let mut last = 0i64;
+    for count in counts {
+        let difference = match *rest {
+            // Varints of one and of two bytes alternate unpredictably, so both take the same branch.
+            [low, high, ..] if (low & high) < 0x80 => {
+                let has_high = low >> 7;
+                rest = &rest[1 + usize::from(has_high)..];
+                unzigzag(u64::from(low & 0x7f) | (u64::from(high * has_high) << 7))
+            }
+            _ => {
+                let mut long = ByteCursor::new(rest);
+                let difference = long.read_signed()?;
+                rest = long.rest();
+                difference
+            }
+        };
+        last = last.wrapping_add(difference);
+        *count = last as f64;
+    }
+    *cursor = ByteCursor::new(rest);
+    Ok(())
 }
 
 #[cfg(test)]

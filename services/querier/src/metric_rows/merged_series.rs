@@ -109,7 +109,7 @@ impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> MergedSeries<F> {
         let mut labels = in_heads.as_ref().and_then(|series| series.labels.clone());
         for object in self.objects.iter_mut().filter(|object| object.identity() == Some(identity)) {
             let series = object.take_next()?;
-            if labels.is_none() {
+            if labels.is_none() && (series.is_some() || in_heads.is_some()) {
                 labels = Some(object.series.labels()?);
             }
             series.into_iter().for_each(|part| self.joiner.push(part));
@@ -127,7 +127,7 @@ impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> MergedSeries<F> {
                 Some(known) if object.skip_if_older(known.last_time())? => None,
                 _ => object.take_next()?,
             };
-            if labels.is_none() {
+            if labels.is_none() && (older.is_some() || newest.is_some()) {
                 labels = Some(object.series.labels()?);
             }
             if let Some(mut older) = older {

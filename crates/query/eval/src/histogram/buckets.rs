@@ -1,6 +1,13 @@
 //! Bounds of buckets, and the buckets of a histogram in order.
 
 use crate::histogram::NativeHistogram;
+use std::{borrow::Cow, sync::LazyLock};
+
+const FINEST_SCHEMA: i32 = 8;
+
+/// The bounds of the finest schema from 1 up to 2. Coarser schemas use some of them.
+static OCTAVE_BOUNDS: LazyLock<[f64; 1 << FINEST_SCHEMA]> =
+    LazyLock::new(|| std::array::from_fn(|at| (at as f64 / f64::from(1i32 << FINEST_SCHEMA)).exp2()));
 
 /// A bucket with its bounds.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -29,13 +36,38 @@ pub fn lower_bound(index: i32, schema: i32) -> f64 {
 fn exponential_bound(index: i32, schema: i32) -> f64 {
     if schema <= 0 {
         let exponent = i64::from(index) << (-schema).clamp(0, 16);
-        return 2f64.powi(exponent.clamp(-2000, 2000) as i32);
+        return power_of_two(exponent.clamp(-2000, 2000) as i32);
     }
     let schema = schema.min(16);
     let whole = index >> schema;
     let fraction = index & ((1 << schema) - 1);
-    let scale = 2f64.powi(whole.clamp(-2000, 2000));
-    scale * (f64::from(fraction) / f64::from(1 << schema)).exp2()
+    let within_octave = match schema <= FINEST_SCHEMA {
+        true => OCTAVE_BOUNDS[(fraction << (FINEST_SCHEMA - schema)) as usize],
+        false => (f64::from(fraction) / f64::from(1 << schema)).exp2(),
+    };
+    power_of_two(whole.clamp(-2000, 2000)) * within_octave
+}
+
+fn power_of_two(exponent: i32) -> f64 {
+    match exponent {
+        -1022..=1023 => f64::from_bits(((exponent + 1023) as u64) << 52),
+        _ => 2f64.powi(exponent),
+    }
+}
+
+/// Returns buckets of `schema` in the layout of `target`, without those that its zero bucket covers completely.
+pub(super) fn in_layout_of<'b>(
+    target: &NativeHistogram,
+    buckets: &'b [(i32, f64)],
+    schema: i32,
+) -> Cow<'b, [(i32, f64)]> {
+    let threshold = target.zero_threshold;
+    let covered = buckets.iter().take_while(|(index, _)| threshold > 0.0 && upper_bound(*index, schema) <= threshold);
+    let outside = &buckets[covered.count()..];
+    match schema == target.schema {
+        true => Cow::Borrowed(outside),
+        false => Cow::Owned(reduce_resolution(outside.iter().copied(), schema, target.schema)),
+    }
 }
 
 /// Merges buckets of `schema` into those of the coarser schema `to`.

@@ -34,20 +34,19 @@ impl NativeHistogram {
         if threshold != self.zero_threshold || self.zero_count < zero {
             return true;
         }
-        let before = |from: &[(i32, f64)]| {
-            let outside =
-                from.iter().filter(|(index, _)| buckets::lower_bound(*index, previous.schema) >= self.zero_threshold);
-            buckets::reduce_resolution(outside.copied(), previous.schema, self.schema)
-        };
-        has_decreased(&self.positive, &before(&previous.positive))
-            || has_decreased(&self.negative, &before(&previous.negative))
+        has_decreased(&self.positive, &buckets::in_layout_of(self, &previous.positive, previous.schema))
+            || has_decreased(&self.negative, &buckets::in_layout_of(self, &previous.negative, previous.schema))
     }
 }
 
 /// Whether any bucket has a lower count than before.
 fn has_decreased(now: &[(i32, f64)], before: &[(i32, f64)]) -> bool {
+    let mut at = 0;
     before.iter().any(|(index, count)| {
-        let found = now.binary_search_by_key(index, |(i, _)| *i).map_or(0.0, |at| now[at].1);
+        while now.get(at).is_some_and(|bucket| bucket.0 < *index) {
+            at += 1;
+        }
+        let found = now.get(at).filter(|bucket| bucket.0 == *index).map_or(0.0, |bucket| bucket.1);
         found < *count
     })
 }

@@ -122,3 +122,18 @@ fn quantiles_and_fractions() {
     let (value, effect) = NativeHistogram { sum: f64::NAN, count: 8.0, ..plain(&[1.0, 2.0, 1.0]) }.quantile(0.9);
     assert!(value.is_nan() && effect == quantile::NanEffect::Result);
 }
+
+#[test]
+fn a_zero_threshold_within_a_bucket_is_no_reset() {
+    let with_count = |count: f64| NativeHistogram {
+        zero_threshold: 0.75,
+        count,
+        positive: vec![(0, count)],
+        ..NativeHistogram::default()
+    };
+    let mut later = with_count(5.0);
+    assert!(!later.is_reset_after(&with_count(2.0)));
+
+    later.sub(&with_count(2.0)).expect("equal schemas");
+    assert!(later.is_equivalent(&with_count(3.0)));
+}

@@ -6,7 +6,8 @@ use crate::{
     functions::{
         dates, extended, math, over_time,
         rate::{self, DifferenceKind},
-        regression,
+        regression::{self, LineFit},
+        sliding::{SampleSummary, SlidingSummary},
         window::{SampleWindow, WindowAnnotation, WindowAnnotations},
     },
 };
@@ -14,7 +15,7 @@ use eval::{
     EvalError,
     binary::OwnedCell,
     column::{ColumnCell, SeriesColumn, StepGrid},
-    number::format_float,
+    number::{KahanSum, RunningMean, RunningVariance, format_float},
 };
 use model::{Labels, LabelsBuilder, MatchOp, Matcher, labels::METRIC_NAME};
 
@@ -213,24 +214,43 @@ impl PromqlEngine<'_> {
                     rate::count_resets(&extended::trim_to_anchor(w), has_start_times)
                 })
             }
-            ("deriv", [range]) => self.map_windows(range, grid, sink, steady, |_, window, annotations| {
-                if window.times.len() < 2 {
-                    return OwnedCell::Absent;
-                }
-                over_time::map_floats(window, annotations, |times, values| {
-                    regression::fit_line(times, values, times[0]).0
+            ("sum_over_time", [range]) => {
+                self.map_summaries(range, grid, sink, steady, |sum: KahanSum, _, window, annotations| {
+                    over_time::sum_or_mean(window, sum.value(), false, annotations)
                 })
-            }),
-            ("predict_linear", [range, ahead]) => {
-                let ahead = self.evaluate_scalar(ahead, grid)?;
-                self.map_windows(range, grid, sink, WindowFunction::default(), |step, window, annotations| {
+            }
+            ("avg_over_time", [range]) => {
+                self.map_summaries(range, grid, sink, steady, |mean: RunningMean, _, window, annotations| {
+                    over_time::sum_or_mean(window, mean.value(), true, annotations)
+                })
+            }
+            ("stddev_over_time" | "stdvar_over_time", [range]) => {
+                let takes_root = name == "stddev_over_time";
+                self.map_summaries(range, grid, sink, steady, |spread: RunningVariance, _, window, annotations| {
+                    let variance = spread.variance();
+                    over_time::map_floats(
+                        window,
+                        annotations,
+                        |_, _| if takes_root { variance.sqrt() } else { variance },
+                    )
+                })
+            }
+            ("deriv", [range]) => {
+                self.map_summaries(range, grid, sink, steady, |line: LineFit, _, window, annotations| {
                     if window.times.len() < 2 {
                         return OwnedCell::Absent;
                     }
-                    over_time::map_floats(window, annotations, |times, values| {
-                        let (slope, at) = regression::fit_line(times, values, grid.time(step));
-                        slope * ahead[step] + at
-                    })
+                    over_time::map_floats(window, annotations, |_, _| line.slope())
+                })
+            }
+            ("predict_linear", [range, ahead]) => {
+                let ahead = self.evaluate_scalar(ahead, grid)?;
+                let by_step = WindowFunction::default();
+                self.map_summaries(range, grid, sink, by_step, |line: LineFit, step, window, annotations| {
+                    if window.times.len() < 2 {
+                        return OwnedCell::Absent;
+                    }
+                    over_time::map_floats(window, annotations, |_, _| line.predict(grid.time(step), ahead[step]))
                 })
             }
             ("quantile_over_time", [q, range]) => {
@@ -293,6 +313,24 @@ impl PromqlEngine<'_> {
         }
     }
 
+    /// Like `map_windows`, and also passes the summary of each window's floats.
+    fn map_summaries<S: SampleSummary>(
+        &self,
+        range: &PromqlExpr,
+        grid: StepGrid,
+        sink: SeriesSink<'_>,
+        how: WindowFunction,
+        f: impl Fn(S, usize, &SampleWindow<'_>, &mut WindowAnnotations<'_>) -> OwnedCell,
+    ) -> Result<(), EvalError> {
+        let mut sliding = SlidingSummary::<S>::default();
+        self.map_windows(range, grid, sink, how, |step, window, annotations| {
+            if step == 0 {
+                sliding.clear();
+            }
+            f(sliding.advance(window), step, window, annotations)
+        })
+    }
+
     /// Applies `f` to every window of every series.
     fn map_windows(
         &self,
@@ -305,7 +343,7 @@ impl PromqlEngine<'_> {
         let cells = grid.steps * 8;
         // Consecutive series mostly have the same metric, so each is checked once.
         let mut doubted = String::new();
-        self.stream_windows(range, grid, &mut |series| {
+        self.stream_windows(range, grid, &mut |mut series| {
             self.budget.charge(cells)?;
             if how.uses_resets {
                 series.find_resets();

@@ -2,7 +2,7 @@
 
 use crate::{
     ast::{PromqlExpr, QueryPosition},
-    engine::{PromqlEngine, SeriesSink, function_calls::histogram_at},
+    engine::{PromqlEngine, SeriesSink, function_calls::histogram_at, histogram_totals::is_totals_function},
     functions::classic::{self, ClassicBucket},
 };
 use eval::{
@@ -35,8 +35,7 @@ impl PromqlEngine<'_> {
         grid: StepGrid,
         sink: SeriesSink<'_>,
     ) -> Result<(), EvalError> {
-        let totals = matches!(name, "histogram_count" | "histogram_sum" | "histogram_avg");
-        let before = self.needs_reset_hints.replace(totals);
+        let before = self.needs_reset_hints.replace(is_totals_function(name));
         let outcome = self.dispatch_histogram_function(expr, name, args, grid, sink);
         self.needs_reset_hints.set(before);
         outcome

@@ -241,7 +241,7 @@ fn only_selecting_part<'e>(
 
 /// Whether a function converts each series independently of the others.
 fn is_per_series(name: &str) -> bool {
-    const OTHERS: [&str; 18] = [
+    const OTHERS: [&str; 22] = [
         "clamp",
         "clamp_max",
         "clamp_min",
@@ -260,6 +260,10 @@ fn is_per_series(name: &str) -> bool {
         "double_exponential_smoothing",
         "min_over_time",
         "max_over_time",
+        "sum_over_time",
+        "avg_over_time",
+        "stddev_over_time",
+        "stdvar_over_time",
     ];
     math::by_name(name).is_some()
         || dates::by_name(name).is_some()

@@ -2,7 +2,7 @@
 
 use crate::{
     ast::{AtModifier, DurationExpr, QueryPosition, RangeEdges, SeriesSelector, TimeShift},
-    engine::{PromqlEngine, SeriesSink},
+    engine::{PromqlEngine, SeriesSink, histogram_totals},
     functions::window::WindowAnnotations,
 };
 use eval::{
@@ -10,7 +10,7 @@ use eval::{
     column::{SeriesColumn, StepGrid, is_absent},
     histogram::NativeHistogram,
 };
-use model::{Histogram, Matcher, SeriesSamples, TimeRange, histogram::ResetHint};
+use model::{Histogram, Matcher, SeriesSamples, TimeRange};
 use std::sync::Arc;
 
 /// Which field of the picked sample is returned.
@@ -73,11 +73,18 @@ impl PromqlEngine<'_> {
         each: &mut dyn FnMut(SeriesSamples) -> Result<(), EvalError>,
     ) -> Result<(), EvalError> {
         let hints = self.needs_reset_hints.get();
+        // Query statistics count buckets.
+        let skips_buckets =
+            hints && self.options.sample_stats.is_none() && !histogram_totals::totals_need_buckets(self.root);
+
         for series in self.source.select(matchers, self.extend_for_reset_hints(range))? {
             self.budget.check_cancelled()?;
             let mut series = series?;
             if hints {
-                fill_reset_hints(&mut series);
+                histogram_totals::fill_reset_hints(&mut series);
+            }
+            if skips_buckets {
+                histogram_totals::remove_buckets(&mut series);
             }
             let size = series.memory_bytes();
             self.budget.charge(size)?;
@@ -172,24 +179,6 @@ impl PromqlEngine<'_> {
             self.count_instants(&column, SampleField::Value, grid);
             if column.is_empty() { Ok(()) } else { sink(column) }
         })
-    }
-}
-
-/// Sets missing reset hints by comparing each histogram with its predecessor.
-fn fill_reset_hints(series: &mut SeriesSamples) {
-    let mut before: Option<NativeHistogram> = None;
-    for sample in &mut series.histograms {
-        if is_stale(&sample.value) {
-            continue;
-        }
-        let native = NativeHistogram::from_model(&sample.value);
-        if native.reset == ResetHint::Unknown
-            && let Some(before) = &before
-        {
-            let reset = if native.is_reset_after(before) { ResetHint::Yes } else { ResetHint::No };
-            Arc::make_mut(&mut sample.value).reset = reset;
-        }
-        before = Some(native);
     }
 }
 

@@ -8,7 +8,7 @@ use crate::{
         window_layout::{LayoutCache, WindowLayout},
     },
     functions::{
-        rate::DifferenceKind,
+        rate::{DifferenceKind, find_steady_runs},
         window::{HistogramPoint, SampleWindow},
     },
 };
@@ -55,6 +55,7 @@ impl WindowedSamples {
                 time: h.time,
                 start: h.start,
                 value: Arc::new(NativeHistogram::from_model(&h.value)),
+                steady_run: 0,
             })
             .collect();
         WindowedSamples { times, values, starts, drops: OnceCell::new(), histograms }
@@ -89,7 +90,7 @@ impl WindowedSamples {
                 ColumnCell::Histogram(histogram) => {
                     let value =
                         without_reset_hint(histogram, samples.histograms.last().map(|h| &h.value), column, step);
-                    samples.histograms.push(HistogramPoint { time: grid.time(step), start: 0, value });
+                    samples.histograms.push(HistogramPoint { time: grid.time(step), start: 0, value, steady_run: 0 });
                 }
             }
         }
@@ -207,15 +208,22 @@ impl RangeSeries<'_> {
     }
 
     /// Finds the counter resets once, so that functions need not search each window for them.
-    pub(super) fn find_resets(&self) {
+    pub(super) fn find_resets(&mut self) {
         self.samples.drops();
+        find_steady_runs(&mut self.samples.histograms);
+    }
+
+    /// Whether the start times of floats can change a result. A single one before all windows cannot.
+    fn has_relevant_starts(&self) -> bool {
+        let Some((first, others)) = self.samples.starts.split_first() else { return false };
+        *first > self.spec.first_end.saturating_sub(self.spec.range_ms) || others.iter().any(|start| start != first)
     }
 
     /// Fast path of `rate`, `increase` and `delta` for series with floats only. Returns `None` for other series.
     pub(super) fn differences(&self, how: DifferenceKind) -> Option<Vec<f64>> {
         let samples = &self.samples;
         let plain = self.spec.edges == RangeEdges::Plain && samples.histograms.is_empty();
-        if !plain || how.has_start_times && !samples.starts.is_empty() {
+        if !plain || how.has_start_times && self.has_relevant_starts() {
             return None;
         }
         let layout = self.spec.layout(&samples.times, self.grid);

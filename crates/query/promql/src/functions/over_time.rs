@@ -7,7 +7,7 @@ use eval::{
     annotation::EvalAnnotation,
     binary::OwnedCell,
     histogram::NativeHistogram,
-    number::{KahanSum, RunningMean, RunningVariance, quantile},
+    number::{KahanSum, quantile},
 };
 use model::histogram::ResetHint;
 use std::{collections::VecDeque, sync::Arc};
@@ -24,8 +24,6 @@ pub fn apply_function(
         return Some(OwnedCell::Absent);
     }
     Some(match name {
-        "sum_over_time" => sum_or_mean(window, false, annotations),
-        "avg_over_time" => sum_or_mean(window, true, annotations),
         "count_over_time" => OwnedCell::Float(window.len() as f64),
         "present_over_time" => OwnedCell::Float(1.0),
         "last_over_time" => cell_of_point(window.last().map(|p| p.2)),
@@ -39,8 +37,6 @@ pub fn apply_function(
         "ts_of_max_over_time" => map_floats(window, annotations, |times, values| {
             times[find_best(values, |best, v| v >= best).0] as f64 / 1000.0
         }),
-        "stddev_over_time" => map_floats(window, annotations, |_, values| variance_of(values).variance().sqrt()),
-        "stdvar_over_time" => map_floats(window, annotations, |_, values| variance_of(values).variance()),
         "mad_over_time" => map_floats(window, annotations, |_, values| {
             if values.iter().any(|v| v.is_nan()) {
                 return f64::NAN;
@@ -147,31 +143,19 @@ fn find_best(values: &[f64], better: impl Fn(f64, f64) -> bool) -> (usize, f64) 
     best
 }
 
-fn variance_of(values: &[f64]) -> RunningVariance {
-    let mut deviation = RunningVariance::default();
-    values.iter().for_each(|v| deviation.add(*v));
-    deviation
-}
-
-fn sum_or_mean(window: &SampleWindow<'_>, mean: bool, annotations: &mut WindowAnnotations<'_>) -> OwnedCell {
+/// Applies `sum_over_time` or `avg_over_time`. `of_floats` is the result for a window with floats only.
+pub fn sum_or_mean(
+    window: &SampleWindow<'_>,
+    of_floats: f64,
+    mean: bool,
+    annotations: &mut WindowAnnotations<'_>,
+) -> OwnedCell {
     if window.is_mixed() {
         annotations.warn_about_metric(MIXED_SAMPLES);
         return OwnedCell::Absent;
     }
     let Some(first) = window.histograms.first() else {
-        let mut sum = KahanSum::default();
-        window.values.iter().for_each(|value| sum.add(*value));
-        if !mean {
-            return OwnedCell::Float(sum.value());
-        }
-        let count = window.values.len() as f64;
-        if sum.sum.is_finite() {
-            // Equals the result of [`RunningMean`] if the sum does not overflow.
-            return OwnedCell::Float(sum.sum / count + sum.compensation / count);
-        }
-        let mut average = RunningMean::default();
-        window.values.iter().for_each(|value| average.add(*value));
-        return OwnedCell::Float(average.value());
+        return map_floats(window, annotations, |_, _| of_floats);
     };
     let mut sum = NativeHistogram::clone(&first.value);
     let mut observed = KahanSum::default();
@@ -198,9 +182,7 @@ fn sum_or_mean(window: &SampleWindow<'_>, mean: bool, annotations: &mut WindowAn
 }
 
 /// The functions that [`apply_function`] supports.
-pub const FUNCTION_NAMES: [&str; 13] = [
-    "sum_over_time",
-    "avg_over_time",
+pub const FUNCTION_NAMES: [&str; 9] = [
     "count_over_time",
     "present_over_time",
     "last_over_time",
@@ -209,7 +191,5 @@ pub const FUNCTION_NAMES: [&str; 13] = [
     "ts_of_last_over_time",
     "ts_of_min_over_time",
     "ts_of_max_over_time",
-    "stddev_over_time",
-    "stdvar_over_time",
     "mad_over_time",
 ];

@@ -221,6 +221,20 @@ fn float_difference(window: &SampleWindow<'_>, how: DifferenceKind, annotations:
     difference
 }
 
+/// Sets [`HistogramPoint::steady_run`] for all histograms of a series.
+pub fn find_steady_runs(points: &mut [HistogramPoint]) {
+    let Some((mut previous, rest)) = points.split_first_mut() else { return };
+    for point in rest {
+        let is_steady = point.start == previous.start
+            && point.start <= previous.time
+            && point.value.schema == previous.value.schema
+            && point.value.reset != ResetHint::Gauge
+            && !point.value.is_reset_after(&previous.value);
+        point.steady_run = if is_steady { previous.steady_run + 1 } else { 0 };
+        previous = point;
+    }
+}
+
 /// Returns the difference of histograms, or `None` if their schemas are incompatible. `born`: the counter started
 /// within the window.
 fn histogram_difference(
@@ -229,8 +243,12 @@ fn histogram_difference(
     born: bool,
     annotations: &mut WindowAnnotations<'_>,
 ) -> Option<NativeHistogram> {
+    let newest = &points[points.len() - 1];
     let first = &points[0].value;
-    let last = &points[points.len() - 1].value;
+    let last = &newest.value;
+    // The samples of the last steady run have no resets, other schemas or overlaps to look for.
+    let checked = points.len().saturating_sub(newest.steady_run);
+
     let gauge = |h: &NativeHistogram| h.reset == ResetHint::Gauge;
     if how.is_counter && (gauge(first) || gauge(last)) {
         annotations.warn_not_counter();
@@ -238,7 +256,7 @@ fn histogram_difference(
     let stamp = |at: usize| SampleTimes { time: points[at].time, start: points[at].start };
     let is_reset = |at: usize| {
         how.has_start_times && stamp(at).is_reset_after(stamp(at - 1))
-            || points[at].value.is_reset_after(&points[at - 1].value)
+            || points[at].steady_run == 0 && points[at].value.is_reset_after(&points[at - 1].value)
     };
     let mut start = Arc::clone(first);
     // If the counter was reset right after the first sample, that sample and its layout are irrelevant.
@@ -250,7 +268,7 @@ fn histogram_difference(
         return None;
     }
     let mut schema = start.schema.min(last.schema);
-    for point in points.iter().take(points.len() - 1).skip(1) {
+    for point in points.iter().take(checked.min(points.len() - 1)).skip(1) {
         if !how.is_counter {
             continue;
         }
@@ -272,10 +290,10 @@ fn histogram_difference(
     }
     if how.is_counter {
         if how.has_start_times {
-            warn_of_overlaps((0..points.len()).map(stamp), annotations);
+            warn_of_overlaps((0..checked).map(stamp), annotations);
         }
         // A reset right after the first sample is handled above.
-        for at in 2..points.len() {
+        for at in 2..checked {
             if is_reset(at) {
                 reconciled |= difference.add(&points[at - 1].value).ok()?.bounds_reconciled;
             }

@@ -1,31 +1,78 @@
 //! Linear regression for `deriv` and `predict_linear`, and double exponential smoothing.
 
+use crate::functions::sliding::SampleSummary;
 use eval::number::KahanSum;
 
-/// Fits a line to the samples. Returns its slope per second and its value at `origin` (milliseconds).
-pub fn fit_line(times: &[i64], values: &[f64], origin: i64) -> (f64, f64) {
-    let first = values[0];
-    if values.iter().all(|v| *v == first) {
-        return if first.is_infinite() { (f64::NAN, f64::NAN) } else { (0.0, first) };
+/// The sums for a least-squares line. Seconds (`x`) and values (`y`) are relative to one of the samples, so large
+/// offsets cost no precision and a constant series has a slope of exactly 0.
+#[derive(Clone, Copy, Default)]
+pub struct LineFit {
+    origin_ms: i64,
+    origin_value: f64,
+    count: f64,
+    x: KahanSum,
+    y: KahanSum,
+    xy: KahanSum,
+    xx: KahanSum,
+}
+
+impl LineFit {
+    /// Returns the slope per second, or NaN if a value is not finite.
+    pub fn slope(&self) -> f64 {
+        let x = self.x.value();
+        let y = self.y.value();
+        let covariance = self.xy.value() - x * y / self.count;
+        let variance = self.xx.value() - x * x / self.count;
+        if y.is_finite() { covariance / variance } else { f64::NAN }
     }
-    let n = values.len() as f64;
-    let mut x_sum = KahanSum::default();
-    let mut y_sum = KahanSum::default();
-    let mut xy_sum = KahanSum::default();
-    let mut xx_sum = KahanSum::default();
-    for (time, y) in times.iter().zip(values) {
-        let x = (time - origin) as f64 / 1000.0;
-        x_sum.add(x);
-        y_sum.add(*y);
-        xy_sum.add(x * y);
-        xx_sum.add(x * x);
+
+    /// Returns the value of the line `ahead_seconds` after `time_ms`.
+    pub fn predict(&self, time_ms: i64, ahead_seconds: f64) -> f64 {
+        let from_center = self.seconds_to(time_ms) - self.x.value() / self.count + ahead_seconds;
+        self.origin_value + (self.y.value() / self.count + self.slope() * from_center)
     }
-    let x = x_sum.value();
-    let y = y_sum.value();
-    let covariance = xy_sum.value() - x * y / n;
-    let variance = xx_sum.value() - x * x / n;
-    let slope = covariance / variance;
-    (slope, y / n - slope * x / n)
+
+    fn seconds_to(&self, time_ms: i64) -> f64 {
+        (time_ms - self.origin_ms) as f64 / 1000.0
+    }
+}
+
+impl SampleSummary for LineFit {
+    fn add_sample(&mut self, time_ms: i64, value: f64) {
+        if self.count == 0.0 {
+            self.origin_ms = time_ms;
+            self.origin_value = value;
+        }
+
+        let x = self.seconds_to(time_ms);
+        let y = value - self.origin_value;
+        self.count += 1.0;
+        self.x.add(x);
+        self.y.add(y);
+        self.xy.add(x * y);
+        self.xx.add(x * x);
+    }
+
+    fn add_summary(&mut self, other: LineFit) {
+        if other.count == 0.0 {
+            return;
+        }
+        if self.count == 0.0 {
+            *self = other;
+            return;
+        }
+
+        // Move the other sums to this origin.
+        let x_shift = self.seconds_to(other.origin_ms);
+        let y_shift = other.origin_value - self.origin_value;
+        let x = other.x.value() + other.count * x_shift;
+        let y = other.y.value() + other.count * y_shift;
+        self.count += other.count;
+        self.x.add(x);
+        self.y.add(y);
+        self.xy.add(other.xy.value() + y_shift * other.x.value() + x_shift * y);
+        self.xx.add(other.xx.value() + x_shift * (other.x.value() + x));
+    }
 }
 
 /// Holt's linear method. Returns the smoothed value after the last sample. Both factors must be between 0 and 1, and

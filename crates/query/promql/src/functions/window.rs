@@ -29,6 +29,9 @@ pub struct HistogramPoint {
     /// 0 if unknown.
     pub start: i64,
     pub value: Arc<NativeHistogram>,
+    /// How many histograms right before this one are known to lead up to it as one counter: without a reset, and with
+    /// the same schema and start time.
+    pub steady_run: usize,
 }
 
 /// A float or a histogram.

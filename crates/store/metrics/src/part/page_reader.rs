@@ -24,7 +24,7 @@ pub struct PageReader {
     all_series: Vec<PageSeries>,
     streams: Vec<NumberStream>,
     histograms: PageHistograms,
-    /// Position after the last series that was read.
+    /// Position after the last series whose floats were decoded.
     next: usize,
     buffers: PageBuffers,
 }
@@ -87,6 +87,9 @@ struct PageHistograms {
 /// Access to time vectors by number.
 pub trait TimeVectors {
     fn get(&mut self, number: u32) -> Result<Arc<[i64]>, MetricStoreError>;
+
+    /// Returns the length of a vector, if possible without decoding it.
+    fn time_count(&mut self, number: u32) -> Result<usize, MetricStoreError>;
 }
 
 impl PageReader {
@@ -115,7 +118,7 @@ impl PageReader {
         let mut scales = meta.read_slice(with(flag::SCALED))?.iter().copied();
         let mut shifts = meta.read_slice(with(flag::SHIFTED))?.iter().copied();
         let streams = usize::from(meta.read_u8()?);
-        let lens = times.iter().map(|&times| if times > 0 { vectors.get(times - 1).map(|v| v.len()) } else { Ok(0) });
+        let lens = times.iter().map(|&times| if times > 0 { vectors.time_count(times - 1) } else { Ok(0) });
         let lens = lens.collect::<Result<Vec<usize>, MetricStoreError>>()?;
         let residuals = |at: usize| -> Result<usize, MetricStoreError> {
             let with = times[at] > 0 && ValueKind::from_code(flags[at] & flag::KIND)?.has_residuals();
@@ -174,7 +177,7 @@ impl PageReader {
                     number.ok_or(MetricStoreError::Corrupt { why: "a page refers to an invalid time vector" })?;
                 series.histogram_times = Some(number);
                 if meta.read_varint()? != 0 {
-                    series.histogram_starts = read_runs(&mut meta, vectors.get(number)?.len())?;
+                    series.histogram_starts = read_runs(&mut meta, vectors.time_count(number)?)?;
                 }
             }
         }
@@ -209,6 +212,20 @@ impl PageReader {
         if projection.presence_only && encoding.is_none_or(EncodedValues::knows_stale_markers) {
             return self.read_presence(position, range, projection, vectors);
         }
+
+        let Some(opened) = self.all_series.get(position) else { return corrupt("a page has no such series") };
+        let has_starts = !opened.starts.is_empty();
+        let histograms = self.histograms.read_series(&self.all_series, position, vectors)?;
+        let mut series = SeriesSamples { histograms, ..SeriesSamples::default() };
+        series.histograms.retain(|h| range.contains(h.time));
+
+        let Some(number) = opened.times else { return Ok(series) };
+        let times = vectors.get(number)?;
+        let within = projected_range(&times, range, projection);
+        if within.is_empty() {
+            return Ok(series);
+        }
+
         // A bucket is stored relative to the series before it, which may be a bucket too.
         let mut from = position;
         while from > self.next && self.all_series.get(from).is_some_and(PageSeries::may_need_previous) {
@@ -218,7 +235,7 @@ impl PageReader {
             let Some(number) = self.all_series.get(at).filter(|s| s.encoding.is_some()).and_then(|s| s.times) else {
                 continue;
             };
-            let n = vectors.get(number)?.len();
+            let n = vectors.time_count(number)?;
             self.decode_stream_of(at, vectors)?;
             let Some((encoding, residuals)) = series_residuals(&self.all_series, &self.streams, at, n)? else {
                 continue;
@@ -226,14 +243,7 @@ impl PageReader {
             encoding.decode_wholes(n, residuals, &mut self.buffers.wholes)?;
         }
         self.next = position + 1;
-        let Some(opened) = self.all_series.get(position) else { return corrupt("a page has no such series") };
-        let number = opened.times;
-        let has_starts = !opened.starts.is_empty();
-        let histograms = self.histograms.read_series(&self.all_series, position, vectors)?;
-        let mut series = SeriesSamples { histograms, ..SeriesSamples::default() };
-        series.histograms.retain(|h| range.contains(h.time));
-        let Some(number) = number else { return Ok(series) };
-        let times = vectors.get(number)?;
+
         self.decode_stream_of(position, vectors)?;
         let Some((encoding, residuals)) = series_residuals(&self.all_series, &self.streams, position, times.len())?
         else {
@@ -242,7 +252,7 @@ impl PageReader {
         let PageBuffers { numbers, wholes, values } = &mut self.buffers;
         values.clear();
         encoding.decode(times.len(), residuals, wholes, values)?;
-        let Range { start: from, end: to } = projected_range(&times, range, projection);
+        let Range { start: from, end: to } = within;
         let stream = usize::from(self.all_series[position].stream);
         if let Some(stream) = self.streams.get_mut(stream).filter(|stream| stream.last_series <= position) {
             // Keep the larger buffer.
@@ -309,7 +319,7 @@ impl PageReader {
             let mut lengths = Vec::new();
             for other in self.all_series.iter().filter(|other| other.stream == number && other.has_residuals()) {
                 if let Some(times) = other.times {
-                    lengths.push(vectors.get(times)?.len().saturating_sub(1));
+                    lengths.push(vectors.time_count(times)?.saturating_sub(1));
                 }
             }
             let mut numbers = std::mem::take(&mut self.buffers.numbers);

@@ -38,6 +38,9 @@ pub struct MetricPartState {
     identities: OnceLock<Vec<u128>>,
     /// Pages of time vectors that are in use, shared between the threads of a query.
     times_pages: Mutex<HashMap<usize, Weak<TimeVectorPage>>>,
+    /// The lengths of the vectors in each page of times that was decoded. Reading one series needs the lengths of all
+    /// series in its page, but only its own times.
+    time_counts: Vec<OnceLock<Box<[u32]>>>,
     /// Positions of the label frames in their section.
     frame_offsets: Vec<u64>,
     /// `None` if the section is missing or unusable.
@@ -117,6 +120,7 @@ impl MetricPartReader {
             last_frame: Mutex::default(),
             identities: OnceLock::new(),
             times_pages: Mutex::default(),
+            time_counts: directory.times.iter().map(|_| OnceLock::new()).collect(),
             frame_offsets: frames.iter().map(|frame| frame.bytes.start).collect(),
             extras_len: sections.len(section::EXTRAS).filter(|_| !sections.is_unusable(section::EXTRAS, 0)),
             times_places: number_ranges(directory.times.iter().map(|page| (page.vectors, page.len)))?,
@@ -164,7 +168,13 @@ impl MetricPartReader {
 
     fn index_bytes(&self) -> usize {
         let columns: usize = self.columns.iter().filter_map(OnceLock::get).map(|column| column.memory_bytes()).sum();
-        columns + 80 * (self.directory.pages.len() + self.directory.times.len()) + 96 * self.columns.len() + 512
+        let time_counts: usize =
+            self.time_counts.iter().filter_map(OnceLock::get).map(|counts| size_of_val(&counts[..])).sum();
+        columns
+            + time_counts
+            + 80 * (self.directory.pages.len() + self.directory.times.len())
+            + 96 * self.columns.len()
+            + 512
     }
 
     /// Returns each series that meets all matchers and has samples within `range` (milliseconds), in the order of
@@ -333,29 +343,25 @@ impl MetricPartReader {
                 }
                 return Ok(Vec::new());
             };
-            let keep: Vec<bool> = match matcher.values() {
-                // Values are sorted, so a matcher with few values looks them up instead of testing all.
-                Some(values) => {
-                    let mut keep = vec![false; column.value_count() + 1];
-                    values.iter().filter_map(|value| column.find(value)).for_each(|at| keep[at as usize] = true);
-                    keep
-                }
-                None => (0..=column.value_count() as u32).map(|number| matcher.matches(column.value(number))).collect(),
-            };
+            if matcher.values().is_some_and(|values| values.iter().all(|value| column.find(value).is_none())) {
+                return Ok(Vec::new());
+            }
+            conditions.push((column, matcher));
+        }
+
+        // Start with values that can be looked up, and with columns that need not be scanned completely.
+        conditions
+            .sort_by_key(|(column, matcher)| (matcher.values().is_none(), column.is_dense(), column.value_count()));
+        let mut chosen: Option<Vec<u32>> = None;
+        for (column, matcher) in conditions {
+            let keep = matching_values(&column, matcher, chosen.as_deref());
             if !keep.contains(&true) {
                 return Ok(Vec::new());
             }
-            if !keep.contains(&false) {
-                continue;
+            if keep.contains(&false) {
+                chosen = Some(column.filter(chosen, self.directory.series, &keep));
             }
-            conditions.push((column, keep));
         }
-        // Start with columns that need not be scanned completely.
-        conditions.sort_by_key(|(column, _)| column.is_dense());
-        let filter = |chosen, (column, keep): &(Arc<LabelColumn>, Vec<bool>)| {
-            Some(column.filter(chosen, self.directory.series, keep))
-        };
-        let chosen: Option<Vec<u32>> = conditions.iter().fold(None, filter);
         Ok(chosen.unwrap_or_else(|| (0..self.directory.series).collect()))
     }
 
@@ -400,6 +406,13 @@ impl MetricPartReader {
         Ok(self.columns[at].get_or_init(|| column).clone())
     }
 
+    /// Returns the length of a time vector if its page was ever decoded.
+    pub(super) fn known_time_count(&self, number: u32) -> Option<usize> {
+        let at = find_range(&self.times_places, number)?;
+        let within = number - self.times_places[at].numbers.start;
+        self.time_counts[at].get()?.get(within as usize).map(|count| *count as usize)
+    }
+
     pub(super) fn times_page(&self, at: usize) -> Result<Arc<TimeVectorPage>, MetricStoreError> {
         let used = || self.times_pages.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(page) = used().get(&at).and_then(Weak::upgrade) {
@@ -409,6 +422,8 @@ impl MetricPartReader {
         let data = self.sections.read(section::TIMES, self.times_places[at].bytes.clone())?;
         frame::verify_checksum(&data, entry.crc)?;
         let page = Arc::new(time_vectors::decode_page(&data, entry.vectors)?);
+        self.time_counts[at].get_or_init(|| page.iter().map(|times| times.len() as u32).collect());
+
         let mut used = used();
         used.retain(|_, page| page.strong_count() > 0);
         used.insert(at, Arc::downgrade(&page));
@@ -430,6 +445,31 @@ impl MetricPartReader {
         *last = (frame.len() < MAX_CACHED_FRAME_BYTES).then(|| (number, frame.clone()));
         Ok(frame)
     }
+}
+
+/// Returns for each value number whether it matches. Values that no series in `chosen` has may be left false.
+fn matching_values(column: &LabelColumn, matcher: &Matcher, chosen: Option<&[u32]>) -> Vec<bool> {
+    let mut keep = vec![false; column.value_count() + 1];
+    // Values are sorted, so a matcher with few values looks them up instead of testing all.
+    if let Some(values) = matcher.values() {
+        values.iter().filter_map(|value| column.find(value)).for_each(|at| keep[at as usize] = true);
+        return keep;
+    }
+
+    match chosen.filter(|chosen| chosen.len() < column.value_count()) {
+        Some(chosen) => {
+            for series in chosen {
+                if let Some(is_kept) = keep.get_mut(column.value_number(*series) as usize) {
+                    *is_kept = true;
+                }
+            }
+        }
+        None => keep.fill(true),
+    }
+    for (number, is_kept) in (0u32..).zip(&mut keep) {
+        *is_kept = *is_kept && matcher.matches(column.value(number));
+    }
+    keep
 }
 
 /// Identities of all series are computed and kept if at least one in this many is needed.

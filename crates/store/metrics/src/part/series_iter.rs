@@ -354,6 +354,13 @@ impl<R: Deref<Target = MetricPartReader>> TimeVectors for TimeVectorCache<R> {
         self.last = Some((number, vector.clone()));
         Ok(vector)
     }
+
+    fn time_count(&mut self, number: u32) -> Result<usize, MetricStoreError> {
+        match self.reader.known_time_count(number) {
+            Some(count) => Ok(count),
+            None => Ok(self.get(number)?.len()),
+        }
+    }
 }
 
 impl<R: Deref<Target = MetricPartReader>> TimeVectorCache<R> {

@@ -285,6 +285,10 @@ impl TestVectors {
 }
 
 impl TimeVectors for TestVectors {
+    fn time_count(&mut self, number: u32) -> Result<usize, MetricStoreError> {
+        Ok(self.get(number)?.len())
+    }
+
     fn get(&mut self, number: u32) -> Result<Arc<[i64]>, MetricStoreError> {
         self.0.get(number as usize).cloned().ok_or(MetricStoreError::Corrupt { why: "there is no such vector" })
     }

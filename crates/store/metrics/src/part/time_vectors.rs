@@ -154,21 +154,24 @@ pub fn decode_page(page: &[u8], vectors: u32) -> Result<Vec<Arc<[i64]>>, MetricS
         previous = previous.wrapping_add(first);
         let mut time = previous;
         let mut step = first_step;
-        let mut times = Vec::with_capacity(len);
-        times.push(time);
-        if len > 1 {
-            time = time.wrapping_add(step);
-            times.push(time);
-        }
-        for residual in rest.by_ref().take(len.saturating_sub(2)) {
-            step = if mode == MODE_CHANGES { step } else { first_step }.wrapping_add(*residual);
-            time = time.wrapping_add(step);
-            times.push(time);
-        }
-        if times.windows(2).any(|pair| pair[0] >= pair[1]) {
+        let mut is_sorted = true;
+        let time_at = |at: usize| {
+            if at > 1 {
+                let residual = rest.next().copied().unwrap_or(0);
+                step = if mode == MODE_CHANGES { step } else { first_step }.wrapping_add(residual);
+            }
+            if at > 0 {
+                let next = time.wrapping_add(step);
+                is_sorted &= time < next;
+                time = next;
+            }
+            time
+        };
+        // A range has an exact length, so the times are written directly into their allocation.
+        all.push((0..len).map(time_at).collect::<Arc<[i64]>>());
+        if !is_sorted {
             return corrupt("the times of a vector are not sorted");
         }
-        all.push(times.into());
     }
     Ok(all)
 }

@@ -48,3 +48,36 @@ fn start_times_show_resets() {
     // A start time within the time of the previous sample.
     check(&[(60, 4.0, 10), (120, 5.0, 30), (180, 6.0, 30)], 2.0, 0.0, true);
 }
+
+#[test]
+fn steady_runs_do_not_change_differences_of_histograms() {
+    let point = |at: i64| {
+        let positive = vec![(1, (at % 13) as f64), (4, (20 * at) as f64)];
+        let count: f64 = positive.iter().map(|bucket| bucket.1).sum();
+        let reset = if at == 20 { ResetHint::Gauge } else { ResetHint::Unknown };
+        let value =
+            NativeHistogram { schema: i32::from(at % 17 < 9), count, reset, positive, ..NativeHistogram::default() };
+        HistogramPoint {
+            time: 10 * at,
+            start: [0, 145, 200, 475][at as usize / 15],
+            value: Arc::new(value),
+            steady_run: 0,
+        }
+    };
+    let plain: Vec<HistogramPoint> = (0..60).map(point).collect();
+    let mut marked = plain.clone();
+    find_steady_runs(&mut marked);
+    assert!(marked.iter().any(|point| point.steady_run > 5));
+
+    let increase = |points: &[HistogramPoint]| {
+        let mut annotations = WindowAnnotations::new("m");
+        let how = DifferenceKind::of_function("increase", true);
+        let difference = histogram_difference(points, how, false, &mut annotations);
+        (difference.map(|histogram| histogram.to_model()), annotations.items)
+    };
+    for length in 2..20 {
+        for (plain, marked) in plain.windows(length).zip(marked.windows(length)) {
+            assert_eq!(increase(marked), increase(plain), "{length} samples from {}", plain[0].time);
+        }
+    }
+}
