@@ -16,7 +16,7 @@ use signals::{
     ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
 };
 use std::sync::Arc;
-use stored_logs::summaries::{add_summaries, read_summary};
+use stored_logs::summaries::read_summary;
 use tenancy::TenantLimits;
 use transport::v1;
 use wire::batch::ShardBatch;
@@ -56,7 +56,8 @@ impl SignalStore for LogSignal {
 
     fn new_head(&self, context: &HeadContext) -> LogShardHead {
         let HeadContext { limits, pool, wake_part_worker } = context.clone();
-        LogShardHead { rows: LogHead::with_limits(self.0.clone(), limits, pool), wake_part_worker }
+        let rows = LogHead::with_limits(self.0.clone(), limits, pool).with_annotator(stored_logs::new_annotator);
+        LogShardHead { rows, wake_part_worker }
     }
 
     /// Lines are accepted in any order and of any age, so there is nothing to check.
@@ -97,7 +98,7 @@ impl SignalStore for LogSignal {
     }
 
     fn encode(frozen: &FrozenLogs) -> Result<Vec<TenantPart>, Self::Error> {
-        Ok(frozen.encode().map(|part| part.map(add_summaries)).collect::<Result<_, _>>()?)
+        Ok(frozen.encode().collect::<Result<_, _>>()?)
     }
 
     fn drop_frozen(head: &LogShardHead, through: u64) {

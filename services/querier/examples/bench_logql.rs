@@ -6,9 +6,10 @@ use block::MemorySections;
 use bytes::Bytes;
 use eval::source::{LogDirection, LogSelection, LogSource, PageIter, RowProducer, RowSink, SourceError};
 use logql::{LogqlOptions, evaluate_range, parse, select_entries};
-use logs::{LineSelection, LogHead, LogPartReader, LogStoreSettings, StoredPayload};
+use logs::{LogHead, LogPartReader, LogStoreSettings, StoredPayload};
 use model::{BatchId, TenantId, TimeRange};
 use std::sync::Arc;
+use stored_logs::row_batches::{line_selection, produce_rows};
 use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
 
 const SECOND_NS: i64 = 1_000_000_000;
@@ -76,18 +77,13 @@ fn build_segment(number: usize) -> (LogPartReader, usize) {
 
 struct SegmentSource(Vec<LogPartReader>);
 
-fn log_selection(selection: &LogSelection) -> LineSelection {
-    let LogSelection { matchers, range, contains, needs_lines, .. } = selection.clone();
-    LineSelection { matchers, range, contains, needs_lines }
-}
-
 fn source_error(error: logs::LogStoreError) -> SourceError {
     SourceError::new(error.reason(), error.to_string())
 }
 
 impl LogSource for SegmentSource {
     fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        let wanted = log_selection(selection);
+        let wanted = line_selection(selection);
         let pages = |reader: &LogPartReader| match (selection.limit, selection.direction, &selection.cutoff) {
             (None, _, None) => reader.pages(&wanted),
             (None, _, Some(horizon)) => reader.pages_within(&wanted, horizon),
@@ -98,14 +94,13 @@ impl LogSource for SegmentSource {
         Ok(Box::new(pages.into_iter().flatten().map(|page| page.map_err(source_error))))
     }
 
-    fn select_rows(&self, selection: &LogSelection, _: bool, ways: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
-        let runs = (0..).zip(self.0.chunks(self.0.len().div_ceil(ways).max(1)));
-        let visit = |(run, readers): (u32, &[LogPartReader])| {
-            let parts: Vec<_> = readers.iter().map(|reader| reader.pages(&log_selection(selection))).collect();
+    fn select_rows(&self, selection: &LogSelection, ways: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
+        let runs = self.0.chunks(self.0.len().div_ceil(ways).max(1));
+        let visit = |readers: &[LogPartReader]| {
+            let parts: Vec<_> = readers.iter().map(|reader| reader.pages(&line_selection(selection))).collect();
             Box::new(move |take: RowSink<'_>| {
-                for (number, pages) in (run << 16..).zip(parts) {
-                    if stored_logs::templated_rows::produce_rows(pages, number, take).map_err(source_error)?.is_break()
-                    {
+                for pages in parts {
+                    if produce_rows(pages, take).map_err(source_error)?.is_break() {
                         break;
                     }
                 }

@@ -204,6 +204,7 @@ impl QueryExecutor {
             tenants: scopes.into_iter().map(|scope| scope.tenant).collect(),
             budget,
             counters,
+            scan_stats: Arc::default(),
             limits,
             cancelled,
             spare_threads: self.compute.spare_core_fn(),

@@ -176,7 +176,9 @@ impl LogTail {
                 let shared = self.executor.compute.memory().new_query();
                 let work = move || {
                     if levels {
-                        pages.iter_mut().for_each(|page| detected_levels::add_to_page(page, &limits.discover));
+                        pages
+                            .iter_mut()
+                            .for_each(|page| logs::add_detected_levels(page, &limits.discover.level_fields));
                     }
                     let options = query_options(memory, shared, Arc::new(move || is_closed.load(Relaxed)));
                     logql::select_entries(

@@ -36,10 +36,7 @@ pub use query_memory::{MemoryError, MemoryPool, QueryMemory};
 pub use quoting::{quote, quoted};
 pub use reason::Reason;
 pub use role::Role;
-pub use rows::{
-    Exemplar, FragmentFilter, FragmentMatches, LineTemplate, LogPage, MetricMetadata, SeriesSamples, StreamRowCounts,
-    TextColumn, TimeGrid,
-};
+pub use rows::{Exemplar, LogPage, MetricMetadata, SeriesSamples, StreamRowCounts, TimeGrid};
 pub use rule_language::RuleLanguage;
 pub use shard_counts::ShardCounts;
 pub use shared_times::SharedTimes;

@@ -99,63 +99,6 @@ impl LogPage {
     }
 }
 
-/// What similar lines have in common: literal texts, and between them slots whose values are stored in columns.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct LineTemplate {
-    /// For each slot, the text before it and the number of the column with its values.
-    pub slots: Vec<(String, u32)>,
-    /// The text after the last slot.
-    pub suffix: String,
-}
-
-/// A dictionary-encoded column of texts. Equal texts may share a code.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct TextColumn {
-    /// For each row, the code of its text, or [`TextColumn::NONE`].
-    pub codes: Vec<u32>,
-    /// All texts, concatenated, and the end of each.
-    pub text: String,
-    pub ends: Vec<u32>,
-}
-
-impl TextColumn {
-    /// The code of a row without a value in this column.
-    pub const NONE: u32 = u32::MAX;
-
-    /// Number of distinct codes.
-    pub fn len(&self) -> usize {
-        self.ends.len()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.ends.is_empty()
-    }
-
-    pub fn get(&self, code: u32) -> &str {
-        let start = if code == 0 { 0 } else { self.ends[code as usize - 1] as usize };
-        &self.text[start..self.ends[code as usize] as usize]
-    }
-}
-
-/// A line filter that can be decided on parts of a line: a line matches if one of its parts does.
-pub struct FragmentFilter<'s> {
-    /// Every match contains this text.
-    pub required_text: &'s str,
-    /// Whether a part of a line matches.
-    pub matches: &'s dyn Fn(&str) -> bool,
-    /// For each byte value, whether a match can contain it. A match never extends across other bytes.
-    pub match_bytes: &'s [bool; 256],
-}
-
-/// The rows that a [`FragmentFilter`] could not rule out, in order.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct FragmentMatches {
-    /// Rows whose lines match.
-    pub matched: Vec<usize>,
-    /// Rows whose whole line must be tested.
-    pub undecided: Vec<usize>,
-}
-
 /// Evenly spaced times in nanoseconds: `phase` plus each multiple of `step`. Row counts need to be exact only at these
 /// times.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

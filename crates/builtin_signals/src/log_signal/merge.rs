@@ -1,11 +1,10 @@
-//! Merges a tenant's lines, adds their summaries, and checks that none is lost.
+//! Merges a tenant's lines, adds their classes and summaries, and checks that none is lost.
 
 use crate::error::BuiltinSignalError;
 use block::TenantPart;
 use delete_filter::HiddenRows;
 use logs::{LogMerge, LogPartReader, LogStoreSettings};
 use signals::MergeRequest;
-use stored_logs::summaries::add_summaries;
 
 pub struct CheckedLogMerge {
     merge: LogMerge,
@@ -21,7 +20,8 @@ impl CheckedLogMerge {
         settings: &LogStoreSettings,
     ) -> Result<CheckedLogMerge, BuiltinSignalError> {
         let hidden = HiddenRows::from_requests(request.deletes.iter().map(|request| &**request))?;
-        let mut merge = LogMerge::new(request.tenant.clone(), inputs, request.range, request.part_bytes, settings)?;
+        let mut merge = LogMerge::new(request.tenant.clone(), inputs, request.range, request.part_bytes, settings)?
+            .with_annotator(stored_logs::new_annotator);
         if !hidden.is_empty() {
             merge = merge.with_filter(Box::new(move |page| hidden.remove_hidden(page)));
         }
@@ -36,7 +36,7 @@ impl Iterator for CheckedLogMerge {
         match self.merge.next() {
             Some(Ok(part)) => {
                 self.merged_rows += part.rows;
-                Some(Ok(add_summaries(part)))
+                Some(Ok(part))
             }
             Some(Err(error)) => Some(Err(error.into())),
             None => {

@@ -31,8 +31,10 @@ impl PushdownLines<'_> {
 
 impl LogSource for PushdownLines<'_> {
     fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        let LogSelection { matchers, range, contains, needs_lines, .. } = selection.clone();
-        let selection = logs::LineSelection { matchers, range: range.intersect(self.range), contains, needs_lines };
+        let selection = logs::LineSelection {
+            range: selection.range.intersect(self.range),
+            ..stored_logs::row_batches::line_selection(selection)
+        };
         let pages = self.view.pages(self.tenant, &selection);
         let failed = |error: logs::LogStoreError| SourceError::new(error.reason(), error.to_string());
         Ok(Box::new(pages.map(move |page| page.inspect(|page| self.count_page(page)).map_err(failed))))
@@ -51,9 +53,8 @@ pub fn evaluate_logs(
     let mut range = query.range;
     if let Some(after) = *stored_until {
         let matchers = matchers.clone();
-        let contains = Vec::new();
         let stored = TimeRange::new(range.min, range.max.min(after));
-        for page in view.pages(tenant, &logs::LineSelection { matchers, range: stored, contains, needs_lines: true }) {
+        for page in view.pages(tenant, &logs::LineSelection { matchers, range: stored, ..logs::LineSelection::all() }) {
             let page = page?;
             let size = page.memory_bytes();
             if !emit(HeadReply::Logs(rows::encode_log_page(page)), size) {

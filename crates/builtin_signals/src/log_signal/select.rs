@@ -10,7 +10,12 @@ const MAX_TAIL_BYTES: usize = 4 << 20;
 
 pub fn line_selection(query: &ShardQuery) -> logs::LineSelection {
     let ShardQuery { matchers, range, contains, .. } = query;
-    logs::LineSelection { matchers: matchers.clone(), range: *range, contains: contains.clone(), needs_lines: true }
+    logs::LineSelection {
+        matchers: matchers.clone(),
+        range: *range,
+        contains: contains.clone(),
+        ..logs::LineSelection::all()
+    }
 }
 
 pub fn answer_query(

@@ -2,10 +2,8 @@
 //! objects, and tests implement them in memory.
 
 use crate::aggregate::{SeriesGrouping, is_reserved};
-use model::{
-    FragmentFilter, FragmentMatches, Labels, LineTemplate, LogPage, Matcher, Reason, SeriesSamples, StreamRowCounts,
-    TextColumn, TimeCutoff, TimeGrid, TimeRange,
-};
+use log_columns::{ReadFailed, ScanHints, StoredRows};
+use model::{LogPage, Matcher, Reason, SeriesSamples, StreamRowCounts, TimeCutoff, TimeGrid, TimeRange};
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -23,6 +21,13 @@ pub struct SourceError {
 impl SourceError {
     pub fn new(reason: Reason, text: impl Into<String>) -> SourceError {
         SourceError { reason, text: text.into(), object: None }
+    }
+}
+
+/// The source then fails with the cause, so users do not see this text.
+impl From<ReadFailed> for SourceError {
+    fn from(_: ReadFailed) -> SourceError {
+        SourceError::new(Reason::Internal, "cannot read stored rows")
     }
 }
 
@@ -169,18 +174,11 @@ pub trait LogSource {
         Ok(Box::new(std::iter::once(self.select(selection))))
     }
 
-    /// Like `select`, but lines are passed to a callback. With `as_templates`, lines that are stored as templates
-    /// and variables are passed in that form, so that a query which needs only some fields does not assemble whole
-    /// lines.
+    /// Like `select`, but rows are passed to a callback, in the form in which they are stored.
     ///
     /// Returns between one and `ways` producers, for as many threads. Together they have all rows, whatever the limit
     /// and the horizon of the selection are.
-    fn select_rows(
-        &self,
-        selection: &LogSelection,
-        _as_templates: bool,
-        ways: usize,
-    ) -> Result<Vec<RowProducer<'_>>, SourceError> {
+    fn select_rows(&self, selection: &LogSelection, ways: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
         debug_assert!(ways > 0);
         Ok(vec![produce_pages(self.select(selection)?)])
     }
@@ -190,7 +188,6 @@ pub trait LogSource {
     fn push_down(
         &self,
         _selection: &LogSelection,
-        _as_templates: bool,
         _task: &[u8],
     ) -> Result<Option<PushdownPlan<'_, RowProducer<'_>>>, SourceError> {
         Ok(None)
@@ -234,7 +231,7 @@ pub type RowSink<'t> = &'t mut dyn FnMut(RowBatch<'_>) -> ControlFlow<()>;
 /// Some rows of one stream.
 pub enum RowBatch<'r> {
     Lines(LogPage),
-    Templated(&'r mut dyn TemplatedRows),
+    Stored(&'r mut dyn StoredRows),
     /// Rows that are only counted. Passed only if the selection allows it.
     Counted(StreamRowCounts),
     /// Passed only if the selection has [`LogSelection::partials`].
@@ -262,51 +259,12 @@ pub enum PartialEvent<'r> {
     Reuse { partial: &'r [u8], within: TimeRange },
 }
 
-/// Rows of one stream that are stored as templates and columns of variables. They have no structured metadata.
-pub trait TemplatedRows {
-    fn labels(&self) -> &Labels;
-
-    /// The time of each row in nanoseconds, sorted.
-    fn times(&self) -> &[i64];
-
-    /// Identifies the group of rows that number their templates and columns in the same way.
-    fn template_group(&self) -> u64;
-
-    /// The number of each row's template.
-    fn templates(&self) -> &[u32];
-
-    fn template(&self, number: u32) -> Result<LineTemplate, SourceError>;
-
-    /// The values of a column.
-    fn column(&mut self, column: u32) -> Result<TextColumn, SourceError>;
-
-    /// The values of a column as numbers, one per row, NaN where a row has none. Returns `None` unless each value is
-    /// the shortest text of its number without an exponent; then each number is the one nearest to its text.
-    fn column_numbers(&mut self, column: u32) -> Result<Option<Vec<f64>>, SourceError>;
-
-    /// Whether all values of a column that are not plain decimal numbers pass `test`.
-    fn check_column(&mut self, column: u32, test: &dyn Fn(&str) -> bool) -> Result<ColumnCheck, SourceError>;
-
-    /// Searches for lines that pass a filter, testing their stored parts.
-    fn search_lines(&mut self, sieve: &FragmentFilter<'_>) -> Result<FragmentMatches, SourceError>;
-
-    /// Returns the whole lines of some rows, given in ascending order.
-    fn read_lines(&mut self, rows: &[usize]) -> Result<LogPage, SourceError>;
-}
-
-/// The result of a test: for all rows of the group, or only for these rows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ColumnCheck {
-    Group(bool),
-    Rows(bool),
-}
-
 pub type PageIter<'a> = Box<dyn Iterator<Item = Result<LogPage, SourceError>> + Send + 'a>;
 
 pub type PageScans<'a> = Box<dyn Iterator<Item = Result<PageIter<'a>, SourceError>> + Send + 'a>;
 
 /// Which lines a query reads.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone)]
 pub struct LogSelection {
     pub matchers: Vec<Matcher>,
     /// Nanoseconds.
@@ -314,9 +272,7 @@ pub struct LogSelection {
     /// All lines that the query can use contain each of these texts. The engine filters again, so a source may ignore
     /// this.
     pub contains: Vec<String>,
-    /// All rows that the query can use have this id in their line, or as the value of a stream label or of structured
-    /// metadata. It consists of hexadecimal digits and dashes. A source may ignore this.
-    pub mentioned_id: Option<String>,
+    pub hints: ScanHints,
     /// Whether the query uses the text of lines. Otherwise a source may return empty lines.
     pub needs_lines: bool,
     pub direction: LogDirection,
@@ -340,6 +296,7 @@ pub enum LogDirection {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::Labels;
 
     #[test]
     fn hints_round_trip_and_unknown_ones_are_ignored() {

@@ -2,7 +2,6 @@
 
 mod encoding;
 mod stream_totals;
-mod templated_rows;
 
 pub use encoding::SUMMARY_VERSION;
 pub(crate) use stream_totals::{PatternRole, RequestsByOutcome, StreamTotals};
@@ -14,7 +13,6 @@ use hashbrown::HashMap;
 use line_reading::{LinePattern, LineSeverity};
 use model::{Labels, LogPage, TimeRange};
 use stream_totals::PatternWeight;
-use templated_rows::TemplatePlans;
 
 /// The limit for errors, warnings and other lines each, so that a flood of one cannot hide the others.
 const MAX_PATTERNS: usize = 5000;
@@ -99,52 +97,35 @@ impl LogSummary {
     }
 }
 
-/// What a line is counted as.
-#[derive(Clone, Copy)]
-struct LineClass {
-    pattern: u32,
-    duration: Option<u8>,
-}
-
 /// Builds summaries, one after the other.
 #[derive(Default)]
 pub struct SummaryBuilder {
-    counter: LineCounter,
-    /// Kept for the next summary, because most templates occur in every row group.
-    plans: TemplatePlans,
-}
-
-#[derive(Default)]
-struct LineCounter {
     resolution_seconds: u32,
     pattern_ids: HashMap<LinePattern, u32>,
     patterns_by_severity: [usize; LineSeverity::ALL.len()],
     streams: Vec<StreamSummary>,
     stream_ids: HashMap<Labels, usize>,
     series_ids: HashMap<(usize, u32), usize>,
-    /// The classes of templated rows, by a hash of all that decides them.
-    known_rows: HashMap<u64, LineClass>,
-    /// The stream of the current rows, and the level that its labels state.
+    /// The stream of the current rows.
     stream: usize,
-    level: Option<LineSeverity>,
-    pattern: LinePattern,
 }
 
 impl SummaryBuilder {
     /// Counts rows by multiples of `resolution_seconds`, which must be positive and the same until `finish`.
     pub fn add_rows(&mut self, rows: RowBatch<'_>, resolution_seconds: i64) -> Result<(), SourceError> {
-        self.counter.resolution_seconds = resolution_seconds as u32;
         match rows {
-            RowBatch::Lines(page) => self.counter.add_page(&page),
-            RowBatch::Templated(rows) => self.plans.count_rows(rows, &mut self.counter)?,
+            RowBatch::Lines(page) => self.add_page(&page, resolution_seconds),
+            RowBatch::Stored(rows) => {
+                let all: Vec<u32> = (0..rows.times().len() as u32).collect();
+                self.add_page(&rows.read_rows(&all)?, resolution_seconds);
+            }
             RowBatch::Counted(_) | RowBatch::Partial(_) => {} // only for metric queries
         }
         Ok(())
     }
 
     pub fn finish(&mut self) -> LogSummary {
-        self.plans.forget_template_numbers();
-        let LineCounter { resolution_seconds, pattern_ids, mut streams, .. } = std::mem::take(&mut self.counter);
+        let SummaryBuilder { resolution_seconds, pattern_ids, mut streams, .. } = std::mem::take(self);
         let mut patterns = vec![LinePattern::default(); pattern_ids.len()];
         pattern_ids.into_iter().for_each(|(pattern, id)| patterns[id as usize] = pattern);
         for stream in &mut streams {
@@ -156,28 +137,44 @@ impl SummaryBuilder {
         }
         LogSummary::new(resolution_seconds.max(1).into(), patterns, streams)
     }
-}
 
-impl LineCounter {
-    fn begin_stream(&mut self, labels: &Labels) {
-        self.level = LineSeverity::of_labels(labels);
+    /// Sets the stream of the next lines. `resolution_seconds` is as for [`SummaryBuilder::add_rows`].
+    pub fn begin_stream(&mut self, labels: &Labels, resolution_seconds: i64) {
+        self.resolution_seconds = resolution_seconds as u32;
         self.stream = *self.stream_ids.entry(labels.clone()).or_insert_with(|| {
             self.streams.push(StreamSummary { labels: labels.clone(), series: Vec::new(), releases: Vec::new() });
             self.streams.len() - 1
         });
     }
 
-    fn add_page(&mut self, page: &LogPage) {
-        self.begin_stream(&page.labels);
+    /// Counts a line whose pattern is known. `seconds` is the duration of a request.
+    ///
+    /// # Panics
+    /// No stream has begun.
+    pub fn add_line<'m>(
+        &mut self,
+        time_ns: i64,
+        pattern: &LinePattern,
+        seconds: Option<f64>,
+        metadata: impl Iterator<Item = (&'m str, &'m str)>,
+    ) {
+        let pattern = self.pattern_id(pattern);
+        self.count_line(pattern, seconds.map(duration_bucket), time_ns);
+
+        // In metadata, `version` and `image` are more often about the request than about the application.
+        let rank = |name: &str| RELEASE_LABELS[..3].iter().position(|label| *label == name);
+        if let Some((_, release)) = metadata.filter_map(|(name, value)| Some((rank(name)?, value))).min() {
+            self.add_release(release, time_ns);
+        }
+    }
+
+    fn add_page(&mut self, page: &LogPage, resolution_seconds: i64) {
+        self.begin_stream(&page.labels, resolution_seconds);
+        let level = LineSeverity::of_labels(&page.labels);
+        let mut pattern = LinePattern::default();
         for (row, time) in page.times.iter().enumerate() {
-            let class = self.classify(page.line(row), page.metadata(row));
-            self.count_line(class, *time);
-            // In metadata, `version` and `image` are more often about the request than about the application.
-            if let Some(name) =
-                page.metadata(row).and_then(|metadata| RELEASE_LABELS[..3].iter().find_map(|name| metadata.get(name)))
-            {
-                self.add_release(name, *time);
-            }
+            let seconds = pattern.read_line(page.line(row), page.metadata(row), level);
+            self.add_line(*time, &pattern, seconds, page.metadata(row).into_iter().flat_map(Labels::iter));
         }
     }
 
@@ -192,33 +189,22 @@ impl LineCounter {
         }
     }
 
-    fn classify(&mut self, line: &str, metadata: Option<&Labels>) -> LineClass {
-        let duration = self.pattern.read_line(line, metadata, self.level).map(duration_bucket);
-        LineClass { pattern: self.pattern_id(), duration }
-    }
-
-    /// Returns the id of the current pattern.
-    fn pattern_id(&mut self) -> u32 {
-        self.pattern_ids.get(&self.pattern).copied().unwrap_or_else(|| {
-            let count = &mut self.patterns_by_severity[self.pattern.severity as usize];
+    fn pattern_id(&mut self, pattern: &LinePattern) -> u32 {
+        self.pattern_ids.get(pattern).copied().unwrap_or_else(|| {
+            let count = &mut self.patterns_by_severity[pattern.severity as usize];
             let next_id = self.pattern_ids.len() as u32;
             *count += 1;
-            let pattern = if *count > MAX_PATTERNS { self.pattern.overflow() } else { self.pattern.clone() };
+            let pattern = if *count > MAX_PATTERNS { pattern.overflow() } else { pattern.clone() };
             *self.pattern_ids.entry(pattern).or_insert(next_id)
         })
     }
 
-    fn count_line(&mut self, class: LineClass, time_ns: i64) {
+    fn count_line(&mut self, pattern: u32, duration: Option<u8>, time_ns: i64) {
         let Ok(second) = u32::try_from(to_seconds(time_ns)) else { return };
         let time = second - second % self.resolution_seconds;
         let series = &mut self.streams[self.stream].series;
-        let id = *self.series_ids.entry((self.stream, class.pattern)).or_insert_with(|| {
-            series.push(CountSeries {
-                pattern: class.pattern,
-                times: TimeRange::EMPTY,
-                counts: Vec::new(),
-                durations: Vec::new(),
-            });
+        let id = *self.series_ids.entry((self.stream, pattern)).or_insert_with(|| {
+            series.push(CountSeries { pattern, times: TimeRange::EMPTY, counts: Vec::new(), durations: Vec::new() });
             series.len() - 1
         });
         series[id].times.include(time_ns);
@@ -226,7 +212,7 @@ impl LineCounter {
             Some((last, count)) if *last == time => *count += 1,
             _ => series[id].counts.push((time, 1)),
         }
-        let Some(bucket) = class.duration else { return };
+        let Some(bucket) = duration else { return };
         let durations = &mut series[id].durations;
         let mut same_time = durations.iter_mut().rev().take_while(|known| known.time == time);
         match same_time.find(|known| known.bucket == bucket && known.count < u16::MAX) {

@@ -1,7 +1,7 @@
 //! The labels of LogQL's stage `classify`.
 
 use crate::line_fields::{KnownField, LineFields};
-use crate::line_pattern::{LinePattern, PatternKind};
+use crate::line_pattern::{LinePattern, PatternKind, StatedFields};
 use crate::masking::WILDCARD;
 use crate::severity::LineSeverity;
 use model::Labels;
@@ -21,6 +21,18 @@ pub const CLASSIFIED_LABELS: [&str; 12] = [
     "request_referrer",
     "request_agent",
 ];
+
+/// The labels that are stored with each row, beside `detected_level`.
+pub const STORED_LABELS: [&str; 3] = ["line_level", "line_kind", "request_status"];
+
+/// Stored labels of other versions are ignored. Raise it when a row gets other [`STORED_LABELS`], or another level from
+/// [`wire::discover::LevelDetector`].
+pub const CLASS_VERSION: u8 = 1;
+
+/// Returns the values of [`STORED_LABELS`] for the lines of a pattern. That of an absent label is empty.
+pub fn stored_values(pattern: &LinePattern) -> [&str; 3] {
+    [pattern.severity.name(), kind_name(pattern.kind), pattern.request().map_or("", |[.., status]| status)]
+}
 
 /// Keeps a buffer from one line to the next.
 #[derive(Debug, Default)]
@@ -42,8 +54,8 @@ impl LineClassifier {
                 add(name, value);
             }
         };
-        let level = LineSeverity::of_labels(stream);
-        let seconds = self.pattern.read_line_with(line, metadata, level, |fields| add_request(fields, &mut add));
+        let stated = StatedFields::of_labels(metadata, LineSeverity::of_labels(stream));
+        let seconds = self.pattern.read_line_with(line, None, &stated, |fields| add_request(fields, &mut add));
         add("line_level", self.pattern.severity.name());
         add("line_kind", kind_name(self.pattern.kind));
         add("line_pattern", &self.pattern.title);

@@ -6,18 +6,25 @@
 //!   depends on the line alone, so counts of different row groups can be added.
 //! - `known_messages` has the words by which common servers report a start, or a bad request of a client.
 //! - `classifier` turns all this into labels.
+//! - `row_reader` gives the same results while rows are encoded. It takes the fields of JSON from the slots of a template
+//!   (`json_slots`), and also finds `detected_level` (`detected_level`).
 
 mod classifier;
+mod detected_level;
+mod json_slots;
 mod known_messages;
 mod line_fields;
 mod line_pattern;
 mod masking;
+mod row_reader;
 mod severity;
 mod stack_trace;
+mod text_search;
 
-pub use classifier::{CLASSIFIED_LABELS, LineClassifier};
+pub use classifier::{CLASS_VERSION, CLASSIFIED_LABELS, LineClassifier, STORED_LABELS, stored_values};
+pub use json_slots::JsonSlots;
 pub use known_messages::{is_failed_start, is_host_refusal, is_server_start};
-pub use line_fields::{KnownField, LineFields, find_method, parse_duration};
 pub use line_pattern::{LinePattern, PatternKind, fold_event};
-pub use masking::{WILDCARD, mask_into, route_into};
+pub use masking::WILDCARD;
+pub use row_reader::{RowReader, RowReading};
 pub use severity::LineSeverity;

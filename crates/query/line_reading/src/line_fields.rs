@@ -1,5 +1,7 @@
 //! Finds the well-known fields of a line in JSON, logfmt or an access log format, without copying.
 
+use crate::text_search::{first_word, split_at_byte};
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum KnownField {
     Level,
@@ -63,6 +65,24 @@ pub fn parse_duration(text: &str, unit: Option<f64>) -> Option<f64> {
     Some(number.parse::<f64>().ok()? * unit)
 }
 
+/// What the name of a known field says about its value.
+#[derive(Clone, Copy)]
+pub struct FieldRole {
+    field: KnownField,
+    rank: (i32, bool),
+    duration_unit: Option<f64>,
+}
+
+impl FieldRole {
+    /// `depth` is the number of JSON objects around the name.
+    #[inline]
+    pub fn of_name(name: &str, depth: i32) -> Option<FieldRole> {
+        let (field, is_general) = field_named(name)?;
+        let duration_unit = if field == Duration { duration_unit(name) } else { None };
+        Some(FieldRole { field, rank: (depth, is_general), duration_unit })
+    }
+}
+
 /// Parts of one line. Quoted values keep their escapes.
 #[derive(Default)]
 pub struct LineFields<'l> {
@@ -76,10 +96,14 @@ pub struct LineFields<'l> {
 }
 
 impl<'l> LineFields<'l> {
+    pub fn empty(text: &'l str) -> LineFields<'l> {
+        LineFields { text, ..LineFields::default() }
+    }
+
     pub fn parse(line: &'l str) -> LineFields<'l> {
         let text = strip_runtime_prefix(line);
         let is_json = text.strip_prefix('{').is_some_and(|rest| rest.trim_ascii_start().starts_with('"'));
-        let mut fields = LineFields { text, ..LineFields::default() };
+        let mut fields = LineFields::empty(text);
         if is_json {
             fields.read_json();
         } else {
@@ -103,18 +127,21 @@ impl<'l> LineFields<'l> {
         self.get(Status).filter(|status| is_status(status) && self.get(Method).or(self.get(Path)).is_some())
     }
 
-    /// Whether the title is made of the whole line, and not of some of its fields.
-    pub fn is_title(&self) -> bool {
-        self.request_status().is_none() && self.get(Message).is_none()
+    #[inline]
+    fn add(&mut self, name: &str, value: &'l str) {
+        if let Some(role) = FieldRole::of_name(name, self.depth) {
+            self.add_value(role, value);
+        }
     }
 
-    fn add(&mut self, name: &str, value: &'l str) {
-        let Some((field, is_general)) = field_named(name) else { return };
-        let rank = (self.depth, is_general);
-        if self.values[field as usize].is_none_or(|(_, known)| rank < known) {
-            self.values[field as usize] = Some((value, rank));
-            if field == Duration {
-                self.duration_unit = duration_unit(name);
+    /// Values must be added in the order of the line.
+    #[inline]
+    pub fn add_value(&mut self, role: FieldRole, value: &'l str) {
+        let best = &mut self.values[role.field as usize];
+        if best.is_none_or(|(_, known)| role.rank < known) {
+            *best = Some((value, role.rank));
+            if role.field == Duration {
+                self.duration_unit = role.duration_unit;
             }
         }
     }
@@ -123,8 +150,7 @@ impl<'l> LineFields<'l> {
     fn read_json(&mut self) {
         let mut rest = self.text;
         while let Some(quote) = rest.bytes().position(|byte| byte == b'"') {
-            self.depth +=
-                rest[..quote].bytes().map(|byte| i32::from(byte == b'{') - i32::from(byte == b'}')).sum::<i32>();
+            self.depth += depth_change(&rest[..quote]);
             let name;
             (name, rest) = split_quoted(&rest[quote + 1..]);
             let Some(after) = rest.trim_ascii_start().strip_prefix(':').map(str::trim_ascii_start) else { continue };
@@ -140,15 +166,14 @@ impl<'l> LineFields<'l> {
     fn read_pairs(&mut self, line: &'l str) {
         let mut rest = line;
         while let Some(equals) = memchr::memchr(b'=', rest.as_bytes()) {
-            let name = rest[..equals].rsplit(' ').next().unwrap_or_default();
+            let space = rest.as_bytes()[..equals].iter().rposition(|byte| *byte == b' ');
+            let name = &rest[space.map_or(0, |space| space + 1)..equals];
             let value = &rest[equals + 1..];
             let (value, after) = split_value(value, |byte| byte == b' ');
             self.add(name, value);
             rest = after;
         }
-        if self.get(Message).is_none()
-            || (self.get(Level).is_none() && !line.split(' ').next().is_some_and(|word| word.contains('=')))
-        {
+        if self.get(Message).is_none() || (self.get(Level).is_none() && !first_word(line).contains('=')) {
             (self.values[Message as usize], self.values[Error as usize]) = (None, None);
         }
     }
@@ -157,7 +182,7 @@ impl<'l> LineFields<'l> {
     /// OpenStack's `"GET /path HTTP/1.1" status: 200 len: 5 time: 0.2`.
     fn read_access_line(&mut self, line: &'l str) -> Option<()> {
         let (method, rest) = find_method(line)?;
-        let (path, rest) = rest.split_once(' ')?;
+        let (path, rest) = split_at_byte(rest, b' ')?;
         let from_status = if rest.starts_with("=> ") { rest.split_once("(HTTP/")?.1 } else { rest };
         let status = from_status
             .split([' ', ')', '\r'])
@@ -165,6 +190,10 @@ impl<'l> LineFields<'l> {
             .take(2)
             .find(|word| is_status(word))?;
         self.add_request(method, path, status);
+        if !may_have_duration(rest.as_bytes()) {
+            return Some(());
+        }
+
         let mut previous = "";
         for word in rest.split_ascii_whitespace() {
             match word {
@@ -195,8 +224,24 @@ impl<'l> LineFields<'l> {
     }
 }
 
+/// How many more objects a text without strings opens than it closes.
+pub fn depth_change(text: &str) -> i32 {
+    text.bytes().map(|byte| i32::from(byte == b'{') - i32::from(byte == b'}')).sum()
+}
+
+/// Whether a word ends like `time:`, `msecs` or a duration with its unit. 0xb5 is the last byte of `µ`.
+fn may_have_duration(text: &[u8]) -> bool {
+    memchr::memchr2_iter(b's', b':', text).any(|at| {
+        text.get(at + 1).is_none_or(u8::is_ascii_whitespace)
+            && matches!(
+                text[..=at],
+                [.., b'e', b':'] | [.., b'0'..=b'9' | b'.' | b'c' | b'm' | b'n' | b'u' | 0xb5, b's']
+            )
+    })
+}
+
 /// Returns the first method that a path follows, and the text from that path on.
-pub fn find_method(line: &str) -> Option<(&str, &str)> {
+fn find_method(line: &str) -> Option<(&str, &str)> {
     memchr::memchr_iter(b'/', line.as_bytes()).find_map(|slash| {
         let before = line[..slash].strip_suffix(' ')?;
         let method = METHODS.iter().find(|method| before.ends_with(*method))?;
@@ -211,7 +256,7 @@ fn is_status(text: &str) -> bool {
 /// Removes the `2026-03-01T10:00:00.123Z stdout F ` of Kubernetes' log files.
 pub fn strip_runtime_prefix(line: &str) -> &str {
     let content = || {
-        let (_, rest) = line.starts_with('2').then(|| line.split_once(' '))??;
+        let (_, rest) = line.starts_with('2').then(|| split_at_byte(line, b' '))??;
         let rest = rest.strip_prefix("stdout ").or(rest.strip_prefix("stderr "))?.strip_prefix(['F', 'P'])?;
         if rest.is_empty() { Some(rest) } else { rest.strip_prefix(' ') }
     };

@@ -1,12 +1,14 @@
 //! The pattern of a line: how severe it is, and what it says apart from its variable words.
 //!
-//! Patterns are stored. A change that gives a line another one must raise `insights::SUMMARY_VERSION`.
+//! Patterns are stored. A change that gives a line another one must raise `insights::SUMMARY_VERSION`. One that
+//! gives it another level, kind or status must also raise [`crate::CLASS_VERSION`].
 
 use crate::known_messages::is_client_fault;
 use crate::line_fields::{KnownField, LineFields, parse_duration, strip_runtime_prefix};
 use crate::masking::{WILDCARD, mask_into, route_into};
 use crate::severity::LineSeverity;
 use crate::stack_trace::{event_lines, find_exception, is_exception_name, is_frame};
+use crate::text_search::{first_word, has_byte, split_at_byte, split_at_space};
 use model::{Labels, LogPage};
 use std::borrow::Cow;
 
@@ -30,21 +32,60 @@ pub struct LinePattern {
     pub title: String,
 }
 
+/// What the stream and the structured metadata of a line say about it.
+#[derive(Default)]
+pub(crate) struct StatedFields<'m> {
+    level: Option<LineSeverity>,
+    exception_type: Option<&'m str>,
+    exception_message: &'m str,
+}
+
+impl<'m> StatedFields<'m> {
+    pub fn new(metadata: impl Iterator<Item = (&'m str, &'m str)>, stream_level: Option<LineSeverity>) -> Self {
+        let mut stated = StatedFields::default();
+        for (name, value) in metadata {
+            match name {
+                "exception_type" => stated.exception_type = Some(value),
+                "exception_message" => stated.exception_message = value,
+                _ => stated.level = stated.level.or_else(|| LineSeverity::of_label(name, value)),
+            }
+        }
+        StatedFields { level: stated.level.or(stream_level), ..stated }
+    }
+
+    pub fn of_labels(metadata: Option<&'m Labels>, stream_level: Option<LineSeverity>) -> Self {
+        StatedFields::new(metadata.into_iter().flat_map(Labels::iter), stream_level)
+    }
+}
+
 impl LinePattern {
     /// Becomes the pattern of a line whose stream has the level `level`. Returns the duration of a request in seconds.
     pub fn read_line(&mut self, line: &str, metadata: Option<&Labels>, level: Option<LineSeverity>) -> Option<f64> {
-        self.read_line_with(line, metadata, level, |_| {})
+        self.read_line_with(line, None, &StatedFields::of_labels(metadata, level), |_| {})
     }
 
-    /// Also passes the fields of a request to `on_request`.
+    /// Also passes the fields of a request to `on_request`. The line is parsed unless its `fields` are given.
     pub(crate) fn read_line_with(
         &mut self,
         line: &str,
-        metadata: Option<&Labels>,
-        level: Option<LineSeverity>,
+        fields: Option<&LineFields<'_>>,
+        stated: &StatedFields<'_>,
         on_request: impl FnOnce(&LineFields<'_>),
     ) -> Option<f64> {
-        let duration = self.read_stated(line, metadata, level, on_request);
+        self.title.clear();
+        let duration = if let Some(name) = stated.exception_type {
+            self.kind = PatternKind::AttachedException;
+            self.severity = stated.level.unwrap_or(LineSeverity::Error);
+            self.add_to_title(name);
+            self.add_to_title(stated.exception_message);
+            None
+        } else if let Some(fields) = fields {
+            self.read_fields(fields, stated.level, on_request)
+        } else {
+            let line = strip_colors(line);
+            self.read_fields(&LineFields::parse(&line), stated.level, on_request)
+        };
+
         if self.is_error() && self.kind != PatternKind::Request && is_client_fault(&self.title) {
             self.severity = LineSeverity::Warning;
         }
@@ -52,27 +93,16 @@ impl LinePattern {
     }
 
     /// Takes the line's level as it is stated.
-    fn read_stated(
+    fn read_fields(
         &mut self,
-        line: &str,
-        metadata: Option<&Labels>,
+        fields: &LineFields<'_>,
         level: Option<LineSeverity>,
         on_request: impl FnOnce(&LineFields<'_>),
     ) -> Option<f64> {
-        self.title.clear();
-        let level = metadata.and_then(LineSeverity::of_labels).or(level);
-        if let Some((metadata, name)) = metadata.and_then(|metadata| Some((metadata, metadata.get("exception_type")?)))
-        {
-            (self.kind, self.severity) = (PatternKind::AttachedException, level.unwrap_or(LineSeverity::Error));
-            self.add_to_title(name);
-            self.add_to_title(metadata.value("exception_message"));
-            return None;
-        }
-        let line = strip_colors(line);
-        let fields = LineFields::parse(&line);
         let level = level.or_else(|| fields.get(KnownField::Level).and_then(LineSeverity::parse));
-        let [message, error, trace] = [KnownField::Message, KnownField::Error, KnownField::StackTrace]
-            .map(|field| fields.get(field).map(unescape));
+        let message = fields.get(KnownField::Message).map(unescape);
+        let error = fields.get(KnownField::Error).map(unescape);
+        let trace = fields.get(KnownField::StackTrace).map(unescape);
         let text = message.as_deref().unwrap_or(fields.text);
         let error = error.as_deref().filter(|error| !matches!(*error, "null" | "nil" | "<nil>" | "None" | "false"));
         if let Some(exception) = [trace.as_deref(), error, Some(text)].into_iter().flatten().find_map(find_exception) {
@@ -81,8 +111,8 @@ impl LinePattern {
             (self.kind, self.severity) = (PatternKind::Exception, level.unwrap_or(LineSeverity::Error));
             self.add_to_title(exception);
         } else if let Some(status) = fields.request_status() {
-            on_request(&fields);
-            let duration = self.read_request(&fields, status, level);
+            on_request(fields);
+            let duration = self.read_request(fields, status, level);
             self.add_to_title(error.filter(|_| self.is_error()).unwrap_or_default());
             return duration;
         } else if let Some(inner) = message.as_deref().map(LineFields::parse)
@@ -119,21 +149,30 @@ impl LinePattern {
         self.kind = PatternKind::Message;
         self.add_to_title(text);
         // nginx appends the request, with a host and a referrer of the client's choice.
-        if let Some(context) = self.title.find(", client: ") {
+        let context =
+            memchr::memchr_iter(b',', self.title.as_bytes()).find(|at| self.title[*at..].starts_with(", client: "));
+        if let Some(context) = context {
             self.title.truncate(context);
         }
         self.add_to_title(error);
         let time = ["<_> - ", "<_> ", "[<_>] [<_>] ", "[<_>] "].iter().find(|time| self.title.starts_with(*time));
         self.title.drain(..time.map_or(0, |time| time.len()));
         let by_word = || LineSeverity::of_klog(text).or_else(|| LineSeverity::of_words(&self.title));
-        let names_exception = || self.title.split(' ').filter_map(|word| word.strip_suffix(':')).any(is_exception_name);
+        let names_exception = || {
+            has_byte(&self.title, b':')
+                && self.title.split(' ').filter_map(|word| word.strip_suffix(':')).any(is_exception_name)
+        };
         self.severity =
             level.or_else(by_word).or_else(|| names_exception().then_some(LineSeverity::Error)).unwrap_or_default();
     }
 
     fn add_to_title(&mut self, text: &str) {
-        let first_line = text.trim_ascii().lines().next().unwrap_or_default();
-        if !self.title.is_empty() && !first_line.is_empty() {
+        let text = text.trim_ascii();
+        if text.is_empty() {
+            return;
+        }
+        let first_line = split_at_byte(text, b'\n').map_or(text, |(line, _)| line.strip_suffix('\r').unwrap_or(line));
+        if !self.title.is_empty() {
             self.title.push_str(": ");
         }
         mask_into(first_line, &mut self.title);
@@ -162,8 +201,12 @@ impl LinePattern {
 
     /// Method, route and status.
     pub fn request(&self) -> Option<[&str; 3]> {
-        let mut words = (self.kind == PatternKind::Request).then(|| self.title.split(' '))?;
-        Some([words.next()?, words.next()?, words.next()?.trim_end_matches(':')])
+        if self.kind != PatternKind::Request {
+            return None;
+        }
+        let (method, rest) = split_at_space(&self.title)?;
+        let (route, rest) = split_at_space(rest)?;
+        Some([method, route, first_word(rest).trim_end_matches(':')])
     }
 }
 
@@ -186,7 +229,8 @@ pub fn fold_event(page: &LogPage, time_ns: i64, title: &str) -> Option<String> {
 }
 
 fn unescape(value: &str) -> Cow<'_, str> {
-    let decoded = value.contains('\\').then(|| serde_json::from_str::<String>(&format!("\"{value}\"")).ok()).flatten();
+    let decoded =
+        has_byte(value, b'\\').then(|| serde_json::from_str::<String>(&format!("\"{value}\"")).ok()).flatten();
     decoded.map_or(Cow::Borrowed(value), Cow::Owned)
 }
 

@@ -9,43 +9,78 @@ const MAX_ROUTE_BYTES: usize = 48;
 /// English has shorter words that consist of hexadecimal digits.
 const MIN_HEX_ID_BYTES: usize = 7;
 
+const DELIMITER: u8 = 1;
+/// A digit, `/` or `@`.
+const VARIABLE: u8 = 2;
+const NOT_HEX: u8 = 4;
+const QUESTION_MARK: u8 = 8;
+
 /// A table is faster than a `match`, whose branches cannot be predicted in ids and paths.
-const DELIMITERS: [bool; 256] = {
-    let mut table = [false; 256];
-    let mut byte = 0;
+const BYTE_FLAGS: [u8; 256] = {
+    let mut table = [NOT_HEX; 256];
+    let mut byte = 0u8;
     while byte < 128 {
-        table[byte as usize] = matches!(byte, 0..=b' ' | b'"' | b'\'' | b'(' | b')' | b'[' | b']' | b'{' | b'}' | b':'..=b'>' | b',' | b'|');
+        table[byte as usize] = match byte {
+            0..=b' ' | b'"' | b'\'' | b'(' | b')' | b'[' | b']' | b'{' | b'}' | b':'..=b'>' | b',' | b'|' => {
+                DELIMITER | NOT_HEX
+            }
+            b'0'..=b'9' => VARIABLE,
+            b'/' | b'@' => VARIABLE | NOT_HEX,
+            b'a'..=b'f' | b'A'..=b'F' => 0,
+            b'?' => QUESTION_MARK | NOT_HEX,
+            _ => NOT_HEX,
+        };
         byte += 1;
     }
     table
 };
 
 fn is_delimiter(byte: u8) -> bool {
-    DELIMITERS[usize::from(byte)]
+    BYTE_FLAGS[usize::from(byte)] & DELIMITER != 0
 }
 
 /// Appends `text` with its variable words masked. Neighbouring ones, such as the parts of a time, share a wildcard.
-pub fn mask_into(mut text: &str, out: &mut String) {
-    while !text.is_empty() {
-        let (gap, rest) = text.split_at(text.bytes().take_while(|byte| is_delimiter(*byte)).count());
-        let (word, rest) = split_word(rest);
-        let word = if is_variable(word) { mask_of(word) } else { word };
-        if out.len() + gap.len() + word.len() > MAX_MASKED_BYTES {
-            return out.extend([" ", WILDCARD]);
+pub fn mask_into(text: &str, out: &mut String) {
+    // The text between these offsets stays as it is, and is appended in one piece.
+    let mut copied = 0;
+    let mut at = 0usize;
+    while at < text.len() {
+        let start = at + text.as_bytes()[at..].iter().take_while(|byte| is_delimiter(**byte)).count();
+        let (word, flags) = leading_word(&text[start..]);
+        let mask = is_variable_with(word, flags).then(|| mask_of(word));
+        if out.len() + (start - copied) + mask.unwrap_or(word).len() > MAX_MASKED_BYTES {
+            return out.extend([&text[copied..at], " ", WILDCARD]);
         }
-        if !(word == WILDCARD && out.ends_with(WILDCARD) && gap.bytes().all(|byte| b" :,".contains(&byte))) {
-            out.extend([gap, word]);
+
+        at = start + word.len();
+        if let Some(mask) = mask {
+            let gap = &text[copied..start];
+            if !(mask == WILDCARD
+                && gap.bytes().all(|byte| matches!(byte, b' ' | b':' | b','))
+                && out.ends_with(WILDCARD))
+            {
+                out.push_str(gap);
+                out.push_str(mask);
+            }
+            copied = at;
         }
-        text = rest;
     }
+    out.push_str(&text[copied..]);
 }
 
-/// A path and its query string are one word.
-fn split_word(text: &str) -> (&str, &str) {
-    let word = &text[..text.bytes().take_while(|byte| !is_delimiter(*byte)).count()];
-    let has_query = text[word.len()..].starts_with(['=', '[']) && word.contains('?') && word.contains('/');
-    let query_end = || text.find([' ', '\t', '"', '\'']).unwrap_or(text.len());
-    text.split_at(if has_query { query_end() } else { word.len() })
+/// Returns the first word and the flags of its bytes. A path and its query string are one word, with the path's flags.
+#[inline]
+fn leading_word(text: &str) -> (&str, u8) {
+    let mut flags = 0u8;
+    let mut len = 0usize;
+    for byte in text.bytes().take_while(|byte| !is_delimiter(*byte)) {
+        flags |= BYTE_FLAGS[usize::from(byte)];
+        len += 1;
+    }
+    if flags & QUESTION_MARK != 0 && text[len..].starts_with(['=', '[']) && text[..len].contains('/') {
+        len = text.find([' ', '\t', '"', '\'']).unwrap_or(text.len());
+    }
+    (&text[..len], flags)
 }
 
 /// Celery writes the level and the name of the process as one word.
@@ -58,10 +93,16 @@ fn mask_of(word: &str) -> &'static str {
 }
 
 fn is_variable(word: &str) -> bool {
-    if word.bytes().any(|byte| matches!(byte, b'/'..=b'9' | b'@')) {
+    is_variable_with(word, word.bytes().fold(0, |flags, byte| flags | BYTE_FLAGS[usize::from(byte)]))
+}
+
+#[inline]
+fn is_variable_with(word: &str, flags: u8) -> bool {
+    if flags & VARIABLE != 0 {
         return !(is_exception_name(word) || (is_variable_name(word) && word.contains('_')));
     }
-    is_date_word(word) || (word.len() >= MIN_HEX_ID_BYTES && word.bytes().all(|byte| byte.is_ascii_hexdigit()))
+    (word.as_bytes().first().is_some_and(u8::is_ascii_uppercase) && is_date_word(word))
+        || (flags & NOT_HEX == 0 && word.len() >= MIN_HEX_ID_BYTES)
 }
 
 fn is_date_word(word: &str) -> bool {

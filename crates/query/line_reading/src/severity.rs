@@ -1,8 +1,8 @@
 //! How severe a line is, by its level.
 
+use crate::detected_level::level_in_words;
 use model::Labels;
 use serde::{Deserialize, Serialize};
-use wire::discover::LevelDetector;
 
 /// The most severe comes first.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -26,23 +26,29 @@ impl LineSeverity {
 
     /// The numbers are those of pino and Bunyan.
     pub(crate) fn parse(level: &str) -> Option<LineSeverity> {
-        let has_prefix =
-            |prefix: &&str| level.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix));
-        let prefixes: [(LineSeverity, &[&str]); 4] = [
-            (LineSeverity::Info, &["inf", "notice", "30"]),
-            (LineSeverity::Debug, &["debug", "dbg", "trace", "10", "20"]),
-            (LineSeverity::Warning, &["warn", "wrn", "40"]),
-            (LineSeverity::Error, &["err", "fatal", "crit", "panic", "emerg", "alert", "severe", "50", "60"]),
-        ];
-        prefixes.into_iter().find(|(_, prefixes)| prefixes.iter().any(has_prefix)).map(|(severity, _)| severity)
+        let has = |prefix: &str| level.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix));
+        let (severity, is_match) = match level.as_bytes().first()?.to_ascii_lowercase() {
+            b'i' | b'n' | b'3' => (LineSeverity::Info, has("inf") || has("notice") || has("30")),
+            b'd' | b't' | b'1' | b'2' => {
+                (LineSeverity::Debug, ["debug", "dbg", "trace", "10", "20"].into_iter().any(has))
+            }
+            b'w' | b'4' => (LineSeverity::Warning, has("warn") || has("wrn") || has("40")),
+            _ => (
+                LineSeverity::Error,
+                ["err", "fatal", "crit", "panic", "emerg", "alert", "severe", "50", "60"].into_iter().any(has),
+            ),
+        };
+        is_match.then_some(severity)
     }
 
     /// The level that stream labels or structured metadata state. `detected_level` is only a guess.
     pub fn of_labels(labels: &Labels) -> Option<LineSeverity> {
-        labels
-            .iter()
-            .filter(|(name, _)| matches!(*name, "level" | "severity" | "severity_text"))
-            .find_map(|(_, level)| LineSeverity::parse(level))
+        labels.iter().find_map(|(name, value)| LineSeverity::of_label(name, value))
+    }
+
+    #[inline]
+    pub(crate) fn of_label(name: &str, value: &str) -> Option<LineSeverity> {
+        if matches!(name, "level" | "severity" | "severity_text") { LineSeverity::parse(value) } else { None }
     }
 
     /// The level in the `E0301 ` with which Kubernetes' programs begin a line.
@@ -60,15 +66,15 @@ impl LineSeverity {
 
     /// The first level in a text: as Loki finds it, or as nginx, PostgreSQL, Java and Celery write it.
     pub(crate) fn of_words(text: &str) -> Option<LineSeverity> {
-        let stated = text.split(' ').find_map(|word| match word.strip_suffix("/<_>]").unwrap_or(word) {
-            "ERROR" | "ERROR:" | "CRITICAL" | "[emerg]" | "[alert]" | "[crit]" | "PANIC:" | "SEVERE" | "SEVERE:" => {
-                Some(LineSeverity::Error)
-            }
-            "WARN" | "WARNING" | "WARNING:" => Some(LineSeverity::Warning),
-            "INFO" | "INFO:" | "[notice]" | "LOG:" | "STATEMENT:" => Some(LineSeverity::Info),
-            "DEBUG" => Some(LineSeverity::Debug),
+        let mut words = text.as_bytes().split(|byte| *byte == b' ');
+        let stated = words.find_map(|word| match word.strip_suffix(b"/<_>]").unwrap_or(word) {
+            b"ERROR" | b"ERROR:" | b"CRITICAL" | b"[emerg]" | b"[alert]" | b"[crit]" | b"PANIC:" | b"SEVERE"
+            | b"SEVERE:" => Some(LineSeverity::Error),
+            b"WARN" | b"WARNING" | b"WARNING:" => Some(LineSeverity::Warning),
+            b"INFO" | b"INFO:" | b"[notice]" | b"LOG:" | b"STATEMENT:" => Some(LineSeverity::Info),
+            b"DEBUG" => Some(LineSeverity::Debug),
             _ => None,
         });
-        stated.or_else(|| LevelDetector::new(&[]).detect(text).and_then(LineSeverity::parse))
+        stated.or_else(|| LineSeverity::parse(level_in_words(text)))
     }
 }

@@ -1,5 +1,7 @@
 //! Recognizes the lines of stack traces. Agents often send each as an entry of its own, so no test needs the line before.
 
+use crate::text_search::has_byte;
+
 /// Lines without indentation that only introduce or end frames.
 const FRAME_STARTS: [&str; 11] = [
     "Traceback (most recent call last)",
@@ -28,9 +30,12 @@ pub fn is_frame(line: &str) -> bool {
         || is_go_call()
 }
 
+fn is_name_byte(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'$')
+}
+
 /// Matches `KeyError`, `java.io.IOException` and `django.core.exceptions.ImproperlyConfigured`.
 pub fn is_exception_name(word: &str) -> bool {
-    let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'$');
     if !word.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_') || !word.bytes().all(is_name_byte) {
         return false;
     }
@@ -42,7 +47,8 @@ pub fn is_exception_name(word: &str) -> bool {
 
 /// Whether a line states an exception or a panic.
 pub fn is_exception(line: &str) -> bool {
-    is_exception_name(line.split([':', '[']).next().unwrap_or(line).trim_ascii_end())
+    let (name, rest) = line.split_at(line.bytes().take_while(|byte| is_name_byte(*byte)).count());
+    (matches!(rest.trim_ascii_start().as_bytes(), [] | [b':' | b'[', ..]) && is_exception_name(name))
         || ["panic: ", "Exception in thread "].iter().any(|start| line.starts_with(start))
         || line.contains("http: panic serving ")
         || (line.starts_with("thread '") && line.contains(" panicked at "))
@@ -50,10 +56,11 @@ pub fn is_exception(line: &str) -> bool {
 
 /// Returns the line that names the exception of a text: in Python the one after the last frame, otherwise the first.
 pub fn find_exception(text: &str) -> Option<&str> {
-    if !text.contains('\n') {
+    if !has_byte(text, b'\n') {
         return is_exception(text).then_some(text);
     }
-    let python = text.rfind(FRAME_STARTS[0]).and_then(|start| text[start..].lines().find(|line| !is_frame(line)));
+    let header = memchr::memmem::find_iter(text.as_bytes(), FRAME_STARTS[0]).last();
+    let python = header.and_then(|start| text[start..].lines().find(|line| !is_frame(line)));
     python.or_else(|| text.lines().find(|line| is_exception(line)))
 }
 

@@ -74,25 +74,32 @@ impl CapturePattern {
     /// Calls `found` with the name and value of each named capture. If the line ends early, the capture at its end
     /// gets the rest of the line.
     pub(crate) fn captures<'l>(&self, line: &'l str, mut found: impl FnMut(&str, &'l str)) {
-        let mut rest = line;
-        let mut parts = self.parts.as_slice();
-        if let [PatternPart::Literal(literal), after @ ..] = parts {
-            let Some(tail) = rest.strip_prefix(literal.as_str()) else { return };
-            (rest, parts) = (tail, after);
+        let Some(mut rest) = line.strip_prefix(self.prefix()) else { return };
+        for (name, delimiter) in self.delimited_captures() {
+            let split = delimiter.and_then(|literal| split_at_literal(rest, literal));
+            name.into_iter().for_each(|name| found(name, split.map_or(rest, |(value, _)| value)));
+            let Some((_, tail)) = split else { return };
+            rest = tail;
         }
-        while let [PatternPart::Capture(name), after @ ..] = parts {
-            let (value, tail, after) = match after {
-                [PatternPart::Literal(literal), after @ ..] => match rest.find(literal.as_str()) {
-                    Some(at) => (&rest[..at], &rest[at + literal.len()..], after),
-                    None => (rest, "", &[][..]),
-                },
-                _ => (rest, "", &[][..]),
-            };
-            if let Some(name) = name {
-                found(name, value);
+    }
+
+    pub(crate) fn literals(&self) -> impl Iterator<Item = &str> {
+        self.parts.iter().filter_map(PatternPart::literal)
+    }
+
+    /// The literal before the first capture.
+    pub(crate) fn prefix(&self) -> &str {
+        self.parts.first().and_then(PatternPart::literal).unwrap_or_default()
+    }
+
+    /// The name of each capture, and the literal after it.
+    pub(crate) fn delimited_captures(&self) -> impl Iterator<Item = (Option<&str>, Option<&str>)> {
+        self.parts.iter().enumerate().filter_map(|(at, part)| match part {
+            PatternPart::Capture(name) => {
+                Some((name.as_deref(), self.parts.get(at + 1).and_then(PatternPart::literal)))
             }
-            (rest, parts) = (tail, after);
-        }
+            PatternPart::Literal(_) => None,
+        })
     }
 
     /// Returns whether the pattern matches the line up to its end, with at least one character for each capture. A
@@ -113,6 +120,22 @@ impl CapturePattern {
         }
         rest.is_empty()
     }
+}
+
+impl PatternPart {
+    fn literal(&self) -> Option<&str> {
+        if let PatternPart::Literal(text) = self { Some(text) } else { None }
+    }
+}
+
+/// Preparing a search would take longer than finding a short literal, which is mostly a few bytes away.
+fn split_at_literal<'l>(text: &'l str, literal: &str) -> Option<(&'l str, &'l str)> {
+    const MAX_SHORT_BYTES: usize = 16;
+    if literal.len() > MAX_SHORT_BYTES {
+        return text.split_once(literal);
+    }
+    let mut starts = memchr::memchr_iter(*literal.as_bytes().first()?, text.as_bytes());
+    starts.find_map(|start| Some((&text[..start], text[start..].strip_prefix(literal)?)))
 }
 
 /// Returns the name of a capture at the start of `text`.

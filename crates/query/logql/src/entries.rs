@@ -9,7 +9,7 @@ use top_lines::{LineCandidate, TopLines};
 use crate::ast::LogqlExpr;
 use crate::error::LogqlError;
 use crate::options::LogqlOptions;
-use crate::pipeline::LogPipeline;
+use crate::plan::{LogPlan, PlanOutput};
 use eval::budget::EvalBudget;
 use eval::source::{LogDirection, LogSelection, LogSource};
 use model::{Labels, TimeRange};
@@ -93,13 +93,14 @@ pub fn select_entries(
     if limit == 0 || end_ns <= start_ns {
         return Ok(Vec::new());
     }
-    let pipeline = LogPipeline::new(&log.stages)?.with_now(options.now);
+    let plan = LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, options.now)?;
+    let pipeline = plan.pipeline.clone();
     let range = TimeRange::new(start_ns, end_ns - 1);
     let mut selection = LogSelection {
         matchers: log.matchers.clone(),
         range,
-        contains: pipeline.contains(),
-        mentioned_id: pipeline.mentioned_id(),
+        contains: plan.contains(),
+        hints: plan.scan_hints(options),
         needs_lines: true,
         direction,
         // Filters may drop lines, so the source must not stop at `limit`.
@@ -128,7 +129,7 @@ pub fn select_entries(
 /// Fails if a stage cannot be compiled, or for a metric query.
 pub fn required_texts(expr: &LogqlExpr) -> Result<Vec<String>, LogqlError> {
     match expr {
-        LogqlExpr::Log(log) => Ok(LogPipeline::new(&log.stages)?.contains()),
+        LogqlExpr::Log(log) => Ok(LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, 0)?.contains()),
         _ => Err(LogqlError::WrongQueryType("expected a log query, got a metric query")),
     }
 }

@@ -1,6 +1,7 @@
 //! Errors of LogQL queries.
 
 use eval::{EvalError, source::SourceError};
+use log_columns::ReadFailed;
 use model::Reason;
 use std::fmt;
 
@@ -49,7 +50,7 @@ pub enum LogqlError {
     Pipeline { kind: String, series: String },
     #[error("wrong type of query: {0}")]
     WrongQueryType(&'static str),
-    #[error("the query has more than {limit} series; select fewer streams, or aggregate by fewer labels")]
+    #[error("the query has more than {limit} series; select fewer streams, aggregate by fewer labels, or use topk")]
     TooManySeries { limit: usize },
     /// An error of the shared operators: memory, steps, ambiguous matches, or the source.
     #[error(transparent)]
@@ -59,6 +60,12 @@ pub enum LogqlError {
 impl From<SourceError> for LogqlError {
     fn from(error: SourceError) -> LogqlError {
         LogqlError::Eval(EvalError::Source(error))
+    }
+}
+
+impl From<ReadFailed> for LogqlError {
+    fn from(failed: ReadFailed) -> LogqlError {
+        SourceError::from(failed).into()
     }
 }
 

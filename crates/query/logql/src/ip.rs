@@ -1,5 +1,6 @@
 //! IP addresses, ranges and networks, and searching for them in text.
 
+use log_columns::ByteSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// The addresses that `ip("…")` matches.
@@ -46,12 +47,27 @@ impl IpPattern {
         address.is_ipv4() == self.first.is_ipv4() && self.first <= address && address <= self.last
     }
 
+    /// The bytes that an address is written with.
+    pub(crate) fn alphabet(&self) -> ByteSet {
+        const V4: ByteSet = ByteSet::DIGITS.union(ByteSet::of(b"."));
+        if self.first.is_ipv4() { V4 } else { const { V4.union(ByteSet::of(b":abcdefABCDEF")) } }
+    }
+
+    /// Returns a text that all matching addresses have.
+    pub(crate) fn required_text(&self) -> String {
+        if self.first.is_ipv6() {
+            return ":".to_owned();
+        }
+        let [first, last] = [self.first, self.last].map(|address| address.to_string());
+        let shared = first.split_inclusive('.').zip(last.split_inclusive('.')).take_while(|(a, b)| a == b);
+        Some(shared.map(|(number, _)| number).collect::<String>()).filter(|text| !text.is_empty()).unwrap_or(".".into())
+    }
+
     /// Returns whether the text contains an address that matches.
     pub(crate) fn matches_text(&self, text: &str) -> bool {
-        let part: fn(u8) -> bool = match self.first {
-            IpAddr::V4(_) => |b| b.is_ascii_digit() || b == b'.',
-            IpAddr::V6(_) => |b| b.is_ascii_hexdigit() || matches!(b, b'.' | b':'),
-        };
+        let alphabet = self.alphabet();
+        let part = |byte| alphabet.contains(byte);
+        let shortest = if self.first.is_ipv4() { "0.0.0.0".len() } else { "::".len() };
         let bytes = text.as_bytes();
         let mut at = 0;
         while at < bytes.len() {
@@ -61,7 +77,7 @@ impl IpPattern {
             }
             let end = at + bytes[at..].iter().take_while(|b| part(**b)).count();
             // The run consists of ASCII characters, so these are valid boundaries.
-            if end - at >= 2 && self.matches_run(&text[at..end]) {
+            if end - at >= shortest && self.matches_run(&text[at..end]) {
                 return true;
             }
             at = end;

@@ -7,7 +7,7 @@ use crate::row::{PipelineRow, is_error};
 use model::Matcher;
 
 /// The `__error__` of lines whose label value is not of the type that a filter compares.
-const LABEL_FILTER_ERROR: &str = "LabelFilterErr";
+pub(crate) const LABEL_FILTER_ERROR: &str = "LabelFilterErr";
 
 /// A compiled label filter.
 #[derive(Debug)]

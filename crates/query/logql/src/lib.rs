@@ -4,10 +4,10 @@
 //!
 //! - [`parse`] parses a query into the tree of [`ast`]. `display` and `pretty` format it as text again.
 //!   [`completion`] asks the parser what can follow the start of a query.
-//! - `pipeline` compiles the stages and runs them over the rows of pages. Where log lines are stored as templates and
-//!   variables, `template_fields` finds the columns that a parser would extract, so that lines need not be rebuilt.
-//!   `classify` and `term_search` are the two stages that Loki does not have. `id_search` recognises label filters that
-//!   look for an id.
+//! - `plan` decides which stages run, in which order, and what the index looks up. [`explain`] shows that.
+//! - `pipeline` runs the stages row by row, and so defines what they mean. `classify` and `term_search` are the two
+//!   that Loki does not have.
+//! - `columns` runs the same stages on stored rows, mostly without building their lines.
 //! - [`entries`] evaluates log queries, and [`metric`] metric queries, with the shared operators of the crate `eval`.
 //! - [`detected_fields`] and [`patterns`] analyze lines for Loki's APIs of the same names.
 
@@ -24,19 +24,20 @@ pub mod patterns;
 
 mod capture_pattern;
 mod classify;
+mod columns;
 mod display;
-mod id_search;
 mod ip;
 mod label_filter;
 mod lexer;
 mod line_filter;
 mod line_parsers;
 mod pipeline;
+mod plan;
 mod pretty;
 mod quantity;
 mod regex_analysis;
 mod row;
-mod template_fields;
+mod search_profile;
 mod term_search;
 mod text_template;
 
@@ -49,4 +50,5 @@ pub use metric::{evaluate_instant, evaluate_range, evaluate_task};
 pub use options::{LogqlOptions, PARALLEL_SEARCH_AFTER};
 pub use parse::{parse, parse_with_budget};
 pub use patterns::mine_patterns;
+pub use plan::{PlanDescription, explain};
 pub use text_template::{TemplateScope, TextTemplate};

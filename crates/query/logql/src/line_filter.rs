@@ -3,18 +3,20 @@
 use crate::ast::{LineFilterExpr, LineMatch, LineOp};
 use crate::capture_pattern::CapturePattern;
 use crate::ip::IpPattern;
-use crate::regex_analysis;
+use crate::regex_analysis::{self, RequiredLiterals};
+use crate::search_profile::SearchProfile;
+use log_columns::ByteSet;
 use memchr::memmem::Finder;
-use model::{FragmentFilter, GoRegex, LogPage, RegexBudget};
+use model::{GoRegex, LogPage, RegexBudget};
+use std::sync::OnceLock;
 
 /// A compiled line filter.
 #[derive(Debug)]
 pub struct CompiledLineFilter {
     negative: bool,
     alternatives: Vec<LineMatcher>,
-    /// Set if the filter can be applied to parts of a line: a string that every match contains, and the bytes that a
-    /// match can consist of.
-    fragment_match: Option<(String, Box<[bool; 256]>)>,
+    source: LineFilterExpr,
+    profile: OnceLock<SearchProfile>,
 }
 
 #[derive(Debug)]
@@ -53,23 +55,30 @@ impl CompiledLineFilter {
             })
         };
         let alternatives = filter.alternatives.iter().map(test).collect::<Result<Vec<LineMatcher>, String>>()?;
-        let parts = match (filter.op, filter.alternatives.as_slice()) {
-            (LineOp::Contains, [LineMatch::Text(text)]) => {
-                let mut bytes = [false; 256];
-                text.bytes().for_each(|byte| bytes[usize::from(byte)] = true);
-                Some(bytes)
-            }
-            (LineOp::Matches, [LineMatch::Text(text)]) => regex_analysis::matched_bytes(text),
-            _ => None,
-        };
-        let fragment_match = required_text(filter).zip(parts.map(Box::new));
-        Ok(CompiledLineFilter { negative: filter.op.is_negative(), alternatives, fragment_match })
+        Ok(CompiledLineFilter {
+            negative: filter.op.is_negative(),
+            alternatives,
+            source: filter.clone(),
+            profile: OnceLock::new(),
+        })
     }
 
-    /// Calls `use_it` with a search for matches in parts of lines. Returns `None` if only whole lines can be tested.
-    pub fn with_sieve<T>(&self, use_it: impl FnOnce(&FragmentFilter<'_>) -> T) -> Option<T> {
-        let (required_text, match_bytes) = self.fragment_match.as_ref()?;
-        Some(use_it(&FragmentFilter { required_text, match_bytes, matches: &|part| self.keeps(part) }))
+    pub(crate) fn is_negative(&self) -> bool {
+        self.negative
+    }
+
+    pub(crate) fn profile(&self) -> &SearchProfile {
+        self.profile.get_or_init(|| {
+            let mut alphabets = self.alternatives.iter().zip(&self.source.alternatives).map(|both| match both {
+                (LineMatcher::Contains(finder), _) => Some(ByteSet::of(finder.needle())),
+                (LineMatcher::Matches(_), LineMatch::Text(pattern)) => regex_analysis::matched_bytes(pattern),
+                (LineMatcher::Ip(ip), _) => Some(ip.alphabet()),
+                (LineMatcher::Everything, _) => Some(ByteSet::default()),
+                _ => None,
+            });
+            let alphabet = alphabets.try_fold(ByteSet::default(), |all, own| Some(all.union(own?)));
+            SearchProfile::new(alphabet, &required_literals(&self.source))
+        })
     }
 
     /// Returns the string that lines must contain, if that is the whole filter.
@@ -82,22 +91,29 @@ impl CompiledLineFilter {
 
     /// Returns whether a line passes.
     pub fn keeps(&self, line: &str) -> bool {
-        let found = self.alternatives.iter().any(|test| match test {
+        self.has_match(line) != self.negative
+    }
+
+    /// Returns whether one of the alternatives matches.
+    pub(crate) fn has_match(&self, line: &str) -> bool {
+        self.alternatives.iter().any(|test| match test {
             LineMatcher::Contains(finder) => finder.find(line.as_bytes()).is_some(),
             LineMatcher::Matches(regex) => regex.is_match(line),
             LineMatcher::Pattern(pattern) => pattern.matches_line(line),
             LineMatcher::Ip(ip) => ip.matches_text(line),
             LineMatcher::Everything => true,
-        });
-        found != self.negative
+        })
     }
 }
 
 /// Returns the rows that contain the longest string that the filters require. The string is searched in the text of
 /// the whole page, which is faster than line by line. `None` if the filters require no string, so that every row may
 /// pass.
-pub(crate) fn candidate_rows(filters: &[CompiledLineFilter], page: &LogPage) -> Option<Vec<usize>> {
-    let finder = filters.iter().filter_map(CompiledLineFilter::needle).max_by_key(|finder| finder.needle().len())?;
+pub(crate) fn candidate_rows<'f>(
+    filters: impl Iterator<Item = &'f CompiledLineFilter>,
+    page: &LogPage,
+) -> Option<Vec<usize>> {
+    let finder = filters.filter_map(CompiledLineFilter::needle).max_by_key(|finder| finder.needle().len())?;
     rows_containing(finder, page.text.as_bytes(), &page.ends)
 }
 
@@ -126,6 +142,22 @@ pub(crate) fn rows_containing(finder: &Finder<'_>, text: &[u8], ends: &[u32]) ->
 fn plain_literal(pattern: &str) -> Option<&str> {
     let special = |c: char| "\\.+*?()|[]{}^$#&-~".contains(c) || c.is_whitespace() && c != ' ';
     (!pattern.contains(special)).then_some(pattern)
+}
+
+/// Returns the literals of the lines in which one of the alternatives matches.
+pub(crate) fn required_literals(filter: &LineFilterExpr) -> RequiredLiterals {
+    let exact = |text: &str| RequiredLiterals::of_text(text, false);
+    let of_alternative = |alternative: &LineMatch| match (alternative, filter.op) {
+        (LineMatch::Ip(text), _) => {
+            IpPattern::parse(text).map_or(RequiredLiterals::NONE, |ip| exact(&ip.required_text()))
+        }
+        (LineMatch::Text(text), LineOp::Contains | LineOp::NotContains) => exact(text),
+        (LineMatch::Text(text), LineOp::Matches | LineOp::NotMatches) => RequiredLiterals::of_regex(text),
+        (LineMatch::Text(text), LineOp::Pattern | LineOp::NotPattern) => RequiredLiterals::All(
+            CapturePattern::for_filter(text).iter().flat_map(CapturePattern::literals).map(exact).collect(),
+        ),
+    };
+    RequiredLiterals::Any(filter.alternatives.iter().map(of_alternative).collect())
 }
 
 /// Returns a string that every matching line contains, if one is known: the string of a filter without alternatives,
@@ -161,9 +193,9 @@ mod tests {
             };
             texts.iter().map(|text| CompiledLineFilter::new(&filter(text)).expect("a good filter")).collect()
         };
-        assert_eq!(candidate_rows(&tests(&["a", "ab"]), &page), Some(vec![0, 1, 5]));
-        assert_eq!(candidate_rows(&tests(&["zz"]), &page), Some(vec![]));
-        assert_eq!(candidate_rows(&[], &page), None);
+        assert_eq!(candidate_rows(tests(&["a", "ab"]).iter(), &page), Some(vec![0, 1, 5]));
+        assert_eq!(candidate_rows(tests(&["zz"]).iter(), &page), Some(vec![]));
+        assert_eq!(candidate_rows([].iter(), &page), None);
     }
 
     #[test]

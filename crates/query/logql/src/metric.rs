@@ -7,11 +7,17 @@ mod pushdown;
 mod range_aggregation;
 mod sample_collector;
 mod sample_list;
-mod templated_rows;
+mod series_keys;
+mod series_set;
+mod series_states;
+mod series_stream;
+mod stored_rows;
 mod value_blocks;
 mod vector_aggregation;
 
 pub use pushdown::evaluate_task;
+pub(crate) use range_aggregation::RangeSampler;
+pub(crate) use vector_aggregation::as_pushed_sum;
 
 use crate::ast::{LogqlExpr, MetricExpr};
 use crate::error::LogqlError;
@@ -22,6 +28,8 @@ use eval::column::{SeriesColumn, StepGrid};
 use eval::source::LogSource;
 use eval::value::{InstantSample, QueryValue, SampleValue, SeriesPoints};
 use model::Labels;
+use series_keys::SeriesKey;
+use series_set::SeriesLimit;
 
 /// Evaluates a metric query at one time. Returns a scalar for a number, else a vector. Range windows include `at_ns`.
 pub fn evaluate_instant(
@@ -136,5 +144,18 @@ impl MetricEvaluation<'_> {
             MetricExpr::Binary(binary) => self.eval_binary(binary),
             MetricExpr::LabelReplace(replace) => self.eval_label_replace(replace),
         }
+    }
+
+    /// Returns the limit for series that become columns.
+    fn column_limit(&self) -> SeriesLimit {
+        SeriesLimit::Count(self.options.max_series)
+    }
+
+    /// Returns a column without values, and charges its memory.
+    fn new_column(&self, key: SeriesKey<'_>) -> Result<SeriesColumn, LogqlError> {
+        self.budget.check_cancelled()?;
+        let column = SeriesColumn::new(key.to_labels(), self.grid.steps);
+        self.budget.charge(column.size())?;
+        Ok(column)
     }
 }

@@ -1,6 +1,7 @@
 //! Limits and cancellation of a query.
 
 use eval::threads::SpareThreads;
+use log_columns::ScanStats;
 use model::QueryMemory;
 use std::fmt;
 use std::sync::Arc;
@@ -19,7 +20,8 @@ pub struct LogqlOptions {
     pub max_memory: usize,
     /// The pool that this memory is taken from, if queries share one.
     pub shared_memory: Option<Arc<QueryMemory>>,
-    /// Maximum number of series in one aggregation.
+    /// Maximum number of series in the result of an aggregation. Series that an outer aggregation consumes one by one
+    /// are limited only by memory.
     pub max_series: usize,
     /// Maximum number of steps in a range query. A range that is aligned to multiples of its step may have two more.
     pub max_steps: u64,
@@ -34,6 +36,8 @@ pub struct LogqlOptions {
     pub caches_partials: bool,
     /// The value of `now` in templates, in Unix nanoseconds.
     pub now: i64,
+    /// Counts what the scans of this process read and skip.
+    pub scan_stats: Arc<ScanStats>,
 }
 
 impl Default for LogqlOptions {
@@ -48,6 +52,7 @@ impl Default for LogqlOptions {
             parallel_after: PARALLEL_SEARCH_AFTER,
             caches_partials: false,
             now: 0,
+            scan_stats: Arc::default(),
         }
     }
 }

@@ -9,9 +9,11 @@ use crate::error::LogqlError;
 use crate::options::LogqlOptions;
 use crate::pattern_miner::{MinedPattern, PatternMiner};
 use crate::pipeline::LogPipeline;
+use crate::plan::{LogPlan, PlanOutput};
 use crate::row::PipelineRow;
 use eval::budget::EvalBudget;
-use eval::source::{LogDirection, LogSelection, LogSource, RowBatch, TemplatedRows, chain_producers};
+use eval::source::{LogDirection, LogSelection, LogSource, RowBatch, chain_producers, produce_pages};
+use log_columns::StoredRows;
 use model::{Labels, LogPage, TimeRange};
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -44,15 +46,16 @@ pub fn mine_patterns(
     if end_ns <= start_ns {
         return Ok(Vec::new());
     }
-    let pipeline = LogPipeline::new(&log.stages)?.with_now(options.now);
+    let plan = LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, options.now)?;
+    let pipeline = plan.pipeline.clone();
     let budget = EvalBudget::new(options.max_memory, &*options.is_cancelled)
         .with_shared_memory(options.shared_memory.as_deref());
     let range = TimeRange::new(start_ns, end_ns - 1);
     let selection = LogSelection {
         matchers: log.matchers.clone(),
         range,
-        contains: pipeline.contains(),
-        mentioned_id: pipeline.mentioned_id(),
+        contains: plan.contains(),
+        hints: plan.scan_hints(options),
         needs_lines: true,
         direction: LogDirection::Backward,
         limit: None,
@@ -68,13 +71,17 @@ pub fn mine_patterns(
         current_group: GroupTemplates::new(None, Labels::empty()),
     };
     let mut result = Ok(());
-    chain_producers(source.select_rows(&selection, pipeline.is_empty(), 1)?)(&mut |rows| {
+    let produce = match pipeline.is_empty() {
+        true => chain_producers(source.select_rows(&selection, 1)?),
+        false => produce_pages(source.select(&selection)?),
+    };
+    produce(&mut |rows| {
         result = budget.check_cancelled().map_err(LogqlError::from).and_then(|()| match rows {
             RowBatch::Lines(page) => {
                 mining.add_page(&page, &pipeline, &budget);
                 Ok(())
             }
-            RowBatch::Templated(part) => mining.add_templated_rows(part),
+            RowBatch::Stored(part) => mining.add_stored_rows(part),
             RowBatch::Counted(_) | RowBatch::Partial(_) => Ok(()), // not requested by this selection
         });
         if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
@@ -114,13 +121,12 @@ impl GroupTemplates {
 }
 
 impl PatternSampler {
-    /// Adds templated rows.
-    fn add_templated_rows(&mut self, part: &mut dyn TemplatedRows) -> Result<(), LogqlError> {
-        let same_group = self.current_group.group == Some(part.template_group());
+    fn add_stored_rows(&mut self, part: &mut dyn StoredRows) -> Result<(), LogqlError> {
+        let same_group = self.current_group.group == Some(part.numbering());
         if !same_group || (self.current_group.labels != *part.labels() && self.sampled_lines < MAX_FULL_SAMPLES) {
-            self.current_group = GroupTemplates::new(Some(part.template_group()), part.labels().clone());
+            self.current_group = GroupTemplates::new(Some(part.numbering()), part.labels().clone());
         }
-        let shapes = part.templates().to_vec();
+        let shapes = part.line_templates()?.to_vec();
         let steps = self.step_starts(part.times());
         // Grouped by template, in time order.
         let mut rows: Vec<usize> = (0..steps.len()).filter(|row| self.range.contains(part.times()[*row])).collect();
@@ -133,16 +139,16 @@ impl PatternSampler {
             if shape.patterns.is_empty() || (shapes[rows[0]] == 0 && self.sampled_lines < MAX_FULL_SAMPLES) {
                 shape.patterns.clear();
                 let samples = sample_size(&mut self.sampled_lines, rows.len());
-                chosen.extend((0..samples).map(|look| rows[look * rows.len() / samples]));
+                chosen.extend((0..samples).map(|look| rows[look * rows.len() / samples] as u32));
             }
         }
         // Lines must be read in row order.
         chosen.sort_unstable();
         if !chosen.is_empty() {
-            let page = part.read_lines(&chosen)?;
-            for (at, row) in chosen.iter().enumerate().take(page.len()) {
-                let template = self.miner.learn(page.line(at));
-                self.current_group.templates.entry(shapes[*row]).or_default().patterns.push(template);
+            let lines = part.read_lines(&chosen)?;
+            for (code, row) in lines.codes.iter().zip(chosen) {
+                let template = self.miner.learn(lines.get(*code));
+                self.current_group.templates.entry(shapes[row as usize]).or_default().patterns.push(template);
             }
         }
         for rows in by_shape() {

@@ -1,5 +1,7 @@
 //! What the matches of a regular expression have in common, so that lines can be skipped without searching them.
 
+use crate::search_profile::LETTER_VARIANTS;
+use log_columns::ByteSet;
 use model::go_regex::parse_go_regex;
 use regex_syntax::hir::{Class, Hir, HirKind};
 
@@ -22,31 +24,118 @@ pub(crate) fn required_literal(pattern: &str) -> Option<String> {
     (text.len() >= MIN_LITERAL_BYTES).then(|| text.to_owned())
 }
 
+/// Whether an expression matches the empty text anywhere, and so every line.
+pub(crate) fn matches_everything(pattern: &str) -> bool {
+    parse_go_regex(pattern)
+        .is_some_and(|hir| hir.properties().minimum_len() == Some(0) && hir.properties().look_set().is_empty())
+}
+
 /// Returns the bytes that a match can consist of; `None` if a match depends on the text around it.
-pub(crate) fn matched_bytes(pattern: &str) -> Option<[bool; 256]> {
-    fn mark(hir: &Hir, bytes: &mut [bool; 256]) -> bool {
-        let mut range = |from: u32, to: u32| {
-            // All bytes of characters beyond ASCII are 0x80 or higher.
-            (from..=to.min(0x7f)).for_each(|byte| bytes[byte as usize] = true);
-            if to > 0x7f {
-                bytes[0x80..].fill(true);
-            }
-        };
-        match hir.kind() {
-            HirKind::Empty => {}
-            HirKind::Look(_) => return false,
-            HirKind::Literal(literal) => literal.0.iter().for_each(|byte| bytes[usize::from(*byte)] = true),
-            HirKind::Class(Class::Unicode(class)) => class.iter().for_each(|r| range(r.start().into(), r.end().into())),
-            HirKind::Class(Class::Bytes(class)) => class.iter().for_each(|r| range(r.start().into(), r.end().into())),
-            HirKind::Repetition(repetition) => return mark(&repetition.sub, bytes),
-            HirKind::Capture(capture) => return mark(&capture.sub, bytes),
-            HirKind::Concat(parts) | HirKind::Alternation(parts) => return parts.iter().all(|part| mark(part, bytes)),
-        }
-        true
+pub(crate) fn matched_bytes(pattern: &str) -> Option<ByteSet> {
+    fn of_ranges(ranges: impl Iterator<Item = (u32, u32)>) -> ByteSet {
+        ByteSet(
+            ranges.fold(0, |set, (first, last)| {
+                set | (u128::MAX << first.min(127)) & (u128::MAX >> (127 - last.min(127)))
+            }),
+        )
     }
-    let mut bytes = [false; 256];
-    let hir = parse_go_regex(pattern)?;
-    mark(&hir, &mut bytes).then_some(bytes)
+    fn collect(hir: &Hir) -> Option<ByteSet> {
+        match hir.kind() {
+            HirKind::Look(_) => None,
+            HirKind::Literal(literal) => Some(ByteSet::of(&literal.0)),
+            HirKind::Class(Class::Unicode(class)) => {
+                Some(of_ranges(class.iter().map(|r| (r.start().into(), r.end().into()))))
+            }
+            HirKind::Class(Class::Bytes(class)) => {
+                Some(of_ranges(class.iter().map(|r| (r.start().into(), r.end().into()))))
+            }
+            other => other.subs().iter().try_fold(ByteSet::default(), |all, part| Some(all.union(collect(part)?))),
+        }
+    }
+    collect(&parse_go_regex(pattern)?)
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct RequiredLiteral {
+    pub text: String,
+    pub ignores_case: bool,
+}
+
+/// The literals that every match contains.
+#[derive(Debug, Clone)]
+pub(crate) enum RequiredLiterals {
+    One(RequiredLiteral),
+    All(Vec<RequiredLiterals>),
+    Any(Vec<RequiredLiterals>),
+}
+
+impl RequiredLiterals {
+    pub(crate) const NONE: RequiredLiterals = RequiredLiterals::All(Vec::new());
+
+    pub(crate) fn of_text(text: &str, ignores_case: bool) -> RequiredLiterals {
+        RequiredLiterals::One(RequiredLiteral { text: text.to_owned(), ignores_case })
+    }
+
+    pub(crate) fn of_regex(pattern: &str) -> RequiredLiterals {
+        parse_go_regex(pattern).map_or(RequiredLiterals::NONE, |hir| RequiredLiterals::of_hir(&hir))
+    }
+
+    fn of_hir(hir: &Hir) -> RequiredLiterals {
+        match hir.kind() {
+            HirKind::Capture(capture) => RequiredLiterals::of_hir(&capture.sub),
+            HirKind::Repetition(repetition) if repetition.min > 0 => RequiredLiterals::of_hir(&repetition.sub),
+            HirKind::Alternation(parts) => RequiredLiterals::Any(parts.iter().map(RequiredLiterals::of_hir).collect()),
+            HirKind::Concat(parts) => {
+                let mut all = Vec::new();
+                let mut run = RequiredLiteral::default();
+                for part in parts {
+                    if let Some(literal) = as_literal(part) {
+                        run.text.push_str(&literal.text);
+                        run.ignores_case |= literal.ignores_case;
+                    } else {
+                        all.extend([RequiredLiterals::One(std::mem::take(&mut run)), RequiredLiterals::of_hir(part)]);
+                    }
+                }
+                all.push(RequiredLiterals::One(run));
+                RequiredLiterals::All(all)
+            }
+            _ => as_literal(hir).map_or(RequiredLiterals::NONE, RequiredLiterals::One),
+        }
+    }
+
+    /// Returns up to `limit` literals of which every match has one, such that the shortest is as long as possible.
+    pub(crate) fn best_alternatives(&self, limit: usize) -> Option<Vec<RequiredLiteral>> {
+        match self {
+            RequiredLiterals::One(literal) if literal.ignores_case && !literal.text.is_ascii() => None,
+            RequiredLiterals::One(literal) => (!literal.text.is_empty()).then(|| vec![literal.clone()]),
+            RequiredLiterals::All(parts) => {
+                let choices = parts.iter().filter_map(|part| part.best_alternatives(limit));
+                choices.max_by_key(|literals| literals.iter().map(|literal| literal.text.len()).min())
+            }
+            RequiredLiterals::Any(parts) => {
+                let all: Vec<_> = parts.iter().map(|part| part.best_alternatives(limit)).collect::<Option<_>>()?;
+                Some(all.concat()).filter(|all| all.len() <= limit)
+            }
+        }
+    }
+}
+
+/// A class of the cases of an ASCII letter is a literal too.
+fn as_literal(hir: &Hir) -> Option<RequiredLiteral> {
+    match hir.kind() {
+        HirKind::Literal(literal) => {
+            Some(RequiredLiteral { text: String::from_utf8(literal.0.to_vec()).ok()?, ignores_case: false })
+        }
+        HirKind::Class(Class::Unicode(class)) => {
+            let letter =
+                Some(class.ranges().first()?.start().to_ascii_lowercase()).filter(char::is_ascii_alphabetic)?;
+            let is_letter =
+                |other: char| other.to_ascii_lowercase() == letter || LETTER_VARIANTS.contains(&(letter, other));
+            let is_literal = class.iter().flat_map(|range| range.start()..=range.end()).all(is_letter);
+            is_literal.then(|| RequiredLiteral { text: letter.into(), ignores_case: true })
+        }
+        _ => None,
+    }
 }
 
 #[cfg(test)]
@@ -81,10 +170,10 @@ mod tests {
             (r"a\b", None),
         ] {
             let bytes = matched_bytes(pattern)
-                .map(|bytes| (0..=127u8).filter(|b| bytes[usize::from(*b)]).map(char::from).collect::<String>());
+                .map(|bytes| (0..=127u8).filter(|b| bytes.contains(*b)).map(char::from).collect::<String>());
             assert_eq!(bytes.as_deref(), want, "{pattern}");
         }
-        let has = |pattern: &str| matched_bytes(pattern).is_some_and(|bytes| bytes["é".as_bytes()[0] as usize]);
+        let has = |pattern: &str| matched_bytes(pattern).is_some_and(|bytes| bytes.contains("é".as_bytes()[0]));
         assert!(has("é") && has("[^a]") && has(".") && !has("a"));
     }
 }

@@ -12,6 +12,9 @@ pub(crate) const ERROR_DETAILS: &str = "__error_details__";
 /// Marks a failed line that a metric query counts like other lines, because the query uses the error labels.
 pub(crate) const PRESERVE_ERROR: &str = "__preserve_error__";
 
+/// Added to the name of a field if a stored label has that name.
+pub(crate) const EXTRACTED_SUFFIX: &str = "_extracted";
+
 /// What the stages may add to one row. A short query can copy a line into thousands of labels.
 pub(crate) const MAX_ADDED_BYTES: usize = 8 << 20;
 pub(crate) const LABEL_SIZE_ERROR: &str = "LabelSizeErr";
@@ -96,6 +99,15 @@ impl<'p> PipelineRow<'p> {
         self.added_bytes = 0;
         self.error = None;
         self.error_details.clear();
+    }
+
+    /// Adds a label that the row does not have.
+    pub(crate) fn load_label(&mut self, name: &'p str, value: &'p str) {
+        if is_error(name) {
+            return self.set_label(name, value.to_owned());
+        }
+        self.stream.push((name, value));
+        self.stream_changed = true;
     }
 
     /// Returns the value of a label.
@@ -230,12 +242,19 @@ impl<'p> PipelineRow<'p> {
 
     /// Returns all labels as one label set.
     pub(crate) fn to_labels(&self) -> Labels {
-        Labels::from_pairs(self.labels())
+        collect_labels(self.labels())
     }
 }
 
+/// Like [`Labels::from_pairs`], but copies each text only once.
+pub(crate) fn collect_labels<'t>(pairs: impl Iterator<Item = (&'t str, &'t str)>) -> Labels {
+    let mut pairs: Vec<_> = pairs.collect();
+    pairs.sort_by_key(|(name, _)| *name);
+    Labels::from_sorted(pairs.iter().copied()).unwrap_or_else(|| Labels::from_pairs(pairs))
+}
+
 pub(crate) fn extracted_name(name: &str) -> Cow<'static, str> {
-    Cow::Owned(format!("{name}_extracted"))
+    Cow::Owned([name, EXTRACTED_SUFFIX].concat())
 }
 
 /// Replaces characters that label names cannot have by `_`, and adds `_` before a leading digit.

@@ -1,13 +1,14 @@
 //! The `search` stage: finds terms in a line or in its structured metadata, in any case.
-//!
-//! A term may be in the metadata or differ in case, so no line is required to contain it. The stage therefore gives
-//! the source no text to skip lines by.
 
 use crate::ast::SearchTerm;
 use crate::line_filter::rows_containing;
+use crate::regex_analysis::RequiredLiterals;
+use crate::search_profile::SearchProfile;
+use log_columns::ByteSet;
 use memchr::memmem::Finder;
 use model::{Labels, LogPage};
 use std::net::Ipv4Addr;
+use std::sync::OnceLock;
 
 /// Stands for any text, as in the titles of patterns.
 const WILDCARD: &str = "<_>";
@@ -15,6 +16,8 @@ const WILDCARD: &str = "<_>";
 const MAX_SEARCH_TERMS: usize = 64;
 /// Queriers add this guess to the metadata of some queries only, so searching it would make their results disagree.
 pub(crate) const DETECTED_LEVEL: &str = "detected_level";
+/// OpenTelemetry splits the line `KeyError: 'id'` into this attribute and another.
+pub(crate) const EXCEPTION_TYPE: &str = "exception_type";
 
 /// Has one bit for each term.
 type TermSet = u64;
@@ -29,7 +32,10 @@ pub(crate) struct TermSearch {
 }
 
 #[derive(Debug)]
-struct CompiledTerm {
+pub(crate) struct CompiledTerm {
+    pub is_excluded: bool,
+    text: String,
+    profile: OnceLock<SearchProfile>,
     /// The texts between the wildcards, in lower case.
     parts: Vec<Finder<'static>>,
     /// Whether it is an IPv4 address. A search for 10.0.0.1 must not find 10.0.0.17.
@@ -44,24 +50,22 @@ impl TermSearch {
         }
         let required = terms.iter().enumerate().filter(|(_, term)| !term.is_excluded);
         Ok(TermSearch {
-            terms: terms.iter().map(|term| CompiledTerm::new(&term.text)).collect(),
+            terms: terms.iter().map(CompiledTerm::new).collect(),
             required: required.map(|(at, _)| 1 << at).sum(),
             is_ascii: terms.iter().all(|term| term.text.is_ascii()),
         })
+    }
+
+    pub(crate) fn terms(&self) -> &[CompiledTerm] {
+        &self.terms
     }
 
     /// Returns whether a row passes.
     pub(crate) fn keeps(&self, line: &str, metadata: Option<&Labels>) -> bool {
         let mut buffer = String::new();
         let mut found = self.find_terms(&[line], &mut buffer);
-        let Some(metadata) = metadata else { return found == self.required };
-        for (name, value) in metadata {
-            found |= match name {
-                DETECTED_LEVEL => 0,
-                // OpenTelemetry splits the line `KeyError: 'id'` into two attributes.
-                "exception_type" => self.find_terms(&[value, ": ", metadata.value("exception_message")], &mut buffer),
-                _ => self.find_terms(&[value], &mut buffer),
-            };
+        for texts in metadata.into_iter().flat_map(searched_values) {
+            found |= self.find_terms(&texts, &mut buffer);
         }
         found == self.required
     }
@@ -92,14 +96,43 @@ impl TermSearch {
 }
 
 impl CompiledTerm {
-    fn new(text: &str) -> CompiledTerm {
+    fn new(SearchTerm { text, is_excluded }: &SearchTerm) -> CompiledTerm {
         let mut lowercase = String::new();
         push_lowercase(text, false, &mut lowercase);
         let parts = lowercase.split(WILDCARD).filter(|part| !part.is_empty());
         CompiledTerm {
+            is_excluded: *is_excluded,
+            text: text.clone(),
+            profile: OnceLock::new(),
             parts: parts.map(|part| Finder::new(part).into_owned()).collect(),
             is_address: text.parse::<Ipv4Addr>().is_ok(),
         }
+    }
+
+    pub(crate) fn profile(&self) -> &SearchProfile {
+        self.profile.get_or_init(|| {
+            let alphabet = match &self.parts[..] {
+                [_] if self.is_address => ByteSet::DIGITS.union(ByteSet::of(b".")),
+                [only] => ByteSet::of(only.needle()).in_both_cases(),
+                _ => ByteSet::ALL,
+            };
+            SearchProfile::new(Some(alphabet), &literals_of_term(&self.text))
+        })
+    }
+
+    /// Whether it has bytes that the columns of metadata escape.
+    pub(crate) fn has_escaped_bytes(&self) -> bool {
+        self.text.contains(['"', '\\'])
+    }
+
+    pub(crate) fn is_in_text(&self, text: &str) -> bool {
+        let mut lowercase = String::new();
+        push_lowercase(text, self.text.is_ascii(), &mut lowercase);
+        self.is_in(lowercase.as_bytes())
+    }
+
+    pub(crate) fn is_in_metadata(&self, metadata: &Labels) -> bool {
+        searched_values(metadata).any(|texts| self.is_in_text(&texts.concat()))
     }
 
     fn is_in(&self, text: &[u8]) -> bool {
@@ -114,6 +147,19 @@ impl CompiledTerm {
         }
         self.parts.iter().try_fold(text, |rest, part| Some(&rest[part.find(rest)? + part.needle().len()..])).is_some()
     }
+}
+
+pub(crate) fn literals_of_term(text: &str) -> RequiredLiterals {
+    RequiredLiterals::All(text.split(WILDCARD).map(|part| RequiredLiterals::of_text(part, true)).collect())
+}
+
+/// Returns each value that is searched, in parts.
+fn searched_values(metadata: &Labels) -> impl Iterator<Item = [&str; 3]> {
+    metadata.iter().filter_map(|(name, value)| match name {
+        DETECTED_LEVEL => None,
+        EXCEPTION_TYPE => Some([value, ": ", metadata.value("exception_message")]),
+        _ => Some([value, "", ""]),
+    })
 }
 
 /// Appends `text` in lower case. Every character keeps its length in bytes, so that positions in `text` stay valid.

@@ -30,6 +30,8 @@ pub struct TextTemplate {
     name: String,
     parsed: GoTemplate,
     plain_parts: Option<Vec<PlainPart>>,
+    may_read_line: bool,
+    may_read_time: bool,
 }
 
 /// The input of a template.
@@ -50,12 +52,26 @@ impl TextTemplate {
         let parsed = GoTemplate::parse(text, SYNTAX).map_err(|error| {
             format!("template: {name}:{}: {}", error.position.line, error.go_reason.unwrap_or(&error.reason))
         })?;
-        Ok(TextTemplate { name: name.to_owned(), plain_parts: parsed.plain_parts(), parsed })
+        Ok(TextTemplate {
+            name: name.to_owned(),
+            plain_parts: parsed.plain_parts(),
+            parsed,
+            may_read_line: text.contains("__line__"),
+            may_read_time: text.contains("__timestamp__"),
+        })
     }
 
     /// Returns the labels that the template can read; `None` if it may read any.
     pub fn required_fields(&self) -> Option<Vec<String>> {
         self.parsed.required_fields()
+    }
+
+    pub(crate) fn may_read_line(&self) -> bool {
+        self.may_read_line
+    }
+
+    pub(crate) fn may_read_time(&self) -> bool {
+        self.may_read_time
     }
 
     /// Returns the parts of a template that only concatenates text and labels. It needs no [`run`](Self::run).

@@ -128,7 +128,6 @@ impl LogSource for SplitPageSource {
     fn push_down(
         &self,
         selection: &LogSelection,
-        templated: bool,
         work: &[u8],
     ) -> Result<Option<PushdownPlan<'_, RowProducer<'_>>>, SourceError> {
         let failed = |error: LogqlError| SourceError::new(error.reason(), error.to_string());
@@ -136,7 +135,7 @@ impl LogSource for SplitPageSource {
         let results = vec![run_task(first, work).map_err(failed)?];
         let remote = RemoteResults { results, declined: vec![produce_pages(LogSource::select(second, selection)?)] };
         let selection = selection.clone();
-        let divide = move |ways| self.local.select_rows(&selection, templated, ways);
+        let divide = move |ways| self.local.select_rows(&selection, ways);
         let remote: RemoteTasks<'_, _> = Box::new(|| Ok(remote));
         Ok(Some(PushdownPlan { local: Some(Box::new(divide)), finished: Vec::new(), remote: Some(remote) }))
     }
@@ -154,7 +153,6 @@ impl LogSource for LogTaskRecorder {
     fn push_down(
         &self,
         _: &LogSelection,
-        _: bool,
         work: &[u8],
     ) -> Result<Option<PushdownPlan<'_, RowProducer<'_>>>, SourceError> {
         *self.0.borrow_mut() = work.to_vec();
@@ -203,7 +201,7 @@ proptest! {
                 Ok(Box::new(std::iter::empty()))
             }
 
-            fn push_down(&self, _: &LogSelection, _: bool, _: &[u8]) -> Result<Option<PushdownPlan<'_, RowProducer<'_>>>, SourceError> {
+            fn push_down(&self, _: &LogSelection, _: &[u8]) -> Result<Option<PushdownPlan<'_, RowProducer<'_>>>, SourceError> {
                 let result = PartialResult { messages: vec![self.0.clone()], ..PartialResult::default() };
                 Ok(Some(PushdownPlan::finished(vec![result])))
             }

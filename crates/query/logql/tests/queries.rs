@@ -1,5 +1,7 @@
 //! Queries over a few streams in memory.
 
+#[path = "queries/many_series.rs"]
+mod many_series;
 #[path = "source/memory.rs"]
 mod memory;
 #[path = "queries/tables.rs"]

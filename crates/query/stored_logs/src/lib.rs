@@ -1,7 +1,13 @@
 //! Connects the stored parts of the crate `logs` with the query crates, which know no storage format.
 //!
-//! - [`templated_rows`] passes the rows of a part to an engine as templates and columns.
-//! - [`summaries`] stores the summaries of the crate `insights` in a part, and reads them back.
+//! - [`new_annotator`] derives the classes of rows and the summaries of row groups while they are encoded.
+//! - [`row_batches`] passes the rows of a part to an engine as templates and columns.
+//! - [`summaries`] reads the stored summaries for the crate `insights`.
 
+mod annotator;
+pub mod row_batches;
 pub mod summaries;
-pub mod templated_rows;
+#[cfg(test)]
+mod test_parts;
+
+pub use annotator::new_annotator;

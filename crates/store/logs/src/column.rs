@@ -4,7 +4,9 @@
 pub mod dictionary;
 pub mod form;
 pub mod id_pool;
+mod indexed_texts;
 pub mod relation;
+pub mod shape;
 pub mod text_list;
 
 use crate::error::LogStoreError;
@@ -77,6 +79,10 @@ impl TextArena {
     }
 
     fn push(&mut self, text: &[u8]) {
+        // Each step of growth leaves a copy behind for a while. Reserved pages that are never touched cost nothing.
+        if self.text.capacity() - self.text.len() < text.len() && self.text.len() >= LARGE_ARENA_BYTES {
+            self.text.reserve(7 * self.text.len());
+        }
         self.text.extend_from_slice(text);
         self.ends.push(self.text.len() as u32);
     }
@@ -96,6 +102,7 @@ pub struct EncodedColumn {
     pub pages: Vec<Vec<u8>>,
 }
 
+const LARGE_ARENA_BYTES: usize = 256 << 10;
 /// A dictionary below this size is kept even if most values are distinct.
 const SMALL_DICTIONARY_LEN: usize = 256;
 /// Number of values that are examined to detect the form of a column.
@@ -232,21 +239,6 @@ impl ColumnEncoder {
         }
         self.codes.clear();
         self.dictionary.clear();
-    }
-
-    /// Calls `see` with every distinct text that is not stored as numbers.
-    pub fn for_each_text(&self, mut see: impl FnMut(&[u8])) {
-        match self.state {
-            ColumnState::Empty => {}
-            ColumnState::Constant => see(&self.constant),
-            ColumnState::Typed(_) => {
-                see(&self.typed.prefix);
-                see(&self.typed.suffix);
-                (0..self.typed.exceptions.len()).for_each(|at| see(self.typed.exception_texts.get(at)));
-            }
-            ColumnState::Dictionary => self.dictionary.iter().for_each(see),
-            ColumnState::Texts => (0..self.text_values.ends.len()).for_each(|at| see(self.text_values.get(at))),
-        }
     }
 
     /// Returns the numbers that could be derived from other columns. Times come with the nanoseconds of one unit.
@@ -529,10 +521,9 @@ fn detect_form(raw: &[u8], spans: &[TextSpan], before: Option<&[u8]>) -> Option<
     let middles: Option<Vec<&[u8]>> =
         sample.iter().map(|value| value.strip_prefix(prefix)?.strip_suffix(suffix)).collect();
     let form = find_form(&middles?)?;
-    // A word of the filter must not span a prefix or suffix and the letters of a value. Digits are safe, because words
-    // with digits are never looked up.
+    // The search index has ids as a whole, so no word may continue into one.
     let letters = matches!(form, ValueForm::Hex(_) | ValueForm::Uuid | ValueForm::Hex32);
-    let joins = |byte: Option<&u8>| byte.is_some_and(|b| crate::filter::is_word_byte(*b));
+    let joins = |byte: Option<&u8>| byte.is_some_and(|b| b.is_ascii_alphanumeric() || !b.is_ascii());
     if letters && (joins(prefix.last()) || joins(suffix.first())) {
         return None;
     }
@@ -597,7 +588,7 @@ mod tests {
         check(|n| format!("/a/{}/{}", n, n * n), ColumnState::Texts);
         check(|n| if n == 5 { "-".into() } else { n.to_string() }, ColumnState::Typed(ValueForm::Int));
         check(|n| if n % 9 == 5 { "x".repeat(n as usize % 5) } else { n.to_string() }, ColumnState::Texts);
-        check(|n| format!("req_{:04x}", n * 48271 % 65536), ColumnState::Texts);
-        check(|n| format!("req-{:04x}", n * 48271 % 65536), ColumnState::Typed(ValueForm::Hex(4)));
+        check(|n| format!("req{:04x}", n * 48271 % 65536), ColumnState::Texts);
+        check(|n| format!("req_{:04x}", n * 48271 % 65536), ColumnState::Typed(ValueForm::Hex(4)));
     }
 }

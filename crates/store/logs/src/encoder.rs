@@ -1,5 +1,6 @@
 //! Encodes one tenant's rows as its part of a segment, one row group at a time.
 
+use crate::annotator::{AnnotatorFactory, MAX_UNSUMMARIZED_ROWS, RowAnnotator};
 use crate::error::LogStoreError;
 use crate::group_rows::GroupRows;
 use crate::head::{EncodedBatches, TenantBatches};
@@ -8,6 +9,7 @@ use crate::reader::LogPartReader;
 use crate::row_group::{self, EncoderBuffers, SectionBuffers};
 use crate::settings::LogStoreSettings;
 use crate::sorted_streams::SortedStreams;
+use crate::summary_section::SummarySectionBuilder;
 use block::{MemorySections, TenantPart};
 use codecs::frame::FrameCompressor;
 use model::{Labels, PackedLabels, TenantId, TimeRange};
@@ -81,11 +83,12 @@ impl LogEncoder {
         &mut self,
         batches: &TenantBatches,
         settings: &LogStoreSettings,
+        annotator: Option<AnnotatorFactory>,
     ) -> Result<TenantPart, LogStoreError> {
         let all = batches.slice(0..batches.len());
         let bytes: u64 = all.clone().map(|batch| u64::from(batch.body_len)).sum();
         let streams = SortedStreams::of_batches(&batches.streams, all)?;
-        let mut builder = LogPartBuilder::with_streams(settings, &streams);
+        let mut builder = LogPartBuilder::with_streams(settings, annotator, &streams);
         // A vector that grows by doubling is copied and briefly held twice. Reserved pages that are never touched cost
         // nothing.
         builder.sections.get_mut(DATA_SECTION).reserve((bytes / TYPICAL_COMPRESSION_RATIO) as usize);
@@ -112,18 +115,37 @@ pub struct LogPartBuilder {
     index: LogPartIndex,
     sections: SectionBuffers,
     verify: bool,
+    annotator: Option<Box<dyn RowAnnotator>>,
+    summaries: SummarySectionBuilder,
+    is_head_part: bool,
 }
 
 impl LogPartBuilder {
-    pub fn new(settings: &LogStoreSettings) -> LogPartBuilder {
+    pub fn new(settings: &LogStoreSettings, annotator: Option<AnnotatorFactory>) -> LogPartBuilder {
         let index = LogPartIndex { page_rows: settings.page_rows.max(1), ..LogPartIndex::default() };
-        LogPartBuilder { index, sections: SectionBuffers::default(), verify: settings.verify }
+        LogPartBuilder {
+            index,
+            sections: SectionBuffers::default(),
+            verify: settings.verify,
+            annotator: annotator.map(|create| create()),
+            summaries: SummarySectionBuilder::default(),
+            is_head_part: false,
+        }
     }
 
-    pub fn with_streams(settings: &LogStoreSettings, streams: &SortedStreams) -> LogPartBuilder {
-        let mut builder = LogPartBuilder::new(settings);
+    pub fn with_streams(
+        settings: &LogStoreSettings,
+        annotator: Option<AnnotatorFactory>,
+        streams: &SortedStreams,
+    ) -> LogPartBuilder {
+        let mut builder = LogPartBuilder::new(settings, annotator);
         builder.index.streams = streams.labels();
         builder
+    }
+
+    /// Keeps the summary even if the part is small, because a flush may copy it into a larger one.
+    pub fn for_head(self) -> LogPartBuilder {
+        LogPartBuilder { is_head_part: true, ..self }
     }
 
     /// Returns the number of a stream. It must sort after all streams added before, or be the last of them.
@@ -147,7 +169,18 @@ impl LogPartBuilder {
             return Ok(());
         }
         let lengths = self.sections.lengths();
-        let group = row_group::encode_row_group(rows, self.index.page_rows, buffers, compressor, &mut self.sections)?;
+        let group = row_group::encode_row_group(
+            rows,
+            &self.index.streams,
+            self.index.page_rows,
+            buffers,
+            compressor,
+            self.annotator.as_deref_mut(),
+            &mut self.sections,
+        )?;
+        let summary = self.annotator.as_mut().and_then(|annotator| annotator.take_summary());
+        self.summaries.add_group(group.rows, summary.as_deref(), compressor)?;
+
         if self.verify {
             let page_rows = self.index.page_rows;
             let streams = self.index.streams.clone();
@@ -164,7 +197,10 @@ impl LogPartBuilder {
         for kind in ROW_GROUP_SECTIONS {
             self.sections.get_mut(kind).extend_from_slice(encoded.part.section(kind));
         }
-        self.index.groups.extend(encoded.entry.iter().map(|entry| entry.with_streams(|id| streams.known_rank(id))));
+        if let Some(entry) = &encoded.entry {
+            self.index.groups.push(entry.with_streams(|id| streams.known_rank(id)));
+            self.summaries.copy_group(entry.rows, &encoded.part);
+        }
     }
 
     pub fn last_group(&self) -> Option<&RowGroupEntry> {
@@ -182,15 +218,22 @@ impl LogPartBuilder {
     }
 
     pub fn finish(self, tenant: &TenantId, encoder: &mut LogEncoder) -> Result<TenantPart, LogStoreError> {
-        let LogPartBuilder { index, sections: buffers, .. } = self;
+        let LogPartBuilder { index, sections: buffers, annotator, summaries, is_head_part, .. } = self;
         let raw_bytes = index.groups.iter().map(|group| group.raw_bytes).sum();
-        let rows = index.groups.iter().map(|group| u64::from(group.rows)).sum();
+        let rows: u64 = index.groups.iter().map(|group| u64::from(group.rows)).sum();
         let times = index.groups.iter().fold(TimeRange::EMPTY, |all, group| all.union(group.times()));
         let encoded = index.encode(&mut encoder.compressor)?;
         let sections = std::iter::once((INDEX_SECTION, encoded)).chain(ROW_GROUP_SECTIONS.into_iter().zip(buffers.0));
         let sections = sections.filter(|(_, data)| !data.is_empty());
         let sections = sections.map(|(kind, data)| (kind, data.into())).collect();
-        Ok(TenantPart { tenant: tenant.clone(), rows, raw_bytes, series: 0, times, sections })
+
+        let mut part = TenantPart { tenant: tenant.clone(), rows, raw_bytes, series: 0, times, sections };
+        if let Some(annotator) = annotator
+            && (is_head_part || rows > MAX_UNSUMMARIZED_ROWS)
+        {
+            summaries.finish(annotator.summary_version(), &mut part);
+        }
+        Ok(part)
     }
 }
 

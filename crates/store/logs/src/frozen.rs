@@ -1,5 +1,6 @@
 //! The rows that a flush takes from a head, encoded tenant by tenant.
 
+use crate::annotator::AnnotatorFactory;
 use crate::encoder::LogEncoder;
 use crate::error::LogStoreError;
 use crate::head::{LogGeneration, LogHeadCounts};
@@ -14,11 +15,17 @@ pub struct FrozenLogs {
     last_index: u64,
     generation: Arc<LogGeneration>,
     settings: LogStoreSettings,
+    annotator: Option<AnnotatorFactory>,
 }
 
 impl FrozenLogs {
-    pub(crate) fn new(last_index: u64, generation: Arc<LogGeneration>, settings: LogStoreSettings) -> FrozenLogs {
-        FrozenLogs { last_index, generation, settings }
+    pub(crate) fn new(
+        last_index: u64,
+        generation: Arc<LogGeneration>,
+        settings: LogStoreSettings,
+        annotator: Option<AnnotatorFactory>,
+    ) -> FrozenLogs {
+        FrozenLogs { last_index, generation, settings, annotator }
     }
 
     /// Returns the last log index included.
@@ -64,7 +71,7 @@ impl Iterator for LogPartIter {
                     Err(error) => return Some(Err(error)),
                 },
             };
-            match encoder.encode(&batches, &self.frozen.settings) {
+            match encoder.encode(&batches, &self.frozen.settings, self.frozen.annotator) {
                 Ok(part) if part.rows == 0 => continue,
                 Ok(part) => return Some(Ok(part)),
                 Err(error) => {

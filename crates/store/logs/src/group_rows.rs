@@ -2,6 +2,7 @@
 
 use crate::error::LogStoreError;
 use crate::head::{IndexedBatch, TenantStreams};
+use crate::metadata_text::render_metadata;
 use crate::sorted_streams::SortedStreams;
 use model::{Labels, LogPage, TimeRange};
 use wire::loki;
@@ -166,6 +167,7 @@ impl GroupRows {
         inflate_into(batch, body)?;
         let body = &*body;
         let error = |source| LogStoreError::InvalidBody { index: batch.index, source };
+        let mut pairs = Vec::new();
         for stream in loki::streams(body) {
             let stream = stream.map_err(error)?;
             let id = streams.find_id(loki::stream_key(stream.labels));
@@ -183,7 +185,8 @@ impl GroupRows {
                 };
                 let meta_start = self.metadata.len() as u32;
                 if entry.has_metadata() {
-                    render_metadata(&read_metadata(batch.index, &entry)?, &mut self.metadata);
+                    read_pairs(&entry, &mut pairs).map_err(error)?;
+                    render_metadata(pairs.iter().copied(), &mut self.metadata);
                 }
                 self.unsorted.push(LogRow {
                     time: entry.time,
@@ -235,101 +238,34 @@ pub fn inflate_into(batch: &IndexedBatch, body: &mut [u8]) -> Result<(), LogStor
     wire::payload::decompress_into(&payload, body).map_err(|source| LogStoreError::InvalidBody { index, source })
 }
 
-/// Returns the structured metadata of a row. If a name occurs twice, the later pair wins. Empty values count as absent.
+/// Returns the structured metadata of a row.
 pub fn read_metadata(index: u64, entry: &loki::PushEntry<'_>) -> Result<Labels, LogStoreError> {
     if !entry.has_metadata() {
         return Ok(Labels::empty());
     }
-    let pairs = entry
-        .metadata()
-        .collect::<Result<Vec<_>, _>>()
-        .map_err(|source| LogStoreError::InvalidBody { index, source })?;
-    Ok(Labels::from_pairs(pairs))
+    let mut pairs = Vec::new();
+    read_pairs(entry, &mut pairs).map_err(|source| LogStoreError::InvalidBody { index, source })?;
+    Ok(Labels::from_sorted(pairs.iter().copied()).unwrap_or_else(|| Labels::from_pairs(pairs)))
 }
 
-/// Writes metadata as `{"name":"value","name":"value"}`, with `\` before `"` and `\`, so that it can be split into
-/// templates like a line. Empty metadata becomes an empty text.
-pub fn render_metadata(metadata: &Labels, out: &mut Vec<u8>) {
-    if metadata.is_empty() {
-        return;
+/// Replaces `pairs` with the structured metadata of a row, sorted by name. If a name occurs twice, the later pair wins.
+/// Empty values count as absent.
+fn read_pairs<'e>(
+    entry: &loki::PushEntry<'e>,
+    pairs: &mut Vec<(&'e str, &'e str)>,
+) -> Result<(), wire::error::DecodeError> {
+    pairs.clear();
+    for pair in entry.metadata() {
+        pairs.push(pair?);
     }
-    for (at, (name, value)) in metadata.iter().enumerate() {
-        out.push(if at == 0 { b'{' } else { b',' });
-        render_string(name, out);
-        out.push(b':');
-        render_string(value, out);
-    }
-    out.push(b'}');
-}
-
-fn render_string(text: &str, out: &mut Vec<u8>) {
-    out.push(b'"');
-    for byte in text.bytes() {
-        if byte == b'"' || byte == b'\\' {
-            out.push(b'\\');
+    pairs.sort_by_key(|(name, _)| *name);
+    pairs.dedup_by(|later, earlier| {
+        let is_same = later.0 == earlier.0;
+        if is_same {
+            earlier.1 = later.1;
         }
-        out.push(byte);
-    }
-    out.push(b'"');
-}
-
-/// Reads what `render_metadata` wrote.
-pub fn parse_metadata(text: &str) -> Result<Labels, LogStoreError> {
-    const BAD: LogStoreError = LogStoreError::Corrupt { why: "structured metadata is malformed" };
-    if text.is_empty() {
-        return Ok(Labels::empty());
-    }
-    let mut rest = text.chars();
-    let mut pairs: Vec<(String, String)> = Vec::new();
-    if rest.next() != Some('{') {
-        return Err(BAD);
-    }
-    loop {
-        let name = parse_string(&mut rest).ok_or(BAD)?;
-        if rest.next() != Some(':') {
-            return Err(BAD);
-        }
-        pairs.push((name, parse_string(&mut rest).ok_or(BAD)?));
-        match rest.next() {
-            Some(',') => {}
-            Some('}') if rest.as_str().is_empty() => break,
-            _ => return Err(BAD),
-        }
-    }
-    let sorted = Labels::from_sorted(pairs.iter().map(|(n, v)| (n.as_str(), v.as_str())));
-    sorted.ok_or(BAD)
-}
-
-fn parse_string(rest: &mut std::str::Chars<'_>) -> Option<String> {
-    let mut text = String::new();
-    if rest.next()? != '"' {
-        return None;
-    }
-    loop {
-        match rest.next()? {
-            '"' => return Some(text),
-            '\\' => text.push(rest.next()?),
-            other => text.push(other),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn metadata_round_trips() {
-        for pairs in
-            [vec![], vec![("a", "b")], vec![("trace_id", "\"quoted\\\""), ("x", "line\nbreak"), ("é", "{\",\":}")]]
-        {
-            let labels = Labels::from_pairs(pairs);
-            let mut text = Vec::new();
-            render_metadata(&labels, &mut text);
-            assert_eq!(parse_metadata(std::str::from_utf8(&text).expect("utf-8")).ok(), Some(labels));
-        }
-        for bad in ["{", "{}", "{\"a\":\"b\"", "{\"a\":\"b\"}x", "{\"a\"\"b\"}", "{\"b\":\"1\",\"a\":\"2\"}", "x"] {
-            assert!(parse_metadata(bad).is_err(), "{bad}");
-        }
-    }
+        is_same
+    });
+    pairs.retain(|(_, value)| !value.is_empty());
+    Ok(())
 }

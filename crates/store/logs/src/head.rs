@@ -16,6 +16,7 @@ pub use streams::stream_key;
 pub(crate) use streams::{StreamLabels, TenantStreams};
 pub(crate) use tenant_batches::{IndexedBatch, TenantBatches};
 
+use crate::annotator::AnnotatorFactory;
 use crate::error::LogStoreError;
 use crate::frozen::FrozenLogs;
 use crate::settings::LogStoreSettings;
@@ -89,8 +90,14 @@ impl LogHead {
         LogHead::build(settings, Some(limits), pool)
     }
 
+    /// Stores classes and summaries with the rows of head parts and flushes. Call it before the first batch.
+    pub fn with_annotator(mut self, annotator: AnnotatorFactory) -> LogHead {
+        Arc::make_mut(&mut self.encoder).annotator = Some(annotator);
+        self
+    }
+
     fn build(settings: LogStoreSettings, limits: Option<Arc<LimitTable>>, pool: Arc<HeadPartPool>) -> LogHead {
-        LogHead { encoder: Arc::new(PartEncoder { settings, pool }), limits, state: Mutex::default() }
+        LogHead { encoder: Arc::new(PartEncoder { settings, pool, annotator: None }), limits, state: Mutex::default() }
     }
 
     /// Adds the batch of log entry `index`. Reads `payload` only if the batch has unknown streams, and does not keep
@@ -137,7 +144,7 @@ impl LogHead {
         let cut = std::mem::take(&mut state.active);
         state.known_streams = Arc::new(cut.known_streams());
         state.frozen.push((through, cut.clone()));
-        FrozenLogs::new(through, cut, self.encoder.settings.clone())
+        FrozenLogs::new(through, cut, self.encoder.settings.clone(), self.encoder.annotator)
     }
 
     /// Drops the generations that were cut at or before log index `through`. Call it once the catalog has their

@@ -3,6 +3,7 @@
 use crate::error::LogStoreError;
 use crate::group_rows::GroupRun;
 use crate::row_counts::CountInterval;
+use crate::search_index::IndexContents;
 use codecs::frame::{self, FrameCompressor};
 use model::{LabelSets, PackedLabels, TimeRange};
 use std::ops::Range;
@@ -17,9 +18,21 @@ pub const DATA_SECTION: u8 = 3;
 pub const FILTERS_SECTION: u8 = 4;
 pub const IDS_SECTION: u8 = 5;
 pub const COUNTS_SECTION: u8 = 6;
+pub const SEARCH_SECTION: u8 = 8;
+pub const CLASSES_SECTION: u8 = 9;
+pub const METADATA_COUNTS_SECTION: u8 = 10;
 
 /// The sections that contain data of every row group.
-pub const ROW_GROUP_SECTIONS: [u8; 5] = [TIMES_SECTION, DATA_SECTION, FILTERS_SECTION, IDS_SECTION, COUNTS_SECTION];
+pub const ROW_GROUP_SECTIONS: [u8; 8] = [
+    TIMES_SECTION,
+    DATA_SECTION,
+    FILTERS_SECTION,
+    IDS_SECTION,
+    COUNTS_SECTION,
+    SEARCH_SECTION,
+    CLASSES_SECTION,
+    METADATA_COUNTS_SECTION,
+];
 
 /// One value for each of [`ROW_GROUP_SECTIONS`].
 #[derive(Debug, Default, Clone, Copy, PartialEq)]
@@ -27,12 +40,16 @@ pub struct PerSection<T>(pub [T; ROW_GROUP_SECTIONS.len()]);
 
 impl<T> PerSection<T> {
     pub fn get(&self, kind: u8) -> &T {
-        &self.0[usize::from(kind - TIMES_SECTION)]
+        &self.0[position_of(kind)]
     }
 
     pub fn get_mut(&mut self, kind: u8) -> &mut T {
-        &mut self.0[usize::from(kind - TIMES_SECTION)]
+        &mut self.0[position_of(kind)]
     }
+}
+
+fn position_of(kind: u8) -> usize {
+    ROW_GROUP_SECTIONS.partition_point(|other| *other < kind)
 }
 
 /// The newest format version. Version 1 has no row counts, version 2 has them per second only. Up to version 3, row
@@ -65,15 +82,31 @@ pub struct RowGroupEntry {
     pub pages: Vec<Range<u64>>,
     /// TIMES: one range per page.
     pub times: Vec<Range<u64>>,
-    /// FILTERS: empty when there is none.
+    /// FILTERS: only older releases wrote one.
     pub filter: Range<u64>,
-    /// COUNTS, or TIMES before version 4: row counts for each [`CountInterval`]. Empty if there are none.
+    /// SEARCH: empty if there is no search index.
+    pub search_index: Range<u64>,
+    pub index_contents: IndexContents,
+    /// CLASSES: empty if there are none.
+    pub classes: Range<u64>,
+    /// Whether the row counts include rows with structured metadata. Older releases must not see such counts.
+    pub counts_metadata: bool,
+    /// Row counts for each [`CountInterval`], in [`LogPartIndex::row_counts_section`]. Empty if there are none.
     pub row_counts: [Range<u64>; CountInterval::ALL.len()],
 }
 
 impl RowGroupEntry {
     pub fn times(&self) -> TimeRange {
         self.runs.iter().fold(TimeRange::EMPTY, |all, run| all.union(run.times))
+    }
+
+    /// The section and range of the search index, or else of the filter of words.
+    pub fn key_filter(&self) -> (u8, Range<u64>) {
+        if self.search_index.is_empty() {
+            (FILTERS_SECTION, self.filter.clone())
+        } else {
+            (SEARCH_SECTION, self.search_index.clone())
+        }
     }
 
     /// Returns a copy with other stream numbers, which must be in the same order for it to be stored.
@@ -98,8 +131,12 @@ impl Default for LogPartIndex {
 
 impl LogPartIndex {
     /// Returns the section with the row counts.
-    pub fn row_counts_section(&self) -> u8 {
-        if self.version < 4 { TIMES_SECTION } else { COUNTS_SECTION }
+    pub fn row_counts_section(&self, group: &RowGroupEntry) -> u8 {
+        match self.version {
+            ..4 => TIMES_SECTION,
+            _ if group.counts_metadata => METADATA_COUNTS_SECTION,
+            _ => COUNTS_SECTION,
+        }
     }
 
     /// Approximate memory use in bytes.
@@ -121,6 +158,9 @@ impl LogPartIndex {
         for group in &self.groups {
             group.encode(&mut body);
         }
+        // Older releases stop reading here.
+        self.groups.iter().for_each(|group| group.encode_appendix(&mut body));
+
         let mut out = vec![FORMAT_VERSION];
         compressor.pack(&mut out, &body)?;
         frame::seal(&mut out, 0);
@@ -155,6 +195,9 @@ impl LogPartIndex {
             let group = RowGroupEntry::decode(&mut cursor, &mut at, &index)?;
             index.groups.push(group);
         }
+        if !cursor.is_empty() {
+            index.groups.iter_mut().try_for_each(|group| group.decode_appendix(&mut cursor, &mut at))?;
+        }
         Ok(index)
     }
 }
@@ -183,8 +226,27 @@ impl RowGroupEntry {
         }
         let lengths =
             [&self.header, &self.dictionaries, &self.filter].into_iter().chain(&self.pages).chain(&self.times);
-        let lengths = lengths.chain(&self.row_counts).chain([&self.ids]);
+        let row_counts = if self.counts_metadata { Default::default() } else { self.row_counts.clone() };
+        let lengths = lengths.chain(&row_counts).chain([&self.ids]);
         lengths.for_each(|range| varint::put_varint(out, range.end - range.start));
+    }
+
+    fn encode_appendix(&self, out: &mut Vec<u8>) {
+        out.extend([self.index_contents.kinds, self.index_contents.longest_hex_run, self.counts_metadata.into()]);
+        let row_counts = self.row_counts.iter().filter(|_| self.counts_metadata);
+        let lengths = [&self.search_index, &self.classes].into_iter().chain(row_counts);
+        lengths.for_each(|range| varint::put_varint(out, range.end - range.start));
+    }
+
+    fn decode_appendix(&mut self, cursor: &mut ByteCursor<'_>, at: &mut PerSection<u64>) -> Result<(), LogStoreError> {
+        self.index_contents = IndexContents { kinds: cursor.read_u8()?, longest_hex_run: cursor.read_u8()? };
+        self.counts_metadata = cursor.read_u8()? != 0;
+        self.search_index = take_range(at.get_mut(SEARCH_SECTION), cursor)?;
+        self.classes = take_range(at.get_mut(CLASSES_SECTION), cursor)?;
+        for counts in self.row_counts.iter_mut().filter(|_| self.counts_metadata) {
+            *counts = take_range(at.get_mut(METADATA_COUNTS_SECTION), cursor)?;
+        }
+        Ok(())
     }
 
     /// Reads the next row group. `at` has the ends of the row group before in each section.
@@ -228,8 +290,9 @@ impl RowGroupEntry {
         }
         group.pages = (0..pages).map(|_| take_range(at.get_mut(DATA_SECTION), cursor)).collect::<Result<_, _>>()?;
         group.times = (0..pages).map(|_| take_range(at.get_mut(TIMES_SECTION), cursor)).collect::<Result<_, _>>()?;
+        let counts_section = index.row_counts_section(&group);
         for marks in group.row_counts.iter_mut().take(usize::from(index.version).saturating_sub(1)) {
-            *marks = take_range(at.get_mut(index.row_counts_section()), cursor)?;
+            *marks = take_range(at.get_mut(counts_section), cursor)?;
         }
         if index.version >= 4 {
             group.ids = take_range(at.get_mut(IDS_SECTION), cursor)?;
@@ -255,6 +318,10 @@ mod tests {
             dictionaries: from + 10..from + 10,
             pages: (0..3).map(|n| from + 10 + n * 5..from + 15 + n * 5).collect(),
             times: (0..3).map(|n| from / 25 * 6 + n * 2..from / 25 * 6 + 2 + n * 2).collect(),
+            search_index: 0..0,
+            index_contents: IndexContents { kinds: 5, longest_hex_run: 32 },
+            classes: 0..0,
+            counts_metadata: false,
             row_counts: [from / 25..from / 25 + 1, from / 25 + 1..from / 25 + 1],
             ids: from / 25 * 9..from / 25 * 9 + 9,
             filter: from / 25 * 8..from / 25 * 8 + 8,

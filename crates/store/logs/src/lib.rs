@@ -6,32 +6,38 @@
 //! parts for queries. [`FrozenLogs`] is what a flush takes from the head. [`LogPartReader`] returns the lines byte for
 //! byte. [`LogMerge`] merges several parts into one. FORMAT.md beside this crate describes the format.
 
+mod annotator;
 mod column;
+mod detected_levels;
 mod encoder;
 mod error;
-mod filter;
 mod frozen;
 mod group_rows;
 mod head;
 mod index;
 mod line_splitter;
 mod merge;
+mod metadata_text;
 mod reader;
+mod row_classes;
 mod row_counts;
 mod row_group;
+mod search_index;
 mod selection;
 mod settings;
 mod sorted_streams;
 mod summary_section;
 mod view;
+mod word_filter;
 
+pub use annotator::*;
+pub use detected_levels::add_detected_levels;
 pub use encoder::release_idle_buffers;
 pub use error::LogStoreError;
 pub use frozen::{FrozenLogs, LogPartIter};
 pub use head::{LogHead, LogHeadCounts, LogHeadStats, PartTask, StoredPayload, stream_key};
 pub use merge::{LogMerge, LogPageFilter};
-pub use reader::{GroupTimes, LayoutCache, LogPageIter, LogPartReader, RowPart, StreamRun, StreamSpan, VisitedRows};
+pub use reader::{GroupTimes, LayoutCache, LogPageIter, LogPartReader, StreamRun, StreamSpan, VisitedRows};
 pub use selection::LineSelection;
 pub use settings::LogStoreSettings;
-pub use summary_section::SummarySectionBuilder;
 pub use view::{HeadPages, LogHeadView};

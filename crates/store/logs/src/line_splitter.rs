@@ -2,6 +2,9 @@
 //! template; the values of a slot form a column.
 //!
 //! Most lines have the same template as one of the last lines, so the splitter compares a line with these first.
+//!
+//! Templates share columns: those of equal names always, and the others unless the template is frequent. Each column
+//! has a fixed cost in each page, which a few values would not pay for.
 
 mod json;
 pub mod template;
@@ -9,8 +12,9 @@ mod words;
 
 use crate::column::{ColumnEncoder, TextSpan, id_pool::IdPool};
 use hashbrown::HashMap;
+use json::NestedObjects;
 use template::{LearnedTemplate, SlotKind, TemplateDraft};
-use words::TextSkeletons;
+use words::{TextSkeletons, mix_hash};
 
 /// Splits the lines of one row group after the other. Keeps templates and buffers in between.
 pub struct LineSplitter {
@@ -21,6 +25,8 @@ pub struct LineSplitter {
     skeletons: TextSkeletons,
     /// Templates of the last lines, latest first.
     recent_templates: Vec<u32>,
+    /// Rises when a line has none of the recent templates, and falls when it has one.
+    recent_misses: u32,
     /// Rises by 2 when a parsed line stays whole. Falls by 2 when a parsed line gets a template, and by 1 when a line
     /// matches a recent one.
     misses: u32,
@@ -47,6 +53,13 @@ pub const WHOLE_LINE: u32 = 0;
 
 /// A line is compared with this many recent templates before it is parsed.
 const MAX_RECENT_TEMPLATES: usize = 6;
+/// With this many more misses than hits, a line is compared with the last template only.
+const MAX_RECENT_MISSES: u32 = 16;
+/// This many lines of a row group are sampled, and a template with `MIN_FREQUENT_SAMPLES` of them is frequent.
+const SAMPLED_LINES: usize = 512;
+const MIN_FREQUENT_SAMPLES: u32 = 8;
+/// Until this many lines have had the same deeply nested objects, these stay whole.
+const MIN_LINES_PER_DEEP_TEMPLATE: u8 = 32;
 /// A template is created once this many lines would have matched it.
 const MIN_LINES_PER_TEMPLATE: u8 = 3;
 /// Values are passed to the columns after this many rows, while their lines are still in the CPU cache.
@@ -67,6 +80,7 @@ impl LineSplitter {
             candidates: HashMap::new(),
             skeletons: TextSkeletons::default(),
             recent_templates: Vec::new(),
+            recent_misses: 0,
             misses: 0,
             skipped: 0,
             draft: TemplateDraft::default(),
@@ -132,6 +146,24 @@ impl LineSplitter {
         let whole = self.register_template(WHOLE_LINE);
         debug_assert_eq!(whole, Some(0));
         self.columns[0].store_as_texts();
+    }
+
+    /// Finds the frequent templates among the lines of the row group, before they are added.
+    pub fn sample_lines<'l>(&mut self, lines: impl ExactSizeIterator<Item = &'l [u8]>) {
+        self.templates.iter_mut().for_each(|template| template.sampled = 0);
+        let step = (lines.len() / SAMPLED_LINES).max(MIN_FREQUENT_SAMPLES as usize) | 1;
+        for line in lines.step_by(step) {
+            if let Some(at) = self.match_recent(line).or_else(|| self.match_or_learn(line)) {
+                self.templates[at as usize].sampled += 1;
+            }
+            self.misses = 0;
+        }
+    }
+
+    /// The template of the row that was added last, and the values of its slots.
+    pub fn last_row(&self) -> (&LearnedTemplate, &[TextSpan]) {
+        let number = self.row_templates.last().copied().unwrap_or(0);
+        (&self.templates[self.group_templates[number as usize] as usize], &self.spans)
     }
 
     /// Adds the row whose line is `raw[start..end]`.
@@ -213,11 +245,13 @@ impl LineSplitter {
 
     /// Compares a line with the recent templates. On a match, `spans` has the values.
     fn match_recent(&mut self, line: &[u8]) -> Option<u32> {
-        for position in 0..self.recent_templates.len() {
+        let tried = if self.recent_misses < MAX_RECENT_MISSES { MAX_RECENT_TEMPLATES } else { 1 };
+        for position in 0..self.recent_templates.len().min(tried) {
             let at = self.recent_templates[position];
             if self.templates[at as usize].match_line(line, &mut self.spans) {
                 self.recent_templates[..=position].rotate_right(1);
                 self.misses = self.misses.saturating_sub(1);
+                self.recent_misses = self.recent_misses.saturating_sub(1);
                 return Some(at);
             }
         }
@@ -233,21 +267,33 @@ impl LineSplitter {
             }
         }
         self.misses = (self.misses + 2).min(3 * MISS_SAMPLE_INTERVAL);
-        self.draft.clear();
-        let json = line.first() == Some(&b'{') && json::draft_template(line, &mut self.draft);
-        if !json {
-            self.draft.clear();
-            if !words::draft_template(line, &mut self.draft, &mut self.skeletons) {
-                return None;
-            }
+
+        let Some(at) = self.find_template(line, NestedObjects::Split) else {
+            // This template would match all later lines too, so it does not become a recent one.
+            return self.draft.has_deep_objects.then(|| self.find_template(line, NestedObjects::Whole))?;
+        };
+        self.recent_misses = match self.recent_templates.contains(&at) {
+            true => self.recent_misses.saturating_sub(1),
+            false => (self.recent_misses + 1).min(2 * MAX_RECENT_MISSES),
+        };
+        self.recent_templates.retain(|recent| *recent != at);
+        self.recent_templates.insert(0, at);
+        self.recent_templates.truncate(MAX_RECENT_TEMPLATES);
+        Some(at)
+    }
+
+    fn find_template(&mut self, line: &[u8], nested: NestedObjects) -> Option<u32> {
+        if !words::draft_template(line, nested, &mut self.draft, &mut self.skeletons) {
+            return None;
         }
+        let min_lines = if self.draft.has_deep_objects { MIN_LINES_PER_DEEP_TEMPLATE } else { MIN_LINES_PER_TEMPLATE };
         let hash = self.draft.hash(line);
         let at = match self.template_by_hash.get(&hash) {
             Some(at) => *at,
             None => {
                 let lines = self.candidates.entry(hash).or_insert(0);
                 *lines = lines.saturating_add(1);
-                if *lines < MIN_LINES_PER_TEMPLATE || self.templates.len() >= 2 * MAX_TEMPLATES {
+                if *lines < min_lines || self.templates.len() >= 2 * MAX_TEMPLATES {
                     return None;
                 }
                 let at = self.templates.len() as u32;
@@ -260,8 +306,6 @@ impl LineSplitter {
             return None; // two templates with one hash, or a slot with another end
         }
         self.misses = self.misses.saturating_sub(4);
-        self.recent_templates.insert(0, at);
-        self.recent_templates.truncate(MAX_RECENT_TEMPLATES);
         Some(at)
     }
 
@@ -281,10 +325,12 @@ impl LineSplitter {
         self.group_templates.push(at);
         template.columns.clear();
         for slot in &template.slots {
+            let is_shared = slot.is_always_shared || template.sampled < MIN_FREQUENT_SAMPLES;
+            let key = if is_shared { slot.key } else { mix_hash(slot.key, template.hash) };
             let active = &mut self.column_count;
             let columns = &mut self.columns;
             let pending = &mut self.pending_values;
-            let column = *self.column_by_key.entry(slot.key).or_insert_with(|| {
+            let column = *self.column_by_key.entry(key).or_insert_with(|| {
                 if *active == columns.len() {
                     columns.push(ColumnEncoder::default());
                     pending.push(Vec::new());

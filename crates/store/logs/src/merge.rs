@@ -4,6 +4,7 @@
 //! Every row group of every input is a sorted source. In memory are one page of lines for each source that is being
 //! read, the row group that is being filled, and the encoded part.
 
+use crate::annotator::AnnotatorFactory;
 use crate::encoder::{LogEncoder, LogPartBuilder};
 use crate::error::LogStoreError;
 use crate::group_rows::LastRows;
@@ -29,6 +30,7 @@ pub struct LogMerge {
     part_bytes: u64,
     range: TimeRange,
     filter: Option<LogPageFilter>,
+    annotator: Option<AnnotatorFactory>,
     sources: Vec<MergeSource>,
     /// Sources by their next stream, smallest first, and the sources of the current stream by time.
     by_stream: BinaryHeap<Reverse<(Labels, usize)>>,
@@ -75,6 +77,7 @@ impl LogMerge {
             part_bytes,
             range,
             filter: None,
+            annotator: None,
             sources,
             by_stream,
             by_time: BinaryHeap::new(),
@@ -91,13 +94,19 @@ impl LogMerge {
         self
     }
 
+    /// Stores classes and summaries with the merged rows.
+    pub fn with_annotator(mut self, annotator: AnnotatorFactory) -> LogMerge {
+        self.annotator = Some(annotator);
+        self
+    }
+
     /// Number of duplicate rows dropped so far.
     pub fn duplicates(&self) -> u64 {
         self.duplicates
     }
 
     fn merge_part(&mut self, encoder: &mut LogEncoder) -> Result<Option<TenantPart>, LogStoreError> {
-        let mut building = LogPartBuilder::new(&self.settings);
+        let mut building = LogPartBuilder::new(&self.settings, self.annotator);
         let mut has_more = true;
         while has_more && building.raw_bytes() < self.part_bytes && building.encoded_bytes() < MAX_PART_BYTES {
             encoder.rows.clear();

@@ -1,10 +1,13 @@
 //! Reads one tenant's part of a segment or block. Lines come back byte for byte.
 
+mod channel;
 mod column;
 mod column_values;
 mod damage;
 mod filter_lookup;
-mod id_mention;
+mod group_schema;
+mod id_pool;
+mod index_search;
 mod layout_cache;
 mod lines;
 mod pages;
@@ -17,7 +20,7 @@ mod summaries;
 use crate::error::LogStoreError;
 use crate::group_rows::GroupRows;
 use crate::index::{
-    DATA_SECTION, FILTERS_SECTION, IDS_SECTION, INDEX_SECTION, LogPartIndex, PerSection, RowGroupEntry, TIMES_SECTION,
+    CLASSES_SECTION, DATA_SECTION, IDS_SECTION, INDEX_SECTION, LogPartIndex, PerSection, RowGroupEntry, TIMES_SECTION,
 };
 use crate::row_counts::CountInterval;
 use crate::selection::{LineSelection, RowQuota};
@@ -29,10 +32,8 @@ use filter_lookup::KnownFilters;
 pub use layout_cache::LayoutCache;
 use layout_cache::PartLayouts;
 use model::{LabelSets, Labels, Matcher, PackedLabels, TimeCutoff, TimeRange};
-use pages::RoundedTimes;
 pub use pages::{LogPageIter, VisitedRows};
-use row_group::{RowGroupLayout, RowGroupReader};
-pub use row_part::RowPart;
+use row_group::{ExpectedReads, RoundedTimes, RowGroupLayout, RowGroupReader};
 pub use runs::{GroupTimes, StreamRun, StreamSpan};
 use std::ops::Range;
 use std::sync::Arc;
@@ -213,7 +214,7 @@ impl LogPartReader {
             for position in 0..page.len() {
                 let same = rows.rows.get(at).is_some_and(|row| {
                     let mut metadata = Vec::new();
-                    crate::group_rows::render_metadata(
+                    crate::metadata_text::render_metadata(
                         page.metadata(position).unwrap_or(&Labels::empty()),
                         &mut metadata,
                     );
@@ -243,14 +244,14 @@ impl LogPartState {
     }
 
     fn read(&self, kind: u8, range: Range<u64>) -> Result<Bytes, LogStoreError> {
+        if range.is_empty() {
+            return Ok(Bytes::new());
+        }
         let base = *self.base.get(kind);
         let range = match (range.start.checked_sub(base), range.end.checked_sub(base)) {
             (Some(start), Some(end)) => start..end,
             _ => return Err(LogStoreError::corrupt("a range begins before its section")),
         };
-        if range.is_empty() {
-            return Ok(Bytes::new());
-        }
         Ok(self.sections.read(kind, range)?)
     }
 
@@ -266,17 +267,20 @@ impl LogPartState {
 
     /// Announces a range that will be read.
     fn prefetch(&self, kind: u8, range: Range<u64>) {
+        if range.is_empty() {
+            return;
+        }
         let base = *self.base.get(kind);
         self.sections.prefetch(kind, range.start.saturating_sub(base)..range.end.saturating_sub(base));
     }
 
-    /// Announces that these rows of a row group will be read, and whether with columns and ids.
+    /// Announces that these rows of a row group will be read.
     fn prefetch_rows(
         &self,
         number: usize,
         rows: Range<u32>,
         rounded: Option<RoundedTimes>,
-        (columns, ids): (bool, bool),
+        ExpectedReads { columns, ids, classes }: ExpectedReads,
     ) {
         let group = &self.index.groups[number];
         let pages = (rows.start / self.index.page_rows) as usize..rows.end.div_ceil(self.index.page_rows) as usize;
@@ -284,7 +288,10 @@ impl LogPartState {
             self.prefetch(DATA_SECTION, group.header.start..group.dictionaries.end);
         }
         if let Some(RoundedTimes::FromCounts(interval)) = rounded {
-            self.prefetch(self.index.row_counts_section(), group.row_counts[interval as usize].clone());
+            self.prefetch(self.index.row_counts_section(group), group.row_counts[interval as usize].clone());
+        }
+        if classes {
+            self.prefetch(CLASSES_SECTION, group.classes.clone());
         }
         if ids {
             self.prefetch(IDS_SECTION, group.ids.clone());
@@ -315,13 +322,14 @@ impl LogPartState {
 
     /// Reads the row counts of a row group, which must exist.
     fn read_row_counts(&self, group: &RowGroupEntry, interval: CountInterval) -> Result<Vec<u8>, LogStoreError> {
-        let frame = self.read(self.index.row_counts_section(), group.row_counts[interval as usize].clone())?;
+        let frame = self.read(self.index.row_counts_section(group), group.row_counts[interval as usize].clone())?;
         Ok(frame::unpack(frame::open(&frame)?)?)
     }
 
     /// Reads the filter of a row group. Empty if there is none.
-    fn read_filter(&self, range: Range<u64>) -> Result<Bytes, LogStoreError> {
-        let frame = self.read(FILTERS_SECTION, range)?;
+    fn read_filter(&self, group: &RowGroupEntry) -> Result<Bytes, LogStoreError> {
+        let (section, range) = group.key_filter();
+        let frame = self.read(section, range)?;
         if frame.is_empty() {
             return Ok(frame);
         }

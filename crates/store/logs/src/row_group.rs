@@ -1,31 +1,33 @@
-//! Encodes one row group: its times, the templates and columns of its lines and metadata, and its filter.
+//! Encodes one row group: its times, the templates and columns of its lines and metadata, and what is derived from them.
 
+mod buffers;
+
+pub use buffers::EncoderBuffers;
+
+use crate::annotator::RowAnnotator;
 use crate::column::EncodedColumn;
+use crate::column::form::ValueForm;
 use crate::column::id_pool::{IDS_PER_CHUNK, IdPool};
 use crate::column::relation::{self, NumberRelation, RelationCandidate};
+use crate::column::shape::write_shape;
 use crate::error::LogStoreError;
-use crate::filter::{self, FilterKeys};
 use crate::group_rows::{GroupRows, LogRow};
 use crate::index::{
-    COUNTS_SECTION, DATA_SECTION, FILTERS_SECTION, IDS_SECTION, PerSection, ROW_GROUP_SECTIONS, RowGroupEntry,
-    TIMES_SECTION,
+    CLASSES_SECTION, COUNTS_SECTION, DATA_SECTION, IDS_SECTION, METADATA_COUNTS_SECTION, PerSection,
+    ROW_GROUP_SECTIONS, RowGroupEntry, SEARCH_SECTION, TIMES_SECTION,
 };
 use crate::line_splitter::LineSplitter;
+use crate::metadata_text::split_metadata;
+use crate::row_classes::encode_classes;
 use crate::row_counts::{self, CountInterval};
+use crate::search_index::SearchIndexBuilder;
+use buffers::as_text;
 use codecs::frame::{self, FrameCompressor};
 use codecs::ints;
-use std::collections::HashMap;
+use model::LabelSets;
+use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 use wire::varint;
-
-/// Buffers that are reused for every row group.
-pub struct EncoderBuffers {
-    line_splitter: LineSplitter,
-    metadata_splitter: LineSplitter,
-    pool: IdPool,
-    keys: FilterKeys,
-    scratch: Vec<u8>,
-}
 
 /// The encoded sections of a part, except for the index.
 pub type SectionBuffers = PerSection<Vec<u8>>;
@@ -34,25 +36,8 @@ pub type SectionBuffers = PerSection<Vec<u8>>;
 const MIN_COLUMNAR_BYTES: u64 = 12 << 10;
 /// Below this size, both encodings are tried. That is cheap, and either may be the smaller one.
 const MAX_TRY_BOTH_BYTES: u64 = 256 << 10;
-
-impl EncoderBuffers {
-    pub fn new() -> EncoderBuffers {
-        EncoderBuffers {
-            line_splitter: LineSplitter::new(),
-            metadata_splitter: LineSplitter::new(),
-            pool: IdPool::default(),
-            keys: FilterKeys::default(),
-            scratch: Vec::new(),
-        }
-    }
-
-    /// Frees the memory of the last row group. The templates stay.
-    pub fn release_memory(&mut self) {
-        self.line_splitter.release_buffers();
-        self.metadata_splitter.release_buffers();
-        (self.pool, self.keys, self.scratch) = (IdPool::default(), FilterKeys::default(), Vec::new());
-    }
-}
+/// The header lists the names in metadata without a template, unless there are more than this.
+const MAX_LISTED_NAMES: usize = 256;
 
 impl SectionBuffers {
     pub fn lengths(&self) -> PerSection<u64> {
@@ -80,23 +65,45 @@ struct EncodedChannel {
     columns: Vec<EncodedColumn>,
 }
 
-/// Encodes the rows and appends them to `out`. Encodes small row groups with whole lines too, and keeps the smaller
-/// result.
+/// Encodes the rows and appends them to `out`. Small row groups have no columns, search index or classes.
 pub fn encode_row_group(
+    rows: &GroupRows,
+    streams: &LabelSets,
+    page_rows: u32,
+    buffers: &mut EncoderBuffers,
+    compressor: &mut FrameCompressor,
+    mut annotator: Option<&mut (dyn RowAnnotator + 'static)>,
+    out: &mut SectionBuffers,
+) -> Result<RowGroupEntry, LogStoreError> {
+    annotator.iter_mut().for_each(|annotator| annotator.begin_group());
+    if rows.raw_bytes() < MIN_COLUMNAR_BYTES {
+        buffers.add_whole_rows(rows, page_rows);
+        return write_row_group(rows, page_rows, buffers, compressor, out);
+    }
+
+    let classes = buffers.split_rows(rows, streams, page_rows, annotator.as_deref_mut())?;
+    let mut group = write_smaller_form(rows, page_rows, buffers, compressor, out)?;
+    if let Some(annotator) = annotator {
+        let ends = page_ends(group.rows, page_rows);
+        group.classes = append_section(out.get_mut(CLASSES_SECTION), |out| {
+            encode_classes(&annotator.take_classes(), &classes, &ends, compressor, out)
+        })?;
+    }
+    Ok(group)
+}
+
+/// Writes the split rows. If they are few, tries whole lines too, and keeps the smaller result.
+fn write_smaller_form(
     rows: &GroupRows,
     page_rows: u32,
     buffers: &mut EncoderBuffers,
     compressor: &mut FrameCompressor,
     out: &mut SectionBuffers,
 ) -> Result<RowGroupEntry, LogStoreError> {
-    let raw_bytes = rows.raw_bytes();
-    if raw_bytes < MIN_COLUMNAR_BYTES {
-        return encode_row_group_as(false, rows, page_rows, buffers, compressor, out);
-    }
     let before = out.lengths();
     let used = out.bytes();
-    let split = encode_row_group_as(true, rows, page_rows, buffers, compressor, out)?;
-    if raw_bytes >= MAX_TRY_BOTH_BYTES {
+    let split = write_row_group(rows, page_rows, buffers, compressor, out)?;
+    if split.raw_bytes >= MAX_TRY_BOTH_BYTES {
         return Ok(split);
     }
     // Whole lines take at least as much as zstd alone makes of them.
@@ -108,7 +115,8 @@ pub fn encode_row_group(
         return Ok(split);
     }
     let split_sections = out.split_off(before);
-    let whole = encode_row_group_as(false, rows, page_rows, buffers, compressor, out)?;
+    buffers.add_whole_rows(rows, page_rows);
+    let whole = write_row_group(rows, page_rows, buffers, compressor, out)?;
     if out.bytes() - used < split_sections.bytes() {
         return Ok(whole);
     }
@@ -117,9 +125,8 @@ pub fn encode_row_group(
     Ok(split)
 }
 
-/// Encodes the rows, with lines split into columns if `split` is set.
-fn encode_row_group_as(
-    split: bool,
+/// Encodes the rows that were added to the buffers.
+fn write_row_group(
     rows: &GroupRows,
     page_rows: u32,
     buffers: &mut EncoderBuffers,
@@ -128,14 +135,8 @@ fn encode_row_group_as(
 ) -> Result<RowGroupEntry, LogStoreError> {
     let ends = page_ends(rows.rows.len() as u32, page_rows);
     let raw_bytes = rows.raw_bytes();
-    let EncoderBuffers { line_splitter, metadata_splitter, pool, keys, scratch } = buffers;
-    pool.clear();
-    split_lines(line_splitter, split, &rows.text, rows.rows.iter().map(|row| (row.start, row.end)), page_rows, pool);
+    let EncoderBuffers { line_splitter, metadata_splitter, pool, scratch } = buffers;
     let with_metadata = !rows.metadata.is_empty();
-    if with_metadata {
-        let spans = rows.rows.iter().map(|row: &LogRow| (row.meta_start, row.meta_end));
-        split_lines(metadata_splitter, split, &rows.metadata, spans, page_rows, pool);
-    }
     let splitters: Vec<&LineSplitter> = [(true, &*line_splitter), (with_metadata, &*metadata_splitter)]
         .into_iter()
         .filter_map(|(present, splitter)| present.then_some(splitter))
@@ -155,16 +156,14 @@ fn encode_row_group_as(
     }
     let times: Vec<i64> = rows.rows.iter().map(|row| row.time).collect();
     let times = ints::encode(&times, &ends)?;
-    keys.clear();
-    if raw_bytes >= MIN_COLUMNAR_BYTES {
-        pool.ids().iter().for_each(|id| keys.add_id(*id));
-        line_splitter.templates().for_each(|template| template.literals().for_each(|literal| keys.add_text(literal)));
-        line_splitter.columns().iter().for_each(|column| column.for_each_text(|text| keys.add_text(text)));
-    }
+
     let mut group =
         RowGroupEntry { rows: rows.rows.len() as u32, raw_bytes, runs: rows.runs.clone(), ..RowGroupEntry::default() };
     group.header = append_section(out.get_mut(DATA_SECTION), |out| {
-        let header = build_header(&splitters, &channels, &times, pool);
+        let mut header = build_header(&splitters, &channels, &times, pool);
+        if raw_bytes >= MIN_COLUMNAR_BYTES {
+            write_appendix(&splitters, &mut header)?;
+        }
         compressor.pack(out, &header)?;
         frame::seal(out, 0);
         Ok(())
@@ -199,25 +198,40 @@ fn encode_row_group_as(
             Ok(())
         })?);
     }
+    group.counts_metadata = with_metadata;
+    let counts_section = if with_metadata { METADATA_COUNTS_SECTION } else { COUNTS_SECTION };
     for (position, interval) in group.row_counts.iter_mut().zip(CountInterval::ALL) {
-        *position = append_section(out.get_mut(COUNTS_SECTION), |out| {
-            // Metadata adds labels to each row, so queries never count such rows without reading them.
+        *position = append_section(out.get_mut(counts_section), |out| {
             let times = rows.rows.iter().map(|row| row.time);
-            if let Some(marks) = row_counts::encode(&rows.runs, times, interval).filter(|_| !with_metadata) {
+            if let Some(marks) = row_counts::encode(&rows.runs, times, interval) {
                 compressor.pack(out, &marks)?;
                 frame::seal(out, 0);
             }
             Ok(())
         })?;
     }
-    group.filter = append_section(out.get_mut(FILTERS_SECTION), |out| {
-        if let Some(filter) = filter::build_filter(keys) {
-            out.extend_from_slice(&filter);
+    group.search_index = append_section(out.get_mut(SEARCH_SECTION), |out| {
+        if raw_bytes >= MIN_COLUMNAR_BYTES
+            && let Some((filter, contents)) = collect_keys(&splitters, pool, ends.len()).finish()
+        {
+            group.index_contents = contents;
+            *out = filter;
             frame::seal(out, 0);
         }
         Ok(())
     })?;
     Ok(group)
+}
+
+fn collect_keys(splitters: &[&LineSplitter], pool: &IdPool, pages: usize) -> SearchIndexBuilder {
+    let mut index = SearchIndexBuilder::new(pages);
+    let columns = || splitters.iter().flat_map(|splitter| splitter.columns());
+    index.add_pool(pool.ids(), columns().any(|column| column.has_form(ValueForm::Hex32)));
+    columns().for_each(|column| column.add_to_index(pool, &mut index));
+    for template in splitters.iter().flat_map(|splitter| splitter.templates()) {
+        template.literals().for_each(|literal| index.add_text(literal, None));
+    }
+    index
 }
 
 fn page_ends(rows: u32, page_rows: u32) -> Vec<u32> {
@@ -234,31 +248,6 @@ fn append_section(
     write(&mut written)?;
     out.extend_from_slice(&written);
     Ok(start..out.len() as u64)
-}
-
-fn split_lines(
-    splitter: &mut LineSplitter,
-    split: bool,
-    text: &[u8],
-    spans: impl Iterator<Item = (u32, u32)>,
-    page_rows: u32,
-    pool: &mut IdPool,
-) {
-    splitter.begin_row_group();
-    let mut rows = 0u32;
-    for (start, end) in spans {
-        match split {
-            true => splitter.add_row(text, start, end, pool),
-            false => splitter.add_whole_row(text, start, end, pool),
-        }
-        rows += 1;
-        if rows.is_multiple_of(page_rows) {
-            splitter.end_page(text, pool);
-        }
-    }
-    if !rows.is_multiple_of(page_rows) {
-        splitter.end_page(text, pool);
-    }
 }
 
 /// Finds numbers that can be derived from others in the same rows.
@@ -321,6 +310,29 @@ fn build_header(
         }
     }
     out
+}
+
+/// Appends to the header what spares queries reading columns. Older releases ignore it.
+fn write_appendix(splitters: &[&LineSplitter], out: &mut Vec<u8>) -> Result<(), LogStoreError> {
+    // The first column has whole lines.
+    for column in splitters.iter().flat_map(|splitter| &splitter.columns()[1..]) {
+        write_shape(column.text_shape(), out);
+    }
+
+    let mut names = BTreeSet::new();
+    let mut pairs = Vec::new();
+    for text in splitters[1..].iter().flat_map(|metadata| metadata.columns()[0].texts()) {
+        split_metadata(as_text(text)?, &mut pairs)?;
+        names.extend(pairs.iter().map(|(name, _)| *name));
+        if names.len() > MAX_LISTED_NAMES {
+            out.push(0);
+            return Ok(());
+        }
+    }
+    out.push(1);
+    varint::put_varint(out, names.len() as u64);
+    names.iter().for_each(|name| varint::put_bytes(out, name.as_bytes()));
+    Ok(())
 }
 
 /// Writes a directory of lengths, then a frame for each column that has data in this page.

@@ -1,7 +1,9 @@
 //! Which log lines a reader returns.
 
+use log_columns::ScanHints;
 use model::{Matcher, PackedLabels, TimeRange};
 use std::collections::BinaryHeap;
+use std::sync::Arc;
 
 /// Rows of the streams that meet all matchers, within a time range.
 #[derive(Debug, Clone)]
@@ -11,15 +13,25 @@ pub struct LineSelection {
     pub range: TimeRange,
     /// Every wanted line contains all of these texts. Readers may also return rows that do not.
     pub contains: Vec<String>,
-    /// Whether the texts of lines are needed. Without them, readers of segments read only times and return empty lines,
-    /// except for rows with structured metadata.
+    /// Whether the texts of lines are needed. Without them, readers of segments may return empty lines.
     pub needs_lines: bool,
+    pub hints: ScanHints,
+    /// Set if the caller adds detected levels to pages, with the fields in which it looks for them. Batches of stored
+    /// rows then have these levels too.
+    pub level_fields: Option<Arc<[String]>>,
 }
 
 impl LineSelection {
     /// Selects every row of every stream.
     pub fn all() -> LineSelection {
-        LineSelection { matchers: Vec::new(), range: TimeRange::ALL, contains: Vec::new(), needs_lines: true }
+        LineSelection {
+            matchers: Vec::new(),
+            range: TimeRange::ALL,
+            contains: Vec::new(),
+            needs_lines: true,
+            hints: ScanHints::default(),
+            level_fields: None,
+        }
     }
 
     pub(crate) fn matches(&self, labels: PackedLabels<'_>) -> bool {
@@ -77,17 +89,6 @@ impl RowQuota {
         self.best_distances.len() < self.limit
             || self.best_distances.peek().is_some_and(|farthest| self.rank(times) <= *farthest)
     }
-
-    /// Reduces a range to the times that can still be among the wanted ones.
-    pub fn clip(&self, range: TimeRange) -> TimeRange {
-        match self.best_distances.peek() {
-            Some(farthest) if self.best_distances.len() >= self.limit => match self.newest_first {
-                true => TimeRange::new(range.min.max(!farthest), range.max),
-                false => TimeRange::new(range.min, range.max.min(*farthest)),
-            },
-            _ => range,
-        }
-    }
 }
 
 #[cfg(test)]
@@ -102,12 +103,9 @@ mod tests {
         assert!(newest.may_need(TimeRange::new(0, 7)));
         assert!(!newest.may_need(TimeRange::new(0, 6)));
         assert!(newest.rank(TimeRange::new(0, 9)) < newest.rank(TimeRange::new(0, 8)));
-        assert_eq!(newest.clip(TimeRange::new(0, 100)), TimeRange::new(7, 100));
         let mut oldest = RowQuota::new(1, false);
-        assert_eq!(oldest.clip(TimeRange::ALL), TimeRange::ALL);
         [i64::MAX, 3].into_iter().for_each(|time| oldest.add_row(time));
         assert!(oldest.may_need(TimeRange::new(3, 9)));
         assert!(!oldest.may_need(TimeRange::new(4, 9)));
-        assert_eq!(oldest.clip(TimeRange::new(0, 100)), TimeRange::new(0, 3));
     }
 }

@@ -2,7 +2,7 @@
 //! and does not interpret them.
 
 use crate::error::LogStoreError;
-use block::{PartSections, TenantPart};
+use block::{HeadPart, PartSections, TenantPart};
 use codecs::frame::{self, CHECKSUM_BYTES, FrameCompressor};
 use std::ops::Range;
 use wire::cursor::ByteCursor;
@@ -10,55 +10,67 @@ use wire::varint;
 
 const SUMMARIES_SECTION: u8 = 7;
 const OFFSET_BYTES: usize = size_of::<u32>();
+/// A summary is left out if its rows take less than this many times its bytes.
+const MIN_SIZE_RATIO: u64 = 8;
 
 /// Builds the section, one row group after the other.
+#[derive(Default)]
 pub struct SummarySectionBuilder {
-    /// The version, and the end of each row group's frame.
-    table: Vec<u8>,
-    frames: Vec<u8>,
-    compressor: FrameCompressor,
+    /// The number of rows and the frame of each row group. The frame is empty if it has no summary.
+    groups: Vec<(u32, Vec<u8>)>,
 }
 
 impl SummarySectionBuilder {
-    /// `version` is that of the summaries' contents.
-    pub fn new(version: u8) -> Result<SummarySectionBuilder, LogStoreError> {
-        Ok(SummarySectionBuilder { table: vec![version], frames: Vec::new(), compressor: FrameCompressor::new()? })
-    }
-
-    /// Adds the summary of the next row group, or skips the row group if that would take more than `max_bytes`.
-    pub fn add_group(&mut self, columns: &[Vec<u8>], max_bytes: u64) -> Result<(), LogStoreError> {
+    /// Adds the next row group, with the columns of its summary if it has one.
+    pub fn add_group(
+        &mut self,
+        rows: u32,
+        columns: Option<&[Vec<u8>]>,
+        compressor: &mut FrameCompressor,
+    ) -> Result<(), LogStoreError> {
         let mut summary = Vec::new();
-        for column in columns {
-            let mut packed = Vec::new();
-            self.compressor.pack(&mut packed, column)?;
-            varint::put_bytes(&mut summary, &packed);
+        if let Some(columns) = columns {
+            for column in columns {
+                let mut packed = Vec::new();
+                compressor.pack(&mut packed, column)?;
+                varint::put_bytes(&mut summary, &packed);
+            }
+            frame::seal(&mut summary, 0);
         }
-        frame::seal(&mut summary, 0);
-        if summary.len() as u64 <= max_bytes && u32::try_from(self.frames.len() + summary.len()).is_ok() {
-            self.frames.extend(summary);
-        }
-        self.end_group();
+        self.groups.push((rows, summary));
         Ok(())
     }
 
-    /// Leaves the next row group without a summary.
-    pub fn skip_group(&mut self) {
-        self.end_group();
+    /// Adds the only row group of a head part.
+    pub fn copy_group(&mut self, rows: u32, part: &HeadPart) {
+        let summary = part.section(SUMMARIES_SECTION).get(table_bytes(1)..).unwrap_or_default();
+        self.groups.push((rows, summary.to_vec()));
     }
 
-    fn end_group(&mut self) {
-        self.table.extend((self.frames.len() as u32).to_le_bytes());
-    }
+    /// Adds the section to the part, unless no row group has a summary. `version` is that of the summaries' contents.
+    pub fn finish(self, version: u8, part: &mut TenantPart) {
+        let part_bytes: u64 = part.sections.iter().map(|(_, bytes)| bytes.len() as u64).sum();
+        let mut section = vec![version];
+        let mut frames: Vec<u8> = Vec::new();
+        for (rows, summary) in self.groups {
+            let max_bytes = part_bytes * u64::from(rows) / part.rows.max(1) / MIN_SIZE_RATIO;
+            if summary.len() as u64 <= max_bytes && u32::try_from(frames.len() + summary.len()).is_ok() {
+                frames.extend(summary);
+            }
+            section.extend((frames.len() as u32).to_le_bytes());
+        }
 
-    /// Adds the section to the part, unless no row group has a summary. All row groups must be added or skipped.
-    pub fn finish(self, part: &mut TenantPart) {
-        let SummarySectionBuilder { table: mut section, frames, .. } = self;
         if !frames.is_empty() {
             frame::seal(&mut section, 0);
             section.extend(frames);
             part.sections.push((SUMMARIES_SECTION, section.into()));
         }
     }
+}
+
+/// The table has the version, and the end of each row group's frame.
+fn table_bytes(group_count: usize) -> usize {
+    1 + OFFSET_BYTES * group_count + CHECKSUM_BYTES
 }
 
 /// Reads the columns of a row group's summary. Returns `None` if there is none of this version.
@@ -85,7 +97,7 @@ fn find_frame(
     version: u8,
 ) -> Result<Option<Range<u64>>, LogStoreError> {
     let Some(section_len) = sections.len(SUMMARIES_SECTION) else { return Ok(None) };
-    let table_len = (1 + OFFSET_BYTES * group_count + CHECKSUM_BYTES) as u64;
+    let table_len = table_bytes(group_count) as u64;
     // Other versions may have another table, so theirs is not checked.
     let table = sections.read(SUMMARIES_SECTION, 0..table_len.min(section_len))?;
     if table.first() != Some(&version) {

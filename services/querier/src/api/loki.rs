@@ -1,6 +1,7 @@
 //! Loki's query API, under `/loki/api/v1`.
 
 mod detected_fields;
+mod explain;
 mod index_stats;
 mod interval;
 mod patterns;
@@ -8,6 +9,7 @@ pub mod request;
 mod status;
 mod tail;
 
+use self::explain::{RowsWithoutPushdown, add_explanation};
 use self::request::{
     DataWithWarnings, LokiRequest, check_query_range, parse_logql, parse_selector, query_options, respond, rows_for,
     rows_for_entries,
@@ -18,6 +20,7 @@ use crate::api::loki_json::{self, LokiStats};
 use crate::api::request_params::{self, parse_loki_time};
 use crate::error::QueryError;
 use crate::execution::answer_size;
+use crate::execution::query_context::QueryContext;
 use crate::federation::combined_limits::combine_limits;
 use crate::log_rows::detected_levels;
 use crate::querier::Querier;
@@ -25,7 +28,9 @@ use axum::Router;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use logql::LogqlOptions;
+use eval::source::LogSource;
+use eval::value::QueryValue;
+use logql::{LogqlExpr, LogqlOptions};
 use model::clock::unix_nanos;
 use model::{Matcher, TimeRange};
 use std::time::Instant;
@@ -64,14 +69,34 @@ async fn answer_instant(request: &LokiRequest) -> Result<DataWithWarnings, Query
             "log queries are not supported as an instant query type, please change your query to a range query type",
         ));
     }
-    let start = Instant::now();
-    let caches_partials = !request.forbids_cached_results();
+    answer_metric(request, expr, move |_, rows, expr, options| Ok(logql::evaluate_instant(rows, expr, time, options)?))
+        .await
+}
+
+async fn answer_metric<F>(request: &LokiRequest, expr: LogqlExpr, evaluate: F) -> Result<DataWithWarnings, QueryError>
+where
+    F: Fn(&QueryContext, &dyn LogSource, &LogqlExpr, &LogqlOptions) -> Result<QueryValue, QueryError>
+        + Clone
+        + Send
+        + 'static,
+{
+    let begun = Instant::now();
+    let is_explained = request.wants_explanation()?;
+    // Cached results would be missing from the counts of an explanation.
+    let caches_partials = !is_explained && !request.forbids_cached_results();
+
     request
         .run_query(move |context| {
             let options = LogqlOptions { caches_partials, ..query_options(context) };
-            let answer = logql::evaluate_instant(&rows_for(context, &expr), &expr, time, &options)?;
+            let rows = rows_for(context, &expr);
+            let answer = match is_explained {
+                true => evaluate(context, &RowsWithoutPushdown(rows), &expr, &options)?,
+                false => evaluate(context, &rows, &expr, &options)?,
+            };
+
             context.reserve_answer(answer_size::value_bytes(&answer))?;
-            Ok(loki_json::metric_data(&answer, LokiStats::new(context, start, 0)))
+            let data = loki_json::metric_data(&answer, LokiStats::new(context, begun, 0));
+            if is_explained { add_explanation(data, context, &expr) } else { Ok(data) }
         })
         .await
 }
@@ -83,20 +108,17 @@ async fn query_range(request: LokiRequest) -> Response {
 async fn answer_range(request: &LokiRequest) -> Result<DataWithWarnings, QueryError> {
     let (start, end) = request.time_range()?;
     let expr = parse_logql(request.params.get("query").unwrap_or(""))?;
-    let begun = Instant::now();
     if expr.is_metric() {
         let (first, last, step) = request.steps(start, end)?;
-        let caches_partials = !request.forbids_cached_results();
-        return request
-            .run_query(move |context| {
-                check_query_range(&context.limits, start, end)?;
-                let options = LogqlOptions { caches_partials, ..query_options(context) };
-                let answer = logql::evaluate_range(&rows_for(context, &expr), &expr, first, last, step, &options)?;
-                context.reserve_answer(answer_size::value_bytes(&answer))?;
-                Ok(loki_json::metric_data(&answer, LokiStats::new(context, begun, 0)))
-            })
-            .await;
+        return answer_metric(request, expr, move |context, rows, expr, options| {
+            check_query_range(&context.limits, start, end)?;
+            Ok(logql::evaluate_range(rows, expr, first, last, step, options)?)
+        })
+        .await;
     }
+
+    let begun = Instant::now();
+    let is_explained = request.wants_explanation()?;
     let admitted = request.admit_tenants()?;
     let limit = request.limit(combine_limits(&admitted).max_log_rows)?;
     let order = request.order()?;
@@ -123,7 +145,8 @@ async fn answer_range(request: &LokiRequest) -> Result<DataWithWarnings, QueryEr
             let stats = LokiStats::new(context, begun, entries);
             let found = if categorize { loki_json::group_by_stream(found, order) } else { found };
             context.reserve_answer(answer_size::streams_bytes(&found))?;
-            Ok(loki_json::stream_data(&found, categorize, stats))
+            let data = loki_json::stream_data(&found, categorize, stats);
+            if is_explained { add_explanation(data, context, &expr) } else { Ok(data) }
         })
         .await
 }

@@ -27,7 +27,8 @@ pub struct LokiStats {
 impl LokiStats {
     /// `begun` is when the query started, `entries` the number of entries in its response.
     pub fn new(context: &QueryContext, begun: Instant, entries: u64) -> LokiStats {
-        let lines = context.counters.lines();
+        // Rows that a filter rejects inside the store do not reach the counters.
+        let lines = context.counters.lines().max(context.scan_stats.counts().rows_read);
         let bytes = context.counters.bytes();
         let pages = context.counters.pages();
         let objects = context.object_read_counts();

@@ -59,13 +59,15 @@ impl RequestParams {
     /// Whether the client wants an error instead of an answer with missing rows: `partial_response=false`, as in
     /// Thanos.
     pub fn requires_complete(&self) -> Result<bool, QueryError> {
-        match self.get("partial_response") {
-            None | Some("true" | "1") => Ok(false),
-            Some("false" | "0") => Ok(true),
-            Some(other) => Err(QueryError::bad_input(format!(
-                "invalid parameter \"partial_response\": {other:?} is not true or false"
-            ))),
-        }
+        Ok(self.get_bool("partial_response")? == Some(false))
+    }
+
+    pub fn get_bool(&self, name: &str) -> Result<Option<bool>, QueryError> {
+        self.get_parsed(name, |text| match text {
+            "true" | "1" => Ok(true),
+            "false" | "0" => Ok(false),
+            other => Err(QueryError::bad_input(format!("{other:?} is not true or false"))),
+        })
     }
 
     pub fn get_required(&self, name: &str) -> Result<&str, QueryError> {

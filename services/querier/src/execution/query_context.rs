@@ -7,6 +7,7 @@ use crate::metric_rows::series_reader::SeriesReader;
 use crate::read_control::read_budget::ReadBudget;
 use crate::read_control::read_counters::ReadCounters;
 use crate::trace_rows::TraceRows;
+use log_columns::ScanStats;
 use model::{QueryMemory, TenantId};
 use std::sync::Arc;
 use tenancy::TenantLimits;
@@ -19,6 +20,8 @@ pub struct QueryContext {
     pub tenants: Vec<TenantId>,
     pub budget: Arc<ReadBudget>,
     pub counters: Arc<ReadCounters>,
+    /// What scans of stored lines in this process skipped and read.
+    pub scan_stats: Arc<ScanStats>,
     pub limits: Arc<TenantLimits>,
     pub cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
     /// Lends another thread if one is idle.

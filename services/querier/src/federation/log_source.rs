@@ -59,26 +59,20 @@ impl LogSource for FederatedRows<LogReader> {
     }
 
     /// With a single tenant, rows are returned as they are stored; with several, as lines.
-    fn select_rows(
-        &self,
-        selection: &LogSelection,
-        as_templates: bool,
-        ways: usize,
-    ) -> Result<Vec<RowProducer<'_>>, SourceError> {
+    fn select_rows(&self, selection: &LogSelection, ways: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
         let Some(only) = self.single_tenant() else {
             return Ok(vec![produce_pages(self.select(selection)?)]);
         };
-        Ok(self.wrap_producers(only.select_rows(selection, as_templates, ways)?))
+        Ok(self.wrap_producers(only.select_rows(selection, ways)?))
     }
 
     fn push_down(
         &self,
         selection: &LogSelection,
-        as_templates: bool,
         task: &[u8],
     ) -> Result<Option<PushdownPlan<'_, RowProducer<'_>>>, SourceError> {
         let Some(only) = self.single_tenant() else { return Ok(None) };
-        let Some(plan) = only.push_down(selection, as_templates, task)? else { return Ok(None) };
+        let Some(plan) = only.push_down(selection, task)? else { return Ok(None) };
         // Counts the rows of each part.
         plan.finished.iter().for_each(|result| self.counters.add_partial_result(result));
         let local = plan.local.map(|divide| -> LocalRows<'_, RowProducer<'_>> {

@@ -3,7 +3,6 @@
 use eval::source::PageIter;
 use logql::StreamEntries;
 use logql::ast::{LogqlExpr, PipelineStage};
-use model::{Labels, LabelsBuilder, LogPage};
 use std::sync::Arc;
 use tenancy::{DiscoverySettings, TenantLimits};
 use wire::discover::{DETECTED_LEVEL, LevelDetector};
@@ -36,40 +35,10 @@ pub fn add_to_pages<'a>(pages: PageIter<'a>, limits: Arc<TenantLimits>) -> PageI
     }
     Box::new(pages.map(move |page| {
         page.map(|mut page| {
-            add_to_page(&mut page, &limits.discover);
+            logs::add_detected_levels(&mut page, &limits.discover.level_fields);
             page
         })
     }))
-}
-
-/// Adds a level to each row that has none.
-pub fn add_to_page(page: &mut LogPage, discover: &DiscoverySettings) {
-    let mut of_stream = LevelDetector::new(&discover.level_fields);
-    page.labels.iter().for_each(|(name, value)| of_stream.add_field(name, value));
-    // Most rows have no other metadata and one of a few levels, so their label sets are shared.
-    let mut alone: Vec<Labels> = Vec::new();
-    let mut all = std::mem::take(&mut page.metadata);
-    all.resize(page.len(), Labels::empty());
-    for (row, metadata) in all.iter_mut().enumerate() {
-        let mut level = of_stream;
-        metadata.iter().for_each(|(name, value)| level.add_field(name, value));
-        let Some(level) = level.detect(page.line(row)) else { continue };
-        if !metadata.is_empty() {
-            *metadata = with_level(metadata, level);
-        } else if let Some(known) = alone.iter().find(|known| known.value(DETECTED_LEVEL) == level) {
-            *metadata = known.clone();
-        } else {
-            *metadata = with_level(metadata, level);
-            alone.push(metadata.clone());
-        }
-    }
-    page.metadata = all;
-}
-
-fn with_level(metadata: &Labels, level: &str) -> Labels {
-    let mut builder = LabelsBuilder::from(metadata);
-    builder.set(DETECTED_LEVEL, level);
-    builder.build()
 }
 
 /// Adds levels to the structured metadata of entries whose lines are unchanged ([`can_add_after_query`]).
@@ -88,7 +57,7 @@ pub fn add_to_entries(found: &mut [StreamEntries], discover: &DiscoverySettings)
             if entry.parsed.get(DETECTED_LEVEL).is_none()
                 && let Some(level) = level.detect(&entry.line)
             {
-                entry.structured_metadata = with_level(&entry.structured_metadata, level);
+                entry.structured_metadata = entry.structured_metadata.with(DETECTED_LEVEL, level);
             }
         }
     }
@@ -98,6 +67,7 @@ pub fn add_to_entries(found: &mut [StreamEntries], discover: &DiscoverySettings)
 mod tests {
     use super::*;
     use eval::source::LogDirection;
+    use model::{Labels, LogPage};
 
     fn test_page() -> LogPage {
         let mut page = LogPage::new(Labels::from_pairs([("app", "a")]));
@@ -120,7 +90,7 @@ mod tests {
     #[test]
     fn rows_without_a_level_get_one() {
         let mut page = test_page();
-        add_to_page(&mut page, &DiscoverySettings::default());
+        logs::add_detected_levels(&mut page, &DiscoverySettings::default().level_fields);
         let all: Vec<String> = page.metadata.iter().map(Labels::to_string).collect();
         let want = [
             r#"{detected_level="error"}"#,
@@ -148,7 +118,7 @@ mod tests {
                     .expect("entries")
             };
             let mut levelled = test_page();
-            add_to_page(&mut levelled, &DiscoverySettings::default());
+            logs::add_detected_levels(&mut levelled, &DiscoverySettings::default().level_fields);
             let mut after = ask(test_page());
             let before = ask(levelled);
             add_to_entries(&mut after, &DiscoverySettings::default());

@@ -19,6 +19,7 @@ use eval::source::{
 use logs::{LineSelection, LogPartReader};
 use model::{Labels, Matcher, Signal, TimeGrid, TimeRange};
 use std::sync::Arc;
+use stored_logs::row_batches::line_selection;
 use transport::v1::{PartUse, SelectKind};
 
 #[derive(Clone)]
@@ -103,7 +104,7 @@ impl LogReader {
         let (snapshot, wanted, _) = self.log_snapshot(selection)?;
         let mut stored = self.stored_streams(&snapshot, &wanted)?;
         let (group_ranges, repeated) = stored.split_duplicates()?;
-        let view = self.row_group_view(wanted, snapshot.hidden, false, TimeGrid::ALL);
+        let view = self.row_group_view(wanted, snapshot.hidden, TimeGrid::ALL);
         let heads = duplicate_rows::remove_stored_from_pages(stored, head_pages(snapshot.heads, None));
         let objects = view.line_pages(group_ranges).chain(view.deduplicated_pages(repeated));
         Ok(Box::new(objects.chain(view.filter_pages(heads))))
@@ -111,22 +112,24 @@ impl LogReader {
 
     /// Returns the selection for objects.
     fn object_selection(&self, selection: &LogSelection, hidden: &HiddenRows) -> LineSelection {
-        let LogSelection { matchers, range, contains, needs_lines, .. } = selection.clone();
-        let needs_lines = needs_lines || self.add_levels || hidden.needs_lines();
-        LineSelection { matchers, range: self.rows.retention.clip(range), contains, needs_lines }
+        let discover = &self.rows.limits.discover;
+        LineSelection {
+            range: self.rows.retention.clip(selection.range),
+            needs_lines: selection.needs_lines || self.add_levels || hidden.needs_lines(),
+            level_fields: (self.add_levels && discover.levels).then(|| discover.level_fields.as_slice().into()),
+            ..line_selection(selection)
+        }
     }
 
     pub(super) fn row_group_view(
         &self,
         selection: LineSelection,
         hidden: Arc<HiddenRows>,
-        as_templates: bool,
         time_grid: TimeGrid,
     ) -> RowGroupView {
         RowGroupView {
             selection,
             hidden,
-            as_templates,
             time_grid,
             level_limits: self.add_levels.then(|| self.rows.limits.clone()),
             partials: None,
@@ -135,9 +138,8 @@ impl LogReader {
     }
 
     /// Returns the view for a metric query.
-    fn metric_view(&self, selection: &LogSelection, hidden: Arc<HiddenRows>, as_templates: bool) -> RowGroupView {
-        let view =
-            self.row_group_view(self.object_selection(selection, &hidden), hidden, as_templates, selection.time_grid);
+    fn metric_view(&self, selection: &LogSelection, hidden: Arc<HiddenRows>) -> RowGroupView {
+        let view = self.row_group_view(self.object_selection(selection, &hidden), hidden, selection.time_grid);
         view.with_partial_cache(self.rows.backends.results.as_ref(), &self.rows.tenant, selection.partials.as_ref())
     }
 }
@@ -189,7 +191,7 @@ impl SignalReader for LogReader {
             matchers: matchers.to_vec(),
             range,
             contains: Vec::new(),
-            mentioned_id: None,
+            hints: Default::default(),
             needs_lines: false,
             direction: LogDirection::Forward,
             limit: None,
@@ -231,11 +233,11 @@ impl LogSource for LogReader {
             // engine starts one only between two scans.
             snapshot.heads.wait_for_replies(logql::PARALLEL_SEARCH_AFTER);
         }
-        let view = self.row_group_view(wanted.clone(), snapshot.hidden, false, TimeGrid::ALL);
+        let view = self.row_group_view(wanted.clone(), snapshot.hidden, TimeGrid::ALL);
         let heads = single_scan(head_pages(snapshot.heads, cutoff.clone()));
         let stored = OrderedPages::new(
             &self.rows,
-            PageSelection { selection: wanted, mentioned_id: selection.mentioned_id.clone(), order, limit, cutoff },
+            PageSelection { selection: wanted, order, limit, cutoff },
             objects.into_iter(),
         );
         let scans: PageScans<'_> = match order {
@@ -249,17 +251,12 @@ impl LogSource for LogReader {
         Ok(Box::new(scans.map(move |scan| Ok(view.filter_pages(scan?)))))
     }
 
-    fn select_rows(
-        &self,
-        selection: &LogSelection,
-        as_templates: bool,
-        ways: usize,
-    ) -> Result<Vec<RowProducer<'_>>, SourceError> {
+    fn select_rows(&self, selection: &LogSelection, ways: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
         let all = LogSelection { limit: None, cutoff: None, ..selection.clone() };
         let (snapshot, wanted, _) = self.log_snapshot(&all)?;
         let mut stored = self.stored_streams(&snapshot, &wanted)?;
         let (group_ranges, repeated) = stored.split_duplicates()?;
-        let view = self.metric_view(selection, snapshot.hidden, as_templates);
+        let view = self.metric_view(selection, snapshot.hidden);
         let mut runs = split_into_producers(group_ranges, ways, &view);
         let heads = duplicate_rows::remove_stored_from_pages(stored, head_pages(snapshot.heads, None));
         let rest = produce_pages(Box::new(view.deduplicated_pages(repeated).chain(view.filter_pages(heads))));
@@ -272,7 +269,6 @@ impl LogSource for LogReader {
     fn push_down(
         &self,
         selection: &LogSelection,
-        as_templates: bool,
         task: &[u8],
     ) -> Result<Option<PushdownPlan<'_, RowProducer<'_>>>, SourceError> {
         if self.add_levels || self.tail_start.is_some() {
@@ -288,7 +284,7 @@ impl LogSource for LogReader {
         let (group_ranges, repeated) = stored.split_duplicates()?;
         let lines = lines.into_iter().map(|page| stored.remove_stored(page)).collect::<Result<Vec<_>, _>>()?;
         let (own, tasks) = log_pushdown::share_with_peers(&self.rows, group_ranges, query.range, task);
-        let view = self.metric_view(selection, snapshot.hidden, as_templates);
+        let view = self.metric_view(selection, snapshot.hidden);
         let declined_view = view.clone();
         let divide = move |ways: usize| {
             let lines = view.filter_pages(Box::new(lines.into_iter().map(Ok)));

@@ -52,15 +52,12 @@ impl LogSource for PeerLogSource<'_> {
         Err(QueryError::bad_input("peer tasks support only metric queries").into())
     }
 
-    fn select_rows(
-        &self,
-        selection: &LogSelection,
-        as_templates: bool,
-        ways: usize,
-    ) -> Result<Vec<RowProducer<'_>>, SourceError> {
+    fn select_rows(&self, selection: &LogSelection, ways: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
         let ServedTask { tenant, budget, .. } = self.task;
-        let LogSelection { matchers, range, contains, needs_lines, .. } = selection.clone();
-        let wanted = LineSelection { matchers, range: range.intersect(self.range), contains, needs_lines };
+        let wanted = LineSelection {
+            range: selection.range.intersect(self.range),
+            ..stored_logs::row_batches::line_selection(selection)
+        };
         let mut group_ranges = Vec::with_capacity(self.row_groups.len());
         for RowGroupSpan { object, start, end } in self.row_groups {
             let found = select_row_groups(
@@ -75,7 +72,6 @@ impl LogSource for PeerLogSource<'_> {
         let view = RowGroupView {
             selection: wanted,
             hidden: Arc::default(),
-            as_templates,
             time_grid: selection.time_grid,
             level_limits: None,
             partials: None,

@@ -21,8 +21,6 @@ const MAX_READAHEAD_GROUPS: usize = 16;
 /// What to read of each object.
 pub struct PageSelection {
     pub selection: LineSelection,
-    /// See [`eval::source::LogSelection::mentioned_id`].
-    pub mentioned_id: Option<String>,
     pub order: LogDirection,
     pub limit: Option<usize>,
     pub cutoff: Option<TimeCutoff>,
@@ -63,14 +61,6 @@ impl PageSelection {
     }
 
     fn pages(&self, reader: &LogPartReader) -> LogPageIter {
-        let pages = self.ordered_pages(reader);
-        match &self.mentioned_id {
-            Some(id) => pages.with_mentioned_id(id),
-            None => pages,
-        }
-    }
-
-    fn ordered_pages(&self, reader: &LogPartReader) -> LogPageIter {
         let pages = match (self.limit, self.order, &self.cutoff) {
             (None, _, None) => return reader.pages(&self.selection),
             (None, _, Some(cutoff)) => return reader.pages_within(&self.selection, cutoff),

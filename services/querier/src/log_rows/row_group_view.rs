@@ -1,11 +1,11 @@
-//! Reads row groups for the LogQL engine: as lines, as templates, as counts, or as cached partial results.
+//! Reads row groups for the LogQL engine: as lines, as columns, as counts, or as cached partial results.
 
 use crate::error::{QueryError, in_object};
 use crate::log_rows::detected_levels;
 use crate::log_rows::duplicate_rows::{self, RangeWithDuplicates};
 use crate::log_rows::partial_cache::{PartialCache, RowGroupScan, ScanStep};
 use crate::log_rows::row_group_ranges::{RowGroupRange, assign_row_groups, name_object_in_errors};
-use crate::log_rows::visible_rows::{self, VisibleRows};
+use crate::log_rows::visible_rows;
 use crate::result_cache::ResultCache;
 use delete_filter::HiddenRows;
 use eval::source::{PageIter, PartialEvent, PartialSpec, RowBatch, RowProducer, RowSink, SourceError};
@@ -14,7 +14,7 @@ use model::{TenantId, TimeGrid};
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use stored_logs::templated_rows;
+use stored_logs::row_batches::produce_rows;
 use tenancy::TenantLimits;
 
 /// How many ranges of remote objects are prefetched at once.
@@ -25,8 +25,6 @@ const READAHEAD_RANGES: usize = 3;
 pub struct RowGroupView {
     pub selection: LineSelection,
     pub hidden: Arc<HiddenRows>,
-    /// Whether rows that are stored as templates are returned as such.
-    pub as_templates: bool,
     /// See [`eval::source::LogSelection::time_grid`].
     pub time_grid: TimeGrid,
     /// The limits with the settings for level detection, if each line needs a level.
@@ -147,9 +145,9 @@ impl RowGroupView {
                 ScanStep::Reuse { .. } => None,
             });
             let waiting = scans.map(|scan| (scan.row_groups.name.clone(), view.open_scan(scan)));
-            let mut opened = (0..).zip(PrefetchedRanges { waiting, started: VecDeque::new() });
+            let mut opened = PrefetchedRanges { waiting, started: VecDeque::new() };
             let mut read = |scan: &RowGroupScan, take: RowSink<'_>| match opened.next() {
-                Some((number, next)) => view.produce_scan(scan, next?.1, number, take),
+                Some(next) => view.produce_scan(scan, next?.1, take),
                 None => Ok(ControlFlow::Continue(())),
             };
             for step in &steps {
@@ -176,41 +174,20 @@ impl RowGroupView {
         })
     }
 
-    /// Returns the grid to which times are rounded, or `None` if rows are returned as whole lines.
-    fn stored_rows_grid(&self, scan: &RowGroupScan) -> Option<TimeGrid> {
+    fn open_scan(&self, scan: &RowGroupScan) -> logs::LogPageIter {
         // Rows are hidden individually, so counts per tick cannot be used.
         let time_grid = if self.hidden.is_empty() { scan.time_grid } else { TimeGrid::ALL };
-        (self.level_limits.is_none() && (self.as_templates || time_grid != TimeGrid::ALL)).then_some(time_grid)
+        scan.row_groups.pages(&LineSelection { range: scan.range, ..self.selection.clone() }).with_time_grid(time_grid)
     }
 
-    fn open_scan(&self, scan: &RowGroupScan) -> logs::LogPageIter {
-        let pages = scan.row_groups.pages(&LineSelection { range: scan.range, ..self.selection.clone() });
-        match self.stored_rows_grid(scan) {
-            Some(time_grid) => pages.with_time_grid(time_grid),
-            None => pages,
-        }
-    }
-
-    /// Passes the rows of a scan to `take`. `number` distinguishes the scans of a thread.
     fn produce_scan(
         &self,
         scan: &RowGroupScan,
         pages: logs::LogPageIter,
-        number: u32,
         take: RowSink<'_>,
     ) -> Result<ControlFlow<()>, SourceError> {
         let name = &scan.row_groups.name;
-        if self.stored_rows_grid(scan).is_none() {
-            for page in self.filter_pages(name_object_in_errors(name, pages)) {
-                if take(RowBatch::Lines(page?)).is_break() {
-                    return Ok(ControlFlow::Break(()));
-                }
-            }
-            return Ok(ControlFlow::Continue(()));
-        }
-        let mut shown = VisibleRows::new(self.hidden.clone(), take);
-        let flow = templated_rows::produce_rows(pages, number, &mut |rows| shown.take(rows));
-        shown.ended()?;
+        let flow = produce_rows(pages, &mut |rows| visible_rows::pass_visible(&self.hidden, rows, take));
         Ok(flow.map_err(in_object(name))?)
     }
 }

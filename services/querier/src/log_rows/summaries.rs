@@ -2,8 +2,8 @@
 //! have not encoded.
 //!
 //! Row groups never change, so their summaries are cached with all streams and times. Most summaries by the minute are
-//! stored in the objects; the others are computed. A row group with rows that a delete request or the retention hides
-//! is summarized again for each request.
+//! stored in the objects and head parts; the others are computed. A row group with rows that a delete request or the
+//! retention hides is summarized again for each request.
 
 use crate::backends::shard_heads::HeadQuery;
 use crate::backends::summary_cache::SummaryKey;
@@ -79,7 +79,7 @@ pub fn summarize_logs(
     )?;
     let mut groups: Vec<_> = ranges.iter().flat_map(split_into_groups).collect();
     let complete_since = limit_history(&mut groups, request);
-    let view = reader.row_group_view(wanted, heads.hidden, true, TimeGrid::ALL);
+    let view = reader.row_group_view(wanted, heads.hidden, TimeGrid::ALL);
     let next_group = AtomicUsize::new(0);
     let hold = |summary: Arc<LogSummary>| tenant_rows.budget.hold(summary.memory_bytes()).map(|()| summary);
     let work = |()| {
@@ -148,7 +148,6 @@ fn summarize_whole_group(
     let view = RowGroupView {
         selection: LineSelection::all(),
         hidden: Arc::default(),
-        as_templates: true,
         time_grid: TimeGrid::ALL,
         level_limits: None,
         partials: None,

@@ -31,7 +31,7 @@ impl ReadCounters {
                 add_count(&self.pages, 1);
                 add_count(&self.lines, counted.counts.iter().map(|(_, count)| *count as usize).sum());
             }
-            RowBatch::Templated(part) => {
+            RowBatch::Stored(part) => {
                 add_count(&self.pages, 1);
                 add_count(&self.lines, part.times().len());
             }

@@ -40,7 +40,7 @@ impl FlushedGap {
         let objects = self.overlapping_objects(&catalog, rows, range);
         let matchers = matchers.to_vec();
         let contains = contains.to_vec();
-        let selection = logs::LineSelection { matchers, range, contains, needs_lines: true };
+        let selection = logs::LineSelection { matchers, range, contains, ..logs::LineSelection::all() };
         let reader = rows.clone();
         let mut taken = std::mem::take(seen);
         let work = move || {

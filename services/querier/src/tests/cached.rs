@@ -220,6 +220,39 @@ fn no_store_skips_the_cache() {
     }
 }
 
+#[test]
+fn explained_queries_count_all_rows_despite_cached_results() {
+    let world = flushed_world();
+    let _within = RUNTIME.enter();
+    let routes = crate::router(world.querier(Arc::new(LimitTable::new(&LimitOverrides::default()))));
+    let fetch_data = |path: &str, query: &str, explain: &str| {
+        let query: String = url::form_urlencoded::byte_serialize(query.as_bytes()).collect();
+        let request = Request::get(format!("/loki/api/v1/{path}&query={query}&explain={explain}"))
+            .extension(RequestCaller::trusted_for("acme"));
+        let response = RUNTIME.block_on(routes.clone().oneshot(request.body(Body::empty()).expect("a request")));
+        let body = RUNTIME.block_on(to_bytes(response.expect("answers").into_body(), usize::MAX)).expect("a body");
+        serde_json::from_slice::<serde_json::Value>(&body).map(|answer| answer["data"].clone()).map_err(|_| body)
+    };
+
+    let by_level = r#"sum by (level) (count_over_time({app="api"} | json [300s]))"#;
+    for (path, query) in [
+        ("query?time=200.0", by_level),
+        ("query_range?start=100.0&end=200.0&step=20", by_level),
+        ("query_range?start=0.0&end=200.0", r#"{app="api"} | json | size < 3"#),
+    ] {
+        let plain = fetch_data(path, query, "false").expect("data");
+        let explained = fetch_data(path, query, "true").expect("data");
+        assert!(plain.get("explain").is_none(), "{path}");
+        assert_eq!(explained["result"], plain["result"], "{path}");
+        assert_eq!(explained["explain"]["plans"][0]["selector"], r#"{app="api"}"#, "{path}");
+        assert_eq!(explained["explain"]["counts"]["rows_read"], LINES, "{path}");
+        assert_eq!(explained["stats"]["summary"]["totalLinesProcessed"], LINES, "{path}");
+
+        let error = fetch_data(path, query, "yes").expect_err("an error text");
+        assert_eq!(error, r#"invalid parameter "explain": "yes" is not true or false"#);
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 16, ..ProptestConfig::default() })]
 

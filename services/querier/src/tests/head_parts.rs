@@ -26,7 +26,7 @@ fn all_lines() -> LogSelection {
         matchers: Vec::new(),
         range: TimeRange::ALL,
         contains: Vec::new(),
-        mentioned_id: None,
+        hints: Default::default(),
         needs_lines: true,
         direction: LogDirection::Forward,
         limit: None,

@@ -1,6 +1,7 @@
 //! Log queries read no more than they need.
 
 use super::*;
+use log_columns::{CountedLabels, ScanHints};
 
 /// Counts the pages and lines that a query reads.
 struct PageCounter(LogReader, AtomicUsize, AtomicUsize);
@@ -114,7 +115,7 @@ fn rows_are_counted_per_tick_without_reading_times() {
             matchers,
             range,
             contains,
-            mentioned_id: None,
+            hints: ScanHints { counted_labels: Some(CountedLabels(None)), ..ScanHints::default() },
             needs_lines,
             direction,
             limit,
@@ -123,14 +124,15 @@ fn rows_are_counted_per_tick_without_reading_times() {
             partials: None,
         };
         let mut all = (0, 0);
-        for visit in everywhere.select_rows(&selection, false, 1).expect("rows") {
+        for visit in everywhere.select_rows(&selection, 1).expect("rows") {
             let take = &mut |rows: RowBatch<'_>| {
                 match rows {
                     RowBatch::Counted(counted) => {
                         all.0 += counted.counts.iter().map(|(_, count)| *count as usize).sum::<usize>()
                     }
                     RowBatch::Lines(page) => all.1 += page.len(),
-                    RowBatch::Templated(_) | RowBatch::Partial(_) => panic!("nobody asked for these"),
+                    RowBatch::Stored(batch) => all.1 += batch.times().len(),
+                    RowBatch::Partial(_) => panic!("nobody asked for these"),
                 }
                 std::ops::ControlFlow::Continue(())
             };

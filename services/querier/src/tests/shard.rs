@@ -117,7 +117,8 @@ impl TestShard {
                 replies.push(Rows::PushdownEnd(v1::PushdownEnd::default()));
             }
             TestHead::Logs(head) => {
-                let selection = logs::LineSelection { matchers, range, contains: request.contains, needs_lines: true };
+                let selection =
+                    logs::LineSelection { matchers, range, contains: request.contains, ..logs::LineSelection::all() };
                 let view = lines.unwrap_or_else(|| head.view());
                 if request.kind == i32::from(v1::SelectKind::NewRows) {
                     let pages = view.pages_after(&tenant, &selection, request.after_index);
@@ -184,8 +185,10 @@ struct HeadLineSource(logs::LogHeadView, TimeRange);
 
 impl LogSource for HeadLineSource {
     fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        let LogSelection { matchers, range, contains, needs_lines, .. } = selection.clone();
-        let selection = logs::LineSelection { matchers, range: range.intersect(self.1), contains, needs_lines };
+        let selection = logs::LineSelection {
+            range: selection.range.intersect(self.1),
+            ..stored_logs::row_batches::line_selection(selection)
+        };
         Ok(Box::new(self.0.pages(&tenant(), &selection).map(|page| Ok(page.expect("a page")))))
     }
 }

@@ -79,7 +79,7 @@ impl LineSearch<'_, '_> {
     fn add_page(&self, page: &LogPage) -> Result<(), LogqlError> {
         let labels: Vec<(&str, &str)> = page.labels.iter().collect();
         let mut row = PipelineRow::new(&labels);
-        let rows = self.pipeline.rows_with_id(page).or_else(|| self.pipeline.candidate_rows(page));
+        let rows = self.pipeline.candidate_rows(page);
         let count = rows.as_ref().map_or(page.len(), Vec::len);
         for next in 0..count {
             self.budget.check_cancelled()?;

@@ -2,7 +2,7 @@
 
 use super::LogEntry;
 use crate::error::LogqlError;
-use crate::row::PipelineRow;
+use crate::row::{PipelineRow, collect_labels};
 use eval::budget::EvalBudget;
 use eval::source::LogDirection;
 use hashbrown::HashMap;
@@ -173,8 +173,8 @@ fn build_candidate(row: &PipelineRow<'_>, page: &LogPage, order: ReceivedOrder, 
     if row.has_page_labels() {
         return LineCandidate { labels: page.labels.clone(), entry, order, id };
     }
-    entry.structured_metadata = Labels::from_pairs(row.metadata_labels());
-    entry.parsed = Labels::from_pairs(row.parsed_labels());
+    entry.structured_metadata = collect_labels(row.metadata_labels());
+    entry.parsed = collect_labels(row.parsed_labels());
     LineCandidate { labels: row.to_labels(), entry, order, id }
 }
 

@@ -36,6 +36,7 @@ impl<'l> RawJsonValue<'l> {
             _ => match &line[scanner.read_word()] {
                 "null" => RawJsonValue::Null,
                 word @ ("true" | "false") => RawJsonValue::Plain(word),
+                word if !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_digit()) => RawJsonValue::Plain(word),
                 word if word.parse::<f64>().is_ok() && !word.starts_with(char::is_alphabetic) => {
                     RawJsonValue::Plain(word)
                 }
@@ -93,31 +94,6 @@ fn loki_message(error: JsonSyntaxError) -> String {
         _ => "Value looks like object, but can't find closing '}' symbol",
     };
     message.to_owned()
-}
-
-/// A value without quotes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum UnquotedValue {
-    /// A number, `true` or `false`.
-    Plain,
-    Null,
-    /// An object or array.
-    Nested,
-}
-
-/// Returns the kind of an unquoted value; `None` if `text` is not exactly one such value.
-pub(crate) fn classify_unquoted(text: &str) -> Option<UnquotedValue> {
-    if text.as_bytes().first()?.is_ascii_whitespace() {
-        return None;
-    }
-    let mut scanner = JsonScanner::new(text.as_bytes());
-    let bare = match RawJsonValue::read(&mut scanner, text).ok()? {
-        RawJsonValue::Text(..) => return None,
-        RawJsonValue::Plain(_) => UnquotedValue::Plain,
-        RawJsonValue::Null => UnquotedValue::Null,
-        RawJsonValue::Object(_) | RawJsonValue::Array(_) => UnquotedValue::Nested,
-    };
-    (scanner.offset() == text.len()).then_some(bare)
 }
 
 /// Each field of an object repeats the object's name. `copied_bytes` counts these copies, and too many end the scan.
@@ -265,6 +241,15 @@ pub(crate) fn lookup_paths<'l>(line: &'l str, paths: &[Vec<JsonPathStep>]) -> Re
     let _ = descend_paths(&mut scanner, line, &active, &mut found, 0);
     let values = found.values.into_iter().map(|value| value.map_or(Cow::Borrowed(""), RawJsonValue::label));
     Ok(PathLookup { values: values.collect(), fault: found.fault })
+}
+
+/// Returns the value at a path within an array, which is empty if there is none. `None` if the array is malformed.
+pub(crate) fn lookup_in_array<'l>(array: &'l str, path: &[JsonPathStep]) -> Option<Cow<'l, str>> {
+    let mut found = PathValues { values: vec![None], fault: None };
+    let mut scanner = JsonScanner::new(array.as_bytes());
+    descend_paths(&mut scanner, array, &[(0, path)], &mut found, 0).ok()?;
+    let is_valid = found.fault.is_none() && scanner.offset() == array.len();
+    is_valid.then(|| found.values[0].map_or(Cow::Borrowed(""), RawJsonValue::label))
 }
 
 struct PathValues<'l> {

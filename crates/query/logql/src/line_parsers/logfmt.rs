@@ -1,5 +1,6 @@
 //! The `logfmt` stage: `key=value key="quoted value"`.
 
+use crate::ast::LabelExtraction;
 use crate::row::sanitize_label_name;
 use std::borrow::Cow;
 
@@ -35,13 +36,11 @@ pub(crate) fn parse_raw_pairs<'l>(
             at += 1;
             continue;
         }
-        let (pair, end) = match parse_pair(line, at) {
-            Ok((key, value, end)) => (Some((key, value)), end),
-            Err(fault) if mode.strict => {
-                return Err(format!("logfmt syntax error at pos {} : {}", fault.position + 1, fault.message));
-            }
-            Err(fault) => (fault.pair, token_end(bytes, fault.end)),
-        };
+        let LogfmtToken { pair, fault, end } = read_token(line, at);
+        if let Some((position, message)) = fault.filter(|_| mode.strict) {
+            let message = message.map_or_else(|| unexpected_char(line, position), str::to_owned);
+            return Err(format!("logfmt syntax error at pos {} : {message}", position + 1));
+        }
         if let Some((key, value)) = pair.filter(|(_, value)| !value.is_empty() || mode.keep_empty) {
             found(key, value);
         }
@@ -50,10 +49,45 @@ pub(crate) fn parse_raw_pairs<'l>(
     Ok(())
 }
 
+/// Calls `found` with each wanted label that a key gives. Without `extractions`, that is the sanitized key.
+pub(crate) fn name_key<'l>(
+    key: &'l str,
+    extractions: &[LabelExtraction],
+    is_wanted: &dyn Fn(&str) -> bool,
+    mut found: impl FnMut(Cow<'l, str>),
+) {
+    let own = extractions.is_empty().then(|| sanitize_label_name(key));
+    own.filter(|name| is_wanted(name)).into_iter().for_each(&mut found);
+    for extraction in
+        extractions.iter().filter(|extraction| extraction.expression == key && is_wanted(&extraction.name))
+    {
+        found(extraction.name.clone().into());
+    }
+}
+
+/// A part of a line between white space.
+pub(crate) struct LogfmtToken<'l> {
+    pub pair: Option<(&'l str, Cow<'l, str>)>,
+    /// The position and the message of a [`PairError`].
+    pub fault: Option<(usize, Option<&'static str>)>,
+    pub end: usize,
+}
+
+#[inline]
+pub(crate) fn read_token(line: &str, start: usize) -> LogfmtToken<'_> {
+    match parse_pair(line, start) {
+        Ok((key, value, end)) => LogfmtToken { pair: Some((key, value)), fault: None, end },
+        Err(PairError { position, message, pair, end }) => {
+            LogfmtToken { pair, fault: Some((position, message)), end: token_end(line.as_bytes(), end) }
+        }
+    }
+}
+
 /// An invalid pair, and how lenient parsing continues.
 struct PairError<'l> {
     position: usize,
-    message: String,
+    /// `None` if the character at the position is unexpected.
+    message: Option<&'static str>,
     /// The pair, if it can be read in spite of the fault.
     pair: Option<(&'l str, Cow<'l, str>)>,
     /// The next pair starts after the first white space from here.
@@ -77,10 +111,10 @@ fn parse_pair(line: &str, start: usize) -> Result<(&str, Cow<'_, str>, usize), P
     let at = word_end(bytes, start);
     let key = &line[start..at];
     if key.is_empty() || bytes.get(at) == Some(&b'"') {
-        return Err(no_pair(at, unexpected_char(line, at)));
+        return Err(no_pair(at, None));
     }
-    if key.contains(char::REPLACEMENT_CHARACTER) {
-        return Err(no_pair(at, "invalid key".into()));
+    if !key.is_ascii() && key.contains(char::REPLACEMENT_CHARACTER) {
+        return Err(no_pair(at, Some("invalid key")));
     }
     if bytes.get(at) != Some(&b'=') {
         return Ok((key, Cow::Borrowed(""), at));
@@ -89,9 +123,7 @@ fn parse_pair(line: &str, start: usize) -> Result<(&str, Cow<'_, str>, usize), P
     if bytes.get(from) == Some(&b'"') {
         let (value, end) = parse_quoted(line, from)?;
         return match bytes.get(end) {
-            Some(b) if *b > b' ' => {
-                Err(PairError { position: end, message: unexpected_char(line, end), pair: Some((key, value)), end })
-            }
+            Some(b) if *b > b' ' => Err(PairError { position: end, message: None, pair: Some((key, value)), end }),
             _ => Ok((key, value, end)),
         };
     }
@@ -102,7 +134,7 @@ fn parse_pair(line: &str, start: usize) -> Result<(&str, Cow<'_, str>, usize), P
         return Ok((key, replace_invalid_chars(Cow::Borrowed(value)), end));
     }
     let pair = may_have_equals(value).then(|| (key, replace_invalid_chars(Cow::Borrowed(value))));
-    Err(PairError { position, message: unexpected_char(line, position), pair, end })
+    Err(PairError { position, message: None, pair, end })
 }
 
 /// Returns whether an unquoted value may contain `=`, as in `uri=/search?q=x` and `token=YWJj==`. It may not if two
@@ -111,12 +143,6 @@ fn may_have_equals(value: &str) -> bool {
     let is_padded = !value.trim_end_matches('=').contains('=');
     let has_other = value.bytes().any(|b| !(b.is_ascii_alphanumeric() || matches!(b, b'_' | b'=') || b >= 0x80));
     !value.contains('"') && !value.starts_with('=') && (is_padded || has_other)
-}
-
-/// Returns whether a string can be inserted into a value without changing how the line splits into pairs.
-pub(crate) fn is_plain(text: &str) -> bool {
-    let is_plain = |byte: u8| byte > b' ' && !matches!(byte, b'=' | b'"' | b'\\');
-    !text.is_empty() && text.bytes().all(is_plain) && !text.contains(char::REPLACEMENT_CHARACTER)
 }
 
 fn unexpected_char(line: &str, at: usize) -> String {
@@ -133,7 +159,7 @@ fn parse_quoted(line: &str, start: usize) -> Result<(Cow<'_, str>, usize), PairE
         match bytes.get(at) {
             None => {
                 let position = bytes.len();
-                let message = "unterminated quoted value".to_owned();
+                let message = Some("unterminated quoted value");
                 return Err(PairError { position, message, pair: None, end: position });
             }
             Some(b'"') => break,
@@ -148,13 +174,13 @@ fn parse_quoted(line: &str, start: usize) -> Result<(Cow<'_, str>, usize), PairE
     let value = if escaped { super::json::unescape(inner) } else { Some(Cow::Borrowed(inner)) };
     match value {
         Some(value) => Ok((replace_invalid_chars(value), at + 1)),
-        None => Err(PairError { position: start, message: "invalid quoted value".into(), pair: None, end: at + 1 }),
+        None => Err(PairError { position: start, message: Some("invalid quoted value"), pair: None, end: at + 1 }),
     }
 }
 
 /// Replaces U+FFFD, which stands for bytes that were not valid UTF-8, by spaces.
 fn replace_invalid_chars(value: Cow<'_, str>) -> Cow<'_, str> {
-    if value.contains(char::REPLACEMENT_CHARACTER) {
+    if !value.is_ascii() && value.contains(char::REPLACEMENT_CHARACTER) {
         Cow::Owned(value.replace(char::REPLACEMENT_CHARACTER, " "))
     } else {
         value

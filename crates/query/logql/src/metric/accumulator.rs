@@ -41,8 +41,12 @@ pub(super) enum SampleAccumulator {
 
 impl SampleAccumulator {
     pub(super) fn new(aggregation: &RangeAggregation, steps: usize) -> SampleAccumulator {
-        match aggregation.op {
-            RangeOp::Rate if aggregation.unwrap.is_some() => SampleAccumulator::Sums(vec![None; steps]),
+        SampleAccumulator::for_op(accumulated_op(aggregation), steps)
+    }
+
+    /// `op` is an [`accumulated_op`].
+    pub(super) fn for_op(op: RangeOp, steps: usize) -> SampleAccumulator {
+        match op {
             RangeOp::Count | RangeOp::Rate | RangeOp::Absent => {
                 SampleAccumulator::Whole { counts: vec![0; steps + 1], sums: Vec::new() }
             }
@@ -52,10 +56,10 @@ impl SampleAccumulator {
             RangeOp::Sum => SampleAccumulator::Sums(vec![None; steps]),
             RangeOp::Avg => SampleAccumulator::Means(vec![RunningMean::default(); steps]),
             RangeOp::Max | RangeOp::Min => {
-                SampleAccumulator::Extremes { max: aggregation.op == RangeOp::Max, best: vec![None; steps] }
+                SampleAccumulator::Extremes { max: op == RangeOp::Max, best: vec![None; steps] }
             }
             RangeOp::First | RangeOp::Last => {
-                SampleAccumulator::Edges { latest: aggregation.op == RangeOp::Last, edge: vec![None; steps] }
+                SampleAccumulator::Edges { latest: op == RangeOp::Last, edge: vec![None; steps] }
             }
             RangeOp::Stddev | RangeOp::Stdvar => SampleAccumulator::Deviations(vec![RunningVariance::default(); steps]),
             RangeOp::Quantile | RangeOp::RateCounter => SampleAccumulator::Samples(SampleList::default()),
@@ -110,13 +114,34 @@ impl SampleAccumulator {
         None
     }
 
-    /// Adds `rows` rows to the steps `first..=last`. Only for aggregations that count rows.
-    pub(super) fn add_rows(&mut self, rows: usize, (first, last): (usize, usize)) {
-        debug_assert!(matches!(self, SampleAccumulator::Whole { sums, .. } if sums.is_empty()));
-        if let SampleAccumulator::Whole { counts, .. } = self {
-            counts[first] += rows as i64;
-            counts[last + 1] -= rows as i64;
+    /// Adds rows or bytes to the steps `first..=last`. Only for aggregations that count them.
+    #[inline]
+    pub(super) fn add_amount(&mut self, amount: i64, (first, last): (usize, usize)) {
+        debug_assert!(matches!(self, SampleAccumulator::Whole { .. }));
+        let SampleAccumulator::Whole { counts, sums } = self else { return };
+        // Beside bytes, the count only tells whether a step has rows.
+        let rows = if sums.is_empty() { amount } else { 1 };
+        counts[first] += rows;
+        counts[last + 1] -= rows;
+        if !sums.is_empty() {
+            sums[first] += amount;
+            sums[last + 1] -= amount;
         }
+    }
+
+    /// Returns the steps that have rows, with their rows or bytes. Only for aggregations that count them.
+    pub(super) fn amounts(&self) -> impl Iterator<Item = (usize, i64)> {
+        let (counts, sums) = match self {
+            SampleAccumulator::Whole { counts, sums } => (counts.as_slice(), sums.as_slice()),
+            _ => Default::default(),
+        };
+        let mut count = 0_i64;
+        let mut sum = 0_i64;
+        (0..counts.len().saturating_sub(1)).filter_map(move |step| {
+            count = count.wrapping_add(counts[step]);
+            sum = sum.wrapping_add(sums.get(step).copied().unwrap_or(0));
+            (count > 0).then_some((step, if sums.is_empty() { count } else { sum }))
+        })
     }
 
     /// Adds the samples of an interval to the steps `first..=last`, as if they came after all others. `time` is any
@@ -226,23 +251,15 @@ impl SampleAccumulator {
         column: &mut SeriesColumn,
         budget: &EvalBudget<'_>,
     ) -> Result<(), EvalError> {
-        let seconds = aggregation.range as f64 / 1e9;
-        let per_second = matches!(aggregation.op, RangeOp::Rate | RangeOp::BytesRate);
-        let scaled = |value: f64| if per_second { value / seconds } else { value };
+        let divisor = unit_divisor(aggregation);
         match self {
-            SampleAccumulator::Whole { counts, sums } => {
-                let mut count = 0;
-                let mut sum = 0;
-                for (step, more) in counts.iter().take(grid.steps).enumerate() {
-                    count += more;
-                    sum += sums.get(step).copied().unwrap_or(0);
-                    if count > 0 {
-                        column.set(step, scaled(if sums.is_empty() { count as f64 } else { sum as f64 }));
-                    }
+            SampleAccumulator::Whole { .. } => {
+                for (step, amount) in self.amounts() {
+                    column.set(step, amount as f64 / divisor);
                 }
             }
             SampleAccumulator::Sums(sums) => {
-                set_steps(column, sums.into_iter().map(|sum| sum.map(|sum| scaled(sum.value()))))
+                set_steps(column, sums.into_iter().map(|sum| sum.map(|sum| sum.value() / divisor)))
             }
             SampleAccumulator::Means(means) => {
                 set_steps(column, means.into_iter().map(|m| (m.count() > 0.0).then(|| m.value())))
@@ -261,6 +278,21 @@ impl SampleAccumulator {
         }
         budget.check_cancelled()
     }
+}
+
+/// Returns the simplest operation that needs the same state as the aggregation.
+pub(super) fn accumulated_op(aggregation: &RangeAggregation) -> RangeOp {
+    match aggregation.op {
+        RangeOp::Rate if aggregation.unwrap.is_some() => RangeOp::Sum,
+        RangeOp::Rate | RangeOp::Absent => RangeOp::Count,
+        RangeOp::BytesRate => RangeOp::Bytes,
+        op => op,
+    }
+}
+
+/// Returns what counts and sums are divided by: the seconds of the window for rates, else 1.
+pub(super) fn unit_divisor(aggregation: &RangeAggregation) -> f64 {
+    if matches!(aggregation.op, RangeOp::Rate | RangeOp::BytesRate) { aggregation.range as f64 / 1e9 } else { 1.0 }
 }
 
 /// The samples of one series within one interval of a partial result.

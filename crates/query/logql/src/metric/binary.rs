@@ -10,6 +10,27 @@ use eval::binary::{self, MatchCardinality};
 use eval::column::SeriesColumn;
 use eval::merged_columns::MergedColumns;
 
+/// An operator with a number as one operand.
+pub(super) struct NumberOperation<'q> {
+    pub binary: &'q BinaryExpr,
+    pub number: f64,
+    /// Whether the number is the left operand.
+    pub is_left: bool,
+}
+
+impl NumberOperation<'_> {
+    pub(super) fn is_comparison(&self) -> bool {
+        matches!(self.binary.op, BinaryOp::Compare(_))
+    }
+
+    /// Returns `None` if a comparison drops the value.
+    pub(super) fn apply(&self, value: f64) -> Option<f64> {
+        let op = self.binary.op;
+        let result = if self.is_left { op.apply(self.number, value) } else { op.apply(value, self.number) };
+        if self.is_comparison() && !self.binary.returns_bool { (result != 0.0).then_some(value) } else { Some(result) }
+    }
+}
+
 impl MetricEvaluation<'_> {
     pub(super) fn eval_binary(&self, binary: &BinaryExpr) -> Result<Vec<SeriesColumn>, LogqlError> {
         let left = self.eval(&binary.left)?;
@@ -20,10 +41,10 @@ impl MetricEvaluation<'_> {
             }
             (MetricOutput::Columns(left), MetricOutput::Columns(right)) => self.join_columns(binary, left, right),
             (MetricOutput::Columns(columns), MetricOutput::Number(number)) => {
-                self.apply_number(binary, columns, number, false)
+                self.apply_number(&NumberOperation { binary, number, is_left: false }, columns)
             }
             (MetricOutput::Number(number), MetricOutput::Columns(columns)) => {
-                self.apply_number(binary, columns, number, true)
+                self.apply_number(&NumberOperation { binary, number, is_left: true }, columns)
             }
             (MetricOutput::Number(left), MetricOutput::Number(right)) => {
                 let value = binary.op.apply(left, right);
@@ -92,25 +113,18 @@ impl MetricEvaluation<'_> {
         Ok(merged.into_columns())
     }
 
-    /// Applies an operator to series and one number. `first`: the number is the left operand.
     fn apply_number(
         &self,
-        binary: &BinaryExpr,
+        operation: &NumberOperation<'_>,
         mut columns: Vec<SeriesColumn>,
-        number: f64,
-        first: bool,
     ) -> Result<Vec<SeriesColumn>, LogqlError> {
         for column in &mut columns {
             self.budget.check_cancelled()?;
             for step in 0..column.steps() {
                 let Some(value) = column.float(step) else { continue };
-                let (left, right) = if first { (number, value) } else { (value, number) };
-                let result = binary.op.apply(left, right);
-                match binary.op {
-                    BinaryOp::Compare(_) if binary.returns_bool => column.set(step, result),
-                    BinaryOp::Compare(_) if result == 0.0 => column.clear(step),
-                    BinaryOp::Compare(_) => {}
-                    _ => column.set(step, result),
+                match operation.apply(value) {
+                    Some(result) => column.set(step, result),
+                    None => column.clear(step),
                 }
             }
         }

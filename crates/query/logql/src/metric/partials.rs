@@ -7,14 +7,15 @@
 use super::MetricEvaluation;
 use super::accumulator::IntervalState;
 use super::range_aggregation::{RangeSampler, window_ticks};
-use super::sample_collector::{SampleCollector, SeriesSet, StepWindows};
+use super::sample_collector::{SampleCollector, StepWindows};
+use super::series_set::SeriesSet;
 use crate::ast::{FormatValue, PipelineStage, RangeAggregation};
 use crate::error::LogqlError;
 use eval::EvalError;
 use eval::column::StepGrid;
 use eval::source::{PartialEvent, PartialSpec, SourceError};
 use hashbrown::HashMap;
-use model::{PackedLabels, Reason, TimeGrid, TimeRange};
+use model::{Labels, PackedLabels, Reason, TimeGrid, TimeRange};
 use serde::{Deserialize, Serialize};
 
 const SECOND: i64 = 1_000_000_000;
@@ -27,6 +28,8 @@ const MAX_INTERVALS_PER_STEP: i64 = 64;
 const MAX_NANOS: i64 = i64::MAX / 2;
 /// Larger partial results are not offered to the source.
 const MAX_RECORDED_BYTES: usize = 16 << 20;
+/// Keeps the size of a recorder independent of the number of series that other rows have.
+const MAX_LAST_POSITIONS: usize = 4096;
 
 /// How the rows of one range aggregation are divided into intervals.
 pub(super) struct PartialPlan {
@@ -110,7 +113,8 @@ pub(super) struct PartialRecorder {
     cells: Vec<RecordedCell>,
     /// The position in `cells`, by series and interval.
     positions: HashMap<(usize, usize), usize>,
-    /// For each series, the position of the cell that was used last. The next row is mostly in the same interval.
+    /// The position of the cell that was used last, by series modulo [`MAX_LAST_POSITIONS`]. The next row is mostly in
+    /// the same interval.
     last_positions: Vec<usize>,
     /// Bytes that states have allocated.
     state_bytes: usize,
@@ -160,11 +164,12 @@ impl PartialRecorder {
     }
 
     fn state(&mut self, series: usize, interval: usize) -> &mut IntervalState {
-        if self.last_positions.len() <= series {
-            self.last_positions.resize(series + 1, usize::MAX);
+        let slot = series % MAX_LAST_POSITIONS;
+        if self.last_positions.len() <= slot {
+            self.last_positions.resize(slot + 1, usize::MAX);
         }
-        let position = &mut self.last_positions[series];
-        if self.cells.get(*position).is_none_or(|cell| cell.interval != interval) {
+        let position = &mut self.last_positions[slot];
+        if self.cells.get(*position).is_none_or(|cell| cell.series != series || cell.interval != interval) {
             *position = *self.positions.entry((series, interval)).or_insert_with(|| {
                 self.cells.push(RecordedCell { series, interval, state: self.empty_state.clone() });
                 self.cells.len() - 1
@@ -184,7 +189,8 @@ impl PartialRecorder {
         for RecordedCell { series, interval, state } in &self.cells {
             let next = numbers.len();
             let number = *numbers.entry(*series).or_insert(next);
-            let labels = (number == next).then(|| set.series[*series].0.packed());
+            let labels = (number == next).then(|| set.keys.get(*series).to_labels());
+            let labels = labels.as_ref().map(Labels::packed);
             let interval = plan.first_interval + *interval as i64;
             out = postcard::to_extend(&EncodedCell { series: number, labels, interval, state }, out)?;
         }
@@ -210,13 +216,19 @@ impl SampleCollector<'_> {
 
     /// Charges the memory of recorded cells. If they need too much, the query continues without a partial result.
     pub(super) fn charge_recorded(&self, set: &mut SeriesSet) -> Result<(), LogqlError> {
-        let (Some(plan), Some(recorder)) = (self.partials, &mut set.recorder) else { return Ok(()) };
+        let Some(recorder) = &mut set.recorder else { return Ok(()) };
         let bytes = recorder.memory_bytes().max(recorder.charged);
         let max_bytes = MAX_RECORDED_BYTES.min(self.budget.limit() / 16);
         if bytes <= max_bytes && self.budget.charge(bytes - recorder.charged).is_ok() {
             recorder.charged = bytes;
             return Ok(());
         }
+        self.abandon_recorded(set)
+    }
+
+    /// Merges the cells recorded so far. Their rows then give no partial result.
+    pub(super) fn abandon_recorded(&self, set: &mut SeriesSet) -> Result<(), LogqlError> {
+        let (Some(plan), Some(recorder)) = (self.partials, &mut set.recorder) else { return Ok(()) };
         let full = std::mem::replace(recorder, PartialRecorder { is_complete: false, ..PartialRecorder::new(plan) });
         self.merge_recorded(plan, full, set)
     }
@@ -258,7 +270,7 @@ impl SampleCollector<'_> {
                 Some((_, Some(series))) => *series,
                 Some((labels, series)) => {
                     let labels = PackedLabels::parse(labels).ok_or_else(|| invalid_partial("malformed labels"))?;
-                    *series.insert(self.find_or_add_series(&labels.iter().collect::<Vec<_>>(), set)?)
+                    *series.insert(self.admit_series(set.keys.intern_pairs(labels.iter()), set)?)
                 }
                 None => return Err(invalid_partial("unknown series")),
             };
@@ -280,10 +292,8 @@ impl SampleCollector<'_> {
         // The last interval of an instant query may end after its window. It then has no later rows.
         let time = end.min(self.times.max);
         let Some(steps) = windows.steps_of(time) else { return Ok(()) };
-        match set.series[series].1.merge_interval(time, state, steps) {
-            0 => Ok(()),
-            bytes => self.charge(bytes, set),
-        }
+        let bytes = set.states.merge_interval(series, time, state, steps);
+        self.charge(bytes, set)
     }
 }
 

@@ -4,7 +4,8 @@
 use super::MetricEvaluation;
 use super::accumulator::SampleAccumulator;
 use super::range_aggregation::RangeSampler;
-use super::sample_collector::{SampleCollector, SeriesSet};
+use super::sample_collector::SampleCollector;
+use super::series_set::{SeriesLimit, SeriesSet};
 use crate::ast::{GroupingClause, LogqlExpr, MetricExpr};
 use crate::error::LogqlError;
 use crate::options::{ALIGNMENT_STEPS, LogqlOptions};
@@ -33,11 +34,12 @@ struct PushdownTask {
 
 impl MetricEvaluation<'_> {
     /// Encodes the task for other members. `query` is the [`RangeSampler::canonical_text`].
-    pub(super) fn encode_task(&self, sampler: &RangeSampler<'_>, query: String) -> Option<Vec<u8>> {
-        let LogqlOptions { max_series, now, caches_partials, .. } = *self.options;
+    pub(super) fn encode_task(&self, sampler: &RangeSampler<'_>, query: String, limit: SeriesLimit) -> Option<Vec<u8>> {
+        let LogqlOptions { now, caches_partials, .. } = *self.options;
+        let max_series = limit.max_series();
         let task = PushdownTask { query, pushed: sampler.outer_grouping.cloned(), grid: self.grid, max_series, now };
         // Older members ignore what follows the task.
-        postcard::to_stdvec(&(task, caches_partials)).ok()
+        postcard::to_stdvec(&(task, caches_partials, limit == SeriesLimit::Sketch)).ok()
     }
 }
 
@@ -80,20 +82,27 @@ pub fn evaluate_task(
 ) -> Result<(), LogqlError> {
     let (task, rest) = postcard::take_from_bytes(task).map_err(invalid_message)?;
     let PushdownTask { query, pushed, grid, max_series, now } = task;
-    let caches_partials = postcard::from_bytes(rest).unwrap_or(false);
+    let (caches_partials, rest) = postcard::take_from_bytes::<bool>(rest).unwrap_or_default();
+    let is_sketch = postcard::from_bytes(rest).unwrap_or(false);
+    let limit = if is_sketch { SeriesLimit::Sketch } else { SeriesLimit::Count(max_series) };
     let Ok(LogqlExpr::Metric(MetricExpr::Range(aggregation))) = parse(&query) else {
         return Err(invalid_message("the query is not a range aggregation"));
     };
     if grid.step < 1 || grid.steps as u64 > options.max_steps + ALIGNMENT_STEPS + 1 {
         return Err(invalid_message("the steps are out of range"));
     }
-    let options = LogqlOptions { max_series, now, caches_partials, ..options.clone() };
+
+    let options = LogqlOptions { now, caches_partials, ..options.clone() };
     let budget = EvalBudget::new(options.max_memory, &*options.is_cancelled)
         .with_shared_memory(options.shared_memory.as_deref());
     let evaluation = MetricEvaluation { source, grid, options: &options, budget: &budget };
-    let set = evaluation.collect_series(&RangeSampler::new(&aggregation, pushed.as_ref(), now)?)?;
+    let mut set = evaluation.collect_series(&RangeSampler::new(&aggregation, pushed.as_ref(), now)?, limit)?;
+
     let mut part = Vec::new();
-    for (labels, mut accumulator) in set.series {
+    for series in 0..set.keys.len() {
+        budget.check_cancelled()?;
+        let labels = set.keys.get(series).to_labels();
+        let mut accumulator = set.states.take_accumulator(series);
         for piece in [accumulator.split_off_blocks(), Some(accumulator)].into_iter().flatten() {
             part = postcard::to_extend(&(&labels, piece), part).map_err(invalid_message)?;
         }

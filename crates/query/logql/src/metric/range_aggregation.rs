@@ -1,23 +1,28 @@
 //! Evaluates range aggregations: turns rows into samples, and samples into one column for each series.
 
 use super::MetricEvaluation;
-use super::sample_collector::{SampleCollector, SeriesSet, StepWindows};
+use super::sample_collector::{SampleCollector, StepWindows};
+use super::series_set::{SeriesLimit, SeriesSet};
+use super::series_states::PointReader;
 use crate::ast::{GroupingClause, RangeAggregation, RangeOp, UnwrapConversion, UnwrapExpr};
+use crate::columns::{BatchStop, RowTable};
 use crate::error::LogqlError;
 use crate::label_filter::CompiledLabelFilter;
-use crate::pipeline::LogPipeline;
+use crate::options::LogqlOptions;
+use crate::plan::{LogPlan, PlanOutput};
 use crate::quantity;
-use crate::row::{PRESERVE_ERROR, PipelineRow, is_error};
+use crate::row::{EXTRACTED_SUFFIX, PRESERVE_ERROR, PipelineRow, is_error};
 use eval::column::{SeriesColumn, StepGrid};
 use eval::source::{LogDirection, LogSelection};
+use log_columns::{CountedLabels, ScanHints};
 use model::{Labels, MatchOp, Matcher, TimeGrid, TimeRange};
 
 const EXTRACTION_ERROR: &str = "SampleExtractionErr";
 
 /// Turns rows into samples.
-pub(super) struct RangeSampler<'q> {
+pub(crate) struct RangeSampler<'q> {
     pub aggregation: &'q RangeAggregation,
-    pub pipeline: LogPipeline,
+    pub plan: LogPlan,
     /// Filters after `unwrap`.
     unwrap_filters: Vec<CompiledLabelFilter>,
     grouping: Option<GroupingClause>,
@@ -33,30 +38,40 @@ impl MetricEvaluation<'_> {
         aggregation: &RangeAggregation,
         pushed: Option<&GroupingClause>,
     ) -> Result<Vec<SeriesColumn>, LogqlError> {
-        let set = self.collect_series(&RangeSampler::new(aggregation, pushed, self.options.now)?)?;
+        let set =
+            self.collect_series(&RangeSampler::new(aggregation, pushed, self.options.now)?, self.column_limit())?;
         if aggregation.op == RangeOp::Absent {
             return self.absent_column(aggregation, set);
         }
-        let mut columns = Vec::with_capacity(set.series.len());
-        for (labels, accumulator) in set.series {
-            self.budget.check_cancelled()?;
-            let mut column = SeriesColumn::new(labels, self.grid.steps);
-            accumulator.finish(aggregation, self.grid, &mut column, self.budget)?;
+
+        let mut reader = PointReader::new(set.states, aggregation, self.grid, self.budget);
+        let mut columns = Vec::with_capacity(set.keys.len());
+        for series in 0..set.keys.len() {
+            let mut column = self.new_column(set.keys.get(series))?;
+            for &(step, value) in reader.take_points(series)?.iter() {
+                column.set(step, value);
+            }
             columns.push(column);
         }
+        self.budget.release(set.charged);
+
         self.budget.sort_by(&mut columns, |a, b| a.labels.cmp(&b.labels))?;
         Ok(columns)
     }
 
     /// Counts all rows, here and on other members.
-    pub(super) fn collect_series(&self, sampler: &RangeSampler<'_>) -> Result<SeriesSet, LogqlError> {
+    pub(super) fn collect_series(
+        &self,
+        sampler: &RangeSampler<'_>,
+        limit: SeriesLimit,
+    ) -> Result<SeriesSet, LogqlError> {
         let aggregation = sampler.aggregation;
         let range = aggregation.range;
         let offset = aggregation.offset;
         let first = self.grid.start.saturating_sub(offset).saturating_sub(range).saturating_add(1);
         let times = TimeRange::new(first, self.grid.end().saturating_sub(offset));
         if self.grid.steps == 0 {
-            return Ok(SeriesSet::default());
+            return Ok(SeriesSet::new(aggregation, 0));
         }
         let time_grid =
             if sampler.needs_only_windows() { window_ticks(times, range, self.grid) } else { TimeGrid::ALL };
@@ -65,8 +80,8 @@ impl MetricEvaluation<'_> {
         let selection = LogSelection {
             matchers: aggregation.log.matchers.clone(),
             range: times,
-            contains: sampler.pipeline.contains(),
-            mentioned_id: None,
+            contains: sampler.plan.contains(),
+            hints: sampler.scan_hints(self.options),
             needs_lines: sampler.reads_lines(),
             direction: LogDirection::Forward,
             limit: None,
@@ -76,18 +91,18 @@ impl MetricEvaluation<'_> {
         };
         let MetricEvaluation { source, grid, options, budget } = *self;
         let windows = StepWindows::new(aggregation, grid);
-        let counting = SampleCollector { grid, options, budget, sampler, times, windows, partials: partials.as_ref() };
-        let as_templates = sampler.uses_columns();
-        let plan = match query.and_then(|query| self.encode_task(sampler, query)) {
-            Some(task) => source.push_down(&selection, as_templates, &task)?,
+        let counting =
+            SampleCollector { grid, options, budget, sampler, times, windows, partials: partials.as_ref(), limit };
+        let plan = match query.and_then(|query| self.encode_task(sampler, query, limit)) {
+            Some(task) => source.push_down(&selection, &task)?,
             None => None,
         };
         let Some(plan) = plan else {
-            return counting.count_in_parallel(Box::new(|ways| source.select_rows(&selection, as_templates, ways)));
+            return counting.count_in_parallel(Box::new(|ways| source.select_rows(&selection, ways)));
         };
         let mut set = match plan.local {
             Some(rows) => counting.count_in_parallel(rows)?,
-            None => SeriesSet::default(),
+            None => counting.new_set(),
         };
         counting.merge_results(&plan.finished, &mut set)?;
         if let Some(wait) = plan.remote {
@@ -101,10 +116,14 @@ impl MetricEvaluation<'_> {
     }
 
     /// Returns one series with the labels that the selector fixes, with the value 1 at steps without rows.
-    fn absent_column(&self, aggregation: &RangeAggregation, set: SeriesSet) -> Result<Vec<SeriesColumn>, LogqlError> {
+    fn absent_column(
+        &self,
+        aggregation: &RangeAggregation,
+        mut set: SeriesSet,
+    ) -> Result<Vec<SeriesColumn>, LogqlError> {
         let mut present = SeriesColumn::new(Labels::empty(), self.grid.steps);
-        for (_, accumulator) in set.series {
-            accumulator.finish(aggregation, self.grid, &mut present, self.budget)?;
+        for series in 0..set.keys.len() {
+            set.states.take_accumulator(series).finish(aggregation, self.grid, &mut present, self.budget)?;
         }
         let mut column = SeriesColumn::new(fixed_labels(&aggregation.log.matchers), self.grid.steps);
         for step in (0..self.grid.steps).filter(|step| !present.has_value(*step)) {
@@ -134,18 +153,14 @@ fn fixed_labels(matchers: &[Matcher]) -> Labels {
 impl<'q> RangeSampler<'q> {
     /// Returns whether samples depend on more than the time and the stream labels of a line.
     fn reads_lines(&self) -> bool {
-        !self.pipeline.is_empty() || self.aggregation.unwrap.is_some() || self.counts_bytes()
+        !self.plan.pipeline.is_empty() || self.aggregation.unwrap.is_some() || self.counts_bytes()
     }
 
-    pub(super) fn new(
+    pub(crate) fn new(
         aggregation: &'q RangeAggregation,
         outer_grouping: Option<&'q GroupingClause>,
         now: i64,
     ) -> Result<RangeSampler<'q>, LogqlError> {
-        let mut pipeline = LogPipeline::new(&aggregation.log.stages)?.with_now(now);
-        if !matches!(aggregation.op, RangeOp::Bytes | RangeOp::BytesRate) {
-            pipeline = pipeline.for_labels_only();
-        }
         let filters = aggregation.unwrap.iter().flat_map(|unwrap| &unwrap.filters);
         let after = filters.map(CompiledLabelFilter::new).collect::<Result<Vec<CompiledLabelFilter>, String>>();
         let unwrap_filters = after.map_err(crate::LogqlParseError::without_position)?;
@@ -153,7 +168,8 @@ impl<'q> RangeSampler<'q> {
         if aggregation.op == RangeOp::Absent {
             grouping = Some(GroupingClause { without: false, labels: Vec::new() });
         }
-        if let Some(grouping) = grouping.as_ref().filter(|g| !g.without) {
+
+        let labels = grouping.as_ref().filter(|grouping| !grouping.without).map(|grouping| {
             let mut wanted = Vec::new();
             unwrap_filters.iter().for_each(|test| test.collect_labels(&mut wanted));
             // Filters on errors after `unwrap` may miss failed lines, because parsers stop once they found the other
@@ -161,26 +177,24 @@ impl<'q> RangeSampler<'q> {
             wanted.retain(|name| !is_error(name));
             wanted.extend(aggregation.unwrap.iter().map(|unwrap| unwrap.label.clone()));
             wanted.extend(grouping.labels.iter().cloned());
-            pipeline = pipeline.with_wanted_labels(wanted);
-        }
-        Ok(RangeSampler { aggregation, pipeline, unwrap_filters, grouping, outer_grouping })
+            wanted
+        });
+        let needs_line = matches!(aggregation.op, RangeOp::Bytes | RangeOp::BytesRate);
+        let plan = LogPlan::new(&aggregation.log.stages, PlanOutput { needs_line, labels }, now)?;
+        Ok(RangeSampler { aggregation, plan, unwrap_filters, grouping, outer_grouping })
     }
 
     /// Returns whether only the windows that contain a row matter, and not its exact time.
     pub(super) fn needs_only_windows(&self) -> bool {
-        let in_order = matches!(self.aggregation.op, RangeOp::First | RangeOp::Last | RangeOp::RateCounter);
-        !in_order && (self.uses_columns() || !self.reads_lines())
+        !self.depends_on_order() && !self.plan.pipeline.may_read_time()
     }
 
-    /// Returns whether templated rows can be counted without rebuilding their lines.
-    fn uses_columns(&self) -> bool {
-        self.pipeline.leading_parser().is_some() && !self.counts_bytes()
-            || self.pipeline.only_line_filter().is_some() && self.only_counts()
-    }
-
-    /// Returns whether each row that passes adds 1.
-    pub(super) fn only_counts(&self) -> bool {
-        self.aggregation.unwrap.is_none() && !self.counts_bytes()
+    fn scan_hints(&self, options: &LogqlOptions) -> ScanHints {
+        // Structured metadata can replace a label of the stream that ends like this.
+        let is_counted = |names: &&[String]| !names.iter().any(|name| name.ends_with(EXTRACTED_SUFFIX));
+        let labels = self.plan.pipeline.wanted_labels().filter(is_counted).map(Into::into);
+        let counted = (!self.reads_lines()).then_some(CountedLabels(labels));
+        ScanHints { counted_labels: counted, ..self.plan.scan_hints(options) }
     }
 
     /// Returns whether the result depends on the order of samples with equal times.
@@ -204,52 +218,35 @@ impl<'q> RangeSampler<'q> {
         }
     }
 
-    /// Returns the `unwrap` clause if its label is used for nothing else in rows of this stream. Samples can then be
-    /// read from the column.
-    pub(super) fn direct_unwrap(&self, stream: &Labels) -> Option<&UnwrapExpr> {
-        let mut others = Vec::new();
-        self.unwrap_filters.iter().for_each(|test| test.collect_labels(&mut others));
-        let unwrap = self.aggregation.unwrap.as_ref().filter(|_| self.pipeline.only_parses())?;
-        let free =
-            !self.keeps_label(&unwrap.label) && !others.contains(&unwrap.label) && stream.get(&unwrap.label).is_none();
-        free.then_some(unwrap)
+    /// Like `sample_row`, for a batch whose stages have run. Returns a sample for each of its rows that stays selected,
+    /// or `None` if rows are counted.
+    pub(super) fn sample_columns(&self, table: &mut RowTable<'_>) -> Result<Option<Vec<f64>>, BatchStop> {
+        let Some(unwrap) = &self.aggregation.unwrap else {
+            return self.counts_bytes().then(|| table.line_lengths()).transpose();
+        };
+        let parse = |text: &str| parse_unwrapped(text, unwrap);
+        let values = table.unwrap_label(&unwrap.label, unwrap.conversion.is_none(), EXTRACTION_ERROR, &parse)?;
+        self.unwrap_filters.iter().try_for_each(|filter| table.filter_labels(filter))?;
+        Ok(Some(values))
     }
 
     /// Returns the sample of a row; `None` if it is filtered out or has no value.
     pub(super) fn sample_row(&self, row: &mut PipelineRow<'_>) -> Result<Option<f64>, LogqlError> {
-        if !self.pipeline.run(row) {
+        if !self.plan.pipeline.run(row) {
             return Ok(None);
         }
-        self.sample_value(row, true)
-    }
-
-    /// Returns the sample of a row that already has the labels of the parser, which is the first stage. With `unwraps`
-    /// false, the value of the label is not parsed.
-    pub(super) fn sample_parsed_row(
-        &self,
-        row: &mut PipelineRow<'_>,
-        unwraps: bool,
-    ) -> Result<Option<f64>, LogqlError> {
-        if !self.pipeline.run_after_parser(row) {
-            return Ok(None);
-        }
-        self.sample_value(row, unwraps)
-    }
-
-    fn sample_value(&self, row: &mut PipelineRow<'_>, unwraps: bool) -> Result<Option<f64>, LogqlError> {
         let mut value = if self.counts_bytes() { row.line.len() as f64 } else { 1.0 };
         if let Some(unwrap) = &self.aggregation.unwrap {
-            if unwraps {
-                let Some(text) = row.get(&unwrap.label).filter(|text| !text.is_empty()) else { return Ok(None) };
-                match parse_unwrapped(text, unwrap) {
-                    Ok(number) => value = number,
-                    Err(why) => row.set_error(EXTRACTION_ERROR, why),
-                }
+            let Some(text) = row.get(&unwrap.label).filter(|text| !text.is_empty()) else { return Ok(None) };
+            match parse_unwrapped(text, unwrap) {
+                Ok(number) => value = number,
+                Err(why) => row.set_error(EXTRACTION_ERROR, why),
             }
             if !self.unwrap_filters.iter().all(|test| test.keeps(row)) {
                 return Ok(None);
             }
         }
+
         if row.has_error() && row.get(PRESERVE_ERROR) != Some("true") {
             return Err(LogqlError::Pipeline { kind: row.error().to_owned(), series: row.to_labels().to_string() });
         }

@@ -1,10 +1,10 @@
 //! Counts rows by series, in parallel, and merges the results.
 
-use super::accumulator::SampleAccumulator;
-use super::partials::{PartialPlan, PartialRecorder};
+use super::partials::PartialPlan;
 use super::range_aggregation::RangeSampler;
-use super::templated_rows::TemplateCache;
+use super::series_set::{SeriesLimit, SeriesSet};
 use crate::ast::RangeAggregation;
+use crate::columns::ColumnRunner;
 use crate::error::LogqlError;
 use crate::options::LogqlOptions;
 use crate::row::PipelineRow;
@@ -12,7 +12,6 @@ use eval::budget::EvalBudget;
 use eval::column::StepGrid;
 use eval::source::{LocalRows, RowBatch, RowProducer};
 use eval::threads;
-use hashbrown::HashMap;
 use model::{Labels, LogPage, StreamRowCounts, TimeRange};
 use std::ops::ControlFlow;
 
@@ -27,24 +26,13 @@ pub(super) struct SampleCollector<'c> {
     pub times: TimeRange,
     pub windows: StepWindows,
     pub partials: Option<&'c PartialPlan>,
-}
-
-/// The series found so far.
-#[derive(Default)]
-pub(super) struct SeriesSet {
-    by_key: HashMap<Vec<u8>, usize>,
-    pub series: Vec<(Labels, SampleAccumulator)>,
-    key: Vec<u8>,
-    /// Bytes charged to the memory budget.
-    charged: usize,
-    /// While this is set, it gets all samples, and their steps are its intervals.
-    pub recorder: Option<PartialRecorder>,
+    pub limit: SeriesLimit,
 }
 
 impl SampleCollector<'_> {
     /// Counts rows on all idle threads, each with its own run of rows, and merges the results in row order.
     pub(super) fn count_in_parallel(&self, rows: LocalRows<'_, RowProducer<'_>>) -> Result<SeriesSet, LogqlError> {
-        let mut all = SeriesSet::default();
+        let mut all = self.new_set();
         for set in threads::run_parallel(&*self.options.spare_threads, rows, |visit| self.count_run(visit))? {
             self.merge_set(set?, &mut all)?;
         }
@@ -53,11 +41,11 @@ impl SampleCollector<'_> {
 
     /// Counts the rows of one run.
     pub(super) fn count_run(&self, visit: RowProducer<'_>) -> Result<SeriesSet, LogqlError> {
-        let mut set = SeriesSet::default();
-        let mut cache = TemplateCache::default();
+        let mut set = self.new_set();
+        let mut runner = ColumnRunner::new(self.sampler.plan.column_program(), self.options.is_cancelled.clone());
         let mut result = Ok(());
         visit(&mut |rows| {
-            result = self.count_batch(rows, &mut cache, &mut set);
+            result = self.count_batch(rows, &mut runner, &mut set);
             if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })?;
         result.map(|()| set)
@@ -66,7 +54,7 @@ impl SampleCollector<'_> {
     fn count_batch(
         &self,
         rows: RowBatch<'_>,
-        cache: &mut TemplateCache,
+        runner: &mut ColumnRunner,
         set: &mut SeriesSet,
     ) -> Result<(), LogqlError> {
         self.budget.check_cancelled()?;
@@ -77,43 +65,10 @@ impl SampleCollector<'_> {
         match rows {
             RowBatch::Lines(page) => collector.count_page(&page, set)?,
             RowBatch::Counted(counted) => collector.count_seconds(&counted, set)?,
-            RowBatch::Templated(part) => collector.count_templated_rows(part, cache, set)?,
+            RowBatch::Stored(batch) => collector.count_stored_rows(batch, runner, set)?,
             RowBatch::Partial(event) => self.handle_partial(event, set)?,
         }
-        self.charge_recorded(set)
-    }
-
-    /// Merges the series of later rows.
-    pub(super) fn merge_set(&self, other: SeriesSet, set: &mut SeriesSet) -> Result<(), LogqlError> {
-        if set.series.is_empty() {
-            self.budget.release(set.charged);
-            *set = other;
-            return Ok(());
-        }
-        self.budget.release(other.charged);
-        other.series.into_iter().try_for_each(|(labels, accumulator)| {
-            self.budget.check_cancelled()?;
-            self.merge_series(&labels, accumulator, set)
-        })
-    }
-
-    /// Merges later rows of one series.
-    pub(super) fn merge_series(
-        &self,
-        labels: &Labels,
-        other: SampleAccumulator,
-        set: &mut SeriesSet,
-    ) -> Result<(), LogqlError> {
-        let pairs: Vec<(&str, &str)> = labels.iter().collect();
-        let series = self.find_or_add_series(&pairs, set)?;
-        let more = set.series[series].1.merge(other);
-        self.charge(more, set)
-    }
-
-    pub(super) fn charge(&self, bytes: usize, set: &mut SeriesSet) -> Result<(), LogqlError> {
-        self.budget.charge(bytes)?;
-        set.charged += bytes;
-        Ok(())
+        self.finish_batch(set)
     }
 
     pub(super) fn count_page(&self, page: &LogPage, set: &mut SeriesSet) -> Result<(), LogqlError> {
@@ -123,19 +78,20 @@ impl SampleCollector<'_> {
         let mut row = PipelineRow::new(&labels);
         // The series of rows without labels of their own, which are most rows in most queries.
         let mut page_series: Option<usize> = None;
-        let plain =
-            sampler.pipeline.only_filters_lines() && sampler.aggregation.unwrap.is_none() && page.metadata.is_empty();
+        let plain = sampler.plan.pipeline.only_filters_lines()
+            && sampler.aggregation.unwrap.is_none()
+            && page.metadata.is_empty();
         let mut windows = self.windows;
-        if plain && sampler.pipeline.is_empty() && !sampler.counts_bytes() {
+        if plain && sampler.plan.pipeline.is_empty() && !sampler.counts_bytes() {
             return self.count_times(page, set);
         }
-        let rows = sampler.pipeline.candidate_rows(page);
+        let rows = sampler.plan.pipeline.candidate_rows(page);
         for next in 0..rows.as_ref().map_or(page.len(), Vec::len) {
             // Check for every row: it may be in many windows, and its stages may be slow.
             self.budget.check_cancelled()?;
             let at = rows.as_ref().map_or(next, |rows| rows[next]);
             let time = page.times[at];
-            if !times.contains(time) || !sampler.pipeline.passes_line_filters(page, at) {
+            if !times.contains(time) || !sampler.plan.pipeline.passes_line_filters(page, at) {
                 continue;
             }
             let Some(steps) = windows.steps_of(time) else { continue };
@@ -231,29 +187,6 @@ impl SampleCollector<'_> {
         let labels: Vec<(&str, &str)> = labels.iter().filter(|(name, _)| self.sampler.keeps_label(name)).collect();
         self.find_or_add_series(&labels, set)
     }
-
-    /// Returns the series with these labels, which must be sorted.
-    pub(super) fn find_or_add_series(&self, labels: &[(&str, &str)], set: &mut SeriesSet) -> Result<usize, LogqlError> {
-        set.key.clear();
-        for (name, value) in labels {
-            for text in [name, value] {
-                set.key.extend_from_slice(&(text.len() as u32).to_le_bytes());
-                set.key.extend_from_slice(text.as_bytes());
-            }
-        }
-        if let Some(series) = set.by_key.get(&set.key) {
-            return Ok(*series);
-        }
-        let limit = self.options.max_series;
-        if set.series.len() >= limit {
-            return Err(LogqlError::TooManySeries { limit });
-        }
-        let accumulator = SampleAccumulator::new(self.sampler.aggregation, self.grid.steps);
-        self.charge(accumulator.size() + 2 * set.key.len() + 8 * self.grid.steps + 160, set)?;
-        set.by_key.insert(set.key.clone(), set.series.len());
-        set.series.push((Labels::from_pairs(labels.iter().copied()), accumulator));
-        Ok(set.series.len() - 1)
-    }
 }
 
 /// Finds the steps whose windows contain a time.
@@ -316,22 +249,5 @@ impl StepWindows {
         let until = (first.max(0) * step).min(if last >= most { i64::MAX } else { window(last + 1) - 1 });
         (self.same_steps, self.steps) = (TimeRange::new(at(from), at(until)), steps);
         Some(steps)
-    }
-}
-
-impl SeriesSet {
-    /// Adds a sample to a series. Returns the number of bytes allocated, if any.
-    pub(super) fn add_sample(&mut self, series: usize, time: i64, value: f64, steps: (usize, usize)) -> Option<usize> {
-        let Some(recorder) = &mut self.recorder else { return self.series[series].1.add(time, value, steps) };
-        recorder.add_sample(series, steps.0, time, value);
-        None
-    }
-
-    /// Adds rows to a series. Only for aggregations that count rows.
-    pub(super) fn add_rows(&mut self, series: usize, rows: usize, steps: (usize, usize)) {
-        match &mut self.recorder {
-            Some(recorder) => recorder.add_rows(series, steps.0, rows),
-            None => self.series[series].1.add_rows(rows, steps),
-        }
     }
 }

@@ -1,7 +1,8 @@
 //! Evaluates vector aggregations, sorting and `label_replace`.
 
 use super::MetricEvaluation;
-use crate::ast::{GroupingClause, LabelReplace, MetricExpr, RangeOp, VectorAggregation, VectorOp};
+use super::series_stream::StreamPlan;
+use crate::ast::{GroupingClause, LabelReplace, MetricExpr, RangeAggregation, RangeOp, VectorAggregation, VectorOp};
 use crate::error::{LogqlError, LogqlParseError};
 use eval::aggregate::{self, AggregateParam, SeriesAggregator};
 use eval::column::SeriesColumn;
@@ -10,10 +11,16 @@ use model::GoRegex;
 
 impl MetricEvaluation<'_> {
     pub(super) fn eval_aggregation(&self, aggregation: &VectorAggregation) -> Result<Vec<SeriesColumn>, LogqlError> {
-        if let Some(columns) = self.eval_pushed_sum(aggregation)? {
-            return Ok(columns);
+        if let Some((range, grouping)) = as_pushed_sum(aggregation) {
+            return self.eval_range(range, Some(&grouping));
         }
-        let columns = self.eval_columns(&aggregation.inner)?;
+        let columns = match (StreamPlan::new(&aggregation.inner), folding_op(aggregation.op)) {
+            (Some(plan), Some(op)) => return self.fold_stream(&plan, aggregation, op),
+            // The aggregator below only puts these in order.
+            (Some(plan), None) if aggregation.op.needs_param() => self.select_from_stream(&plan, aggregation)?,
+            _ => self.eval_columns(&aggregation.inner)?,
+        };
+
         let op = match aggregation.op {
             VectorOp::Sum => aggregate::AggregateOperator::Sum,
             VectorOp::Avg => aggregate::AggregateOperator::Avg,
@@ -22,7 +29,6 @@ impl MetricEvaluation<'_> {
             VectorOp::Count => aggregate::AggregateOperator::Count,
             VectorOp::Stddev => aggregate::AggregateOperator::Stddev,
             VectorOp::Stdvar => aggregate::AggregateOperator::Stdvar,
-            // `approx_topk` may return the exact result.
             VectorOp::Topk | VectorOp::ApproxTopk => aggregate::AggregateOperator::TopK,
             VectorOp::Bottomk => aggregate::AggregateOperator::BottomK,
             VectorOp::Sort | VectorOp::SortDesc => {
@@ -43,31 +49,6 @@ impl MetricEvaluation<'_> {
             folded.push(column, &mut |_| {})?;
         }
         Ok(folded.finish(&mut |_| {}))
-    }
-
-    /// Evaluates `sum by (…)` over counts and sizes by grouping the rows directly, without one series for each label
-    /// set. Returns `None` for other aggregations.
-    fn eval_pushed_sum(&self, aggregation: &VectorAggregation) -> Result<Option<Vec<SeriesColumn>>, LogqlError> {
-        let by = match &aggregation.grouping {
-            None => GroupingClause { without: false, labels: Vec::new() },
-            Some(grouping) if !grouping.without => grouping.clone(),
-            Some(_) => return Ok(None),
-        };
-        match &aggregation.inner {
-            MetricExpr::Range(range)
-                if aggregation.op == VectorOp::Sum
-                    && range.grouping.is_none()
-                    && match range.unwrap {
-                        None => {
-                            matches!(range.op, RangeOp::Count | RangeOp::Rate | RangeOp::Bytes | RangeOp::BytesRate)
-                        }
-                        Some(_) => matches!(range.op, RangeOp::Sum | RangeOp::Rate),
-                    } =>
-            {
-                self.eval_range(range, Some(&by)).map(Some)
-            }
-            _ => Ok(None),
-        }
     }
 
     /// Sorts by value. Range queries have no single value to sort by and keep their order.
@@ -100,5 +81,32 @@ impl MetricEvaluation<'_> {
             merged.push(column)?;
         }
         Ok(merged.into_columns())
+    }
+}
+
+/// Returns the operand and the grouping of a `sum by (…)` that can group rows directly, without one series for each
+/// label set.
+pub(crate) fn as_pushed_sum(aggregation: &VectorAggregation) -> Option<(&RangeAggregation, GroupingClause)> {
+    let MetricExpr::Range(range) = &aggregation.inner else { return None };
+    let grouping = aggregation.grouping.clone().unwrap_or(GroupingClause { without: false, labels: Vec::new() });
+    let is_additive = match range.unwrap {
+        None => matches!(range.op, RangeOp::Count | RangeOp::Rate | RangeOp::Bytes | RangeOp::BytesRate),
+        Some(_) => matches!(range.op, RangeOp::Sum | RangeOp::Rate),
+    };
+    let is_pushed = aggregation.op == VectorOp::Sum && !grouping.without && range.grouping.is_none() && is_additive;
+    is_pushed.then_some((&**range, grouping))
+}
+
+/// Returns the operation that computes over samples what `op` computes over series.
+fn folding_op(op: VectorOp) -> Option<RangeOp> {
+    match op {
+        VectorOp::Sum => Some(RangeOp::Sum),
+        VectorOp::Avg => Some(RangeOp::Avg),
+        VectorOp::Max => Some(RangeOp::Max),
+        VectorOp::Min => Some(RangeOp::Min),
+        VectorOp::Count => Some(RangeOp::Count),
+        VectorOp::Stddev => Some(RangeOp::Stddev),
+        VectorOp::Stdvar => Some(RangeOp::Stdvar),
+        VectorOp::Topk | VectorOp::Bottomk | VectorOp::ApproxTopk | VectorOp::Sort | VectorOp::SortDesc => None,
     }
 }

@@ -4,7 +4,7 @@ use super::{LogqlParseResult, LogqlParser};
 use crate::ast::*;
 use crate::error::LogqlParseError;
 use crate::lexer::LogqlToken;
-use crate::pipeline::LogPipeline;
+use crate::pipeline::PipelineStep;
 use model::RegexBudget;
 use std::collections::HashSet;
 
@@ -264,7 +264,7 @@ fn check_stages(log: &LogExpr, regexes: &mut RegexBudget) -> LogqlParseResult<()
                     regexes.reserve(pattern).map_err(|error| LogqlParseError::without_position(error.to_string()))?;
                 }
             }
-            stage => drop(LogPipeline::with_budget(std::slice::from_ref(stage), regexes)?),
+            stage => drop(PipelineStep::compile(stage, regexes)?),
         }
     }
     Ok(())

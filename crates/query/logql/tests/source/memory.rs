@@ -33,7 +33,7 @@ impl LogSource for Memory {
         Ok(Box::new(self.0.iter().filter(move |page| Matcher::all_match(&matchers, &page.labels)).cloned().map(Ok)))
     }
 
-    fn select_rows(&self, selection: &LogSelection, _: bool, ways: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
+    fn select_rows(&self, selection: &LogSelection, ways: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
         let pages: Vec<_> = self.select(selection)?.collect();
         let runs = pages.chunks(pages.len().div_ceil(ways).max(1));
         Ok(runs.map(|run| produce_pages(Box::new(Vec::from(run).into_iter()))).collect())

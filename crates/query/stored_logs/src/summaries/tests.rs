@@ -1,16 +1,18 @@
 //! Stored summaries equal computed ones, stay small, and are never needed for the rows.
 
 use super::*;
-use crate::templated_rows::tests::build_part;
+use crate::annotator::{MIN_GROUP_ROWS, new_annotator};
+use crate::test_parts::{fill_head, flush_head, noise};
+use block::{MemorySections, TenantPart};
 use eval::source::RowBatch;
+use insights::{COARSE_RESOLUTION_SECONDS, SummaryBuilder};
+use logs::{LineSelection, LogHead, LogMerge, LogStoreSettings};
+use model::{ByteSize, Labels, TimeRange};
+use std::sync::Arc;
 
 const SUMMARIES_SECTION: u8 = 7;
 const STREAMS: [&str; 2] = [r#"{app="shop"}"#, r#"{app="blog", level="warn"}"#];
 const MANY_ROWS: u64 = MAX_UNSUMMARIZED_ROWS + 1;
-
-fn noise(row: u64) -> u64 {
-    model::labels::batch_id("", &row.to_le_bytes()).0 as u64
-}
 
 fn request_line(row: u64) -> String {
     let status = [200, 200, 503][row as usize % 3];
@@ -26,10 +28,16 @@ fn unique_line(row: u64) -> String {
     (0..12).map(|letter| char::from(b'g' + (noise(row) >> (4 * letter) & 15) as u8)).collect()
 }
 
-/// Returns a part with twenty lines a second, in several row groups.
+/// Returns a head with twenty lines a second, in several row groups.
+fn build_head(rows: u64, line: impl Fn(u64) -> String) -> LogHead {
+    let entry = |row: u64| {
+        (STREAMS[row as usize % 2], 1_800_000_000_000_000_000 + row as i64 * 50_000_001, line(row), Labels::empty())
+    };
+    fill_head(&(0..rows).map(entry).collect::<Vec<_>>(), new_annotator)
+}
+
 fn summarized_part(rows: u64, line: impl Fn(u64) -> String) -> TenantPart {
-    let entry = |row: u64| (STREAMS[row as usize % 2], 1_800_000_000_000_000_000 + row as i64 * 50_000_001, line(row));
-    add_summaries(build_part(&(0..rows).map(entry).collect::<Vec<_>>()))
+    flush_head(&build_head(rows, line))
 }
 
 fn open_part(part: &TenantPart) -> LogPartReader {
@@ -64,7 +72,23 @@ fn describe(summary: LogSummary) -> serde_json::Value {
 
 #[test]
 fn stored_summaries_equal_those_of_the_lines() {
-    let reader = open_part(&summarized_part(MANY_ROWS, request_line));
+    let flushed = summarized_part(MANY_ROWS, request_line);
+    check_summaries(&flushed);
+
+    let head = build_head(MANY_ROWS, request_line);
+    for mut task in head.part_tasks() {
+        while task.run_step().expect("encodes") {}
+    }
+    assert!(head.part_bytes() > 0);
+    check_summaries(&flush_head(&head));
+
+    let settings = LogStoreSettings { row_group: ByteSize(64 << 10), page_rows: 50, ..Default::default() };
+    let merge = LogMerge::new(flushed.tenant.clone(), &[open_part(&flushed)], TimeRange::ALL, u64::MAX, &settings);
+    check_summaries(&merge.expect("opens").with_annotator(new_annotator).next().expect("a part").expect("merges"));
+}
+
+fn check_summaries(part: &TenantPart) {
+    let reader = open_part(part);
     assert!(reader.group_row_counts().count() > 5);
     for (group, rows) in reader.group_row_counts().enumerate() {
         let mut builder = SummaryBuilder::default();

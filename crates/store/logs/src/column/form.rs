@@ -52,6 +52,10 @@ impl ValueForm {
         if matches!(self, ValueForm::Float | ValueForm::AddressPort) { 2 } else { 1 }
     }
 
+    pub fn is_decimal(self) -> bool {
+        matches!(self, ValueForm::Int | ValueForm::Padded(_) | ValueForm::Decimal(_) | ValueForm::Float)
+    }
+
     pub fn is_pooled(self) -> bool {
         matches!(self, ValueForm::Uuid | ValueForm::Hex32)
     }

@@ -4,7 +4,8 @@ use super::dictionary::TextDictionary;
 use crate::error::LogStoreError;
 use codecs::frame::{self, FrameCompressor};
 use codecs::ints;
-use memchr::memmem::Finder;
+use log_columns::ValueSearch;
+use std::ops::Range;
 use std::sync::OnceLock;
 use wire::cursor::ByteCursor;
 use wire::varint;
@@ -69,6 +70,8 @@ pub fn pack_page<'a>(
 pub struct TextList {
     text: Vec<u8>,
     count: usize,
+    /// Whether each value ends with one.
+    has_newlines: bool,
     /// Start and end of each value. Values that end with newlines are split on first use: a search does not need that.
     spans: OnceLock<Vec<(u32, u32)>>,
 }
@@ -115,45 +118,51 @@ impl TextList {
             LAYOUT_LENGTHS => read_spans(&text, count)?.into(),
             _ => return Err(LogStoreError::corrupt("a list of texts has an unknown layout")),
         };
-        Ok(TextList { text, count, spans })
+        Ok(TextList { text, count, has_newlines: *kind == LAYOUT_NEWLINES, spans })
     }
 
-    pub fn count(&self) -> usize {
-        self.count
+    pub fn from_ends(text: Vec<u8>, ends: &[u32]) -> TextList {
+        let spans: Vec<_> = [0].iter().chain(ends).copied().zip(ends.iter().copied()).collect();
+        TextList { text, count: ends.len(), has_newlines: false, spans: spans.into() }
     }
 
-    /// Returns the values that contain a text, which must not be empty, with their positions in ascending order.
-    pub fn find_containing(&self, finder: &Finder<'_>) -> Vec<(usize, &[u8])> {
-        let spans = self.spans.get();
+    pub fn iter(&self) -> impl Iterator<Item = &[u8]> {
+        (0..self.count).filter_map(|at| self.get(at))
+    }
+
+    /// Returns the positions of the matching values in ascending order.
+    pub fn find_matches(&self, search: &dyn ValueSearch) -> Vec<u32> {
+        let matches = |value: &[u8]| std::str::from_utf8(value).is_ok_and(|text| search.matches(text));
+        let Some(offsets) = search.find_candidates(&self.text) else {
+            return (0..).zip(self.iter()).filter(|(_, value)| matches(value)).map(|(at, _)| at).collect();
+        };
+
         let mut found = Vec::new();
-        // The value at `position` is the first one that does not end before `from`.
+        // The value at `position` is the first one that begins at `from` or later.
         let mut from = 0;
         let mut position = 0;
-        while let Some(hit) = self.text.get(from..).and_then(|rest| finder.find(rest)).map(|hit| from + hit) {
-            let (start, end) = match spans {
-                Some(spans) => {
-                    position += spans[position..].partition_point(|(_, end)| *end as usize <= hit);
-                    let Some((start, end)) = spans.get(position) else { break };
-                    (*start as usize, *end as usize)
-                }
-                None => {
-                    position += count_newlines(&self.text[from..hit]);
-                    let start = memchr::memrchr(b'\n', &self.text[..hit]).map_or(0, |newline| newline + 1);
-                    (start, hit + memchr::memchr(b'\n', &self.text[hit..]).unwrap_or(0))
-                }
-            };
-            if hit < start {
-                from = start;
+        for offset in offsets {
+            if offset < from {
                 continue;
             }
-            if hit + finder.needle().len() <= end {
-                found.push((position, &self.text[start..end]));
-            }
-            // Later matches that begin in this value add nothing.
-            from = end + usize::from(spans.is_none());
+            let Some((passed, value)) = self.value_at(offset, from, position) else { break };
+            position += passed;
+            found.extend(matches(&self.text[value.clone()]).then_some(position as u32));
+            from = value.end + usize::from(self.has_newlines);
             position += 1;
         }
         found
+    }
+
+    /// Returns the value in which an offset is, and how many values lie between `position` and it.
+    fn value_at(&self, offset: usize, from: usize, position: usize) -> Option<(usize, Range<usize>)> {
+        if !self.has_newlines {
+            let later = self.spans.get()?.get(position..)?;
+            let passed = later.partition_point(|(_, end)| *end as usize <= offset);
+            return later.get(passed).map(|(start, end)| (passed, *start as usize..*end as usize));
+        }
+        let start = memchr::memrchr(b'\n', &self.text[..offset]).map_or(0, |newline| newline + 1);
+        Some((count_newlines(&self.text[from..start]), start..offset + memchr::memchr(b'\n', &self.text[offset..])?))
     }
 
     #[inline]
@@ -199,6 +208,26 @@ fn read_spans(text: &[u8], count: usize) -> Result<Vec<(u32, u32)>, LogStoreErro
 mod tests {
     use super::*;
 
+    struct Contains(&'static str);
+
+    impl ValueSearch for Contains {
+        fn id(&self) -> usize {
+            0
+        }
+
+        fn find_candidates(&self, values: &[u8]) -> Option<Vec<usize>> {
+            Some((0..values.len()).filter(|at| values[*at..].starts_with(self.0.as_bytes())).collect())
+        }
+
+        fn may_match(&self, _: &log_columns::ValueShape) -> bool {
+            true
+        }
+
+        fn matches(&self, value: &str) -> bool {
+            value.contains(self.0)
+        }
+    }
+
     #[test]
     fn lists_round_trip() {
         let mut compressor = FrameCompressor::new().expect("a context");
@@ -218,8 +247,8 @@ mod tests {
             let check_searches = || {
                 for needle in ["a", "\n", "a\n", "\nb", "c\nd", "ab", "same", "zz"] {
                     let containing = values.iter().enumerate().filter(|(_, value)| value.contains(needle));
-                    let want: Vec<_> = containing.map(|(at, value)| (at, value.as_bytes())).collect();
-                    assert_eq!(texts.find_containing(&Finder::new(needle)), want, "{needle:?} in {values:?}");
+                    let want: Vec<_> = containing.map(|(at, _)| at as u32).collect();
+                    assert_eq!(texts.find_matches(&Contains(needle)), want, "{needle:?} in {values:?}");
                 }
             };
             check_searches();

@@ -2,6 +2,7 @@
 
 use super::parts::{BUSY_GROUP_TICKS, EncodedBatches, MIN_PART_COST, merge_with_earlier, read_cost};
 use super::tenant_batches::TenantBatches;
+use crate::annotator::AnnotatorFactory;
 use crate::encoder::{LogEncoder, LogPartBuilder};
 use crate::error::LogStoreError;
 use crate::settings::LogStoreSettings;
@@ -21,9 +22,11 @@ const MAX_PENDING_READ_TICKS: u64 = BUSY_GROUP_TICKS;
 /// The encoders of queries. Their number bounds the memory of this work.
 static QUERY_ENCODERS: [Mutex<Option<LogEncoder>>; 2] = [Mutex::new(None), Mutex::new(None)];
 
+#[derive(Clone)]
 pub struct PartEncoder {
     pub settings: LogStoreSettings,
     pub pool: Arc<HeadPartPool>,
+    pub annotator: Option<AnnotatorFactory>,
 }
 
 /// Batches of one tenant that are to be encoded in the background.
@@ -143,7 +146,7 @@ impl PartEncoder {
     ) -> Result<EncodedBatches, LogStoreError> {
         let own = batches.slice(positions.clone());
         let streams = SortedStreams::of_batches(&batches.streams, own.clone())?;
-        let mut builder = LogPartBuilder::with_streams(&self.settings, &streams);
+        let mut builder = LogPartBuilder::with_streams(&self.settings, self.annotator, &streams).for_head();
         buffers.rows.load_batches(own, &batches.streams, &streams)?;
         builder.add_row_group(buffers)?;
         let entry = builder.last_group().map(|entry| entry.with_streams(|rank| streams.id(rank)));

@@ -6,12 +6,32 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 const MAX_DEPTH: usize = 16;
 const MAX_SLOTS: usize = 256;
+/// How far into a line its object may begin.
+const MAX_PREFIX_BYTES: usize = 256;
+/// Objects at this depth often have names that vary, such as the labels of Kubernetes.
+const DEEP_OBJECT: usize = 2;
 
-/// Adds the slots of a line that is one JSON object to `draft`. Returns false if it is not, or has too many slots.
+/// What becomes of deeply nested objects.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum NestedObjects {
+    Split,
+    /// All members of each are one slot.
+    Whole,
+}
+
+/// Returns where the object begins with which a line seems to end.
+pub fn find_object(line: &[u8]) -> Option<usize> {
+    let text = line.trim_ascii_end().strip_suffix(b"}")?;
+    memchr::memchr(b'{', &text[..text.len().min(MAX_PREFIX_BYTES)])
+}
+
+/// Adds the slots of the object from `start` to the end of a line. Returns false if it is none, or has too many slots.
 /// Checks the syntax only as far as finding the slots requires.
-pub fn draft_template(line: &[u8], draft: &mut TemplateDraft) -> bool {
+pub fn draft_object(line: &[u8], start: usize, nested: NestedObjects, draft: &mut TemplateDraft) -> bool {
+    draft.first_json_slot = Some(draft.len());
     let mut scanner = JsonScanner::new(line);
-    scan_object(&mut scanner, line, 1, 0, draft).is_ok() && scanner.expect_end().is_ok()
+    scanner.seek(start);
+    scan_object(&mut scanner, line, 1, 0, nested, draft).is_ok() && scanner.expect_end().is_ok()
 }
 
 fn scan_object(
@@ -19,18 +39,25 @@ fn scan_object(
     line: &[u8],
     path: u64,
     depth: usize,
+    nested: NestedObjects,
     draft: &mut TemplateDraft,
 ) -> JsonResult<()> {
     if depth > MAX_DEPTH {
         return Err(scanner.error(JsonExpected::FewerLevels));
     }
+    if depth == DEEP_OBJECT && nested == NestedObjects::Whole {
+        let object = scanner.skip_nested()?;
+        draft.add_slot(object.start + 1, object.end - 1, SlotKind::Members, path ^ 3);
+        return Ok(());
+    }
     scanner.read_raw_object(|scanner, name| {
+        draft.has_deep_objects |= depth >= DEEP_OBJECT;
         if draft.len() >= MAX_SLOTS {
             return Err(scanner.error(JsonExpected::ObjectEnd));
         }
         let key = xxh3_64_with_seed(&line[name.range], path);
         match scanner.peek() {
-            Some(b'{') => scan_object(scanner, line, key, depth + 1, draft)?,
+            Some(b'{') => scan_object(scanner, line, key, depth + 1, nested, draft)?,
             Some(b'[') => {
                 let array = scanner.skip_nested()?;
                 draft.add_slot(array.start, array.end, SlotKind::Array, key ^ 2);

@@ -1,5 +1,6 @@
 //! Line templates: literal texts with slots between them. Where a slot ends depends on the line.
 
+use super::words::{classify_value, mix_hash};
 use crate::column::TextSpan;
 use json_scanner::{JsonScanner, find_closing_quote};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -14,6 +15,16 @@ pub enum SlotKind {
     Bare,
     /// A JSON array with its contents.
     Array,
+    /// All that is between the braces of a JSON object.
+    Members,
+    /// A string in double quotes within a text, unless it is the first line of an HTTP request.
+    Phrase,
+    /// Up to the next single quote.
+    SingleQuoted,
+    /// Up to white space or a double quote.
+    Token,
+    /// Digits.
+    Number,
     /// A word of a text: up to a delimiter.
     Word,
     /// A date and time of day.
@@ -25,31 +36,49 @@ pub enum SlotKind {
 #[derive(Clone, Copy, Debug)]
 pub struct LearnedSlot {
     pub kind: SlotKind,
-    /// Slots with equal keys share a column.
+    /// Slots with equal keys share a column. In a draft, it is a hash of the slot's name, or 0.
     pub key: u64,
+    /// Whether the slots of a frequent template share it too. Otherwise they have columns of their own.
+    pub is_always_shared: bool,
 }
 
 /// The slots of a parsed line, in order. The text between them is literal.
 #[derive(Default)]
 pub struct TemplateDraft {
     slots: Vec<(TextSpan, LearnedSlot)>,
+    pub first_json_slot: Option<usize>,
+    pub has_deep_objects: bool,
 }
 
 impl TemplateDraft {
     pub fn clear(&mut self) {
         self.slots.clear();
+        self.first_json_slot = None;
+        self.has_deep_objects = false;
     }
 
     pub fn add_slot(&mut self, start: usize, end: usize, kind: SlotKind, key: u64) {
-        self.slots.push(((start as u32, end as u32), LearnedSlot { kind, key }));
+        let is_always_shared = key != 0 || kind == SlotKind::Time;
+        self.slots.push(((start as u32, end as u32), LearnedSlot { kind, key, is_always_shared }));
     }
 
     pub fn len(&self) -> usize {
         self.slots.len()
     }
 
-    pub fn set_key(&mut self, at: usize, key: u64) {
-        self.slots[at].1.key = key;
+    /// Returns the slots with keys that differ from each other. Those of a text also depend on the kind of their value.
+    fn keyed_slots(&self, line: &[u8]) -> Vec<LearnedSlot> {
+        let mut slots: Vec<LearnedSlot> = Vec::with_capacity(self.len());
+        for ((start, end), mut slot) in self.slots.iter().copied() {
+            if self.first_json_slot.is_none_or(|first| slots.len() < first) {
+                slot.key = mix_hash(slot.key, classify_value(slot, &line[start as usize..end as usize]));
+            }
+            while slots.iter().any(|earlier| earlier.key == slot.key) {
+                slot.key = slot.key.wrapping_add(4);
+            }
+            slots.push(slot);
+        }
+        slots
     }
 
     /// Hashes the literals and the kinds of the slots.
@@ -70,6 +99,10 @@ pub struct LearnedTemplate {
     literals: Vec<u8>,
     literal_ends: Vec<u32>,
     pub slots: Vec<LearnedSlot>,
+    /// See [`crate::SplitRow::first_json_slot`].
+    pub first_json_slot: Option<usize>,
+    /// How many of the sampled lines of the current row group have it.
+    pub sampled: u32,
     /// The row group that used the template last, and in it: the template's number, columns and uses.
     pub epoch: u32,
     pub local_number: u32,
@@ -89,8 +122,21 @@ impl LearnedTemplate {
         }
         literals.extend_from_slice(&line[start..]);
         literal_ends.push(literals.len() as u32);
-        let slots = draft.slots.iter().map(|(_, slot)| *slot).collect();
-        LearnedTemplate { hash, literals, literal_ends, slots, epoch: 0, local_number: 0, columns: Vec::new(), uses: 0 }
+
+        let slots = draft.keyed_slots(line);
+        let first_json_slot = draft.first_json_slot.filter(|_| slots.iter().all(|slot| slot.kind != SlotKind::Members));
+        LearnedTemplate {
+            hash,
+            literals,
+            literal_ends,
+            slots,
+            first_json_slot,
+            sampled: 0,
+            epoch: 0,
+            local_number: 0,
+            columns: Vec::new(),
+            uses: 0,
+        }
     }
 
     /// The literals in order. There is one more than slots.
@@ -147,7 +193,7 @@ fn are_equal(a: &[u8], b: &[u8]) -> bool {
 
 impl SlotKind {
     /// Returns where a slot that starts at `at` ends.
-    #[inline]
+    #[inline(always)]
     pub fn find_end(self, line: &[u8], at: usize) -> Option<usize> {
         match self {
             SlotKind::Quoted => find_closing_quote(line, at),
@@ -156,14 +202,15 @@ impl SlotKind {
                 if matches!(line.get(at), Some(b'"' | b'[' | b'{')) {
                     return None;
                 }
-                let len = line[at..].iter().position(|b| BARE_ENDS[usize::from(*b)]).unwrap_or(line.len() - at);
-                (len > 0).then_some(at + len)
+                end_of_run(line, at, |byte| !BARE_ENDS[usize::from(byte)])
             }
-            SlotKind::Array => array_end(line, at),
-            SlotKind::Word => {
-                let len = line[at..].iter().position(|b| WORD_DELIMITERS[usize::from(*b)]).unwrap_or(line.len() - at);
-                (len > 0).then_some(at + len)
-            }
+            SlotKind::Array => nested_end(line, at, b'['),
+            SlotKind::Members => Some(nested_end(line, at.checked_sub(1)?, b'{')? - 1),
+            SlotKind::Phrase => phrase_end(line, at),
+            SlotKind::SingleQuoted => Some(at + memchr::memchr(b'\'', &line[at..])?),
+            SlotKind::Token => end_of_run(line, at, |byte| !TOKEN_ENDS[usize::from(byte)]),
+            SlotKind::Number => end_of_run(line, at, |byte| byte.is_ascii_digit()),
+            SlotKind::Word => end_of_run(line, at, |byte| !WORD_DELIMITERS[usize::from(byte)]),
             SlotKind::Time => {
                 let len = crate::column::form::TimeForm::prefix_len(&line[at..]);
                 (len > 0).then_some(at + len)
@@ -173,9 +220,20 @@ impl SlotKind {
     }
 }
 
-/// Returns the position after the bracket that closes the array at `at`.
-fn array_end(line: &[u8], at: usize) -> Option<usize> {
-    let rest = line.get(at..).filter(|rest| rest.starts_with(b"["))?;
+#[inline]
+fn end_of_run(line: &[u8], at: usize, is_part: impl Fn(u8) -> bool) -> Option<usize> {
+    let len = line[at..].iter().position(|byte| !is_part(*byte)).unwrap_or(line.len() - at);
+    (len > 0).then_some(at + len)
+}
+
+fn phrase_end(line: &[u8], at: usize) -> Option<usize> {
+    let is_request = |end: &usize| matches!(line[at..*end], [.., b' ', b'H', b'T', b'T', b'P', b'/', _, b'.', _]);
+    find_closing_quote(line, at).filter(|end| !is_request(end))
+}
+
+/// Returns the position after the bracket that closes the one at `at`.
+fn nested_end(line: &[u8], at: usize, bracket: u8) -> Option<usize> {
+    let rest = line.get(at..).filter(|rest| rest.first() == Some(&bracket))?;
     Some(at + JsonScanner::new(rest).skip_nested().ok()?.end)
 }
 
@@ -189,6 +247,7 @@ const fn byte_set(bytes: &[u8]) -> [bool; 256] {
     table
 }
 
+const TOKEN_ENDS: [bool; 256] = byte_set(b" \t\r\n\"");
 /// Bytes that end a JSON number or name.
 pub const BARE_ENDS: [bool; 256] = byte_set(b",]} \t\r\n");
 /// Bytes between the words of a text.

@@ -1,13 +1,46 @@
-//! Finds the template of a text. Words with digits or slashes, and times of day, are slots. Other words are literal,
-//! unless many texts differ only in them.
+//! Finds the template of a text.
+//!
+//! Slots are the values of `key=value`, quoted strings, times, words with digits or slashes, and all lines after the
+//! first. Other words are literal, unless many texts differ only in them. A text may end with a JSON object.
 
-use super::template::{SlotKind, TemplateDraft, WORD_DELIMITERS};
+use super::json::{self, NestedObjects};
+use super::template::{LearnedSlot, SlotKind, TemplateDraft, WORD_DELIMITERS};
 use crate::column::TextSpan;
-use crate::column::form::TimeForm;
+use crate::column::form::{parse_hex32, parse_uuid};
 use hashbrown::HashMap;
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+use xxhash_rust::xxh3::xxh3_64;
 
-/// Texts grouped by delimiters and slots, to find out which of their literal words vary.
+const MAX_WORDS: usize = 100;
+const MAX_KEY_BYTES: usize = 48;
+const MAX_SKELETONS: usize = 4096;
+/// In further texts with the same skeleton, words that vary become slots.
+const MAX_VARIANTS: usize = 32;
+/// A text with more slots than this that are plain words is prose.
+const MAX_WORD_SLOTS: u32 = 12;
+/// How many runs of digits, of letters and of punctuation tell what kind of value a text is.
+const CLASSIFIED_RUNS: usize = 8;
+
+const DELIMITER: u8 = 0;
+const DIGIT: u8 = 1;
+const LETTER: u8 = 2;
+/// Occurs in paths and addresses.
+const SYMBOL: u8 = 4;
+const BYTE_KINDS: [u8; 256] = {
+    let mut kinds = [LETTER; 256];
+    let mut byte = 0;
+    while byte < 256 {
+        kinds[byte] = match byte as u8 {
+            _ if WORD_DELIMITERS[byte] => DELIMITER,
+            b'0'..=b'9' => DIGIT,
+            b'/' | b'@' | b'%' | b'\\' | 0x80.. => SYMBOL,
+            _ => LETTER,
+        };
+        byte += 1;
+    }
+    kinds
+};
+
+/// Texts grouped by delimiters, keys and slots, to find out which of their literal words vary.
 #[derive(Default)]
 pub struct TextSkeletons {
     seen: HashMap<u64, TextSkeleton>,
@@ -15,26 +48,21 @@ pub struct TextSkeletons {
 }
 
 struct TextSkeleton {
-    /// Number of texts seen.
-    variants: u32,
+    /// Hashes of the first distinct texts. These keep their words.
+    variants: Vec<u64>,
     /// Hash of each word of the first text.
-    first_words: Vec<u32>,
+    first_words: Vec<u64>,
     /// One bit for each word that has differed from the first text.
     varying_words: u128,
 }
 
 struct TextWord {
     span: TextSpan,
+    /// `None` for a plain word.
     kind: Option<SlotKind>,
-    hash: u32,
+    /// Of a plain word, or of the key of a slot. 0 for a slot without a key.
+    hash: u64,
 }
-
-const MAX_WORDS: usize = 100;
-const MAX_SKELETONS: usize = 4096;
-/// After this many texts, words that vary become slots.
-const MAX_VARIANTS: u32 = 24;
-/// A text with more slots than this that are plain words is prose.
-const MAX_WORD_SLOTS: u32 = 12;
 
 impl TextSkeletons {
     pub fn clear(&mut self) {
@@ -42,58 +70,155 @@ impl TextSkeletons {
     }
 }
 
-/// Adds the slots of a text to `draft`. Returns false if it has too many words, or is prose.
-pub fn draft_template(line: &[u8], draft: &mut TemplateDraft, skeletons: &mut TextSkeletons) -> bool {
-    let TextSkeletons { seen, words } = skeletons;
-    words.clear();
-    let mut skeleton = 0u64;
-    let mut at = 0;
-    let mut literal = 0;
-    while at < line.len() {
-        if WORD_DELIMITERS[usize::from(line[at])] {
-            at += 1;
-            continue;
-        }
-        if words.len() == MAX_WORDS {
-            return false;
-        }
-        let time = if line[at].is_ascii_digit() { TimeForm::prefix_len(&line[at..]) } else { 0 };
-        let time_ends = line.get(at + time).is_none_or(|b| WORD_DELIMITERS[usize::from(*b)]);
-        let (end, kind) = match time > 0 && time_ends {
-            true => (at + time, Some(SlotKind::Time)),
-            false => {
-                let len = line[at..].iter().position(|b| WORD_DELIMITERS[usize::from(*b)]).unwrap_or(line.len() - at);
-                let varies = |b: &u8| b.is_ascii_digit() || matches!(b, b'/' | b'@' | b'%' | b'\\' | 0x80..);
-                (at + len, line[at..at + len].iter().any(varies).then_some(SlotKind::Word))
-            }
-        };
-        let code = kind.map_or(0, |c| c as u64 + 1);
-        skeleton = xxh3_64_with_seed(&line[literal..at], skeleton.wrapping_add(code));
-        literal = end;
-        let hash = if kind.is_none() { xxh3_64(&line[at..end]) as u32 } else { 0 };
-        words.push(TextWord { span: (at as u32, end as u32), kind, hash });
-        at = end;
+/// Replaces `draft` with the slots of a line. Returns false if it has too many words, or is prose.
+pub fn draft_template(
+    line: &[u8],
+    nested: NestedObjects,
+    draft: &mut TemplateDraft,
+    skeletons: &mut TextSkeletons,
+) -> bool {
+    if let Some(start) = json::find_object(line)
+        && draft_words(&line[..start], draft, skeletons)
+        && json::draft_object(line, start, nested, draft)
+    {
+        return true;
     }
-    skeleton = xxh3_64_with_seed(&line[literal..], skeleton);
+    // Older readers take the quoted slots of such a template for values of JSON.
+    if line.starts_with(b"{") {
+        return false;
+    }
+
+    let first_line = &line[..memchr::memchr(b'\n', line).unwrap_or(line.len())];
+    if !draft_words(first_line, draft, skeletons) {
+        return false;
+    }
+    if first_line.len() + 1 < line.len() {
+        draft.add_slot(first_line.len() + 1, line.len(), SlotKind::Rest, 1);
+    }
+    true
+}
+
+fn draft_words(text: &[u8], draft: &mut TemplateDraft, skeletons: &mut TextSkeletons) -> bool {
+    draft.clear();
+    if text.is_empty() {
+        return true;
+    }
+    let TextSkeletons { seen, words } = skeletons;
+    let Some(skeleton) = split_words(text, words) else { return false };
     let varying = find_varying_words(seen, skeleton, words);
     if varying.count_ones() > MAX_WORD_SLOTS {
         return false;
     }
+
     for (position, word) in words.iter().enumerate() {
-        let kind = word.kind.or((varying >> position & 1 == 1).then_some(SlotKind::Word));
-        if let Some(kind) = kind {
-            draft.add_slot(word.span.0 as usize, word.span.1 as usize, kind, 0);
+        let (start, end) = word.span;
+        match word.kind {
+            Some(kind) => draft.add_slot(start as usize, end as usize, kind, word.hash),
+            None if varying >> position & 1 == 1 => draft.add_slot(start as usize, end as usize, SlotKind::Word, 0),
+            None => {}
         }
     }
-    if draft.len() == 0 && line.is_empty() {
-        return false;
-    }
-    // Slots of texts are not shared between templates.
-    let hash = draft.hash(line);
-    for slot in 0..draft.len() {
-        draft.set_key(slot, hash.wrapping_add(slot as u64 + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15));
-    }
     true
+}
+
+pub fn mix_hash(hash: u64, more: u64) -> u64 {
+    (hash.rotate_left(23) ^ more).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+}
+
+/// Returns the end of the word at `start`, and the kinds of its bytes.
+#[inline]
+fn scan_word(text: &[u8], start: usize) -> (usize, u8) {
+    let mut end = start;
+    let mut kinds = 0;
+    while let Some(kind) = text.get(end).map(|byte| BYTE_KINDS[usize::from(*byte)]).filter(|kind| *kind != DELIMITER) {
+        kinds |= kind;
+        end += 1;
+    }
+    (end, kinds)
+}
+
+/// Replaces `words` with those of a text. Returns a hash of its skeleton, or `None` if there are too many.
+fn split_words(text: &[u8], words: &mut Vec<TextWord>) -> Option<u64> {
+    words.clear();
+    let mut skeleton = 0;
+    let mut at = 0;
+    // The hash of the key that ends just before.
+    let mut next_key = 0;
+    let mut quotes = 0;
+    while let Some(byte) = text.get(at).copied() {
+        let key = std::mem::take(&mut next_key);
+        let (word_end, kinds) = scan_word(text, at);
+        if key == 0 && is_key(text, at, word_end, kinds) {
+            next_key = xxh3_64(&text[at..word_end]);
+            skeleton = mix_hash(skeleton, next_key);
+            at = word_end + 1;
+            continue;
+        }
+
+        let word = if kinds == DELIMITER {
+            skeleton = mix_hash(skeleton, byte.into());
+            at += 1;
+            // Each search for a closing quote may read the rest of the text.
+            quotes += usize::from(matches!(byte, b'"' | b'\''));
+            let Some(word) = read_quoted(text, at - 1, key, quotes <= MAX_WORDS) else { continue };
+            word
+        } else {
+            read_word(text, at..word_end, kinds, key)
+        };
+        at = word.span.1 as usize + usize::from(matches!(word.kind, Some(SlotKind::Phrase | SlotKind::SingleQuoted)));
+        skeleton = mix_hash(skeleton, word.kind.map_or(256, |kind| 257 + kind as u64));
+        words.push(word);
+        if words.len() > MAX_WORDS {
+            return None;
+        }
+    }
+    Some(skeleton)
+}
+
+/// Whether a word names the value after it. The padding of Base64 does not make it one.
+#[inline]
+fn is_key(text: &[u8], start: usize, end: usize, kinds: u8) -> bool {
+    let has_value = || text.get(end + 1).is_some_and(|byte| !matches!(byte, b'=' | b' '));
+    text.get(end) == Some(&b'=')
+        && end - start <= MAX_KEY_BYTES
+        && (kinds == LETTER || kinds == LETTER | DIGIT && !text[start].is_ascii_digit() && has_value())
+}
+
+/// Returns the slot that begins after an opening quote at `quote`.
+#[inline]
+fn read_quoted(text: &[u8], quote: usize, key: u64, may_search: bool) -> Option<TextWord> {
+    let kinds: &[SlotKind] = match text[quote] {
+        // The first word of a request is its method.
+        b'"' => &[SlotKind::Phrase, SlotKind::Word],
+        b'\'' => &[SlotKind::SingleQuoted],
+        _ => return None,
+    };
+    let is_opening = text[..quote].last().is_none_or(|byte| !byte.is_ascii_alphanumeric());
+    kinds.iter().filter(|_| is_opening && may_search).find_map(|kind| {
+        let end = kind.find_end(text, quote + 1)?;
+        Some(TextWord { span: (quote as u32 + 1, end as u32), kind: Some(*kind), hash: key })
+    })
+}
+
+#[inline]
+fn read_word(text: &[u8], word: std::ops::Range<usize>, kinds: u8, key: u64) -> TextWord {
+    let slot = |kind, end: usize| TextWord { span: (word.start as u32, end as u32), kind: Some(kind), hash: key };
+    let ends_word = |end: &usize| text.get(*end).is_none_or(|byte| WORD_DELIMITERS[usize::from(*byte)]);
+    let is_in_list = matches!(text.get(word.end), Some(b',' | b';' | b')' | b']' | b'}' | b'>' | b'|' | b'\''));
+
+    if kinds == DIGIT | LETTER
+        && let Some(end) = SlotKind::Time.find_end(text, word.start).filter(ends_word)
+    {
+        slot(SlotKind::Time, end)
+    } else if (key != 0 || text[word.start] == b'/') && !is_in_list {
+        slot(SlotKind::Token, SlotKind::Token.find_end(text, word.end).unwrap_or(word.end))
+    } else if kinds == DIGIT {
+        slot(SlotKind::Number, word.end)
+    } else if kinds != LETTER || key != 0 {
+        slot(SlotKind::Word, word.end)
+    } else {
+        TextWord { span: (word.start as u32, word.end as u32), kind: None, hash: xxh3_64(&text[word.clone()]) }
+    }
 }
 
 /// Records a text. Returns which of its literal words become slots, one bit each.
@@ -101,21 +226,43 @@ fn find_varying_words(seen: &mut HashMap<u64, TextSkeleton>, skeleton: u64, word
     if seen.len() >= MAX_SKELETONS {
         seen.clear();
     }
-    let skeleton_entry = seen.entry(skeleton).or_insert_with(|| TextSkeleton {
-        variants: 0,
+    let known = seen.entry(skeleton).or_insert_with(|| TextSkeleton {
+        variants: Vec::new(),
         first_words: words.iter().map(|word| word.hash).collect(),
         varying_words: 0,
     });
-    let mut differs = 0u128;
-    for (position, (word, first)) in words.iter().zip(&skeleton_entry.first_words).enumerate() {
-        differs |= u128::from(word.hash != *first) << position;
-    }
-    if skeleton_entry.variants <= MAX_VARIANTS {
-        // Repeated texts count too, but only until they have a template.
-        skeleton_entry.variants += 1;
-        skeleton_entry.varying_words |= differs;
+    let variant = words.iter().fold(0, |hash, word| mix_hash(hash, word.hash));
+    if known.variants.contains(&variant) {
         return 0;
     }
-    skeleton_entry.varying_words |= differs;
-    skeleton_entry.varying_words
+
+    for (position, (word, first)) in words.iter().zip(&known.first_words).enumerate() {
+        known.varying_words |= u128::from(word.hash != *first) << position;
+    }
+    if known.variants.len() < MAX_VARIANTS {
+        known.variants.push(variant);
+        return 0;
+    }
+    known.varying_words
+}
+
+/// Returns a number that is equal for the values of slots that compress well in one column.
+pub fn classify_value(slot: LearnedSlot, value: &[u8]) -> u64 {
+    let kind = slot.kind as u64;
+    if parse_uuid(value).or_else(|| parse_hex32(value)).is_some() {
+        return value.len() as u64;
+    }
+    match slot.kind {
+        SlotKind::Time => mix_hash(kind, value.len().min(27) as u64),
+        SlotKind::Word if slot.key == 0 => {
+            let runs = value.chunk_by(|a, b| a.is_ascii_alphanumeric() && b.is_ascii_alphanumeric());
+            runs.take(CLASSIFIED_RUNS).fold(kind, |class, run| match run {
+                _ if run.iter().all(u8::is_ascii_digit) => mix_hash(class, 1),
+                [symbol] if symbol.is_ascii_punctuation() => mix_hash(class, (*symbol).into()),
+                _ => mix_hash(class, 2),
+            })
+        }
+        SlotKind::Token => mix_hash(kind, value.iter().all(u8::is_ascii_digit).into()),
+        _ => kind,
+    }
 }

@@ -1,15 +1,17 @@
 //! A column of an opened row group, and one decoded page of it.
 
-use super::row_group::IdPoolReader;
-use super::search::ValueHit;
+use super::id_pool::IdPoolReader;
 use crate::column::form::ValueForm;
 use crate::column::relation::{self, RelationTerm};
+use crate::column::shape::shape_of_form;
 use crate::column::text_list::TextList;
 use crate::column::{KIND_CONSTANT, KIND_DICTIONARY, KIND_TEXTS, KIND_TYPED};
 use crate::error::LogStoreError;
 use bytes::Bytes;
 use codecs::frame;
 use codecs::ints;
+use hashbrown::HashMap;
+use log_columns::ValueShape;
 use std::sync::{Arc, OnceLock};
 use wire::cursor::ByteCursor;
 
@@ -17,8 +19,8 @@ pub struct ColumnReader {
     pub(super) kind: Arc<ColumnKind>,
     id_pool: Arc<IdPoolReader>,
     pub(super) page: PageValues,
-    /// The dictionary entries that a search found. The search is the same for the whole row group.
-    pub(super) dictionary_hits: Option<Vec<ValueHit>>,
+    /// For each search, flags for the entries of the dictionary up to the last matching one.
+    pub(super) found_entries: HashMap<usize, Vec<bool>>,
 }
 
 /// How the values of a column are stored. Shared between readers.
@@ -61,8 +63,10 @@ pub(super) struct PageValues {
     /// Position in the page, and range of the text in the frame.
     pub exceptions: Vec<(u32, std::ops::Range<u32>)>,
     pub texts: TextList,
-    /// The row whose value was looked up last, and the number of values before that row.
-    pub last_lookup: (usize, usize),
+    /// For each row and the end, the number of values before it. Empty until it is needed.
+    pub row_starts: Vec<u32>,
+    /// For each search, the rows with a matching value.
+    pub found_rows: HashMap<usize, Vec<u32>>,
 }
 
 impl ColumnKind {
@@ -135,7 +139,12 @@ impl DictionaryReader {
 
 impl ColumnReader {
     pub fn new(kind: &Arc<ColumnKind>, ids: &Arc<IdPoolReader>) -> ColumnReader {
-        ColumnReader { kind: kind.clone(), id_pool: ids.clone(), page: PageValues::default(), dictionary_hits: None }
+        ColumnReader {
+            kind: kind.clone(),
+            id_pool: ids.clone(),
+            page: PageValues::default(),
+            found_entries: HashMap::new(),
+        }
     }
 
     /// Selects a page of `stored` values. The first `count` are read and decoded on first use.
@@ -143,7 +152,8 @@ impl ColumnReader {
         (self.page.stored, self.page.count) = (stored, count);
         self.page.decoded = false;
         self.page.ready = false;
-        self.page.last_lookup = (0, 0);
+        self.page.row_starts.clear();
+        self.page.found_rows.clear();
     }
 
     /// Returns the id pool, if the numbers are positions in it.
@@ -231,7 +241,9 @@ impl ColumnReader {
                     out.extend_from_slice(&self.page.frame[range.start as usize..range.end as usize]);
                     return Ok(());
                 }
-                out.extend_from_slice(&typed.prefix);
+                if !typed.prefix.is_empty() {
+                    out.extend_from_slice(&typed.prefix);
+                }
                 if typed.form.is_pooled() {
                     let Some(id) = self.id_pool.get(number) else {
                         return Err(LogStoreError::corrupt("a value refers to an unknown id"));
@@ -241,7 +253,9 @@ impl ColumnReader {
                     let second = self.page.numbers[1].get(at).copied().unwrap_or(0);
                     typed.form.write([number, second], out);
                 }
-                out.extend_from_slice(&typed.suffix);
+                if !typed.suffix.is_empty() {
+                    out.extend_from_slice(&typed.suffix);
+                }
             }
             ColumnKind::Dictionary(dictionary) => {
                 let code = *self.page.numbers[0].get(at).ok_or_else(missing)?;
@@ -261,16 +275,14 @@ impl ColumnReader {
 }
 
 impl TypedColumn {
-    /// Returns the text before and after all values that are not exceptions.
-    pub fn affixes(&self) -> (&[u8], &[u8]) {
-        (&self.prefix, &self.suffix)
+    /// The shape of all values that are not exceptions.
+    pub fn form_shape(&self) -> ValueShape {
+        shape_of_form(self.form, &self.prefix, &self.suffix)
     }
 
     /// Returns whether all values that are not exceptions are plain decimal numbers.
     pub fn is_decimal(&self) -> bool {
-        let plain =
-            matches!(self.form, ValueForm::Int | ValueForm::Padded(_) | ValueForm::Decimal(_) | ValueForm::Float);
-        plain && self.prefix.is_empty() && self.suffix.is_empty()
+        self.form.is_decimal() && self.prefix.is_empty() && self.suffix.is_empty()
     }
 
     fn decode(

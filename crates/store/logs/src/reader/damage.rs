@@ -2,7 +2,10 @@
 
 use super::LogPartReader;
 use crate::error::LogStoreError;
-use crate::index::{COUNTS_SECTION, DATA_SECTION, FILTERS_SECTION, INDEX_SECTION, LogPartIndex, RowGroupEntry};
+use crate::index::{
+    CLASSES_SECTION, COUNTS_SECTION, DATA_SECTION, FILTERS_SECTION, INDEX_SECTION, LogPartIndex, RowGroupEntry,
+};
+use crate::row_classes::StoredClasses;
 use crate::row_counts::{self, CountInterval};
 use crate::selection::LineSelection;
 use block::{FrameChecksum, PartDamage, PartSections};
@@ -16,7 +19,8 @@ impl LogPartReader {
     pub fn verify(&self) -> Result<(), LogStoreError> {
         for (number, group) in self.0.index.groups.iter().enumerate() {
             self.verify_rows(number)?;
-            self.0.read_filter(group.filter.clone())?;
+            self.0.read_filter(group)?;
+            self.verify_classes(number)?;
             self.verify_row_counts(number)?;
         }
         Ok(())
@@ -36,8 +40,11 @@ impl LogPartReader {
                 damage.add_loss(group.rows.into(), group.times());
                 continue;
             }
-            if unless_corrupt(reader.0.read_filter(group.filter.clone()))?.is_none() {
+            if unless_corrupt(reader.0.read_filter(group))?.is_none() {
                 damage.mark_unusable(FILTERS_SECTION, number);
+            }
+            if unless_corrupt(reader.verify_classes(number))?.is_none() {
+                damage.mark_unusable(CLASSES_SECTION, number);
             }
             if unless_corrupt(reader.verify_row_counts(number))?.is_none() {
                 damage.mark_unusable(COUNTS_SECTION, number);
@@ -55,6 +62,17 @@ impl LogPartReader {
             return Err(LogStoreError::corrupt("the pages and the index have different numbers of rows"));
         }
         self.0.open_group(number)?.verify_ids(&self.0)
+    }
+
+    fn verify_classes(&self, number: usize) -> Result<(), LogStoreError> {
+        let index = &self.0.index;
+        let group = &index.groups[number];
+        if group.classes.is_empty() {
+            return Ok(());
+        }
+        let classes = StoredClasses::open(&self.0.read(CLASSES_SECTION, group.classes.clone())?)?;
+        let rows = |page| group.rows_of_page(page, index.page_rows).len();
+        (0..group.pages.len()).try_for_each(|page| classes.decode_page(page, rows(page)).map(drop))
     }
 
     fn verify_row_counts(&self, number: usize) -> Result<(), LogStoreError> {
@@ -80,10 +98,15 @@ impl LogPartReader {
 pub(super) fn skip_unusable(index: &mut LogPartIndex, sections: &dyn PartSections) {
     for (number, group) in index.groups.iter_mut().enumerate() {
         let no_filter = group.filter.start..group.filter.start;
+        let no_index = group.search_index.start..group.search_index.start;
         if sections.is_unusable(DATA_SECTION, number) {
-            *group = RowGroupEntry { filter: no_filter, ..RowGroupEntry::default() };
+            *group = RowGroupEntry { filter: no_filter, search_index: no_index, ..RowGroupEntry::default() };
         } else if sections.is_unusable(FILTERS_SECTION, number) {
             group.filter = no_filter;
+            group.search_index = no_index;
+        }
+        if sections.is_unusable(CLASSES_SECTION, number) {
+            group.classes = 0..0;
         }
         if sections.is_unusable(COUNTS_SECTION, number) {
             group.row_counts = Default::default();

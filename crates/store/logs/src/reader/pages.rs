@@ -1,23 +1,20 @@
 //! Reads the selected rows of one row group after the other, and prefetches what comes next.
 
 use super::LogPartReader;
-use super::id_mention::{IdMention, IdPresence};
-use super::row_group::RowGroupReader;
+use super::index_search::IndexSearch;
+use super::lines::PagePrefix;
+use super::row_group::{ExpectedReads, RoundedTimes, RowGroupReader};
 use super::row_part::RowPart;
 use crate::error::LogStoreError;
-use crate::filter::{FilterProbes, FilterVerdict};
 use crate::group_rows::GroupRun;
-use crate::index::{FILTERS_SECTION, IDS_SECTION, RowGroupEntry};
+use crate::index::RowGroupEntry;
 use crate::row_counts::{self, CountInterval};
 use crate::selection::{LineSelection, RowQuota};
-use memchr::memmem::Finder;
-use model::{LogPage, PackedLabels, StreamRowCounts, TimeCutoff, TimeGrid, TimeRange};
+use log_columns::{RowFilter, StoredRows};
+use model::{LogPage, StreamRowCounts, TimeCutoff, TimeGrid, TimeRange};
 use std::collections::VecDeque;
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
-
-/// Shorter search texts occur in too many lines for a search by columns to pay off.
-const MIN_SEARCHED_BYTES: usize = 3;
 
 /// Maximum number of row groups that are prefetched.
 const MAX_PREFETCHED_GROUPS: usize = 16;
@@ -29,10 +26,10 @@ pub struct LogPageIter {
     reader: LogPartReader,
     wanted: Arc<[bool]>,
     range: TimeRange,
-    probes: FilterProbes,
-    finders: Vec<Finder<'static>>,
-    mention: Option<IdMention>,
-    needs_lines: bool,
+    selection: Arc<LineSelection>,
+    search: Arc<IndexSearch>,
+    /// Created for the first page.
+    filter: Option<RowFilter>,
     /// Row groups in reading order, and the index of the next one.
     order: Vec<usize>,
     next: usize,
@@ -42,8 +39,7 @@ pub struct LogPageIter {
     time_grid: TimeGrid,
     /// Rows may be returned as counts per tick.
     counts_rows: bool,
-    /// Whether ids are expected to be needed.
-    needs_ids: bool,
+    expected: ExpectedReads,
     current: Option<PlannedGroup>,
     /// Whether the decoded columns of a row group are freed after each page. They take several times as much memory as
     /// its lines.
@@ -56,21 +52,12 @@ pub struct LogPageIter {
 }
 
 /// Receives rows, see [`LogPageIter::visit`].
-type RowVisitor<'t> = &'t mut dyn FnMut(VisitedRows<'_, '_>) -> ControlFlow<()>;
+type RowVisitor<'t> = &'t mut dyn FnMut(VisitedRows<'_>) -> ControlFlow<()>;
 
 /// Rows passed to a visitor.
-pub enum VisitedRows<'p, 'l> {
-    Page(LogPage),
+pub enum VisitedRows<'r> {
     Counts(StreamRowCounts),
-    Part(RowPart<'p, 'l>),
-}
-
-/// Where the next tick of each selected row is found without reading its time.
-#[derive(Clone, Copy)]
-pub enum RoundedTimes {
-    /// The rows of each selected run have the same tick.
-    FromIndex,
-    FromCounts(CountInterval),
+    Stored(&'r mut dyn StoredRows),
 }
 
 /// A row group that is read now or next.
@@ -81,19 +68,12 @@ struct PlannedGroup {
     rounded: Option<RoundedTimes>,
     /// Selected rows: stream number and row range in the group.
     parts: Vec<(u32, Range<u32>)>,
-    /// The selected rows contain this id in a column of ids.
-    pool_id: Option<u128>,
-    /// The row group has the id of `mention` at most in texts.
-    is_outside_pool: bool,
+    /// For each page, whether the index allows it to have wanted rows.
+    pages: Vec<bool>,
+    /// The rows that are prefetched.
+    prefetched: Range<u32>,
     /// Number of pages read.
     pages_read: usize,
-}
-
-impl PlannedGroup {
-    /// Returns whether any ids were read.
-    fn has_read_ids(&self) -> bool {
-        self.reader.as_ref().is_some_and(RowGroupReader::has_read_ids)
-    }
 }
 
 impl Iterator for LogPageIter {
@@ -122,27 +102,23 @@ impl LogPageIter {
         order: Vec<usize>,
         quota: Option<RowQuota>,
     ) -> LogPageIter {
-        let mut probes = FilterProbes::default();
-        selection.contains.iter().for_each(|text| probes.add(text.as_bytes()));
-        if !probes.is_empty() {
-            prefetch_filters(&reader, &order);
-        }
-        let finders = selection.contains.iter().map(|text| Finder::new(text.as_bytes()).into_owned()).collect();
+        let search = IndexSearch::new(selection);
+        search.prefetch(&reader.0, &order);
+        let columns = selection.needs_lines || !selection.contains.is_empty();
         LogPageIter {
             wanted,
             reader,
             range: selection.range,
-            probes,
-            finders,
-            mention: None,
-            needs_lines: selection.needs_lines,
+            selection: Arc::new(LineSelection { needs_lines: columns, ..selection.clone() }),
+            search: Arc::new(search),
+            filter: None,
             order,
             next: 0,
             quota,
             cutoff: None,
             time_grid: TimeGrid::ALL,
             counts_rows: false,
-            needs_ids: true,
+            expected: ExpectedReads { columns, ids: columns && selection.hints.filter.is_none(), classes: false },
             current: None,
             drops_columns: false,
             planned_groups: VecDeque::new(),
@@ -154,21 +130,6 @@ impl LogPageIter {
     /// Returns only rows that are within the cutoff when they are read.
     pub fn with_cutoff(self, cutoff: TimeCutoff) -> LogPageIter {
         LogPageIter { cutoff: Some(cutoff), ..self }
-    }
-
-    /// Leaves out rows that have an id neither in their line, nor in their structured metadata, nor as the value of a
-    /// stream label. Some of those may remain. The id consists of hexadecimal digits and dashes.
-    pub fn with_mentioned_id(self, id: &str) -> LogPageIter {
-        let streams = &self.reader.0.index.streams;
-        let has_id = |labels: PackedLabels<'_>| labels.iter().any(|(_, value)| value == id);
-        if streams.iter().zip(self.wanted.iter()).any(|(labels, is_wanted)| *is_wanted && has_id(labels)) {
-            return self;
-        }
-        let mention = IdMention::new(id);
-        if mention.uses_filters() {
-            prefetch_filters(&self.reader, &self.order);
-        }
-        LogPageIter { mention: Some(mention), ..self }
     }
 
     /// Frees decoded columns after each page. For callers that read many row groups at the same time.
@@ -186,14 +147,19 @@ impl LogPageIter {
     /// Lets `visit` round times up to the next tick, or return only counts per tick if nothing else of the rows is
     /// needed.
     pub fn with_time_grid(self, grid: TimeGrid) -> LogPageIter {
-        let counts_rows = !self.needs_lines && self.probes.is_empty() && self.cutoff.is_none();
-        LogPageIter { counts_rows, needs_ids: false, time_grid: grid, ..self }
+        let counts_rows = self.selection.hints.counted_labels.is_some() && self.cutoff.is_none();
+        let columns = self.expected.columns && !counts_rows;
+        LogPageIter {
+            counts_rows,
+            expected: ExpectedReads { columns, ids: false, ..self.expected },
+            time_grid: grid,
+            ..self
+        }
     }
 
     /// Returns the cheapest source of times that is exact enough for all selected rows of a row group.
     fn find_rounded_times(&self, group: &RowGroupEntry) -> Option<RoundedTimes> {
         let has_counts = |interval: &CountInterval| !group.row_counts[*interval as usize].is_empty();
-        // Row groups with counts have no structured metadata.
         if self.time_grid == TimeGrid::ALL || !CountInterval::ALL.iter().any(has_counts) {
             return None;
         }
@@ -212,6 +178,19 @@ impl LogPageIter {
         CountInterval::ALL.into_iter().rev().filter(has_counts).find(is_exact).map(RoundedTimes::FromCounts)
     }
 
+    /// Like `find_rounded_times`, if the labels that are counted are those of the streams. Structured metadata cannot
+    /// replace a label that the stream has.
+    fn find_counts(&self, group: &RowGroupEntry) -> Option<RoundedTimes> {
+        let names = self.selection.hints.counted_labels.as_ref()?.0.as_deref();
+        let adds_labels = group.counts_metadata || self.selection.level_fields.is_some();
+        let has_all = |run: &GroupRun| {
+            let stream = self.reader.streams().get(run.stream as usize);
+            stream.zip(names).is_some_and(|(stream, names)| names.iter().all(|name| stream.get(name).is_some()))
+        };
+        let are_enough = !adds_labels || group.runs.iter().filter(|run| self.is_selected(run)).all(has_all);
+        self.find_rounded_times(group).filter(|_| are_enough)
+    }
+
     fn is_selected(&self, run: &GroupRun) -> bool {
         self.wanted[run.stream as usize] && run.times.overlaps(self.range)
     }
@@ -221,12 +200,12 @@ impl LogPageIter {
         let inner = self.reader.0.clone();
         let groups = &inner.index.groups;
         let is_read = |current: &PlannedGroup| current.pages_read >= groups[current.group].pages.len();
-        if !self.counts_rows || !self.current.as_ref().is_none_or(is_read) {
+        if !self.counts_rows || !self.planned_groups.is_empty() || !self.current.as_ref().is_none_or(is_read) {
             return Ok(None);
         }
         let Some(group) = self.order.get(self.next).map(|number| &groups[*number]) else { return Ok(None) };
         let is_wanted = |run: &GroupRun| self.is_selected(run);
-        let Some(rounded) = self.find_rounded_times(group) else { return Ok(None) };
+        let Some(rounded) = self.find_counts(group) else { return Ok(None) };
         let mut all = Vec::new();
         let mut labels = Ok(());
         let mut take = |run: &GroupRun, counts| match inner.labels(run.stream) {
@@ -245,21 +224,19 @@ impl LogPageIter {
             }
         }
         labels?;
-        (self.next, self.current) = (self.next + 1, None);
+
+        let rows: u64 = all.iter().flat_map(|stream| &stream.counts).map(|(_, rows)| u64::from(*rows)).sum();
+        self.selection.hints.stats.record(|counts| counts.rows_counted += rows);
+        self.next += 1;
+        self.current = None;
         Ok(Some(all))
     }
 
     /// Passes the selected rows to `take` as they are stored, one page and stream at a time, until `take` returns
-    /// `Break`. Ignores search texts and limits. Rows of row groups with structured metadata are passed as pages.
-    pub fn visit(mut self, mut take: impl FnMut(VisitedRows<'_, '_>) -> ControlFlow<()>) -> Result<(), LogStoreError> {
-        self.finders.clear();
+    /// `Break`. Skips what the index rules out, and ignores filters and limits.
+    pub fn visit(mut self, mut take: impl FnMut(VisitedRows<'_>) -> ControlFlow<()>) -> Result<(), LogStoreError> {
         self.quota = None;
         loop {
-            while let Some(page) = self.ready_pages.pop_front() {
-                if take(VisitedRows::Page(page)).is_break() {
-                    return Ok(());
-                }
-            }
             while let Some(all) = self.count_next_group()? {
                 if all.into_iter().any(|counted| take(VisitedRows::Counts(counted)).is_break()) {
                     return Ok(());
@@ -271,9 +248,8 @@ impl LogPageIter {
         }
     }
 
-    /// Reads one page. Returns false if there are no more. Passes rows without metadata to `take`, if given, instead of
-    /// building pages.
-    fn read_next_page(&mut self, take: Option<RowVisitor<'_>>) -> Result<bool, LogStoreError> {
+    /// Reads one page. Returns false if there are no more. Passes its rows to `take`, or else builds their lines.
+    fn read_next_page(&mut self, mut take: Option<RowVisitor<'_>>) -> Result<bool, LogStoreError> {
         let Some((group, page, parts)) = self.select_next_page()? else { return Ok(false) };
         let inner = self.reader.0.clone();
         let meta = &inner.index.groups[group];
@@ -284,35 +260,20 @@ impl LogPageIter {
             Some(reader) => reader,
             None => current.reader.insert(inner.open_group(group)?),
         };
-        let position = match current.pool_id {
-            None => None,
-            Some(id) => match reader.find_id(&inner, id)? {
-                Some(position) => Some(position),
-                None => {
-                    self.current = None; // false positive of the filter
-                    return Ok(true);
-                }
-            },
-        };
+        let selection = &*self.selection;
         let base = meta.rows_of_page(page, inner.index.page_rows).start;
         let local = |rows: &Range<u32>| (rows.start - base) as usize..(rows.end - base) as usize;
         // Rows after the last selected one are not decoded.
         let until = |parts: &[(u32, Range<u32>)]| parts.iter().map(|(_, rows)| local(rows).end).max().unwrap_or(0);
-        if let Some(position) = position {
-            // Few pages have the id, so the times of the others are not read.
-            let mut lines = reader.lines(&inner, page, (&Arc::default(), until(&parts)), (false, true))?;
-            if !lines.restrict_to_id(position)? {
-                return Ok(true);
-            }
-        }
+
         // Times may be rounded only for callers of `visit`, which agree to that by `with_time_grid`.
-        let rounded = current.rounded.filter(|_| take.is_some() && !reader.has_metadata());
+        let rounded = current.rounded.filter(|_| take.is_some());
         let times = match rounded {
             Some(rounded) => reader.rounded_times(&inner, page, rounded, self.time_grid)?,
             None => reader.times(&inner, page, until(&parts))?,
         };
         // Without a search in lines, the quota can count all rows before any line is built.
-        let all_count = self.finders.is_empty() && self.mention.is_none() && position.is_none();
+        let all_count = selection.contains.is_empty() && selection.hints.filter.is_none();
         if let Some(quota) = self.quota.as_mut().filter(|_| all_count) {
             let times = parts.iter().flat_map(|(_, rows)| &times[local(rows)]);
             times.filter(|time| range.contains(**time)).for_each(|time| quota.add_row(*time));
@@ -346,59 +307,34 @@ impl LogPageIter {
         if parts.is_empty() {
             return Ok(true);
         }
-        let receive_order = (0, (group as u64) << 32 | page as u64);
-        if !self.needs_lines && self.finders.is_empty() && !reader.has_metadata() {
-            for (stream, rows) in parts {
-                let mut out = LogPage { receive_order, ..LogPage::new(inner.labels(stream)?) };
-                out.times.extend(times[local(&rows)].iter().filter(|time| range.contains(**time)));
-                out.ends.resize(out.times.len(), 0);
-                self.ready_pages.push_back(out);
-            }
-            return Ok(true);
-        }
-        let without_metadata = !reader.has_metadata();
-        let mut lines = reader.lines(
-            &inner,
-            page,
-            (&times, until(&parts)),
-            (rounded.is_some(), position.is_some() || current.is_outside_pool || take.is_some() && without_metadata),
-        )?;
-        lines.search_in(parts.iter().map(|(_, rows)| local(rows)).collect());
-        if let Some(take) = take.filter(|_| without_metadata) {
-            for (stream, rows) in parts {
-                let rows = local(&rows);
-                let labels = inner.labels(stream)?;
-                if take(VisitedRows::Part(RowPart::new(labels, group, rows, &times, self.range, &mut lines)?))
-                    .is_break()
-                {
-                    return Ok(false);
+
+        let prefix = PagePrefix { page, rows: until(&parts), times, has_exact_times: rounded.is_none() };
+        let mut lines = reader.open_page(&inner, prefix);
+        for (stream, rows) in &parts {
+            let labels = inner.labels(*stream)?;
+            let mut failure = None;
+            let level_fields = selection.level_fields.as_deref();
+            let mut part =
+                RowPart { labels: &labels, rows: local(rows), page: &mut lines, level_fields, failure: &mut failure };
+            if let Some(take) = &mut take {
+                if take(VisitedRows::Stored(&mut part)).is_break() || failure.is_some() {
+                    return failure.map_or(Ok(false), Err);
                 }
+                continue;
             }
-            return Ok(true);
-        }
-        let longest = self.finders.iter().map(|finder| (finder.needle().len(), finder)).max_by_key(|(len, _)| *len);
-        match (position, longest) {
-            (Some(position), _) => _ = lines.restrict_to_id(position)?,
-            (None, _) if let Some(mention) = &self.mention => {
-                lines.restrict_to_mention(&mention.finder, current.is_outside_pool)?;
+
+            let mut out = build_page(part, selection, &mut self.filter)?;
+            out.receive_order = (0, (group as u64) << 32 | page as u64);
+            if let Some(quota) = self.quota.as_mut().filter(|_| !all_count) {
+                out.times.iter().for_each(|time| quota.add_row(*time));
             }
-            (None, Some((MIN_SEARCHED_BYTES.., longest))) => lines.restrict_to_text(longest)?,
-            (None, _) => {}
-        }
-        for (stream, rows) in parts {
-            let mut out = LogPage { receive_order, ..LogPage::new(inner.labels(stream)?) };
-            let range = self.quota.as_ref().map_or(range, |quota| quota.clip(range));
-            lines.append(local(&rows), &times, range, &self.finders, &mut out)?;
-            if !out.is_empty() {
-                if let Some(quota) = self.quota.as_mut().filter(|_| !all_count) {
-                    out.times.iter().for_each(|time| quota.add_row(*time));
-                }
-                if self.drops_columns {
-                    out.text.shrink_to_fit();
-                }
-                self.ready_pages.push_back(out);
+            if self.drops_columns {
+                out.text.shrink_to_fit();
             }
+            self.ready_pages.extend(Some(out).filter(|out| !out.is_empty()));
         }
+        lines.record_work(parts.iter().map(|(_, rows)| rows.len()).sum(), &selection.hints.stats);
+        drop(lines);
         current.reader.take_if(|_| self.drops_columns);
         Ok(true)
     }
@@ -421,11 +357,15 @@ impl LogPageIter {
         let inner = self.reader.0.clone();
         let page_rows = inner.index.page_rows;
         let backward = self.is_backward();
-        if !self.needs_ids && self.current.as_ref().is_some_and(PlannedGroup::has_read_ids) {
-            // Later row groups will probably need ids too.
-            self.needs_ids = true;
-            let groups = self.planned_groups.iter().map(|next| &inner.index.groups[next.group]);
-            groups.for_each(|group| inner.prefetch(IDS_SECTION, group.ids.clone()));
+        let reader = self.current.as_ref().and_then(|current| current.reader.as_ref());
+        if let Some(reads) =
+            reader.map(|reader| reader.extend_reads(self.expected)).filter(|reads| *reads != self.expected)
+        {
+            // Later pages will probably need the same.
+            self.expected = reads;
+            for next in self.current.iter().chain(&self.planned_groups) {
+                inner.prefetch_rows(next.group, next.prefetched.clone(), next.rounded, reads);
+            }
         }
         loop {
             if let Some(current) = self.current.as_mut() {
@@ -433,6 +373,9 @@ impl LogPageIter {
                 while current.pages_read < group.pages.len() {
                     let page = if backward { group.pages.len() - 1 - current.pages_read } else { current.pages_read };
                     current.pages_read += 1;
+                    if !current.pages[page] {
+                        continue;
+                    }
                     let rows = group.rows_of_page(page, page_rows);
                     let overlaps = |part: &&(u32, Range<u32>)| part.1.start < rows.end && rows.start < part.1.end;
                     let clip =
@@ -486,9 +429,9 @@ impl LogPageIter {
         Some(group.map(|group| LogPageIter {
             reader: self.reader.clone(),
             wanted: self.wanted.clone(),
-            probes: self.probes.clone(),
-            finders: self.finders.clone(),
-            mention: self.mention.clone(),
+            selection: self.selection.clone(),
+            search: self.search.clone(),
+            filter: None,
             order: Vec::new(),
             quota: None,
             cutoff: self.cutoff.clone(),
@@ -532,8 +475,8 @@ impl LogPageIter {
         if self.counts_rows {
             let inner = &self.reader.0;
             for group in self.order.iter().take(MAX_PREFETCHED_GROUPS).map(|number| &inner.index.groups[*number]) {
-                if let Some(RoundedTimes::FromCounts(interval)) = self.find_rounded_times(group) {
-                    inner.prefetch(inner.index.row_counts_section(), group.row_counts[interval as usize].clone());
+                if let Some(RoundedTimes::FromCounts(interval)) = self.find_counts(group) {
+                    inner.prefetch(inner.index.row_counts_section(group), group.row_counts[interval as usize].clone());
                 }
             }
             return Ok(());
@@ -546,7 +489,7 @@ impl LogPageIter {
         let inner = self.reader.0.clone();
         // Rows found in one row group may make others unnecessary. That is less likely each time more were needed.
         let is_all_wanted = self.is_all_wanted();
-        let max_planned = match self.counts_rows {
+        let max_planned = match self.counts_rows && !self.expected.columns && !self.expected.classes {
             // Row counts may be enough for the next one.
             true => 1,
             false if is_all_wanted => MAX_PREFETCHED_GROUPS,
@@ -558,28 +501,13 @@ impl LogPageIter {
         {
             let group = &inner.index.groups[number];
             self.next += 1;
-            if self.needed_runs(group).next().is_none() {
-                continue;
-            }
-            let mut pool_id = None;
-            if !self.probes.is_empty() {
-                match inner.look_up_in_filter(number, &self.probes)? {
-                    FilterVerdict::Absent => continue,
-                    FilterVerdict::OnlyInPool(found) => pool_id = Some(found),
-                    FilterVerdict::Possible => {}
-                }
-            }
-            let presence = self.mention.as_ref().map(|mention| mention.look_up(&inner, number)).transpose()?;
-            if presence == Some(IdPresence::Absent) {
-                continue;
-            }
-            let is_outside_pool = presence == Some(IdPresence::OnlyInTexts);
-            // Another thread may have moved the cutoff meanwhile.
             let parts: Vec<_> = self.needed_runs(group).collect();
-            let Some((first, last)) = parts.first().zip(parts.last()).map(|(first, last)| (first.1.start, last.1.end))
-            else {
+            if parts.is_empty() {
                 continue;
-            };
+            }
+            let pages = self.search.find_pages(&inner, number, &self.wanted)?;
+            let Some(Range { start: first, end: last }) = self.record_skipped(&parts, &pages) else { continue };
+
             let max_rows = PREFETCHED_PAGES * inner.index.page_rows;
             let rows = match self.is_backward() {
                 _ if is_all_wanted => first..last,
@@ -587,26 +515,64 @@ impl LogPageIter {
                 false => first..last.min(first.saturating_add(max_rows)),
             };
             let rounded = self.find_rounded_times(group);
-            let columns = self.needs_lines || !self.finders.is_empty();
-            let ids = columns && !is_outside_pool && (self.needs_ids || pool_id.is_some());
-            inner.prefetch_rows(number, rows, rounded, (columns, ids));
+            inner.prefetch_rows(number, rows.clone(), rounded, self.expected);
             self.planned_groups.push_back(PlannedGroup {
                 group: number,
                 reader: None,
                 rounded,
                 parts,
-                pool_id,
-                is_outside_pool,
+                pages,
+                prefetched: rows,
                 pages_read: 0,
             });
         }
         Ok(())
     }
+
+    /// Counts the selected rows of a row group that the index has ruled out. Returns the span of the others.
+    fn record_skipped(&self, parts: &[(u32, Range<u32>)], pages: &[bool]) -> Option<Range<u32>> {
+        let page_rows = self.reader.0.index.page_rows;
+        let mut kept: Option<Range<u32>> = None;
+        let mut skipped = 0;
+        for (_, rows) in parts {
+            for page in rows.start / page_rows..rows.end.div_ceil(page_rows) {
+                let own = rows.start.max(page * page_rows)..rows.end.min((page + 1).saturating_mul(page_rows));
+                match pages[page as usize] {
+                    true => kept.get_or_insert(own.clone()).end = own.end,
+                    false => skipped += own.len() as u64,
+                }
+            }
+        }
+
+        self.selection.hints.stats.record(|counts| {
+            counts.rows_skipped += skipped;
+            counts.groups_read += u64::from(kept.is_some());
+            counts.groups_skipped += u64::from(kept.is_none());
+        });
+        kept
+    }
 }
 
-fn prefetch_filters(reader: &LogPartReader, group_numbers: &[usize]) {
-    if let (Some(first), Some(last)) = (group_numbers.iter().min(), group_numbers.iter().max()) {
-        let groups = &reader.0.index.groups;
-        reader.0.prefetch(FILTERS_SECTION, groups[*first].filter.start..groups[*last].filter.end);
+/// Builds those rows that pass the filter of a selection, or else have its texts.
+fn build_page(
+    mut part: RowPart<'_, '_>,
+    selection: &LineSelection,
+    filter: &mut Option<RowFilter>,
+) -> Result<LogPage, LogStoreError> {
+    let rows = match &selection.hints.filter {
+        Some(new_filter) => filter.get_or_insert_with(|| new_filter())(&mut part).unwrap_or_default(),
+        None => (0..part.rows.len() as u32).collect(),
+    };
+    part.failure.take().map_or(Ok(()), Err)?;
+    if rows.is_empty() {
+        return Ok(LogPage::new(part.labels.clone()));
     }
+
+    let rows = part.rows_in_page(&rows);
+    let page = part.page.read_rows(part.labels.clone(), &rows, selection.needs_lines)?;
+    if filter.is_some() || selection.contains.is_empty() {
+        return Ok(page);
+    }
+    let has_texts = |row: &usize| selection.contains.iter().all(|text| page.line(*row).contains(text));
+    Ok(page.select_rows((0..page.len()).filter(has_texts)))
 }

@@ -2,32 +2,56 @@
 
 use super::LogPartState;
 use super::column::{ColumnKind, ColumnReader};
-use super::lines::{ExactTimes, PageChannel, PageLines};
-use super::pages::RoundedTimes;
-use super::search::TemplateHit;
-use crate::column::id_pool::{IDS_PER_CHUNK, IdPacking, PackedIds};
+use super::id_pool::IdPoolReader;
+use super::lines::{OpenedParts, PageLines, PagePrefix};
+use crate::column::id_pool::IdPacking;
 use crate::error::LogStoreError;
 use crate::index::{DATA_SECTION, IDS_SECTION, LogPartIndex, RowGroupEntry};
-use crate::row_counts;
+use crate::row_classes::StoredClasses;
+use crate::row_counts::{self, CountInterval};
 use bytes::Bytes;
 use codecs::frame;
 use codecs::ints;
+use log_columns::ValueShape;
 use model::TimeGrid;
 use std::ops::Range;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use wire::cursor::ByteCursor;
 
 /// Page directories are rarely longer than this.
 const DIRECTORY_READ_BYTES: u64 = 2048;
 
+static NEXT_NUMBERING: AtomicU64 = AtomicU64::new(0);
+
+/// Where the next tick of each selected row is found without reading its time.
+#[derive(Clone, Copy)]
+pub enum RoundedTimes {
+    /// The rows of each selected run have the same tick.
+    FromIndex,
+    FromCounts(CountInterval),
+}
+
+/// What a scan prefetches beside times.
+#[derive(Clone, Copy, PartialEq)]
+pub struct ExpectedReads {
+    pub columns: bool,
+    pub ids: bool,
+    pub classes: bool,
+}
+
 /// The parts of a row group that all readers share.
 pub struct RowGroupLayout {
-    times: ints::IntDecoder,
+    /// Unique in this process.
+    pub numbering: u64,
+    pub times: ints::IntDecoder,
     /// Number of ids, and their packing. Before version 5, the packing is stored with the ids.
     ids: (usize, Option<IdPacking>),
     /// Where the ids are before version 4: before the dictionaries.
     legacy_ids: Option<Range<u64>>,
-    channels: Vec<ChannelLayout>,
+    pub channels: Vec<ChannelLayout>,
+    /// All names in the structured metadata, if they are known.
+    pub metadata_names: Option<Vec<String>>,
 }
 
 /// How lines, or structured metadata, are stored.
@@ -35,6 +59,8 @@ pub struct ChannelLayout {
     pub row_templates: ints::IntDecoder,
     pub templates: Vec<StoredTemplate>,
     pub columns: Vec<Arc<ColumnKind>>,
+    /// For each column, the shape of the values that are stored as texts, if it is known.
+    pub text_shapes: Vec<Option<ValueShape>>,
 }
 
 /// A row group that is read by one caller.
@@ -48,8 +74,7 @@ pub struct RowGroupReader {
     last_times: Arc<Vec<i64>>,
     /// See [`row_counts::tick_ends`](crate::row_counts::tick_ends).
     tick_ends: Option<Vec<(u32, i64)>>,
-    /// The last id that was searched, and its position.
-    last_found_id: Option<(u128, Option<i64>)>,
+    classes: Option<StoredClasses>,
 }
 
 /// Decoded data of a channel.
@@ -57,8 +82,7 @@ pub struct ChannelReader {
     /// Created on first use: row groups have hundreds of columns, and most queries read a few.
     pub columns: Vec<Option<Box<ColumnReader>>>,
     pub ids: Arc<IdPoolReader>,
-    /// What a search found in each template. The search is the same for the whole row group.
-    pub template_hits: Vec<Option<TemplateHit>>,
+    pub was_opened: bool,
 }
 
 pub struct StoredTemplate {
@@ -106,12 +130,17 @@ impl RowGroupLayout {
             let row_templates = ints::IntDecoder::new(cursor.read_bytes()?)?;
             let templates = (0..cursor.read_count(1)?).map(|_| StoredTemplate::read(&mut cursor, columns.len()));
             let templates = templates.collect::<Result<_, _>>()?;
-            channels.push(ChannelLayout { row_templates, templates, columns });
+            channels.push(ChannelLayout { row_templates, templates, text_shapes: vec![None; columns.len()], columns });
         }
-        if channels.is_empty() {
-            return Err(LogStoreError::corrupt("a row group has no lines"));
+        if !(1..=2).contains(&channels.len()) {
+            return Err(LogStoreError::corrupt("a row group has neither one channel nor two"));
         }
-        Ok(RowGroupLayout { times, ids: (ids, packing), legacy_ids, channels })
+
+        let numbering = NEXT_NUMBERING.fetch_add(1, Ordering::Relaxed);
+        let mut layout =
+            RowGroupLayout { numbering, times, ids: (ids, packing), legacy_ids, channels, metadata_names: None };
+        layout.read_appendix(&mut cursor)?;
+        Ok(layout)
     }
 
     /// Approximate memory use in bytes, with everything unpacked.
@@ -120,6 +149,7 @@ impl RowGroupLayout {
             let columns = channel.columns.iter().map(|kind| kind.memory_bytes()).sum::<usize>();
             channel.row_templates.memory_bytes()
                 + columns
+                + size_of_val(&channel.text_shapes[..])
                 + channel.templates.iter().map(StoredTemplate::memory_bytes).sum::<usize>()
         };
         size_of::<RowGroupLayout>() + self.times.memory_bytes() + self.channels.iter().map(channel_bytes).sum::<usize>()
@@ -140,7 +170,7 @@ impl RowGroupReader {
         let open = |channel: &ChannelLayout| ChannelReader {
             columns: channel.columns.iter().map(|_| None).collect(),
             ids: ids.clone(),
-            template_hits: Vec::new(),
+            was_opened: false,
         };
         let channels = layout.channels.iter().map(open).collect();
         Ok(RowGroupReader {
@@ -151,13 +181,8 @@ impl RowGroupReader {
             channels,
             last_times: Arc::default(),
             tick_ends: None,
-            last_found_id: None,
+            classes: None,
         })
-    }
-
-    /// Returns whether any row has structured metadata.
-    pub fn has_metadata(&self) -> bool {
-        self.channels.len() > 1
     }
 
     fn meta(&self) -> &RowGroupEntry {
@@ -217,20 +242,17 @@ impl RowGroupReader {
     }
 
     /// Returns the position of an id in the pool.
-    pub fn find_id(&mut self, inner: &LogPartState, id: u128) -> Result<Option<i64>, LogStoreError> {
-        Ok(match self.last_found_id {
-            Some((known, position)) if known == id => position,
-            _ => {
-                let position = self.ids.find(inner, id)?;
-                self.last_found_id = Some((id, position));
-                position
-            }
-        })
+    pub fn find_id(&self, inner: &LogPartState, id: u128) -> Result<Option<i64>, LogStoreError> {
+        self.ids.find(inner, id)
     }
 
-    /// Returns whether any ids were read.
-    pub fn has_read_ids(&self) -> bool {
-        self.ids.chunks.iter().any(|chunk| chunk.get().is_some())
+    /// Adds what was read so far.
+    pub fn extend_reads(&self, reads: ExpectedReads) -> ExpectedReads {
+        ExpectedReads {
+            columns: reads.columns || self.channels.iter().any(|channel| channel.was_opened),
+            ids: reads.ids || self.ids.chunks.iter().any(|chunk| chunk.get().is_some()),
+            classes: reads.classes || self.classes.is_some(),
+        }
     }
 
     /// Reads all ids, to verify them.
@@ -238,125 +260,16 @@ impl RowGroupReader {
         (0..self.ids.chunks.len()).try_for_each(|chunk| self.ids.read_chunk(inner, chunk).map(drop))
     }
 
-    /// Opens the lines of the first `until` rows of a page. `rounded`: `times` are not exact. `separately`: few columns
-    /// will be read, so they are read separately.
-    pub fn lines<'a>(
-        &'a mut self,
-        inner: &'a LogPartState,
-        page: usize,
-        (times, until): (&Arc<Vec<i64>>, usize),
-        (rounded, separately): (bool, bool),
-    ) -> Result<PageLines<'a>, LogStoreError> {
-        let count = self.row_count(page);
-        let region = PageRegion::open(inner, self.meta().pages[page].clone(), separately)?;
-        let (head, body) = region.directory()?;
-        let mut directory = PageDirectory { lengths: ByteCursor::new(head), rest: body..region.range.end };
-        // Rows with metadata, the second channel, never have rounded times.
-        let frame = self.meta().times[page].clone();
-        let mut exact = rounded.then_some(ExactTimes { inner, frame, decoder: &self.layout.times });
-        let mut channels = Vec::with_capacity(self.channels.len());
-        for (layout, channel) in self.layout.channels.iter().zip(&mut self.channels) {
-            let frames = directory.read_frames(1 + layout.columns.len())?;
-            channels.push(PageChannel::open(
-                (layout, channel),
-                times,
-                (count, until),
-                exact.take(),
-                region.clone(),
-                frames,
-            )?);
+    pub fn open_page<'a>(&'a mut self, inner: &'a LogPartState, prefix: PagePrefix) -> PageLines<'a> {
+        PageLines {
+            inner,
+            entry: &self.index.groups[self.group],
+            layout: &self.layout,
+            prefix,
+            unopened: self.channels.iter_mut().map(Some).collect(),
+            group_classes: &mut self.classes,
+            opened: OpenedParts::default(),
         }
-        PageLines::new(channels)
-    }
-}
-
-/// The ids of a row group. Chunks are read on first use.
-pub struct IdPoolReader {
-    section: u8,
-    range: Range<u64>,
-    count: usize,
-    /// `None` before version 5: there all ids are one chunk, which begins with its packing.
-    packing: Option<IdPacking>,
-    chunks: Vec<OnceLock<PackedIds>>,
-}
-
-impl IdPoolReader {
-    fn new(
-        section: u8,
-        range: Range<u64>,
-        count: usize,
-        packing: Option<IdPacking>,
-    ) -> Result<IdPoolReader, LogStoreError> {
-        let chunks = match packing {
-            Some(packing) => {
-                let chunks = count.div_ceil(IDS_PER_CHUNK);
-                let len = packing.packed_len(count).saturating_add(chunks * frame::CHECKSUM_BYTES);
-                if len as u64 != range.end - range.start {
-                    return Err(LogStoreError::corrupt("the id pool has the wrong length"));
-                }
-                chunks
-            }
-            None => usize::from(count > 0),
-        };
-        Ok(IdPoolReader { section, range, count, packing, chunks: (0..chunks).map(|_| OnceLock::new()).collect() })
-    }
-
-    fn read_chunk(&self, inner: &LogPartState, number: usize) -> Result<&PackedIds, LogStoreError> {
-        let chunk = &self.chunks[number];
-        if let Some(ids) = chunk.get() {
-            return Ok(ids);
-        }
-        let ids = match self.packing {
-            Some(packing) => {
-                let start =
-                    self.range.start + (number * (packing.packed_len(IDS_PER_CHUNK) + frame::CHECKSUM_BYTES)) as u64;
-                let count = IDS_PER_CHUNK.min(self.count - number * IDS_PER_CHUNK);
-                let frame = inner
-                    .read(self.section, start..start + (packing.packed_len(count) + frame::CHECKSUM_BYTES) as u64)?;
-                PackedIds::new(frame.slice(..frame::open(&frame)?.len()), packing, count)?
-            }
-            None => {
-                let frame = inner.read(self.section, self.range.clone())?;
-                let data = frame::open(&frame)?;
-                let packing = IdPacking::from_code(data.first().copied().unwrap_or(u8::MAX))?;
-                PackedIds::new(frame.slice(1..data.len()), packing, self.count)?
-            }
-        };
-        Ok(chunk.get_or_init(|| ids))
-    }
-
-    /// Returns the chunk of a position, and the position within it.
-    fn locate(&self, position: i64) -> Option<(usize, usize)> {
-        let position = usize::try_from(position).ok()?;
-        Some(if self.packing.is_some() { (position / IDS_PER_CHUNK, position % IDS_PER_CHUNK) } else { (0, position) })
-    }
-
-    /// Reads the chunks of some positions, most of which are close to each other.
-    pub fn read_ids(&self, inner: &LogPartState, positions: &[i64]) -> Result<(), LogStoreError> {
-        let mut last = None;
-        for position in positions {
-            let chunk = self.locate(*position).map(|(chunk, _)| chunk).filter(|chunk| *chunk < self.chunks.len());
-            if let Some(number) = chunk.filter(|_| chunk != last) {
-                self.read_chunk(inner, number)?;
-                last = chunk;
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns the id at a position, if its chunk was read.
-    pub fn get(&self, position: i64) -> Option<u128> {
-        let (chunk, position) = self.locate(position)?;
-        self.chunks.get(chunk)?.get()?.get(position)
-    }
-
-    fn find(&self, inner: &LogPartState, id: u128) -> Result<Option<i64>, LogStoreError> {
-        for number in 0..self.chunks.len() {
-            if let Some(position) = self.read_chunk(inner, number)?.find(id) {
-                return Ok(Some((number * IDS_PER_CHUNK + position) as i64));
-            }
-        }
-        Ok(None)
     }
 }
 
@@ -398,7 +311,7 @@ impl PageDirectory<'_> {
 
 impl<'a> PageRegion<'a> {
     /// Reads the whole page, or only its directory if separate reads of the columns pay off.
-    fn open(inner: &'a LogPartState, range: Range<u64>, in_parts: bool) -> Result<PageRegion<'a>, LogStoreError> {
+    pub fn open(inner: &'a LogPartState, range: Range<u64>, in_parts: bool) -> Result<PageRegion<'a>, LogStoreError> {
         let head = range.start..range.end.min(range.start + DIRECTORY_READ_BYTES);
         if in_parts && range.end - range.start > inner.sections.read_size() / 4 {
             let region = PageRegion { inner, range: range.clone(), bytes: inner.read(DATA_SECTION, head)? };
@@ -407,6 +320,17 @@ impl<'a> PageRegion<'a> {
             }
         }
         Ok(PageRegion { inner, range: range.clone(), bytes: inner.read(DATA_SECTION, range)? })
+    }
+
+    pub fn is_whole(&self) -> bool {
+        self.bytes.len() as u64 == self.range.end - self.range.start
+    }
+
+    /// Returns the bounds of the frames of the last of the first `channels`.
+    pub fn frames_of_last(&self, channels: &[ChannelLayout]) -> Result<Vec<u64>, LogStoreError> {
+        let (head, body) = self.directory()?;
+        let mut directory = PageDirectory { lengths: ByteCursor::new(head), rest: body..self.range.end };
+        channels.iter().try_fold(Vec::new(), |_, channel| directory.read_frames(1 + channel.columns.len()))
     }
 
     /// Returns the lengths of all frames, and the position of the first one.
@@ -461,9 +385,11 @@ impl StoredTemplate {
 impl RowGroupReader {
     /// Returns the bytes of each column, named after its encoding and the text before its slot.
     pub fn sizes(&mut self, inner: &LogPartState) -> Result<Vec<(String, u64)>, LogStoreError> {
+        let (_, filter) = self.meta().key_filter();
         let mut sizes = vec![
             ("header".to_owned(), self.meta().header.end - self.meta().header.start),
-            ("filter".to_owned(), self.meta().filter.end - self.meta().filter.start),
+            ("filter".to_owned(), filter.end - filter.start),
+            ("classes of rows".to_owned(), self.meta().classes.end - self.meta().classes.start),
             ("times".to_owned(), self.meta().times.iter().map(|range| range.end - range.start).sum()),
             (
                 "rows of seconds and minutes".to_owned(),

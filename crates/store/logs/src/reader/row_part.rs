@@ -1,110 +1,160 @@
-//! Rows of one stream and page as they are stored, for queries that need some columns but no lines.
+//! Rows of one stream and page, as the engine reads them.
 
-use super::lines::{INVALID_UTF8, PageLines};
-use super::row_group::StoredTemplate;
+use super::lines::{LINE_CHANNEL, METADATA_CHANNEL, PageLines};
+use crate::detected_levels::add_detected_levels;
 use crate::error::LogStoreError;
-use model::{FragmentFilter, FragmentMatches, Labels, LineTemplate, LogPage, TextColumn, TimeRange};
+use log_columns::{ColumnId, LineTemplate, ReadFailed, RowClasses, StoredRows, TextColumn, ValueSearch, ValueShape};
+use model::{Labels, LogPage};
+use std::borrow::Cow;
 use std::ops::Range;
+use wire::discover::DETECTED_LEVEL;
 
-/// Rows passed to a visitor, see [`LogPageIter::visit`](super::LogPageIter::visit).
+/// The column of the lines that have no template.
+const WHOLE_LINES: ColumnId = ColumnId(0);
+
 pub struct RowPart<'p, 'l> {
-    labels: Labels,
-    group: usize,
-    /// Row range in the page.
-    rows: Range<usize>,
-    times: &'p [i64],
-    lines: &'p mut PageLines<'l>,
+    pub labels: &'p Labels,
+    /// In the page.
+    pub rows: Range<usize>,
+    pub page: &'p mut PageLines<'l>,
+    /// See [`crate::LineSelection::level_fields`].
+    pub level_fields: Option<&'p [String]>,
+    /// The cause of the first [`ReadFailed`].
+    pub failure: &'p mut Option<LogStoreError>,
 }
 
-impl<'p, 'l> RowPart<'p, 'l> {
-    pub(super) fn new(
-        labels: Labels,
-        group: usize,
-        rows: Range<usize>,
-        times: &'p [i64],
-        range: TimeRange,
-        lines: &'p mut PageLines<'l>,
-    ) -> Result<RowPart<'p, 'l>, LogStoreError> {
-        if rows.end > times.len() || rows.end > lines.row_templates().len() {
-            return Err(LogStoreError::corrupt("a page has fewer rows than the index says"));
+impl<'l> RowPart<'_, 'l> {
+    fn read<'s, T>(
+        &'s mut self,
+        read: impl FnOnce(&'s mut PageLines<'l>) -> Result<T, LogStoreError>,
+    ) -> Result<T, ReadFailed> {
+        read(self.page).map_err(|error| {
+            self.failure.get_or_insert(error);
+            ReadFailed
+        })
+    }
+
+    pub fn rows_in_page<'r>(&self, rows: &'r [u32]) -> Cow<'r, [u32]> {
+        match self.rows.start as u32 {
+            0 => rows.into(),
+            start => rows.iter().map(|row| start + row).collect(),
         }
-        let local = &times[rows.clone()];
-        if !local.is_sorted() {
-            return Err(LogStoreError::corrupt("the rows of a stream are not sorted by time"));
-        }
-        let inside = local.partition_point(|t| *t < range.min)..local.partition_point(|t| *t <= range.max);
-        let rows = rows.start + inside.start..rows.start + inside.end.max(inside.start);
-        Ok(RowPart { labels, group, rows, times, lines })
     }
 
-    pub fn labels(&self) -> &Labels {
-        &self.labels
-    }
-
-    /// The number of the row group.
-    pub fn group(&self) -> usize {
-        self.group
-    }
-
-    /// Sorted, and within the selected range.
-    pub fn times(&self) -> &[i64] {
-        &self.times[self.rows.clone()]
-    }
-
-    /// The template number of each row.
-    pub fn row_templates(&self) -> &[u32] {
-        &self.lines.row_templates()[self.rows.clone()]
-    }
-
-    pub fn template(&self, number: u32) -> Result<LineTemplate, LogStoreError> {
-        let template = self.lines.template(number);
-        template.ok_or(LogStoreError::Corrupt { why: "a row refers to an unknown template" })?.to_model()
-    }
-
-    /// Returns the values of a column.
-    pub fn column_values(&mut self, column: u32) -> Result<TextColumn, LogStoreError> {
-        self.lines.column_values(column, self.rows.clone())
-    }
-
-    /// Returns the values of a column as numbers, if all are decimal numbers in their usual notation. NaN where there
-    /// is no value.
-    pub fn column_numbers(&mut self, column: u32) -> Result<Option<Vec<f64>>, LogStoreError> {
-        self.lines.column_numbers(column, self.rows.clone())
-    }
-
-    /// Returns whether each value that is not a number in its usual notation passes a test, and whether that holds for
-    /// the whole row group and not only for the page.
-    pub fn check_column(&mut self, column: u32, test: &dyn Fn(&str) -> bool) -> Result<(bool, bool), LogStoreError> {
-        self.lines.check_column(column, test)
-    }
-
-    /// Finds lines that pass a test without building them. The filter must be the same for all parts of a page.
-    pub fn match_fragments(&mut self, filter: &FragmentFilter<'_>) -> Result<FragmentMatches, LogStoreError> {
-        let FragmentMatches { matched, undecided } = self.lines.match_fragments(filter)?;
-        let own = |rows: &[usize]| {
-            let from = rows.partition_point(|row| *row < self.rows.start);
-            let to = rows.partition_point(|row| *row < self.rows.end);
-            rows[from..to.max(from)].iter().map(|row| row - self.rows.start).collect()
-        };
-        Ok(FragmentMatches { matched: own(matched), undecided: own(undecided) })
-    }
-
-    /// Returns the lines of some rows of this part. Rows must be requested in ascending order, also across calls.
-    pub fn lines(&mut self, rows: &[usize]) -> Result<LogPage, LogStoreError> {
-        let mut out = LogPage::new(self.labels.clone());
-        let rows = rows.iter().map(|row| self.rows.start + row).filter(|row| *row < self.rows.end);
-        self.lines.append_rows(rows, self.times, TimeRange::ALL, &[], &mut out)?;
-        Ok(out)
+    fn templates(&mut self, channel: usize) -> Result<&[u32], ReadFailed> {
+        let rows = self.rows.clone();
+        self.read(|page| Ok(&page.channel(channel)?.row_templates()[rows]))
     }
 }
 
-impl StoredTemplate {
-    fn to_model(&self) -> Result<LineTemplate, LogStoreError> {
-        let text = |range: &Range<u32>| -> Result<String, LogStoreError> {
-            let bytes = &self.text[range.start as usize..range.end as usize];
-            std::str::from_utf8(bytes).map(str::to_owned).map_err(|_| INVALID_UTF8)
-        };
-        let slots = self.slots.iter().map(|(literal, column)| Ok((text(literal)?, *column)));
-        Ok(LineTemplate { slots: slots.collect::<Result<_, LogStoreError>>()?, suffix: text(&self.last_literal)? })
+impl StoredRows for RowPart<'_, '_> {
+    fn labels(&self) -> &Labels {
+        self.labels
+    }
+
+    fn times(&self) -> &[i64] {
+        &self.page.prefix.times[self.rows.clone()]
+    }
+
+    fn numbering(&self) -> u64 {
+        self.page.layout.numbering
+    }
+
+    fn line_templates(&mut self) -> Result<&[u32], ReadFailed> {
+        self.templates(LINE_CHANNEL)
+    }
+
+    fn line_template(&self, number: u32) -> Option<LineTemplate> {
+        self.page.layout.line_template(number)
+    }
+
+    fn may_have_metadata(&self, test: &dyn Fn(&str) -> bool) -> bool {
+        self.page.layout.metadata_names.as_ref().is_none_or(|names| names.iter().any(|name| test(name)))
+    }
+
+    fn metadata_templates(&mut self) -> Result<&[u32], ReadFailed> {
+        self.templates(METADATA_CHANNEL)
+    }
+
+    fn metadata_template(&self, number: u32) -> Option<Vec<(String, ColumnId)>> {
+        let fields = self.page.layout.metadata_template(number)?;
+        Some(fields.into_iter().map(|(name, column)| (name.to_owned(), column)).collect())
+    }
+
+    fn value_shape(&self, column: ColumnId) -> ValueShape {
+        self.page.layout.value_shape(column)
+    }
+
+    fn read_values(&mut self, column: ColumnId, rows: &[u32]) -> Result<TextColumn, ReadFailed> {
+        if column == WHOLE_LINES {
+            self.page.opened.lines_built += rows.len() as u64;
+        }
+        let rows = self.rows_in_page(rows);
+        self.read(|page| {
+            let (channel, column) = page.locate(column)?;
+            let positions = channel.value_positions(column, &rows);
+            channel.column(column)?.text_column(&positions)
+        })
+    }
+
+    fn read_numbers(&mut self, column: ColumnId, rows: &[u32]) -> Result<Option<Vec<f64>>, ReadFailed> {
+        let rows = self.rows_in_page(rows);
+        self.read(|page| {
+            let (channel, column) = page.locate(column)?;
+            let positions = channel.value_positions(column, &rows);
+            Ok(channel.column(column)?.decimals(&positions))
+        })
+    }
+
+    fn search_values(&mut self, column: ColumnId, search: &dyn ValueSearch) -> Result<Vec<u32>, ReadFailed> {
+        let own = self.rows.start as u32..self.rows.end as u32;
+        self.read(|page| {
+            let (channel, column) = page.locate(column)?;
+            let found = channel.search_values(column, search)?;
+            let from_own = found[found.partition_point(|row| *row < own.start)..].iter();
+            Ok(from_own.take_while(|row| own.contains(row)).map(|row| row - own.start).collect())
+        })
+    }
+
+    fn classes(&mut self, version: u8) -> Result<Option<RowClasses<'_>>, ReadFailed> {
+        let own = self.rows.clone();
+        let stored = self.read(PageLines::classes)?.filter(|(classes, _)| classes.table.version == version);
+        Ok(stored.map(|(classes, rows)| RowClasses { labels: &classes.table.labels, rows: &rows[own] }))
+    }
+
+    fn detects_levels(&self) -> bool {
+        self.level_fields.is_some()
+    }
+
+    fn detect_levels(&mut self, version: u8, rows: &[u32]) -> Result<TextColumn, ReadFailed> {
+        let fields = self.level_fields.unwrap_or_default();
+        let start = self.rows.start;
+        if let Some((classes, of_rows)) = self.read(PageLines::classes)?
+            && classes.table.version == version
+            && classes.table.level_fields == fields
+        {
+            let codes = rows.iter().map(|row| of_rows[start + *row as usize]).collect();
+            return Ok(TextColumn::of_label(DETECTED_LEVEL, &classes.table.labels, codes));
+        }
+        let page = self.read_rows(rows)?;
+        Ok(TextColumn::of_label(DETECTED_LEVEL, &page.metadata, (0..rows.len() as u32).collect()))
+    }
+
+    fn read_lines(&mut self, rows: &[u32]) -> Result<TextColumn, ReadFailed> {
+        let rows = self.rows_in_page(rows);
+        self.read(|page| page.read_lines(&rows))
+    }
+
+    fn read_metadata(&mut self, rows: &[u32]) -> Result<Vec<Labels>, ReadFailed> {
+        let rows = self.rows_in_page(rows);
+        self.read(|page| page.read_metadata(&rows))
+    }
+
+    fn read_rows(&mut self, rows: &[u32]) -> Result<LogPage, ReadFailed> {
+        let rows = self.rows_in_page(rows);
+        let labels = self.labels.clone();
+        let mut page = self.read(|page| page.read_rows(labels, &rows, true))?;
+        self.level_fields.into_iter().for_each(|fields| add_detected_levels(&mut page, fields));
+        Ok(page)
     }
 }

@@ -3,7 +3,7 @@
 use super::*;
 use std::sync::atomic::AtomicBool;
 
-const FILTERS_SECTION: u8 = 4;
+const SEARCH_SECTION: u8 = 8;
 const LINES: u64 = 40_000;
 
 /// Counts the bytes that are read of filters, and can damage them.
@@ -16,7 +16,7 @@ struct WatchedFilters {
 impl PartSections for WatchedFilters {
     fn read(&self, kind: u8, range: Range<u64>) -> Result<Bytes, block::BlockError> {
         let mut bytes = self.sections.read(kind, range)?.to_vec();
-        if kind == FILTERS_SECTION {
+        if kind == SEARCH_SECTION {
             self.read_bytes.fetch_add(bytes.len(), Ordering::Relaxed);
             bytes[0] ^= u8::from(self.is_damaged.load(Ordering::Relaxed));
         }

@@ -71,7 +71,7 @@ fn for_each_page(
         matchers: matchers.to_vec(),
         range,
         contains: Vec::new(),
-        mentioned_id: None,
+        hints: Default::default(),
         needs_lines: sample.is_some(),
         direction: LogDirection::Backward,
         limit: sample,

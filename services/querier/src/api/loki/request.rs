@@ -132,6 +132,11 @@ impl LokiRequest {
         }
     }
 
+    /// Whether the client wants the query's plans and the counts of its scans.
+    pub fn wants_explanation(&self) -> Result<bool, QueryError> {
+        Ok(self.params.get_bool("explain")?.unwrap_or(false))
+    }
+
     /// Whether the client wants structured metadata and parsed labels separate from stream labels.
     pub fn wants_categorized_labels(&self) -> bool {
         let flags = self.headers.get("x-loki-response-encoding-flags").and_then(|v| v.to_str().ok()).unwrap_or("");
@@ -176,6 +181,7 @@ pub fn query_options(context: &QueryContext) -> logql::LogqlOptions {
         shared_memory: Some(context.memory.clone()),
         is_cancelled: context.cancelled.clone(),
         spare_threads: context.spare_threads.clone(),
+        scan_stats: context.scan_stats.clone(),
         now: unix_nanos(),
         ..logql::LogqlOptions::default()
     }

@@ -1,0 +1,273 @@
+//! Finds the fields of all lines of a form at once.
+//!
+//! The parser runs over the text with its placeholders. The result holds for all lines if, by the shapes of the slots,
+//! no value can change how the text is divided.
+
+use super::forms::{FormDecoder, FormSlot, TextForm};
+use crate::capture_pattern::CapturePattern;
+use crate::line_parsers::json::{self, JsonPathStep};
+use crate::line_parsers::logfmt::{self, LogfmtMode};
+use crate::line_parsers::{LineParser, span_in};
+use crate::row::{ERROR_DETAILS, sanitize_label_name};
+use crate::search_profile::SearchNeedle;
+use log_columns::ByteSet;
+use std::ops::Range;
+
+pub(super) type FormFields = Vec<(String, TextForm)>;
+
+pub(super) struct WantedNames<'w> {
+    /// Includes all wanted names, if they can be listed.
+    pub all: Option<&'w [String]>,
+    pub contains: &'w dyn Fn(&str) -> bool,
+}
+
+/// Returns the wanted fields, or the details of an error as a field. `None` if they may differ between lines.
+pub(super) fn parse_form(parser: &LineParser, form: &TextForm, wanted: &WantedNames<'_>) -> Option<FormFields> {
+    if !form.is_plain() || form.slots.is_empty() {
+        return None;
+    }
+    let fields = match parser {
+        LineParser::Json | LineParser::JsonPaths(..) if is_never_json(form, parser) => {
+            let text = parser.parse(&form.text, &|_| false, &mut |_, _| {}).err()?;
+            vec![(ERROR_DETAILS.to_owned(), TextForm { text, ..TextForm::default() })]
+        }
+        LineParser::Json => JsonForm::new(form)?.fields(wanted)?,
+        LineParser::JsonPaths(names, paths) => JsonForm::new(form)?.values_at(names, paths, wanted)?,
+        LineParser::Logfmt(mode, _) if !mode.strict && !mode.keep_empty && !may_have_pair(form) => Vec::new(),
+        LineParser::Logfmt(mode, keys) => find_pairs(form, *mode, &mut |key| {
+            let mut names = Vec::new();
+            logfmt::name_key(key, keys, wanted.contains, |name| names.push(name.into_owned()));
+            names
+        })?,
+        LineParser::Pattern(pattern) => find_captures(form, pattern, wanted)?,
+        LineParser::Regexp(_) => return None,
+    };
+    // If the first value of a name can be absent, a later one may count.
+    let is_repeated = |at: usize| fields[at + 1..].iter().any(|(name, _)| *name == fields[at].0);
+    (0..fields.len()).all(|at| fields[at].1.is_plain() || !is_repeated(at)).then_some(fields)
+}
+
+fn is_never_json(form: &TextForm, parser: &LineParser) -> bool {
+    let starts = ByteSet::BLANKS.union(ByteSet::of(if let LineParser::Json = parser { b"{" } else { b"{[\"" }));
+    match form.slots_in(&(0..1)) {
+        [slot] => !slot.shape.can_be_empty && !slot.shape.bytes.intersects(starts),
+        _ => !starts.contains(form.text.as_bytes()[0]),
+    }
+}
+
+/// A form whose slots are within strings, or whole values, or all members of an object.
+struct JsonForm<'f> {
+    form: &'f TextForm,
+    /// With a space for each slot of members.
+    text: String,
+    /// The name of each object whose members are a slot, and how many objects and arrays it is in.
+    unknown_objects: Vec<(&'f str, usize)>,
+}
+
+impl<'f> JsonForm<'f> {
+    fn new(form: &'f TextForm) -> Option<JsonForm<'f>> {
+        let bytes = form.text.as_bytes();
+        let next_after = |at: usize| bytes[at + 1..].trim_ascii_start().first().copied();
+        let mut json = JsonForm { form, text: form.text.clone(), unknown_objects: Vec::new() };
+        let mut key = "";
+        let mut depth = 0usize;
+        let mut symbols = form.symbols(0..bytes.len());
+        while let Some((at, byte, slot)) = symbols.next() {
+            match (byte, slot) {
+                (b'"', _) => {
+                    let end = json_scanner::find_closing_quote(bytes, at + 1)?;
+                    let is_key = next_after(end) == Some(b':');
+                    form.slots_in(&(at..end)).iter().all(|slot| !is_key && stays_in_quotes(form, slot)).then_some(())?;
+                    key = &form.text[at + 1..end];
+                    symbols.nth(end - at - 1);
+                }
+                (b'{' | b'[', _) => depth += 1,
+                (b'}' | b']', _) => depth = depth.checked_sub(1)?,
+                (_, Some(slot)) => match (bytes[..at].trim_ascii_end().last()?, next_after(at)?) {
+                    (b':', b',' | b'}') if slot.shape.is_json_value => {}
+                    (b'{', b'}') if slot.shape.fits_in_braces && !key.contains('\\') => {
+                        json.text.replace_range(at..=at, " ");
+                        json.unknown_objects.push((key, depth - 1));
+                    }
+                    _ => return None,
+                },
+                _ => {}
+            }
+        }
+        Some(json)
+    }
+
+    fn fields(&self, wanted: &WantedNames<'_>) -> Option<FormFields> {
+        for (key, _) in &self.unknown_objects {
+            let part = sanitize_label_name(key);
+            wanted.all?.iter().all(|name| !name.contains(part.trim_start_matches('_'))).then_some(())?;
+        }
+        let mut fields = Vec::new();
+        let parsed = json::parse_fields(&self.text, &mut |name, value| {
+            if (wanted.contains)(&name) {
+                fields.push(self.value_form(&value, FormDecoder::JsonValue).map(|form| (name.into_owned(), form)));
+            }
+        });
+        parsed.ok().and_then(|_| fields.into_iter().collect())
+    }
+
+    fn values_at(&self, names: &[String], paths: &[Vec<JsonPathStep>], wanted: &WantedNames<'_>) -> Option<FormFields> {
+        // Parsers do not look into arrays, so only a whole valid document rules out a fault on the way to a value.
+        serde_json::from_str::<serde::de::IgnoredAny>(&self.text).ok()?;
+        let mut fields = Vec::new();
+        for (name, path) in names.iter().zip(paths) {
+            let form = self.value_at(path)?;
+            let looks_into_array = matches!(&form.decoder, FormDecoder::JsonPath(rest) if !rest.is_empty());
+            if (wanted.contains)(name) {
+                fields.push((name.clone(), form));
+            } else if looks_into_array {
+                return None;
+            }
+        }
+        Some(fields)
+    }
+
+    fn value_at(&self, path: &[JsonPathStep]) -> Option<TextForm> {
+        const MAX_STEPS: usize = 16;
+        if path.len() > MAX_STEPS || self.unknown_objects.iter().any(|(_, depth)| path.len() > *depth) {
+            return None;
+        }
+        let prefixes: Vec<_> = (1..=path.len()).map(|len| path[..len].to_vec()).collect();
+        let values = json::lookup_paths(&self.text, &prefixes).ok().filter(|found| found.fault.is_none())?.values;
+        if path.iter().any(|step| matches!(step, JsonPathStep::Index(_))) {
+            // Any value of a repeated name could have the element.
+            let is_repeated = |step: &JsonPathStep| matches!(step, JsonPathStep::Key(key) if self.text.matches(&format!("\"{key}\"")).count() > 1);
+            (!self.text.contains('\\') && !path.iter().any(is_repeated)).then_some(())?;
+        }
+
+        for (value, len) in values.iter().zip(1..) {
+            let form = self.value_form(value, FormDecoder::JsonPath(path[len..].to_vec()))?;
+            match (&form.decoder, path.get(len)) {
+                (_, None) | (FormDecoder::JsonPath(_), Some(JsonPathStep::Index(_))) => return Some(form),
+                (FormDecoder::JsonPath(_), _) => return None,
+                _ => {}
+            }
+        }
+        None
+    }
+
+    /// `unquoted` decodes a slot that may be null or an array.
+    fn value_form(&self, value: &str, unquoted: FormDecoder) -> Option<TextForm> {
+        if value.is_empty() {
+            return Some(TextForm::default());
+        }
+        let span = span_in(value, &self.text)?;
+        let is_string = self.text[..span.start].ends_with('"');
+        let form = self.form.slice(span);
+        let decoder = match form.only_slot() {
+            _ if is_string && form.may_have(ByteSet::of(b"\\")) => FormDecoder::JsonString,
+            Some(slot) if !is_string && slot.shape.bytes.intersects(ByteSet::of(b"[n")) => unquoted,
+            _ => FormDecoder::Plain,
+        };
+        Some(TextForm { decoder, ..form })
+    }
+}
+
+fn stays_in_quotes(form: &TextForm, slot: &FormSlot) -> bool {
+    slot.shape.fits_in_quotes && !form.text[..slot.at].ends_with('\\')
+}
+
+/// Whether `=` can follow a word that begins the line or follows white space. In JSON it usually cannot.
+fn may_have_pair(form: &TextForm) -> bool {
+    let mut may_be_in_key = true;
+    form.symbols(0..form.text.len()).any(|(_, byte, slot)| {
+        let bytes = slot.map_or(ByteSet::of(&[byte]), |slot| slot.shape.bytes);
+        may_be_in_key = may_be_in_key && byte != b'"' || bytes.intersects(ByteSet::BLANKS);
+        may_be_in_key && bytes.contains(b'=')
+    })
+}
+
+/// `names_of` returns the wanted labels of a key.
+fn find_pairs(form: &TextForm, mode: LogfmtMode, names_of: &mut dyn FnMut(&str) -> Vec<String>) -> Option<FormFields> {
+    let mut fields = Vec::new();
+    let mut start = 0;
+    while let Some(blanks) = form.text.as_bytes()[start..].iter().position(|byte| *byte > b' ') {
+        let token = logfmt::read_token(&form.text, start + blanks);
+        let range = start + blanks..token.end;
+        start = token.end;
+        (token.fault.is_none() || !mode.strict).then_some(())?;
+        let Some(key) = certain_key(form, &range, mode)? else { continue };
+
+        for name in names_of(key) {
+            let whole = TextForm {
+                decoder: FormDecoder::LogfmtPair { keeps_empty: mode.keep_empty },
+                ..form.slice(range.clone())
+            };
+            let value =
+                token.pair.as_ref().and_then(|(_, value)| span_in(value, &form.text)).map(|span| form.slice(span));
+            let is_unchanged = |value: &TextForm| {
+                value.only_slot().is_some_and(|slot| !slot.shape.can_be_empty)
+                    && !value.may_have(ByteSet::of(b"\\=\x80"))
+            };
+            fields.push((name, value.filter(is_unchanged).unwrap_or(whole)));
+        }
+    }
+    Some(fields)
+}
+
+/// Returns the key of a token, if it can be a pair. `None` if its key or its end depends on a value.
+fn certain_key<'f>(form: &'f TextForm, token: &Range<usize>, mode: LogfmtMode) -> Option<Option<&'f str>> {
+    let text = &form.text[token.clone()];
+    let slots = form.slots_in(token);
+    let lacks = |slot: &FormSlot, bytes: &[u8]| !slot.shape.bytes.intersects(ByteSet::of(bytes));
+    let is_word = |slot: &FormSlot| lacks(slot, b"\"") && !slot.shape.bytes.intersects(ByteSet::BLANKS);
+
+    let key = &text[..text.find(['=', '"']).unwrap_or(text.len())];
+    let Some(value) = text[key.len()..].strip_prefix('=').filter(|_| !key.is_empty()) else {
+        let has_no_pair = !text.contains('=') && slots.iter().all(|slot| lacks(slot, b"="));
+        return if slots.is_empty() {
+            Some(Some(key))
+        } else {
+            (has_no_pair && !mode.keep_empty && !mode.strict).then_some(None)
+        };
+    };
+    let value_start = token.end - value.len();
+    let is_certain = |slot: &FormSlot| match value.strip_prefix('"') {
+        _ if slot.at < value_start || key.contains(char::REPLACEMENT_CHARACTER) => false,
+        Some(quoted) => {
+            let end = json_scanner::find_closing_quote(quoted.as_bytes(), 0);
+            let is_valid = !mode.strict || lacks(slot, b"\\") && !quoted.contains('\\');
+            end.is_some_and(|end| slot.at <= value_start + end) && stays_in_quotes(form, slot) && is_valid
+        }
+        None => is_word(slot) && !value.contains('"') && (!mode.strict || lacks(slot, b"=")),
+    };
+    slots.iter().all(is_certain).then_some(Some(key))
+}
+
+fn find_captures(form: &TextForm, pattern: &CapturePattern, wanted: &WantedNames<'_>) -> Option<FormFields> {
+    let len = form.text.len();
+    let is_literal_at = |literal: &str, start: usize| {
+        form.text.as_bytes()[start..].starts_with(literal.as_bytes())
+            && form.slots_in(&(start..start + literal.len())).is_empty()
+    };
+    let prefix = pattern.prefix();
+    if !is_literal_at(prefix, 0) {
+        let known = &form.text.as_bytes()[..form.slots[0].at];
+        return known.iter().zip(prefix.bytes()).any(|(own, expected)| *own != expected).then(Vec::new);
+    }
+
+    let captures: Vec<_> =
+        pattern.delimited_captures().map(|(name, end)| (name.filter(|name| (wanted.contains)(name)), end)).collect();
+    let needed = captures.iter().rposition(|(name, _)| name.is_some()).map_or(0, |last| last + 1);
+    let mut fields = Vec::new();
+    let mut start = prefix.len();
+    for (name, delimiter) in &captures[..needed] {
+        let next =
+            delimiter.and_then(|literal| form.first_possible_end(&SearchNeedle::new(literal, false), start..len));
+        let end = match next.zip(*delimiter) {
+            Some((next, literal)) => {
+                next.checked_sub(literal.len()).filter(|end| *end >= start && is_literal_at(literal, *end))?
+            }
+            None => len,
+        };
+        fields.extend(name.map(|name| (name.to_owned(), form.slice(start..end))));
+        let Some(next) = next else { break };
+        start = next;
+    }
+    Some(fields)
+}

@@ -1,0 +1,233 @@
+//! Stages that read labels. Each runs once for each distinct combination of the values that it reads.
+
+use super::table::{BatchStop, CellColumn, RowCell, RowGroups, RowTable};
+use crate::label_filter::{CompiledLabelFilter, LABEL_FILTER_ERROR};
+use crate::pipeline::{LabelCondition, LabelFormatter, TEMPLATE_ERROR, decolorize, render_template};
+use crate::row::{ERROR, ERROR_DETAILS, MAX_ADDED_BYTES, PRESERVE_ERROR, PipelineRow, is_error};
+use crate::text_template::TextTemplate;
+use go_template::PlainPart;
+use log_columns::ByteSet;
+use model::GoRegex;
+
+impl RowTable<'_> {
+    /// Calls `evaluate` with the first row of each group, which has only the used labels.
+    fn map_groups<T>(
+        &self,
+        groups: &RowGroups,
+        is_used: &dyn Fn(&str) -> bool,
+        lines: &CellColumn,
+        mut evaluate: impl FnMut(&mut PipelineRow<'_>) -> Result<T, BatchStop>,
+    ) -> Result<Vec<T>, BatchStop> {
+        let labels = self.used_labels(is_used);
+        let times = self.times();
+        let mut row = PipelineRow::new(&[]);
+        let results = groups.first_rows.iter().map(|at| {
+            self.check_limits()?;
+            row.load_line(times[*at as usize], self.value(lines, *at));
+            for (name, column) in labels.iter().filter(|(_, column)| !column.get(*at).is_absent()) {
+                row.load_label(name, self.value(column, *at));
+            }
+            evaluate(&mut row)
+        });
+        results.collect()
+    }
+
+    /// Returns a column with the text of each selected row's group.
+    fn spread_texts<'s>(&mut self, groups: &RowGroups, texts: impl Iterator<Item = Option<&'s String>>) -> CellColumn {
+        let cells: Vec<RowCell> = texts.map(|text| text.map_or(RowCell::ABSENT, |text| self.texts.add(text))).collect();
+        self.spread(&self.rows, &groups.of_rows, &cells)
+    }
+
+    pub(crate) fn filter_labels(&mut self, filter: &CompiledLabelFilter) -> Result<(), BatchStop> {
+        if let CompiledLabelFilter::And(left, right) = filter {
+            self.filter_labels(left)?;
+            return self.filter_labels(right);
+        }
+        let mut names = vec![ERROR.to_owned()];
+        filter.collect_labels(&mut names);
+        let is_used = |name: &str| names.iter().any(|own| own == name);
+        let groups = self.group_by_labels(&is_used)?;
+        let results = self.map_groups(&groups, &is_used, &CellColumn::default(), |row| {
+            let had_error = row.has_error();
+            let passes = filter.keeps(row);
+            Ok((passes, (row.has_error() && !had_error).then(|| row.get(ERROR_DETAILS).unwrap_or_default().to_owned())))
+        })?;
+
+        let details = self.spread_texts(&groups, results.iter().map(|(_, details)| details.as_ref()));
+        self.set_error(LABEL_FILTER_ERROR, &details);
+        self.retain_rows(|at, _| results[groups.of_rows[at] as usize].0);
+        Ok(())
+    }
+
+    /// Returns the texts, and the details of the errors of the other rows.
+    fn render(&mut self, template: &TextTemplate, now: i64) -> Result<(CellColumn, CellColumn), BatchStop> {
+        // A copy of a label stays a form, so that a later parser need not build it.
+        if let Some([PlainPart::Field(name)]) = template.plain_parts() {
+            let empty = self.texts.add("");
+            let copy = self.label(name).map(|cell| if cell.is_absent() { empty } else { cell.with_origin(None) });
+            return Ok((copy, CellColumn::default()));
+        }
+
+        let names = template.required_fields();
+        let is_used = |name: &str| names.as_ref().is_none_or(|names| names.iter().any(|own| own == name));
+        let mut groups = self.group_by_labels(&is_used)?;
+        if template.may_read_line() || template.may_read_time() {
+            groups = RowGroups::by_key(&self.rows, self.rows.len(), |at| at);
+        }
+        let lines = self.built_lines(if template.may_read_line() { &groups.first_rows } else { &[] })?;
+        let mut bytes = self.texts.bytes;
+        let results = self.map_groups(&groups, &is_used, &lines, |row| {
+            let result = render_template(row, template, now);
+            bytes += result.as_ref().map_or_else(String::len, String::len);
+            if bytes > MAX_ADDED_BYTES { Err(BatchStop::DeferAll) } else { Ok(result) }
+        })?;
+        let texts = self.spread_texts(&groups, results.iter().map(|result| result.as_ref().ok()));
+        Ok((texts, self.spread_texts(&groups, results.iter().map(|result| result.as_ref().err()))))
+    }
+
+    pub(super) fn format_lines(&mut self, template: &TextTemplate, now: i64) -> Result<(), BatchStop> {
+        let (texts, details) = self.render(template, now)?;
+        self.set_error(TEMPLATE_ERROR, &details);
+        self.replace_lines(&texts)
+    }
+
+    fn replace_lines(&mut self, texts: &CellColumn) -> Result<(), BatchStop> {
+        let line = self.take_line()?.zip(texts, |old, new| if new.is_absent() { old } else { new });
+        self.put_line(line);
+        self.has_stored_lines &= texts.is_absent();
+        Ok(())
+    }
+
+    pub(super) fn decolorize_lines(&mut self, escapes: &GoRegex) -> Result<(), BatchStop> {
+        let selected = self.rows.clone();
+        let (groups, forms) = self.group_by_line_form(&selected)?;
+        let may_have_colors =
+            |form: &Option<u32>| form.is_none_or(|form| self.forms.get(form).may_have(ByteSet::of(b"\x1b\x9b")));
+        let may_have_colors: Vec<bool> = forms.iter().map(may_have_colors).collect();
+        let rows = selected.into_iter().zip(groups).filter(|(_, group)| may_have_colors[*group as usize]);
+        let rows: Vec<u32> = rows.map(|(row, _)| row).collect();
+
+        let lines = self.built_lines(&rows)?;
+        let mut plain = CellColumn::default();
+        for row in rows {
+            if let Some(text) = decolorize(self.value(&lines, row), escapes) {
+                plain.per_row(self.len)[row as usize] = self.texts.add(&text);
+            }
+        }
+        self.replace_lines(&plain)
+    }
+
+    /// All templates see the labels as they were before the first template of the stage.
+    pub(super) fn format_labels(&mut self, formats: &[(String, LabelFormatter)], now: i64) -> Result<(), BatchStop> {
+        if formats.len() > super::table::MAX_LABELS || formats.iter().any(|(name, _)| is_error(name)) {
+            return Err(BatchStop::DeferAll);
+        }
+        let mut rendered = Vec::new();
+        for (at, (name, format)) in formats.iter().enumerate() {
+            if let LabelFormatter::Rename(from) = format {
+                self.set_label(name, &self.label(from).clone());
+                if from != name {
+                    self.put_label(from, CellColumn::default());
+                }
+                continue;
+            }
+            if rendered.is_empty() {
+                for (_, later) in formats[at..].iter().rev() {
+                    let LabelFormatter::Template(template) = later else { continue };
+                    rendered.push(self.render(template, now)?);
+                }
+            }
+            let (texts, details) = rendered.pop().unwrap_or_default();
+            self.set_label(name, &texts);
+            self.set_error(TEMPLATE_ERROR, &details);
+        }
+        Ok(())
+    }
+
+    pub(super) fn drop_labels(&mut self, conditions: &[LabelCondition]) -> Result<(), BatchStop> {
+        self.select_labels(conditions, false)
+    }
+
+    pub(super) fn keep_labels(&mut self, conditions: &[LabelCondition]) -> Result<(), BatchStop> {
+        // `keep` treats this label differently by its origin.
+        if !self.label(PRESERVE_ERROR).is_absent() {
+            return Err(BatchStop::DeferAll);
+        }
+        self.select_labels(conditions, true)
+    }
+
+    /// Keeps either the labels that meet one of the conditions, and errors, or else all the others.
+    fn select_labels(&mut self, conditions: &[LabelCondition], keeps_matching: bool) -> Result<(), BatchStop> {
+        for at in 0..self.labels.len() {
+            let name = self.labels[at].0.clone();
+            let own = || conditions.iter().filter(|condition| condition.name == name);
+            if keeps_matching && is_error(&name) {
+                continue;
+            }
+            if own().all(|condition| condition.test.is_none()) {
+                if own().next().is_some() != keeps_matching {
+                    self.labels[at].1 = CellColumn::default();
+                }
+                continue;
+            }
+
+            let groups = self.group_by_labels(&|other| other == name)?;
+            let stays = self.map_groups(&groups, &|other| other == name, &CellColumn::default(), |row| {
+                let value = row.get(&name).unwrap_or_default();
+                Ok(own().any(|condition| condition.test.as_ref().is_none_or(|test| test.matches(value)))
+                    == keeps_matching)
+            })?;
+            let cells = self.labels[at].1.per_row(self.len);
+            for (row, _) in self.rows.iter().zip(groups.of_rows).filter(|(_, group)| !stays[*group as usize]) {
+                cells[*row as usize] = RowCell::ABSENT;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the length of the line for each row of the batch that is selected.
+    pub(crate) fn line_lengths(&mut self) -> Result<Vec<f64>, BatchStop> {
+        let lines = self.built_lines(&self.rows.clone())?;
+        let mut lengths = vec![0.0; self.len];
+        self.rows.iter().for_each(|row| lengths[*row as usize] = self.value(&lines, *row).len() as f64);
+        Ok(lengths)
+    }
+
+    /// Returns the number in a label for each row of the batch that is selected. Drops the rows without a value, and
+    /// sets `error` where it cannot be parsed. `is_decimal`: `parse` reads a decimal number as that number.
+    pub(crate) fn unwrap_label(
+        &mut self,
+        name: &str,
+        is_decimal: bool,
+        error: &str,
+        parse: &dyn Fn(&str) -> Result<f64, String>,
+    ) -> Result<Vec<f64>, BatchStop> {
+        let mut numbers = vec![f64::NAN; self.len];
+        let mut texts = self.label(name).clone();
+        let mut rows = self.rows.clone();
+        for (form, own) in self.rows_by_form(&texts, &rows, |form| form.is_plain() && form.only_slot().is_some()) {
+            let column = self.forms.get(form).slots[0].column;
+            if is_decimal && let Some(read) = self.batch.read_numbers(column, &own)? {
+                own.iter().zip(read).for_each(|(row, number)| numbers[*row as usize] = number);
+            }
+        }
+
+        rows.retain(|row| numbers[*row as usize].is_nan());
+        self.build_cells(&mut texts, &rows, |_| true)?;
+        let groups = self.texts.group_rows([&texts], &rows);
+        let values = groups.first_rows.iter().map(|row| Some(self.value(&texts, *row)).filter(|text| !text.is_empty()));
+        let parsed: Vec<_> = values.map(|text| text.map(parse)).collect();
+        let mut has_value = vec![true; self.len];
+        let mut details = CellColumn::default();
+        for (row, group) in rows.into_iter().zip(groups.of_rows) {
+            match &parsed[group as usize] {
+                Some(Ok(number)) => numbers[row as usize] = *number,
+                Some(Err(why)) => details.per_row(self.len)[row as usize] = self.texts.add(why),
+                None => has_value[row as usize] = false,
+            }
+        }
+        self.set_error(error, &details);
+        self.retain_rows(|_, row| has_value[row as usize]);
+        Ok(numbers)
+    }
+}

@@ -1,0 +1,228 @@
+//! Stages that make labels from the line: the parsers and `classify`.
+
+use super::form_parsers::{FormFields, WantedNames, parse_form};
+use super::forms::{DenseCache, FormDecoder};
+use super::table::{BatchStop, CellColumn, GroupFields, LabelOrigin, NamedColumns, ParsedText, RowCell, RowTable};
+use crate::line_parsers::LineParser;
+use crate::pipeline::LogPipeline;
+use crate::row::{ERROR_DETAILS, EXTRACTED_SUFFIX, PRESERVE_ERROR, extracted_name, is_error};
+use line_reading::{CLASS_VERSION, CLASSIFIED_LABELS, LineClassifier, STORED_LABELS};
+use log_columns::TextColumn;
+
+/// For each form, its fields. Those of a line that fails include the details of the error. `None` if its lines must be
+/// parsed one by one.
+pub(super) type ParsedForms = DenseCache<Option<Vec<(String, RowCell)>>>;
+
+impl RowTable<'_> {
+    pub(super) fn parse_lines(
+        &mut self,
+        parser: &LineParser,
+        pipeline: &LogPipeline,
+        parsed: &mut ParsedForms,
+    ) -> Result<(), BatchStop> {
+        let rows = self.rows_to_parse(parser, pipeline);
+        if rows.is_empty() {
+            return Ok(());
+        }
+        let tracked = self.tracked;
+        let wanted = WantedNames {
+            all: tracked.0.as_deref(),
+            contains: &|name| tracked.contains(name) && pipeline.wants_label(name) && !is_error(name),
+        };
+
+        let mut fields = NamedColumns::default();
+        let unparsed = self.parse_forms(parser, &wanted, &rows, parsed, &mut fields)?;
+        self.parse_texts(parser, &wanted, &unparsed, &mut fields)?;
+
+        let mut details = std::mem::take(fields.column(ERROR_DETAILS)?);
+        self.build_cells(&mut details, &rows, |_| true)?;
+        for (_, column) in &mut fields.0 {
+            // Only the value tells whether these fields exist.
+            self.build_cells(column, &rows, |form| {
+                !matches!(form.decoder, FormDecoder::Plain | FormDecoder::JsonString)
+            })?;
+        }
+        self.add_extracted(&fields)?;
+        if let Some(error) = parser.error_name().filter(|_| !details.is_absent()) {
+            self.fail_rows(error, details, pipeline);
+        }
+        Ok(())
+    }
+
+    /// Leaves out the rows for which a parser can change nothing that the query uses.
+    fn rows_to_parse(&self, parser: &LineParser, pipeline: &LogPipeline) -> Vec<u32> {
+        let names = self.tracked.0.as_ref().filter(|_| parser.error_name().is_none());
+        let Some(names) = names else { return self.rows_lacking_labels(pipeline) };
+        let is_taken = |name: &String| self.batch.labels().get(name).is_some() && !name.ends_with(EXTRACTED_SUFFIX);
+        self.rows_without_all(
+            names.iter().filter(|name| pipeline.wants_label(name) && !is_error(name) && !is_taken(name)),
+        )
+    }
+
+    /// Returns the rows in which parsers have not found all labels that the query uses.
+    fn rows_lacking_labels(&self, pipeline: &LogPipeline) -> Vec<u32> {
+        pipeline.wanted_labels().map_or_else(|| self.rows.clone(), |wanted| self.rows_without_all(wanted.iter()))
+    }
+
+    fn rows_without_all<'n>(&self, extracted: impl Iterator<Item = &'n String>) -> Vec<u32> {
+        let has_all = CellColumn::Uniform(RowCell::ABSENT.with_origin(Some(LabelOrigin::Extracted)));
+        let is_lacking = |cell: RowCell| !cell.is_from(LabelOrigin::Extracted);
+        match extracted
+            .fold(has_all, |all, name| all.zip(self.label(name), |all, own| if is_lacking(all) { all } else { own }))
+        {
+            CellColumn::Uniform(cell) if is_lacking(cell) => self.rows.clone(),
+            CellColumn::Uniform(_) => Vec::new(),
+            cells => self.rows.iter().copied().filter(|row| is_lacking(cells.get(*row))).collect(),
+        }
+    }
+
+    /// Adds the fields that follow from the forms of lines. Returns the other rows.
+    fn parse_forms(
+        &mut self,
+        parser: &LineParser,
+        wanted: &WantedNames<'_>,
+        rows: &[u32],
+        parsed: &mut ParsedForms,
+        columns: &mut NamedColumns,
+    ) -> Result<Vec<u32>, BatchStop> {
+        let (groups, forms) = self.group_by_line_form(rows)?;
+        let mut found = GroupFields::new(forms.len());
+        let mut is_parsed = vec![false; forms.len()];
+        for (group, form) in forms.into_iter().enumerate() {
+            self.check_limits()?;
+            let Some(form) = form else { continue };
+            let fields = parsed.get_or_insert_with(form, || {
+                let fields: FormFields = parse_form(parser, self.forms.get(form), wanted)?;
+                Some(fields.into_iter().map(|(name, form)| (name, RowCell::of_form(self.forms.add(form)))).collect())
+            });
+            is_parsed[group] = fields.is_some();
+            fields.iter().flatten().try_for_each(|(name, cell)| found.add(group, name, *cell))?;
+        }
+
+        found.spread(self, rows, &groups, columns)?;
+        if !is_parsed.contains(&false) {
+            return Ok(Vec::new());
+        }
+        Ok(rows.iter().zip(groups).filter(|(_, group)| !is_parsed[*group as usize]).map(|(row, _)| *row).collect())
+    }
+
+    fn parse_texts(
+        &mut self,
+        parser: &LineParser,
+        wanted: &WantedNames<'_>,
+        rows: &[u32],
+        columns: &mut NamedColumns,
+    ) -> Result<(), BatchStop> {
+        let lines = self.built_lines(rows)?;
+        let groups = self.texts.group_rows([&lines], rows);
+        let mut found = GroupFields::new(groups.first_rows.len());
+        let mut names = String::new();
+        let mut fields = Vec::new();
+        for (group, row) in groups.first_rows.iter().enumerate() {
+            self.check_limits()?;
+            let line = self.value(&lines, *row);
+            let result = parser.parse(line, wanted.contains, &mut |name, value| {
+                fields.push((names.len()..names.len() + name.len(), ParsedText::new(value, line)));
+                names.push_str(&name);
+            });
+
+            for (name, value) in fields.drain(..) {
+                found.add(group, &names[name], self.add_parsed(value, lines.get(*row)))?;
+            }
+            names.clear();
+            if let Err(details) = result {
+                found.add(group, ERROR_DETAILS, self.texts.add(&details))?;
+            }
+        }
+        found.spread(self, rows, &groups.of_rows, columns)
+    }
+
+    /// Does for columns what [`crate::row::PipelineRow::add_extracted`] does.
+    fn add_extracted(&mut self, fields: &NamedColumns) -> Result<(), BatchStop> {
+        let keep_first = |old: RowCell, new: RowCell| match new.is_absent() || old.is_from(LabelOrigin::Extracted) {
+            true => old,
+            false => new.with_origin(Some(LabelOrigin::Extracted)),
+        };
+        for (name, values) in fields.0.iter().filter(|(_, values)| !values.is_absent()) {
+            let is_in_stream = self.batch.labels().get(name).is_some();
+            let is_taken = |old: RowCell| is_in_stream || old.is_from(LabelOrigin::Metadata);
+            let renamed = extracted_name(name);
+            if self.tracked.contains(&renamed) && (is_in_stream || !self.label(name).is_absent()) {
+                // The order of the two fields in each line would decide.
+                if fields.0.iter().any(|(other, _)| *other == renamed) {
+                    return Err(BatchStop::DeferAll);
+                }
+                let values = self.label(name).zip(values, |old, new| if is_taken(old) { new } else { RowCell::ABSENT });
+                self.put_label(&renamed, self.label(&renamed).zip(&values, keep_first));
+            }
+            if !is_in_stream {
+                self.put_label(
+                    name,
+                    self.label(name).zip(values, |old, new| if is_taken(old) { old } else { keep_first(old, new) }),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Sets an error in the rows that have details, unless all needed labels were found.
+    fn fail_rows(&mut self, error: &str, details: CellColumn, pipeline: &LogPipeline) {
+        let rows = self.rows_lacking_labels(pipeline);
+        let groups = self.texts.group_rows([&details], &rows);
+        let cells: Vec<RowCell> = groups.first_rows.iter().map(|row| details.get(*row)).collect();
+        let details = self.spread(&rows, &groups.of_rows, &cells);
+        self.set_error(error, &details);
+        if pipeline.wants_errors() {
+            let yes = self.texts.add("true");
+            self.set_label(PRESERVE_ERROR, &details.map(|cell| if cell.is_absent() { cell } else { yes }));
+        }
+    }
+
+    pub(super) fn classify_lines(&mut self, pipeline: &LogPipeline) -> Result<(), BatchStop> {
+        let names =
+            CLASSIFIED_LABELS.into_iter().filter(|name| self.tracked.contains(name) && pipeline.wants_label(name));
+        let names: Vec<&str> = names.collect();
+        let columns = match self.stored_classes(&names)? {
+            Some(columns) => columns,
+            None => self.classify_texts(&names)?,
+        };
+        for (name, column) in names.into_iter().zip(columns) {
+            let (mut cells, codes) = self.texts.add_column(column);
+            cells.iter_mut().filter(|cell| self.texts.get(**cell).is_empty()).for_each(|cell| *cell = RowCell::ABSENT);
+            let merged = self.label(name).zip(&self.spread(&self.rows, &codes, &cells), |old, new| {
+                if new.is_absent() { old } else { new.with_origin(Some(LabelOrigin::Extracted)) }
+            });
+            self.put_label(name, merged);
+        }
+        Ok(())
+    }
+
+    fn stored_classes(&mut self, names: &[&str]) -> Result<Option<Vec<TextColumn>>, BatchStop> {
+        if names.is_empty() {
+            return Ok(Some(Vec::new()));
+        }
+        if !self.has_stored_lines || !names.iter().all(|name| STORED_LABELS.contains(name)) {
+            return Ok(None);
+        }
+        let Some(classes) = self.batch.classes(CLASS_VERSION)? else { return Ok(None) };
+        let codes = || self.rows.iter().map(|row| classes.rows[*row as usize]).collect();
+        Ok(Some(names.iter().map(|name| TextColumn::of_label(name, classes.labels, codes())).collect()))
+    }
+
+    fn classify_texts(&mut self, names: &[&str]) -> Result<Vec<TextColumn>, BatchStop> {
+        let rows = self.rows.clone();
+        let lines = self.built_lines(&rows)?;
+        let metadata = self.batch.read_metadata(&rows)?;
+        let mut columns =
+            vec![TextColumn { codes: vec![0; rows.len()], text: String::new(), ends: vec![0] }; names.len()];
+        let mut classifier = LineClassifier::default();
+        for (at, row) in rows.into_iter().enumerate() {
+            classifier.classify(self.value(&lines, row), Some(&metadata[at]), self.batch.labels(), |name, value| {
+                if let Some(column) = names.iter().position(|own| *own == name).map(|position| &mut columns[position]) {
+                    column.codes[at] = column.add_text(value);
+                }
+            });
+        }
+        Ok(columns)
+    }
+}

@@ -1,0 +1,330 @@
+//! The rows of a batch between two stages.
+
+mod building;
+mod cells;
+
+pub(super) use building::ParsedText;
+pub(crate) use cells::RowGroups;
+pub(super) use cells::{BatchTexts, CellColumn, LabelOrigin, RowCell};
+
+use super::forms::GroupForms;
+use crate::row::{ERROR, ERROR_DETAILS, EXTRACTED_SUFFIX, MAX_ADDED_BYTES, is_error};
+use log_columns::{ReadFailed, StoredRows};
+use std::mem::take;
+use std::sync::Arc;
+
+/// Batches with more labels or texts are cheaper row by row.
+pub(super) const MAX_LABELS: usize = 64;
+const MAX_TEXT_BYTES: usize = 16 << 20;
+
+static ABSENT_COLUMN: CellColumn = CellColumn::Uniform(RowCell::ABSENT);
+
+/// Why a batch has no result.
+#[derive(Debug)]
+pub(crate) enum BatchStop {
+    Unreadable,
+    /// All its rows must be evaluated one by one. That also reports a cancelled query.
+    DeferAll,
+}
+
+impl From<ReadFailed> for BatchStop {
+    fn from(_: ReadFailed) -> BatchStop {
+        BatchStop::Unreadable
+    }
+}
+
+/// The labels that get a column, beside those of errors. `None` stands for all.
+#[derive(Clone)]
+pub(super) struct TrackedLabels(pub Option<Arc<[String]>>);
+
+impl TrackedLabels {
+    /// Adds the labels whose fields can be renamed to one of `names`.
+    pub fn new(names: Option<Vec<String>>) -> TrackedLabels {
+        TrackedLabels(names.map(|names| {
+            let with_bases =
+                |name| std::iter::successors(Some(name), |name: &&str| name.strip_suffix(EXTRACTED_SUFFIX));
+            names
+                .iter()
+                .map(String::as_str)
+                .flat_map(|name| with_bases(name).take(MAX_LABELS))
+                .map(str::to_owned)
+                .collect()
+        }))
+    }
+
+    #[inline]
+    pub fn contains(&self, name: &str) -> bool {
+        self.0.as_ref().is_none_or(|names| names.iter().any(|own| own == name))
+    }
+}
+
+pub(crate) struct RowTable<'t> {
+    pub(super) batch: &'t mut dyn StoredRows,
+    /// The number of rows in the batch.
+    pub(super) len: usize,
+    /// The selected rows, ascending.
+    pub rows: Vec<u32>,
+    deferred: Vec<u32>,
+    /// `None` until a stage reads the line.
+    line: Option<CellColumn>,
+    pub(super) has_stored_lines: bool,
+    /// The parts of lines that searches have built, counted in whole lines.
+    pub(super) built_fragments: f32,
+    /// Sorted by name.
+    pub(super) labels: Vec<(String, CellColumn)>,
+    label_writes: usize,
+    pub(super) texts: BatchTexts,
+    pub(super) forms: &'t mut GroupForms,
+    pub(super) tracked: &'t TrackedLabels,
+    pub(super) is_cancelled: &'t dyn Fn() -> bool,
+}
+
+impl<'t> RowTable<'t> {
+    pub(super) fn new(
+        batch: &'t mut dyn StoredRows,
+        rows: Vec<u32>,
+        forms: &'t mut GroupForms,
+        tracked: &'t TrackedLabels,
+        is_cancelled: &'t dyn Fn() -> bool,
+    ) -> RowTable<'t> {
+        RowTable {
+            len: batch.times().len(),
+            batch,
+            rows,
+            deferred: Vec::new(),
+            line: None,
+            has_stored_lines: true,
+            built_fragments: 0.0,
+            labels: Vec::new(),
+            label_writes: 0,
+            texts: BatchTexts::default(),
+            forms,
+            tracked,
+            is_cancelled,
+        }
+    }
+
+    pub(crate) fn times(&self) -> &[i64] {
+        self.batch.times()
+    }
+
+    /// Also stops where a row might reach the limit of what stages can add to it.
+    pub(super) fn check_limits(&self) -> Result<(), BatchStop> {
+        let is_too_large = self.labels.len() > MAX_LABELS
+            || self.texts.bytes > MAX_TEXT_BYTES
+            || self.label_writes * self.texts.longest_len > MAX_ADDED_BYTES / 2;
+        if is_too_large || (self.is_cancelled)() { Err(BatchStop::DeferAll) } else { Ok(()) }
+    }
+
+    /// Keeps the rows for which `keeps` returns true. It gets the position in `rows`, and the row.
+    #[inline]
+    pub(super) fn retain_rows(&mut self, keeps: impl Fn(usize, u32) -> bool) {
+        // Without a branch, which could not be predicted.
+        let mut kept = 0;
+        for at in 0..self.rows.len() {
+            let row = self.rows[at];
+            self.rows[kept] = row;
+            kept += usize::from(keeps(at, row));
+        }
+        self.rows.truncate(kept);
+    }
+
+    pub(crate) fn defer_where(&mut self, test: impl Fn(&RowTable<'_>, u32) -> bool) {
+        let (deferred, kept): (Vec<u32>, Vec<u32>) = self.rows.iter().partition(|row| test(self, **row));
+        self.deferred.extend(deferred);
+        self.rows = kept;
+    }
+
+    pub(crate) fn defer_failed_rows(&mut self) {
+        if !self.label(ERROR).is_absent() {
+            self.defer_where(|table, row| !table.label(ERROR).get(row).is_absent());
+        }
+    }
+
+    pub(crate) fn has_deferred(&self) -> bool {
+        !self.deferred.is_empty()
+    }
+
+    pub(crate) fn into_deferred(mut self) -> Vec<u32> {
+        self.deferred.sort_unstable();
+        self.deferred
+    }
+
+    /// Returns the column of lines, for [`RowTable::put_line`].
+    pub(super) fn take_line(&mut self) -> Result<CellColumn, BatchStop> {
+        if let Some(line) = self.line.take() {
+            return Ok(line);
+        }
+        let templates = self.batch.line_templates()?;
+        let first = templates[0];
+        if templates.iter().fold(0, |differences, template| differences | (template ^ first)) == 0 {
+            return Ok(CellColumn::Uniform(RowCell::of_form(self.forms.of_template(first, self.batch))));
+        }
+        let templates = templates.to_vec();
+        let cells =
+            templates.into_iter().map(|template| RowCell::of_form(self.forms.of_template(template, self.batch)));
+        Ok(CellColumn::PerRow(cells.collect()))
+    }
+
+    pub(super) fn put_line(&mut self, line: CellColumn) {
+        self.line = Some(line);
+    }
+
+    /// Groups rows by the form of their line. Returns the group of each, and its form, or `None` for texts.
+    pub(super) fn group_by_line_form(&mut self, rows: &[u32]) -> Result<(Vec<u32>, Vec<Option<u32>>), BatchStop> {
+        let line = self.take_line()?;
+        let line = self.line.insert(line);
+        if let Some(cell) = line.shared_cell(rows) {
+            return Ok((vec![0; rows.len()], vec![cell.form()]));
+        }
+        let key = |at: usize| line.get(rows[at]).form().map_or(0, |form| form as usize + 1);
+        let groups = RowGroups::by_key(rows, self.forms.len() + 1, key);
+        Ok((groups.of_rows, groups.first_rows.iter().map(|row| line.get(*row).form()).collect()))
+    }
+
+    /// Returns the column of lines, with texts for some rows.
+    pub(super) fn built_lines(&mut self, rows: &[u32]) -> Result<CellColumn, BatchStop> {
+        if rows.is_empty() {
+            return Ok(CellColumn::default());
+        }
+        let mut line = self.take_line()?;
+        self.build_cells(&mut line, rows, |_| true)?;
+        self.put_line(line.clone());
+        Ok(line)
+    }
+
+    fn find_label(&self, name: &str) -> Result<usize, usize> {
+        self.labels.binary_search_by(|(own, _)| own.as_str().cmp(name))
+    }
+
+    pub(super) fn label(&self, name: &str) -> &CellColumn {
+        self.find_label(name).map_or(&ABSENT_COLUMN, |at| &self.labels[at].1)
+    }
+
+    /// Replaces the column of a label, if it is tracked.
+    pub(super) fn put_label(&mut self, name: &str, column: CellColumn) {
+        self.label_writes += 1;
+        match self.find_label(name) {
+            Ok(at) => self.labels[at].1 = column,
+            Err(_) if column.is_absent() || !(is_error(name) || self.tracked.contains(name)) => {}
+            Err(at) => self.labels.insert(at, (name.to_owned(), column)),
+        }
+    }
+
+    /// Sets a label in the rows that have a value, as [`crate::row::PipelineRow::set_label`] does.
+    pub(super) fn set_label(&mut self, name: &str, values: &CellColumn) {
+        let merged = self.label(name).zip(values, |old, new| match new.is_absent() {
+            true => old,
+            false => new.with_origin(Some(LabelOrigin::Extracted).filter(|origin| old.is_from(*origin))),
+        });
+        self.put_label(name, merged);
+    }
+
+    /// Sets an error in the rows that have details, which may be empty.
+    pub(super) fn set_error(&mut self, error: &str, details: &CellColumn) {
+        if details.is_absent() {
+            return;
+        }
+        let error = self.texts.add(error);
+        self.set_label(ERROR, &details.map(|cell| if cell.is_absent() { cell } else { error }));
+        let merged = self.label(ERROR_DETAILS).zip(details, |old, new| match new.is_absent() {
+            true => old,
+            false if self.texts.get(new).is_empty() => RowCell::ABSENT,
+            false => new,
+        });
+        self.put_label(ERROR_DETAILS, merged);
+    }
+
+    /// Reads the values of some labels, and groups the selected rows by them.
+    pub(crate) fn group_by_labels(&mut self, is_used: &dyn Fn(&str) -> bool) -> Result<RowGroups, BatchStop> {
+        let rows = self.rows.clone();
+        for at in 0..self.labels.len() {
+            if is_used(&self.labels[at].0) {
+                let mut column = take(&mut self.labels[at].1);
+                self.build_cells(&mut column, &rows, |_| true)?;
+                self.labels[at].1 = column;
+            }
+        }
+        Ok(self.texts.group_rows(self.used_labels(is_used).into_iter().map(|(_, column)| column), &self.rows))
+    }
+
+    pub(crate) fn used_labels(&self, is_used: &dyn Fn(&str) -> bool) -> Vec<(&str, &CellColumn)> {
+        self.labels.iter().filter(|(name, _)| is_used(name)).map(|(name, column)| (name.as_str(), column)).collect()
+    }
+
+    /// The value of a label that was read. Empty if it is absent.
+    #[inline]
+    pub(crate) fn value(&self, column: &CellColumn, row: u32) -> &str {
+        self.texts.get(column.get(row))
+    }
+
+    /// Returns a column in which each of `rows` has the cell of its group, and other rows have none.
+    pub(super) fn spread(&self, rows: &[u32], groups: &[u32], cells: &[RowCell]) -> CellColumn {
+        let first = cells.first().copied().unwrap_or(RowCell::ABSENT);
+        if cells.iter().all(|cell| *cell == first) && (first.is_absent() || rows.len() == self.rows.len()) {
+            return CellColumn::Uniform(first);
+        }
+        if rows.len() == self.len {
+            return CellColumn::PerRow(groups.iter().map(|group| cells[*group as usize]).collect());
+        }
+        let mut column = vec![RowCell::ABSENT; self.len];
+        rows.iter().zip(groups).for_each(|(row, group)| column[*row as usize] = cells[*group as usize]);
+        CellColumn::PerRow(column)
+    }
+}
+
+/// Columns by name, while an operator fills them.
+#[derive(Default)]
+pub(super) struct NamedColumns(pub Vec<(String, CellColumn)>);
+
+impl NamedColumns {
+    pub fn column(&mut self, name: &str) -> Result<&mut CellColumn, BatchStop> {
+        let known = self.0.iter().position(|(own, _)| own == name);
+        if known.is_none() {
+            self.0.push((name.to_owned(), CellColumn::default()));
+        }
+        let at = known.unwrap_or(self.0.len() - 1);
+        if at < MAX_LABELS { Ok(&mut self.0[at].1) } else { Err(BatchStop::DeferAll) }
+    }
+}
+
+/// The cell of each name for each of some groups of rows.
+pub(super) struct GroupFields {
+    groups: usize,
+    fields: NamedColumns,
+}
+
+impl GroupFields {
+    pub fn new(groups: usize) -> GroupFields {
+        GroupFields { groups, fields: NamedColumns::default() }
+    }
+
+    /// The first value of a name stays.
+    pub fn add(&mut self, group: usize, name: &str, value: RowCell) -> Result<(), BatchStop> {
+        let cell = &mut self.fields.column(name)?.per_row(self.groups)[group];
+        if cell.is_absent() {
+            *cell = value;
+        }
+        Ok(())
+    }
+
+    /// Adds the cells of the rows to `columns`.
+    pub fn spread(
+        self,
+        table: &RowTable<'_>,
+        rows: &[u32],
+        groups: &[u32],
+        columns: &mut NamedColumns,
+    ) -> Result<(), BatchStop> {
+        for (name, mut cells) in self.fields.0 {
+            let column = columns.column(&name)?;
+            let own = table.spread(rows, groups, cells.per_row(self.groups));
+            *column = if column.is_absent() {
+                own
+            } else {
+                column.zip(&own, |old, new| if new.is_absent() { old } else { new })
+            };
+        }
+        Ok(())
+    }
+}

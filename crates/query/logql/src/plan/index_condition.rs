@@ -1,0 +1,103 @@
+//! Finds the texts that a stored row must have to pass the stages.
+
+use super::changes_line;
+use crate::ast::{FormatValue, LabelFilterExpr, LabelFormat, PipelineStage};
+use crate::line_filter::required_literals;
+use crate::regex_analysis::RequiredLiterals;
+use crate::term_search::{DETECTED_LEVEL, literals_of_term};
+use line_reading::CLASSIFIED_LABELS;
+use log_columns::{RequiredText, TextCondition};
+use model::{MatchOp, Matcher};
+use std::collections::HashMap;
+
+/// Where the values of labels come from. Any label that is not listed has a text of the row or of its stream.
+#[derive(Default)]
+struct LabelSources<'s> {
+    /// Labels that stages compute. With a text, the label says whether the line contains it.
+    computed: HashMap<&'s str, Option<&'s str>>,
+    /// Whether a parser may have cut a value out of a longer word.
+    has_excerpts: bool,
+}
+
+pub(super) fn find_condition(stages: &[PipelineStage]) -> Option<TextCondition> {
+    let mut sources = LabelSources::default();
+    let mut conditions = Vec::new();
+    for stage in stages.iter().take_while(|stage| !changes_line(stage)) {
+        match stage {
+            PipelineStage::Line(filter) if filter.op.is_negative() => {}
+            PipelineStage::Line(filter) => conditions.push(to_condition(&required_literals(filter), false)),
+            PipelineStage::Search(terms) => {
+                let required = terms.iter().filter(|term| !term.is_excluded);
+                conditions.extend(required.map(|term| to_condition(&literals_of_term(&term.text), false)));
+            }
+            PipelineStage::Label(filter) => conditions.push(sources.of_filter(filter)),
+            PipelineStage::LabelFormat(formats) => formats.iter().for_each(|format| sources.add_format(format)),
+            PipelineStage::Classify => sources.computed.extend(CLASSIFIED_LABELS.map(|name| (name, None))),
+            _ => {
+                sources.has_excerpts |= matches!(stage, PipelineStage::Pattern(_) | PipelineStage::Regexp(_));
+                // A parser may replace a label.
+                sources.computed.values_mut().for_each(|text| *text = None);
+            }
+        }
+    }
+    TextCondition::all(conditions)
+}
+
+fn has_text(text: &str, is_whole: bool, may_be_in_stream: bool) -> Option<TextCondition> {
+    (!text.is_empty()).then(|| TextCondition::Has(RequiredText { text: text.to_owned(), is_whole, may_be_in_stream }))
+}
+
+fn to_condition(literals: &RequiredLiterals, is_label: bool) -> Option<TextCondition> {
+    match literals {
+        // The labels of streams are compared as they are.
+        RequiredLiterals::One(literal) if literal.ignores_case && is_label => None,
+        RequiredLiterals::One(literal) => has_text(&literal.text, false, is_label),
+        RequiredLiterals::All(parts) => TextCondition::all(parts.iter().map(|part| to_condition(part, is_label))),
+        RequiredLiterals::Any(parts) => TextCondition::any(parts.iter().map(|part| to_condition(part, is_label))),
+    }
+}
+
+impl<'s> LabelSources<'s> {
+    /// Errors and the labels that queriers add are not stored.
+    fn is_stored(&self, name: &str) -> bool {
+        !self.computed.contains_key(name) && !name.starts_with("__") && !name.starts_with(DETECTED_LEVEL)
+    }
+
+    fn add_format(&mut self, LabelFormat { name, value }: &'s LabelFormat) {
+        let tested = match value {
+            FormatValue::Rename(from) if self.is_stored(from) && self.is_stored(name) => return,
+            FormatValue::Rename(_) => None,
+            FormatValue::Template(template) => tested_text(template).filter(|_| !name.starts_with("__")),
+        };
+        self.computed.insert(name, tested);
+    }
+
+    fn of_filter(&self, filter: &LabelFilterExpr) -> Option<TextCondition> {
+        match filter {
+            LabelFilterExpr::And(left, right) => TextCondition::all([self.of_filter(left), self.of_filter(right)]),
+            LabelFilterExpr::Or(left, right) => TextCondition::any([self.of_filter(left), self.of_filter(right)]),
+            LabelFilterExpr::Text(matcher) => self.of_matcher(matcher),
+            _ => None,
+        }
+    }
+
+    fn of_matcher(&self, matcher: &Matcher) -> Option<TextCondition> {
+        if !self.is_stored(&matcher.name) {
+            let text = (*self.computed.get(matcher.name.as_str())?)?;
+            return has_text(text, false, false).filter(|_| !matcher.matches("false") && !matcher.matches_absent());
+        }
+        match matcher.values() {
+            Some(values) => TextCondition::any(values.iter().map(|value| has_text(value, !self.has_excerpts, true))),
+            None if matcher.op == MatchOp::Regex => to_condition(&RequiredLiterals::of_regex(&matcher.value), true),
+            None => None,
+        }
+    }
+}
+
+/// Returns the text of `{{ contains "text" __line__ }}`, with which Grafana links from a trace to its logs.
+fn tested_text(template: &str) -> Option<&str> {
+    let action = template.strip_prefix("{{")?.strip_suffix("}}")?;
+    let words: Vec<&str> = action.split_ascii_whitespace().take(6).collect();
+    let (["contains", quoted, "__line__"] | ["__line__", "|", "contains", quoted]) = words[..] else { return None };
+    quoted.strip_prefix('"')?.strip_suffix('"').filter(|text| !text.contains(['"', '\\']))
+}

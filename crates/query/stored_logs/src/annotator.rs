@@ -1,0 +1,108 @@
+//! Derives the class of each row and the summary of its row group, in one pass over the raw lines.
+
+use hashbrown::HashMap;
+use insights::{COARSE_RESOLUTION_SECONDS, SUMMARY_VERSION, SummaryBuilder};
+use line_reading::{CLASS_VERSION, JsonSlots, RowReader, RowReading, STORED_LABELS, stored_values};
+use logs::{ClassTable, RowAnnotator, SplitRow};
+use model::Labels;
+use std::sync::LazyLock;
+use tenancy::DiscoverySettings;
+use wire::discover::DETECTED_LEVEL;
+
+/// Summarizing fewer rows takes no longer than a request to the object store.
+pub const MIN_GROUP_ROWS: u64 = 256;
+
+/// The stored levels serve the tenants that have not changed `discover.level_fields`.
+static LEVEL_FIELDS: LazyLock<Vec<String>> = LazyLock::new(|| DiscoverySettings::default().level_fields);
+
+/// Creates the annotator for [`logs::LogHead::with_annotator`] and [`logs::LogMerge::with_annotator`].
+pub fn new_annotator() -> Box<dyn RowAnnotator> {
+    Box::new(LineAnnotator::new())
+}
+
+struct LineAnnotator {
+    reader: RowReader<'static>,
+    classes: ClassNumbers,
+    summary: SummaryBuilder,
+    rows: u64,
+}
+
+impl LineAnnotator {
+    fn new() -> LineAnnotator {
+        LineAnnotator {
+            reader: RowReader::new(LEVEL_FIELDS.as_slice()),
+            classes: ClassNumbers::default(),
+            summary: SummaryBuilder::default(),
+            rows: 0,
+        }
+    }
+}
+
+impl RowAnnotator for LineAnnotator {
+    fn begin_group(&mut self) {
+        *self = LineAnnotator::new();
+    }
+
+    fn begin_stream(&mut self, labels: &Labels) {
+        self.reader.begin_stream(labels);
+        self.summary.begin_stream(labels, COARSE_RESOLUTION_SECONDS);
+    }
+
+    fn add_row(&mut self, row: &SplitRow<'_>) -> u32 {
+        let slots = json_slots(row);
+        let reading = self.reader.read_row(row.line, row.metadata, slots.as_ref());
+        self.summary.add_line(row.time, reading.pattern, reading.seconds, row.metadata.iter().copied());
+        self.rows += 1;
+        self.classes.find_or_add(&reading)
+    }
+
+    fn take_classes(&mut self) -> ClassTable {
+        let labels = std::mem::take(&mut self.classes).labels;
+        ClassTable { version: CLASS_VERSION, level_fields: LEVEL_FIELDS.to_vec(), labels }
+    }
+
+    fn take_summary(&mut self) -> Option<Vec<Vec<u8>>> {
+        let rows = std::mem::take(&mut self.rows);
+        (rows >= MIN_GROUP_ROWS).then(|| self.summary.finish().encode())
+    }
+
+    fn summary_version(&self) -> u8 {
+        SUMMARY_VERSION
+    }
+}
+
+fn json_slots<'r>(row: &SplitRow<'r>) -> Option<JsonSlots<'r>> {
+    let (prefix, values) = row.slots.split_at_checked(row.first_json_slot?)?;
+    Some(JsonSlots { template: row.template, prefix_end: prefix.last().map_or(0, |(_, end)| *end), values })
+}
+
+/// Numbers the classes of a row group in the order in which they occur.
+#[derive(Default)]
+struct ClassNumbers {
+    labels: Vec<Labels>,
+    /// By the concatenated values. That is unambiguous: levels and kinds are fixed words, and all requests have a
+    /// status of three digits.
+    numbers: HashMap<String, u32>,
+    key: String,
+}
+
+impl ClassNumbers {
+    fn find_or_add(&mut self, reading: &RowReading<'_>) -> u32 {
+        let values = stored_values(reading.pattern);
+        let level = reading.detected_level.unwrap_or_default();
+        self.key.clear();
+        self.key.extend(values);
+        self.key.push_str(level);
+        if let Some(number) = self.numbers.get(self.key.as_str()) {
+            return *number;
+        }
+
+        let number = self.labels.len() as u32;
+        self.labels.push(Labels::from_pairs(STORED_LABELS.into_iter().zip(values).chain([(DETECTED_LEVEL, level)])));
+        self.numbers.insert(self.key.clone(), number);
+        number
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,223 @@
+//! Stored rows answer like plain lines, and what changes no answer costs little.
+
+use super::generator::{SECOND, TestDice};
+use super::*;
+use crate::new_annotator;
+use crate::test_parts::{TestRow, fill_head_with, flush_head};
+use block::MemorySections;
+use eval::source::{LogDirection, LogSource, PageIter, RowProducer, SourceError};
+use eval::value::QueryValue;
+use log_columns::ScanCounts;
+use logql::LogqlOptions;
+use logs::{LogPartReader, LogStoreSettings, add_detected_levels};
+use model::{Labels, LogPage};
+use std::sync::Arc;
+
+/// Enough for columns to be smaller than whole lines.
+const ROWS: usize = 900;
+
+/// Ignores all hints, so that the engine evaluates each row on its own.
+struct PlainSource(Vec<LogPage>);
+
+struct StoredSource {
+    reader: LogPartReader,
+    level_fields: Arc<[String]>,
+}
+
+impl LogSource for PlainSource {
+    fn select(&self, _: &LogSelection) -> Result<PageIter<'_>, SourceError> {
+        Ok(Box::new(self.0.iter().cloned().map(Ok)))
+    }
+}
+
+impl StoredSource {
+    fn new(rows: &[TestRow]) -> StoredSource {
+        let settings = LogStoreSettings { page_rows: 256, verify: true, ..Default::default() };
+        let part = flush_head(&fill_head_with(settings, rows, new_annotator));
+        let reader = LogPartReader::open(Arc::new(MemorySections(part.sections))).expect("opens");
+        StoredSource { reader, level_fields: tenancy::TenantLimits::default().discover.level_fields.into() }
+    }
+
+    fn pages(&self, selection: &LogSelection) -> LogPageIter {
+        self.reader.pages(&LineSelection { level_fields: Some(self.level_fields.clone()), ..line_selection(selection) })
+    }
+
+    fn with_levels(&self, page: Result<LogPage, LogStoreError>) -> LogPage {
+        let mut page = page.expect("a page");
+        add_detected_levels(&mut page, &self.level_fields);
+        page
+    }
+
+    fn to_plain(&self) -> PlainSource {
+        PlainSource(self.reader.pages(&LineSelection::all()).map(|page| self.with_levels(page)).collect())
+    }
+}
+
+impl LogSource for StoredSource {
+    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
+        Ok(Box::new(self.pages(selection).map(|page| Ok(self.with_levels(page)))))
+    }
+
+    fn select_rows(&self, selection: &LogSelection, _: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
+        let pages = self.pages(selection).with_time_grid(selection.time_grid);
+        Ok(vec![Box::new(|take: RowSink<'_>| {
+            assert!(produce_rows(pages, take).is_ok());
+            Ok(())
+        })])
+    }
+}
+
+/// Returns a line for each row or series. Sums are rounded, since their last digits depend on the order of rows.
+fn ask(source: &dyn LogSource, query: &str) -> (Vec<String>, ScanCounts) {
+    let options = LogqlOptions::default();
+    let expr = logql::parse(query).expect(query);
+    let answer = if expr.is_metric() {
+        logql::evaluate_range(source, &expr, 0, 100 * SECOND, 20 * SECOND, &options).map(|value| {
+            let QueryValue::Matrix(all) = value else { panic!("{value:?}") };
+            all.iter().map(|series| format!("{:?} {:.6?}", series.labels, series.points)).collect()
+        })
+    } else {
+        logql::select_entries(source, &expr, 0, 100 * SECOND, ROWS, LogDirection::Forward, &options).map(|streams| {
+            streams
+                .iter()
+                .flat_map(|stream| &stream.entries)
+                .map(|entry| format!("{} {}", entry.time_ns, entry.line))
+                .collect()
+        })
+    };
+    (answer.unwrap_or_else(|error| vec![error.to_string()]), options.scan_stats.counts())
+}
+
+fn check_seeds(seeds: std::ops::Range<u64>) {
+    let mut parts_with_columns = 0;
+    for seed in seeds.clone() {
+        let mut dice = TestDice::new(seed, true);
+        let stored = StoredSource::new(&dice.rows(ROWS));
+        let plain = stored.to_plain();
+        let sizes = stored.reader.sizes().expect("readable");
+        parts_with_columns +=
+            usize::from(sizes.iter().filter(|(name, _)| name.starts_with("dictionary of")).count() > 2);
+        for _ in 0..25 {
+            let query = dice.expand("$QUERY");
+            let (found, _) = ask(&stored, &query);
+            let (expected, _) = ask(&plain, &query);
+            let difference = (0..=ROWS).map(|at| (found.get(at), expected.get(at))).find(|(a, b)| a != b);
+            assert_eq!(difference, None, "seed {seed}: {query}");
+        }
+    }
+    assert!(2 * parts_with_columns > seeds.count(), "only {parts_with_columns} seeds have tested columns");
+}
+
+#[test]
+fn stored_rows_answer_like_plain_lines() {
+    check_seeds(0..12);
+}
+
+#[test]
+#[ignore = "takes minutes; the step long_tests runs it"]
+fn stored_rows_answer_like_plain_lines_for_many_seeds() {
+    check_seeds(12..1000);
+}
+
+/// A format, and the stages that extract its `status`.
+const PARSED_FORMATS: [(&str, &str); 4] = [
+    (r#"{"level":"$level","status":$status,"path":"$path","at":{"ip":"$ip","list":[#]},"id":"$id"}"#, "| json"),
+    (r#"ts=$time level=$level status=$status text="$text" id=$id"#, "| logfmt"),
+    (r#"$ip - - [$time] "GET $path HTTP/1.1" $status # "$word" $id"#, r#"| pattern `<_>" <status> `"#),
+    ("$time stdout F $object", "| pattern `<_> <_> <_> <body>` | line_format `{{.body}}` | json"),
+];
+
+fn rows_of(format: &str, dice: &mut TestDice) -> Vec<TestRow> {
+    (0..3000).map(|row| (r#"{app="a"}"#, 1 + row * SECOND / 30, dice.expand(format), Labels::empty())).collect()
+}
+
+#[test]
+fn what_changes_no_answer_at_most_doubles_the_work() {
+    for (seed, (format, parser)) in (0..).zip(PARSED_FORMATS) {
+        let mut dice = TestDice::new(seed, false);
+        let rows = rows_of(format, &mut dice);
+        // Plain lines arrive with a level, and those of OpenTelemetry with any attributes.
+        let sources = [("none", ""), ("detected_level", "$level"), ("trace_id", "$id")].map(|(name, value)| {
+            let mut rows = rows.clone();
+            rows.iter_mut().for_each(|row| row.3 = Labels::from_pairs([(name, dice.expand(value))]));
+            StoredSource::new(&rows)
+        });
+
+        for form in ["sum by (status) (count_over_time(LOG [20s]))", "sum(count_over_time(LOG | status>=300 [20s]))"] {
+            let query =
+                |before: &str, after: &str| form.replace("LOG", &format!(r#"{{app="a"}} {before} {parser} {after}"#));
+            let (expected, _) = ask(&sources[0].to_plain(), &query("", ""));
+            let (_, usual) = ask(&sources[0], &query("", ""));
+            assert_eq!(usual.lines_built, 0, "{format}");
+
+            for _ in 0..12 {
+                let before = ["", r#"|= """#, r#"|~ ".*""#, "| decolorize", "| drop __error__"][dice.below(5)];
+                let afters = [
+                    "",
+                    "| json | drop __error__",
+                    "| logfmt",
+                    "| label_format x=status | label_format status=x",
+                    "| classify",
+                    "| keep status",
+                ];
+                let query = query(before, afters[dice.below(afters.len())]);
+                let (found, counts) = ask(&sources[dice.below(sources.len())], &query);
+                assert_eq!(found, expected, "{query}");
+                assert!(
+                    counts.lines_built == 0 && counts.bytes_decoded <= 2 * usual.bytes_decoded,
+                    "{query}: {counts:?}"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn every_form_of_a_search_reads_few_rows() {
+    let mut rows = rows_of("$object", &mut TestDice::new(0, false));
+    rows[1500].2 = rows[1500].2.replace(r#""text":""#, r#""who":"Zebulon","text":""#);
+    rows[1500].3 = Labels::from_pairs([("trace_id", "0af7651916cd43dd8448eb211c80319c")]);
+    let stored = StoredSource::new(&rows);
+    for stages in [
+        r#"|= "ebulo""#,
+        r#"|~ "(?i)ZEBULON|quixote""#,
+        r#"| search "zebulon" | classify"#,
+        r#"| json | who="Zebulon""#,
+        r#"| search "0af7651916cd43dd8448eb211c80319c""#,
+        r#"| trace_id="0af7651916cd43dd8448eb211c80319c""#,
+    ] {
+        let (found, counts) = ask(&stored, &format!(r#"{{app="a"}} {stages}"#));
+        assert!(found.len() == 1 && counts.rows_read <= 512 && counts.lines_built <= 2, "{stages}: {counts:?}");
+    }
+}
+
+#[test]
+fn many_filters_across_columns_build_each_line_once() {
+    let stored = StoredSource::new(&rows_of("took # # ms", &mut TestDice::new(1, false)));
+    let query = r#"count_over_time({app="a"} != "1 2" != "2 3" != "3 4" != "4 5" [20s])"#;
+    let (found, counts) = ask(&stored, query);
+    assert_eq!(found, ask(&stored.to_plain(), query).0);
+    assert!((1..=3000).contains(&counts.lines_built), "{counts:?}");
+}
+
+#[test]
+fn levels_are_counted_without_any_column() {
+    let stored = StoredSource::new(&rows_of("$time $level $text", &mut TestDice::new(0, false)));
+    for (by, stages) in [("level, detected_level", "| drop __error__"), ("line_level", "| classify")] {
+        let (found, counts) = ask(&stored, &format!(r#"sum by ({by}) (count_over_time({{app="a"}} {stages} [20s]))"#));
+        assert_eq!((found.len(), counts.bytes_decoded), (3, 0), "{by}");
+    }
+}
+
+#[test]
+fn patterns_count_every_line() {
+    for seed in 0..4 {
+        let stored = StoredSource::new(&TestDice::new(seed, true).rows(ROWS));
+        let all = logql::parse(r#"{app=~".+"}"#).expect("a query");
+        let found = logql::mine_patterns(&stored, &all, (0, 101 * SECOND), 10 * SECOND, &LogqlOptions::default())
+            .expect("patterns");
+        for step in (0..10).map(|step| step * 10 * SECOND) {
+            assert_eq!(found.iter().filter_map(|pattern| pattern.counts.get(&step)).sum::<u64>(), ROWS as u64 / 10);
+        }
+    }
+}

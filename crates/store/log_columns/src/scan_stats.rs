@@ -1,0 +1,34 @@
+//! Counts what scans of stored rows read and skip.
+
+use std::sync::{Mutex, PoisonError};
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ScanCounts {
+    /// Row groups that the index ruled out as a whole.
+    pub groups_skipped: u64,
+    pub groups_read: u64,
+    /// Selected rows that the index ruled out.
+    pub rows_skipped: u64,
+    /// Rows that were taken from stored counts.
+    pub rows_counted: u64,
+    /// Rows whose columns were available to the query.
+    pub rows_read: u64,
+    /// Lines that were put together from their columns.
+    pub lines_built: u64,
+    /// Stored bytes of the pages of columns that were decoded.
+    pub bytes_decoded: u64,
+}
+
+/// The counts of one query, which its threads share.
+#[derive(Debug, Default)]
+pub struct ScanStats(Mutex<ScanCounts>);
+
+impl ScanStats {
+    pub fn record(&self, change: impl FnOnce(&mut ScanCounts)) {
+        change(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner));
+    }
+
+    pub fn counts(&self) -> ScanCounts {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

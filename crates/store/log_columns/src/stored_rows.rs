@@ -1,0 +1,140 @@
+//! A batch of rows in the form in which it is stored.
+
+use crate::value_shape::ValueShape;
+use model::{Labels, LogPage};
+
+/// Rows of one stream and page. Nothing is read or decoded before it is asked for.
+///
+/// Arguments named `rows` are ascending positions in the batch. Where a method also takes a column, the templates of
+/// all these rows must have that column.
+pub trait StoredRows {
+    fn labels(&self) -> &Labels;
+
+    /// The time of each row in nanoseconds, sorted.
+    fn times(&self) -> &[i64];
+
+    /// Equal for batches that number their templates, columns and classes in the same way.
+    fn numbering(&self) -> u64;
+
+    /// The number of the template of each row's line.
+    fn line_templates(&mut self) -> Result<&[u32], ReadFailed>;
+
+    /// Returns `None` if the lines of this template can only be read whole.
+    fn line_template(&self, number: u32) -> Option<LineTemplate>;
+
+    /// Whether any row of this numbering may have structured metadata with a name that passes `test`.
+    fn may_have_metadata(&self, test: &dyn Fn(&str) -> bool) -> bool;
+
+    /// The number of the template of each row's structured metadata.
+    fn metadata_templates(&mut self) -> Result<&[u32], ReadFailed>;
+
+    /// The names of a template with their columns, whose values have `\` before each `"` and `\`. Returns `None` if
+    /// the metadata of this template can only be read whole.
+    fn metadata_template(&self, number: u32) -> Option<Vec<(String, ColumnId)>>;
+
+    fn value_shape(&self, column: ColumnId) -> ValueShape;
+
+    fn read_values(&mut self, column: ColumnId, rows: &[u32]) -> Result<TextColumn, ReadFailed>;
+
+    /// Returns the float nearest to each value, or `None` unless all are stored as decimal numbers.
+    fn read_numbers(&mut self, column: ColumnId, rows: &[u32]) -> Result<Option<Vec<f64>>, ReadFailed>;
+
+    /// Returns all rows of the batch that have a matching value in a column.
+    fn search_values(&mut self, column: ColumnId, search: &dyn ValueSearch) -> Result<Vec<u32>, ReadFailed>;
+
+    /// The labels that were derived from the rows when they were encoded, if they have this version.
+    fn classes(&mut self, version: u8) -> Result<Option<RowClasses<'_>>, ReadFailed>;
+
+    /// Whether rows without the structured metadata `detected_level` get it.
+    fn detects_levels(&self) -> bool;
+
+    /// The level that each row gets. It means nothing for a row that has one.
+    fn detect_levels(&mut self, class_version: u8, rows: &[u32]) -> Result<TextColumn, ReadFailed>;
+
+    fn read_lines(&mut self, rows: &[u32]) -> Result<TextColumn, ReadFailed>;
+
+    /// The structured metadata as it is stored.
+    fn read_metadata(&mut self, rows: &[u32]) -> Result<Vec<Labels>, ReadFailed>;
+
+    /// Times, lines and structured metadata, with detected levels.
+    fn read_rows(&mut self, rows: &[u32]) -> Result<LogPage, ReadFailed>;
+}
+
+/// Stored rows cannot be read. The store keeps the cause, and ends the scan with it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ReadFailed;
+
+/// A column of lines or of structured metadata. The columns of a numbering are counted from 0.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct ColumnId(pub u32);
+
+/// What similar lines have in common: literal texts, and between them slots whose values are stored in columns.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct LineTemplate {
+    /// For each slot, the text before it and its column.
+    pub slots: Vec<(String, ColumnId)>,
+    /// The text after the last slot.
+    pub suffix: String,
+}
+
+/// One text for each of some rows. Equal texts may share a code.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct TextColumn {
+    pub codes: Vec<u32>,
+    /// The texts of all codes, concatenated, and the end of each.
+    pub text: String,
+    pub ends: Vec<u32>,
+}
+
+impl TextColumn {
+    /// Returns the values of a label. `codes` has a position in `sets` for each row.
+    pub fn of_label(name: &str, sets: &[Labels], mut codes: Vec<u32>) -> TextColumn {
+        const COMPARED_TEXTS: u32 = 8;
+        let mut column = TextColumn::default();
+        let mut code_of_set = vec![None; sets.len()];
+        for code in &mut codes {
+            *code = *code_of_set[*code as usize].get_or_insert_with(|| {
+                let value = sets[*code as usize].value(name);
+                let known = (0..COMPARED_TEXTS.min(column.ends.len() as u32)).find(|code| column.get(*code) == value);
+                known.unwrap_or_else(|| column.add_text(value))
+            });
+        }
+        TextColumn { codes, ..column }
+    }
+
+    #[inline]
+    pub fn get(&self, code: u32) -> &str {
+        let start = if code == 0 { 0 } else { self.ends[code as usize - 1] as usize };
+        &self.text[start..self.ends[code as usize] as usize]
+    }
+
+    /// Returns the code of the new text.
+    #[inline]
+    pub fn add_text(&mut self, text: &str) -> u32 {
+        self.text.push_str(text);
+        self.ends.push(self.text.len() as u32);
+        self.ends.len() as u32 - 1
+    }
+}
+
+/// A test for the values of columns.
+pub trait ValueSearch {
+    /// Tells the searches of one scan apart, so that their results can be cached.
+    fn id(&self) -> usize;
+
+    /// Returns ascending offsets in concatenated values, of which each matching value has at least one. `None` if any
+    /// value may match.
+    fn find_candidates(&self, values: &[u8]) -> Option<Vec<usize>>;
+
+    /// Whether a value of this shape can match.
+    fn may_match(&self, shape: &ValueShape) -> bool;
+
+    fn matches(&self, value: &str) -> bool;
+}
+
+/// Labels that follow from a row alone, such as its level. Few combinations of them occur.
+pub struct RowClasses<'r> {
+    pub labels: &'r [Labels],
+    /// For each row of the batch, a position in `labels`.
+    pub rows: &'r [u32],
+}

@@ -1,0 +1,188 @@
+//! What all values of a column have in common.
+
+use json_scanner::{JsonExpected, JsonResult, JsonScanner};
+
+const MAX_CHECKED_DEPTH: usize = 32;
+
+/// A set of ASCII bytes. DEL and all bytes above it count as one member.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub struct ByteSet(pub u128);
+
+impl ByteSet {
+    pub const ALL: ByteSet = ByteSet(u128::MAX);
+    pub const DIGITS: ByteSet = ByteSet::of(b"0123456789");
+    /// The space and the control characters before it.
+    pub const BLANKS: ByteSet = ByteSet((1 << 33) - 1);
+    pub const NON_ASCII: ByteSet = ByteSet::of(&[0x80]);
+
+    pub const fn of(mut bytes: &[u8]) -> ByteSet {
+        let mut set = 0;
+        while let [byte, rest @ ..] = bytes {
+            set |= 1 << if *byte < 127 { *byte } else { 127 };
+            bytes = rest;
+        }
+        ByteSet(set)
+    }
+
+    #[inline]
+    pub fn contains(self, byte: u8) -> bool {
+        self.0 >> byte.min(127) & 1 == 1
+    }
+
+    #[inline]
+    pub const fn union(self, other: ByteSet) -> ByteSet {
+        ByteSet(self.0 | other.0)
+    }
+
+    #[inline]
+    pub fn intersects(self, other: ByteSet) -> bool {
+        self.0 & other.0 != 0
+    }
+
+    /// Adds the other case of each ASCII letter.
+    #[inline]
+    pub fn in_both_cases(self) -> ByteSet {
+        let letters = (self.0 >> b'A' | self.0 >> b'a') & ((1 << 26) - 1);
+        ByteSet(self.0 | letters << b'A' | letters << b'a')
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct ValueShape {
+    /// Includes all bytes of all values.
+    pub bytes: ByteSet,
+    /// No value is longer. The highest number stands for any length.
+    pub max_len: u8,
+    pub can_be_empty: bool,
+    /// Between quotes, each value is one string: it escapes its own quotes, and not the closing one.
+    pub fits_in_quotes: bool,
+    /// Each value is a number, `true`, `false`, `null` or an array of JSON.
+    pub is_json_value: bool,
+    /// Between braces, each value is an object of JSON.
+    pub fits_in_braces: bool,
+}
+
+impl ValueShape {
+    pub const UNKNOWN: ValueShape = ValueShape {
+        bytes: ByteSet::ALL,
+        max_len: u8::MAX,
+        can_be_empty: true,
+        fits_in_quotes: false,
+        is_json_value: false,
+        fits_in_braces: false,
+    };
+
+    pub fn of<'v>(values: impl IntoIterator<Item = &'v [u8]>) -> ValueShape {
+        let mut builder = ValueShapeBuilder::default();
+        values.into_iter().for_each(|value| builder.add(value));
+        builder.finish()
+    }
+
+    /// Returns the shape of the values of both.
+    pub fn union(self, other: ValueShape) -> ValueShape {
+        ValueShape {
+            bytes: self.bytes.union(other.bytes),
+            max_len: self.max_len.max(other.max_len),
+            can_be_empty: self.can_be_empty || other.can_be_empty,
+            fits_in_quotes: self.fits_in_quotes && other.fits_in_quotes,
+            is_json_value: self.is_json_value && other.is_json_value,
+            fits_in_braces: self.fits_in_braces && other.fits_in_braces,
+        }
+    }
+}
+
+pub struct ValueShapeBuilder {
+    is_seen: [bool; 256],
+    shape: ValueShape,
+}
+
+impl Default for ValueShapeBuilder {
+    fn default() -> ValueShapeBuilder {
+        let bytes = ByteSet::default();
+        let shape = ValueShape {
+            bytes,
+            max_len: 0,
+            can_be_empty: false,
+            fits_in_quotes: true,
+            is_json_value: true,
+            fits_in_braces: true,
+        };
+        ValueShapeBuilder { is_seen: [false; 256], shape }
+    }
+}
+
+impl ValueShapeBuilder {
+    pub fn add(&mut self, value: &[u8]) {
+        for byte in value {
+            self.is_seen[usize::from(*byte)] = true;
+        }
+
+        let shape = &mut self.shape;
+        shape.max_len = shape.max_len.max(u8::try_from(value.len()).unwrap_or(u8::MAX));
+        shape.can_be_empty |= value.is_empty();
+        shape.is_json_value = shape.is_json_value && is_json_value(value);
+        shape.fits_in_braces = shape.fits_in_braces && fits_in_braces(value);
+        if self.is_seen[usize::from(b'"')] || self.is_seen[usize::from(b'\\')] {
+            shape.fits_in_quotes = shape.fits_in_quotes && fits_in_quotes(value);
+        }
+    }
+
+    pub fn finish(self) -> ValueShape {
+        let seen = (0..=u8::MAX).filter(|byte| self.is_seen[usize::from(*byte)]);
+        ValueShape { bytes: ByteSet::of(&seen.collect::<Vec<_>>()), ..self.shape }
+    }
+}
+
+fn fits_in_quotes(value: &[u8]) -> bool {
+    let last_backslashes = value.iter().rev().take_while(|byte| **byte == b'\\').count();
+    last_backslashes % 2 == 0 && json_scanner::find_closing_quote(value, 0).is_none()
+}
+
+fn is_json_value(value: &[u8]) -> bool {
+    match value {
+        b"true" | b"false" | b"null" => true,
+        [b'[', ..] => JsonScanner::new(value).skip_nested().is_ok_and(|array| array.end == value.len()),
+        [.., b'0'..=b'9'] => std::str::from_utf8(value).is_ok_and(|text| text.parse::<f64>().is_ok()),
+        _ => false,
+    }
+}
+
+fn fits_in_braces(value: &[u8]) -> bool {
+    let object = [b"{", value, b"}"].concat();
+    let mut scanner = JsonScanner::new(&object);
+    check_object(&mut scanner, &object, 0).is_ok() && scanner.offset() == object.len()
+}
+
+fn check_object(scanner: &mut JsonScanner<'_>, text: &[u8], depth: usize) -> JsonResult<()> {
+    scanner.read_raw_object(|scanner, _| match scanner.peek() {
+        Some(b'{') if depth < MAX_CHECKED_DEPTH => check_object(scanner, text, depth + 1),
+        Some(b'[') => scanner.skip_nested().map(drop),
+        Some(b'"') => scanner.read_raw_string().map(drop),
+        _ if is_json_value(&text[scanner.read_word()]) => Ok(()),
+        _ => Err(scanner.error(JsonExpected::Value)),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_value_decides_for_its_column() {
+        for (value, fits_in_quotes, is_json_value) in [
+            ("-1.5e3", true, true),
+            ("null", true, true),
+            (r#"[1,"]"]"#, false, true),
+            ("[1]]", true, false),
+            ("1.2.3", true, false),
+            ("", true, false),
+            (r#"a\"b\\"#, true, false),
+            (r#"a\\"b"#, false, false),
+            (r"a\", false, false),
+        ] {
+            let shape = ValueShape::of([b"7", value.as_bytes(), b"8"]);
+            assert_eq!((shape.fits_in_quotes, shape.is_json_value), (fits_in_quotes, is_json_value), "{value}");
+            assert!(value.bytes().all(|byte| shape.bytes.contains(byte)) && !shape.bytes.contains(b'x'));
+        }
+    }
+}

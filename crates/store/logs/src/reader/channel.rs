@@ -1,0 +1,316 @@
+//! The lines of a page, or its structured metadata: decodes columns on first use, and builds texts from them.
+
+use super::LogPartState;
+use super::column::ColumnReader;
+use super::row_group::{ChannelLayout, ChannelReader, PageRegion, StoredTemplate};
+use crate::column::relation::{RelationTerm, TIME_UNITS, TermSource};
+use crate::error::LogStoreError;
+use codecs::frame;
+use codecs::ints;
+use std::borrow::Cow;
+use std::ops::Range;
+use std::sync::Arc;
+
+pub const INVALID_UTF8: LogStoreError = LogStoreError::Corrupt { why: "a line is not UTF-8" };
+
+/// One page of a channel.
+pub struct PageChannel<'a> {
+    layout: &'a ChannelLayout,
+    channel: &'a mut ChannelReader,
+    /// The template of each row of the page.
+    row_templates: Vec<u32>,
+    /// The templates that these rows have. Most templates of a row group are in few of its pages.
+    used_templates: Vec<u32>,
+    /// For each column, how many values the page has, and how many of them belong to `row_templates`.
+    value_counts: Vec<(usize, usize)>,
+    /// Number of values of each column that belong to rows before `next_row`.
+    passed_values: Vec<u32>,
+    next_row: usize,
+    times: Arc<Vec<i64>>,
+    /// Where to read the exact times, if `times` are rounded.
+    exact: Option<ExactTimes<'a>>,
+    pub region: PageRegion<'a>,
+    pub bytes_decoded: u64,
+    /// The bounds of the frames: of the template numbers, then of each column.
+    frames: Vec<u64>,
+}
+
+/// Returns how often each of `templates` numbers occurs.
+fn count_templates(numbers: &[i64], templates: usize) -> Result<Vec<usize>, LogStoreError> {
+    let mut counts = vec![0; templates];
+    let is_uniform = numbers.iter().fold(0, |differences, number| differences | (number ^ numbers[0])) == 0;
+    for alike in numbers.chunks(if is_uniform { usize::MAX } else { 1 }) {
+        let Some(count) = usize::try_from(alike[0]).ok().and_then(|number| counts.get_mut(number)) else {
+            return Err(LogStoreError::corrupt("a row refers to an unknown template"));
+        };
+        *count += alike.len();
+    }
+    Ok(counts)
+}
+
+impl<'a> PageChannel<'a> {
+    /// Opens the first `until` of `count` rows. `frames` has the bounds of the channel's frames.
+    pub fn open(
+        (layout, channel): (&'a ChannelLayout, &'a mut ChannelReader),
+        times: &Arc<Vec<i64>>,
+        (count, until): (usize, usize),
+        exact: Option<ExactTimes<'a>>,
+        region: PageRegion<'a>,
+        frames: Vec<u64>,
+    ) -> Result<PageChannel<'a>, LogStoreError> {
+        let frame = region.read(frames[0]..frames[1])?;
+        let data = if frame.is_empty() { &[][..] } else { frame::open(&frame)? };
+        let data = if layout.row_templates.has_pages() { data } else { &[] };
+        let mut numbers = Vec::new();
+        layout.row_templates.decode_page(data, count, &mut numbers)?;
+        let (opened, later) = numbers.split_at(until.min(numbers.len()));
+        let opened_rows = count_templates(opened, layout.templates.len())?;
+        let later_rows = count_templates(later, layout.templates.len())?;
+
+        let mut used_templates = Vec::new();
+        let mut value_counts = vec![(0, 0); layout.columns.len()];
+        for (number, (opened, later)) in opened_rows.into_iter().zip(later_rows).enumerate() {
+            if opened + later == 0 {
+                continue;
+            }
+            used_templates.extend((opened > 0).then_some(number as u32));
+            for (_, column) in &layout.templates[number].slots {
+                let (stored, count) = &mut value_counts[*column as usize];
+                *stored += opened + later;
+                *count += opened;
+            }
+        }
+        for (column, (stored, count)) in channel.columns.iter_mut().zip(&value_counts) {
+            column.iter_mut().for_each(|column| column.select_page(*stored, *count));
+        }
+        channel.was_opened = true;
+        Ok(PageChannel {
+            layout,
+            channel,
+            row_templates: opened.iter().map(|number| *number as u32).collect(),
+            used_templates,
+            passed_values: vec![0; value_counts.len()],
+            value_counts,
+            next_row: 0,
+            times: times.clone(),
+            exact,
+            bytes_decoded: frame.len() as u64,
+            region,
+            frames,
+        })
+    }
+
+    /// Returns the reader of a column, which must exist.
+    #[inline]
+    pub fn reader(&mut self, column: usize) -> &mut ColumnReader {
+        self.channel.columns[column].get_or_insert_with(|| {
+            let mut reader = Box::new(ColumnReader::new(&self.layout.columns[column], &self.channel.ids));
+            let (stored, count) = self.value_counts[column];
+            reader.select_page(stored, count);
+            reader
+        })
+    }
+
+    /// Decodes the page of a column, without the terms of derived numbers.
+    fn decode_column(&mut self, column: usize) -> Result<(), LogStoreError> {
+        let frame = self.frames[column + 1]..self.frames[column + 2];
+        let region = self.region.clone();
+        let mut bytes = 0;
+        self.reader(column).decode_page(|| region.read(frame).inspect(|frame| bytes = frame.len() as u64))?;
+        self.bytes_decoded += bytes;
+        Ok(())
+    }
+
+    /// Decodes the page of a column, and of the columns that it is derived from.
+    #[cold]
+    fn prepare_column(&mut self, column: usize) -> Result<(), LogStoreError> {
+        let terms: Vec<Vec<RelationTerm>> = self.reader(column).terms().map(<[RelationTerm]>::to_vec).collect();
+        self.decode_column(column)?;
+        for (part, term) in terms.iter().enumerate().flat_map(|(part, terms)| terms.iter().map(move |t| (part, *t))) {
+            match term.source {
+                TermSource::Time(unit) => {
+                    if let Some(exact) = self.exact.take() {
+                        self.times = exact.read(self.times.len())?;
+                    }
+                    let times = self.value_times(column, unit);
+                    self.reader(column).add_term(part, times.into_iter(), term.negative)?;
+                }
+                TermSource::Number(number) => {
+                    let other = number as usize / 2;
+                    let other_part = number as usize % 2;
+                    if other == column || other >= self.layout.columns.len() {
+                        return Err(LogStoreError::corrupt("a column is derived from an unknown column"));
+                    }
+                    if self.reader(other).terms().nth(other_part).is_none_or(|terms| !terms.is_empty()) {
+                        return Err(LogStoreError::corrupt("a column is derived from a derived column"));
+                    }
+                    self.decode_column(other)?;
+                    if let Ok([Some(own), Some(other)]) = self.channel.columns.get_disjoint_mut([column, other]) {
+                        own.add_term(part, other.numbers(other_part).iter().copied(), term.negative)?;
+                    }
+                }
+            }
+        }
+        let inner = self.region.inner;
+        let reader = self.reader(column);
+        if let Some(ids) = reader.id_pool() {
+            ids.read_ids(inner, reader.numbers(0))?;
+        }
+        reader.mark_ready();
+        Ok(())
+    }
+
+    /// Returns the row time for each value of a column, in a [unit](UNITS).
+    fn value_times(&self, column: usize, unit: u8) -> Vec<i64> {
+        // A damaged page may have fewer times than rows. `ColumnReader::add_term` refuses that.
+        let uses = self.values_per_row(column);
+        let times = &self.times[..self.row_templates.len().min(self.times.len())];
+        let mut out = match self.has_one_each(&uses) {
+            true => times.to_vec(),
+            false => {
+                let rows = self.row_templates.iter().zip(times);
+                rows.flat_map(|(id, time)| std::iter::repeat_n(*time, uses[*id as usize])).collect()
+            }
+        };
+        match unit {
+            1 => divide_by::<{ TIME_UNITS[1] }>(&mut out),
+            2 => divide_by::<{ TIME_UNITS[2] }>(&mut out),
+            3 => divide_by::<{ TIME_UNITS[3] }>(&mut out),
+            _ => {}
+        }
+        out
+    }
+
+    /// Returns whether each row has exactly one value of a column, given the values per template.
+    fn has_one_each(&self, uses: &[usize]) -> bool {
+        self.used_templates.iter().all(|template| uses[*template as usize] == 1)
+    }
+
+    /// Moves to a row, forwards or backwards, without building lines.
+    fn seek(&mut self, row: usize) {
+        let between = row.min(self.next_row)..row.max(self.next_row);
+        for alike in self.row_templates[between].chunk_by(|a, b| a == b) {
+            let change = if row < self.next_row { -(alike.len() as i32) } else { alike.len() as i32 };
+            for (_, column) in &self.layout.templates[alike[0] as usize].slots {
+                let passed = &mut self.passed_values[*column as usize];
+                *passed = passed.wrapping_add_signed(change);
+            }
+        }
+        self.next_row = row;
+    }
+
+    /// Whether the page has the pooled id at `position`.
+    pub fn has_id(&mut self, position: i64) -> Result<bool, LogStoreError> {
+        for (column, kind) in self.layout.columns.iter().enumerate() {
+            if self.value_counts[column].1 > 0 && kind.is_pooled() {
+                self.decode_column(column)?;
+                if self.reader(column).numbers(0).contains(&position) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns for each row and the end how many values of a column come before. `None` if each row has one.
+    fn row_starts(&mut self, column: usize) -> Option<&[u32]> {
+        if self.reader(column).page.row_starts.is_empty() {
+            let uses = self.values_per_row(column);
+            if self.has_one_each(&uses) {
+                return None;
+            }
+            let mut starts = vec![0; self.row_templates.len() + 1];
+            let mut passed = 0;
+            for (start, template) in starts[1..].iter_mut().zip(&self.row_templates) {
+                passed += uses[*template as usize] as u32;
+                *start = passed;
+            }
+            self.reader(column).page.row_starts = starts;
+        }
+        Some(&self.reader(column).page.row_starts)
+    }
+
+    /// Returns the position of each row's value in the page of a column.
+    pub fn value_positions<'r>(&mut self, column: usize, rows: &'r [u32]) -> Cow<'r, [u32]> {
+        self.row_starts(column).map_or(rows.into(), |starts| rows.iter().map(|row| starts[*row as usize]).collect())
+    }
+
+    /// Replaces ascending positions in the page of a column with their rows.
+    pub fn rows_of_values(&mut self, column: usize, mut positions: Vec<u32>) -> Vec<u32> {
+        positions.retain(|position| (*position as usize) < self.value_counts[column].1);
+        if !positions.is_empty()
+            && let Some(starts) = self.row_starts(column)
+        {
+            let mut row = 0;
+            for position in &mut positions {
+                row += starts[row + 1..].iter().take_while(|next| **next <= *position).count();
+                *position = row as u32;
+            }
+        }
+        positions
+    }
+
+    pub fn templates(&self) -> &'a [StoredTemplate] {
+        &self.layout.templates
+    }
+
+    /// The template of each row.
+    pub fn row_templates(&self) -> &[u32] {
+        &self.row_templates
+    }
+
+    /// Returns a column, with its page decoded.
+    pub fn column(&mut self, column: usize) -> Result<&ColumnReader, LogStoreError> {
+        if !self.reader(column).is_ready() {
+            self.prepare_column(column)?;
+        }
+        Ok(self.reader(column))
+    }
+
+    /// Returns how many values of a column a row has, by template. 0 for templates that no row has.
+    fn values_per_row(&self, column: usize) -> Vec<usize> {
+        let mut uses = vec![0; self.templates().len()];
+        for template in self.used_templates.iter().map(|template| *template as usize) {
+            uses[template] = self.templates()[template].slots.iter().filter(|(_, own)| *own as usize == column).count();
+        }
+        uses
+    }
+
+    /// Appends the text of a row. Fastest in the order of rows.
+    pub fn append_line(&mut self, row: usize, out: &mut Vec<u8>) -> Result<(), LogStoreError> {
+        self.seek(row);
+        let template = &self.templates()[self.row_templates[self.next_row] as usize];
+        self.next_row += 1;
+        for (literal, column) in &template.slots {
+            out.extend_from_slice(template.literal(literal));
+            let position = self.passed_values[*column as usize] as usize;
+            self.passed_values[*column as usize] += 1;
+            match &self.channel.columns[*column as usize] {
+                Some(reader) if reader.is_ready() => reader.append(position, out)?,
+                _ => self.column(*column as usize)?.append(position, out)?,
+            }
+        }
+        out.extend_from_slice(template.literal(&template.last_literal));
+        Ok(())
+    }
+}
+
+/// Division by a constant is many times faster.
+fn divide_by<const BY: i64>(times: &mut [i64]) {
+    times.iter_mut().for_each(|time| *time = time.div_euclid(BY));
+}
+
+/// Where the exact times of a page are stored.
+pub struct ExactTimes<'a> {
+    pub inner: &'a LogPartState,
+    pub frame: Range<u64>,
+    pub decoder: &'a ints::IntDecoder,
+}
+
+impl ExactTimes<'_> {
+    fn read(self, count: usize) -> Result<Arc<Vec<i64>>, LogStoreError> {
+        let mut times = Vec::new();
+        self.inner.read_times(self.frame, self.decoder, (count, count), &mut times)?;
+        Ok(Arc::new(times))
+    }
+}

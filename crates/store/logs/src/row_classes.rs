@@ -1,0 +1,80 @@
+//! The class of each row: labels such as its level, which an annotator has derived from it.
+
+use crate::annotator::ClassTable;
+use crate::error::LogStoreError;
+use bytes::Bytes;
+use codecs::frame::{self, FrameCompressor};
+use codecs::ints;
+use model::Labels;
+use wire::cursor::ByteCursor;
+use wire::varint;
+
+/// Appends the classes of a row group to an empty buffer.
+pub fn encode_classes(
+    table: &ClassTable,
+    rows: &[i64],
+    page_ends: &[u32],
+    compressor: &mut FrameCompressor,
+    out: &mut Vec<u8>,
+) -> Result<(), LogStoreError> {
+    // Frequent classes get small numbers.
+    let mut counts = vec![0u32; table.labels.len()];
+    rows.iter().for_each(|class| counts[*class as usize] += 1);
+    let mut order: Vec<u32> = (0..counts.len() as u32).filter(|class| counts[*class as usize] > 0).collect();
+    order.sort_by_key(|class| std::cmp::Reverse(counts[*class as usize]));
+    let mut ranks = vec![0; counts.len()];
+    order.iter().zip(0..).for_each(|(class, rank)| ranks[*class as usize] = rank);
+    let numbers = ints::encode(&rows.iter().map(|class| ranks[*class as usize]).collect::<Vec<i64>>(), page_ends)?;
+
+    let mut header = vec![table.version];
+    varint::put_varint(&mut header, table.level_fields.len() as u64);
+    table.level_fields.iter().for_each(|field| varint::put_bytes(&mut header, field.as_bytes()));
+    varint::put_varint(&mut header, order.len() as u64);
+    order.iter().for_each(|class| varint::put_bytes(&mut header, table.labels[*class as usize].packed()));
+    varint::put_bytes(&mut header, &numbers.descriptor);
+
+    let mut packed = Vec::new();
+    compressor.pack(&mut packed, &header)?;
+    varint::put_bytes(out, &packed);
+    numbers.pages.iter().for_each(|page| varint::put_bytes(out, page));
+    frame::seal(out, 0);
+    Ok(())
+}
+
+pub struct StoredClasses {
+    pub table: ClassTable,
+    decoder: ints::IntDecoder,
+    pages: Vec<Bytes>,
+}
+
+impl StoredClasses {
+    pub fn open(stored: &Bytes) -> Result<StoredClasses, LogStoreError> {
+        let mut cursor = ByteCursor::new(frame::open(stored)?);
+        let header = frame::unpack(cursor.read_bytes()?)?;
+        let mut pages = Vec::new();
+        while !cursor.is_empty() {
+            pages.push(stored.slice_ref(cursor.read_bytes()?));
+        }
+
+        let mut cursor = ByteCursor::new(&header);
+        let mut table = ClassTable { version: cursor.read_u8()?, ..ClassTable::default() };
+        for _ in 0..cursor.read_count(1)? {
+            table.level_fields.push(String::from_utf8_lossy(cursor.read_bytes()?).into_owned());
+        }
+        for _ in 0..cursor.read_count(1)? {
+            let labels = Labels::from_packed(cursor.read_bytes()?);
+            table.labels.push(labels.ok_or(LogStoreError::corrupt("the labels of a class are malformed"))?);
+        }
+        Ok(StoredClasses { table, decoder: ints::IntDecoder::new(cursor.read_bytes()?)?, pages })
+    }
+
+    pub fn decode_page(&self, page: usize, rows: usize) -> Result<Vec<u32>, LogStoreError> {
+        let mut numbers = Vec::new();
+        self.decoder.decode_page(self.pages.get(page).map_or(&[], |bytes| bytes), rows, &mut numbers)?;
+        let classes: Vec<u32> = numbers.iter().map(|number| *number as u32).collect();
+        if classes.iter().copied().fold(0, u32::max) as usize >= self.table.labels.len() {
+            return Err(LogStoreError::corrupt("a row refers to an unknown class"));
+        }
+        Ok(classes)
+    }
+}
