@@ -53,6 +53,22 @@ test("filters and arranges lines without a typed query", async () => {
   await checkFitsPhone(page);
 });
 
+test("asks for the query's plan only when it is opened", async () => {
+  const page = await openPage(logsUrl({ query: '{service_name="shop"} |= "timed out"' }));
+  const explained: string[] = [];
+  page.on("request", (request) => {
+    if (request.url().includes("explain=true")) explained.push(request.url());
+  });
+  await page.reload();
+  await pollTexts(page.locator(".log-status")).toEqual(["40 lines"]);
+  expect(explained).toHaveLength(0);
+
+  await click(page.getByText("Query plan"));
+  await pollTexts(page.locator(".log-plan dd").first()).toEqual(['{service_name="shop"}']);
+  expect(explained).toHaveLength(1);
+  await checkAccessibility(page);
+});
+
 test("keeps nanoseconds in order, details, permalink and context", async () => {
   const at = (nanos: number) => `${START}00000000${nanos}`;
   await pushLogs(ouro, "exact", { pod: "a" }, [

@@ -62,6 +62,9 @@ pub struct QueryArgs {
     /// Print the server's JSON response.
     #[arg(long)]
     pub json: bool,
+    /// Run a LogQL query, and print its plan and what it skipped and read instead of its result.
+    #[arg(long, conflicts_with_all = ["metrics", "traces"])]
+    pub explain: bool,
     /// Treat the query as LogQL.
     #[arg(long, conflicts_with = "metrics")]
     pub logs: bool,

@@ -5,6 +5,7 @@ mod labels;
 mod log_insights;
 mod metrics;
 mod query;
+mod query_plan;
 mod query_response;
 mod refusals;
 mod result_table;

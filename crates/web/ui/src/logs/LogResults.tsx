@@ -19,6 +19,7 @@ import { ContextStatus, LiveStatus, MoreLines, RangeStatus } from "./ListStatus"
 import { ListToolbar } from "./ListToolbar";
 import { LogExplanation } from "./LogExplanation";
 import { joinQuery, type LogQuery, withClassify } from "./query";
+import { QueryPlan } from "./QueryPlan";
 import { ResultPatterns } from "./ResultPatterns";
 import { RewordedSearch } from "./RewordedSearch";
 import { useHeld } from "./useHeld";
@@ -37,6 +38,11 @@ function loadClassified(text: string, query: LogQuery, range: Interval, view: Lo
     if (error instanceof ApiError && error.status === 400) return loadLines(text, range, view, signal);
     throw error;
   });
+}
+
+function planParams(query: LogQuery, range: Interval, { limit, direction }: LogsView) {
+  const { startNs, endNs } = exactRange(range);
+  return { query: joinQuery(withClassify(query)), start: String(startNs), end: String(endNs), limit, direction };
 }
 
 /** `text` is `query` as it was typed. */
@@ -73,6 +79,7 @@ export function LogResults({ text, query, view }: { text: string; query: LogQuer
             {aroundNs !== null && <ContextStatus aroundNs={aroundNs} />}
             {isRange && lines && !view.showsPatterns && <RangeStatus query={query} shown={lines.length} view={view} />}
           </ListToolbar>
+          {isRange && !view.showsPatterns && <QueryPlan route="query_range" params={planParams(query, range, view)} />}
           {tail.error && <ErrorNotice error={tail.error} />}
           <div ref={list}>
             {!lines && <Loading />}

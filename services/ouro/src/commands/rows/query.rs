@@ -2,6 +2,7 @@
 
 use crate::args::QueryArgs;
 use crate::commands::rows::empty_result::{EmptyResult, search_advice};
+use crate::commands::rows::query_plan::format_explanation;
 use crate::commands::rows::query_response::QueryResponse;
 use crate::commands::rows::result_table::format_data;
 use crate::commands::rows::traces::{run_trace_query, show_trace};
@@ -23,6 +24,8 @@ const DEFAULT_LOGS_LOOKBACK: Duration = Duration::from_secs(3600);
 
 pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
     let client = ApiClient::new(&args.server)?;
+    // Only LogQL queries have plans.
+    args.logs |= args.explain;
     let is_chosen = args.logs || args.metrics;
     let trace_id = as_trace_id(&args.query).filter(|_| !is_chosen);
     if args.traces || !is_chosen && is_traceql(&args.query) || trace_id.is_some() && is_plain_text(&args.query) {
@@ -56,6 +59,11 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
     for warning in answer.warnings.iter().chain(&answer.infos) {
         eprintln!("ouro: {}", printable(warning));
     }
+    if args.explain {
+        print!("{}", printable(&format_explanation(&text)?));
+        return Ok(());
+    }
+
     let is_empty = answer.data.is_empty();
     print!("{}", printable(&format_data(answer.data)));
     if is_empty {
@@ -79,20 +87,23 @@ async fn send_query(
     now: Duration,
 ) -> anyhow::Result<String> {
     let base = if language == QueryLanguage::Metrics { "/prometheus/api/v1" } else { "/loki/api/v1" };
-    let query = ("query", args.query.clone());
+    let mut params = vec![("query", args.query.clone())];
+    if args.explain {
+        params.push(("explain", "true".to_owned()));
+    }
+
     let range = match (language, since) {
         (QueryLanguage::Logs, since) => since.unwrap_or(DEFAULT_LOGS_LOOKBACK),
         (_, Some(since)) => since,
-        (_, None) => return client.get(&format!("{base}/query"), &[query]).await,
+        (_, None) => return client.get(&format!("{base}/query"), &params).await,
     };
     let start = now.saturating_sub(range);
     let step = (range.as_secs() / MAX_POINTS).max(1);
-    let params = [
-        query,
+    params.extend([
         ("start", format_seconds(start)),
         ("end", format_seconds(now)),
         ("step", step.to_string()),
         ("limit", args.limit.to_string()),
-    ];
+    ]);
     client.get(&format!("{base}/query_range"), &params).await
 }

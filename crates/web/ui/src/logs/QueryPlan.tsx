@@ -1,0 +1,97 @@
+// How the server runs a query, and what it skips and reads. That takes another run, so it loads only while it is open.
+
+import { useState } from "preact/hooks";
+import { requestData } from "../api/http";
+import type { Params } from "../api/params";
+import { useData } from "../api/useData";
+import { Loaded, Loading } from "../components/Status";
+import { formatBytes, formatCount } from "../format/number";
+import { CATEGORIZE, LOKI_API } from "./api";
+
+interface SelectorPlan {
+  selector: string;
+  index: string | null;
+  stages: string[];
+  dropped: string[];
+  /** `null` stands for all labels. */
+  labels: string[] | null;
+}
+
+interface ScanCounts {
+  groups_skipped: number;
+  groups_read: number;
+  rows_skipped: number;
+  rows_counted: number;
+  rows_read: number;
+  lines_built: number;
+  bytes_decoded: number;
+}
+
+interface ExplainedData {
+  explain?: { plans: SelectorPlan[]; counts: ScanCounts };
+}
+
+interface PlanRequest {
+  route: "query" | "query_range";
+  params: Params;
+}
+
+const describePlan = (plan: SelectorPlan) => ({
+  Selector: plan.selector,
+  Index: plan.index ?? "not used",
+  Stages: plan.stages.join("\n"),
+  Dropped: plan.dropped.join("\n"),
+  "Labels read": plan.labels?.join(", ") ?? "all",
+});
+
+const describeCounts = (counts: ScanCounts) => ({
+  "Row groups": `${formatCount(counts.groups_skipped)} skipped, ${formatCount(counts.groups_read)} read`,
+  Rows: [
+    `${formatCount(counts.rows_skipped)} skipped`,
+    `${formatCount(counts.rows_counted)} from stored counts`,
+    `${formatCount(counts.rows_read)} read`,
+  ].join(", "),
+  "Lines built": formatCount(counts.lines_built),
+  Decoded: formatBytes(counts.bytes_decoded),
+});
+
+async function loadSections({ route, params }: PlanRequest, signal: AbortSignal): Promise<Record<string, string>[]> {
+  const options = { params: { ...params, explain: true }, headers: CATEGORIZE, signal };
+  const { explain } = await requestData<ExplainedData>(`${LOKI_API}/${route}`, options);
+  if (!explain) throw new Error("The querier returned no plan. It may run an older version.");
+  return [...explain.plans.map(describePlan), describeCounts(explain.counts)];
+}
+
+function PlanSection({ rows }: { rows: Record<string, string> }) {
+  return (
+    <dl>
+      {Object.entries(rows).map(([name, value]) => (
+        <>
+          <dt class="muted">{name}</dt>
+          <dd>{value || "none"}</dd>
+        </>
+      ))}
+    </dl>
+  );
+}
+
+function LoadedPlan(request: PlanRequest) {
+  const state = useData((signal) => loadSections(request, signal), [JSON.stringify(request)]);
+  if (state.isLoading) return <Loading />;
+  return (
+    <>
+      <Loaded state={state}>{(sections) => sections.map((rows) => <PlanSection rows={rows} />)}</Loaded>
+      <p class="muted">The counts leave out recent lines that are not yet stored in columns.</p>
+    </>
+  );
+}
+
+export function QueryPlan(request: PlanRequest) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <details class="small log-plan" onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary class="muted">Query plan</summary>
+      {isOpen && <LoadedPlan {...request} />}
+    </details>
+  );
+}
