@@ -25,7 +25,7 @@ from collections.abc import Callable
 
 from ouro import Ouro
 
-HEAVY = "max_over_time(sum_over_time(vector(1)[1d:1s])[3h:1s])"
+HEAVY = "max_over_time(changes(vector(1)[1d:1s])[3h:1s])"
 RUNS = 20
 BATCH = 2000
 UNITS = {"MiB": 1, "GiB": 1024}

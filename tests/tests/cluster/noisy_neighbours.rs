@@ -8,7 +8,7 @@ use ouro_tests::remote_write::{WriteSeries, encode_v1};
 /// With this many series, an answer with 11,000 steps takes 170 MiB.
 const SERIES_COUNT: usize = 2_000;
 /// A query that uses the CPU for minutes and reads no data.
-const HEAVY_QUERY: &str = "max_over_time(sum_over_time(vector(1)[1d:1s])[3h:1s])";
+const HEAVY_QUERY: &str = "max_over_time(changes(vector(1)[1d:1s])[3h:1s])";
 
 async fn push_series(client: &TestClient, tenant: &str, series: usize, time: i64) {
     let all: Vec<WriteSeries> = (0..series)

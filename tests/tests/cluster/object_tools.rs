@@ -63,8 +63,9 @@ fn path_text(path: &Path) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_tools_show_objects_and_find_damage() {
-    // With these settings the compactor merges and deletes nothing.
-    let home = crate::new_home("[compactor]\ninterval = \"200ms\"\nsegment_age = \"1h\"\ngrace = \"1h\"\n");
+    // With these settings the compactor merges, repairs and deletes nothing.
+    let home =
+        crate::new_home("[compactor]\ninterval = \"200ms\"\nsegment_age = \"1h\"\ngrace = \"1h\"\nscrub_rate = 0\n");
     let process = home.start();
     let client = process.client();
     for tenant in ["a", "b"] {
