@@ -29,6 +29,8 @@ class ClusterChecks:
         self.documents = Documents(cluster, webhook)
         self.loads = [TenantLoad(cluster, one.tenant, one.token) for one in self.documents.lasting]
         self.tasks: list[Future[None]] = []
+        # That of the previous release, until all members are new.
+        self.feature_version: float | None = None
 
     def start_load(self, stack: contextlib.ExitStack) -> None:
         for load in self.loads:
@@ -49,7 +51,7 @@ class ClusterChecks:
             "merges": meter(url(COMPACTOR), "ouro_compactor_jobs_total") or 0,
         }
 
-    def verify(self, situation: str, feature_version: float) -> None:
+    def verify(self, situation: str) -> None:
         before = self.read_progress()
         self.documents.change()
         self.documents.check()
@@ -57,10 +59,12 @@ class ClusterChecks:
             wait_for(f"more {work}", lambda: self.read_progress()[work] > count)
         self.check_rows()
         versions = self.cluster.feature_versions()
+        if self.feature_version is None:
+            self.feature_version = max(versions)
         leader = self.cluster.control_leader()
         release = "previous" if self.cluster.programs[leader] == self.cluster.previous else "current"
-        what = f"{situation} (feature version {feature_version:.0f}, {release} control leader)"
-        self.story.check(what, versions == {feature_version}, f"the ingesters have the versions {versions}")
+        what = f"{situation} (feature version {self.feature_version:.0f}, {release} control leader)"
+        self.story.check(what, versions == {self.feature_version}, f"the ingesters have the versions {versions}")
 
     def check_rows(self) -> None:
         for load in self.loads:
@@ -78,36 +82,37 @@ def read_supported_version(story: Story) -> float:
     return float(version)
 
 
-def upgrade_all_but_one_ingester(story: Story, cluster: MixedCluster, verify: Callable[[str, float], None]) -> list[str]:
+def upgrade_all_but_one_ingester(story: Story, cluster: MixedCluster, verify: Callable[[str], None]) -> list[str]:
     """Returns the upgraded members. The control group is led by the old ingester first, and then by a new one."""
     cluster.replace(FIRST_STATELESS, story.ouro_path)
-    verify("new members work with old ingesters", 0)
+    verify("new members work with old ingesters")
     old = cluster.control_leader()
     upgraded = [name for name in INGESTERS if name != old]
     cluster.replace(upgraded, story.ouro_path)
-    verify("old and new members work with old and new ingesters", 0)
+    verify("old and new members work with old and new ingesters")
     cluster.replace(OTHER_STATELESS, story.ouro_path)
-    verify("only one ingester is old", 0)
+    verify("only one ingester is old")
     outdated = cluster.ring(upgraded[0])["outdated"]
     story.check("the ring names the old ingester", outdated == [old], outdated)
     cluster.stop(old)
-    verify("the old ingester is down", 0)
+    verify("the old ingester is down")
     cluster.start(old, cluster.previous)
-    verify("the old ingester is back", 0)
+    verify("the old ingester is back")
     return FIRST_STATELESS + upgraded + OTHER_STATELESS
 
 
-def finish_upgrade(story: Story, cluster: MixedCluster, verify: Callable[[str, float], None], version: float) -> None:
+def finish_upgrade(story: Story, cluster: MixedCluster, checks: ClusterChecks, version: float) -> None:
     cluster.replace(INGESTERS, story.ouro_path)
-    verify("old members work with new ingesters", 0)
+    checks.verify("old members work with new ingesters")
     cluster.replace(FIRST_STATELESS + OTHER_STATELESS, story.ouro_path)
     wait_for(f"feature version {version:.0f}", lambda: cluster.feature_versions() == {version})
-    verify("all members are new", version)
+    checks.feature_version = version
+    checks.verify("all members are new")
     # A member without state that is down for long is forgotten. It can then return with the previous release.
     cluster.replace(FIRST_STATELESS, cluster.previous)
-    verify("old members return after the version has risen", version)
+    checks.verify("old members return after the version has risen")
     cluster.replace(FIRST_STATELESS, story.ouro_path)
-    verify("all members are new again", version)
+    checks.verify("all members are new again")
 
 
 def main() -> None:
@@ -122,11 +127,11 @@ def main() -> None:
         checks = ClusterChecks(story, cluster, webhook)
         with contextlib.ExitStack() as stack:
             checks.start_load(stack)
-            checks.verify("all members are old", 0)
+            checks.verify("all members are old")
             upgraded = upgrade_all_but_one_ingester(story, cluster, checks.verify)
             cluster.replace(upgraded[::-1], previous)
-            checks.verify("all members are rolled back", 0)
-            finish_upgrade(story, cluster, checks.verify, version)
+            checks.verify("all members are rolled back")
+            finish_upgrade(story, cluster, checks, version)
         checks.check_rows()
         rows = sum(len(load.batch_times) for load in checks.loads) * STREAMS
         print(f"  ok  {rows} lines and as many samples are read back exactly once")
