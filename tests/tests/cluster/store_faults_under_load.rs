@@ -39,7 +39,11 @@ pub async fn fail_store(
 ) {
     let s3 = S3Server::start();
     let roles = &[(Role::Ingester, 3), (Role::Distributor, 1), (Role::Querier, 1)];
-    let cluster = new_cluster(ClusterSpec { roles, objects: Some(s3_objects_table(&s3)), ..ClusterSpec::default() });
+    // The backlog of a long outage is uploaded in large parts, which the unoptimized server is slow to hash.
+    let timeout = (length / 60).max(Duration::from_secs(2));
+    let objects =
+        s3_objects_table(&s3).replace("\"2s\"", &format!("\"{timeout:?}\"")) + "unsigned_payload = \"true\"\n";
+    let cluster = new_cluster(ClusterSpec { roles, objects: Some(objects), ..ClusterSpec::default() });
     let _running = cluster.start_all().await;
     cluster.wait_settled(3).await;
     let heavy = heavy(&cluster);
@@ -62,6 +66,8 @@ pub async fn fail_store(
         .await;
         load.wait_recovered().await;
     }
+    // One new segment does not show that every shard catches up.
+    cluster.client("ingester-0").flush().await;
     heavy.finish().await;
     load.finish().await.assert_no_push_failed();
 }
