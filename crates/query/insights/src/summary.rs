@@ -147,7 +147,8 @@ impl SummaryBuilder {
         });
     }
 
-    /// Counts a line whose pattern is known. `seconds` is the duration of a request.
+    /// Counts a line whose pattern is known. `seconds` is the duration of a request. Returns a small number for the
+    /// pattern, unless there are too many to tell them apart.
     ///
     /// # Panics
     /// No stream has begun.
@@ -157,7 +158,8 @@ impl SummaryBuilder {
         pattern: &LinePattern,
         seconds: Option<f64>,
         metadata: impl Iterator<Item = (&'m str, &'m str)>,
-    ) {
+    ) -> Option<u32> {
+        let severity = pattern.severity;
         let pattern = self.pattern_id(pattern);
         self.count_line(pattern, seconds.map(duration_bucket), time_ns);
 
@@ -166,6 +168,7 @@ impl SummaryBuilder {
         if let Some((_, release)) = metadata.filter_map(|(name, value)| Some((rank(name)?, value))).min() {
             self.add_release(release, time_ns);
         }
+        (self.patterns_by_severity[severity as usize] <= MAX_PATTERNS).then_some(pattern)
     }
 
     fn add_page(&mut self, page: &LogPage, resolution_seconds: i64) {

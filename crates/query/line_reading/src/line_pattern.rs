@@ -131,13 +131,17 @@ impl LinePattern {
         self.severity = if status.starts_with('5') { LineSeverity::Error } else { level.unwrap_or_default() };
         let is_method =
             |method: &&str| (3..=10).contains(&method.len()) && method.bytes().all(|byte| byte.is_ascii_alphabetic());
-        self.title.extend([fields.get(KnownField::Method).filter(is_method).unwrap_or(WILDCARD), " "]);
+        self.title.push_str(fields.get(KnownField::Method).filter(is_method).unwrap_or(WILDCARD));
+        self.title.push(' ');
         // Scanners try any number of paths.
         if status != "404" {
             route_into(&unescape(fields.get(KnownField::Path).unwrap_or_default()), &mut self.title);
         }
-        let missing_route = if self.title.ends_with(' ') { WILDCARD } else { "" };
-        self.title.extend([missing_route, " ", status]);
+        if self.title.ends_with(' ') {
+            self.title.push_str(WILDCARD);
+        }
+        self.title.push(' ');
+        self.title.push_str(status);
         parse_duration(fields.get(KnownField::Duration)?, fields.duration_unit)
     }
 

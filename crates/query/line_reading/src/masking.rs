@@ -126,7 +126,8 @@ pub fn route_into(target: &str, out: &mut String) {
         if out.len() + segment.len() > limit || (!is_prefix && is_variable(segment)) {
             return out.extend(["/", WILDCARD]);
         }
-        out.extend(["/", segment]);
+        out.push('/');
+        out.push_str(segment);
         if !is_prefix {
             return out.extend(segments.next().filter(|next| !next.is_empty()).map(|_| "/<_>"));
         }

@@ -56,6 +56,9 @@ pub fn is_exception(line: &str) -> bool {
 
 /// Returns the line that names the exception of a text: in Python the one after the last frame, otherwise the first.
 pub fn find_exception(text: &str) -> Option<&str> {
+    if text.is_empty() {
+        return None;
+    }
     if !has_byte(text, b'\n') {
         return is_exception(text).then_some(text);
     }

@@ -16,7 +16,7 @@ pub fn split_at_byte(text: &str, byte: u8) -> Option<(&str, &str)> {
 
 #[inline]
 pub fn has_byte(text: &str, byte: u8) -> bool {
-    memchr::memchr(byte, text.as_bytes()).is_some()
+    !text.is_empty() && memchr::memchr(byte, text.as_bytes()).is_some()
 }
 
 /// The text up to the first space.

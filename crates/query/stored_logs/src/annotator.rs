@@ -51,9 +51,12 @@ impl RowAnnotator for LineAnnotator {
     fn add_row(&mut self, row: &SplitRow<'_>) -> u32 {
         let slots = json_slots(row);
         let reading = self.reader.read_row(row.line, row.metadata, slots.as_ref());
-        self.summary.add_line(row.time, reading.pattern, reading.seconds, row.metadata.iter().copied());
+        let pattern = self.summary.add_line(row.time, reading.pattern, reading.seconds, row.metadata.iter().copied());
         self.rows += 1;
-        self.classes.find_or_add(&reading)
+        match pattern {
+            Some(pattern) => self.classes.find_by_pattern(pattern as usize, &reading),
+            None => self.classes.find_or_add(&reading),
+        }
     }
 
     fn take_classes(&mut self) -> ClassTable {
@@ -84,9 +87,24 @@ struct ClassNumbers {
     /// status of three digits.
     numbers: HashMap<String, u32>,
     key: String,
+    /// By the number of a pattern: the detected level of its last row, and that row's class.
+    of_patterns: Vec<Option<(Option<String>, u32)>>,
 }
 
 impl ClassNumbers {
+    fn find_by_pattern(&mut self, pattern: usize, reading: &RowReading<'_>) -> u32 {
+        if let Some(Some((level, class))) = self.of_patterns.get(pattern)
+            && level.as_deref() == reading.detected_level
+        {
+            return *class;
+        }
+
+        let class = self.find_or_add(reading);
+        self.of_patterns.resize(self.of_patterns.len().max(pattern + 1), None);
+        self.of_patterns[pattern] = Some((reading.detected_level.map(str::to_owned), class));
+        class
+    }
+
     fn find_or_add(&mut self, reading: &RowReading<'_>) -> u32 {
         let values = stored_values(reading.pattern);
         let level = reading.detected_level.unwrap_or_default();
