@@ -73,7 +73,7 @@ impl CapturePattern {
 
     /// Calls `found` with the name and value of each named capture. If the line ends early, the capture at its end
     /// gets the rest of the line.
-    pub(crate) fn captures<'l>(&self, line: &'l str, mut found: impl FnMut(&str, &'l str)) {
+    pub(crate) fn captures<'s, 'l>(&'s self, line: &'l str, mut found: impl FnMut(&'s str, &'l str)) {
         let Some(mut rest) = line.strip_prefix(self.prefix()) else { return };
         for (name, delimiter) in self.delimited_captures() {
             let split = delimiter.and_then(|literal| split_at_literal(rest, literal));

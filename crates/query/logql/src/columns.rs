@@ -5,22 +5,27 @@
 //!
 //! A stage that reads the line first looks at its form, once for each row group. With the shapes of the slots, that
 //! usually tells which part of the form a field is (`form_parsers`), or in which parts a match can be (`line_search`).
-//! If it does not, the stage builds the lines of those rows (`parsers`). Stages that read labels run once for each
-//! distinct combination of values (`label_steps`). Filters shrink the list of selected rows.
+//! If it does not, a parser reads the slot that decides (`narrowing`), or else builds the lines of those rows
+//! (`parsers`). Stages that read labels run once for each distinct combination of values (`label_steps`). Filters
+//! shrink the list of selected rows.
 //!
 //! `pipeline` defines what stages mean. Rows that an operator cannot handle exactly are *deferred* to it.
 
+mod awaited_field;
 mod form_parsers;
+mod form_subject;
 mod forms;
 mod label_steps;
 mod line_search;
 mod metadata;
+mod narrowing;
 mod parsers;
 mod table;
 
 pub(crate) use table::{BatchStop, RowGroups, RowTable};
 
 use crate::pipeline::{LogPipeline, PipelineStep};
+use awaited_field::AwaitedField;
 use forms::GroupForms;
 use log_columns::{ReadFailed, StoredRows};
 use std::sync::Arc;
@@ -30,14 +35,16 @@ use table::TrackedLabels;
 #[derive(Clone)]
 pub(crate) struct ColumnProgram {
     pipeline: Arc<LogPipeline>,
-    steps: usize,
+    /// One for each step that runs.
+    awaited: Arc<[Option<AwaitedField>]>,
     tracked: TrackedLabels,
 }
 
 impl ColumnProgram {
     /// `labels` must include those that the steps read. `None` stands for all.
     pub(crate) fn new(pipeline: Arc<LogPipeline>, steps: usize, labels: Option<Vec<String>>) -> ColumnProgram {
-        ColumnProgram { pipeline, steps, tracked: TrackedLabels::new(labels) }
+        let awaited = (0..steps).map(|at| AwaitedField::find(&pipeline.steps()[at..steps])).collect();
+        ColumnProgram { pipeline, awaited, tracked: TrackedLabels::new(labels) }
     }
 }
 
@@ -83,17 +90,17 @@ impl ColumnRunner {
         batch: &'t mut dyn StoredRows,
         rows: Vec<u32>,
     ) -> Result<RowTable<'t>, BatchStop> {
-        let ColumnProgram { pipeline, steps, tracked } = &self.program;
+        let ColumnProgram { pipeline, awaited, tracked } = &self.program;
         if self.numbering.replace(batch.numbering()) != self.numbering || self.group.forms.is_full() {
             self.group = GroupAnalysis::default();
-            self.group.parsed.resize_with(*steps, Default::default);
+            self.group.parsed.resize_with(awaited.len(), Default::default);
         }
         let GroupAnalysis { forms, metadata, searches, parsed } = &mut self.group;
         let mut table = RowTable::new(batch, rows, forms, tracked, &*self.is_cancelled);
 
         // Labels are loaded only for the rows that pass the leading line filters.
         let mut has_labels = false;
-        for (step, parsed) in pipeline.steps().iter().zip(parsed) {
+        for ((step, parsed), awaited) in pipeline.steps().iter().zip(parsed).zip(awaited.iter()) {
             if table.rows.is_empty() {
                 return Ok(table);
             }
@@ -103,7 +110,9 @@ impl ColumnRunner {
             match step {
                 PipelineStep::Line(filter) => table.filter_lines(filter, searches)?,
                 PipelineStep::Search(search) => table.search_terms(search, searches, metadata)?,
-                PipelineStep::Parse(parser) => table.parse_lines(parser, pipeline, parsed)?,
+                PipelineStep::Parse(parser) => {
+                    table.parse_lines(parser, pipeline, parsed, awaited.as_ref(), searches)?
+                }
                 PipelineStep::Classify => table.classify_lines(pipeline)?,
                 PipelineStep::Label(filter) => table.filter_labels(filter)?,
                 PipelineStep::LabelFormat(formats) => table.format_labels(formats, pipeline.now())?,
@@ -111,7 +120,6 @@ impl ColumnRunner {
                 PipelineStep::Drop(labels) => table.drop_labels(labels)?,
                 PipelineStep::Keep(labels) => table.keep_labels(labels)?,
                 PipelineStep::Decolorize(escapes) => table.decolorize_lines(escapes)?,
-                PipelineStep::Unpack => table.defer_where(|_, _| true),
             }
             table.check_limits()?;
         }

@@ -9,7 +9,7 @@ use crate::options::LogqlOptions;
 use crate::row::{extracted_name, sanitize_label_name};
 use eval::EvalError;
 use eval::budget::EvalBudget;
-use hashbrown::HashSet;
+use hashbrown::{HashMap, HashSet};
 use model::Labels;
 use serde_json::{Map, Value};
 use std::borrow::Cow;
@@ -121,7 +121,7 @@ pub fn detect_fields(
 ) -> Result<BTreeMap<String, DetectedField>, LogqlError> {
     let budget = EvalBudget::new(options.max_memory, &*options.is_cancelled)
         .with_shared_memory(options.shared_memory.as_deref());
-    let mut detector = FieldDetector { fields: BTreeMap::new(), budget };
+    let mut detector = FieldDetector { fields: HashMap::new(), budget };
     for entry in found.iter().flat_map(|stream| &stream.entries) {
         detector.budget.check_cancelled()?;
         for (name, value) in entry.structured_metadata.iter().chain(&entry.parsed) {
@@ -131,11 +131,15 @@ pub fn detect_fields(
     }
 
     detector.budget.hold_answer(detector.budget.used())?;
-    Ok(detector.fields)
+    let fields = detector.fields.into_iter();
+    Ok(fields
+        .map(|(name, (field, values))| (name, DetectedField { values: values.into_iter().collect(), ..field }))
+        .collect())
 }
 
 struct FieldDetector<'b> {
-    fields: BTreeMap<String, DetectedField>,
+    /// The values are sorted at the end.
+    fields: HashMap<String, (DetectedField, HashSet<String>)>,
     budget: EvalBudget<'b>,
 }
 
@@ -178,20 +182,21 @@ impl FieldDetector<'_> {
         if name.starts_with("__") {
             return Ok(None);
         }
-        let kind = FieldType::detect(value);
-        let field = self.fields.entry(name.to_owned()).or_insert_with(|| DetectedField {
-            kind,
-            values: BTreeSet::new(),
-            parsers: BTreeSet::new(),
-            json_path: Vec::new(),
+        let (field, values) = self.fields.entry_ref(name).or_insert_with(|| {
+            let kind = FieldType::detect(value);
+            (
+                DetectedField { kind, values: BTreeSet::new(), parsers: BTreeSet::new(), json_path: Vec::new() },
+                HashSet::new(),
+            )
         });
-        field.kind = field.kind.widen(kind);
         field.parsers.extend(parser);
 
-        if field.values.is_empty() {
+        if values.is_empty() {
             self.budget.charge(FIELD_BYTES + name.len())?;
         }
-        if field.values.insert(value.to_owned()) {
+        if !values.contains(value) {
+            values.insert(value.to_owned());
+            field.kind = field.kind.widen(FieldType::detect(value));
             self.budget.charge(TEXT_BYTES + value.len())?;
         }
         Ok(Some(field))
@@ -214,7 +219,7 @@ impl FieldDetector<'_> {
 
     fn add_json_path(&mut self, path: &[String]) -> Result<(), EvalError> {
         let joined = path.join("_");
-        if let Some(field) = self.fields.get_mut(&*sanitize_label_name(&joined))
+        if let Some((field, _)) = self.fields.get_mut(&*sanitize_label_name(&joined))
             && field.json_path.is_empty()
             && field.parsers.contains("json")
         {

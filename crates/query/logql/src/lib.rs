@@ -23,6 +23,7 @@ pub mod pattern_miner;
 pub mod patterns;
 
 mod capture_pattern;
+mod capture_regex;
 mod classify;
 mod columns;
 mod display;

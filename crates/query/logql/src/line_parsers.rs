@@ -5,11 +5,14 @@ pub(crate) mod logfmt;
 
 use crate::ast::LabelExtraction;
 use crate::capture_pattern::CapturePattern;
-use model::GoRegex;
+use crate::capture_regex::CaptureRegex;
 use std::borrow::Cow;
 use std::ops::Range;
 
-pub(crate) const JSON_ERROR: &str = "JSONParserErr";
+/// The field that replaces the line. No label has this name.
+pub(crate) const NEW_LINE: &str = "new line";
+
+const JSON_ERROR: &str = "JSONParserErr";
 const LOGFMT_ERROR: &str = "LogfmtParserErr";
 
 #[derive(Debug)]
@@ -19,40 +22,47 @@ pub(crate) enum LineParser {
     JsonPaths(Vec<String>, Vec<Vec<json::JsonPathStep>>),
     /// With the keys to extract, or none for all.
     Logfmt(logfmt::LogfmtMode, Vec<LabelExtraction>),
-    Regexp(GoRegex),
+    Regexp(CaptureRegex),
     Pattern(CapturePattern),
+    /// Also gives the field [`NEW_LINE`].
+    Unpack,
 }
 
 impl LineParser {
     /// The `__error__` of the lines that it cannot parse, if there can be any.
     pub(crate) fn error_name(&self) -> Option<&'static str> {
         match self {
-            LineParser::Json | LineParser::JsonPaths(..) => Some(JSON_ERROR),
+            LineParser::Json | LineParser::JsonPaths(..) | LineParser::Unpack => Some(JSON_ERROR),
             LineParser::Logfmt(mode, _) => mode.strict.then_some(LOGFMT_ERROR),
             LineParser::Regexp(_) | LineParser::Pattern(_) => None,
         }
     }
 
+    pub(crate) fn changes_line(&self) -> bool {
+        matches!(self, LineParser::Unpack)
+    }
+
     /// Calls `found` with each wanted label. The error is the line's `__error_details__`.
-    pub(crate) fn parse<'l>(
-        &self,
+    pub(crate) fn parse<'n, 'l: 'n>(
+        &'n self,
         line: &'l str,
         is_wanted: &dyn Fn(&str) -> bool,
-        found: &mut dyn FnMut(Cow<'l, str>, Cow<'l, str>),
+        found: &mut dyn FnMut(Cow<'n, str>, Cow<'l, str>),
     ) -> Result<(), String> {
-        let mut found_named = |name: &str, value| {
+        let mut found_named = |name: &'n str, value| {
             if is_wanted(name) {
-                found(Cow::Owned(name.to_owned()), value);
+                found(name.into(), value);
             }
         };
         match self {
-            LineParser::Json | LineParser::JsonPaths(..) if line.is_empty() => {}
+            LineParser::Json | LineParser::JsonPaths(..) | LineParser::Unpack if line.is_empty() => {}
             LineParser::Json => {
-                json::parse_fields(line, &mut |name, value| {
-                    if is_wanted(&name) {
-                        found(name, value);
-                    }
-                })?;
+                json::parse_wanted_fields(line, is_wanted, &mut |name, value| found(name, value))?;
+            }
+            LineParser::Unpack => {
+                let Some((entry, labels)) = json::unpack(line)? else { return Ok(()) };
+                labels.into_iter().filter(|(name, _)| is_wanted(name)).for_each(|(name, value)| found(name, value));
+                found(NEW_LINE.into(), entry);
             }
             LineParser::JsonPaths(names, paths) => {
                 let json::PathLookup { values, fault } = json::lookup_paths(line, paths).map_err(|_| String::new())?;
@@ -62,11 +72,7 @@ impl LineParser {
             LineParser::Logfmt(mode, keys) => logfmt::parse_raw_pairs(line, *mode, &mut |key, value| {
                 logfmt::name_key(key, keys, is_wanted, |name| found(name, value.clone()));
             })?,
-            LineParser::Regexp(regex) => {
-                if let Some(captures) = regex.captures(line) {
-                    regex.named_groups().for_each(|(number, name)| found_named(name, captures.group(number).into()));
-                }
-            }
+            LineParser::Regexp(regex) => regex.captures(line, |name, value| found_named(name, value.into())),
             LineParser::Pattern(pattern) => pattern.captures(line, |name, value| found_named(name, value.into())),
         }
         Ok(())

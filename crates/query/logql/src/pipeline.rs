@@ -2,11 +2,12 @@
 
 use crate::ast::{FormatValue, LabelExtraction, LabelSelector, PipelineStage};
 use crate::capture_pattern::CapturePattern;
+use crate::capture_regex::CaptureRegex;
 use crate::classify;
 use crate::error::LogqlParseError;
 use crate::label_filter::CompiledLabelFilter;
 use crate::line_filter::{CompiledLineFilter, candidate_rows};
-use crate::line_parsers::{JSON_ERROR, LineParser, json, logfmt};
+use crate::line_parsers::{LineParser, NEW_LINE, json, logfmt, span_in};
 use crate::row::{
     EXTRACTED_SUFFIX, LABEL_SIZE_ERROR, MAX_ADDED_BYTES, PRESERVE_ERROR, PipelineRow, is_error, too_large_text,
 };
@@ -40,7 +41,6 @@ pub(crate) enum PipelineStep {
     Line(CompiledLineFilter),
     Label(CompiledLabelFilter),
     Parse(LineParser),
-    Unpack,
     LineFormat(TextTemplate),
     LabelFormat(Vec<(String, LabelFormatter)>),
     Drop(Vec<LabelCondition>),
@@ -188,7 +188,7 @@ impl PipelineStep {
             PipelineStage::Pattern(text) => PipelineStep::Parse(LineParser::Pattern(
                 CapturePattern::for_parser(text).map_err(|why| format!("invalid pattern parser: {why}"))?,
             )),
-            PipelineStage::Unpack => PipelineStep::Unpack,
+            PipelineStage::Unpack => PipelineStep::Parse(LineParser::Unpack),
             PipelineStage::LineFormat(text) => PipelineStep::LineFormat(
                 TextTemplate::parse("line", text).map_err(|why| format!("invalid line template: {why}"))?,
             ),
@@ -248,7 +248,10 @@ impl PipelineStep {
 
     /// Returns whether the step reads no labels, keeps the line and drops no rows.
     pub(crate) fn only_changes_labels(&self) -> bool {
-        matches!(self, PipelineStep::Parse(_) | PipelineStep::Drop(_) | PipelineStep::Keep(_))
+        match self {
+            PipelineStep::Parse(parser) => !parser.changes_line(),
+            other => matches!(other, PipelineStep::Drop(_) | PipelineStep::Keep(_)),
+        }
     }
 
     fn run<'p>(&self, row: &mut PipelineRow<'p>, pipeline: &LogPipeline) -> bool {
@@ -257,13 +260,12 @@ impl PipelineStep {
             PipelineStep::Label(test) => return test.keeps(row),
             PipelineStep::Search(test) => return test.keeps(&row.line, row.stored_metadata),
             PipelineStep::Classify => classify::add_labels(row, |name| pipeline.wants_label(name)),
-            PipelineStep::Parse(_) if pipeline.has_found_all(row) => {}
+            PipelineStep::Parse(parser) if !parser.changes_line() && pipeline.has_found_all(row) => {}
             PipelineStep::Parse(parser) => {
                 if let Some((details, error)) = parse_line(row, pipeline, parser).err().zip(parser.error_name()) {
                     pipeline.fail(row, error, details);
                 }
             }
-            PipelineStep::Unpack => apply_unpack(row, pipeline),
             PipelineStep::LineFormat(template) => apply_line_format(row, template, pipeline.now),
             PipelineStep::LabelFormat(formats) => apply_label_format(row, formats, pipeline.now),
             PipelineStep::Drop(list) => {
@@ -320,7 +322,7 @@ fn parse_json_paths(list: &[LabelExtraction]) -> Result<Vec<Vec<json::JsonPathSt
 }
 
 /// Compiles the expression of the `regexp` stage, which must have named captures with unique names.
-fn compile_named_captures(text: &str, regexes: &mut RegexBudget) -> Result<GoRegex, String> {
+fn compile_named_captures(text: &str, regexes: &mut RegexBudget) -> Result<CaptureRegex, String> {
     let groups = text.split("(?").skip(1).filter_map(|group| group.strip_prefix("P<").or(group.strip_prefix('<')));
     let mut seen = HashSet::new();
     if let Some((name, _)) = groups.filter_map(|group| group.split_once('>')).find(|(name, _)| !seen.insert(*name)) {
@@ -330,7 +332,7 @@ fn compile_named_captures(text: &str, regexes: &mut RegexBudget) -> Result<GoReg
     if regex.named_groups().next().is_none() {
         return Err("at least one named capture must be supplied".into());
     }
-    Ok(regex)
+    Ok(CaptureRegex::new(text, regex))
 }
 
 /// Returns the line without ANSI escape sequences, if it may have any.
@@ -340,37 +342,22 @@ pub(crate) fn decolorize(line: &str, escapes: &GoRegex) -> Option<String> {
 }
 
 /// Runs a parser over the line of a row. Values borrow from the page unless a stage has changed the line.
-fn parse_line(row: &mut PipelineRow<'_>, pipeline: &LogPipeline, parser: &LineParser) -> Result<(), String> {
-    let is_wanted = |name: &str| pipeline.wants_label(name);
+fn parse_line<'p>(row: &mut PipelineRow<'p>, pipeline: &LogPipeline, parser: &LineParser) -> Result<(), String> {
     let line = std::mem::take(&mut row.line);
-    let result = match &line {
-        Cow::Borrowed(line) => parser.parse(line, &is_wanted, &mut |name, value| row.add_extracted(name, value)),
-        Cow::Owned(line) => parser.parse(line, &is_wanted, &mut |name, value| {
-            row.add_extracted(Cow::Owned(name.into_owned()), Cow::Owned(value.into_owned()));
-        }),
+    let keep = |text: Cow<'_, str>| -> Cow<'p, str> {
+        match (&line, span_in(&text, &line)) {
+            (&Cow::Borrowed(stored), Some(span)) => stored[span].into(),
+            _ => text.into_owned().into(),
+        }
     };
-    row.line = line;
-    result
-}
 
-fn apply_unpack(row: &mut PipelineRow<'_>, pipeline: &LogPipeline) {
-    if row.line.is_empty() {
-        return;
-    }
-    let line = std::mem::replace(&mut row.line, Cow::Borrowed("")).into_owned();
-    match json::unpack(&line) {
-        Err(why) => {
-            pipeline.fail(row, JSON_ERROR, why);
-            row.line = Cow::Owned(line);
-        }
-        Ok(None) => row.line = Cow::Owned(line),
-        Ok(Some((entry, labels))) => {
-            for (name, value) in labels {
-                row.add_extracted(Cow::Owned(name.into_owned()), Cow::Owned(value.into_owned()));
-            }
-            row.line = Cow::Owned(entry.into_owned());
-        }
-    }
+    let mut new_line = None;
+    let result = parser.parse(&line, &|name| pipeline.wants_label(name), &mut |name, value| match name == NEW_LINE {
+        true => new_line = Some(keep(value)),
+        false => row.add_extracted(keep(name), keep(value)),
+    });
+    row.line = new_line.unwrap_or(line);
+    result
 }
 
 pub(crate) fn render_template(row: &PipelineRow<'_>, template: &TextTemplate, now: i64) -> Result<String, String> {

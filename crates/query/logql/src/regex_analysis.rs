@@ -30,25 +30,25 @@ pub(crate) fn matches_everything(pattern: &str) -> bool {
         .is_some_and(|hir| hir.properties().minimum_len() == Some(0) && hir.properties().look_set().is_empty())
 }
 
+pub(crate) fn bytes_of_class(class: &Class) -> ByteSet {
+    let of_range = |first: u32, last: u32| (u128::MAX << first.min(127)) & (u128::MAX >> (127 - last.min(127)));
+    ByteSet(match class {
+        Class::Unicode(class) => {
+            class.iter().fold(0, |set, range| set | of_range(range.start().into(), range.end().into()))
+        }
+        Class::Bytes(class) => {
+            class.iter().fold(0, |set, range| set | of_range(range.start().into(), range.end().into()))
+        }
+    })
+}
+
 /// Returns the bytes that a match can consist of; `None` if a match depends on the text around it.
 pub(crate) fn matched_bytes(pattern: &str) -> Option<ByteSet> {
-    fn of_ranges(ranges: impl Iterator<Item = (u32, u32)>) -> ByteSet {
-        ByteSet(
-            ranges.fold(0, |set, (first, last)| {
-                set | (u128::MAX << first.min(127)) & (u128::MAX >> (127 - last.min(127)))
-            }),
-        )
-    }
     fn collect(hir: &Hir) -> Option<ByteSet> {
         match hir.kind() {
             HirKind::Look(_) => None,
             HirKind::Literal(literal) => Some(ByteSet::of(&literal.0)),
-            HirKind::Class(Class::Unicode(class)) => {
-                Some(of_ranges(class.iter().map(|r| (r.start().into(), r.end().into()))))
-            }
-            HirKind::Class(Class::Bytes(class)) => {
-                Some(of_ranges(class.iter().map(|r| (r.start().into(), r.end().into()))))
-            }
+            HirKind::Class(class) => Some(bytes_of_class(class)),
             other => other.subs().iter().try_fold(ByteSet::default(), |all, part| Some(all.union(collect(part)?))),
         }
     }

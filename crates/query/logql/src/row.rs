@@ -259,17 +259,31 @@ pub(crate) fn extracted_name(name: &str) -> Cow<'static, str> {
 
 /// Replaces characters that label names cannot have by `_`, and adds `_` before a leading digit.
 pub(crate) fn sanitize_label_name(name: &str) -> Cow<'_, str> {
-    let name = name.trim();
-    let fits = |(at, b): (usize, u8)| b == b'_' || b.is_ascii_alphabetic() || (at > 0 && b.is_ascii_digit());
-    if name.bytes().enumerate().all(fits) {
+    if has_only_name_bytes(name) && !name.as_bytes().first().is_some_and(u8::is_ascii_digit) {
         return Cow::Borrowed(name);
     }
+    let name = name.trim();
     let mut out = String::with_capacity(name.len() + 1);
     if name.starts_with(|c: char| c.is_ascii_digit()) {
         out.push('_');
     }
     out.extend(name.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }));
     Cow::Owned(out)
+}
+
+/// Whether a text consists of ASCII letters, digits and underscores.
+#[inline]
+pub(crate) fn has_only_name_bytes(text: &str) -> bool {
+    const NAME_BYTES: [bool; 256] = {
+        let mut table = [false; 256];
+        let mut byte = 0u8;
+        while byte < 128 {
+            table[byte as usize] = byte.is_ascii_alphanumeric() || byte == b'_';
+            byte += 1;
+        }
+        table
+    };
+    text.bytes().all(|byte| NAME_BYTES[usize::from(byte)])
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ pub(crate) struct SearchProfile {
     pub words: Option<Box<SearchProfile>>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct SearchNeedle {
     /// In lower case if the case is ignored.
     finder: Finder<'static>,
@@ -112,6 +112,15 @@ impl SearchNeedle {
         SearchNeedle { finder: Finder::new(&text).into_owned(), ignores_case, positions }
     }
 
+    pub(crate) fn bytes(&self) -> &[u8] {
+        self.finder.needle()
+    }
+
+    /// Does not ignore the case.
+    pub(crate) fn find_exact(&self, text: &[u8]) -> Option<usize> {
+        self.finder.find(text)
+    }
+
     fn tracked_bytes(&self) -> &[u8] {
         let needle = self.finder.needle();
         &needle[..needle.len().min(u64::BITS as usize)]
@@ -131,12 +140,18 @@ impl SearchNeedle {
     pub(crate) fn after_value(&self, mut matched: MatchedPrefixes, shape: &ValueShape) -> MatchedPrefixes {
         let bytes = if self.ignores_case { shape.bytes.in_both_cases() } else { shape.bytes };
         let needle = self.tracked_bytes();
+        if matched == 0 && !bytes.contains(needle[0]) {
+            return 0;
+        }
         let possible: u64 = needle.iter().zip(0..).map(|(byte, at)| u64::from(bytes.contains(*byte)) << at).sum();
 
         let mut after = if shape.can_be_empty { matched } else { 0 };
         for _ in 0..needle.len().min(shape.max_len.into()) {
-            matched = (matched << 1 | 1) & possible;
-            after |= matched;
+            let next = (matched << 1 | 1) & possible;
+            after |= next;
+            if std::mem::replace(&mut matched, next) == next {
+                break;
+            }
         }
         after
     }

@@ -45,7 +45,7 @@ pub enum TextCondition {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RequiredText {
     pub text: String,
-    /// No letter or digit touches it.
+    /// No letter, digit or dash touches it.
     pub is_whole: bool,
     /// It may be within the value of a stream label instead.
     pub may_be_in_stream: bool,

@@ -45,6 +45,9 @@ pub trait StoredRows {
     /// The labels that were derived from the rows when they were encoded, if they have this version.
     fn classes(&mut self, version: u8) -> Result<Option<RowClasses<'_>>, ReadFailed>;
 
+    /// The length of each row's line in bytes, if it is stored.
+    fn line_lengths(&mut self) -> Result<Option<&[u32]>, ReadFailed>;
+
     /// Whether rows without the structured metadata `detected_level` get it.
     fn detects_levels(&self) -> bool;
 
@@ -128,6 +131,9 @@ pub trait ValueSearch {
 
     /// Whether a value of this shape can match.
     fn may_match(&self, shape: &ValueShape) -> bool;
+
+    /// Each matching value has at least this many digits in a row.
+    fn min_digit_run(&self) -> usize;
 
     fn matches(&self, value: &str) -> bool;
 }

@@ -35,6 +35,11 @@ impl ByteSet {
     }
 
     #[inline]
+    pub const fn complement(self) -> ByteSet {
+        ByteSet(!self.0)
+    }
+
+    #[inline]
     pub fn intersects(self, other: ByteSet) -> bool {
         self.0 & other.0 != 0
     }
@@ -128,8 +133,10 @@ impl ValueShapeBuilder {
     }
 
     pub fn finish(self) -> ValueShape {
-        let seen = (0..=u8::MAX).filter(|byte| self.is_seen[usize::from(*byte)]);
-        ValueShape { bytes: ByteSet::of(&seen.collect::<Vec<_>>()), ..self.shape }
+        let (ascii, others) = self.is_seen.split_at(127);
+        let bits =
+            ascii.iter().rfold(u128::from(others.contains(&true)), |bits, is_seen| bits << 1 | u128::from(*is_seen));
+        ValueShape { bytes: ByteSet(bits), ..self.shape }
     }
 }
 
@@ -142,12 +149,16 @@ fn is_json_value(value: &[u8]) -> bool {
     match value {
         b"true" | b"false" | b"null" => true,
         [b'[', ..] => JsonScanner::new(value).skip_nested().is_ok_and(|array| array.end == value.len()),
+        [_, ..] if value.iter().all(u8::is_ascii_digit) => true,
         [.., b'0'..=b'9'] => std::str::from_utf8(value).is_ok_and(|text| text.parse::<f64>().is_ok()),
         _ => false,
     }
 }
 
 fn fits_in_braces(value: &[u8]) -> bool {
+    if value.first().is_some_and(u8::is_ascii_alphanumeric) {
+        return false;
+    }
     let object = [b"{", value, b"}"].concat();
     let mut scanner = JsonScanner::new(&object);
     check_object(&mut scanner, &object, 0).is_ok() && scanner.offset() == object.len()

@@ -7,19 +7,25 @@ pub mod id_pool;
 mod indexed_texts;
 pub mod relation;
 pub mod shape;
+mod text_arena;
 pub mod text_list;
+mod typed_values;
+
+pub use text_arena::TextSpan;
 
 use crate::error::LogStoreError;
+use crate::search_index::SearchIndexBuilder;
+use crate::short_text::are_equal;
 use codecs::frame::FrameCompressor;
 use codecs::ints;
 use dictionary::TextDictionary;
 use form::ValueForm;
 use id_pool::IdPool;
+use log_columns::ValueShape;
 use relation::NumberRelation;
+use text_arena::TextArena;
+use typed_values::{TypedValues, detect_form};
 use wire::varint;
-
-/// Start and end of a value in the text of the row group.
-pub type TextSpan = (u32, u32);
 
 pub const KIND_CONSTANT: u8 = 0;
 pub const KIND_TYPED: u8 = 1;
@@ -37,7 +43,19 @@ pub struct ColumnEncoder {
     typed: TypedValues,
     dictionary: TextDictionary,
     codes: Vec<u32>,
+    /// The texts that are not in `text_pages` yet.
     text_values: TextArena,
+    text_pages: Vec<Vec<u8>>,
+    text_shape: Option<ValueShape>,
+}
+
+/// What the columns of a row group share.
+#[derive(Default)]
+pub struct SharedBuffers {
+    /// `None` if the row group gets no search index.
+    pub index: Option<SearchIndexBuilder>,
+    pub scratch: Vec<u8>,
+    distinct: TextDictionary,
 }
 
 #[derive(Default, Clone, Copy, PartialEq, Debug)]
@@ -51,48 +69,6 @@ enum ColumnState {
     Texts,
 }
 
-/// Values of one form as numbers, and exceptions as texts.
-#[derive(Default)]
-struct TypedValues {
-    /// Text before and after the formatted part, equal in all values.
-    prefix: Vec<u8>,
-    suffix: Vec<u8>,
-    numbers: [Vec<i64>; 2],
-    /// Positions of values without the form. There, `numbers` repeats the previous number.
-    exceptions: Vec<u32>,
-    exception_texts: TextArena,
-    /// Ids to look up.
-    ids: Vec<Option<u128>>,
-}
-
-/// Concatenated texts.
-#[derive(Default)]
-struct TextArena {
-    text: Vec<u8>,
-    ends: Vec<u32>,
-}
-
-impl TextArena {
-    fn clear(&mut self) {
-        self.text.clear();
-        self.ends.clear();
-    }
-
-    fn push(&mut self, text: &[u8]) {
-        // Each step of growth leaves a copy behind for a while. Reserved pages that are never touched cost nothing.
-        if self.text.capacity() - self.text.len() < text.len() && self.text.len() >= LARGE_ARENA_BYTES {
-            self.text.reserve(7 * self.text.len());
-        }
-        self.text.extend_from_slice(text);
-        self.ends.push(self.text.len() as u32);
-    }
-
-    fn get(&self, at: usize) -> &[u8] {
-        let start = if at == 0 { 0 } else { self.ends[at - 1] as usize };
-        &self.text[start..self.ends[at] as usize]
-    }
-}
-
 /// An encoded column.
 pub struct EncodedColumn {
     pub descriptor: Vec<u8>,
@@ -102,11 +78,8 @@ pub struct EncodedColumn {
     pub pages: Vec<Vec<u8>>,
 }
 
-const LARGE_ARENA_BYTES: usize = 256 << 10;
 /// A dictionary below this size is kept even if most values are distinct.
 const SMALL_DICTIONARY_LEN: usize = 256;
-/// Number of values that are examined to detect the form of a column.
-const SAMPLED_VALUES: usize = 64;
 
 impl ColumnEncoder {
     pub fn clear(&mut self) {
@@ -117,12 +90,15 @@ impl ColumnEncoder {
         self.dictionary.clear();
         self.codes.clear();
         self.text_values.clear();
+        self.text_pages.clear();
+        self.text_shape = None;
         self.typed.clear();
     }
 
-    /// Stores all values as texts, without a form or dictionary.
+    /// Stores all values as texts, without a form, dictionary or shape.
     pub fn store_as_texts(&mut self) {
         self.state = ColumnState::Texts;
+        self.text_shape = Some(ValueShape::UNKNOWN);
     }
 
     /// Ends page number `pages`, counted from 1.
@@ -133,6 +109,38 @@ impl ColumnEncoder {
             if self.page_ends.is_empty() { 0 } else { self.page_ends[self.page_ends.len() - 1] },
         );
         self.page_ends.push(self.len);
+    }
+
+    /// Encodes and indexes the texts of the pages that have ended, while they are in the CPU cache.
+    pub fn pack_texts(
+        &mut self,
+        shared: &mut SharedBuffers,
+        compressor: &mut FrameCompressor,
+    ) -> Result<(), LogStoreError> {
+        if self.state != ColumnState::Texts {
+            return Ok(());
+        }
+        let SharedBuffers { index, scratch, distinct } = shared;
+        let packed_values = self.page_ends[..self.text_pages.len()].last().copied().unwrap_or(0);
+        let mut start = 0;
+        for page in self.text_pages.len()..self.page_ends.len() {
+            let end = (self.page_ends[page] - packed_values) as usize;
+            let values = (std::mem::replace(&mut start, end)..end).map(|at| self.text_values.get(at));
+            self.text_pages.push(Vec::new());
+            if values.len() == 0 {
+                continue;
+            }
+
+            let texts = text_list::pack_page(values, distinct, compressor, scratch, &mut self.text_pages[page])?;
+            if let Some(index) = index {
+                texts.iter().for_each(|text| index.add_text(text, Some(page)));
+            }
+            if self.text_shape != Some(ValueShape::UNKNOWN) {
+                self.text_shape = self.text_shape.into_iter().chain([ValueShape::of(texts)]).reduce(ValueShape::union);
+            }
+        }
+        self.text_values.clear();
+        Ok(())
     }
 
     /// Adds values, which are slices of `raw`.
@@ -154,12 +162,7 @@ impl ColumnEncoder {
     }
 
     fn extend_constant(&mut self, raw: &[u8], spans: &[TextSpan], pool: &mut IdPool) {
-        let constant = self.constant.as_slice();
-        let equal = match constant.is_empty() {
-            true => spans.iter().all(|span| span.0 == span.1),
-            false => spans.iter().all(|span| &raw[span.0 as usize..span.1 as usize] == constant),
-        };
-        if equal {
+        if spans.iter().all(|span| are_equal(&raw[span.0 as usize..span.1 as usize], &self.constant)) {
             return;
         }
         let constant = std::mem::take(&mut self.constant);
@@ -192,7 +195,7 @@ impl ColumnEncoder {
             ValueForm::Address => self.typed.extend(raw, spans, |text| ValueForm::Address.parse(text)),
             ValueForm::AddressPort => self.typed.extend_pairs(raw, spans, |text| ValueForm::AddressPort.parse(text)),
             ValueForm::Float => self.typed.extend_pairs(raw, spans, |text| ValueForm::Float.parse(text)),
-            ValueForm::Time(_) => self.typed.extend(raw, spans, |text| form.parse(text)),
+            ValueForm::Time(time) => self.typed.extend(raw, spans, |text| ValueForm::Time(time).parse(text)),
             ValueForm::Uuid => self.typed.extend_ids(raw, spans, pool, |text| ValueForm::Uuid.parse_id(text)),
             ValueForm::Hex32 => self.typed.extend_ids(raw, spans, pool, |text| ValueForm::Hex32.parse_id(text)),
             ValueForm::Padded(_) | ValueForm::Decimal(_) | ValueForm::Hex(_) => {
@@ -270,17 +273,7 @@ impl ColumnEncoder {
             ColumnState::Typed(form) => self.encode_typed(form, relations),
             ColumnState::Dictionary => self.encode_dictionary(compressor, scratch),
             ColumnState::Texts => {
-                let mut pages = Vec::with_capacity(self.page_ends.len());
-                let mut texts = TextDictionary::default();
-                for (start, end) in self.page_ranges() {
-                    let mut page = Vec::new();
-                    if start < end {
-                        let values = (start as usize..end as usize).map(|at| self.text_values.get(at));
-                        text_list::pack_page(values, &mut texts, compressor, scratch, &mut page)?;
-                    }
-                    pages.push(page);
-                }
-                Ok(EncodedColumn { descriptor: vec![KIND_TEXTS], dictionary: None, pages })
+                Ok(EncodedColumn { descriptor: vec![KIND_TEXTS], dictionary: None, pages: self.text_pages.clone() })
             }
         }
     }
@@ -382,173 +375,6 @@ fn pool_steps(positions: &[i64], ends: &[u32]) -> Vec<i64> {
         step
     });
     steps.collect()
-}
-
-impl TypedValues {
-    fn clear(&mut self) {
-        self.prefix.clear();
-        self.suffix.clear();
-        self.numbers.iter_mut().for_each(Vec::clear);
-        self.exceptions.clear();
-        self.exception_texts.clear();
-    }
-
-    #[inline(always)]
-    fn extend(&mut self, raw: &[u8], spans: &[TextSpan], mut parse: impl FnMut(&[u8]) -> Option<[i64; 2]>) {
-        self.numbers[0].reserve(spans.len());
-        for span in spans {
-            let whole = &raw[span.0 as usize..span.1 as usize];
-            match self.strip_affixes(whole).and_then(&mut parse) {
-                Some([number, _]) => self.numbers[0].push(number),
-                None => self.push_exception(whole),
-            }
-        }
-    }
-
-    #[inline(always)]
-    fn extend_pairs(&mut self, raw: &[u8], spans: &[TextSpan], mut parse: impl FnMut(&[u8]) -> Option<[i64; 2]>) {
-        for span in spans {
-            let whole = &raw[span.0 as usize..span.1 as usize];
-            match self.strip_affixes(whole).and_then(&mut parse) {
-                Some([number, second]) => {
-                    self.numbers[0].push(number);
-                    self.numbers[1].push(second);
-                }
-                None => {
-                    let second = self.numbers[1].last().copied().unwrap_or(0);
-                    self.numbers[1].push(second);
-                    self.push_exception(whole);
-                }
-            }
-        }
-    }
-
-    /// Parses all ids first, so that the memory of their table slots is fetched in parallel.
-    #[inline(always)]
-    fn extend_ids(&mut self, raw: &[u8], spans: &[TextSpan], pool: &mut IdPool, parse: impl Fn(&[u8]) -> Option<u128>) {
-        let whole = |span: &TextSpan| &raw[span.0 as usize..span.1 as usize];
-        let mut ids = std::mem::take(&mut self.ids);
-        ids.clear();
-        ids.extend(spans.iter().map(|span| self.strip_affixes(whole(span)).and_then(&parse)));
-        pool.prefetch(ids.iter().flatten());
-        for (id, span) in ids.iter().zip(spans) {
-            match id {
-                Some(id) => self.numbers[0].push(i64::from(pool.intern(*id))),
-                None => self.push_exception(whole(span)),
-            }
-        }
-        self.ids = ids;
-    }
-
-    #[inline(always)]
-    fn strip_affixes<'a>(&self, text: &'a [u8]) -> Option<&'a [u8]> {
-        let mut text = text;
-        // An empty vector has no memory, and comparing zero bytes there is slow: the masked load faults and is undone.
-        if !self.prefix.is_empty() {
-            text = text.strip_prefix(self.prefix.as_slice())?;
-        }
-        if !self.suffix.is_empty() {
-            text = text.strip_suffix(self.suffix.as_slice())?;
-        }
-        Some(text)
-    }
-
-    #[cold]
-    fn push_exception(&mut self, text: &[u8]) {
-        let number = self.numbers[0].last().copied().unwrap_or(0);
-        self.exceptions.push(self.numbers[0].len() as u32);
-        self.exception_texts.push(text);
-        self.numbers[0].push(number);
-    }
-
-    /// Adds the same text `times` times.
-    fn push_repeated(&mut self, form: ValueForm, text: &[u8], times: u32, pool: &mut IdPool) {
-        let stripped = self.strip_affixes(text);
-        let numbers = match form.is_pooled() {
-            true => stripped.and_then(|t| form.parse_id(t)).map(|id| [i64::from(pool.intern(id)), 0]),
-            false => stripped.and_then(|t| form.parse(t)),
-        };
-        for _ in 0..times {
-            match numbers {
-                Some(numbers) => self.numbers[0].push(numbers[0]),
-                None => self.push_exception(text),
-            }
-            if form.arity() == 2 {
-                self.numbers[1].push(numbers.map_or(0, |n| n[1]));
-            }
-        }
-    }
-
-    fn write(&self, form: ValueForm, at: usize, pool: &IdPool, out: &mut Vec<u8>) {
-        if let Ok(exception) = self.exceptions.binary_search(&(at as u32)) {
-            out.extend_from_slice(self.exception_texts.get(exception));
-            return;
-        }
-        out.extend_from_slice(&self.prefix);
-        let number = self.numbers[0][at];
-        match form.is_pooled() {
-            true => form.write_id(pool.get(number).unwrap_or(0), out),
-            false => form.write([number, self.numbers[1].get(at).copied().unwrap_or(0)], out),
-        }
-        out.extend_from_slice(&self.suffix);
-    }
-}
-
-/// Finds a form that nearly all sampled values have, possibly between a prefix and a suffix that all share.
-fn detect_form(raw: &[u8], spans: &[TextSpan], before: Option<&[u8]>) -> Option<(ValueForm, Vec<u8>, Vec<u8>)> {
-    let step = (spans.len() / SAMPLED_VALUES).max(1);
-    let mut sample: Vec<&[u8]> =
-        spans.iter().step_by(step).map(|span| &raw[span.0 as usize..span.1 as usize]).collect();
-    sample.extend(before);
-    if let Some(form) = find_form(&sample) {
-        return Some((form, Vec::new(), Vec::new()));
-    }
-    // Try the part from the first digit to the last one, between the prefix and suffix that all values share.
-    let first = sample[0];
-    let start = first.iter().position(u8::is_ascii_digit)?;
-    let end = first.iter().rposition(u8::is_ascii_digit)? + 1;
-    let mut prefix = &first[..start];
-    let mut suffix = &first[end..];
-    for value in &sample {
-        let same = prefix.iter().zip(*value).take_while(|(a, b)| a == b).count();
-        prefix = &prefix[..same];
-        let same = suffix.iter().rev().zip(value.iter().rev()).take_while(|(a, b)| a == b).count();
-        suffix = &suffix[suffix.len() - same..];
-    }
-    if prefix.is_empty() && suffix.is_empty() {
-        return None;
-    }
-    let middles: Option<Vec<&[u8]>> =
-        sample.iter().map(|value| value.strip_prefix(prefix)?.strip_suffix(suffix)).collect();
-    let form = find_form(&middles?)?;
-    // The search index has ids as a whole, so no word may continue into one.
-    let letters = matches!(form, ValueForm::Hex(_) | ValueForm::Uuid | ValueForm::Hex32);
-    let joins = |byte: Option<&u8>| byte.is_some_and(|b| b.is_ascii_alphanumeric() || !b.is_ascii());
-    if letters && (joins(prefix.last()) || joins(suffix.first())) {
-        return None;
-    }
-    Some((form, prefix.to_vec(), suffix.to_vec()))
-}
-
-fn find_form(sample: &[&[u8]]) -> Option<ValueForm> {
-    let mut tried: Vec<ValueForm> = Vec::new();
-    for at in [0, sample.len() / 2, sample.len() - 1] {
-        for form in ValueForm::candidates(sample[at]) {
-            if tried.contains(&form) {
-                continue;
-            }
-            tried.push(form);
-            let fits = |text: &&&[u8]| match form.is_pooled() {
-                true => form.parse_id(text).is_some(),
-                false => form.parse(text).is_some(),
-            };
-            let misfits = sample.len() - sample.iter().filter(fits).count();
-            if misfits * 64 <= sample.len() {
-                return Some(form);
-            }
-        }
-    }
-    None
 }
 
 #[cfg(test)]

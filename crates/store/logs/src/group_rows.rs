@@ -74,7 +74,8 @@ impl GroupRows {
         }
         self.text.resize(bytes, 0);
         self.metadata.clear();
-        self.unsorted.clear();
+        // A vector that grows leaves copies behind, which the allocator keeps for a while.
+        self.unsorted = Vec::with_capacity(batches.clone().map(|batch| batch.rows as usize).sum());
         self.batch_rows.clear();
         let mut start = 0;
         for batch in batches {
@@ -82,6 +83,7 @@ impl GroupRows {
             start += batch.body_len as usize;
         }
         self.sort();
+        self.unsorted = Vec::new();
         self.drop_duplicates(None);
         Ok(())
     }
@@ -137,6 +139,13 @@ impl GroupRows {
 
     pub fn line(&self, row: &LogRow) -> &[u8] {
         &self.text[row.start as usize..row.end as usize]
+    }
+
+    /// Reads a byte of each cache line. The CPU waits for these at the same time, unlike in a parser.
+    pub fn prefetch_lines(&self, rows: &[LogRow]) {
+        const CACHE_LINE_BYTES: usize = 64;
+        let bytes = rows.iter().flat_map(|row| self.line(row).iter().step_by(CACHE_LINE_BYTES));
+        std::hint::black_box(bytes.fold(0, |all, byte| all | byte));
     }
 
     pub fn metadata(&self, row: &LogRow) -> &[u8] {

@@ -21,9 +21,10 @@ pub const COUNTS_SECTION: u8 = 6;
 pub const SEARCH_SECTION: u8 = 8;
 pub const CLASSES_SECTION: u8 = 9;
 pub const METADATA_COUNTS_SECTION: u8 = 10;
+pub const LENGTHS_SECTION: u8 = 11;
 
 /// The sections that contain data of every row group.
-pub const ROW_GROUP_SECTIONS: [u8; 8] = [
+pub const ROW_GROUP_SECTIONS: [u8; 9] = [
     TIMES_SECTION,
     DATA_SECTION,
     FILTERS_SECTION,
@@ -32,6 +33,7 @@ pub const ROW_GROUP_SECTIONS: [u8; 8] = [
     SEARCH_SECTION,
     CLASSES_SECTION,
     METADATA_COUNTS_SECTION,
+    LENGTHS_SECTION,
 ];
 
 /// One value for each of [`ROW_GROUP_SECTIONS`].
@@ -89,6 +91,8 @@ pub struct RowGroupEntry {
     pub index_contents: IndexContents,
     /// CLASSES: empty if there are none.
     pub classes: Range<u64>,
+    /// LENGTHS: empty if they are not stored.
+    pub line_lengths: Range<u64>,
     /// Whether the row counts include rows with structured metadata. Older releases must not see such counts.
     pub counts_metadata: bool,
     /// Row counts for each [`CountInterval`], in [`LogPartIndex::row_counts_section`]. Empty if there are none.
@@ -160,6 +164,9 @@ impl LogPartIndex {
         }
         // Older releases stop reading here.
         self.groups.iter().for_each(|group| group.encode_appendix(&mut body));
+        for RowGroupEntry { line_lengths, .. } in &self.groups {
+            varint::put_varint(&mut body, line_lengths.end - line_lengths.start);
+        }
 
         let mut out = vec![FORMAT_VERSION];
         compressor.pack(&mut out, &body)?;
@@ -198,6 +205,11 @@ impl LogPartIndex {
         if !cursor.is_empty() {
             index.groups.iter_mut().try_for_each(|group| group.decode_appendix(&mut cursor, &mut at))?;
         }
+        if !cursor.is_empty() {
+            for group in &mut index.groups {
+                group.line_lengths = take_range(at.get_mut(LENGTHS_SECTION), &mut cursor)?;
+            }
+        }
         Ok(index)
     }
 }
@@ -232,14 +244,15 @@ impl RowGroupEntry {
     }
 
     fn encode_appendix(&self, out: &mut Vec<u8>) {
-        out.extend([self.index_contents.kinds, self.index_contents.longest_hex_run, self.counts_metadata.into()]);
+        out.extend(self.index_contents.to_bytes());
+        out.push(self.counts_metadata.into());
         let row_counts = self.row_counts.iter().filter(|_| self.counts_metadata);
         let lengths = [&self.search_index, &self.classes].into_iter().chain(row_counts);
         lengths.for_each(|range| varint::put_varint(out, range.end - range.start));
     }
 
     fn decode_appendix(&mut self, cursor: &mut ByteCursor<'_>, at: &mut PerSection<u64>) -> Result<(), LogStoreError> {
-        self.index_contents = IndexContents { kinds: cursor.read_u8()?, longest_hex_run: cursor.read_u8()? };
+        self.index_contents = IndexContents::from_bytes([cursor.read_u8()?, cursor.read_u8()?]);
         self.counts_metadata = cursor.read_u8()? != 0;
         self.search_index = take_range(at.get_mut(SEARCH_SECTION), cursor)?;
         self.classes = take_range(at.get_mut(CLASSES_SECTION), cursor)?;
@@ -319,8 +332,9 @@ mod tests {
             pages: (0..3).map(|n| from + 10 + n * 5..from + 15 + n * 5).collect(),
             times: (0..3).map(|n| from / 25 * 6 + n * 2..from / 25 * 6 + 2 + n * 2).collect(),
             search_index: 0..0,
-            index_contents: IndexContents { kinds: 5, longest_hex_run: 32 },
+            index_contents: IndexContents { kinds: 0x105, longest_hex_run: 32 },
             classes: 0..0,
+            line_lengths: from..from + 25,
             counts_metadata: false,
             row_counts: [from / 25..from / 25 + 1, from / 25 + 1..from / 25 + 1],
             ids: from / 25 * 9..from / 25 * 9 + 9,

@@ -233,6 +233,10 @@ impl LineSplitter {
         &self.columns[..self.column_count]
     }
 
+    pub fn columns_mut(&mut self) -> &mut [ColumnEncoder] {
+        &mut self.columns[..self.column_count]
+    }
+
     fn flush_pending(&mut self, raw: &[u8], pool: &mut IdPool) {
         self.pending_columns.sort_unstable();
         for at in self.pending_columns.drain(..) {

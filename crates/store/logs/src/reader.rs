@@ -20,7 +20,8 @@ mod summaries;
 use crate::error::LogStoreError;
 use crate::group_rows::GroupRows;
 use crate::index::{
-    CLASSES_SECTION, DATA_SECTION, IDS_SECTION, INDEX_SECTION, LogPartIndex, PerSection, RowGroupEntry, TIMES_SECTION,
+    CLASSES_SECTION, DATA_SECTION, IDS_SECTION, INDEX_SECTION, LENGTHS_SECTION, LogPartIndex, PerSection,
+    RowGroupEntry, TIMES_SECTION,
 };
 use crate::row_counts::CountInterval;
 use crate::selection::{LineSelection, RowQuota};
@@ -280,7 +281,7 @@ impl LogPartState {
         number: usize,
         rows: Range<u32>,
         rounded: Option<RoundedTimes>,
-        ExpectedReads { columns, ids, classes }: ExpectedReads,
+        ExpectedReads { columns, ids, classes, line_lengths }: ExpectedReads,
     ) {
         let group = &self.index.groups[number];
         let pages = (rows.start / self.index.page_rows) as usize..rows.end.div_ceil(self.index.page_rows) as usize;
@@ -292,6 +293,9 @@ impl LogPartState {
         }
         if classes {
             self.prefetch(CLASSES_SECTION, group.classes.clone());
+        }
+        if line_lengths {
+            self.prefetch(LENGTHS_SECTION, group.line_lengths.clone());
         }
         if ids {
             self.prefetch(IDS_SECTION, group.ids.clone());

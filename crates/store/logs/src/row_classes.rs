@@ -2,6 +2,7 @@
 
 use crate::annotator::ClassTable;
 use crate::error::LogStoreError;
+use crate::row_numbers::{RowNumbers, write_row_numbers};
 use bytes::Bytes;
 use codecs::frame::{self, FrameCompressor};
 use codecs::ints;
@@ -35,43 +36,36 @@ pub fn encode_classes(
 
     let mut packed = Vec::new();
     compressor.pack(&mut packed, &header)?;
-    varint::put_bytes(out, &packed);
-    numbers.pages.iter().for_each(|page| varint::put_bytes(out, page));
-    frame::seal(out, 0);
+    write_row_numbers(&packed, &numbers.pages, out);
     Ok(())
 }
 
 pub struct StoredClasses {
     pub table: ClassTable,
-    decoder: ints::IntDecoder,
-    pages: Vec<Bytes>,
+    rows: RowNumbers,
 }
 
 impl StoredClasses {
     pub fn open(stored: &Bytes) -> Result<StoredClasses, LogStoreError> {
-        let mut cursor = ByteCursor::new(frame::open(stored)?);
-        let header = frame::unpack(cursor.read_bytes()?)?;
-        let mut pages = Vec::new();
-        while !cursor.is_empty() {
-            pages.push(stored.slice_ref(cursor.read_bytes()?));
-        }
-
-        let mut cursor = ByteCursor::new(&header);
-        let mut table = ClassTable { version: cursor.read_u8()?, ..ClassTable::default() };
-        for _ in 0..cursor.read_count(1)? {
-            table.level_fields.push(String::from_utf8_lossy(cursor.read_bytes()?).into_owned());
-        }
-        for _ in 0..cursor.read_count(1)? {
-            let labels = Labels::from_packed(cursor.read_bytes()?);
-            table.labels.push(labels.ok_or(LogStoreError::corrupt("the labels of a class are malformed"))?);
-        }
-        Ok(StoredClasses { table, decoder: ints::IntDecoder::new(cursor.read_bytes()?)?, pages })
+        let mut table = ClassTable::default();
+        let rows = RowNumbers::open_with(stored, |packed| {
+            let header = frame::unpack(packed)?;
+            let mut cursor = ByteCursor::new(&header);
+            table.version = cursor.read_u8()?;
+            for _ in 0..cursor.read_count(1)? {
+                table.level_fields.push(String::from_utf8_lossy(cursor.read_bytes()?).into_owned());
+            }
+            for _ in 0..cursor.read_count(1)? {
+                let labels = Labels::from_packed(cursor.read_bytes()?);
+                table.labels.push(labels.ok_or(LogStoreError::corrupt("the labels of a class are malformed"))?);
+            }
+            Ok(ints::IntDecoder::new(cursor.read_bytes()?)?)
+        })?;
+        Ok(StoredClasses { table, rows })
     }
 
     pub fn decode_page(&self, page: usize, rows: usize) -> Result<Vec<u32>, LogStoreError> {
-        let mut numbers = Vec::new();
-        self.decoder.decode_page(self.pages.get(page).map_or(&[], |bytes| bytes), rows, &mut numbers)?;
-        let classes: Vec<u32> = numbers.iter().map(|number| *number as u32).collect();
+        let classes = self.rows.decode_page(page, rows)?;
         if classes.iter().copied().fold(0, u32::max) as usize >= self.table.labels.len() {
             return Err(LogStoreError::corrupt("a row refers to an unknown class"));
         }

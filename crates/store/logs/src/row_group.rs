@@ -13,15 +13,15 @@ use crate::column::shape::write_shape;
 use crate::error::LogStoreError;
 use crate::group_rows::{GroupRows, LogRow};
 use crate::index::{
-    CLASSES_SECTION, COUNTS_SECTION, DATA_SECTION, IDS_SECTION, METADATA_COUNTS_SECTION, PerSection,
+    CLASSES_SECTION, COUNTS_SECTION, DATA_SECTION, IDS_SECTION, LENGTHS_SECTION, METADATA_COUNTS_SECTION, PerSection,
     ROW_GROUP_SECTIONS, RowGroupEntry, SEARCH_SECTION, TIMES_SECTION,
 };
 use crate::line_splitter::LineSplitter;
-use crate::metadata_text::split_metadata;
 use crate::row_classes::encode_classes;
 use crate::row_counts::{self, CountInterval};
+use crate::row_numbers::write_row_numbers;
 use crate::search_index::SearchIndexBuilder;
-use buffers::as_text;
+use buffers::MIN_COLUMNAR_BYTES;
 use codecs::frame::{self, FrameCompressor};
 use codecs::ints;
 use model::LabelSets;
@@ -32,12 +32,10 @@ use wire::varint;
 /// The encoded sections of a part, except for the index.
 pub type SectionBuffers = PerSection<Vec<u8>>;
 
-/// Below this size, the descriptions of columns cost more than columns save.
-const MIN_COLUMNAR_BYTES: u64 = 12 << 10;
 /// Below this size, both encodings are tried. That is cheap, and either may be the smaller one.
 const MAX_TRY_BOTH_BYTES: u64 = 256 << 10;
-/// The header lists the names in metadata without a template, unless there are more than this.
-const MAX_LISTED_NAMES: usize = 256;
+/// Building fewer lines takes no longer than reading their stored lengths.
+const MIN_BYTES_FOR_LENGTHS: u64 = 64 << 10;
 
 impl SectionBuffers {
     pub fn lengths(&self) -> PerSection<u64> {
@@ -77,16 +75,26 @@ pub fn encode_row_group(
 ) -> Result<RowGroupEntry, LogStoreError> {
     annotator.iter_mut().for_each(|annotator| annotator.begin_group());
     if rows.raw_bytes() < MIN_COLUMNAR_BYTES {
-        buffers.add_whole_rows(rows, page_rows);
+        buffers.add_whole_rows(rows, page_rows, compressor)?;
         return write_row_group(rows, page_rows, buffers, compressor, out);
     }
 
-    let classes = buffers.split_rows(rows, streams, page_rows, annotator.as_deref_mut())?;
+    let classes = buffers.split_rows(rows, streams, page_rows, compressor, annotator.as_deref_mut())?;
     let mut group = write_smaller_form(rows, page_rows, buffers, compressor, out)?;
+    let ends = page_ends(group.rows, page_rows);
     if let Some(annotator) = annotator {
-        let ends = page_ends(group.rows, page_rows);
         group.classes = append_section(out.get_mut(CLASSES_SECTION), |out| {
             encode_classes(&annotator.take_classes(), &classes, &ends, compressor, out)
+        })?;
+    }
+    drop(classes);
+
+    if group.raw_bytes >= MIN_BYTES_FOR_LENGTHS {
+        let lengths: Vec<i64> = rows.rows.iter().map(|row| i64::from(row.end - row.start)).collect();
+        let lengths = ints::encode(&lengths, &ends)?;
+        group.line_lengths = append_section(out.get_mut(LENGTHS_SECTION), |out| {
+            write_row_numbers(&lengths.descriptor, &lengths.pages, out);
+            Ok(())
         })?;
     }
     Ok(group)
@@ -107,15 +115,15 @@ fn write_smaller_form(
         return Ok(split);
     }
     // Whole lines take at least as much as zstd alone makes of them.
-    buffers.scratch.clear();
-    rows.rows.iter().for_each(|row| buffers.scratch.extend_from_slice(rows.line(row)));
+    buffers.shared.scratch.clear();
+    rows.rows.iter().for_each(|row| buffers.shared.scratch.extend_from_slice(rows.line(row)));
     let mut packed = Vec::new();
-    compressor.pack(&mut packed, &buffers.scratch)?;
+    compressor.pack(&mut packed, &buffers.shared.scratch)?;
     if packed.len() as u64 >= out.bytes() - used {
         return Ok(split);
     }
     let split_sections = out.split_off(before);
-    buffers.add_whole_rows(rows, page_rows);
+    buffers.add_whole_rows(rows, page_rows, compressor)?;
     let whole = write_row_group(rows, page_rows, buffers, compressor, out)?;
     if out.bytes() - used < split_sections.bytes() {
         return Ok(whole);
@@ -135,7 +143,7 @@ fn write_row_group(
 ) -> Result<RowGroupEntry, LogStoreError> {
     let ends = page_ends(rows.rows.len() as u32, page_rows);
     let raw_bytes = rows.raw_bytes();
-    let EncoderBuffers { line_splitter, metadata_splitter, pool, scratch } = buffers;
+    let EncoderBuffers { line_splitter, metadata_splitter, pool, shared, listed_names } = buffers;
     let with_metadata = !rows.metadata.is_empty();
     let splitters: Vec<&LineSplitter> = [(true, &*line_splitter), (with_metadata, &*metadata_splitter)]
         .into_iter()
@@ -147,7 +155,7 @@ fn write_row_group(
         let relations = find_relations(splitter, &rows.rows);
         let columns = splitter.columns().iter().enumerate().map(|(at, column)| {
             let relation_of = |part: u32| relations.get(&(at as u32 * 2 + part));
-            column.encode([relation_of(0), relation_of(1)], compressor, scratch)
+            column.encode([relation_of(0), relation_of(1)], compressor, &mut shared.scratch)
         });
         channels.push(EncodedChannel {
             row_templates: ints::encode(&ids, &ends)?,
@@ -162,7 +170,7 @@ fn write_row_group(
     group.header = append_section(out.get_mut(DATA_SECTION), |out| {
         let mut header = build_header(&splitters, &channels, &times, pool);
         if raw_bytes >= MIN_COLUMNAR_BYTES {
-            write_appendix(&splitters, &mut header)?;
+            write_appendix(&splitters, listed_names.as_ref(), &mut header);
         }
         compressor.pack(out, &header)?;
         frame::seal(out, 0);
@@ -211,8 +219,8 @@ fn write_row_group(
         })?;
     }
     group.search_index = append_section(out.get_mut(SEARCH_SECTION), |out| {
-        if raw_bytes >= MIN_COLUMNAR_BYTES
-            && let Some((filter, contents)) = collect_keys(&splitters, pool, ends.len()).finish()
+        if let Some(index) = shared.index.take()
+            && let Some((filter, contents)) = collect_keys(&splitters, pool, index).finish()
         {
             group.index_contents = contents;
             *out = filter;
@@ -223,8 +231,7 @@ fn write_row_group(
     Ok(group)
 }
 
-fn collect_keys(splitters: &[&LineSplitter], pool: &IdPool, pages: usize) -> SearchIndexBuilder {
-    let mut index = SearchIndexBuilder::new(pages);
+fn collect_keys(splitters: &[&LineSplitter], pool: &IdPool, mut index: SearchIndexBuilder) -> SearchIndexBuilder {
     let columns = || splitters.iter().flat_map(|splitter| splitter.columns());
     index.add_pool(pool.ids(), columns().any(|column| column.has_form(ValueForm::Hex32)));
     columns().for_each(|column| column.add_to_index(pool, &mut index));
@@ -313,26 +320,16 @@ fn build_header(
 }
 
 /// Appends to the header what spares queries reading columns. Older releases ignore it.
-fn write_appendix(splitters: &[&LineSplitter], out: &mut Vec<u8>) -> Result<(), LogStoreError> {
+fn write_appendix(splitters: &[&LineSplitter], names: Option<&BTreeSet<String>>, out: &mut Vec<u8>) {
     // The first column has whole lines.
     for column in splitters.iter().flat_map(|splitter| &splitter.columns()[1..]) {
         write_shape(column.text_shape(), out);
     }
 
-    let mut names = BTreeSet::new();
-    let mut pairs = Vec::new();
-    for text in splitters[1..].iter().flat_map(|metadata| metadata.columns()[0].texts()) {
-        split_metadata(as_text(text)?, &mut pairs)?;
-        names.extend(pairs.iter().map(|(name, _)| *name));
-        if names.len() > MAX_LISTED_NAMES {
-            out.push(0);
-            return Ok(());
-        }
-    }
+    let Some(names) = names else { return out.push(0) };
     out.push(1);
     varint::put_varint(out, names.len() as u64);
     names.iter().for_each(|name| varint::put_bytes(out, name.as_bytes()));
-    Ok(())
 }
 
 /// Writes a directory of lengths, then a frame for each column that has data in this page.

@@ -1,11 +1,12 @@
 //! The index of what people search in a row group: parts of words in any case, ids and addresses.
 //!
 //! It tells in which eighths of the pages, called *stripes*, a text may be. LogQL matches substrings, so each key is
-//! chosen such that a text has it whenever a part of that text does. `terms` defines the keys, `builder` collects
-//! those of a row group, and `lookup` turns a search into a test of keys.
+//! chosen such that a text has it whenever a part of that text does. `terms` and `short_ids` define the keys,
+//! `builder` collects those of a row group, and `lookup` turns a search into a test of keys.
 
 mod builder;
 mod lookup;
+mod short_ids;
 mod terms;
 
 pub use builder::SearchIndexBuilder;

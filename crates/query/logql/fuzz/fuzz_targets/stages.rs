@@ -6,12 +6,13 @@ use libfuzzer_sys::fuzz_target;
 use logql::{LogqlOptions, parse, select_entries};
 use model::{Labels, LogPage};
 
-const STAGES: [&str; 11] = [
+const STAGES: [&str; 12] = [
     "| json",
     "| json x=\"a.b[0]\", y=\"a\"",
     "| logfmt",
     "| logfmt --strict --keep-empty",
     "| unpack",
+    r"| regexp `(?P<a>\w+.)\b(?:é|.*?=)+(?P<b>[^ä]{1,3})?`",
     "| decolorize",
     "| classify",
     "| search \"ä<_>a\" -\"null\"",

@@ -5,6 +5,7 @@
 
 use super::forms::{FormDecoder, FormSlot, TextForm};
 use crate::capture_pattern::CapturePattern;
+use crate::capture_regex::{Decided, Undecided};
 use crate::line_parsers::json::{self, JsonPathStep};
 use crate::line_parsers::logfmt::{self, LogfmtMode};
 use crate::line_parsers::{LineParser, span_in};
@@ -12,6 +13,8 @@ use crate::row::{ERROR_DETAILS, sanitize_label_name};
 use crate::search_profile::SearchNeedle;
 use log_columns::ByteSet;
 use std::ops::Range;
+
+const ANYWAY: Undecided = Undecided::ANYWAY;
 
 pub(super) type FormFields = Vec<(String, TextForm)>;
 
@@ -21,18 +24,18 @@ pub(super) struct WantedNames<'w> {
     pub contains: &'w dyn Fn(&str) -> bool,
 }
 
-/// Returns the wanted fields, or the details of an error as a field. `None` if they may differ between lines.
-pub(super) fn parse_form(parser: &LineParser, form: &TextForm, wanted: &WantedNames<'_>) -> Option<FormFields> {
-    if !form.is_plain() || form.slots.is_empty() {
-        return None;
+/// Returns the wanted fields, and the details of an error as a field.
+pub(super) fn parse_form(parser: &LineParser, form: &TextForm, wanted: &WantedNames<'_>) -> Decided<FormFields> {
+    if !form.is_plain() {
+        return Err(ANYWAY);
     }
     let fields = match parser {
-        LineParser::Json | LineParser::JsonPaths(..) if is_never_json(form, parser) => {
-            let text = parser.parse(&form.text, &|_| false, &mut |_, _| {}).err()?;
-            vec![(ERROR_DETAILS.to_owned(), TextForm { text, ..TextForm::default() })]
+        _ if form.slots.is_empty() => parse_literal(parser, &form.text, wanted),
+        LineParser::Json | LineParser::JsonPaths(..) | LineParser::Unpack if is_never_json(form, parser) => {
+            parse_literal(parser, &form.text, wanted)
         }
-        LineParser::Json => JsonForm::new(form)?.fields(wanted)?,
-        LineParser::JsonPaths(names, paths) => JsonForm::new(form)?.values_at(names, paths, wanted)?,
+        LineParser::Json | LineParser::Unpack => JsonForm::new(form)?.fields(parser, wanted).ok_or(ANYWAY)?,
+        LineParser::JsonPaths(names, paths) => JsonForm::new(form)?.values_at(names, paths, wanted).ok_or(ANYWAY)?,
         LineParser::Logfmt(mode, _) if !mode.strict && !mode.keep_empty && !may_have_pair(form) => Vec::new(),
         LineParser::Logfmt(mode, keys) => find_pairs(form, *mode, &mut |key| {
             let mut names = Vec::new();
@@ -40,15 +43,30 @@ pub(super) fn parse_form(parser: &LineParser, form: &TextForm, wanted: &WantedNa
             names
         })?,
         LineParser::Pattern(pattern) => find_captures(form, pattern, wanted)?,
-        LineParser::Regexp(_) => return None,
+        LineParser::Regexp(regex) => {
+            let mut fields = Vec::new();
+            regex.find_groups(form, |name, range| {
+                fields.extend((wanted.contains)(name).then(|| (name.to_owned(), form.slice(range))));
+            })?;
+            fields
+        }
     };
     // If the first value of a name can be absent, a later one may count.
     let is_repeated = |at: usize| fields[at + 1..].iter().any(|(name, _)| *name == fields[at].0);
-    (0..fields.len()).all(|at| fields[at].1.is_plain() || !is_repeated(at)).then_some(fields)
+    (0..fields.len()).all(|at| fields[at].1.is_plain() || !is_repeated(at)).then_some(fields).ok_or(ANYWAY)
+}
+
+fn parse_literal(parser: &LineParser, text: &str, wanted: &WantedNames<'_>) -> FormFields {
+    let field = |name: &str, text: String| (name.to_owned(), TextForm { text, ..TextForm::default() });
+    let mut fields = Vec::new();
+    let result = parser.parse(text, wanted.contains, &mut |name, value| fields.push(field(&name, value.into_owned())));
+    fields.extend(result.err().map(|details| field(ERROR_DETAILS, details)));
+    fields
 }
 
 fn is_never_json(form: &TextForm, parser: &LineParser) -> bool {
-    let starts = ByteSet::BLANKS.union(ByteSet::of(if let LineParser::Json = parser { b"{" } else { b"{[\"" }));
+    let starts =
+        ByteSet::BLANKS.union(ByteSet::of(if let LineParser::JsonPaths(..) = parser { b"{[\"" } else { b"{" }));
     match form.slots_in(&(0..1)) {
         [slot] => !slot.shape.can_be_empty && !slot.shape.bytes.intersects(starts),
         _ => !starts.contains(form.text.as_bytes()[0]),
@@ -65,7 +83,7 @@ struct JsonForm<'f> {
 }
 
 impl<'f> JsonForm<'f> {
-    fn new(form: &'f TextForm) -> Option<JsonForm<'f>> {
+    fn new(form: &'f TextForm) -> Decided<JsonForm<'f>> {
         let bytes = form.text.as_bytes();
         let next_after = |at: usize| bytes[at + 1..].trim_ascii_start().first().copied();
         let mut json = JsonForm { form, text: form.text.clone(), unknown_objects: Vec::new() };
@@ -75,38 +93,39 @@ impl<'f> JsonForm<'f> {
         while let Some((at, byte, slot)) = symbols.next() {
             match (byte, slot) {
                 (b'"', _) => {
-                    let end = json_scanner::find_closing_quote(bytes, at + 1)?;
+                    let end = json_scanner::find_closing_quote(bytes, at + 1).ok_or(ANYWAY)?;
                     let is_key = next_after(end) == Some(b':');
-                    form.slots_in(&(at..end)).iter().all(|slot| !is_key && stays_in_quotes(form, slot)).then_some(())?;
+                    form.slots_in(&(at..end))
+                        .iter()
+                        .try_for_each(|slot| slot.require(!is_key && stays_in_quotes(form, slot)))?;
                     key = &form.text[at + 1..end];
                     symbols.nth(end - at - 1);
                 }
                 (b'{' | b'[', _) => depth += 1,
-                (b'}' | b']', _) => depth = depth.checked_sub(1)?,
-                (_, Some(slot)) => match (bytes[..at].trim_ascii_end().last()?, next_after(at)?) {
-                    (b':', b',' | b'}') if slot.shape.is_json_value => {}
-                    (b'{', b'}') if slot.shape.fits_in_braces && !key.contains('\\') => {
+                (b'}' | b']', _) => depth = depth.checked_sub(1).ok_or(ANYWAY)?,
+                (_, Some(slot)) => match (bytes[..at].trim_ascii_end().last(), next_after(at)) {
+                    (Some(b':'), Some(b',' | b'}')) if slot.shape.is_json_value => {}
+                    (Some(b'{'), Some(b'}')) if slot.shape.fits_in_braces && !key.contains('\\') => {
                         json.text.replace_range(at..=at, " ");
                         json.unknown_objects.push((key, depth - 1));
                     }
-                    _ => return None,
+                    _ => return Err(Undecided(Some(at))),
                 },
                 _ => {}
             }
         }
-        Some(json)
+        Ok(json)
     }
 
-    fn fields(&self, wanted: &WantedNames<'_>) -> Option<FormFields> {
-        for (key, _) in &self.unknown_objects {
+    fn fields(&self, parser: &LineParser, wanted: &WantedNames<'_>) -> Option<FormFields> {
+        for (key, depth) in &self.unknown_objects {
+            (*depth > 0).then_some(())?;
             let part = sanitize_label_name(key);
             wanted.all?.iter().all(|name| !name.contains(part.trim_start_matches('_'))).then_some(())?;
         }
         let mut fields = Vec::new();
-        let parsed = json::parse_fields(&self.text, &mut |name, value| {
-            if (wanted.contains)(&name) {
-                fields.push(self.value_form(&value, FormDecoder::JsonValue).map(|form| (name.into_owned(), form)));
-            }
+        let parsed = parser.parse(&self.text, wanted.contains, &mut |name, value| {
+            fields.push(self.value_form(&value, FormDecoder::JsonValue).map(|form| (name.into_owned(), form)));
         });
         parsed.ok().and_then(|_| fields.into_iter().collect())
     }
@@ -183,14 +202,14 @@ fn may_have_pair(form: &TextForm) -> bool {
 }
 
 /// `names_of` returns the wanted labels of a key.
-fn find_pairs(form: &TextForm, mode: LogfmtMode, names_of: &mut dyn FnMut(&str) -> Vec<String>) -> Option<FormFields> {
+fn find_pairs(form: &TextForm, mode: LogfmtMode, names_of: &mut dyn FnMut(&str) -> Vec<String>) -> Decided<FormFields> {
     let mut fields = Vec::new();
     let mut start = 0;
     while let Some(blanks) = form.text.as_bytes()[start..].iter().position(|byte| *byte > b' ') {
         let token = logfmt::read_token(&form.text, start + blanks);
         let range = start + blanks..token.end;
         start = token.end;
-        (token.fault.is_none() || !mode.strict).then_some(())?;
+        (token.fault.is_none() || !mode.strict).then_some(()).ok_or(ANYWAY)?;
         let Some(key) = certain_key(form, &range, mode)? else { continue };
 
         for name in names_of(key) {
@@ -207,11 +226,11 @@ fn find_pairs(form: &TextForm, mode: LogfmtMode, names_of: &mut dyn FnMut(&str) 
             fields.push((name, value.filter(is_unchanged).unwrap_or(whole)));
         }
     }
-    Some(fields)
+    Ok(fields)
 }
 
-/// Returns the key of a token, if it can be a pair. `None` if its key or its end depends on a value.
-fn certain_key<'f>(form: &'f TextForm, token: &Range<usize>, mode: LogfmtMode) -> Option<Option<&'f str>> {
+/// Returns the key of a token, if it can be a pair. Fails if its key or its end depends on a value.
+fn certain_key<'f>(form: &'f TextForm, token: &Range<usize>, mode: LogfmtMode) -> Decided<Option<&'f str>> {
     let text = &form.text[token.clone()];
     let slots = form.slots_in(token);
     let lacks = |slot: &FormSlot, bytes: &[u8]| !slot.shape.bytes.intersects(ByteSet::of(bytes));
@@ -219,12 +238,9 @@ fn certain_key<'f>(form: &'f TextForm, token: &Range<usize>, mode: LogfmtMode) -
 
     let key = &text[..text.find(['=', '"']).unwrap_or(text.len())];
     let Some(value) = text[key.len()..].strip_prefix('=').filter(|_| !key.is_empty()) else {
-        let has_no_pair = !text.contains('=') && slots.iter().all(|slot| lacks(slot, b"="));
-        return if slots.is_empty() {
-            Some(Some(key))
-        } else {
-            (has_no_pair && !mode.keep_empty && !mode.strict).then_some(None)
-        };
+        let is_skipped = !text.contains('=') && !mode.keep_empty && !mode.strict;
+        slots.iter().try_for_each(|slot| slot.require(is_skipped && lacks(slot, b"=")))?;
+        return Ok(slots.is_empty().then_some(key));
     };
     let value_start = token.end - value.len();
     let is_certain = |slot: &FormSlot| match value.strip_prefix('"') {
@@ -236,10 +252,10 @@ fn certain_key<'f>(form: &'f TextForm, token: &Range<usize>, mode: LogfmtMode) -
         }
         None => is_word(slot) && !value.contains('"') && (!mode.strict || lacks(slot, b"=")),
     };
-    slots.iter().all(is_certain).then_some(Some(key))
+    slots.iter().try_for_each(|slot| slot.require(is_certain(slot))).map(|()| Some(key))
 }
 
-fn find_captures(form: &TextForm, pattern: &CapturePattern, wanted: &WantedNames<'_>) -> Option<FormFields> {
+fn find_captures(form: &TextForm, pattern: &CapturePattern, wanted: &WantedNames<'_>) -> Decided<FormFields> {
     let len = form.text.len();
     let is_literal_at = |literal: &str, start: usize| {
         form.text.as_bytes()[start..].starts_with(literal.as_bytes())
@@ -248,7 +264,8 @@ fn find_captures(form: &TextForm, pattern: &CapturePattern, wanted: &WantedNames
     let prefix = pattern.prefix();
     if !is_literal_at(prefix, 0) {
         let known = &form.text.as_bytes()[..form.slots[0].at];
-        return known.iter().zip(prefix.bytes()).any(|(own, expected)| *own != expected).then(Vec::new);
+        let differs = known.iter().zip(prefix.bytes()).any(|(own, expected)| *own != expected);
+        return form.slots[0].require(differs).map(|()| Vec::new());
     }
 
     let captures: Vec<_> =
@@ -261,7 +278,8 @@ fn find_captures(form: &TextForm, pattern: &CapturePattern, wanted: &WantedNames
             delimiter.and_then(|literal| form.first_possible_end(&SearchNeedle::new(literal, false), start..len));
         let end = match next.zip(*delimiter) {
             Some((next, literal)) => {
-                next.checked_sub(literal.len()).filter(|end| *end >= start && is_literal_at(literal, *end))?
+                let end = next.checked_sub(literal.len()).filter(|end| *end >= start && is_literal_at(literal, *end));
+                end.ok_or_else(|| Undecided(form.slots_in(&(start..next)).last().map(|slot| slot.at)))?
             }
             None => len,
         };
@@ -269,5 +287,5 @@ fn find_captures(form: &TextForm, pattern: &CapturePattern, wanted: &WantedNames
         let Some(next) = next else { break };
         start = next;
     }
-    Some(fields)
+    Ok(fields)
 }

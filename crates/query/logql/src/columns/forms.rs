@@ -1,5 +1,6 @@
 //! Texts that are not built yet: literals with the slots of stored columns between them.
 
+use crate::capture_regex::{Decided, Undecided};
 use crate::line_parsers::json::JsonPathStep;
 use crate::search_profile::SearchNeedle;
 use hashbrown::HashMap;
@@ -26,6 +27,13 @@ pub(super) struct FormSlot {
     pub at: usize,
     pub column: ColumnId,
     pub shape: ValueShape,
+}
+
+impl FormSlot {
+    /// Unless `is_certain`, a parser's result depends on the values of this slot.
+    pub fn require(&self, is_certain: bool) -> Decided<()> {
+        is_certain.then_some(()).ok_or(Undecided(Some(self.at)))
+    }
 }
 
 /// What a parser does to the text of a form.
@@ -58,6 +66,21 @@ impl TextForm {
 
     pub fn of_column(column: ColumnId, shape: ValueShape, decoder: FormDecoder) -> TextForm {
         TextForm { text: PLACEHOLDER.into(), slots: vec![FormSlot { at: 0, column, shape }], decoder }
+    }
+
+    pub fn with_shape(&self, slot: usize, shape: ValueShape) -> TextForm {
+        let mut form = self.clone();
+        form.slots[slot].shape = shape;
+        form
+    }
+
+    /// Replaces a slot with a literal.
+    pub fn with_value(&self, slot: usize, value: &str) -> TextForm {
+        let mut form = self.clone();
+        let at = form.slots.remove(slot).at;
+        form.text.replace_range(at..=at, value);
+        form.slots[slot..].iter_mut().for_each(|later| later.at = later.at + value.len() - 1);
+        form
     }
 
     /// Returns the slot that is all of the text.

@@ -91,7 +91,7 @@ impl RowTable<'_> {
         self.replace_lines(&texts)
     }
 
-    fn replace_lines(&mut self, texts: &CellColumn) -> Result<(), BatchStop> {
+    pub(super) fn replace_lines(&mut self, texts: &CellColumn) -> Result<(), BatchStop> {
         let line = self.take_line()?.zip(texts, |old, new| if new.is_absent() { old } else { new });
         self.put_line(line);
         self.has_stored_lines &= texts.is_absent();
@@ -187,6 +187,11 @@ impl RowTable<'_> {
 
     /// Returns the length of the line for each row of the batch that is selected.
     pub(crate) fn line_lengths(&mut self) -> Result<Vec<f64>, BatchStop> {
+        if self.has_stored_lines
+            && let Some(stored) = self.batch.line_lengths()?
+        {
+            return Ok(stored.iter().copied().map(f64::from).collect());
+        }
         let lines = self.built_lines(&self.rows.clone())?;
         let mut lengths = vec![0.0; self.len];
         self.rows.iter().for_each(|row| lengths[*row as usize] = self.value(&lines, *row).len() as f64);

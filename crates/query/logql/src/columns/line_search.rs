@@ -7,7 +7,7 @@ use crate::line_filter::CompiledLineFilter;
 use crate::search_profile::SearchProfile;
 use crate::term_search::{DETECTED_LEVEL, EXCEPTION_TYPE, TermSearch};
 use hashbrown::HashMap;
-use log_columns::{ColumnId, ValueSearch, ValueShape};
+use log_columns::{ByteSet, ColumnId, ValueSearch, ValueShape};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -49,6 +49,11 @@ impl ValueSearch for TextSearch<'_> {
         needles.is_empty() || needles.iter().any(|needle| needle.is_complete(needle.after_value(0, shape)))
     }
 
+    fn min_digit_run(&self) -> usize {
+        let longest_run = |text: &[u8]| text.split(|byte| !byte.is_ascii_digit()).map(<[u8]>::len).max();
+        self.profile.needles.iter().filter_map(|needle| longest_run(needle.bytes())).min().unwrap_or(0)
+    }
+
     fn matches(&self, value: &str) -> bool {
         !(self.is_cancelled)() && (self.test)(value)
     }
@@ -68,16 +73,26 @@ impl TextSearch<'_> {
             return plan;
         }
 
-        let ends = form.symbols(0..len).filter(|(_, byte, slot)| {
-            slot.is_none() && self.profile.alphabet.is_some_and(|alphabet| !alphabet.contains(*byte))
-        });
+        // A form has many short literal parts, so they are ruled out first.
+        let min_len = self.profile.needles.iter().map(|needle| needle.bytes().len()).min().unwrap_or(0);
+        let alphabet = self.profile.alphabet.unwrap_or(ByteSet::ALL);
+        let mut later_slots = &form.slots[..];
+        let mut slot_count = 0;
         let mut start = 0;
-        for end in ends.map(|(at, ..)| at).chain([len]) {
-            let part = std::mem::replace(&mut start, end + 1)..end;
-            if part.is_empty() && end < len || !self.may_be_in(&form, part.clone()) {
+        for end in 0..=len {
+            let is_slot = later_slots.get(slot_count).is_some_and(|slot| slot.at == end);
+            slot_count += usize::from(is_slot);
+            if is_slot || form.text.as_bytes().get(end).is_some_and(|byte| alphabet.contains(*byte)) {
                 continue;
             }
-            match form.slots_in(&part) {
+
+            let part = std::mem::replace(&mut start, end + 1)..end;
+            let slots = later_slots.split_off(..std::mem::take(&mut slot_count)).unwrap_or_default();
+            let is_too_short = slots.is_empty() && part.len() < min_len.max(usize::from(end < len));
+            if is_too_short || !self.may_be_in(&form, part.clone()) {
+                continue;
+            }
+            match slots {
                 [] if self.matches(&form.text[part.clone()]) => {
                     return FormSearch { is_in_literal: true, ..FormSearch::default() };
                 }
@@ -100,14 +115,24 @@ impl RowTable<'_> {
         filter: &CompiledLineFilter,
         searches: &mut FormSearches,
     ) -> Result<(), BatchStop> {
+        let found = self.match_lines(filter, self.rows.clone(), searches)?;
+        self.retain_rows(|_, row| found[row as usize] != filter.is_negative());
+        Ok(())
+    }
+
+    /// Like `find_in_lines`, for the alternatives of a filter.
+    pub(super) fn match_lines(
+        &mut self,
+        filter: &CompiledLineFilter,
+        rows: Vec<u32>,
+        searches: &mut FormSearches,
+    ) -> Result<Vec<bool>, BatchStop> {
         let search = TextSearch {
             profile: filter.profile(),
             test: &|text| filter.has_match(text),
             is_cancelled: self.is_cancelled,
         };
-        let found = self.find_in_lines(search, searches)?;
-        self.retain_rows(|_, row| found[row as usize] != filter.is_negative());
-        Ok(())
+        self.find_in_lines(search, rows, searches)
     }
 
     pub(super) fn search_terms(
@@ -125,7 +150,7 @@ impl RowTable<'_> {
                 test: &|text| term.is_in_text(text),
                 is_cancelled: self.is_cancelled,
             };
-            let mut found = self.find_in_lines(search, searches)?;
+            let mut found = self.find_in_lines(search, self.rows.clone(), searches)?;
             if self.batch.may_have_metadata(&|name| name != DETECTED_LEVEL) {
                 let rows = self.find_in_metadata(search, term.has_escaped_bytes(), metadata, &mut found)?;
                 for (row, metadata) in rows.iter().zip(self.batch.read_metadata(&rows)?) {
@@ -164,9 +189,13 @@ impl RowTable<'_> {
         Ok(self.rows.iter().zip(groups).filter(|(_, group)| is_whole[*group as usize]).map(|(row, _)| *row).collect())
     }
 
-    /// Returns for each row of the batch whether it is selected, and its line matches.
-    fn find_in_lines(&mut self, search: TextSearch<'_>, searches: &mut FormSearches) -> Result<Vec<bool>, BatchStop> {
-        let mut rows = self.rows.clone();
+    /// Returns for each row of the batch whether it is among `rows`, and its line matches.
+    fn find_in_lines(
+        &mut self,
+        search: TextSearch<'_>,
+        mut rows: Vec<u32>,
+        searches: &mut FormSearches,
+    ) -> Result<Vec<bool>, BatchStop> {
         if let Some(words) = &search.profile.words {
             let found = self.test_lines(
                 TextSearch { profile: words, test: &|text| words.has_needle(text), ..search },

@@ -1,17 +1,20 @@
 //! Stages that make labels from the line: the parsers and `classify`.
 
+use super::awaited_field::AwaitedField;
 use super::form_parsers::{FormFields, WantedNames, parse_form};
 use super::forms::{DenseCache, FormDecoder};
+use super::line_search::FormSearches;
+use super::narrowing::FormGroups;
 use super::table::{BatchStop, CellColumn, GroupFields, LabelOrigin, NamedColumns, ParsedText, RowCell, RowTable};
-use crate::line_parsers::LineParser;
+use crate::capture_regex::{Decided, Undecided};
+use crate::line_parsers::{LineParser, NEW_LINE};
 use crate::pipeline::LogPipeline;
 use crate::row::{ERROR_DETAILS, EXTRACTED_SUFFIX, PRESERVE_ERROR, extracted_name, is_error};
 use line_reading::{CLASS_VERSION, CLASSIFIED_LABELS, LineClassifier, STORED_LABELS};
 use log_columns::TextColumn;
 
-/// For each form, its fields. Those of a line that fails include the details of the error. `None` if its lines must be
-/// parsed one by one.
-pub(super) type ParsedForms = DenseCache<Option<Vec<(String, RowCell)>>>;
+/// For each form, its fields. Those of a line that fails include the details of the error.
+pub(super) type ParsedForms = DenseCache<Decided<Vec<(String, RowCell)>>>;
 
 impl RowTable<'_> {
     pub(super) fn parse_lines(
@@ -19,6 +22,8 @@ impl RowTable<'_> {
         parser: &LineParser,
         pipeline: &LogPipeline,
         parsed: &mut ParsedForms,
+        awaited: Option<&AwaitedField>,
+        searches: &mut FormSearches,
     ) -> Result<(), BatchStop> {
         let rows = self.rows_to_parse(parser, pipeline);
         if rows.is_empty() {
@@ -31,9 +36,17 @@ impl RowTable<'_> {
         };
 
         let mut fields = NamedColumns::default();
-        let unparsed = self.parse_forms(parser, &wanted, &rows, parsed, &mut fields)?;
+        let mut unparsed = self.parse_forms(parser, &wanted, &rows, parsed, &mut fields)?;
+        if let Some(AwaitedField { name, filter }) = awaited.filter(|_| !unparsed.is_empty()) {
+            let has_text = self.match_lines(filter, unparsed.clone(), searches)?;
+            let earlier = self.label(name);
+            unparsed.retain(|row| has_text[*row as usize] || !earlier.get(*row).is_absent());
+        }
         self.parse_texts(parser, &wanted, &unparsed, &mut fields)?;
 
+        if parser.changes_line() {
+            self.replace_lines(&std::mem::take(fields.column(NEW_LINE)?))?;
+        }
         let mut details = std::mem::take(fields.column(ERROR_DETAILS)?);
         self.build_cells(&mut details, &rows, |_| true)?;
         for (_, column) in &mut fields.0 {
@@ -51,6 +64,9 @@ impl RowTable<'_> {
 
     /// Leaves out the rows for which a parser can change nothing that the query uses.
     fn rows_to_parse(&self, parser: &LineParser, pipeline: &LogPipeline) -> Vec<u32> {
+        if parser.changes_line() {
+            return self.rows.clone();
+        }
         let names = self.tracked.0.as_ref().filter(|_| parser.error_name().is_none());
         let Some(names) = names else { return self.rows_lacking_labels(pipeline) };
         let is_taken = |name: &String| self.batch.labels().get(name).is_some() && !name.ends_with(EXTRACTED_SUFFIX);
@@ -85,20 +101,31 @@ impl RowTable<'_> {
         parsed: &mut ParsedForms,
         columns: &mut NamedColumns,
     ) -> Result<Vec<u32>, BatchStop> {
-        let (groups, forms) = self.group_by_line_form(rows)?;
-        let mut found = GroupFields::new(forms.len());
-        let mut is_parsed = vec![false; forms.len()];
-        for (group, form) in forms.into_iter().enumerate() {
+        let mut groups = FormGroups::new(self, rows)?;
+        let mut found = GroupFields::new(groups.forms.len());
+        let mut is_parsed = Vec::with_capacity(groups.forms.len());
+        while let Some(form) = groups.forms.get(is_parsed.len()).copied() {
             self.check_limits()?;
-            let Some(form) = form else { continue };
-            let fields = parsed.get_or_insert_with(form, || {
-                let fields: FormFields = parse_form(parser, self.forms.get(form), wanted)?;
-                Some(fields.into_iter().map(|(name, form)| (name, RowCell::of_form(self.forms.add(form)))).collect())
+            let group = is_parsed.len();
+            let fields = form.map(|form| {
+                parsed.get_or_insert_with(form, || {
+                    let fields: FormFields = parse_form(parser, self.forms.get(form), wanted)?;
+                    Ok(fields.into_iter().map(|(name, form)| (name, RowCell::of_form(self.forms.add(form)))).collect())
+                })
             });
-            is_parsed[group] = fields.is_some();
-            fields.iter().flatten().try_for_each(|(name, cell)| found.add(group, name, *cell))?;
+            match fields {
+                Some(Ok(fields)) => {
+                    fields.iter().try_for_each(|(name, cell)| found.add(group, name, *cell))?;
+                    is_parsed.push(true);
+                }
+                Some(Err(Undecided(Some(slot)))) if groups.narrow(group, *slot, self)? => {
+                    found.grow(groups.forms.len())
+                }
+                _ => is_parsed.push(false),
+            }
         }
 
+        let groups = groups.of_rows;
         found.spread(self, rows, &groups, columns)?;
         if !is_parsed.contains(&false) {
             return Ok(Vec::new());
@@ -116,20 +143,17 @@ impl RowTable<'_> {
         let lines = self.built_lines(rows)?;
         let groups = self.texts.group_rows([&lines], rows);
         let mut found = GroupFields::new(groups.first_rows.len());
-        let mut names = String::new();
         let mut fields = Vec::new();
         for (group, row) in groups.first_rows.iter().enumerate() {
             self.check_limits()?;
             let line = self.value(&lines, *row);
             let result = parser.parse(line, wanted.contains, &mut |name, value| {
-                fields.push((names.len()..names.len() + name.len(), ParsedText::new(value, line)));
-                names.push_str(&name);
+                fields.push((found.position(&name), ParsedText::new(value, line)));
             });
 
-            for (name, value) in fields.drain(..) {
-                found.add(group, &names[name], self.add_parsed(value, lines.get(*row)))?;
+            for (field, value) in fields.drain(..) {
+                found.add_at(group, field?, self.add_parsed(value, lines.get(*row)));
             }
-            names.clear();
             if let Err(details) = result {
                 found.add(group, ERROR_DETAILS, self.texts.add(&details))?;
             }

@@ -279,12 +279,19 @@ pub(super) struct NamedColumns(pub Vec<(String, CellColumn)>);
 
 impl NamedColumns {
     pub fn column(&mut self, name: &str) -> Result<&mut CellColumn, BatchStop> {
-        let known = self.0.iter().position(|(own, _)| own == name);
-        if known.is_none() {
-            self.0.push((name.to_owned(), CellColumn::default()));
+        self.position(name).map(|at| &mut self.0[at].1)
+    }
+
+    /// Adds the column if it is new.
+    fn position(&mut self, name: &str) -> Result<usize, BatchStop> {
+        match self.0.iter().position(|(own, _)| own == name) {
+            Some(known) => Ok(known),
+            None if self.0.len() == MAX_LABELS => Err(BatchStop::DeferAll),
+            None => {
+                self.0.push((name.to_owned(), CellColumn::default()));
+                Ok(self.0.len() - 1)
+            }
         }
-        let at = known.unwrap_or(self.0.len() - 1);
-        if at < MAX_LABELS { Ok(&mut self.0[at].1) } else { Err(BatchStop::DeferAll) }
     }
 }
 
@@ -299,13 +306,29 @@ impl GroupFields {
         GroupFields { groups, fields: NamedColumns::default() }
     }
 
-    /// The first value of a name stays.
+    pub fn grow(&mut self, groups: usize) {
+        self.groups = groups;
+        for (_, column) in &mut self.fields.0 {
+            if let CellColumn::PerRow(cells) = column {
+                cells.resize(groups, RowCell::ABSENT);
+            }
+        }
+    }
+
+    pub fn position(&mut self, name: &str) -> Result<usize, BatchStop> {
+        self.fields.position(name)
+    }
+
     pub fn add(&mut self, group: usize, name: &str, value: RowCell) -> Result<(), BatchStop> {
-        let cell = &mut self.fields.column(name)?.per_row(self.groups)[group];
+        self.position(name).map(|field| self.add_at(group, field, value))
+    }
+
+    /// The first value of a field stays.
+    pub fn add_at(&mut self, group: usize, field: usize, value: RowCell) {
+        let cell = &mut self.fields.0[field].1.per_row(self.groups)[group];
         if cell.is_absent() {
             *cell = value;
         }
-        Ok(())
     }
 
     /// Adds the cells of the rows to `columns`.

@@ -1,6 +1,6 @@
 //! The `json` and `unpack` stages. They allocate only for keys and values that they return.
 
-use crate::row::{MAX_ADDED_BYTES, sanitize_label_name, too_large_text};
+use crate::row::{MAX_ADDED_BYTES, has_only_name_bytes, sanitize_label_name, too_large_text};
 use json_scanner::{JsonExpected, JsonResult, JsonScanner, JsonSyntaxError, RawString, decode_escape};
 use std::borrow::Cow;
 
@@ -74,11 +74,20 @@ impl<'l> RawJsonValue<'l> {
 /// # Errors
 /// Returns the message of the parser that Loki uses. Fields before the fault have been passed to `found`.
 pub(crate) fn parse_fields<'l>(line: &'l str, found: &mut FieldSink<'l, '_>) -> Result<usize, String> {
+    parse_wanted_fields(line, &|_| true, found)
+}
+
+/// Like [`parse_fields`], but does not decode the other fields.
+pub(crate) fn parse_wanted_fields<'l>(
+    line: &'l str,
+    is_wanted: &dyn Fn(&str) -> bool,
+    found: &mut FieldSink<'l, '_>,
+) -> Result<usize, String> {
     let mut scanner = JsonScanner::new(line.as_bytes());
-    let mut copied_bytes = 0;
-    match flatten_object(&mut scanner, line, &mut String::new(), 0, &mut copied_bytes, found) {
+    let mut flattener = ObjectFlattener { line, is_wanted, found, path: String::new(), copied_bytes: 0 };
+    match flattener.read_object(&mut scanner, 0) {
         Ok(()) => Ok(scanner.offset()),
-        Err(_) if copied_bytes > MAX_ADDED_BYTES => Err(too_large_text()),
+        Err(_) if flattener.copied_bytes > MAX_ADDED_BYTES => Err(too_large_text()),
         Err(error) => Err(loki_message(error)),
     }
 }
@@ -96,45 +105,51 @@ fn loki_message(error: JsonSyntaxError) -> String {
     message.to_owned()
 }
 
-/// Each field of an object repeats the object's name. `copied_bytes` counts these copies, and too many end the scan.
-fn flatten_object<'l>(
-    scanner: &mut JsonScanner<'_>,
+struct ObjectFlattener<'l, 's> {
     line: &'l str,
-    prefix: &mut String,
-    depth: usize,
-    copied_bytes: &mut usize,
-    found: &mut FieldSink<'l, '_>,
-) -> JsonResult<()> {
-    scanner.read_raw_object(|scanner, key| {
-        let key_text = RawJsonValue::from_string(line, key).label();
-        if scanner.peek() == Some(b'{') && depth < MAX_DEPTH {
-            let length = prefix.len();
-            push_key(prefix, &key_text);
-            let result = flatten_object(scanner, line, prefix, depth + 1, copied_bytes, found);
-            prefix.truncate(length);
-            return result;
-        }
-        let value = RawJsonValue::read_complete(scanner, line)?;
-        if matches!(value, RawJsonValue::Array(_) | RawJsonValue::Object(_) | RawJsonValue::Null) {
-            return Ok(());
-        }
-        let name = match (prefix.is_empty(), key_text) {
-            (true, Cow::Borrowed(key)) => sanitize_label_name(key),
-            (true, Cow::Owned(key)) => Cow::Owned(sanitize_label_name(&key).into_owned()),
-            (false, _) if *copied_bytes > MAX_ADDED_BYTES => return Err(scanner.error(JsonExpected::Value)),
-            (false, key) => {
-                *copied_bytes += prefix.len();
-                let mut name = prefix.clone();
-                push_key(&mut name, &key);
-                Cow::Owned(name)
+    is_wanted: &'s dyn Fn(&str) -> bool,
+    found: &'s mut FieldSink<'l, 's>,
+    /// The label name of the current object or field.
+    path: String,
+    /// Each field of an object repeats the object's name. Too many such bytes end the scan.
+    copied_bytes: usize,
+}
+
+impl ObjectFlattener<'_, '_> {
+    fn read_object(&mut self, scanner: &mut JsonScanner<'_>, depth: usize) -> JsonResult<()> {
+        let prefix_len = self.path.len();
+        scanner.read_raw_object(|scanner, key| {
+            let key = RawJsonValue::from_string(self.line, key).label();
+            self.path.truncate(prefix_len);
+            if scanner.peek() == Some(b'{') && depth < MAX_DEPTH {
+                push_key(&mut self.path, &key);
+                return self.read_object(scanner, depth + 1);
             }
-        };
-        // As in Loki, a field with an empty name is only allowed in a nested object.
-        if depth > 0 || !name.is_empty() {
-            found(name, value.label());
-        }
-        Ok(())
-    })
+            let value = RawJsonValue::read_complete(scanner, self.line)?;
+            if matches!(value, RawJsonValue::Array(_) | RawJsonValue::Object(_) | RawJsonValue::Null) {
+                return Ok(());
+            }
+
+            let name = match key {
+                Cow::Borrowed(key) if prefix_len == 0 => {
+                    Some(sanitize_label_name(key)).filter(|name| (self.is_wanted)(name))
+                }
+                _ if prefix_len > 0 && self.copied_bytes > MAX_ADDED_BYTES => {
+                    return Err(scanner.error(JsonExpected::Value));
+                }
+                _ => {
+                    self.copied_bytes += prefix_len;
+                    push_key(&mut self.path, &key);
+                    (self.is_wanted)(&self.path).then(|| self.path.clone().into())
+                }
+            };
+            // As in Loki, a field with an empty name is only allowed in a nested object.
+            if let Some(name) = name.filter(|name| depth > 0 || !name.is_empty()) {
+                (self.found)(name, value.label());
+            }
+            Ok(())
+        })
+    }
 }
 
 /// Appends a sanitized key to a label name. Keys of nested objects may start with a digit.
@@ -142,6 +157,9 @@ fn push_key(path: &mut String, key: &str) {
     let key = key.trim();
     if path.is_empty() {
         path.push_str(&sanitize_label_name(key));
+    } else if !key.is_empty() && has_only_name_bytes(key) {
+        path.push('_');
+        path.push_str(key);
     } else if !key.is_empty() {
         path.push('_');
         path.extend(key.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }));

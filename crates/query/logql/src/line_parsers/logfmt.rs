@@ -52,7 +52,7 @@ pub(crate) fn parse_raw_pairs<'l>(
 /// Calls `found` with each wanted label that a key gives. Without `extractions`, that is the sanitized key.
 pub(crate) fn name_key<'l>(
     key: &'l str,
-    extractions: &[LabelExtraction],
+    extractions: &'l [LabelExtraction],
     is_wanted: &dyn Fn(&str) -> bool,
     mut found: impl FnMut(Cow<'l, str>),
 ) {
@@ -61,7 +61,7 @@ pub(crate) fn name_key<'l>(
     for extraction in
         extractions.iter().filter(|extraction| extraction.expression == key && is_wanted(&extraction.name))
     {
-        found(extraction.name.clone().into());
+        found(extraction.name.as_str().into());
     }
 }
 

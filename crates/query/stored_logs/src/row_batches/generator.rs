@@ -10,19 +10,21 @@ const GRAMMAR: &str = r#"
 $level info¦info¦warn¦ERROR‖¦notice¦\u0069nfo
 $status 200¦200¦204¦301¦500‖null¦"404"¦[1, "x"]¦true¦-0¦1e3¦007¦""¦nope¦[1,,]
 $took #.#¦#‖nope¦¦1e400¦0x10
-$word alpha¦Bravissimo¦kelvin¦charlie#‖é¦Kelvin¦ОШИБКА¦a=b¦a b¦a\"b¦\u0041lpha¦\q¦¦�¦"¦\¦a'b¦{¦␛[31mred
+$word alpha¦Bravissimo¦kelvin¦charlie#¦ord@@@‖x0rd@@@1¦é¦Kelvin¦ОШИБКА¦a=b¦a b¦a\"b¦\u0041lpha¦\q¦¦�¦"¦\¦a'b¦{¦␛[31mred
 $text $word¦disk $word is full¦connection refused¦$path‖ status=418 ¦KeyError: 'id'
 $path /¦/simple/$word/¦/search?q=$word&page=#¦/files/$id
 $ip 10.0.0.#¦10.1.#.7¦203.0.113.17‖2001:db8::#¦110.0.0.1
-$id 4bf92f3577b34da6a3ce929d0e0e4@@@‖fa54e93b-85f4-4f0d-8e46-45530f6a2@@@¦00f067aa0ba90@@@¦x4bf92f3577b34da6a3ce929d0e0e4@@@0
+$id 4bf92f3577b34da6a3ce929d0e0e4@@@‖fa54e93b-85f4-4f0d-8e46-45530f6a2@@@¦00f067aa0ba90@@@¦d0e0e4@@@¦x4bf92f3577b34da6a3ce929d0e0e4@@@0
 $time 2026-03-01T10:00:00.@@@Z
 $object {"level":"$level","status":$status,"took":$took,"text":"$text","at":{"ip":"$ip"},"id":"$id"}
 $FORMAT $object¦$time stdout F $object¦{"list":[$status,"$word"], "status": $status, "path":"$path"}¦{"status":$status,"status":"$word","took_extracted":1,"took":$took}¦{"at":{"ip":"$ip","deep":{"k#":$status,"text":"$word"}},"text":"$text"}¦{"_entry":"status=$word","text":"$word"}¦$object trailing¦ts=$time level=$level status=$status took=$took text="$text" id=$id wait=$tookms¦took=$took none= flag path=$path text=$word text=$word¦$ip - - [01/Mar/2026:10:00:00 +0000] "GET $path HTTP/1.1" $status # "$text" $took¦2026-03-01 10:00:00,@@@ $level [pool-#] job '$word' of $word (status=$status, id=$id)¦$level $text␤  at $word␤KeyError: #¦$text¦
 $name status¦status¦level¦text¦took¦id¦path¦at_ip¦app¦status_extracted¦took_extracted¦x¦detected_level¦line_level¦request_status¦__error__¦at_deep_text¦line_pattern
-$needle $word¦$text¦$ip¦$id¦ravis¦status=2¦":500¦" 30¦0¦ ¦¦error¦id'
+$needle $word¦$text¦$ip¦$id¦ravis¦e0e4@@@¦@@@¦status=2¦":500¦" 30¦0¦ ¦¦error¦id'
 $regex (?i)KELVIN¦(?i)error|bravi¦[0-9]\.1[0-9]+¦^\{¦full$¦disk .* full¦\b500\b¦x*¦status.{1,2}20[04]¦(?i)ошибка¦charlie\d\d
 $filter |= `$needle`¦!= `$needle`¦|= `$needle` or `$needle`¦|~ `$regex`¦!~ `$regex`¦|= ip("10.0.0.0/27")¦|> `<_>disk <_> is<_>`¦| search `$needle`¦| search -`$needle` `DISK<_>full`¦| search "KeyError: alpha"
-$parser | json¦| json¦| logfmt¦| logfmt¦| json status, x="list[1]", text="at.deep.text"¦| json x="at", text, took="status[0]"¦| logfmt --strict¦| logfmt --keep-empty¦| logfmt x="status", text¦| pattern `<at_ip> - <_> "<_> <path> <_>" <status> <took> "<text>"`¦| pattern `<_> <_> <_> <x>` | line_format `{{.x}}` | json¦| pattern `ts=<_> level=<level> <text>`¦| regexp `(?P<status>\d{3}) (?P<text>\S*)`¦| classify¦| unpack
+$lead ¦¦^¦$¦\b¦ ¦status=¦"status":¦" ¦text.{1,3}¦(?:took|id)=¦,
+$part \S+¦\w*¦\d+¦[^"]+¦[^"]*"¦.*¦.+?¦ ¦\d{3}¦(?s:.*)\n¦(?:info|alpha)?¦[\d.]+¦(?i)[a-z]+¦(?:\S+ )+
+$parser | json¦| json¦| logfmt¦| logfmt¦| json status, x="list[1]", text="at.deep.text"¦| json x="at", text, took="status[0]"¦| logfmt --strict¦| logfmt --keep-empty¦| logfmt x="status", text¦| pattern `<at_ip> - <_> "<_> <path> <_>" <status> <took> "<text>"`¦| pattern `<_> <_> <_> <x>` | line_format `{{.x}}` | json¦| pattern `ts=<_> level=<level> <text>`¦| regexp `(?P<status>\d{3}) (?P<text>\S*)`¦| regexp `$lead(?P<status>$part)$part(?P<text>$part)$lead`¦| regexp `$lead(?P<text>$part$part)` | $test¦| regexp `^(?P<at_ip>\S+) .*?"\w+ (?P<path>\S+) [^"]*" (?P<status>\d{3}) (?P<took>\d+)`¦| pattern `<_> HTTP/1.1" <status> <_>`¦| classify¦| unpack
 $test $name=`$word`¦$name!=""¦$name=""¦status="200"¦text=`$text`¦id="$id"¦text=~`.*ravis.*|alpha`¦status>=300¦took<50¦wait>40ms¦at_ip=ip("10.0.0.0/8")¦__error__=""¦line_level="error"
 $stage $filter¦$parser¦| $test¦| $test¦| $test or $test¦| $test, $test¦| drop __error__, __error_details__¦| drop $name, status="200"¦| keep $name, level=~"i.*"¦| label_format x=$name¦| label_format status=`{{.$name}}`, x=status¦| label_format x=`{{.level}}/{{div 7 .status}}`¦| label_format x=`{{ contains "alpha" __line__ }}` | x="true"¦| label_format x=`{{ __timestamp__ | unixEpoch }}`¦| line_format `{{.text}}`¦| line_format `x={{.$name}} y`¦| decolorize
 $stages ¦$filter¦$stage¦$parser¦$parser $stage¦$filter $parser $stage¦$parser $parser $stage¦$parser $stage $stage $stage

@@ -120,10 +120,16 @@ fn stored_rows_answer_like_plain_lines_for_many_seeds() {
 }
 
 /// A format, and the stages that extract its `status`.
-const PARSED_FORMATS: [(&str, &str); 4] = [
+const PARSED_FORMATS: [(&str, &str); 7] = [
     (r#"{"level":"$level","status":$status,"path":"$path","at":{"ip":"$ip","list":[#]},"id":"$id"}"#, "| json"),
     (r#"ts=$time level=$level status=$status text="$text" id=$id"#, "| logfmt"),
     (r#"$ip - - [$time] "GET $path HTTP/1.1" $status # "$word" $id"#, r#"| pattern `<_>" <status> `"#),
+    (r#"$ip [$time] "GET $path HTTP/1.1" $status # $id"#, r#"| pattern `<_> HTTP/1.1" <status> <_>`"#),
+    (
+        r#"$ip [$time] "GET $path HTTP/1.1" $status # $id"#,
+        r#"| regexp `^\S+ .*?"\w+ \S+ [^"]*" (?P<status>\d{3}) \d+`"#,
+    ),
+    (r#"{"status":"$status","id":"$id","_entry":"$time"}"#, "| unpack"),
     ("$time stdout F $object", "| pattern `<_> <_> <_> <body>` | line_format `{{.body}}` | json"),
 ];
 
@@ -189,6 +195,22 @@ fn every_form_of_a_search_reads_few_rows() {
         let (found, counts) = ask(&stored, &format!(r#"{{app="a"}} {stages}"#));
         assert!(found.len() == 1 && counts.rows_read <= 512 && counts.lines_built <= 2, "{stages}: {counts:?}");
     }
+}
+
+#[test]
+fn only_lines_with_an_awaited_value_are_parsed() {
+    let mut rows = rows_of("$time job-@@@@@ of $id", &mut TestDice::new(0, false));
+    rows[1500].2 = rows[1500].2.replace("job-", "job-99999-");
+    let (found, counts) = ask(&StoredSource::new(&rows), r#"{app="a"} | regexp `job-(?P<job>\d+)` | job="99999""#);
+    assert!(found.len() == 1 && counts.lines_built <= 2, "{counts:?}");
+}
+
+#[test]
+fn bytes_are_counted_without_any_column() {
+    let stored = StoredSource::new(&rows_of("$object", &mut TestDice::new(0, false)));
+    let query = r#"bytes_over_time({app="a"} [20s])"#;
+    let (found, counts) = ask(&stored, query);
+    assert_eq!((found, counts.bytes_decoded), (ask(&stored.to_plain(), query).0, 0));
 }
 
 #[test]

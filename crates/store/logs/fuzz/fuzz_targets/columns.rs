@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 /// `§` stands for a text of the input.
 const FORMATS: [&str; 5] =
-    [r#"{"n":#,"a":"§","b":§}"#, r#"{"n":#,"b":{"c":{§}},"a":[§]}"#, r#"n=# a=§ b="§""#, r#"# - § "§" x"#, "§ # §"];
-const STAGES: [&str; 10] = [
+    [r#"{"n":#,"a":"§","b":§,"_entry":"n#"}"#, r#"{"n":#,"b":{"c":{§}},"a":[§]}"#, r#"n=# a=§ b="§""#, r#"# - § "§" x"#, "§ # §"];
+const STAGES: [&str; 13] = [
     "|= `§`",
     "!= `§`",
     "|~ `§`",
@@ -21,6 +21,9 @@ const STAGES: [&str; 10] = [
     "| logfmt | a=`§`",
     "| logfmt --strict | b!=`` or __error__!=``",
     "| pattern `<_>§<a> <b>` | a!=``",
+    "| regexp `§(?P<a>\\S+) (?P<b>.*?)\\b` | a=~`.*1` or b!=``",
+    "| regexp `(?P<a>§)` | a=~`...+`",
+    "| unpack |= `§`",
     "§",
 ];
 /// These make a row group large enough for columns.

@@ -1,5 +1,6 @@
 //! Assigns numbers to the distinct texts of a column.
 
+use crate::short_text::are_equal;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Distinct texts, numbered in order of their first use.
@@ -40,13 +41,13 @@ impl TextDictionary {
     /// Returns the number of a text. Adds the text if it is new.
     #[inline]
     pub fn intern(&mut self, text: &[u8]) -> u32 {
-        if (self.last_number as usize) < self.ends.len() && self.get(self.last_number) == text {
+        if (self.last_number as usize) < self.ends.len() && are_equal(self.get(self.last_number), text) {
             return self.last_number;
         }
         if self.table.len() < self.ends.len() * 2 + 16 {
             self.grow();
         }
-        let hash = hash_text(text);
+        let hash = xxh3_64(text) as u32;
         let mask = self.table.len() - 1;
         let mut at = hash as usize & mask;
         loop {
@@ -54,7 +55,7 @@ impl TextDictionary {
                 0 => break,
                 number => {
                     let number = number - 1;
-                    if self.hashes[number as usize] == hash && self.get(number) == text {
+                    if self.hashes[number as usize] == hash && are_equal(self.get(number), text) {
                         self.last_number = number;
                         return number;
                     }
@@ -83,25 +84,6 @@ impl TextDictionary {
             self.table[at] = number as u32 + 1;
         }
     }
-}
-
-#[inline]
-fn hash_text(text: &[u8]) -> u32 {
-    const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
-    let mixed = match (text.first_chunk::<8>(), text.last_chunk::<8>()) {
-        (Some(head), Some(tail)) if text.len() <= 16 => {
-            let head = u64::from_le_bytes(*head);
-            let tail = u64::from_le_bytes(*tail);
-            (head ^ tail.rotate_left(29).wrapping_mul(ODD)).wrapping_mul(ODD)
-        }
-        (Some(_), _) => xxh3_64(text),
-        _ => {
-            let mut bytes = [0u8; 8];
-            bytes[..text.len()].copy_from_slice(text);
-            (u64::from_le_bytes(bytes) ^ (text.len() as u64) << 56).wrapping_mul(ODD)
-        }
-    };
-    (mixed >> 32) as u32 ^ mixed as u32
 }
 
 #[cfg(test)]

@@ -2,6 +2,15 @@
 //!
 //! `parse` returns numbers only if `write` turns them into the same text again.
 
+mod digits;
+mod time;
+
+pub use time::TimeForm;
+
+use crate::short_text::append_first;
+use digits::{count_digits, parse_digits, write_digits, write_int};
+use time::{TRIMMED_DIGITS, ZONES, parse_time, write_time};
+
 /// How a value is written. Each form has one or two numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ValueForm {
@@ -26,22 +35,6 @@ pub enum ValueForm {
     /// 32 lower-case hexadecimal digits. The number is a position in the id pool.
     Hex32,
 }
-
-/// Variants of `2026-11-22T02:11:35.029730153Z`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TimeForm {
-    /// Between date and time: `T` or a space.
-    pub separator: u8,
-    /// Before the fraction: `.` or `,`.
-    pub point: u8,
-    /// Digits of the fraction: 0 to 9, or `TRIMMED_DIGITS` for nine without trailing zeros.
-    pub digits: u8,
-    /// Index of the time zone suffix in `ZONES`.
-    pub zone: u8,
-}
-
-pub const TRIMMED_DIGITS: u8 = 10;
-const ZONES: [&[u8]; 3] = [b"", b"Z", b"+00:00"];
 
 /// The one or two numbers of a value.
 pub type FormNumbers = [i64; 2];
@@ -78,7 +71,7 @@ impl ValueForm {
     }
 
     /// Returns the numbers of a text, if it has this form. Use `parse_id` for pooled forms.
-    #[inline]
+    #[inline(always)]
     pub fn parse(self, text: &[u8]) -> Option<FormNumbers> {
         match self {
             ValueForm::Int => parse_int(text).map(|n| [n, 0]),
@@ -124,6 +117,23 @@ impl ValueForm {
             }
             ValueForm::Hex(width) => write_hex(number as u64, width, out),
             ValueForm::Uuid | ValueForm::Hex32 => {}
+        }
+    }
+
+    /// Returns the most digits that can follow each other in the text of these numbers.
+    #[inline]
+    pub fn max_digit_run(self, [number, second]: FormNumbers) -> usize {
+        let digits = |number: i64| count_digits(number.unsigned_abs());
+        let around_point = |scale: usize| digits(number).saturating_sub(scale).max(scale);
+        match self {
+            ValueForm::Int => digits(number),
+            ValueForm::Padded(width) | ValueForm::Hex(width) => width.into(),
+            ValueForm::Decimal(scale) => around_point(scale.into()),
+            ValueForm::Float => around_point(second as usize),
+            ValueForm::Time(time) => usize::from(time.digits).max(4 + usize::from(time.separator.is_ascii_digit())),
+            ValueForm::Address | ValueForm::AddressPort => digits(second).max(3),
+            ValueForm::Uuid => 12,
+            ValueForm::Hex32 => 32,
         }
     }
 
@@ -180,23 +190,7 @@ impl ValueForm {
     }
 }
 
-#[inline]
-fn parse_digits(text: &[u8]) -> Option<i64> {
-    if text.is_empty() || text.len() > 18 {
-        return None;
-    }
-    let mut value = 0i64;
-    for byte in text {
-        let digit = byte.wrapping_sub(b'0');
-        if digit > 9 {
-            return None;
-        }
-        value = value * 10 + i64::from(digit);
-    }
-    Some(value)
-}
-
-#[inline]
+#[inline(always)]
 fn parse_int(text: &[u8]) -> Option<i64> {
     match text {
         [b'0'] => Some(0),
@@ -343,168 +337,6 @@ pub fn parse_hex32(text: &[u8]) -> Option<u128> {
     Some(u128::from(parse_hex_digits(high)?) << 64 | u128::from(parse_hex_digits(low)?))
 }
 
-impl TimeForm {
-    /// Returns the forms that a text which begins with a time could have: with exactly its digits, and trimmed.
-    fn candidates(text: &[u8]) -> Option<[TimeForm; 2]> {
-        let separator = *text.get(10)?;
-        let point = text.get(19).copied().filter(|b| matches!(b, b'.' | b','));
-        let digits = match point {
-            Some(_) => text[20..].iter().take_while(|b| b.is_ascii_digit()).count().min(9) as u8,
-            None => 0,
-        };
-        let end = if digits == 0 { 19 } else { 20 + usize::from(digits) };
-        let zone = ZONES.iter().position(|zone| text.get(end..) == Some(*zone))? as u8;
-        let form = TimeForm { separator, point: point.unwrap_or(b'.'), digits, zone };
-        Some([form, TimeForm { digits: TRIMMED_DIGITS, ..form }])
-    }
-
-    /// Returns the length of the time at the beginning of a text, without a time zone, or 0 if there is none.
-    pub fn prefix_len(text: &[u8]) -> usize {
-        let Some(head) = text.get(..19) else { return 0 };
-        let form = TimeForm { separator: head[10], point: b'.', digits: 0, zone: 0 };
-        if !matches!(head[10], b'T' | b' ') || parse_time(head, form).is_none() {
-            return 0;
-        }
-        match text.get(19) {
-            Some(b'.' | b',') => match text[20..].iter().take_while(|b| b.is_ascii_digit()).count() {
-                0 => 19,
-                digits => 20 + digits.min(9),
-            },
-            _ => 19,
-        }
-    }
-
-    /// Nanoseconds in one unit.
-    pub fn unit_nanos(self) -> i64 {
-        if self.digits >= 9 { 1 } else { 10i64.pow(9 - u32::from(self.digits)) }
-    }
-}
-
-#[inline]
-fn parse_two_digits(text: &[u8], at: usize) -> Option<i64> {
-    let a = text[at].wrapping_sub(b'0');
-    let b = text[at + 1].wrapping_sub(b'0');
-    (a <= 9 && b <= 9).then(|| i64::from(a) * 10 + i64::from(b))
-}
-
-fn parse_time(text: &[u8], form: TimeForm) -> Option<i64> {
-    if text.len() < 19 || text[4] != b'-' || text[7] != b'-' || text[10] != form.separator {
-        return None;
-    }
-    if text[13] != b':' || text[16] != b':' {
-        return None;
-    }
-    let year = parse_two_digits(text, 0)? * 100 + parse_two_digits(text, 2)?;
-    let month = parse_two_digits(text, 5)?;
-    let day = parse_two_digits(text, 8)?;
-    let hour = parse_two_digits(text, 11)?;
-    let minute = parse_two_digits(text, 14)?;
-    let second = parse_two_digits(text, 17)?;
-    // In nanoseconds, these years are far from the limits of an i64.
-    if !(1971..=2200).contains(&year) || !(1..=12).contains(&month) || day < 1 || day > days_in_month(year, month) {
-        return None;
-    }
-    if hour > 23 || minute > 59 || second > 59 {
-        return None;
-    }
-    let seconds = days_from_civil(year, month, day) * 86_400 + hour * 3600 + minute * 60 + second;
-    let rest = match (form.zone, &text[19..]) {
-        (0, rest) => rest,
-        (1, [rest @ .., b'Z']) => rest,
-        (2, [rest @ .., b'+', b'0', b'0', b':', b'0', b'0']) => rest,
-        _ => return None,
-    };
-    if form.digits == 0 {
-        return rest.is_empty().then_some(seconds);
-    }
-    if form.digits == TRIMMED_DIGITS && rest.is_empty() {
-        return Some(seconds * 1_000_000_000);
-    }
-    let (point, fraction) = rest.split_first()?;
-    if *point != form.point || fraction.len() > 9 {
-        return None;
-    }
-    let value = parse_digits(fraction)?;
-    if form.digits == TRIMMED_DIGITS {
-        let shift = 10i64.pow(9 - fraction.len() as u32);
-        return (!fraction.ends_with(b"0")).then_some(seconds * 1_000_000_000 + value * shift);
-    }
-    (fraction.len() == usize::from(form.digits)).then(|| seconds * 10i64.pow(form.digits.into()) + value)
-}
-
-fn days_in_month(year: i64, month: i64) -> i64 {
-    match month {
-        2 if year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
-}
-
-/// Days since 1970-01-01, after Howard Hinnant's "chrono-Compatible Low-Level Date Algorithms".
-fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
-    let year = if month <= 2 { year - 1 } else { year };
-    let era = year.div_euclid(400);
-    let of_era = year - era * 400;
-    let of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719_468
-}
-
-fn civil_from_days(days: i64) -> (i64, i64, i64) {
-    let days = days + 719_468;
-    let era = days.div_euclid(146_097);
-    let of_era = days - era * 146_097;
-    let year = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year + year / 4 - year / 100);
-    let shifted = (5 * of_year + 2) / 153;
-    let month = if shifted < 10 { shifted + 3 } else { shifted - 9 };
-    let year = year + era * 400 + i64::from(month <= 2);
-    (year, month, of_year - (153 * shifted + 2) / 5 + 1)
-}
-
-fn write_int(value: i64, out: &mut Vec<u8>) {
-    if value < 0 {
-        out.push(b'-');
-    }
-    let mut digits = [0u8; 20];
-    let mut at = digits.len();
-    let mut rest = value.unsigned_abs();
-    while rest >= 100 {
-        at -= 2;
-        digits[at..at + 2].copy_from_slice(&DIGIT_PAIRS[(rest % 100) as usize]);
-        rest /= 100;
-    }
-    if rest >= 10 {
-        at -= 2;
-        digits[at..at + 2].copy_from_slice(&DIGIT_PAIRS[rest as usize]);
-    } else {
-        at -= 1;
-        digits[at] = b'0' + rest as u8;
-    }
-    out.extend_from_slice(&digits[at..]);
-}
-
-const DIGIT_PAIRS: [[u8; 2]; 100] = {
-    let mut pairs = [[0; 2]; 100];
-    let mut n = 0;
-    while n < 100 {
-        pairs[n] = [b'0' + (n / 10) as u8, b'0' + (n % 10) as u8];
-        n += 1;
-    }
-    pairs
-};
-
-/// Writes the last `width` digits of a number.
-fn write_digits(mut value: u64, width: usize, out: &mut Vec<u8>) {
-    let mut digits = [b'0'; 20];
-    let width = width.min(digits.len());
-    for at in (digits.len() - width..digits.len()).rev() {
-        digits[at] = b'0' + (value % 10) as u8;
-        value /= 10;
-    }
-    out.extend_from_slice(&digits[digits.len() - width..]);
-}
-
 fn write_decimal(value: i64, scale: u8, out: &mut Vec<u8>) {
     if value < 0 {
         out.push(b'-');
@@ -516,53 +348,35 @@ fn write_decimal(value: i64, scale: u8, out: &mut Vec<u8>) {
     write_digits(value % unit, scale.into(), out);
 }
 
-fn write_address(value: i64, out: &mut Vec<u8>) {
-    for (at, octet) in (value as u32).to_be_bytes().into_iter().enumerate() {
-        if at > 0 {
-            out.push(b'.');
-        }
-        write_int(octet.into(), out);
+/// Each number of an address with a full stop after it, and the length of that.
+const ADDRESS_PARTS: [([u8; 4], u8); 256] = {
+    let mut parts = [([0; 4], 0); 256];
+    let mut n = 0;
+    while n < 256 {
+        let padded =
+            u32::from_le_bytes([b'0' + (n / 100) as u8, b'0' + (n / 10 % 10) as u8, b'0' + (n % 10) as u8, b'.']);
+        let zeros = (n < 10) as u8 + (n < 100) as u8;
+        parts[n] = ((padded >> (8 * zeros)).to_le_bytes(), 4 - zeros);
+        n += 1;
     }
+    parts
+};
+
+fn write_address(value: i64, out: &mut Vec<u8>) {
+    for number in (value as u32).to_be_bytes() {
+        let (text, len) = &ADDRESS_PARTS[usize::from(number)];
+        append_first(text, usize::from(*len), out);
+    }
+    out.pop();
 }
 
 fn write_hex(value: u64, width: u8, out: &mut Vec<u8>) {
+    let width = usize::from(width).clamp(1, 16);
     let mut digits = [0u8; 16];
-    for (pair, byte) in digits.as_chunks_mut::<2>().0.iter_mut().zip(value.to_be_bytes()) {
+    for (pair, byte) in digits.as_chunks_mut::<2>().0.iter_mut().zip((value << (64 - 4 * width)).to_be_bytes()) {
         *pair = HEX_PAIRS[usize::from(byte)];
     }
-    out.extend_from_slice(&digits[16 - usize::from(width).min(16)..]);
-}
-
-fn write_time(value: i64, form: TimeForm, out: &mut Vec<u8>) {
-    let unit = 10i64.pow(u32::from(form.digits).min(9));
-    let seconds = value.div_euclid(unit);
-    let fraction = value.rem_euclid(unit);
-    let days = seconds.div_euclid(86_400);
-    let of_day = seconds.rem_euclid(86_400);
-    let (year, month, day) = civil_from_days(days);
-    let pair = |n: i64| DIGIT_PAIRS[n.rem_euclid(100) as usize];
-    let [y1, y2] = pair(year / 100);
-    let [y3, y4] = pair(year);
-    let [m1, m2] = pair(month);
-    let [d1, d2] = pair(day);
-    let [h1, h2] = pair(of_day / 3600);
-    let [n1, n2] = pair(of_day / 60 % 60);
-    let [s1, s2] = pair(of_day % 60);
-    let separator = form.separator;
-    out.extend_from_slice(&[y1, y2, y3, y4, b'-', m1, m2, b'-', d1, d2, separator, h1, h2, b':', n1, n2, b':', s1, s2]);
-    if form.digits == TRIMMED_DIGITS {
-        if fraction != 0 {
-            out.push(form.point);
-            write_digits(fraction as u64, 9, out);
-            while out.last() == Some(&b'0') {
-                out.pop();
-            }
-        }
-    } else if form.digits > 0 {
-        out.push(form.point);
-        write_digits(fraction as u64, form.digits.into(), out);
-    }
-    out.extend_from_slice(ZONES[usize::from(form.zone)]);
+    append_first(&digits, width, out);
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use super::form::ValueForm;
 use super::id_pool::IdPool;
-use super::{ColumnEncoder, ColumnState, TextArena};
+use super::{ColumnEncoder, ColumnState};
 use crate::search_index::SearchIndexBuilder;
 use log_columns::ValueShape;
 
@@ -11,25 +11,19 @@ const RECENT_NUMBERS: usize = 256;
 /// A shorter prefix or suffix cannot make one UUID of a part of another.
 const MIN_UUID_PART_BYTES: usize = 20;
 
-impl TextArena {
-    fn iter(&self) -> impl Iterator<Item = &[u8]> {
-        (0..self.ends.len()).map(|at| self.get(at))
-    }
-}
-
 impl ColumnEncoder {
     /// The shape of the values that the descriptor of the column says nothing about, if there are any.
     pub fn text_shape(&self) -> Option<ValueShape> {
         match self.state {
             ColumnState::Dictionary => Some(ValueShape::of(self.dictionary.iter())),
-            ColumnState::Texts => Some(ValueShape::of(self.text_values.iter())),
+            ColumnState::Texts => self.text_shape,
             _ if self.typed.exceptions.is_empty() => None,
             _ => Some(ValueShape::of(self.typed.exception_texts.iter())),
         }
     }
 
-    /// The values of a column that is stored as texts.
-    pub fn texts(&self) -> impl Iterator<Item = &[u8]> {
+    /// The values that [`ColumnEncoder::pack_texts`] encodes next.
+    pub fn pending_texts(&self) -> impl Iterator<Item = &[u8]> {
         self.text_values.iter()
     }
 
@@ -37,10 +31,10 @@ impl ColumnEncoder {
         self.state == ColumnState::Typed(form)
     }
 
-    /// Adds all values, except for the ids of the pool.
+    /// Adds all values, except for the ids of the pool and the texts that were indexed with their pages.
     pub fn add_to_index(&self, pool: &IdPool, index: &mut SearchIndexBuilder) {
         match self.state {
-            ColumnState::Empty => {}
+            ColumnState::Empty | ColumnState::Texts => {}
             ColumnState::Constant => index.add_text(&self.constant, None),
             ColumnState::Typed(form) => self.index_typed(form, pool, index),
             ColumnState::Dictionary => {
@@ -53,11 +47,6 @@ impl ColumnEncoder {
                 }
                 self.dictionary.iter().zip(pages).for_each(|(text, page)| index.add_text(text, page.flatten()));
             }
-            ColumnState::Texts => {
-                for (page, (start, end)) in self.page_ranges().enumerate() {
-                    (start..end).for_each(|at| index.add_text(self.text_values.get(at as usize), Some(page)));
-                }
-            }
         }
     }
 
@@ -67,7 +56,7 @@ impl ColumnEncoder {
             index.add_text(text, Some(self.page_ends.partition_point(|end| end <= position)));
         }
         let affixes = [&typed.prefix[..], &typed.suffix].concat();
-        if !may_have_keys(form, &affixes) {
+        if !may_have_keys(form, &affixes) && !typed.prefix.last().is_some_and(u8::is_ascii_alphabetic) {
             index.add_text(&typed.prefix, None);
             return index.add_text(&typed.suffix, None);
         }
@@ -95,7 +84,7 @@ impl ColumnEncoder {
 fn may_have_keys(form: ValueForm, affixes: &[u8]) -> bool {
     match form {
         _ if affixes.contains(&b'\\') => true,
-        ValueForm::Address | ValueForm::AddressPort | ValueForm::Hex(16) => true,
+        ValueForm::Address | ValueForm::AddressPort | ValueForm::Hex(6..) => true,
         ValueForm::Uuid | ValueForm::Hex32 => affixes.len() >= MIN_UUID_PART_BYTES && affixes.contains(&b'-'),
         ValueForm::Time(_) | ValueForm::Hex(_) => !affixes.is_empty(),
         // A unit such as `ms` has too few letters for a gram.

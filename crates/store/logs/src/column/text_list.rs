@@ -2,6 +2,7 @@
 
 use super::dictionary::TextDictionary;
 use crate::error::LogStoreError;
+use crate::short_text::append_range;
 use codecs::frame::{self, FrameCompressor};
 use codecs::ints;
 use log_columns::ValueSearch;
@@ -16,6 +17,8 @@ const LAYOUT_NEWLINES: u8 = 0;
 const LAYOUT_LENGTHS: u8 = 1;
 /// Distinct texts, and for each value the index of its text. Used in pages only.
 const LAYOUT_REPEATED: u8 = 2;
+/// With more matches, a search finds the ends of all values at once.
+const MAX_VALUES_PER_MATCH: usize = 6;
 
 /// Appends a list: one byte for its layout, then the packed bytes.
 pub fn pack<'a>(
@@ -25,12 +28,13 @@ pub fn pack<'a>(
     out: &mut Vec<u8>,
 ) -> Result<(), LogStoreError> {
     scratch.clear();
-    let mut newline = false;
+    let mut count = 0;
     for value in values.clone() {
-        newline |= memchr::memchr(b'\n', value).is_some();
+        count += 1;
         scratch.extend_from_slice(value);
         scratch.push(b'\n');
     }
+    let newline = count_newlines(scratch) > count;
     if newline {
         scratch.clear();
         for value in values.clone() {
@@ -42,27 +46,29 @@ pub fn pack<'a>(
     Ok(compressor.pack(out, scratch)?)
 }
 
-/// Appends the values of a page. If at most half of them are distinct, stores each text once.
+/// Appends the values of a page. If at most half of them are distinct, stores each text once. Returns the stored
+/// texts.
 pub fn pack_page<'a>(
     values: impl ExactSizeIterator<Item = &'a [u8]> + Clone,
-    texts: &mut TextDictionary,
+    texts: &'a mut TextDictionary,
     compressor: &mut FrameCompressor,
     scratch: &mut Vec<u8>,
     out: &mut Vec<u8>,
-) -> Result<(), LogStoreError> {
+) -> Result<Vec<&'a [u8]>, LogStoreError> {
     let max_distinct = values.len() / 2;
     texts.clear();
     let mut numbers = Vec::with_capacity(values.len());
     for value in values.clone() {
         numbers.push(i64::from(texts.intern(value)));
         if texts.len() > max_distinct {
-            return pack(values, compressor, scratch, out);
+            return pack(values.clone(), compressor, scratch, out).map(|()| values.collect());
         }
     }
     out.push(LAYOUT_REPEATED);
     varint::put_varint(out, texts.len() as u64);
     varint::put_bytes(out, &ints::pack_page(&numbers));
-    pack(texts.iter(), compressor, scratch, out)
+    pack(texts.iter(), compressor, scratch, out)?;
+    Ok(texts.iter().collect())
 }
 
 /// A decoded list.
@@ -132,11 +138,14 @@ impl TextList {
 
     /// Returns the positions of the matching values in ascending order.
     pub fn find_matches(&self, search: &dyn ValueSearch) -> Vec<u32> {
-        let matches = |value: &[u8]| std::str::from_utf8(value).is_ok_and(|text| search.matches(text));
+        let matches = |value: &[u8]| simdutf8::basic::from_utf8(value).is_ok_and(|text| search.matches(text));
         let Some(offsets) = search.find_candidates(&self.text) else {
             return (0..).zip(self.iter()).filter(|(_, value)| matches(value)).map(|(at, _)| at).collect();
         };
 
+        if offsets.len() > self.count / MAX_VALUES_PER_MATCH {
+            self.spans.get_or_init(|| self.split_at_newlines());
+        }
         let mut found = Vec::new();
         // The value at `position` is the first one that begins at `from` or later.
         let mut from = 0;
@@ -156,9 +165,9 @@ impl TextList {
 
     /// Returns the value in which an offset is, and how many values lie between `position` and it.
     fn value_at(&self, offset: usize, from: usize, position: usize) -> Option<(usize, Range<usize>)> {
-        if !self.has_newlines {
-            let later = self.spans.get()?.get(position..)?;
-            let passed = later.partition_point(|(_, end)| *end as usize <= offset);
+        if let Some(spans) = self.spans.get() {
+            let later = spans.get(position..)?;
+            let passed = later.iter().take_while(|(_, end)| *end as usize <= offset).count();
             return later.get(passed).map(|(start, end)| (passed, *start as usize..*end as usize));
         }
         let start = memchr::memrchr(b'\n', &self.text[..offset]).map_or(0, |newline| newline + 1);
@@ -169,6 +178,14 @@ impl TextList {
     pub fn get(&self, at: usize) -> Option<&[u8]> {
         let (start, end) = *self.spans.get_or_init(|| self.split_at_newlines()).get(at)?;
         self.text.get(start as usize..end as usize)
+    }
+
+    /// Returns `None` if there is no such value.
+    #[inline(always)]
+    pub fn append(&self, at: usize, out: &mut Vec<u8>) -> Option<()> {
+        let (start, end) = *self.spans.get_or_init(|| self.split_at_newlines()).get(at)?;
+        append_range(&self.text, start as usize..end as usize, out);
+        Some(())
     }
 
     fn split_at_newlines(&self) -> Vec<(u32, u32)> {
@@ -221,6 +238,10 @@ mod tests {
 
         fn may_match(&self, _: &log_columns::ValueShape) -> bool {
             true
+        }
+
+        fn min_digit_run(&self) -> usize {
+            0
         }
 
         fn matches(&self, value: &str) -> bool {

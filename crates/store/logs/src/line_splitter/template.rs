@@ -2,6 +2,7 @@
 
 use super::words::{classify_value, mix_hash};
 use crate::column::TextSpan;
+use crate::short_text::are_equal;
 use json_scanner::{JsonScanner, find_closing_quote};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -163,31 +164,15 @@ impl LearnedTemplate {
             spans.push((at as u32, stop as u32));
             at = stop;
         }
-        line[at..] == self.literals[literal..]
+        are_equal(&line[at..], &self.literals[literal..])
     }
 }
 
-#[inline]
+#[inline(always)]
 fn has_text_at(line: &[u8], at: usize, text: &[u8]) -> bool {
     match line.get(at..at + text.len()) {
         Some(part) => are_equal(part, text),
         None => false,
-    }
-}
-
-/// Compares two slices of equal length. Literals are short, so a call of `memcmp` costs more than this loop.
-#[inline]
-fn are_equal(a: &[u8], b: &[u8]) -> bool {
-    let (a_chunks, a_rest) = a.as_chunks::<8>();
-    let (b_chunks, b_rest) = b.as_chunks::<8>();
-    for (a, b) in a_chunks.iter().zip(b_chunks) {
-        if u64::from_le_bytes(*a) != u64::from_le_bytes(*b) {
-            return false;
-        }
-    }
-    match (a.last_chunk::<8>(), b.last_chunk::<8>()) {
-        (Some(a), Some(b)) => u64::from_le_bytes(*a) == u64::from_le_bytes(*b),
-        _ => a_rest.iter().zip(b_rest).all(|(a, b)| a == b),
     }
 }
 
@@ -196,7 +181,7 @@ impl SlotKind {
     #[inline(always)]
     pub fn find_end(self, line: &[u8], at: usize) -> Option<usize> {
         match self {
-            SlotKind::Quoted => find_closing_quote(line, at),
+            SlotKind::Quoted => quoted_end(line, at),
             SlotKind::Bare => {
                 // A string or an array in this position belongs to another template.
                 if matches!(line.get(at), Some(b'"' | b'[' | b'{')) {
@@ -226,9 +211,32 @@ fn end_of_run(line: &[u8], at: usize, is_part: impl Fn(u8) -> bool) -> Option<us
     (len > 0).then_some(at + len)
 }
 
+/// Like [`find_closing_quote`] after an opening quote, but does not stop at each escape: values often contain JSON.
+#[inline(always)]
+fn quoted_end(line: &[u8], start: usize) -> Option<usize> {
+    const STEP: usize = size_of::<u128>();
+    let mut at = start;
+    while let Some(window) = line.get(at.wrapping_sub(1)..).and_then(<[u8]>::first_chunk::<{ STEP + 1 }>) {
+        // The compiler makes vector instructions of this.
+        let stop_after = |previous: u8| if previous == b'\\' { b'\\' } else { b'"' };
+        let stops = u128::from_le_bytes(std::array::from_fn(|n| u8::from(window[n + 1] == stop_after(window[n]))));
+        if stops == 0 {
+            at += STEP;
+            continue;
+        }
+        at += stops.trailing_zeros() as usize / 8;
+        if line[at] == b'"' {
+            return Some(at);
+        }
+        break;
+    }
+    // Up to here, no backslash is escaped itself.
+    find_closing_quote(line, at - usize::from(line[start..at].ends_with(b"\\")))
+}
+
 fn phrase_end(line: &[u8], at: usize) -> Option<usize> {
     let is_request = |end: &usize| matches!(line[at..*end], [.., b' ', b'H', b'T', b'T', b'P', b'/', _, b'.', _]);
-    find_closing_quote(line, at).filter(|end| !is_request(end))
+    quoted_end(line, at).filter(|end| !is_request(end))
 }
 
 /// Returns the position after the bracket that closes the one at `at`.
@@ -252,3 +260,15 @@ const TOKEN_ENDS: [bool; 256] = byte_set(b" \t\r\n\"");
 pub const BARE_ENDS: [bool; 256] = byte_set(b",]} \t\r\n");
 /// Bytes between the words of a text.
 pub const WORD_DELIMITERS: [bool; 256] = byte_set(b" \t\r\n\"'()[]{}<>=,;|");
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    proptest::proptest! {
+        #[test]
+        fn quoted_values_end_as_in_json(line in r#""(x{1,9}|\\"|\\"|\\n|\\\\){0,12}"?[x"\\]{0,20}"#) {
+            assert_eq!(quoted_end(line.as_bytes(), 1), find_closing_quote(line.as_bytes(), 1));
+        }
+    }
+}

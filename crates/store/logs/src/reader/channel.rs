@@ -38,13 +38,17 @@ pub struct PageChannel<'a> {
 /// Returns how often each of `templates` numbers occurs.
 fn count_templates(numbers: &[i64], templates: usize) -> Result<Vec<usize>, LogStoreError> {
     let mut counts = vec![0; templates];
-    let is_uniform = numbers.iter().fold(0, |differences, number| differences | (number ^ numbers[0])) == 0;
-    for alike in numbers.chunks(if is_uniform { usize::MAX } else { 1 }) {
-        let Some(count) = usize::try_from(alike[0]).ok().and_then(|number| counts.get_mut(number)) else {
-            return Err(LogStoreError::corrupt("a row refers to an unknown template"));
-        };
-        *count += alike.len();
-    }
+    let mut add = |number: i64, rows: usize| {
+        usize::try_from(number).ok().and_then(|number| counts.get_mut(number)).map(|count| *count += rows)
+    };
+    // Most rows have the template of their neighbours.
+    let added = numbers.chunks(16).try_for_each(|chunk| {
+        match chunk.iter().fold(0, |differences, number| differences | (number ^ chunk[0])) {
+            0 => add(chunk[0], chunk.len()),
+            _ => chunk.iter().try_for_each(|number| add(*number, 1)),
+        }
+    });
+    added.ok_or(LogStoreError::corrupt("a row refers to an unknown template"))?;
     Ok(counts)
 }
 
@@ -278,19 +282,22 @@ impl<'a> PageChannel<'a> {
 
     /// Appends the text of a row. Fastest in the order of rows.
     pub fn append_line(&mut self, row: usize, out: &mut Vec<u8>) -> Result<(), LogStoreError> {
-        self.seek(row);
+        if row != self.next_row {
+            self.seek(row);
+        }
         let template = &self.templates()[self.row_templates[self.next_row] as usize];
         self.next_row += 1;
         for (literal, column) in &template.slots {
-            out.extend_from_slice(template.literal(literal));
+            template.append_literal(literal, out);
             let position = self.passed_values[*column as usize] as usize;
             self.passed_values[*column as usize] += 1;
-            match &self.channel.columns[*column as usize] {
-                Some(reader) if reader.is_ready() => reader.append(position, out)?,
-                _ => self.column(*column as usize)?.append(position, out)?,
-            }
+            let reader = match self.channel.columns[*column as usize].as_deref() {
+                Some(reader) if reader.is_ready() => reader,
+                _ => self.column(*column as usize)?,
+            };
+            reader.append(position, out)?;
         }
-        out.extend_from_slice(template.literal(&template.last_literal));
+        template.append_literal(&template.last_literal, out);
         Ok(())
     }
 }

@@ -7,6 +7,7 @@ use crate::column::shape::shape_of_form;
 use crate::column::text_list::TextList;
 use crate::column::{KIND_CONSTANT, KIND_DICTIONARY, KIND_TEXTS, KIND_TYPED};
 use crate::error::LogStoreError;
+use crate::short_text::append_range;
 use bytes::Bytes;
 use codecs::frame;
 use codecs::ints;
@@ -124,10 +125,13 @@ impl ColumnKind {
 }
 
 impl DictionaryReader {
+    #[inline]
     pub fn entries(&self) -> Result<&TextList, LogStoreError> {
-        if let Some(entries) = self.entries.get() {
-            return Ok(entries);
-        }
+        self.entries.get().map_or_else(|| self.unpack_entries(), Ok)
+    }
+
+    #[cold]
+    fn unpack_entries(&self) -> Result<&TextList, LogStoreError> {
         let entries = TextList::unpack(&self.packed, self.count)?;
         Ok(self.entries.get_or_init(|| entries))
     }
@@ -226,7 +230,7 @@ impl ColumnReader {
     }
 
     /// Appends the value at a position of the decoded page.
-    #[inline]
+    #[inline(always)]
     pub fn append(&self, at: usize, out: &mut Vec<u8>) -> Result<(), LogStoreError> {
         let missing = || LogStoreError::Corrupt { why: "a column has too few values" };
         match &*self.kind {
@@ -238,7 +242,7 @@ impl ColumnReader {
                     && let Ok(found) = exceptions.binary_search_by_key(&(at as u32), |(position, _)| *position)
                 {
                     let range = &exceptions[found].1;
-                    out.extend_from_slice(&self.page.frame[range.start as usize..range.end as usize]);
+                    append_range(&self.page.frame, range.start as usize..range.end as usize, out);
                     return Ok(());
                 }
                 if !typed.prefix.is_empty() {
@@ -259,15 +263,13 @@ impl ColumnReader {
             }
             ColumnKind::Dictionary(dictionary) => {
                 let code = *self.page.numbers[0].get(at).ok_or_else(missing)?;
-                let entry = dictionary.entries()?.get(usize::try_from(code).unwrap_or(usize::MAX));
-                let Some(entry) = entry else {
+                if dictionary.entries()?.append(usize::try_from(code).unwrap_or(usize::MAX), out).is_none() {
                     return Err(LogStoreError::corrupt("a value refers to an unknown dictionary entry"));
-                };
-                out.extend_from_slice(entry);
+                }
             }
             ColumnKind::Texts => {
                 let position = self.page.numbers[0].get(at).map_or(at, |number| *number as usize);
-                out.extend_from_slice(self.page.texts.get(position).ok_or_else(missing)?);
+                self.page.texts.append(position, out).ok_or_else(missing)?;
             }
         }
         Ok(())

@@ -9,7 +9,6 @@ use log_columns::TextColumn;
 /// Size of the table in which equal values find each other.
 const RECENT_VALUES: usize = 512;
 const USUAL_VALUE_BYTES: usize = 24;
-const NO_CODE: u32 = u32::MAX;
 
 impl ColumnReader {
     /// Returns the values at some positions of the decoded page. Most equal values share a code if they are stored as
@@ -42,26 +41,33 @@ impl ColumnReader {
 impl PageValues {
     /// Returns a code for each position, and a position for each code.
     fn assign_codes(&self, positions: &[u32]) -> (Vec<u32>, Vec<u32>) {
-        let [numbers, second_numbers] = &self.numbers;
-        let keys = if second_numbers.is_empty() { &numbers[..] } else { &[] };
-        let has_exceptions = !self.exceptions.is_empty();
-        let mut recent = [(0, NO_CODE); RECENT_VALUES];
-        let mut codes = vec![0; positions.len()];
-        let mut distinct = Vec::with_capacity(positions.len());
-        for (code, position) in codes.iter_mut().zip(positions) {
-            if let Some(key) = keys.get(*position as usize).copied()
-                && !(has_exceptions && self.is_exception(*position as usize))
-            {
-                let known = &mut recent[key as usize % RECENT_VALUES];
-                if known.0 == key && known.1 != NO_CODE {
-                    *code = known.1;
-                    continue;
-                }
-                *known = (key, distinct.len() as u32);
-            }
-            *code = distinct.len() as u32;
-            distinct.push(*position);
+        let [keys, second_numbers] = &self.numbers;
+        if !second_numbers.is_empty() || positions.last().is_none_or(|last| *last as usize >= keys.len()) {
+            return ((0..positions.len() as u32).collect(), positions.to_vec());
         }
+
+        // No entry begins with a key that belongs there.
+        let mut recent_keys = [0; RECENT_VALUES];
+        recent_keys[0] = 1;
+        let mut recent_codes = [0; RECENT_VALUES];
+        let mut distinct = Vec::new();
+        let mut assign = |position: u32, is_exception: bool| {
+            let key = keys[position as usize];
+            let entry = key as usize % RECENT_VALUES;
+            if recent_keys[entry] != key || is_exception {
+                // The key of an exception is that of another value.
+                recent_keys[entry] = key ^ i64::from(is_exception);
+                recent_codes[entry] = distinct.len() as u32;
+                distinct.push(position);
+            }
+            recent_codes[entry]
+        };
+        let codes = match self.exceptions.is_empty() {
+            true => positions.iter().map(|position| assign(*position, false)).collect(),
+            false => {
+                positions.iter().map(|position| assign(*position, self.is_exception(*position as usize))).collect()
+            }
+        };
         (codes, distinct)
     }
 

@@ -3,10 +3,12 @@
 use super::LogPartReader;
 use crate::error::LogStoreError;
 use crate::index::{
-    CLASSES_SECTION, COUNTS_SECTION, DATA_SECTION, FILTERS_SECTION, INDEX_SECTION, LogPartIndex, RowGroupEntry,
+    CLASSES_SECTION, COUNTS_SECTION, DATA_SECTION, FILTERS_SECTION, INDEX_SECTION, LENGTHS_SECTION, LogPartIndex,
+    RowGroupEntry,
 };
 use crate::row_classes::StoredClasses;
 use crate::row_counts::{self, CountInterval};
+use crate::row_numbers::RowNumbers;
 use crate::selection::LineSelection;
 use block::{FrameChecksum, PartDamage, PartSections};
 use std::sync::Arc;
@@ -21,6 +23,7 @@ impl LogPartReader {
             self.verify_rows(number)?;
             self.0.read_filter(group)?;
             self.verify_classes(number)?;
+            self.verify_line_lengths(number)?;
             self.verify_row_counts(number)?;
         }
         Ok(())
@@ -45,6 +48,9 @@ impl LogPartReader {
             }
             if unless_corrupt(reader.verify_classes(number))?.is_none() {
                 damage.mark_unusable(CLASSES_SECTION, number);
+            }
+            if unless_corrupt(reader.verify_line_lengths(number))?.is_none() {
+                damage.mark_unusable(LENGTHS_SECTION, number);
             }
             if unless_corrupt(reader.verify_row_counts(number))?.is_none() {
                 damage.mark_unusable(COUNTS_SECTION, number);
@@ -73,6 +79,14 @@ impl LogPartReader {
         let classes = StoredClasses::open(&self.0.read(CLASSES_SECTION, group.classes.clone())?)?;
         let rows = |page| group.rows_of_page(page, index.page_rows).len();
         (0..group.pages.len()).try_for_each(|page| classes.decode_page(page, rows(page)).map(drop))
+    }
+
+    fn verify_line_lengths(&self, number: usize) -> Result<(), LogStoreError> {
+        let stored = self.0.index.groups[number].line_lengths.clone();
+        if stored.is_empty() {
+            return Ok(());
+        }
+        RowNumbers::open(&self.0.read(LENGTHS_SECTION, stored)?).map(drop)
     }
 
     fn verify_row_counts(&self, number: usize) -> Result<(), LogStoreError> {
@@ -107,6 +121,9 @@ pub(super) fn skip_unusable(index: &mut LogPartIndex, sections: &dyn PartSection
         }
         if sections.is_unusable(CLASSES_SECTION, number) {
             group.classes = 0..0;
+        }
+        if sections.is_unusable(LENGTHS_SECTION, number) {
+            group.line_lengths = 0..0;
         }
         if sections.is_unusable(COUNTS_SECTION, number) {
             group.row_counts = Default::default();

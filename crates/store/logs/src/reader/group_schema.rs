@@ -6,6 +6,7 @@ use super::row_group::{ChannelLayout, RowGroupLayout, StoredTemplate};
 use crate::column::shape::read_shape;
 use crate::error::LogStoreError;
 use crate::metadata_text::name_before_slot;
+use crate::short_text::append_range;
 use log_columns::{ColumnId, LineTemplate, ValueShape};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -96,7 +97,8 @@ impl ChannelLayout {
     /// A slot between quotes in a JSON object ends at the first quote that is not escaped.
     fn infer_text_shapes(&mut self) {
         let is_object = |template: &&StoredTemplate| {
-            template.text.starts_with(b"{") && template.text.trim_ascii_end().ends_with(b"}")
+            template.text.starts_with(b"{")
+                && template.literal(&(0..template.last_literal.end)).trim_ascii_end().ends_with(b"}")
         };
         for template in self.templates.iter().filter(is_object) {
             let later = template.slots.iter().skip(1).map(|(literal, _)| literal).chain([&template.last_literal]);
@@ -111,6 +113,11 @@ impl ChannelLayout {
 }
 
 impl StoredTemplate {
+    #[inline(always)]
+    pub fn append_literal(&self, range: &Range<u32>, out: &mut Vec<u8>) {
+        append_range(&self.text, range.start as usize..range.end as usize, out);
+    }
+
     #[inline]
     pub fn literal(&self, range: &Range<u32>) -> &[u8] {
         &self.text[range.start as usize..range.end as usize]

@@ -4,9 +4,10 @@ use super::LogPartState;
 use super::channel::{ExactTimes, INVALID_UTF8, PageChannel};
 use super::row_group::{ChannelReader, PageRegion, RowGroupLayout};
 use crate::error::LogStoreError;
-use crate::index::{CLASSES_SECTION, RowGroupEntry};
+use crate::index::{CLASSES_SECTION, LENGTHS_SECTION, RowGroupEntry};
 use crate::metadata_text::parse_metadata;
 use crate::row_classes::StoredClasses;
+use crate::row_numbers::RowNumbers;
 use log_columns::{ColumnId, ScanStats, TextColumn};
 use model::{Labels, LogPage};
 use std::sync::Arc;
@@ -32,6 +33,7 @@ pub struct PageLines<'a> {
     pub(super) prefix: PagePrefix,
     pub(super) unopened: Vec<Option<&'a mut ChannelReader>>,
     pub(super) group_classes: &'a mut Option<StoredClasses>,
+    pub(super) group_lengths: &'a mut Option<RowNumbers>,
     pub(super) opened: OpenedParts<'a>,
 }
 
@@ -40,6 +42,7 @@ pub struct OpenedParts<'a> {
     region: Option<PageRegion<'a>>,
     channels: [Option<PageChannel<'a>>; 2],
     classes: Vec<u32>,
+    line_lengths: Vec<u32>,
     pub lines_built: u64,
 }
 
@@ -89,6 +92,19 @@ impl<'a> PageLines<'a> {
             self.opened.classes = classes.decode_page(self.prefix.page, self.stored_rows())?;
         }
         Ok(Some((classes, &self.opened.classes)))
+    }
+
+    /// Returns the length of each line of the page, if it is stored.
+    pub fn line_lengths(&mut self) -> Result<Option<&[u32]>, LogStoreError> {
+        if self.group_lengths.is_none() && !self.entry.line_lengths.is_empty() {
+            let stored = self.inner.read(LENGTHS_SECTION, self.entry.line_lengths.clone())?;
+            *self.group_lengths = Some(RowNumbers::open(&stored)?);
+        }
+        let Some(lengths) = &*self.group_lengths else { return Ok(None) };
+        if self.opened.line_lengths.is_empty() {
+            self.opened.line_lengths = lengths.decode_page(self.prefix.page, self.stored_rows())?;
+        }
+        Ok(Some(&self.opened.line_lengths))
     }
 
     fn build_texts(&mut self, channel: usize, rows: &[u32]) -> Result<TextColumn, LogStoreError> {

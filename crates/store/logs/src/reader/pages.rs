@@ -1,4 +1,7 @@
-//! Reads the selected rows of one row group after the other, and prefetches what comes next.
+//! Reads the selected rows of one row group after the other.
+
+mod counting;
+mod planning;
 
 use super::LogPartReader;
 use super::index_search::IndexSearch;
@@ -6,20 +9,12 @@ use super::lines::PagePrefix;
 use super::row_group::{ExpectedReads, RoundedTimes, RowGroupReader};
 use super::row_part::RowPart;
 use crate::error::LogStoreError;
-use crate::group_rows::GroupRun;
-use crate::index::RowGroupEntry;
-use crate::row_counts::{self, CountInterval};
 use crate::selection::{LineSelection, RowQuota};
 use log_columns::{RowFilter, StoredRows};
 use model::{LogPage, StreamRowCounts, TimeCutoff, TimeGrid, TimeRange};
 use std::collections::VecDeque;
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
-
-/// Maximum number of row groups that are prefetched.
-const MAX_PREFETCHED_GROUPS: usize = 16;
-/// Pages of a row group to prefetch if few rows may be enough.
-const PREFETCHED_PAGES: u32 = 16;
 
 /// Reads the selected rows page by page. Ends after an error.
 pub struct LogPageIter {
@@ -118,7 +113,12 @@ impl LogPageIter {
             cutoff: None,
             time_grid: TimeGrid::ALL,
             counts_rows: false,
-            expected: ExpectedReads { columns, ids: columns && selection.hints.filter.is_none(), classes: false },
+            expected: ExpectedReads {
+                columns,
+                ids: columns && selection.hints.filter.is_none(),
+                classes: false,
+                line_lengths: false,
+            },
             current: None,
             drops_columns: false,
             planned_groups: VecDeque::new(),
@@ -155,81 +155,6 @@ impl LogPageIter {
             time_grid: grid,
             ..self
         }
-    }
-
-    /// Returns the cheapest source of times that is exact enough for all selected rows of a row group.
-    fn find_rounded_times(&self, group: &RowGroupEntry) -> Option<RoundedTimes> {
-        let has_counts = |interval: &CountInterval| !group.row_counts[*interval as usize].is_empty();
-        if self.time_grid == TimeGrid::ALL || !CountInterval::ALL.iter().any(has_counts) {
-            return None;
-        }
-        let selected_runs = || group.runs.iter().filter(|run| self.is_selected(run));
-        let has_one_tick = |run: &GroupRun| {
-            let tick = self.time_grid.next_tick(run.times.min);
-            self.range.min <= run.times.min && run.times.max <= tick && tick <= self.range.max
-        };
-        if selected_runs().all(has_one_tick) {
-            return Some(RoundedTimes::FromIndex);
-        }
-        let is_exact = |interval: &CountInterval| {
-            self.time_grid.is_multiple_of(interval.nanos())
-                && selected_runs().all(|run| row_counts::can_count_run(self.time_grid, run, self.range))
-        };
-        CountInterval::ALL.into_iter().rev().filter(has_counts).find(is_exact).map(RoundedTimes::FromCounts)
-    }
-
-    /// Like `find_rounded_times`, if the labels that are counted are those of the streams. Structured metadata cannot
-    /// replace a label that the stream has.
-    fn find_counts(&self, group: &RowGroupEntry) -> Option<RoundedTimes> {
-        let names = self.selection.hints.counted_labels.as_ref()?.0.as_deref();
-        let adds_labels = group.counts_metadata || self.selection.level_fields.is_some();
-        let has_all = |run: &GroupRun| {
-            let stream = self.reader.streams().get(run.stream as usize);
-            stream.zip(names).is_some_and(|(stream, names)| names.iter().all(|name| stream.get(name).is_some()))
-        };
-        let are_enough = !adds_labels || group.runs.iter().filter(|run| self.is_selected(run)).all(has_all);
-        self.find_rounded_times(group).filter(|_| are_enough)
-    }
-
-    fn is_selected(&self, run: &GroupRun) -> bool {
-        self.wanted[run.stream as usize] && run.times.overlaps(self.range)
-    }
-
-    /// Returns the counts of the selected rows in the next row group, if its row counts are enough for that.
-    fn count_next_group(&mut self) -> Result<Option<Vec<StreamRowCounts>>, LogStoreError> {
-        let inner = self.reader.0.clone();
-        let groups = &inner.index.groups;
-        let is_read = |current: &PlannedGroup| current.pages_read >= groups[current.group].pages.len();
-        if !self.counts_rows || !self.planned_groups.is_empty() || !self.current.as_ref().is_none_or(is_read) {
-            return Ok(None);
-        }
-        let Some(group) = self.order.get(self.next).map(|number| &groups[*number]) else { return Ok(None) };
-        let is_wanted = |run: &GroupRun| self.is_selected(run);
-        let Some(rounded) = self.find_counts(group) else { return Ok(None) };
-        let mut all = Vec::new();
-        let mut labels = Ok(());
-        let mut take = |run: &GroupRun, counts| match inner.labels(run.stream) {
-            Ok(own) => all.push(StreamRowCounts { labels: own, counts }),
-            Err(error) => labels = Err(error),
-        };
-        match rounded {
-            RoundedTimes::FromIndex => {
-                for run in group.runs.iter().filter(|run| is_wanted(run)) {
-                    take(run, vec![(self.time_grid.next_tick(run.times.min), run.rows)]);
-                }
-            }
-            RoundedTimes::FromCounts(interval) => {
-                let counts = inner.read_row_counts(group, interval)?;
-                row_counts::decode(&counts, &group.runs, interval, (self.time_grid, self.range), is_wanted, take)?;
-            }
-        }
-        labels?;
-
-        let rows: u64 = all.iter().flat_map(|stream| &stream.counts).map(|(_, rows)| u64::from(*rows)).sum();
-        self.selection.hints.stats.record(|counts| counts.rows_counted += rows);
-        self.next += 1;
-        self.current = None;
-        Ok(Some(all))
     }
 
     /// Passes the selected rows to `take` as they are stored, one page and stream at a time, until `take` returns
@@ -394,34 +319,6 @@ impl LogPageIter {
         }
     }
 
-    /// Returns the next row group whose rows may still be needed.
-    fn take_planned_group(&mut self) -> Result<Option<PlannedGroup>, LogStoreError> {
-        loop {
-            self.plan_groups()?;
-            let Some(mut next) = self.planned_groups.pop_front() else { return Ok(None) };
-            if !self.is_all_wanted() {
-                // Rows that were found since it was planned may have made some of its runs unnecessary.
-                next.parts = self.needed_runs(&self.reader.0.index.groups[next.group]).collect();
-            }
-            if !next.parts.is_empty() {
-                return Ok(Some(next));
-            }
-        }
-    }
-
-    /// Returns the stream number and row range of each run whose rows may be needed.
-    fn needed_runs(&self, group: &RowGroupEntry) -> impl Iterator<Item = (u32, Range<u32>)> {
-        let range = self.useful_range();
-        let mut start = 0u32;
-        group.runs.iter().filter_map(move |run| {
-            let rows = start..start + run.rows;
-            start = rows.end;
-            let is_selected = self.wanted[run.stream as usize] && run.times.overlaps(range);
-            let is_needed = is_selected && self.quota.as_ref().is_none_or(|quota| quota.may_need(run.times));
-            is_needed.then_some((run.stream, rows))
-        })
-    }
-
     /// Splits off the pages of the next row group, so that another thread can read them. They share the cutoff, but
     /// do not count towards a limit.
     pub fn next_row_group(&mut self) -> Option<Result<LogPageIter, LogStoreError>> {
@@ -440,116 +337,6 @@ impl LogPageIter {
             ready_pages: VecDeque::new(),
             ..*self
         }))
-    }
-
-    fn is_all_wanted(&self) -> bool {
-        self.quota.is_none() && self.cutoff.is_none()
-    }
-
-    /// Number of row groups to prefetch if few rows may be enough. Grows each time they were not.
-    pub fn prefetch_groups(&self) -> usize {
-        self.prefetch_groups
-    }
-
-    /// Sets the initial number of row groups to prefetch, based on what other readers needed.
-    pub fn set_prefetch_groups(&mut self, groups: usize) {
-        self.prefetch_groups = groups.clamp(1, MAX_PREFETCHED_GROUPS);
-    }
-
-    /// Number of row groups that are prefetched now.
-    pub fn planned_groups(&self) -> usize {
-        self.planned_groups.len()
-    }
-
-    /// Returns whether all row groups are planned and more rows will probably be needed, so that the next part should
-    /// be prefetched.
-    pub fn should_prefetch_next(&self) -> bool {
-        self.next >= self.order.len() && (self.is_all_wanted() || self.prefetch_groups == MAX_PREFETCHED_GROUPS)
-    }
-
-    /// Prefetches the first row groups.
-    ///
-    /// # Errors
-    /// A filter cannot be read. The iterator then returns nothing.
-    pub fn start_prefetch(&mut self) -> Result<(), LogStoreError> {
-        if self.counts_rows {
-            let inner = &self.reader.0;
-            for group in self.order.iter().take(MAX_PREFETCHED_GROUPS).map(|number| &inner.index.groups[*number]) {
-                if let Some(RoundedTimes::FromCounts(interval)) = self.find_counts(group) {
-                    inner.prefetch(inner.index.row_counts_section(group), group.row_counts[interval as usize].clone());
-                }
-            }
-            return Ok(());
-        }
-        self.plan_groups().map_err(|error| self.fail(error))
-    }
-
-    /// Finds the next row groups that may have selected rows, and prefetches them.
-    fn plan_groups(&mut self) -> Result<(), LogStoreError> {
-        let inner = self.reader.0.clone();
-        // Rows found in one row group may make others unnecessary. That is less likely each time more were needed.
-        let is_all_wanted = self.is_all_wanted();
-        let max_planned = match self.counts_rows && !self.expected.columns && !self.expected.classes {
-            // Row counts may be enough for the next one.
-            true => 1,
-            false if is_all_wanted => MAX_PREFETCHED_GROUPS,
-            false => self.prefetch_groups,
-        };
-        self.prefetch_groups = (4 * self.prefetch_groups).min(MAX_PREFETCHED_GROUPS);
-        while self.planned_groups.len() < max_planned
-            && let Some(number) = self.order.get(self.next).copied()
-        {
-            let group = &inner.index.groups[number];
-            self.next += 1;
-            let parts: Vec<_> = self.needed_runs(group).collect();
-            if parts.is_empty() {
-                continue;
-            }
-            let pages = self.search.find_pages(&inner, number, &self.wanted)?;
-            let Some(Range { start: first, end: last }) = self.record_skipped(&parts, &pages) else { continue };
-
-            let max_rows = PREFETCHED_PAGES * inner.index.page_rows;
-            let rows = match self.is_backward() {
-                _ if is_all_wanted => first..last,
-                true => first.max(last.saturating_sub(max_rows))..last,
-                false => first..last.min(first.saturating_add(max_rows)),
-            };
-            let rounded = self.find_rounded_times(group);
-            inner.prefetch_rows(number, rows.clone(), rounded, self.expected);
-            self.planned_groups.push_back(PlannedGroup {
-                group: number,
-                reader: None,
-                rounded,
-                parts,
-                pages,
-                prefetched: rows,
-                pages_read: 0,
-            });
-        }
-        Ok(())
-    }
-
-    /// Counts the selected rows of a row group that the index has ruled out. Returns the span of the others.
-    fn record_skipped(&self, parts: &[(u32, Range<u32>)], pages: &[bool]) -> Option<Range<u32>> {
-        let page_rows = self.reader.0.index.page_rows;
-        let mut kept: Option<Range<u32>> = None;
-        let mut skipped = 0;
-        for (_, rows) in parts {
-            for page in rows.start / page_rows..rows.end.div_ceil(page_rows) {
-                let own = rows.start.max(page * page_rows)..rows.end.min((page + 1).saturating_mul(page_rows));
-                match pages[page as usize] {
-                    true => kept.get_or_insert(own.clone()).end = own.end,
-                    false => skipped += own.len() as u64,
-                }
-            }
-        }
-
-        self.selection.hints.stats.record(|counts| {
-            counts.rows_skipped += skipped;
-            counts.groups_read += u64::from(kept.is_some());
-            counts.groups_skipped += u64::from(kept.is_none());
-        });
-        kept
     }
 }
 

@@ -9,6 +9,8 @@ use crate::error::LogStoreError;
 use crate::index::{DATA_SECTION, IDS_SECTION, LogPartIndex, RowGroupEntry};
 use crate::row_classes::StoredClasses;
 use crate::row_counts::{self, CountInterval};
+use crate::row_numbers::RowNumbers;
+use crate::short_text::COPIED_BYTES;
 use bytes::Bytes;
 use codecs::frame;
 use codecs::ints;
@@ -38,6 +40,7 @@ pub struct ExpectedReads {
     pub columns: bool,
     pub ids: bool,
     pub classes: bool,
+    pub line_lengths: bool,
 }
 
 /// The parts of a row group that all readers share.
@@ -75,6 +78,7 @@ pub struct RowGroupReader {
     /// See [`row_counts::tick_ends`](crate::row_counts::tick_ends).
     tick_ends: Option<Vec<(u32, i64)>>,
     classes: Option<StoredClasses>,
+    line_lengths: Option<RowNumbers>,
 }
 
 /// Decoded data of a channel.
@@ -89,6 +93,7 @@ pub struct StoredTemplate {
     /// Text before each slot, and the slot's column.
     pub slots: Vec<(Range<u32>, u32)>,
     pub last_literal: Range<u32>,
+    /// The literals, and room to copy more than the last.
     pub text: Vec<u8>,
 }
 
@@ -182,6 +187,7 @@ impl RowGroupReader {
             last_times: Arc::default(),
             tick_ends: None,
             classes: None,
+            line_lengths: None,
         })
     }
 
@@ -252,6 +258,7 @@ impl RowGroupReader {
             columns: reads.columns || self.channels.iter().any(|channel| channel.was_opened),
             ids: reads.ids || self.ids.chunks.iter().any(|chunk| chunk.get().is_some()),
             classes: reads.classes || self.classes.is_some(),
+            line_lengths: reads.line_lengths || self.line_lengths.is_some(),
         }
     }
 
@@ -268,6 +275,7 @@ impl RowGroupReader {
             prefix,
             unopened: self.channels.iter_mut().map(Some).collect(),
             group_classes: &mut self.classes,
+            group_lengths: &mut self.line_lengths,
             opened: OpenedParts::default(),
         }
     }
@@ -374,6 +382,7 @@ impl StoredTemplate {
             slots.push((literal()?, column));
         }
         let last_literal = literal()?;
+        text.extend([0; COPIED_BYTES]);
         Ok(StoredTemplate { slots, last_literal, text })
     }
 
@@ -390,6 +399,7 @@ impl RowGroupReader {
             ("header".to_owned(), self.meta().header.end - self.meta().header.start),
             ("filter".to_owned(), filter.end - filter.start),
             ("classes of rows".to_owned(), self.meta().classes.end - self.meta().classes.start),
+            ("lengths of lines".to_owned(), self.meta().line_lengths.end - self.meta().line_lengths.start),
             ("times".to_owned(), self.meta().times.iter().map(|range| range.end - range.start).sum()),
             (
                 "rows of seconds and minutes".to_owned(),

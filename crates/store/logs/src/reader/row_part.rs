@@ -122,6 +122,11 @@ impl StoredRows for RowPart<'_, '_> {
         Ok(stored.map(|(classes, rows)| RowClasses { labels: &classes.table.labels, rows: &rows[own] }))
     }
 
+    fn line_lengths(&mut self) -> Result<Option<&[u32]>, ReadFailed> {
+        let own = self.rows.clone();
+        Ok(self.read(PageLines::line_lengths)?.map(|lengths| &lengths[own]))
+    }
+
     fn detects_levels(&self) -> bool {
         self.level_fields.is_some()
     }

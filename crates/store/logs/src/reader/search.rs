@@ -6,6 +6,9 @@ use crate::column::text_list::TextList;
 use crate::error::LogStoreError;
 use log_columns::ValueSearch;
 
+/// The second number of no form is higher.
+const MAX_PORT: i64 = 65_535;
+
 impl PageChannel<'_> {
     /// Returns the rows of the page in ascending order. They are cached for its other streams.
     pub fn search_values(&mut self, column: usize, search: &dyn ValueSearch) -> Result<&[u32], LogStoreError> {
@@ -30,7 +33,12 @@ impl ColumnReader {
         let entries = match &*self.kind {
             ColumnKind::Constant(value) => Vec::from_iter(search.matches(&String::from_utf8_lossy(value)).then_some(0)),
             ColumnKind::Dictionary(dictionary) => dictionary.entries()?.find_matches(search),
-            ColumnKind::Typed(_) | ColumnKind::Texts => return Ok(true),
+            ColumnKind::Typed(typed) => {
+                return Ok(
+                    typed.has_exceptions || typed.form.max_digit_run([i64::MAX, MAX_PORT]) >= search.min_digit_run()
+                );
+            }
+            ColumnKind::Texts => return Ok(true),
         };
         self.found_entries.insert(search.id(), to_flags(&entries));
         Ok(!entries.is_empty())
@@ -46,8 +54,15 @@ impl ColumnReader {
             ColumnKind::Texts if self.page.numbers[0].is_empty() => self.page.texts.find_matches(search),
             ColumnKind::Texts => with_flagged_code(all.zip(codes), &to_flags(&self.page.texts.find_matches(search))),
             ColumnKind::Typed(typed) => {
+                // Prefixes and suffixes have no digits.
+                let min_digits = search.min_digit_run();
+                let may_match = |position: &u32| {
+                    let numbers = self.page.value_key(*position as usize);
+                    numbers.is_none_or(|numbers| typed.form.max_digit_run(numbers.into()) >= min_digits)
+                        || self.page.is_exception(*position as usize)
+                };
                 let positions: Vec<u32> = match search.may_match(&typed.form_shape()) {
-                    true => all.collect(),
+                    true => all.filter(may_match).collect(),
                     false => self.page.exceptions.iter().map(|(position, _)| *position).collect(),
                 };
                 let values = self.text_column(&positions)?;

@@ -1,19 +1,32 @@
 //! Passes the rows of a row group to the splitters of lines and of metadata, and to the annotator.
 
 use crate::annotator::{RowAnnotator, SplitRow};
+use crate::column::SharedBuffers;
 use crate::column::id_pool::IdPool;
 use crate::error::LogStoreError;
 use crate::group_rows::GroupRows;
 use crate::line_splitter::LineSplitter;
 use crate::metadata_text::{parse_metadata, split_metadata};
+use crate::search_index::SearchIndexBuilder;
+use codecs::frame::FrameCompressor;
 use model::{LabelSets, Labels, PackedLabels};
+use std::collections::BTreeSet;
+
+/// Below this size, the descriptions of columns cost more than columns save.
+pub const MIN_COLUMNAR_BYTES: u64 = 12 << 10;
+/// The header lists the names in metadata without a template, unless there are more than this.
+const MAX_LISTED_NAMES: usize = 256;
+/// The lines of this many rows are loaded into the CPU cache together.
+const PREFETCHED_ROWS: usize = 16;
 
 /// Buffers that are reused for every row group.
 pub struct EncoderBuffers {
     pub(super) line_splitter: LineSplitter,
     pub(super) metadata_splitter: LineSplitter,
     pub(super) pool: IdPool,
-    pub(super) scratch: Vec<u8>,
+    pub(super) shared: SharedBuffers,
+    /// The names in metadata without a template, unless they are too many.
+    pub(super) listed_names: Option<BTreeSet<String>>,
 }
 
 impl EncoderBuffers {
@@ -22,7 +35,8 @@ impl EncoderBuffers {
             line_splitter: LineSplitter::new(),
             metadata_splitter: LineSplitter::new(),
             pool: IdPool::default(),
-            scratch: Vec::new(),
+            shared: SharedBuffers::default(),
+            listed_names: None,
         }
     }
 
@@ -31,10 +45,13 @@ impl EncoderBuffers {
         self.line_splitter.release_buffers();
         self.metadata_splitter.release_buffers();
         self.pool = IdPool::default();
-        self.scratch = Vec::new();
+        self.shared = SharedBuffers::default();
     }
 
-    fn begin_row_group(&mut self, rows: &GroupRows) {
+    fn begin_row_group(&mut self, rows: &GroupRows, page_rows: u32) {
+        let pages = rows.rows.len().div_ceil(page_rows as usize);
+        self.shared.index = (rows.raw_bytes() >= MIN_COLUMNAR_BYTES).then(|| SearchIndexBuilder::new(pages));
+        self.listed_names = Some(BTreeSet::new());
         self.pool.clear();
         self.line_splitter.begin_row_group();
         if !rows.metadata.is_empty() {
@@ -42,15 +59,37 @@ impl EncoderBuffers {
         }
     }
 
-    fn end_page(&mut self, rows: &GroupRows) {
+    fn end_page(&mut self, rows: &GroupRows, compressor: &mut FrameCompressor) -> Result<(), LogStoreError> {
         self.line_splitter.end_page(&rows.text, &mut self.pool);
+        let mut metadata_columns = &mut [][..];
         if !rows.metadata.is_empty() {
             self.metadata_splitter.end_page(&rows.metadata, &mut self.pool);
+            self.list_metadata_names()?;
+            metadata_columns = self.metadata_splitter.columns_mut();
         }
+        let mut columns = self.line_splitter.columns_mut().iter_mut().chain(metadata_columns);
+        columns.try_for_each(|column| column.pack_texts(&mut self.shared, compressor))
     }
 
-    pub(super) fn add_whole_rows(&mut self, rows: &GroupRows, page_rows: u32) {
-        self.begin_row_group(rows);
+    fn list_metadata_names(&mut self) -> Result<(), LogStoreError> {
+        let mut pairs = Vec::new();
+        for text in self.metadata_splitter.columns()[0].pending_texts() {
+            let Some(names) = &mut self.listed_names else { break };
+            split_metadata(as_text(text)?, &mut pairs)?;
+            pairs.retain(|(name, _)| !names.contains(*name));
+            names.extend(pairs.iter().map(|(name, _)| (*name).to_owned()));
+            self.listed_names.take_if(|names| names.len() > MAX_LISTED_NAMES);
+        }
+        Ok(())
+    }
+
+    pub(super) fn add_whole_rows(
+        &mut self,
+        rows: &GroupRows,
+        page_rows: u32,
+        compressor: &mut FrameCompressor,
+    ) -> Result<(), LogStoreError> {
+        self.begin_row_group(rows, page_rows);
         for page in rows.rows.chunks(page_rows as usize) {
             for row in page {
                 self.line_splitter.add_whole_row(&rows.text, row.start, row.end, &mut self.pool);
@@ -58,8 +97,9 @@ impl EncoderBuffers {
                     self.metadata_splitter.add_whole_row(&rows.metadata, row.meta_start, row.meta_end, &mut self.pool);
                 }
             }
-            self.end_page(rows);
+            self.end_page(rows, compressor)?;
         }
+        Ok(())
     }
 
     /// Splits the rows into templates and columns. Returns the class of each, if there is an annotator.
@@ -68,16 +108,18 @@ impl EncoderBuffers {
         rows: &GroupRows,
         streams: &LabelSets,
         page_rows: u32,
+        compressor: &mut FrameCompressor,
         mut annotator: Option<&mut (dyn RowAnnotator + 'static)>,
     ) -> Result<Vec<i64>, LogStoreError> {
-        self.begin_row_group(rows);
+        self.begin_row_group(rows, page_rows);
         self.line_splitter.sample_lines(rows.rows.iter().map(|row| rows.line(row)));
 
         let mut new_streams = rows.runs.iter().flat_map(|run| (0..run.rows).map(|at| (at == 0).then_some(run.stream)));
         let mut classes = Vec::with_capacity(rows.rows.len());
         let mut pairs = Vec::new();
         for page in rows.rows.chunks(page_rows as usize) {
-            for (row, new_stream) in page.iter().zip(&mut new_streams) {
+            let prefetched = page.chunks(PREFETCHED_ROWS).inspect(|next| rows.prefetch_lines(next)).flatten();
+            for (row, new_stream) in prefetched.zip(&mut new_streams) {
                 self.line_splitter.add_row(&rows.text, row.start, row.end, &mut self.pool);
                 if !rows.metadata.is_empty() {
                     self.metadata_splitter.add_row(&rows.metadata, row.meta_start, row.meta_end, &mut self.pool);
@@ -89,9 +131,12 @@ impl EncoderBuffers {
                         &streams.get(stream as usize).map_or_else(Labels::empty, PackedLabels::to_labels),
                     );
                 }
-                let metadata = as_text(rows.metadata(row))?;
-                split_metadata(metadata, &mut pairs)?;
-                let unescaped = metadata.contains('\\').then(|| parse_metadata(metadata)).transpose()?;
+                let mut unescaped = None;
+                if !rows.metadata.is_empty() {
+                    let metadata = as_text(rows.metadata(row))?;
+                    split_metadata(metadata, &mut pairs)?;
+                    unescaped = metadata.contains('\\').then(|| parse_metadata(metadata)).transpose()?;
+                }
                 let unescaped = unescaped.as_ref().map(Vec::from_iter);
                 let (template, slots) = self.line_splitter.last_row();
                 let class = annotator.add_row(&SplitRow {
@@ -104,12 +149,12 @@ impl EncoderBuffers {
                 });
                 classes.push(class.into());
             }
-            self.end_page(rows);
+            self.end_page(rows, compressor)?;
         }
         Ok(classes)
     }
 }
 
-pub(super) fn as_text(bytes: &[u8]) -> Result<&str, LogStoreError> {
-    std::str::from_utf8(bytes).map_err(|error| LogStoreError::Encode { what: "a row", why: error.to_string() })
+fn as_text(bytes: &[u8]) -> Result<&str, LogStoreError> {
+    simdutf8::basic::from_utf8(bytes).map_err(|error| LogStoreError::Encode { what: "a row", why: error.to_string() })
 }

@@ -1,5 +1,6 @@
 //! Collects the keys of a row group.
 
+use super::short_ids::HiddenIds;
 use super::stripe_of;
 use super::terms::{
     ANY_STRIPE, GRAM_BYTES, HEX_PIECE_DIGITS, IndexContents, IndexKey, KeyKind, MAX_HEX_DIGITS, RANDOM_WORD_STRIDE,
@@ -21,6 +22,9 @@ pub struct SearchIndexBuilder {
     pages: usize,
     /// With their stripes.
     keys: Vec<u64>,
+    /// They are left out if the other keys leave no room for them.
+    short_ids: Vec<u64>,
+    hidden_ids: HiddenIds,
     contents: IndexContents,
     has_too_many_keys: bool,
     /// Hashes of lines, words and keys that were added for a stripe. Most of them repeat.
@@ -33,6 +37,8 @@ impl SearchIndexBuilder {
         SearchIndexBuilder {
             pages,
             keys: Vec::new(),
+            short_ids: Vec::new(),
+            hidden_ids: HiddenIds::default(),
             contents: IndexContents::default(),
             has_too_many_keys: false,
             recent: vec![0; RECENT_TEXTS],
@@ -43,7 +49,11 @@ impl SearchIndexBuilder {
     /// `has_hex_runs`: some are written without dashes.
     pub fn add_pool(&mut self, ids: &[u128], has_hex_runs: bool) {
         ids.iter().for_each(|id| self.add_key(IndexKey::of_pooled_id(*id), ANY_STRIPE));
+        if !ids.is_empty() {
+            self.hidden_ids.add_uuid();
+        }
         if has_hex_runs {
+            self.hidden_ids.add_long_hex_run();
             self.contents.longest_hex_run = MAX_HEX_DIGITS as u8;
         }
     }
@@ -96,9 +106,15 @@ impl SearchIndexBuilder {
     }
 
     fn add_word(&mut self, word: &[u8], stripe: usize) {
-        if word.iter().all(|byte| *byte <= b'f') || !self.is_new(xxh3_64_with_seed(word, stripe as u64)) {
+        if !self.is_new(xxh3_64_with_seed(word, stripe as u64)) {
             return;
         }
+        let id = self.hidden_ids.add_word(word).filter(|_| self.short_ids.len() < MAX_KEYS);
+        self.short_ids.extend(id.map(|key| key.hash | stripe as u64));
+        if word.iter().all(|byte| *byte <= b'f') {
+            return;
+        }
+
         let (kind, stride) = if is_random_word(word) {
             self.add_key(IndexKey::new(KeyKind::RandomWord, &[]), stripe);
             (KeyKind::RandomGram, RANDOM_WORD_STRIDE)
@@ -123,6 +139,7 @@ impl SearchIndexBuilder {
     }
 
     fn add_id(&mut self, id: u128, stripe: usize) {
+        self.hidden_ids.add_uuid();
         let [low, high] = IndexKey::of_id_halves(id);
         self.add_key(low, ANY_STRIPE);
         self.add_key(high, stripe);
@@ -138,28 +155,39 @@ impl SearchIndexBuilder {
     }
 
     fn merge_keys(&mut self) {
-        let keys = &mut self.keys;
-        keys.sort_unstable();
-        keys.dedup();
-        for same in keys.chunk_by_mut(|a, b| a >> 4 == b >> 4) {
-            let anywhere = same[0] | ANY_STRIPE as u64;
-            if same.len() > MAX_STRIPES_PER_KEY || same.last() == Some(&anywhere) {
-                same.fill(anywhere);
-            }
-        }
-        keys.dedup();
-
-        self.has_too_many_keys |= keys.len() > MAX_KEYS;
+        merge_stripes(&mut self.keys);
+        self.has_too_many_keys |= self.keys.len() > MAX_KEYS;
         if self.has_too_many_keys {
-            keys.clear();
+            self.keys.clear();
         }
     }
 
     /// Returns the filter, unless there are no keys or too many.
     pub fn finish(mut self) -> Option<(Vec<u8>, IndexContents)> {
         self.merge_keys();
+        if !self.has_too_many_keys && self.keys.len() + self.short_ids.len() < MAX_KEYS {
+            self.contents.kinds |= 1 << KeyKind::ShortId as u8;
+            self.short_ids.extend(self.hidden_ids.keys().map(|key| key.hash | ANY_STRIPE as u64));
+            merge_stripes(&mut self.short_ids);
+            self.keys.extend(self.short_ids);
+            // This sort merges the two sorted runs.
+            self.keys.sort();
+        }
         Some((fuse::build_filter(&mut self.keys)?, self.contents))
     }
+}
+
+/// Sorts keys, removes repeated ones, and replaces those that are in many stripes.
+fn merge_stripes(keys: &mut Vec<u64>) {
+    keys.sort_unstable();
+    keys.dedup();
+    for same in keys.chunk_by_mut(|a, b| a >> 4 == b >> 4) {
+        let anywhere = same[0] | ANY_STRIPE as u64;
+        if same.len() > MAX_STRIPES_PER_KEY || same.last() == Some(&anywhere) {
+            same.fill(anywhere);
+        }
+    }
+    keys.dedup();
 }
 
 /// Returns the text that a parser makes of JSON's escapes, if that may have other words.

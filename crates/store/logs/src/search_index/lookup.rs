@@ -4,7 +4,7 @@ use super::terms::{
     ANY_STRIPE, GRAM_BYTES, HEX_PIECE_DIGITS, IndexContents, IndexKey, KeyKind, MAX_HEX_DIGITS, RANDOM_WORD_STRIDE,
     TextTerm, fold_case, visit_terms,
 };
-use super::{STRIPES, stripe_of};
+use super::{STRIPES, short_ids, stripe_of};
 use crate::column::form::parse_hex32;
 use crate::error::LogStoreError;
 use log_columns::{RequiredText, TextCondition};
@@ -35,6 +35,7 @@ pub enum KeyTest {
     /// There is a run of more hexadecimal digits than this, whose key says nothing about its parts.
     LongerHexRun(usize),
     HasKind(KeyKind),
+    LacksKind(KeyKind),
     InStreams(String),
     All(Vec<KeyTest>),
     Any(Vec<KeyTest>),
@@ -62,11 +63,15 @@ impl KeyTest {
         fold_case(required.text.as_bytes(), &mut text);
         // An escape such as `\b` puts a hexadecimal digit next to a run, so only a text that is one run counts as whole.
         let whole = required.is_whole.then_some(0..text.len());
+        let has_whole_words =
+            required.is_whole && text.len() <= MAX_LOOKED_UP_BYTES && text.iter().all(u8::is_ascii_graphic);
         text.truncate(MAX_LOOKED_UP_BYTES);
 
         let mut tests = Vec::new();
         visit_terms(&text, |term| match term {
-            TextTerm::Word(word) => tests.extend(KeyTest::of_word(word)),
+            TextTerm::Word(word) => {
+                tests.extend(KeyTest::of_word(word).into_iter().chain(KeyTest::of_short_id(word, has_whole_words)))
+            }
             TextTerm::HexRun(run) => tests.push(KeyTest::of_hex_run(&text[run.clone()], whole == Some(run))),
             TextTerm::Uuid(id) => tests.push(KeyTest::of_id(id)),
             TextTerm::Address(address) => tests.push(KeyTest::Key(IndexKey::new(KeyKind::Address, address))),
@@ -82,6 +87,13 @@ impl KeyTest {
             KeyTest::at_any_offset(grams(KeyKind::RandomGram), RANDOM_WORD_STRIDE),
         ]);
         Some(KeyTest::Any(vec![in_plain_word, in_random_word]))
+    }
+
+    fn of_short_id(word: &[u8], is_whole: bool) -> Option<KeyTest> {
+        let (key, if_hidden) = short_ids::keys_to_look_up(word)?;
+        let mut places = vec![KeyTest::LacksKind(KeyKind::ShortId), KeyTest::Key(key)];
+        places.extend((!is_whole).then(|| KeyTest::All(if_hidden.map(KeyTest::GroupKey).collect())));
+        Some(KeyTest::Any(places))
     }
 
     fn of_hex_run(run: &[u8], is_whole: bool) -> KeyTest {
@@ -126,6 +138,7 @@ impl KeyTest {
             KeyTest::PooledId(id) => index.keep_pages_with_id(*id, pages)?,
             KeyTest::LongerHexRun(len) if usize::from(contents.longest_hex_run) > *len => {}
             KeyTest::HasKind(kind) if contents.has(*kind) => {}
+            KeyTest::LacksKind(kind) if !contents.has(*kind) => {}
             KeyTest::InStreams(text) if index.is_in_streams(text) => {}
             KeyTest::All(parts) => parts.iter().try_for_each(|part| part.keep_pages(index, pages))?,
             KeyTest::Any(parts) => {

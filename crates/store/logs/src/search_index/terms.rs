@@ -1,4 +1,4 @@
-//! The keys of a text. They are stored, so nothing here may change without a new section.
+//! The keys of a text. They are stored, so a change needs a new kind of key.
 
 use crate::column::form::parse_uuid;
 use std::ops::Range;
@@ -30,6 +30,8 @@ pub enum KeyKind {
     /// An id of 128 bits within a text. The key of its lower half rules out a row group, that of the other stripes.
     IdHalf,
     PooledId,
+    /// An index has either all keys of this kind, or none.
+    ShortId,
 }
 
 /// The lowest four bits are 0. In the filter, they hold the stripe.
@@ -67,19 +69,28 @@ impl IndexKey {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct IndexContents {
     /// One bit for each [`KeyKind`] that it has.
-    pub kinds: u8,
+    pub kinds: u16,
     /// The length of the longest run of hexadecimal digits that is a key as a whole.
     pub longest_hex_run: u8,
 }
 
 impl IndexContents {
+    pub fn from_bytes([kinds, more]: [u8; 2]) -> IndexContents {
+        IndexContents { kinds: u16::from_le_bytes([kinds, more >> 6]), longest_hex_run: more & 63 }
+    }
+
+    pub fn to_bytes(self) -> [u8; 2] {
+        let [kinds, more] = self.kinds.to_le_bytes();
+        [kinds, more << 6 | self.longest_hex_run]
+    }
+
     pub fn has(self, kind: KeyKind) -> bool {
         self.kinds >> kind as u8 & 1 == 1
     }
 }
 
 pub enum TextTerm<'t> {
-    /// A maximal run of letters, digits and bytes beyond ASCII.
+    /// A maximal run of letters, digits and bytes beyond ASCII, unless it is within a UUID.
     Word(&'t [u8]),
     /// A maximal run of hexadecimal digits.
     HexRun(Range<usize>),
@@ -123,12 +134,10 @@ const WORD_BYTES: [bool; 256] = {
 /// Finds the terms of a text whose case is folded.
 pub fn visit_terms<'t>(text: &'t [u8], mut visit: impl FnMut(TextTerm<'t>)) {
     let mut start = 0;
+    let mut last_uuid = 0..0;
     while start < text.len() {
         let end = start + text[start..].iter().take_while(|byte| WORD_BYTES[usize::from(**byte)]).count();
         let word = &text[start..end];
-        if word.len() >= GRAM_BYTES {
-            visit(TextTerm::Word(word));
-        }
         if word.len() >= MIN_HEX_DIGITS {
             let mut from = start;
             for run in word.split(|byte| *byte > b'f') {
@@ -144,7 +153,13 @@ pub fn visit_terms<'t>(text: &'t [u8], mut visit: impl FnMut(TextTerm<'t>)) {
             (_, Some(b'-')) if word.len() >= 8 => text.get(end - 8..end + 28).and_then(parse_uuid).map(TextTerm::Uuid),
             _ => None,
         };
+        if let Some(TextTerm::Uuid(_)) = continued {
+            last_uuid = end - 8..end + 28;
+        }
         continued.into_iter().for_each(&mut visit);
+        if word.len() >= GRAM_BYTES && (start < last_uuid.start || last_uuid.end < end) {
+            visit(TextTerm::Word(word));
+        }
         start = end + 1;
     }
 }

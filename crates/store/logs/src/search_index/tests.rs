@@ -60,12 +60,22 @@ fn a_search_leaves_only_its_page() {
     assert_eq!(pages_with(&texts, "reqeusts"), [0; 0]);
 }
 
-const TEXTS: &str = "([a-hK-Mé\u{212a}İΣ]{1,9}|[0-9a-f]{14,40}|[0-9]{15,34}|[a-z0-9]{12,24}|([0-9]{1,4}\\.){2,5}\
+#[test]
+fn short_ids_are_looked_up_unless_a_longer_word_may_have_them() {
+    let texts = ["[task 3fa9c1e07b52]", "order ORD4821337 took 1234567890ms", "at 10:00:00.029730153Z", "no000003"];
+    for (search, pages) in
+        [("3fa9c1e07b52", &[0][..]), ("ord4821337", &[1]), ("no000004", &[]), ("3fa9c1e", &[0, 1, 2, 3])]
+    {
+        assert_eq!(pages_with(&texts, search), pages, "{search}");
+    }
+}
+
+const TEXTS: &str = "([a-hK-Mé\u{212a}İΣ]{1,9}|[0-9a-f]{14,40}|[0-9]{15,34}|[a-z0-9]{12,24}|[0-9]{3,9}[ams]{0,3}|([0-9]{1,4}\\.){2,5}\
     |[0-9a-f]{8}(-[0-9a-f]{4}){4}[0-9a-f]{8}|[ \n.-]|\\\\u0041){1,5}";
 
 proptest! {
     #[test]
-    fn no_part_of_a_text_is_missed(text in TEXTS, cuts in prop::collection::vec((0..60usize, 1..70usize), 12)) {
+    fn no_part_of_a_text_is_missed(text in TEXTS, cuts in prop::collection::vec((0..60usize, prop_oneof![6..16usize, 1..70usize]), 12)) {
         for (start, len) in cuts {
             let part: String = text.chars().skip(start).take(len).collect();
             prop_assert!(pages_with(&["other", &text], &part.to_ascii_uppercase()).contains(&1), "{part}");

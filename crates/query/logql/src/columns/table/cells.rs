@@ -16,6 +16,7 @@ pub(crate) enum LabelOrigin {
     Extracted = 1 << 30,
 }
 
+const RECENT_PARTS: usize = 61;
 const FORM_BIT: u32 = 1 << 29;
 const VALUE_BITS: u32 = (1 << 30) - 1;
 
@@ -124,13 +125,21 @@ pub(crate) struct BatchTexts {
     chunks: Vec<String>,
     /// A chunk and a range in it. The first stands for an absent value.
     texts: Vec<(u32, Range<u32>)>,
+    /// By a hash. Equal parts that find each other here share a cell, so later stages run once for them.
+    recent_parts: [RowCell; RECENT_PARTS],
     pub longest_len: usize,
     pub bytes: usize,
 }
 
 impl Default for BatchTexts {
     fn default() -> BatchTexts {
-        BatchTexts { chunks: vec![String::new()], texts: vec![(0, 0..0)], longest_len: 0, bytes: 0 }
+        BatchTexts {
+            chunks: vec![String::new()],
+            texts: vec![(0, 0..0)],
+            recent_parts: [RowCell::ABSENT; RECENT_PARTS],
+            longest_len: 0,
+            bytes: 0,
+        }
     }
 }
 
@@ -158,7 +167,14 @@ impl BatchTexts {
 
     pub fn add_part(&mut self, whole: RowCell, part: Range<usize>) -> RowCell {
         let (chunk, Range { start, .. }) = self.texts[whole.text_number()];
-        self.push(chunk, start + part.start as u32..start + part.end as u32)
+        let text = &self.get(whole).as_bytes()[part.clone()];
+        let hash =
+            text.iter().rev().take(3).fold(text.len(), |hash, byte| hash * 31 + usize::from(*byte)) % RECENT_PARTS;
+        let recent = self.recent_parts[hash];
+        if recent.is_absent() || self.get(recent).as_bytes() != text {
+            self.recent_parts[hash] = self.push(chunk, start + part.start as u32..start + part.end as u32);
+        }
+        self.recent_parts[hash]
     }
 
     /// Returns the cell of each code, and the codes of the rows.

@@ -1,0 +1,177 @@
+//! Dates with a time of day, as numbers.
+
+use super::digits::{DIGIT_PAIRS, parse_digits, write_digits};
+
+/// Variants of `2026-11-22T02:11:35.029730153Z`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TimeForm {
+    /// Between date and time: `T` or a space.
+    pub separator: u8,
+    /// Before the fraction: `.` or `,`.
+    pub point: u8,
+    /// Digits of the fraction: 0 to 9, or `TRIMMED_DIGITS` for nine without trailing zeros.
+    pub digits: u8,
+    /// Index of the time zone suffix in `ZONES`.
+    pub zone: u8,
+}
+
+pub const TRIMMED_DIGITS: u8 = 10;
+pub const ZONES: [&[u8]; 3] = [b"", b"Z", b"+00:00"];
+
+impl TimeForm {
+    /// Returns the forms that a text which begins with a time could have: with exactly its digits, and trimmed.
+    pub(super) fn candidates(text: &[u8]) -> Option<[TimeForm; 2]> {
+        let separator = *text.get(10)?;
+        let point = text.get(19).copied().filter(|b| matches!(b, b'.' | b','));
+        let digits = match point {
+            Some(_) => text[20..].iter().take_while(|b| b.is_ascii_digit()).count().min(9) as u8,
+            None => 0,
+        };
+        let end = if digits == 0 { 19 } else { 20 + usize::from(digits) };
+        let zone = ZONES.iter().position(|zone| text.get(end..) == Some(*zone))? as u8;
+        let form = TimeForm { separator, point: point.unwrap_or(b'.'), digits, zone };
+        Some([form, TimeForm { digits: TRIMMED_DIGITS, ..form }])
+    }
+
+    /// Returns the length of the time at the beginning of a text, without a time zone, or 0 if there is none.
+    pub fn prefix_len(text: &[u8]) -> usize {
+        let Some(head) = text.get(..19) else { return 0 };
+        let form = TimeForm { separator: head[10], point: b'.', digits: 0, zone: 0 };
+        if !matches!(head[10], b'T' | b' ') || parse_time(head, form).is_none() {
+            return 0;
+        }
+        match text.get(19) {
+            Some(b'.' | b',') => match text[20..].iter().take_while(|b| b.is_ascii_digit()).count() {
+                0 => 19,
+                digits => 20 + digits.min(9),
+            },
+            _ => 19,
+        }
+    }
+
+    /// Nanoseconds in one unit.
+    pub fn unit_nanos(self) -> i64 {
+        if self.digits >= 9 { 1 } else { 10i64.pow(9 - u32::from(self.digits)) }
+    }
+}
+
+#[inline]
+fn parse_two_digits(text: &[u8], at: usize) -> Option<i64> {
+    let a = text[at].wrapping_sub(b'0');
+    let b = text[at + 1].wrapping_sub(b'0');
+    (a <= 9 && b <= 9).then(|| i64::from(a) * 10 + i64::from(b))
+}
+
+#[inline]
+pub fn parse_time(text: &[u8], form: TimeForm) -> Option<i64> {
+    if text.len() < 19 || text[4] != b'-' || text[7] != b'-' || text[10] != form.separator {
+        return None;
+    }
+    if text[13] != b':' || text[16] != b':' {
+        return None;
+    }
+    let year = parse_two_digits(text, 0)? * 100 + parse_two_digits(text, 2)?;
+    let month = parse_two_digits(text, 5)?;
+    let day = parse_two_digits(text, 8)?;
+    let hour = parse_two_digits(text, 11)?;
+    let minute = parse_two_digits(text, 14)?;
+    let second = parse_two_digits(text, 17)?;
+    // In nanoseconds, these years are far from the limits of an i64.
+    if !(1971..=2200).contains(&year) || !(1..=12).contains(&month) || day < 1 || day > days_in_month(year, month) {
+        return None;
+    }
+    if hour > 23 || minute > 59 || second > 59 {
+        return None;
+    }
+    let seconds = days_from_civil(year, month, day) * 86_400 + hour * 3600 + minute * 60 + second;
+    let rest = match (form.zone, &text[19..]) {
+        (0, rest) => rest,
+        (1, [rest @ .., b'Z']) => rest,
+        (2, [rest @ .., b'+', b'0', b'0', b':', b'0', b'0']) => rest,
+        _ => return None,
+    };
+    if form.digits == 0 {
+        return rest.is_empty().then_some(seconds);
+    }
+    if form.digits == TRIMMED_DIGITS && rest.is_empty() {
+        return Some(seconds * 1_000_000_000);
+    }
+    let (point, fraction) = rest.split_first()?;
+    if *point != form.point || fraction.len() > 9 {
+        return None;
+    }
+    let value = parse_digits(fraction)?;
+    if form.digits == TRIMMED_DIGITS {
+        let shift = 10i64.pow(9 - fraction.len() as u32);
+        return (!fraction.ends_with(b"0")).then_some(seconds * 1_000_000_000 + value * shift);
+    }
+    (fraction.len() == usize::from(form.digits)).then(|| seconds * 10i64.pow(form.digits.into()) + value)
+}
+
+fn days_in_month(year: i64, month: i64) -> i64 {
+    match month {
+        2 if year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) => 29,
+        2 => 28,
+        4 | 6 | 9 | 11 => 30,
+        _ => 31,
+    }
+}
+
+/// Days since 1970-01-01, after Howard Hinnant's "chrono-Compatible Low-Level Date Algorithms".
+fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
+    let year = if month <= 2 { year - 1 } else { year };
+    let era = year.div_euclid(400);
+    let of_era = year - era * 400;
+    let of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
+    era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719_468
+}
+
+fn civil_from_days(days: i64) -> (i64, i64, i64) {
+    let days = days + 719_468;
+    let era = days.div_euclid(146_097);
+    let of_era = days - era * 146_097;
+    let year = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
+    let of_year = of_era - (365 * year + year / 4 - year / 100);
+    let shifted = (5 * of_year + 2) / 153;
+    let month = if shifted < 10 { shifted + 3 } else { shifted - 9 };
+    let year = year + era * 400 + i64::from(month <= 2);
+    (year, month, of_year - (153 * shifted + 2) / 5 + 1)
+}
+
+pub fn write_time(value: i64, form: TimeForm, out: &mut Vec<u8>) {
+    // Division by a constant is many times faster.
+    let split = |unit: i64| (value.div_euclid(unit), value.rem_euclid(unit));
+    let (seconds, fraction) = match form.digits {
+        0 => split(1),
+        3 => split(1_000),
+        6 => split(1_000_000),
+        9.. => split(1_000_000_000),
+        digits => split(10i64.pow(digits.into())),
+    };
+    let days = seconds.div_euclid(86_400);
+    let of_day = seconds.rem_euclid(86_400);
+    let (year, month, day) = civil_from_days(days);
+    let pair = |n: i64| DIGIT_PAIRS[(n as u32 % 100) as usize];
+    let [y1, y2] = pair(year / 100);
+    let [y3, y4] = pair(year);
+    let [m1, m2] = pair(month);
+    let [d1, d2] = pair(day);
+    let [h1, h2] = pair(of_day / 3600);
+    let [n1, n2] = pair(of_day / 60 % 60);
+    let [s1, s2] = pair(of_day % 60);
+    let separator = form.separator;
+    out.extend_from_slice(&[y1, y2, y3, y4, b'-', m1, m2, b'-', d1, d2, separator, h1, h2, b':', n1, n2, b':', s1, s2]);
+    if form.digits == TRIMMED_DIGITS {
+        if fraction != 0 {
+            out.push(form.point);
+            write_digits(fraction as u64, 9, out);
+            while out.last() == Some(&b'0') {
+                out.pop();
+            }
+        }
+    } else if form.digits > 0 {
+        out.push(form.point);
+        write_digits(fraction as u64, form.digits.into(), out);
+    }
+    ZONES[usize::from(form.zone)].iter().for_each(|byte| out.push(*byte));
+}

@@ -1,0 +1,62 @@
+//! Compares and copies texts of a few bytes. A call of `memcmp` or `memcpy` costs more than the work itself.
+
+use std::ops::Range;
+
+/// A text that has this many bytes after its start is copied in one piece.
+pub const COPIED_BYTES: usize = 32;
+
+#[inline(always)]
+pub fn are_equal(a: &[u8], b: &[u8]) -> bool {
+    a.len() == b.len()
+        && match a.len() {
+            0 => true,
+            len @ 1..4 => have_equal_ends::<1>(a, b) && a[len / 2] == b[len / 2],
+            4..8 => have_equal_ends::<4>(a, b),
+            8..16 => have_equal_ends::<8>(a, b),
+            16..=32 => have_equal_ends::<16>(a, b),
+            _ => a == b,
+        }
+}
+
+#[inline(always)]
+fn have_equal_ends<const N: usize>(a: &[u8], b: &[u8]) -> bool {
+    a.first_chunk::<N>() == b.first_chunk::<N>() && a.last_chunk::<N>() == b.last_chunk::<N>()
+}
+
+/// Appends `text[range]`.
+#[inline(always)]
+pub fn append_range(text: &[u8], range: Range<usize>, out: &mut Vec<u8>) {
+    match text[range.start..].first_chunk::<COPIED_BYTES>() {
+        Some(chunk) if range.len() <= COPIED_BYTES => append_first(chunk, range.len(), out),
+        _ => out.extend_from_slice(&text[range]),
+    }
+}
+
+/// Appends `chunk[..len]`.
+#[inline(always)]
+pub fn append_first<const N: usize>(chunk: &[u8; N], len: usize, out: &mut Vec<u8>) {
+    let end = out.len() + len;
+    out.extend_from_slice(chunk);
+    out.truncate(end);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_byte_of_each_length_counts() {
+        let text: Vec<u8> = (0..40).collect();
+        for len in 0..text.len() {
+            assert!(are_equal(&text[..len], &text[..len]) && !are_equal(&text[..len], &text));
+            for at in 0..len {
+                let mut copy = vec![];
+                append_range(&text, 0..at, &mut copy);
+                append_range(&text, at..len, &mut copy);
+                assert_eq!(copy, text[..len]);
+                copy[at] += 1;
+                assert!(!are_equal(&copy, &text[..len]));
+            }
+        }
+    }
+}
