@@ -13,7 +13,12 @@ use transport::v1::PushdownEnd;
 /// Translates what a query needs into what a head must decode.
 pub fn series_projection(hints: &SelectHints) -> SeriesProjection {
     let labels = hints.label_filter().map(|keep| Arc::new(keep) as LabelFilter);
-    SeriesProjection { labels, newest_only: hints.newest_only, presence_only: hints.presence_only }
+    SeriesProjection {
+        labels,
+        newest_only: hints.newest_only,
+        presence_only: hints.presence_only,
+        totals_only: hints.totals_only,
+    }
 }
 
 /// A tenant's series in a head. Records which of them were read.

@@ -3,7 +3,7 @@
 use crate::histogram::NativeHistogram;
 use model::{Labels, rows::STALE_NAN_BITS};
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
 /// The steps of an evaluation. The unit of time is that of the signal: milliseconds for metrics, nanoseconds for logs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +46,15 @@ pub const ABSENT: f64 = f64::from_bits(STALE_NAN_BITS);
 #[inline]
 pub fn is_absent(value: f64) -> bool {
     value.to_bits() == STALE_NAN_BITS
+}
+
+/// This many steps are tested for values at once.
+const STEPS_PER_SCAN: usize = 8;
+
+/// This loop has no branches, so it is vectorized.
+#[inline]
+fn are_absent(values: &[f64]) -> bool {
+    values.iter().fold(0, |differing, value| differing | (value.to_bits() ^ STALE_NAN_BITS)) == 0
 }
 
 /// A series with one value per step: floats in a dense vector, and histograms beside them if there are any.
@@ -94,6 +103,7 @@ impl SeriesColumn {
         self.values.len() == steps && (self.histograms.is_empty() || self.histograms.len() == steps)
     }
 
+    #[inline]
     pub fn get(&self, step: usize) -> ColumnCell<'_> {
         let value = self.values[step];
         if !is_absent(value) {
@@ -106,6 +116,7 @@ impl SeriesColumn {
     }
 
     /// Returns the float at a step, if there is one.
+    #[inline]
     pub fn float(&self, step: usize) -> Option<f64> {
         let value = self.values[step];
         (!is_absent(value)).then_some(value)
@@ -141,6 +152,7 @@ impl SeriesColumn {
     }
 
     /// Sets a step to a cell of another series.
+    #[inline]
     pub fn set_cell(&mut self, step: usize, from: ColumnCell<'_>) {
         match from {
             ColumnCell::Absent => self.clear(step),
@@ -161,9 +173,26 @@ impl SeriesColumn {
 
     /// Whether no step has a value.
     pub fn is_empty(&self) -> bool {
-        self.values.iter().all(|v| is_absent(*v)) && self.histograms.iter().all(Option::is_none)
+        let (groups, rest) = self.values.as_chunks::<STEPS_PER_SCAN>();
+        are_absent(rest) && groups.iter().all(|group| are_absent(group)) && self.histograms.iter().all(Option::is_none)
     }
 
+    /// Returns a range of steps outside of which there is no value. Series that live shortly occupy few steps.
+    pub fn occupied_steps(&self) -> Range<usize> {
+        if self.has_histograms() {
+            return 0..self.steps();
+        }
+        let (groups, rest) = self.values.as_chunks::<STEPS_PER_SCAN>();
+        let first = groups.iter().take_while(|group| are_absent(*group)).count();
+        if !are_absent(rest) {
+            return first * STEPS_PER_SCAN..self.steps();
+        }
+
+        let trailing = groups[first..].iter().rev().take_while(|group| are_absent(*group)).count();
+        first * STEPS_PER_SCAN..(groups.len() - trailing) * STEPS_PER_SCAN
+    }
+
+    #[inline]
     pub fn has_value(&self, step: usize) -> bool {
         !self.get(step).is_absent()
     }
@@ -171,7 +200,7 @@ impl SeriesColumn {
     /// Adds the values of `other` at steps where `self` has none. Returns the first step where both have one as an
     /// error.
     pub fn merge(&mut self, other: &SeriesColumn) -> Result<(), usize> {
-        for step in 0..self.values.len() {
+        for step in other.occupied_steps() {
             let cell = other.get(step);
             if cell.is_absent() {
                 continue;
@@ -206,6 +235,21 @@ mod tests {
         check(5, 5, 10, &[5]);
         check(5, 4, 10, &[]);
         check(0, 2, 0, &[0, 1, 2]);
+    }
+
+    #[test]
+    fn occupied_steps_have_all_values() {
+        for steps in 0..30 {
+            assert!(SeriesColumn::new(Labels::empty(), steps).occupied_steps().is_empty());
+            for (first, last) in (0..steps).flat_map(|last| (0..=last).map(move |first| (first, last))) {
+                let mut column = SeriesColumn::new(Labels::empty(), steps);
+                column.set(first, f64::NAN);
+                column.set(last, 0.0);
+                let occupied = column.occupied_steps();
+                assert!(!column.is_empty() && occupied.contains(&first) && occupied.contains(&last));
+                assert!(occupied.end <= steps && occupied.len() < last - first + 2 * STEPS_PER_SCAN);
+            }
+        }
     }
 
     #[test]

@@ -154,6 +154,13 @@ impl NativeHistogram {
             self.custom = common.into();
             return Ok(adjustments);
         }
+        if self.schema == other.schema && self.zero_threshold == other.zero_threshold && !other.has_covered_buckets() {
+            self.zero_count += sign * other.zero_count;
+            add_buckets(&mut self.positive, &other.positive, sign);
+            add_buckets(&mut self.negative, &other.negative, sign);
+            return Ok(adjustments);
+        }
+
         let other_zero = self.reconcile_zero(other);
         self.zero_count += sign * other_zero;
         let schema = self.schema.min(other.schema);
@@ -163,6 +170,14 @@ impl NativeHistogram {
         add_buckets(&mut self.positive, &positive, sign);
         add_buckets(&mut self.negative, &negative, sign);
         Ok(adjustments)
+    }
+
+    /// Whether the zero bucket covers other buckets completely. These are neither added nor subtracted.
+    pub fn has_covered_buckets(&self) -> bool {
+        let is_covered = |(index, _): &(i32, f64)| buckets::upper_bound(*index, self.schema) <= self.zero_threshold;
+        !self.is_custom()
+            && self.zero_threshold > 0.0
+            && (self.positive.first().is_some_and(is_covered) || self.negative.first().is_some_and(is_covered))
     }
 
     /// Combines the reset hints. Returns whether they conflict.
@@ -297,7 +312,11 @@ fn merge_into_bounds(from: &[(i32, f64)], bounds: &[f64], common: &[f64]) -> Vec
 fn add_buckets(to: &mut Vec<(i32, f64)>, from: &[(i32, f64)], sign: f64) {
     // Add in place up to the first bucket that `to` lacks.
     let mut added = 0;
-    for (index, count) in to.iter_mut() {
+    for (own, other) in to.iter_mut().zip(from).take_while(|(own, other)| own.0 == other.0) {
+        own.1 += sign * other.1;
+        added += 1;
+    }
+    for (index, count) in &mut to[added..] {
         let Some(other) = from.get(added) else { break };
         if other.0 == *index {
             *count += sign * other.1;

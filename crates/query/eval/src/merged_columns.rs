@@ -9,6 +9,13 @@ pub const MAX_LABEL_VALUE_BYTES: usize = 1 << 20;
 /// The size of an entry of the index by labels.
 const KEY_BYTES: usize = 64;
 
+/// Like [`Labels::with`], without an allocation for each label.
+pub fn with_label(labels: &Labels, name: &str, value: &str) -> Labels {
+    let before = labels.iter().take_while(|(own, _)| *own < name);
+    let after = labels.iter().skip_while(|(own, _)| *own <= name);
+    Labels::from_sorted(before.chain([(name, value)]).chain(after)).unwrap_or_else(|| labels.with(name, value))
+}
+
 /// The series of a vector, each once. They are charged to the budget.
 pub struct MergedColumns<'a> {
     columns: Vec<SeriesColumn>,

@@ -94,6 +94,10 @@ pub struct SelectHints {
     pub newest_only: bool,
     /// Only the presence of floats is used. Any number except a stale marker may replace them.
     pub presence_only: bool,
+    /// Buckets of native histograms are only used to find resets. A histogram may lack them if it and the next one
+    /// have reset hints. Other members do not get this hint: they cannot know that no samples lie between theirs.
+    #[serde(skip)]
+    pub totals_only: bool,
 }
 
 /// The first byte of encoded hints. It must change with their fields, or with the form of series that they ask for.
@@ -301,7 +305,7 @@ mod tests {
     #[test]
     fn hints_round_trip_and_unknown_ones_are_ignored() {
         let grouping = Some(SeriesGrouping { without: true, labels: vec!["pod".into()] });
-        for hints in [SelectHints::default(), SelectHints { grouping, newest_only: true, presence_only: false }] {
+        for hints in [SelectHints::default(), SelectHints { grouping, newest_only: true, ..SelectHints::default() }] {
             let mut bytes = hints.encode();
             assert_eq!(SelectHints::decode(&bytes), Some(hints));
             assert!((0..bytes.len()).all(|len| SelectHints::decode(&bytes[..len]).is_none()));

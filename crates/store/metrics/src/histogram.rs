@@ -1,9 +1,14 @@
 //! Encodes native histograms. Counts are varints if all are integers, otherwise floats.
 
+mod totals;
+
+pub use totals::{HistogramTotals, TotalsDecoder};
+
 use crate::error::{MetricStoreError, corrupt};
 use crate::whole_numbers::as_int;
 use model::Histogram;
 use model::histogram::{BucketSpan, ResetHint};
+use std::sync::Arc;
 use wire::cursor::ByteCursor;
 use wire::varint::{put_signed, put_varint, unzigzag};
 
@@ -14,6 +19,11 @@ const FLAG_INTEGER: u8 = 1 << 2;
 const FLAG_WHOLE_COUNTS: u8 = 1 << 3;
 const FLAG_CUSTOM_BOUNDS: u8 = 1 << 4;
 const FLAG_ZERO_THRESHOLD: u8 = 1 << 5;
+
+thread_local! {
+    /// Saves an allocation for each histogram. Threads would contend for the reference count of a single one.
+    static NO_BOUNDS: Arc<[f64]> = Vec::new().into();
+}
 
 /// Appends a histogram, as FORMAT.md describes.
 pub fn encode(histogram: &Histogram, out: &mut Vec<u8>) {
@@ -69,6 +79,17 @@ fn put_counts(out: &mut Vec<u8>, counts: &[f64], whole: bool) {
 
 /// Reads what `encode` wrote.
 pub fn decode(cursor: &mut ByteCursor<'_>) -> Result<Histogram, MetricStoreError> {
+    decode_reusing(cursor, Default::default())
+}
+
+/// The spans and the counts of the positive or the negative buckets.
+type BucketSide = (Vec<BucketSpan>, Vec<f64>);
+
+#[inline]
+fn decode_reusing(
+    cursor: &mut ByteCursor<'_>,
+    [positive, negative]: [BucketSide; 2],
+) -> Result<Histogram, MetricStoreError> {
     let flags = cursor.read_u8()?;
     let whole = flags & FLAG_WHOLE_COUNTS != 0;
     let schema = i32::try_from(cursor.read_signed()?).or(corrupt("a histogram's schema is too large"))?;
@@ -76,8 +97,8 @@ pub fn decode(cursor: &mut ByteCursor<'_>) -> Result<Histogram, MetricStoreError
     let sum = f64::from_bits(cursor.read_u64_le()?);
     let mut counts = [0.0; 2];
     read_counts(cursor, whole, &mut counts)?;
-    let (positive_spans, positive) = read_side(cursor, whole)?;
-    let (negative_spans, negative) = read_side(cursor, whole)?;
+    let (positive_spans, positive) = read_side(cursor, whole, positive)?;
+    let (negative_spans, negative) = read_side(cursor, whole, negative)?;
     let mut custom_values = Vec::new();
     if flags & FLAG_CUSTOM_BOUNDS != 0 {
         for _ in 0..cursor.read_count(8)? {
@@ -96,18 +117,24 @@ pub fn decode(cursor: &mut ByteCursor<'_>) -> Result<Histogram, MetricStoreError
         positive,
         negative_spans,
         negative,
-        custom_values: custom_values.into(),
+        custom_values: if custom_values.is_empty() { NO_BOUNDS.with(Arc::clone) } else { custom_values.into() },
     })
 }
 
-fn read_side(cursor: &mut ByteCursor<'_>, whole: bool) -> Result<(Vec<BucketSpan>, Vec<f64>), MetricStoreError> {
+#[inline(always)]
+fn read_side(
+    cursor: &mut ByteCursor<'_>,
+    whole: bool,
+    (mut spans, mut counts): BucketSide,
+) -> Result<BucketSide, MetricStoreError> {
     let count = cursor.read_count(2)?;
-    let mut spans = Vec::with_capacity(count);
+    spans.clear();
+    spans.reserve_exact(count);
     for _ in 0..count {
         let offset = i32::try_from(cursor.read_signed()?).or(corrupt("a histogram's span is too large"))?;
         spans.push(BucketSpan { offset, length: cursor.read_u32()? });
     }
-    let mut counts = vec![0.0; cursor.read_count(if whole { 1 } else { 8 })?];
+    counts.resize(cursor.read_count(if whole { 1 } else { 8 })?, 0.0);
     read_counts(cursor, whole, &mut counts)?;
     Ok((spans, counts))
 }
@@ -122,23 +149,38 @@ fn read_counts(cursor: &mut ByteCursor<'_>, whole: bool, counts: &mut [f64]) -> 
 
     let mut rest = cursor.rest();
     let mut last = 0i64;
-    for count in counts {
-        let difference = match *rest {
-            // Varints of one and of two bytes alternate unpredictably, so both take the same branch.
-            [low, high, ..] if (low & high) < 0x80 => {
-                let has_high = low >> 7;
-                rest = &rest[1 + usize::from(has_high)..];
-                unzigzag(u64::from(low & 0x7f) | (u64::from(high * has_high) << 7))
+    for group in counts.chunks_mut(4) {
+        // Four varints of one byte need not wait for each other's lengths.
+        if let Some((bytes, after)) = rest.split_first_chunk::<4>()
+            && group.len() == 4
+            && u32::from_le_bytes(*bytes) & 0x8080_8080 == 0
+        {
+            for (count, byte) in group.iter_mut().zip(bytes) {
+                last = last.wrapping_add(unzigzag(u64::from(*byte)));
+                *count = last as f64;
             }
-            _ => {
-                let mut long = ByteCursor::new(rest);
-                let difference = long.read_signed()?;
-                rest = long.rest();
-                difference
-            }
-        };
-        last = last.wrapping_add(difference);
-        *count = last as f64;
+            rest = after;
+            continue;
+        }
+
+        for count in group {
+            let difference = match *rest {
+                // Varints of one and of two bytes alternate unpredictably, so both take the same branch.
+                [low, high, ..] if (low & high) < 0x80 => {
+                    let has_high = low >> 7;
+                    rest = &rest[1 + usize::from(has_high)..];
+                    unzigzag(u64::from(low & 0x7f) | (u64::from(high * has_high) << 7))
+                }
+                _ => {
+                    let mut long = ByteCursor::new(rest);
+                    let difference = long.read_signed()?;
+                    rest = long.rest();
+                    difference
+                }
+            };
+            last = last.wrapping_add(difference);
+            *count = last as f64;
+        }
     }
     *cursor = ByteCursor::new(rest);
     Ok(())

@@ -7,6 +7,8 @@ pub mod extras;
 pub mod frame;
 pub mod label_columns;
 pub mod numbers;
+pub mod page_cache;
+mod page_layout;
 pub mod page_reader;
 pub mod page_writer;
 pub mod reader;

@@ -25,6 +25,8 @@ pub struct SeriesRegistry {
     series_counts: Vec<u64>,
     symbols: SymbolTable,
     entries: Vec<SeriesEntry>,
+    /// For each series the [`label_bits`] of all its labels: a Bloom filter that selections scan before the labels.
+    label_masks: Vec<u64>,
     free: Vec<u32>,
     /// Series by tenant and key.
     by_key: HashTable<u32>,
@@ -74,6 +76,12 @@ fn key_hash(tenant: u32, key: [u64; 2]) -> u64 {
 
 fn labels_hash(tenant: u32, labels: &[u8]) -> u64 {
     xxh3_64_with_seed(labels, u64::from(tenant))
+}
+
+/// Returns up to three bits for the symbols of a label.
+fn label_bits(name: u32, value: u32) -> u64 {
+    let hash = xxh3_64_with_seed(&value.to_le_bytes(), u64::from(name));
+    [0, 6, 12].into_iter().fold(0, |bits, shift| bits | (1 << ((hash >> shift) % 64)))
 }
 
 impl SeriesRegistry {
@@ -163,6 +171,10 @@ impl SeriesRegistry {
                 (self.entries.len() - 1) as u32
             }
         };
+        self.label_masks.resize(self.entries.len(), 0);
+        self.label_masks[at as usize] =
+            self.symbol_numbers(at).fold(0, |mask, (name, value)| mask | label_bits(name, value));
+
         let entries = &self.entries;
         let by_key = |&at: &u32| key_hash(entries[at as usize].tenant, entries[at as usize].key);
         self.by_key.insert_unique(key_hash(tenant, split_key(key)), at, by_key);
@@ -237,6 +249,19 @@ impl SeriesRegistry {
         for &series in series {
             std::hint::black_box(self.entries[series as usize].labels.first().copied());
         }
+    }
+
+    /// Returns the bits that the mask of each series has that meets all matchers, or `None` if no series does.
+    pub fn required_mask(&self, matchers: &[&model::Matcher]) -> Option<u64> {
+        let mut required =
+            matchers.iter().filter(|matcher| matcher.op == model::MatchOp::Equal && !matcher.value.is_empty());
+        required.try_fold(0, |mask, matcher| {
+            Some(mask | label_bits(self.symbols.find(&matcher.name)?, self.symbols.find(&matcher.value)?))
+        })
+    }
+
+    pub fn has_mask(&self, series: u32, mask: u64) -> bool {
+        mask == 0 || self.label_masks[series as usize] & mask == mask
     }
 
     /// Returns the symbol of a series' value of a label.
@@ -353,6 +378,7 @@ impl SeriesRegistry {
         let lists: usize = self.by_metric.values().map(|list| list.capacity() * 4 + 48).sum();
         self.symbols.memory_bytes()
             + self.entries.capacity() * size_of::<SeriesEntry>()
+            + self.label_masks.capacity() * size_of::<u64>()
             + self.label_bytes
             + self.len() * 12
             + (self.by_key.capacity() + self.by_labels.capacity()) * 6

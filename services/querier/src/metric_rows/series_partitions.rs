@@ -24,7 +24,12 @@ const MIN_COUNTED_SERIES: usize = 500;
 /// Translates what the query needs into what readers must decode.
 pub fn columns_to_read(hints: &SelectHints) -> SeriesProjection {
     let labels = hints.label_filter().map(|keep| Arc::new(keep) as LabelFilter);
-    SeriesProjection { labels, newest_only: hints.newest_only, presence_only: hints.presence_only }
+    SeriesProjection {
+        labels,
+        newest_only: hints.newest_only,
+        presence_only: hints.presence_only,
+        totals_only: hints.totals_only,
+    }
 }
 
 /// Returns up to `ways` partitions of the series in objects and heads. Heads may be in any order. Of objects, only what
@@ -207,7 +212,26 @@ fn merge_sources<'a>(
         };
     }
     let projection = projection.clone();
+    let mut source_times: Vec<TimeRange> = found.iter().map(|object| object.times).collect();
+    if projection.totals_only {
+        let first_times = heads.iter().flat_map(|head| {
+            head.series
+                .times
+                .first()
+                .copied()
+                .into_iter()
+                .chain(head.series.histograms.first().map(|sample| sample.time))
+        });
+        source_times.extend(first_times.min().map(|first| TimeRange::new(first, i64::MAX)));
+    }
+
     Box::new(MergedSeries::new(heads, projection.newest_only, is_in_order(&projection), move || {
-        found.into_iter().map(|object| object.open_for_merge(range, &projection, reader_count)).collect()
+        let open = |object: MatchedObject| {
+            // Finding resets needs all buckets if samples of another source may lie between those of the object.
+            let totals_only =
+                projection.totals_only && source_times.iter().filter(|times| times.overlaps(object.times)).count() == 1;
+            object.open_for_merge(range, &SeriesProjection { totals_only, ..projection.clone() }, reader_count)
+        };
+        found.into_iter().map(open).collect()
     }))
 }

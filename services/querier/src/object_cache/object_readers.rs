@@ -31,6 +31,7 @@ pub struct ObjectReaders {
     /// The encodings of log row groups.
     layouts: Arc<logs::LayoutCache>,
     metrics: ReaderCache<WeighedMetrics>,
+    metric_pages: Arc<metrics::MetricPageCache>,
     traces: ReaderCache<traces::TracePartReader>,
     pub decoded_spans: Arc<TraceCache>,
     pub span_counts: ReaderCache<VisibleSpanCounts>,
@@ -91,7 +92,8 @@ impl<R> Weighter<(String, TenantId), Arc<R>> for ReaderWeighter<R> {
 
 impl ObjectReaders {
     /// Logs and metrics each get half of `querier.indexes`; a quarter of the half for logs is for the encodings of row
-    /// groups. The readers of traces get an eighth of `querier.spans`, and span counts a quarter.
+    /// groups, and a quarter of that for metrics is for decoded pages.
+    /// The readers of traces get an eighth of `querier.spans`, and span counts a quarter.
     pub fn new(
         subranges: SubrangeCache,
         head_parts: HeadPartClient,
@@ -101,7 +103,8 @@ impl ObjectReaders {
         let half = settings.indexes.0 / 2;
         let layouts = half / 4;
         let logs = new_reader_cache(half - layouts, logs::LogPartReader::memory_bytes);
-        let metrics = new_reader_cache(half, |weighed: &WeighedMetrics| weighed.bytes);
+        let metric_pages = Arc::new(metrics::MetricPageCache::new(half / 4));
+        let metrics = new_reader_cache(half - half / 4, |weighed: &WeighedMetrics| weighed.bytes);
         let layouts = Arc::new(logs::LayoutCache::new(layouts));
         let eighth = settings.spans.0 / 8;
         let traces = new_reader_cache(eighth, traces::TracePartReader::memory_bytes);
@@ -119,6 +122,7 @@ impl ObjectReaders {
             logs,
             layouts,
             metrics,
+            metric_pages,
             traces,
             decoded_spans,
             span_counts,
@@ -202,9 +206,9 @@ impl ObjectReaders {
             Some(weighed) => weighed.reader.clone(),
             None => {
                 let Some(part) = self.open_directory(name, budget)?.tenant_sections(tenant) else { return Ok(None) };
-                let reader = Arc::new(
-                    metrics::MetricPartReader::open(part.with_costs(budget.tally())).map_err(in_object(name))?,
-                );
+                let reader =
+                    metrics::MetricPartReader::open(part.with_costs(budget.tally())).map_err(in_object(name))?;
+                let reader = Arc::new(reader.with_page_cache(&self.metric_pages));
                 let bytes = reader.max_memory_bytes();
                 self.metrics.insert(key, Arc::new(WeighedMetrics { reader: reader.clone(), bytes }));
                 reader

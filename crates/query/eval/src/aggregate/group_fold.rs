@@ -95,19 +95,22 @@ impl GroupFold {
 
     pub fn push(&mut self, column: &SeriesColumn, annotate: AnnotationSink<'_>) {
         if !column.has_histograms() {
-            return self.push_floats(column.floats());
+            return self.push_floats(column);
         }
+        let metric = column.labels.metric_name();
         for step in 0..column.steps() {
             match column.get(step) {
                 ColumnCell::Absent => {}
                 ColumnCell::Float(value) => self.push_float(step, value),
-                ColumnCell::Histogram(histogram) => self.push_histogram(step, histogram, column, annotate),
+                ColumnCell::Histogram(histogram) => self.push_histogram(step, histogram, metric, annotate),
             }
         }
     }
 
     /// Fast path for series without histograms, by far the most frequent case.
-    fn push_floats(&mut self, values: &[f64]) {
+    fn push_floats(&mut self, column: &SeriesColumn) {
+        let steps = column.occupied_steps();
+        let values = &column.floats()[steps.clone()];
         let is_min = self.op == AggregateOperator::Min;
         fn each<T>(all: &mut [T], values: &[f64], mut add: impl FnMut(&mut T, f64)) {
             for (state, &value) in all.iter_mut().zip(values).filter(|(_, value)| !is_absent(**value)) {
@@ -115,16 +118,16 @@ impl GroupFold {
             }
         }
         match &mut self.numbers {
-            FloatAccumulators::Sums(sums) => each(sums, values, add_to_sum),
-            FloatAccumulators::Means(means) => each(means, values, RunningMean::add),
+            FloatAccumulators::Sums(sums) => each(&mut sums[steps], values, add_to_sum),
+            FloatAccumulators::Means(means) => each(&mut means[steps], values, RunningMean::add),
             FloatAccumulators::Extremes(extremes) if is_min => {
-                each(extremes, values, |best, value| update_extreme(best, value, true))
+                each(&mut extremes[steps], values, |best, value| update_extreme(best, value, true))
             }
             FloatAccumulators::Extremes(extremes) => {
-                each(extremes, values, |best, value| update_extreme(best, value, false))
+                each(&mut extremes[steps], values, |best, value| update_extreme(best, value, false))
             }
-            FloatAccumulators::Counts(counts) => each(counts, values, |count, _| *count += 1.0),
-            FloatAccumulators::Deviations(deviations) => each(deviations, values, RunningVariance::add),
+            FloatAccumulators::Counts(counts) => each(&mut counts[steps], values, |count, _| *count += 1.0),
+            FloatAccumulators::Deviations(deviations) => each(&mut deviations[steps], values, RunningVariance::add),
         }
     }
 
@@ -144,7 +147,7 @@ impl GroupFold {
         &mut self,
         step: usize,
         histogram: &Arc<NativeHistogram>,
-        column: &SeriesColumn,
+        metric: &str,
         annotate: AnnotationSink<'_>,
     ) {
         match &mut self.numbers {
@@ -153,15 +156,15 @@ impl GroupFold {
             _ => return annotate(EvalAnnotation::HistogramIgnored { aggregation: self.op.name() }),
         }
         if self.histograms.is_empty() {
-            self.histograms = vec![HistogramAccumulator::default(); column.steps()];
-            self.metric = column.labels.metric_name().to_owned();
+            self.histograms = vec![HistogramAccumulator::default(); self.step_count()];
+            metric.clone_into(&mut self.metric);
         }
         let state = &mut self.histograms[step];
         state.reset |= histogram.reset == ResetHint::Yes;
         state.not_reset |= histogram.reset == ResetHint::No;
         state.count += 1.0;
         state.sum.add(histogram.sum);
-        state.add(histogram, column.labels.metric_name(), annotate);
+        state.add(histogram, metric, annotate);
     }
 
     /// Merges a state whose input series follow those of `self`. Both must have the same operator and number of steps.

@@ -14,7 +14,8 @@ use xxhash_rust::xxh64::xxh64;
 /// The selected cells of one group. A series is kept while at least one of its cells is selected.
 pub struct SeriesSelection {
     op: AggregateOperator,
-    /// Per step, the selected values and the ids of their series, worst first.
+    steps: usize,
+    /// Per step, the selected values and the ids of their series, worst first. Empty until the second series.
     chosen: Vec<Vec<(f64, usize)>>,
     columns: BTreeMap<usize, SelectedColumn>,
     next_id: usize,
@@ -38,13 +39,7 @@ struct SelectedColumn {
 
 impl SeriesSelection {
     pub fn new(op: AggregateOperator, steps: usize) -> SeriesSelection {
-        SeriesSelection {
-            op,
-            chosen: vec![Vec::new(); steps],
-            columns: BTreeMap::new(),
-            next_id: 0,
-            greatest_labels: None,
-        }
+        SeriesSelection { op, steps, chosen: Vec::new(), columns: BTreeMap::new(), next_id: 0, greatest_labels: None }
     }
 
     pub fn push(
@@ -54,6 +49,10 @@ impl SeriesSelection {
         budget: &EvalBudget<'_>,
         annotate: AnnotationSink<'_>,
     ) -> Result<(), EvalError> {
+        if self.chosen.is_empty() && !self.columns.is_empty() {
+            self.rank_first_series();
+        }
+
         let id = self.next_id;
         let labels = column.labels.clone();
         self.next_id += 1;
@@ -66,10 +65,11 @@ impl SeriesSelection {
         // `limit_ratio` maps each series to a fixed point in [0, 1) by hashing its labels. Prometheus hashes the same
         // bytes with the same function (for names and values shorter than 127 bytes).
         let place = xxh64(column.labels.packed(), 0) as f64 / u64::MAX as f64;
-        for (step, &number) in numbers.iter().enumerate() {
+        for step in column.occupied_steps() {
             if budget.is_cancelled() {
                 break;
             }
+            let number = numbers[step];
             let cell = column.get(step);
             let (chosen, evicted) = match (self.op, cell) {
                 (_, ColumnCell::Absent) => continue,
@@ -99,6 +99,16 @@ impl SeriesSelection {
             self.columns.insert(id, SelectedColumn { column, selected_steps });
         }
         Ok(())
+    }
+
+    /// Many groups have a single series, which needs no ranks.
+    fn rank_first_series(&mut self) {
+        self.chosen = vec![Vec::new(); self.steps];
+        let Some((id, SelectedColumn { column, .. })) = self.columns.first_key_value() else { return };
+        for step in column.occupied_steps().filter(|step| column.has_value(*step)) {
+            let value = if self.op == AggregateOperator::LimitK { 0.0 } else { column.floats()[step] };
+            self.chosen[step].push((value, *id));
+        }
     }
 
     /// Returns the selected series in the order in which they were pushed.
@@ -136,7 +146,7 @@ impl SeriesSelection {
         }
         let top = self.op == AggregateOperator::TopK;
         let columns = &self.columns;
-        let chosen = &mut self.chosen[step];
+        let Some(chosen) = self.chosen.get_mut(step) else { return (true, None) };
         let is_before = |id: &usize| columns.get(id).is_some_and(|kept| candidate.labels < kept.column.labels);
         let is_worse = |(other, id): &(f64, usize)| match compare_rank(top, *other, value) {
             Ordering::Equal => !candidate.has_greatest_labels && is_before(id),

@@ -29,7 +29,24 @@ impl OwnedCell {
 
 /// Applies `op`. A comparison returns the left value if it is true, or 1 or 0 if `return_bool` is set (the `bool`
 /// modifier). With `keep_right` it returns the right value, which is the vector in `1 < vector`.
+#[inline]
 pub fn apply_operator(
+    op: BinaryOperator,
+    left: ColumnCell<'_>,
+    right: ColumnCell<'_>,
+    return_bool: bool,
+    keep_right: bool,
+    annotate: AnnotationSink<'_>,
+) -> OwnedCell {
+    let is_arithmetic = !op.is_comparison() && !matches!(op, BinaryOperator::TrimUpper | BinaryOperator::TrimLower);
+    match (left, right) {
+        (ColumnCell::Float(a), ColumnCell::Float(b)) if is_arithmetic => OwnedCell::Float(op.apply_to_floats(a, b)),
+        _ => apply_other_operator(op, left, right, return_bool, keep_right, annotate),
+    }
+}
+
+/// Everything but arithmetic on two floats.
+fn apply_other_operator(
     op: BinaryOperator,
     left: ColumnCell<'_>,
     right: ColumnCell<'_>,
@@ -49,12 +66,7 @@ pub fn apply_operator(
     match (left, right) {
         (ColumnCell::Absent, _) | (_, ColumnCell::Absent) => OwnedCell::Absent,
         (ColumnCell::Float(a), ColumnCell::Float(b)) if op.is_comparison() => verdict(op.apply_to_floats(a, b) == 1.0),
-        (ColumnCell::Float(_), ColumnCell::Float(_))
-            if matches!(op, BinaryOperator::TrimUpper | BinaryOperator::TrimLower) =>
-        {
-            unknown("float", "float")
-        }
-        (ColumnCell::Float(a), ColumnCell::Float(b)) => OwnedCell::Float(op.apply_to_floats(a, b)),
+        (ColumnCell::Float(_), ColumnCell::Float(_)) => unknown("float", "float"),
         (ColumnCell::Float(factor), ColumnCell::Histogram(h))
         | (ColumnCell::Histogram(h), ColumnCell::Float(factor))
             if op == BinaryOperator::Mul =>

@@ -6,8 +6,8 @@ use crate::{
     column::SeriesColumn,
     error::EvalError,
 };
+use hashbrown::HashMap;
 use model::Labels;
-use std::collections::HashMap;
 
 /// The signatures of one side of a set operator, with their steps.
 ///
@@ -31,8 +31,8 @@ impl<'a> SignatureSteps<'a> {
             self.budget.charge(signature.packed().len() + column.steps() + 64)?;
         }
         let present = self.signatures.entry(signature).or_insert_with(|| vec![false; column.steps()]);
-        for (step, present) in present.iter_mut().enumerate() {
-            *present |= column.has_value(step);
+        for step in column.occupied_steps() {
+            present[step] |= column.has_value(step);
         }
         Ok(())
     }
@@ -40,7 +40,7 @@ impl<'a> SignatureSteps<'a> {
     /// Removes the steps of a series of the other side that the operator does not keep.
     pub fn filter(&self, op: BinaryOperator, column: &mut SeriesColumn) {
         let present = self.signatures.get(&self.matching.signature(&column.labels));
-        for step in self.budget.steps(0..column.steps()) {
+        for step in self.budget.steps(column.occupied_steps()) {
             let present = present.is_some_and(|steps| steps[step]);
             if present != (op == BinaryOperator::And) {
                 column.clear(step);

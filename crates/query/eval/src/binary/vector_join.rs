@@ -7,9 +7,11 @@ use crate::{
     budget::EvalBudget,
     column::{ColumnCell, SeriesColumn},
     error::EvalError,
+    merged_columns::with_label,
 };
-use model::{Labels, LabelsBuilder};
-use std::collections::{BTreeMap, HashMap};
+use hashbrown::HashMap;
+use model::Labels;
+use std::collections::BTreeMap;
 
 impl VectorMatching {
     /// Returns the labels that two series must share to match.
@@ -122,7 +124,8 @@ impl<'a> VectorJoin<'a> {
         self.budget.charge(column.size())?;
         let signature = self.matching.signature(&column.labels);
         let side = self.groups.entry(signature.clone()).or_default();
-        for step in self.budget.steps(0..self.steps) {
+        let contested = if side.columns.is_empty() { 0..0 } else { column.occupied_steps() };
+        for step in self.budget.steps(contested) {
             if !column.has_value(step) {
                 continue;
             }
@@ -140,6 +143,10 @@ impl<'a> VectorJoin<'a> {
                 self.budget.charge(text.len() + 64)?;
                 self.duplicates.insert(step, text);
             }
+        }
+        // Most groups have a single series.
+        if side.columns.is_empty() {
+            side.columns.reserve_exact(1);
         }
         side.columns.push(column);
         Ok(())
@@ -192,7 +199,7 @@ impl<'a> VectorJoin<'a> {
         let one_to_one = self.matching.cardinality == MatchCardinality::OneToOne;
         let one_is_left = self.matching.one_is_left();
         let mut results = JoinedColumns::new(side.columns.len() + 1);
-        for step in self.budget.steps(0..self.steps) {
+        for step in self.budget.steps(column.occupied_steps()) {
             let many = column.get(step);
             if many.is_absent() {
                 continue;
@@ -254,7 +261,7 @@ impl<'a> VectorJoin<'a> {
             self.budget.charge(StepSet::size_bytes(self.steps) + 2 * column.labels.packed().len() + 64)?;
         }
         let made = self.emitted_steps.entry(column.labels.clone()).or_insert_with(|| StepSet::new(self.steps));
-        for step in (0..self.steps).filter(|step| column.has_value(*step)) {
+        for step in column.occupied_steps().filter(|step| column.has_value(*step)) {
             if made.contains(step) {
                 return Err(EvalError::execution(
                     "multiple matches for labels: grouping labels must ensure unique matches",
@@ -313,13 +320,6 @@ impl<'a> VectorJoin<'a> {
         if self.matching.cardinality == MatchCardinality::OneToOne {
             return if self.matching.on { base.keep(named) } else { base.without(named) };
         }
-        if self.matching.include.is_empty() {
-            return base;
-        }
-        let mut builder = LabelsBuilder::from(&base);
-        for label in &self.matching.include {
-            builder.set(label.as_str(), one.value(label));
-        }
-        builder.build()
+        self.matching.include.iter().fold(base, |labels, name| with_label(&labels, name, one.value(name)))
     }
 }

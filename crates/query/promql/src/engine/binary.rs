@@ -90,7 +90,7 @@ impl PromqlEngine<'_> {
         let plain = !matches!(op, BinaryOperator::TrimUpper | BinaryOperator::TrimLower);
         let filters = op.is_comparison() && !return_bool;
         self.stream(vector, grid, &mut |mut column| {
-            for step in self.budget.steps(0..numbers.len()) {
+            for step in self.budget.steps(column.occupied_steps()) {
                 let number = numbers[step];
                 // Two floats are by far the most frequent case.
                 if plain && let Some(value) = column.float(step) {

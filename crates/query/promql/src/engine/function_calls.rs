@@ -348,17 +348,23 @@ impl PromqlEngine<'_> {
             if how.uses_resets {
                 series.find_resets();
             }
-            let labels = series.labels.clone();
-            let mut column = match how.difference.and_then(|how| series.differences(how)) {
-                Some(differences) => SeriesColumn::from_floats(labels, differences),
+
+            let mut annotations = WindowAnnotations::new(series.labels.metric_name());
+            let differences = how.difference.and_then(|how| match series.differences(how) {
+                Some(floats) => Some(SeriesColumn::from_floats(series.labels.clone(), floats)),
+                None => series.histogram_differences(how, &mut annotations),
+            });
+            let metric = annotations.metric;
+            self.add_annotations(range.position, annotations.items);
+            let mut column = match differences {
+                Some(column) => column,
                 None => {
-                    let mut column = SeriesColumn::new(labels, grid.steps);
+                    let mut column = SeriesColumn::new(series.labels.clone(), grid.steps);
                     self.add_annotations(range.position, fill_column(&mut column, &series, how.ignores_step, &mut f));
                     column
                 }
             };
             self.budget.check_cancelled()?;
-            let metric = series.labels.metric_name();
             if how.expects_counter && metric != doubted && !column.is_empty() && !column.has_histograms() {
                 rate::non_counter_reason(&series.labels).into_iter().for_each(|text| self.inform(range.position, text));
                 metric.clone_into(&mut doubted);

@@ -54,7 +54,7 @@ pub(super) fn fill_reset_hints(series: &mut SeriesSamples) {
 }
 
 /// Whether both have the same layout and no count has decreased.
-fn has_only_grown(now: &Histogram, before: &Histogram) -> bool {
+pub(super) fn has_only_grown(now: &Histogram, before: &Histogram) -> bool {
     // This loop has no branches, so it is vectorized.
     let have_grown = |now: &[f64], before: &[f64]| {
         now.len() == before.len() && now.iter().zip(before).fold(true, |all, (now, before)| all & (now >= before))
@@ -72,7 +72,9 @@ fn has_only_grown(now: &Histogram, before: &Histogram) -> bool {
 
 /// Schemas and custom bounds stay, because annotations depend on them.
 pub(super) fn remove_buckets(series: &mut SeriesSamples) {
-    for sample in &mut series.histograms {
+    let has_spans =
+        |histogram: &Histogram| !histogram.positive_spans.is_empty() || !histogram.negative_spans.is_empty();
+    for sample in series.histograms.iter_mut().filter(|sample| has_spans(&sample.value)) {
         let histogram = Arc::make_mut(&mut sample.value);
         histogram.positive_spans = Vec::new();
         histogram.positive = Vec::new();

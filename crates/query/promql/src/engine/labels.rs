@@ -8,7 +8,7 @@ use crate::{
 use eval::{
     EvalError,
     column::{SeriesColumn, StepGrid},
-    merged_columns::{MAX_LABEL_VALUE_BYTES, MergedColumns},
+    merged_columns::{MAX_LABEL_VALUE_BYTES, MergedColumns, with_label},
 };
 use model::go_regex::TextTooLong;
 use model::{GoRegex, Labels, labels::METRIC_NAME};
@@ -93,7 +93,7 @@ impl PromqlEngine<'_> {
         self.stream(vector, grid, &mut |mut column: SeriesColumn| {
             let too_long = |error| EvalError::execution(format!("cannot set the label {to}: {error}"));
             if let Some(value) = value(&column.labels).map_err(too_long)? {
-                column.labels = column.labels.with(to, &value);
+                column.labels = with_label(&column.labels, to, &value);
                 if to == METRIC_NAME {
                     column.drop_name = false;
                 }

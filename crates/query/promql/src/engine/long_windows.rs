@@ -144,7 +144,7 @@ impl PromqlEngine<'_> {
             let end = self.source.slice_end(matchers, rest)?.unwrap_or(rest.max);
             let slice = TimeRange::new(rest.min, end);
             let fold_run = |engine: &PromqlEngine<'_>| {
-                engine.select_series(matchers, slice, &mut |series| {
+                engine.select_series(matchers, slice, false, &mut |series| {
                     folds.add((series.labels(), false), &WindowedSamples::from_series(series), engine.budget)
                 })
             };

@@ -3,7 +3,7 @@
 
 use crate::{
     ast::{DurationExpr, ExprKind, PromqlExpr, RangeEdges, SeriesSelector, ValueType},
-    engine::{PromqlEngine, QueryTimes, shared_exprs::SharedExprs},
+    engine::{PromqlEngine, QueryTimes, histogram_totals::is_totals_function, shared_exprs::SharedExprs},
     functions::{dates, math, over_time},
     options::PromqlOptions,
 };
@@ -109,8 +109,9 @@ impl PromqlEngine<'_> {
         };
         // A reset hint comes from the sample before.
         let newest_only =
-            grid.steps == 1 && !self.needs_reset_hints.get() && only_selector(expr).is_some_and(is_instant);
-        let hints = SelectHints { newest_only, ..hints };
+            grid.steps == 1 && !self.reads_reset_hints(expr) && only_selector(expr).is_some_and(is_instant);
+        let hints =
+            SelectHints { newest_only, totals_only: self.reads_reset_hints(expr) && self.totals_suffice(), ..hints };
         let split = |ways| {
             let runs = self.source.select_runs_with_hints(matchers, range, ways, &hints)?;
             if keeps == RetainedData::Series && self.keeps_every_series(expr, grid) {
@@ -167,7 +168,17 @@ impl PromqlEngine<'_> {
         if leaf.is_some() && self.has_long_window(expr, grid)? {
             return Ok(None);
         }
-        Ok(Some((&selector.matchers, self.extend_for_reset_hints(self.selected_range(selector, leaf, grid)?))))
+        let range = self.selected_range(selector, leaf, grid)?;
+        Ok(Some((&selector.matchers, self.extend_for_reset_hints(range, self.reads_reset_hints(expr)))))
+    }
+
+    /// Whether the only selector of an expression needs reset hints.
+    fn reads_reset_hints(&self, expr: &PromqlExpr) -> bool {
+        let mut reads_totals = |part: &PromqlExpr| match &part.kind {
+            ExprKind::Call { function, .. } => is_totals_function(function.name) && !part.selectors().is_empty(),
+            _ => false,
+        };
+        self.needs_reset_hints.get() || expr.any(&mut reads_totals)
     }
 
     /// Evaluates each run that `split` returns, on as many threads as are idle.
@@ -210,6 +221,7 @@ pub(super) fn select_hints(op: AggregateOperator, grouping: &SeriesGrouping, arg
     SelectHints {
         grouping: (!op.selects_series() && !arg.any(&mut joins)).then(|| grouping.clone()),
         newest_only: false,
+        totals_only: false,
         presence_only: plain && matches!(op, AggregateOperator::Count | AggregateOperator::Group),
     }
 }
@@ -268,5 +280,6 @@ fn is_per_series(name: &str) -> bool {
     math::by_name(name).is_some()
         || dates::by_name(name).is_some()
         || over_time::FUNCTION_NAMES.contains(&name)
+        || is_totals_function(name)
         || OTHERS.contains(&name)
 }

@@ -2,13 +2,14 @@
 
 use crate::{
     ast::{AtModifier, DurationExpr, QueryPosition, RangeEdges, SeriesSelector, TimeShift},
-    engine::{PromqlEngine, SeriesSink, histogram_totals},
+    engine::{PromqlEngine, SeriesSink, histogram_totals, window_layout::steps_between},
     functions::window::WindowAnnotations,
 };
 use eval::{
     EvalError,
     column::{SeriesColumn, StepGrid, is_absent},
     histogram::NativeHistogram,
+    source::SelectHints,
 };
 use model::{Histogram, Matcher, SeriesSamples, TimeRange};
 use std::sync::Arc;
@@ -60,24 +61,38 @@ impl PromqlEngine<'_> {
     }
 
     /// Extends a time range to detect counter resets, if reset hints are needed.
-    pub(super) fn extend_for_reset_hints(&self, range: TimeRange) -> TimeRange {
-        let before = if self.needs_reset_hints.get() { self.lookback_ms } else { 0 };
+    pub(super) fn extend_for_reset_hints(&self, range: TimeRange, are_needed: bool) -> TimeRange {
+        let before = if are_needed { self.lookback_ms } else { 0 };
         TimeRange::new(range.min.saturating_sub(before), range.max)
     }
 
+    /// Whether selectors that need reset hints need no buckets besides. Query statistics count buckets.
+    pub(super) fn totals_suffice(&self) -> bool {
+        self.options.sample_stats.is_none() && !histogram_totals::totals_need_buckets(self.root)
+    }
+
     /// Calls `each` for every matching series with its samples in `range`. The series is charged meanwhile.
+    /// With `newest_only`, older samples may be missing.
     pub(super) fn select_series(
         &self,
         matchers: &[Matcher],
         range: TimeRange,
+        newest_only: bool,
         each: &mut dyn FnMut(SeriesSamples) -> Result<(), EvalError>,
     ) -> Result<(), EvalError> {
         let hints = self.needs_reset_hints.get();
-        // Query statistics count buckets.
-        let skips_buckets =
-            hints && self.options.sample_stats.is_none() && !histogram_totals::totals_need_buckets(self.root);
+        let skips_buckets = hints && self.totals_suffice();
+        let range = self.extend_for_reset_hints(range, hints);
+        // A reset hint comes from the sample before.
+        let used =
+            SelectHints { newest_only: newest_only && !hints, totals_only: skips_buckets, ..SelectHints::default() };
+        let runs = if used == SelectHints::default() {
+            vec![self.source.select(matchers, range)?]
+        } else {
+            self.source.select_runs_with_hints(matchers, range, 1, &used)?
+        };
 
-        for series in self.source.select(matchers, self.extend_for_reset_hints(range))? {
+        for series in runs.into_iter().flatten() {
             self.budget.check_cancelled()?;
             let mut series = series?;
             if hints {
@@ -123,7 +138,7 @@ impl PromqlEngine<'_> {
         let fixed = selector.time_shift.at.is_some();
         let range = self.selected_range(selector, None, grid)?;
         let cells = grid.steps * 8;
-        self.select_series(&selector.matchers, range, &mut |series| {
+        self.select_series(&selector.matchers, range, grid.steps == 1, &mut |series| {
             self.budget.charge(cells)?;
             let mut column = SeriesColumn::new(series.labels(), grid.steps);
             let mut picker = SamplePicker::new(&series, self.lookback_ms);
@@ -159,7 +174,7 @@ impl PromqlEngine<'_> {
         let first = self.shifted_time(&selector.time_shift, grid.start)?;
         let fixed = selector.time_shift.at.is_some();
         let range = self.selected_range(selector, None, grid)?;
-        self.select_series(&selector.matchers, range, &mut |series| {
+        self.select_series(&selector.matchers, range, false, &mut |series| {
             let labels = series.labels();
             let mut annotations = WindowAnnotations::new(labels.metric_name());
             let mut column = SeriesColumn::new(labels.clone(), grid.steps);
@@ -186,8 +201,9 @@ impl PromqlEngine<'_> {
 fn pick_floats(series: &SeriesSamples, first: i64, lookback: i64, grid: StepGrid, column: &mut SeriesColumn) {
     let times = &series.times[..];
     let values = &series.values[..];
+    let (Some(oldest), Some(newest)) = (times.first(), times.last()) else { return };
     let mut next = 0;
-    for step in 0..grid.steps {
+    for step in steps_between(StepGrid { start: first, ..grid }, *oldest, newest.saturating_add(lookback)) {
         let time = first + (grid.time(step) - grid.start);
         while times.get(next).is_some_and(|t| *t <= time) {
             next += 1;

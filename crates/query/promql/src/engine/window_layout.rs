@@ -6,7 +6,7 @@
 
 use crate::engine::windows::advance_window;
 use crate::functions::rate::{CoveredSpan, DifferenceKind};
-use eval::column::ABSENT;
+use eval::column::{ABSENT, StepGrid};
 use model::SharedTimes;
 use std::cell::OnceCell;
 use std::collections::HashMap;
@@ -47,6 +47,16 @@ impl LayoutCache {
     }
 }
 
+/// Returns the steps whose times are at least `from` and less than `until`.
+pub(super) fn steps_between(grid: StepGrid, from: i64, until: i64) -> Range<usize> {
+    let steps_before = |time: i64| {
+        let steps = time.max(grid.start).abs_diff(grid.start).div_ceil(grid.step.unsigned_abs());
+        steps.min(grid.steps as u64) as usize
+    };
+    steps_before(from)..steps_before(until)
+}
+
+/// The windows of consecutive steps, which are numbered from 0 here.
 pub(super) struct WindowLayout {
     times: SharedTimes,
     /// Milliseconds.
@@ -112,6 +122,16 @@ impl WindowLayout {
         is_cancelled: &dyn Fn() -> bool,
     ) -> Vec<f64> {
         let slopes = self.extrapolations.get_or_init(|| self.slopes(how));
+        if drops.0.is_empty() {
+            let difference = |(window, slope): (&StepWindow, &StepExtrapolation)| match values
+                [window.from as usize..window.to as usize]
+            {
+                [begin, .., end] => self.extrapolate(window, slope, how, begin, end - begin),
+                _ => ABSENT,
+            };
+            return self.windows.iter().zip(slopes).map(difference).collect();
+        }
+
         let mut passed = 0..0;
         let mut ended = false;
         let steps = self.windows.iter().zip(slopes);
@@ -124,20 +144,30 @@ impl WindowLayout {
                 }
                 let begin = values[from];
                 let mut grown = values[to - 1] - begin;
-                if !drops.0.is_empty() {
-                    // A window can have many drops, so check for cancellation here.
-                    ended = ended || is_cancelled();
-                    if ended {
-                        return ABSENT;
-                    }
-                    // A drop counts if both of its samples are within the window.
-                    advance_window(&mut passed, drops.0.len(), |at| drops.0[at] as i64, from as i64, to as i64 - 1);
-                    drops.1[passed.clone()].iter().for_each(|before| grown += before);
+                // A window can have many drops, so check for cancellation here.
+                ended = ended || is_cancelled();
+                if ended {
+                    return ABSENT;
                 }
-                let near = how.is_counter && grown > 0.0 && begin >= 0.0 && begin <= slope.zero_ratio * grown;
-                grown * if near { self.factor_near_zero(window, how, begin, grown) } else { slope.factor }
+                // A drop counts if both of its samples are within the window.
+                advance_window(&mut passed, drops.0.len(), |at| drops.0[at] as i64, from as i64, to as i64 - 1);
+                drops.1[passed.clone()].iter().for_each(|before| grown += before);
+                self.extrapolate(window, slope, how, begin, grown)
             })
             .collect()
+    }
+
+    #[inline]
+    fn extrapolate(
+        &self,
+        window: &StepWindow,
+        slope: &StepExtrapolation,
+        how: DifferenceKind,
+        begin: f64,
+        grown: f64,
+    ) -> f64 {
+        let is_near_zero = how.is_counter && begin <= slope.zero_ratio * grown && grown > 0.0 && begin >= 0.0;
+        grown * if is_near_zero { self.factor_near_zero(window, how, begin, grown) } else { slope.factor }
     }
 
     fn slopes(&self, how: DifferenceKind) -> Vec<StepExtrapolation> {
@@ -161,6 +191,7 @@ impl WindowLayout {
     }
 
     /// Returns the factor for a counter with this first value and increase, for which zero can limit the extrapolation.
+    #[cold]
     fn factor_near_zero(&self, window: &StepWindow, how: DifferenceKind, begin: f64, grown: f64) -> f64 {
         let reach = self.covered_span(window).limited_by_zero(begin, grown);
         reach.extrapolation_factor(how.per_second.then_some(self.range))

@@ -1,152 +1,26 @@
 //! Evaluates range selectors and subqueries: series with a window of samples at each step.
 
+mod histogram_differences;
+mod samples;
+
+pub(super) use samples::WindowedSamples;
+
 use crate::{
     ast::{ExprKind, PromqlExpr, RangeEdges, TimeShift},
     engine::{
         PromqlEngine,
-        selector::is_stale,
-        window_layout::{LayoutCache, WindowLayout},
+        window_layout::{LayoutCache, WindowLayout, steps_between},
     },
-    functions::{
-        rate::{DifferenceKind, find_steady_runs},
-        window::{HistogramPoint, SampleWindow},
-    },
+    functions::{rate::DifferenceKind, window::SampleWindow},
 };
 use eval::{
     EvalError,
     budget::EvalBudget,
-    column::{ColumnCell, SeriesColumn, StepGrid, is_absent},
-    histogram::NativeHistogram,
+    column::{ABSENT, StepGrid},
     value::SeriesPoints,
 };
-use model::{Labels, SeriesSamples, SharedTimes, TimeRange, histogram::ResetHint};
-use std::{
-    cell::{OnceCell, RefCell},
-    ops::Range,
-    rc::Rc,
-    sync::Arc,
-};
-
-/// The samples of one series, without stale markers.
-pub(super) struct WindowedSamples {
-    times: SharedTimes,
-    values: Vec<f64>,
-    starts: Vec<i64>,
-    /// The indexes of values that are less than their predecessors, and these predecessors: the counter resets.
-    /// Gauges have many, so they are found only for functions of counters.
-    drops: OnceCell<(Vec<usize>, Vec<f64>)>,
-    histograms: Vec<HistogramPoint>,
-}
-
-impl WindowedSamples {
-    /// Converts a stored series. Samples are copied only if there are stale markers.
-    pub(super) fn from_series(series: SeriesSamples) -> WindowedSamples {
-        let SeriesSamples { mut times, mut values, mut starts, histograms, .. } = series;
-        // Most series have none. This loop has no branches, so it is vectorized.
-        if values.iter().fold(false, |found, value| found | is_absent(*value)) {
-            let live: Vec<bool> = values.iter().map(|value| !is_absent(*value)).collect();
-            retain_marked(times.to_mut(), &live);
-            retain_marked(&mut values, &live);
-            retain_marked(&mut starts, &live);
-        }
-        let histograms = histograms.iter().filter(|h| !is_stale(&h.value));
-        let histograms = histograms
-            .map(|h| HistogramPoint {
-                time: h.time,
-                start: h.start,
-                value: Arc::new(NativeHistogram::from_model(&h.value)),
-                steady_run: 0,
-            })
-            .collect();
-        WindowedSamples { times, values, starts, drops: OnceCell::new(), histograms }
-    }
-
-    fn drops(&self) -> (&[usize], &[f64]) {
-        let (places, before) = self.drops.get_or_init(|| {
-            // Most counters have none. This loop has no branches, so it is vectorized.
-            if !self.values.windows(2).fold(false, |found, pair| found | (pair[1] < pair[0])) {
-                return Default::default();
-            }
-            let pairs = (1..).zip(self.values.windows(2));
-            pairs.filter(|(_, pair)| pair[1] < pair[0]).map(|(place, pair)| (place, pair[0])).unzip()
-        });
-        (places, before)
-    }
-
-    /// Converts the values of a subquery to samples.
-    pub(super) fn from_column(column: &SeriesColumn, grid: StepGrid) -> WindowedSamples {
-        let floats = column.floats().iter().filter(|value| !is_absent(**value)).count();
-        let times = SharedTimes::from(Vec::<i64>::with_capacity(floats));
-        let values = Vec::with_capacity(floats);
-        let (starts, drops, histograms) = Default::default();
-        let mut samples = WindowedSamples { times, values, starts, drops, histograms };
-        for step in 0..grid.steps {
-            match column.get(step) {
-                ColumnCell::Absent => {}
-                ColumnCell::Float(value) => {
-                    samples.times.push(grid.time(step));
-                    samples.values.push(value);
-                }
-                ColumnCell::Histogram(histogram) => {
-                    let value =
-                        without_reset_hint(histogram, samples.histograms.last().map(|h| &h.value), column, step);
-                    samples.histograms.push(HistogramPoint { time: grid.time(step), start: 0, value, steady_run: 0 });
-                }
-            }
-        }
-        samples
-    }
-
-    /// Returns all samples as one window.
-    pub(super) fn whole_window(&self) -> SampleWindow<'_> {
-        let drops = 0..self.drops.get().map_or(0, |(places, _)| places.len());
-        self.window(0..self.times.len(), drops, 0..self.histograms.len(), (i64::MIN, i64::MAX))
-    }
-
-    fn window(
-        &self,
-        floats: Range<usize>,
-        drops: Range<usize>,
-        histograms: Range<usize>,
-        bounds: (i64, i64),
-    ) -> SampleWindow<'_> {
-        SampleWindow {
-            times: &self.times[floats.clone()],
-            offset: floats.start,
-            values: &self.values[floats.clone()],
-            starts: if self.starts.is_empty() { &[] } else { &self.starts[floats] },
-            drops: self.drops.get().map(|(_, before)| &before[drops]),
-            histograms: &self.histograms[histograms],
-            start: bounds.0,
-            end: bounds.1,
-        }
-    }
-}
-
-/// Keeps the elements that are marked in `keep`. An empty vector stays empty.
-fn retain_marked<T>(all: &mut Vec<T>, keep: &[bool]) {
-    let mut places = keep.iter();
-    all.retain(|_| places.next().copied().unwrap_or(false));
-}
-
-/// Removes the reset hint, since a subquery repeats and skips samples and the hint refers to the previous stored
-/// sample.
-fn without_reset_hint(
-    histogram: &Arc<NativeHistogram>,
-    last: Option<&Arc<NativeHistogram>>,
-    column: &SeriesColumn,
-    step: usize,
-) -> Arc<NativeHistogram> {
-    if !matches!(histogram.reset, ResetHint::Yes | ResetHint::No) {
-        return Arc::clone(histogram);
-    }
-    let repeated =
-        step > 0 && matches!(column.get(step - 1), ColumnCell::Histogram(before) if Arc::ptr_eq(before, histogram));
-    match last {
-        Some(last) if repeated => Arc::clone(last),
-        _ => Arc::new(NativeHistogram { reset: ResetHint::Unknown, ..NativeHistogram::clone(histogram) }),
-    }
-}
+use model::{Labels, SharedTimes, TimeRange};
+use std::{cell::RefCell, ops::Range, rc::Rc, sync::Arc};
 
 /// One series of a range vector.
 pub(super) struct RangeSeries<'a> {
@@ -188,10 +62,21 @@ impl RangeSpec {
         TimeRange::new(first, self.end(grid, grid.steps - 1).saturating_add(after))
     }
 
-    /// Returns the layout for a series with these sample times.
+    /// Returns the steps whose windows may have some of these times.
+    fn reached_steps(&self, times: &[i64], grid: StepGrid) -> Range<usize> {
+        let (Some(first), Some(last)) = (times.first(), times.last()) else { return 0..0 };
+        if self.is_fixed {
+            return 0..grid.steps;
+        }
+        let (before, after) = self.margins();
+        let ends = StepGrid { start: self.first_end, ..grid };
+        steps_between(ends, first.saturating_sub(after), last.saturating_add(self.range_ms).saturating_add(before))
+    }
+
+    /// Returns the layout of the reached steps for a series with these sample times.
     fn layout(&self, times: &SharedTimes, grid: StepGrid) -> Rc<WindowLayout> {
         self.layouts.borrow_mut().get_or_create(times, || {
-            let ends = (0..grid.steps).map(|step| self.end(grid, step));
+            let ends = self.reached_steps(times, grid).map(|step| self.end(grid, step));
             WindowLayout::new(times, self.range_ms, self.margins(), ends)
         })
     }
@@ -209,8 +94,7 @@ impl RangeSeries<'_> {
 
     /// Finds the counter resets once, so that functions need not search each window for them.
     pub(super) fn find_resets(&mut self) {
-        self.samples.drops();
-        find_steady_runs(&mut self.samples.histograms);
+        self.samples.find_resets();
     }
 
     /// Whether the start times of floats can change a result. A single one before all windows cannot.
@@ -222,17 +106,26 @@ impl RangeSeries<'_> {
     /// Fast path of `rate`, `increase` and `delta` for series with floats only. Returns `None` for other series.
     pub(super) fn differences(&self, how: DifferenceKind) -> Option<Vec<f64>> {
         let samples = &self.samples;
-        let plain = self.spec.edges == RangeEdges::Plain && samples.histograms.is_empty();
+        let plain = self.spec.edges == RangeEdges::Plain && !samples.has_histograms();
         if !plain || how.has_start_times && self.has_relevant_starts() {
             return None;
         }
         let layout = self.spec.layout(&samples.times, self.grid);
         let drops = how.is_counter.then(|| samples.drops());
-        Some(layout.differences(&samples.values, drops.unwrap_or_default(), how, &|| self.budget.is_cancelled()))
+        let reached =
+            layout.differences(&samples.values, drops.unwrap_or_default(), how, &|| self.budget.is_cancelled());
+        if reached.len() == self.grid.steps {
+            return Some(reached);
+        }
+
+        let mut all = vec![ABSENT; self.grid.steps];
+        all[self.spec.reached_steps(&samples.times, self.grid)].copy_from_slice(&reached);
+        Some(all)
     }
 
     /// Calls `each` with the window of every step: the samples after its start up to and including its end. With
     /// extended edges it also has samples around them, within the lookback. Ends early if the query is cancelled.
+    /// Empty windows may be left out, except that of step 0.
     pub(super) fn for_each_window(&self, mut each: impl FnMut(usize, SampleWindow<'_>)) {
         let (before, after) = self.spec.margins();
         let samples = &self.samples;
@@ -240,7 +133,12 @@ impl RangeSeries<'_> {
         let mut drops = 0..0;
         let mut histograms = 0..0;
         let places = samples.drops.get().map_or(&[][..], |(places, _)| places);
-        for step in 0..self.grid.steps {
+        let points = samples.histograms();
+        let reached = self.spec.reached_steps(&samples.times, self.grid);
+        let later_steps = if points.is_empty() { reached.start.max(1)..reached.end } else { 1..self.grid.steps };
+
+        let mut floats = 0..0;
+        for step in std::iter::once(0).chain(later_steps) {
             // The callback can take long.
             if self.budget.is_cancelled() {
                 return;
@@ -249,8 +147,8 @@ impl RangeSeries<'_> {
             let start = end.saturating_sub(self.spec.range_ms);
             let low = start.saturating_sub(before);
             let high = end.saturating_add(after);
-            let floats = layout.window(step);
-            advance_window(&mut histograms, samples.histograms.len(), |i| samples.histograms[i].time, low, high);
+            floats = if reached.contains(&step) { layout.window(step - reached.start) } else { floats.end..floats.end };
+            advance_window(&mut histograms, points.len(), |i| points[i].time, low, high);
             // A drop counts if both of its samples are within the window.
             while drops.end < places.len() && places[drops.end] < floats.end {
                 drops.end += 1;
@@ -258,7 +156,7 @@ impl RangeSeries<'_> {
             while drops.start < drops.end && places[drops.start] <= floats.start {
                 drops.start += 1;
             }
-            each(step, samples.window(floats, drops.clone(), histograms.clone(), (start, end)));
+            each(step, samples.window(floats.clone(), drops.clone(), histograms.clone(), (start, end)));
         }
     }
 }
@@ -301,7 +199,7 @@ impl PromqlEngine<'_> {
             ExprKind::Range(selector, range) => {
                 let spec =
                     self.range_spec(&selector.time_shift, self.positive_millis(range)?, selector.range_edges, grid)?;
-                self.select_series(&selector.matchers, spec.selected_range(grid), &mut |series| {
+                self.select_series(&selector.matchers, spec.selected_range(grid), false, &mut |series| {
                     let labels = series.labels();
                     let series = RangeSeries {
                         labels,

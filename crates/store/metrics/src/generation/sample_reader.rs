@@ -3,7 +3,7 @@
 use super::MetricGeneration;
 use super::series_chunks::{ChunkMemory, OwnedSample, SeriesChunks};
 use crate::chunk::{ChunkValue, for_each_sample};
-use crate::histogram;
+use crate::histogram::{self, TotalsDecoder};
 use hashbrown::HashSet;
 use model::rows::HistogramSample;
 use model::{SeriesSamples, SharedTimes, TimeRange};
@@ -38,6 +38,10 @@ struct DecodedSamples {
     starts: Vec<i64>,
     histograms: Vec<HistogramSample>,
     known_times: KnownTimes,
+    /// Takes the histograms if only their totals are needed.
+    totals: Option<TotalsDecoder>,
+    /// Whether samples were added to a series that had later ones.
+    has_interleaved: bool,
 }
 
 /// Recently returned time vectors.
@@ -70,6 +74,20 @@ impl SampleReader {
             decoded.move_to(&mut all);
         }
         all
+    }
+
+    /// Like `read`, with [`SeriesProjection::totals_only`](crate::SeriesProjection::totals_only).
+    pub fn read_totals(
+        &mut self,
+        generations: &[Arc<MetricGeneration>],
+        series: u32,
+        range: TimeRange,
+    ) -> SeriesSamples {
+        self.decoded.totals = Some(TotalsDecoder::default());
+        self.decoded.has_interleaved = false;
+        let totals = self.read(generations, series, &[range]);
+        self.decoded.totals = None;
+        if self.decoded.has_interleaved { self.read(generations, series, &[range]) } else { totals }
     }
 
     /// Like `read`, but returns only the newest sample within `range`.
@@ -131,7 +149,9 @@ impl DecodedSamples {
         match value {
             ChunkValue::Float(bits) => {
                 if start != 0 {
-                    self.starts.resize(self.times.len(), 0);
+                    if self.starts.len() < self.times.len() {
+                        self.starts.resize(self.times.len(), 0);
+                    }
                     self.starts.push(start);
                 }
                 self.times.push(time);
@@ -141,14 +161,21 @@ impl DecodedSamples {
         }
     }
 
+    #[inline(never)]
     fn push_histogram(&mut self, time: i64, start: i64, bytes: &[u8]) {
-        if let Ok(value) = histogram::decode(&mut ByteCursor::new(bytes)) {
+        // This process wrote the bytes, so they are valid.
+        if let Some(totals) = &mut self.totals {
+            let _ = totals.push(time, start, &mut ByteCursor::new(bytes));
+        } else if let Ok(value) = histogram::decode(&mut ByteCursor::new(bytes)) {
             self.histograms.push(HistogramSample { time, start, value: Arc::new(value) });
         }
     }
 
     /// Moves the samples to `series`, except those whose time it already has a sample for.
     fn move_to(&mut self, series: &mut SeriesSamples) {
+        if let Some(totals) = &mut self.totals {
+            self.histograms = totals.finish().samples(TimeRange::ALL);
+        }
         if self.times.is_empty() && self.histograms.is_empty() {
             return;
         }
@@ -159,14 +186,18 @@ impl DecodedSamples {
             labels: None,
             times: self.known_times.share(&self.times),
             values: self.values.clone(),
-            starts: std::mem::take(&mut self.starts),
+            starts: self.starts.clone(),
             histograms: std::mem::take(&mut self.histograms),
         };
         self.times.clear();
         self.values.clear();
+        self.starts.clear();
         if series.is_empty() {
             *series = more;
         } else {
+            let mut first_times =
+                more.times.first().into_iter().chain(more.histograms.first().map(|sample| &sample.time));
+            self.has_interleaved |= first_times.any(|time| *time <= series.last_time());
             series.merge(more);
         }
     }

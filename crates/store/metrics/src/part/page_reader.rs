@@ -2,12 +2,12 @@
 
 use super::frame;
 use super::numbers;
-use super::page_writer::flag;
+use super::page_cache::{PagePiece, PartPieces};
+use super::page_layout::{PageLayout, PageSeries, TimeVectors};
 use super::series_iter::SeriesProjection;
-use super::time_vectors::MAX_TIMES;
-use super::values::{EncodedValues, ValueKind};
+use super::values::EncodedValues;
 use crate::error::{MetricStoreError, corrupt};
-use crate::histogram;
+use crate::histogram::{self, HistogramTotals, TotalsDecoder};
 use bytes::Bytes;
 use model::rows::HistogramSample;
 use model::{SeriesSamples, SharedTimes, TimeRange};
@@ -15,14 +15,13 @@ use std::ops::Range;
 use std::sync::Arc;
 use wire::cursor::ByteCursor;
 
-/// Maximum number of values in one stream of a page. Pages end once they are full, so only the last series can exceed
-/// the page size.
-const MAX_STREAM_NUMBERS: usize = MAX_TIMES + (1 << 20);
-
 /// An opened page. A stream is decoded when the first of its series is read.
 pub struct PageReader {
-    all_series: Vec<PageSeries>,
-    streams: Vec<NumberStream>,
+    data: Bytes,
+    layout: Arc<PageLayout>,
+    /// Decoded for the first series that needs them, freed after the last one.
+    streams: Vec<Option<Arc<Vec<i64>>>>,
+    caching: PageCaching,
     histograms: PageHistograms,
     /// Position after the last series whose floats were decoded.
     next: usize,
@@ -45,51 +44,24 @@ impl PageBuffers {
     }
 }
 
-struct PageSeries {
-    times: Option<u32>,
-    encoding: Option<EncodedValues>,
-    stream: u8,
-    /// Position of its residuals in the stream.
-    stream_offset: usize,
-    starts: Vec<(usize, i64)>,
-    histogram_times: Option<u32>,
-    histogram_starts: Vec<(usize, i64)>,
-}
-
-impl PageSeries {
-    fn has_residuals(&self) -> bool {
-        self.encoding.as_ref().is_some_and(|shape| shape.kind.has_residuals())
-    }
-
-    fn may_need_previous(&self) -> bool {
-        // A series without floats keeps the decimals of the series before it.
-        self.encoding.as_ref().is_none_or(|shape| shape.kind == ValueKind::Bucket)
-    }
-}
-
-struct NumberStream {
-    method: u8,
-    data: Bytes,
-    /// Decoded for the first series that needs it, freed after the last one.
-    numbers: Option<Vec<i64>>,
-    last_series: usize,
+/// How a page uses the cache.
+#[derive(Default)]
+pub struct PageCaching {
+    pub pieces: PartPieces,
+    pub page: usize,
+    /// Whether decoded streams are added to it.
+    pub keeps_streams: bool,
 }
 
 /// The histograms of all series of a page, one after the other.
 struct PageHistograms {
     packed: Bytes,
     unpacked: Option<Vec<u8>>,
+    /// By series, if only these are needed, and their size in bytes.
+    totals: Option<Arc<(Vec<HistogramTotals>, usize)>>,
     /// The next series, and the position of its histograms.
     next_series: usize,
     offset: usize,
-}
-
-/// Access to time vectors by number.
-pub trait TimeVectors {
-    fn get(&mut self, number: u32) -> Result<Arc<[i64]>, MetricStoreError>;
-
-    /// Returns the length of a vector, if possible without decoding it.
-    fn time_count(&mut self, number: u32) -> Result<usize, MetricStoreError>;
 }
 
 impl PageReader {
@@ -98,104 +70,19 @@ impl PageReader {
         data: &Bytes,
         count: u32,
         mut buffers: PageBuffers,
+        caching: PageCaching,
         vectors: &mut impl TimeVectors,
     ) -> Result<PageReader, MetricStoreError> {
-        let mut cursor = ByteCursor::new(data);
-        let meta = frame::open(cursor.read_bytes()?)?;
-        let mut meta = ByteCursor::new(&meta);
-        if count as usize > meta.len() {
-            return corrupt("a page has fewer series than the directory says");
-        }
-        let mut times = Vec::with_capacity(count as usize);
-        let mut last = 0i64;
-        for _ in 0..count {
-            last = last.wrapping_add(meta.read_signed()?);
-            times.push(u32::try_from(last).or(corrupt("a page refers to an invalid time vector"))?);
-        }
-        let flags = meta.read_slice(count as usize)?;
-        let has = |times: u32, flag: u8, flags: u8| times > 0 && flags & flag != 0;
-        let with = |flag: u8| times.iter().zip(flags).filter(|(times, flags)| has(**times, flag, **flags)).count();
-        let mut scales = meta.read_slice(with(flag::SCALED))?.iter().copied();
-        let mut shifts = meta.read_slice(with(flag::SHIFTED))?.iter().copied();
-        let streams = usize::from(meta.read_u8()?);
-        let lens = times.iter().map(|&times| if times > 0 { vectors.time_count(times - 1) } else { Ok(0) });
-        let lens = lens.collect::<Result<Vec<usize>, MetricStoreError>>()?;
-        let residuals = |at: usize| -> Result<usize, MetricStoreError> {
-            let with = times[at] > 0 && ValueKind::from_code(flags[at] & flag::KIND)?.has_residuals();
-            Ok(if with { lens[at].saturating_sub(1) } else { 0 })
-        };
-        let mut counts = vec![0usize; streams.max(1)];
-        let mut positions = Vec::with_capacity(lens.len());
-        for at in 0..lens.len() {
-            let n = residuals(at)?;
-            let stream = if streams > 1 && n > 0 { meta.read_u8()? } else { 0 };
-            let Some(filled) = counts.get_mut(usize::from(stream)) else {
-                return corrupt("a series refers to an unknown stream");
-            };
-            positions.push((stream, *filled));
-            *filled = filled.saturating_add(n);
-            if *filled > MAX_STREAM_NUMBERS || (n > 0 && streams == 0) {
-                return corrupt("a page has too many numbers");
-            }
-        }
-        let mut all_series = Vec::with_capacity(lens.len());
-        for (at, (stream, position)) in positions.into_iter().enumerate() {
-            let flags = flags[at];
-            let encoding = if times[at] > 0 {
-                let scale = if flags & flag::SCALED != 0 { scales.next().unwrap_or(0) } else { 0 };
-                let shift = if flags & flag::SHIFTED != 0 { shifts.next().unwrap_or(0) } else { 0 };
-                Some(EncodedValues::read(
-                    &mut meta,
-                    ValueKind::from_code(flags & flag::KIND)?,
-                    scale,
-                    shift,
-                    flags & flag::SPECIAL != 0,
-                )?)
-            } else {
-                None
-            };
-            let times = times[at].checked_sub(1);
-            all_series.push(PageSeries {
-                times,
-                encoding,
-                stream,
-                stream_offset: position,
-                starts: Vec::new(),
-                histogram_times: None,
-                histogram_starts: Vec::new(),
-            });
-        }
-        let mut last = 0i64;
-        for (at, series) in all_series.iter_mut().enumerate() {
-            if flags[at] & flag::STARTS != 0 {
-                series.starts = read_runs(&mut meta, lens[at])?;
-            }
-            if flags[at] & flag::HISTOGRAMS != 0 {
-                last = last.wrapping_add(meta.read_signed()?);
-                let number = u32::try_from(last).ok().and_then(|n| n.checked_sub(1));
-                let number =
-                    number.ok_or(MetricStoreError::Corrupt { why: "a page refers to an invalid time vector" })?;
-                series.histogram_times = Some(number);
-                if meta.read_varint()? != 0 {
-                    series.histogram_starts = read_runs(&mut meta, vectors.time_count(number)?)?;
-                }
-            }
-        }
-        let mut stream = |count: &usize| {
-            let (method, run) = numbers::read_run(&mut cursor, *count)?;
-            Ok(NumberStream { method, data: data.slice_ref(run), numbers: None, last_series: 0 })
-        };
-        let mut streams = counts[..streams].iter().map(&mut stream).collect::<Result<Vec<_>, MetricStoreError>>()?;
-        for (at, series) in all_series.iter().enumerate().filter(|(_, series)| series.has_residuals()) {
-            if let Some(stream) = streams.get_mut(usize::from(series.stream)) {
-                stream.last_series = at;
-            }
-        }
-        let packed = data.slice_ref(cursor.rest());
-        let histograms = PageHistograms { packed, unpacked: None, next_series: 0, offset: 0 };
+        let piece = PagePiece::Layout { page: caching.page };
+        let layout = caching
+            .pieces
+            .get_or_decode(piece, PageLayout::memory_bytes, || PageLayout::decode(data, count, vectors))?;
+        let streams = vec![None; layout.streams.len()];
+        let packed = data.slice(layout.histograms_offset..);
+        let histograms = PageHistograms { packed, unpacked: None, totals: None, next_series: 0, offset: 0 };
         // The first series has no previous one.
         buffers.wholes.clear();
-        Ok(PageReader { all_series, streams, histograms, next: 0, buffers })
+        Ok(PageReader { data: data.clone(), layout, streams, caching, histograms, next: 0, buffers })
     }
 
     /// Returns the samples of a series within `range`, as far as the projection needs them, without labels. Series must
@@ -208,14 +95,18 @@ impl PageReader {
         vectors: &mut impl TimeVectors,
     ) -> Result<SeriesSamples, MetricStoreError> {
         let position = position as usize;
-        let encoding = self.all_series.get(position).and_then(|opened| opened.encoding.as_ref());
+        let encoding = self.layout.all_series.get(position).and_then(|opened| opened.encoding.as_ref());
         if projection.presence_only && encoding.is_none_or(EncodedValues::knows_stale_markers) {
             return self.read_presence(position, range, projection, vectors);
         }
 
-        let Some(opened) = self.all_series.get(position) else { return corrupt("a page has no such series") };
+        let Some(opened) = self.layout.all_series.get(position) else { return corrupt("a page has no such series") };
         let has_starts = !opened.starts.is_empty();
-        let histograms = self.histograms.read_series(&self.all_series, position, vectors)?;
+        let histograms = if projection.totals_only && opened.histogram_times.is_some() {
+            self.histograms.totals(&self.layout.all_series, &self.caching, vectors)?[position].samples(range)
+        } else {
+            self.histograms.read_series(&self.layout.all_series, position, vectors)?
+        };
         let mut series = SeriesSamples { histograms, ..SeriesSamples::default() };
         series.histograms.retain(|h| range.contains(h.time));
 
@@ -228,16 +119,17 @@ impl PageReader {
 
         // A bucket is stored relative to the series before it, which may be a bucket too.
         let mut from = position;
-        while from > self.next && self.all_series.get(from).is_some_and(PageSeries::may_need_previous) {
+        while from > self.next && self.layout.all_series.get(from).is_some_and(PageSeries::may_need_previous) {
             from -= 1;
         }
         for at in from..position {
-            let Some(number) = self.all_series.get(at).filter(|s| s.encoding.is_some()).and_then(|s| s.times) else {
+            let Some(number) = self.layout.all_series.get(at).filter(|s| s.encoding.is_some()).and_then(|s| s.times)
+            else {
                 continue;
             };
             let n = vectors.time_count(number)?;
             self.decode_stream_of(at, vectors)?;
-            let Some((encoding, residuals)) = series_residuals(&self.all_series, &self.streams, at, n)? else {
+            let Some((encoding, residuals)) = series_residuals(&self.layout.all_series, &self.streams, at, n)? else {
                 continue;
             };
             encoding.decode_wholes(n, residuals, &mut self.buffers.wholes)?;
@@ -245,7 +137,8 @@ impl PageReader {
         self.next = position + 1;
 
         self.decode_stream_of(position, vectors)?;
-        let Some((encoding, residuals)) = series_residuals(&self.all_series, &self.streams, position, times.len())?
+        let Some((encoding, residuals)) =
+            series_residuals(&self.layout.all_series, &self.streams, position, times.len())?
         else {
             return Ok(series);
         };
@@ -253,10 +146,10 @@ impl PageReader {
         values.clear();
         encoding.decode(times.len(), residuals, wholes, values)?;
         let Range { start: from, end: to } = within;
-        let stream = usize::from(self.all_series[position].stream);
-        if let Some(stream) = self.streams.get_mut(stream).filter(|stream| stream.last_series <= position) {
+        let stream = usize::from(self.layout.all_series[position].stream);
+        if self.layout.streams.get(stream).is_some_and(|stream| stream.last_series <= position) {
             // Keep the larger buffer.
-            let done = stream.numbers.take().unwrap_or_default();
+            let done = self.streams[stream].take().and_then(Arc::into_inner).unwrap_or_default();
             if done.capacity() > numbers.capacity() {
                 *numbers = done;
             }
@@ -268,7 +161,7 @@ impl PageReader {
                 false => values[from..to].to_vec(),
             };
             if has_starts {
-                series.starts = expand_runs(&self.all_series[position].starts, times.len())[from..to].to_vec();
+                series.starts = expand_runs(&self.layout.all_series[position].starts, times.len())[from..to].to_vec();
             }
         }
         Ok(series)
@@ -282,10 +175,10 @@ impl PageReader {
         projection: &SeriesProjection,
         vectors: &mut impl TimeVectors,
     ) -> Result<SeriesSamples, MetricStoreError> {
-        let Some(opened) = self.all_series.get(position) else { return corrupt("a page has no such series") };
+        let Some(opened) = self.layout.all_series.get(position) else { return corrupt("a page has no such series") };
         let mut series = SeriesSamples::default();
         if opened.histogram_times.is_some() {
-            series.histograms = self.histograms.read_series(&self.all_series, position, vectors)?;
+            series.histograms = self.histograms.read_series(&self.layout.all_series, position, vectors)?;
             series.histograms.retain(|h| range.contains(h.time));
         }
         let Some((number, encoding)) = opened.times.zip(opened.encoding.as_ref()) else { return Ok(series) };
@@ -298,9 +191,10 @@ impl PageReader {
 
     /// Memory used by the page, in bytes.
     pub fn memory_bytes(&self) -> usize {
-        let numbers: usize = self.streams.iter().filter_map(|stream| stream.numbers.as_ref()).map(Vec::capacity).sum();
-        let histograms = self.histograms.unpacked.as_ref().map_or(0, Vec::capacity);
-        self.all_series.len() * size_of::<PageSeries>() + 8 * numbers + histograms + self.buffers.memory_bytes()
+        let numbers: usize = self.streams.iter().flatten().map(|numbers| numbers.capacity()).sum();
+        let histograms = self.histograms.unpacked.as_ref().map_or(0, Vec::capacity)
+            + self.histograms.totals.as_ref().map_or(0, |totals| totals.1);
+        self.layout.all_series.len() * size_of::<PageSeries>() + 8 * numbers + histograms + self.buffers.memory_bytes()
     }
 
     /// Releases the buffers for the next page.
@@ -310,21 +204,30 @@ impl PageReader {
 
     /// Decodes the stream of a series unless that is done.
     fn decode_stream_of(&mut self, position: usize, vectors: &mut impl TimeVectors) -> Result<(), MetricStoreError> {
-        let opened = &self.all_series[position];
+        let opened = &self.layout.all_series[position];
         let number = opened.stream;
-        let Some(stream) = self.streams.get_mut(usize::from(number)).filter(|_| opened.has_residuals()) else {
+        let Some(stream) = self.layout.streams.get(usize::from(number)).filter(|_| opened.has_residuals()) else {
             return Ok(());
         };
-        if stream.numbers.is_none() {
+        let piece = PagePiece::Stream { page: self.caching.page, stream: number };
+        let decoded = &mut self.streams[usize::from(number)];
+        if decoded.is_none() {
+            *decoded = self.caching.pieces.get(piece);
+        }
+
+        if decoded.is_none() {
             let mut lengths = Vec::new();
-            for other in self.all_series.iter().filter(|other| other.stream == number && other.has_residuals()) {
+            for other in self.layout.all_series.iter().filter(|other| other.stream == number && other.has_residuals()) {
                 if let Some(times) = other.times {
                     lengths.push(vectors.time_count(times)?.saturating_sub(1));
                 }
             }
             let mut numbers = std::mem::take(&mut self.buffers.numbers);
-            numbers::decode_run((stream.method, &stream.data), &lengths, &mut numbers)?;
-            stream.numbers = Some(numbers);
+            numbers::decode_run((stream.method, &self.data[stream.bytes.clone()]), &lengths, &mut numbers)?;
+            let numbers = decoded.insert(Arc::new(numbers));
+            if self.caching.keeps_streams {
+                self.caching.pieces.insert(piece, numbers, size_of::<i64>() * numbers.capacity());
+            }
         }
         Ok(())
     }
@@ -340,7 +243,7 @@ fn projected_range(times: &[i64], range: TimeRange, projection: &SeriesProjectio
 /// Returns the encoding of a series of `n` floats and its residuals. The stream must be decoded.
 fn series_residuals<'p>(
     series: &'p [PageSeries],
-    streams: &'p [NumberStream],
+    streams: &'p [Option<Arc<Vec<i64>>>],
     position: usize,
     n: usize,
 ) -> Result<Option<(&'p EncodedValues, &'p [i64])>, MetricStoreError> {
@@ -353,14 +256,53 @@ fn series_residuals<'p>(
     let Some(stream) = streams.get(usize::from(opened.stream)) else {
         return corrupt("a series refers to an unknown stream");
     };
-    let all = stream.numbers.as_deref().unwrap_or_default();
-    match all.get(opened.stream_offset..opened.stream_offset + n - 1) {
+    let from = opened.stream_offset as usize;
+    match stream.as_ref().and_then(|all| all.get(from..from + n - 1)) {
         Some(own) => Ok(Some((encoding, own))),
         None => corrupt("a stream is too short"),
     }
 }
 
 impl PageHistograms {
+    /// Returns the totals of each series.
+    fn totals(
+        &mut self,
+        all: &[PageSeries],
+        caching: &PageCaching,
+        vectors: &mut impl TimeVectors,
+    ) -> Result<&[HistogramTotals], MetricStoreError> {
+        let piece = PagePiece::Totals { page: caching.page };
+        let totals = match self.totals.take() {
+            Some(totals) => totals,
+            None => caching.pieces.get_or_decode(piece, |(_, bytes)| *bytes, || self.decode_totals(all, vectors))?,
+        };
+        Ok(&self.totals.insert(totals).0)
+    }
+
+    fn decode_totals(
+        &self,
+        all: &[PageSeries],
+        vectors: &mut impl TimeVectors,
+    ) -> Result<(Vec<HistogramTotals>, usize), MetricStoreError> {
+        let data = frame::open(&self.packed)?;
+        let mut cursor = ByteCursor::new(&data);
+        let mut decoder = TotalsDecoder::default();
+        let mut totals = Vec::with_capacity(all.len());
+        for series in all {
+            if let Some(number) = series.histogram_times {
+                let times = vectors.get(number)?;
+                let starts = expand_runs(&series.histogram_starts, times.len());
+                for (at, &time) in times.iter().enumerate() {
+                    decoder.push(time, starts.get(at).copied().unwrap_or(0), &mut cursor)?;
+                }
+            }
+            totals.push(decoder.finish());
+        }
+
+        let bytes = totals.iter().map(HistogramTotals::memory_bytes).sum();
+        Ok((totals, bytes))
+    }
+
     /// Returns the histograms of a series. Series must be read in ascending order.
     fn read_series(
         &mut self,
@@ -396,23 +338,6 @@ impl PageHistograms {
         self.offset = data.len() - cursor.len();
         Ok(samples)
     }
-}
-
-/// Reads runs of start timestamps until they cover `n` samples.
-fn read_runs(cursor: &mut ByteCursor<'_>, n: usize) -> Result<Vec<(usize, i64)>, MetricStoreError> {
-    let mut all = 0usize;
-    let mut start = 0i64;
-    let mut runs = Vec::new();
-    while all < n {
-        let len = cursor.read_varint()? as usize;
-        start = start.wrapping_add(cursor.read_signed()?);
-        all = all.saturating_add(len);
-        if len == 0 || all > n {
-            return corrupt("the start timestamps of a series do not match its samples");
-        }
-        runs.push((len, start));
-    }
-    Ok(runs)
 }
 
 fn expand_runs(runs: &[(usize, i64)], n: usize) -> Vec<i64> {

@@ -1,14 +1,19 @@
 //! Reads one tenant's part of a segment or block.
 
+mod found_series;
+mod matching;
+
+pub use found_series::FoundSeries;
+
 use super::directory::PartDirectory;
 use super::extras::PartExtras;
 use super::frame;
 use super::label_columns::{self, LabelColumn, LabelCursor};
+use super::page_cache::{MetricPageCache, PagePiece, PartPieces};
 use super::section;
 use super::series_iter::{MAX_TIMES_PAGES, PartSeriesIter, SeriesProjection};
 use super::time_vectors;
 use crate::error::{MetricStoreError, corrupt};
-use crate::series_order::compare_labels;
 use block::PartSections;
 use hashbrown::HashMap;
 use model::{Exemplar, Labels, Matcher, MetricMetadata, TimeRange};
@@ -20,11 +25,14 @@ pub(super) const LABELS_PREFETCH_BYTES: u64 = 2 << 20;
 /// A decoded float, the buffers that it passes, and its copy in a merged series.
 const READ_BYTES_PER_SAMPLE: u64 = 40;
 const READ_BYTES_PER_STORED_BYTE: u64 = 16;
+/// The pointer to a vector, and its reference counts.
+const TIME_VECTOR_BYTES: usize = 32;
 
 /// One tenant's samples in a segment or block. Holds the directory and the label columns that were used so far. Can be
 /// shared between threads.
 pub struct MetricPartReader {
     pub(super) sections: Arc<dyn PartSections>,
+    pub(super) pieces: PartPieces,
     state: Arc<MetricPartState>,
 }
 
@@ -127,12 +135,21 @@ impl MetricPartReader {
             pages_places: number_ranges(directory.pages.iter().map(|page| (page.series, page.len)))?,
             directory,
         };
-        Ok(MetricPartReader { sections, state: Arc::new(state) })
+        Ok(MetricPartReader { sections, pieces: PartPieces::default(), state: Arc::new(state) })
     }
 
     /// Returns a reader of the same part that reads through other sections.
     pub fn with_sections(&self, wrap: impl FnOnce(Arc<dyn PartSections>) -> Arc<dyn PartSections>) -> MetricPartReader {
-        MetricPartReader { sections: wrap(self.sections.clone()), state: self.state.clone() }
+        MetricPartReader {
+            sections: wrap(self.sections.clone()),
+            pieces: self.pieces.clone(),
+            state: self.state.clone(),
+        }
+    }
+
+    /// Lets this reader and those derived from it keep decoded pieces of pages in a cache.
+    pub fn with_page_cache(self, cache: &Arc<MetricPageCache>) -> MetricPartReader {
+        MetricPartReader { pieces: cache.add_part(), ..self }
     }
 
     /// Number of samples, floats and histograms.
@@ -333,38 +350,6 @@ impl MetricPartReader {
         find_range(&self.pages_places, series)
     }
 
-    /// Returns the series that meet all matchers, in ascending order.
-    fn matching_series(&self, matchers: &[Matcher]) -> Result<Vec<u32>, MetricStoreError> {
-        let mut conditions = Vec::with_capacity(matchers.len());
-        for matcher in matchers {
-            let Some(column) = self.column_named(&matcher.name)? else {
-                if matcher.matches_absent() {
-                    continue;
-                }
-                return Ok(Vec::new());
-            };
-            if matcher.values().is_some_and(|values| values.iter().all(|value| column.find(value).is_none())) {
-                return Ok(Vec::new());
-            }
-            conditions.push((column, matcher));
-        }
-
-        // Start with values that can be looked up, and with columns that need not be scanned completely.
-        conditions
-            .sort_by_key(|(column, matcher)| (matcher.values().is_none(), column.is_dense(), column.value_count()));
-        let mut chosen: Option<Vec<u32>> = None;
-        for (column, matcher) in conditions {
-            let keep = matching_values(&column, matcher, chosen.as_deref());
-            if !keep.contains(&true) {
-                return Ok(Vec::new());
-            }
-            if keep.contains(&false) {
-                chosen = Some(column.filter(chosen, self.directory.series, &keep));
-            }
-        }
-        Ok(chosen.unwrap_or_else(|| (0..self.directory.series).collect()))
-    }
-
     fn column_named(&self, name: &str) -> Result<Option<Arc<LabelColumn>>, MetricStoreError> {
         let at = self.directory.columns.binary_search_by(|column| (*column.name).cmp(name));
         at.ok().map(|at| self.column(at)).transpose()
@@ -415,7 +400,8 @@ impl MetricPartReader {
 
     pub(super) fn times_page(&self, at: usize) -> Result<Arc<TimeVectorPage>, MetricStoreError> {
         let used = || self.times_pages.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(page) = used().get(&at).and_then(Weak::upgrade) {
+        let piece = PagePiece::Times { page: at };
+        if let Some(page) = self.pieces.get(piece).or_else(|| used().get(&at).and_then(Weak::upgrade)) {
             return Ok(page);
         }
         let entry = &self.directory.times[at];
@@ -423,6 +409,7 @@ impl MetricPartReader {
         frame::verify_checksum(&data, entry.crc)?;
         let page = Arc::new(time_vectors::decode_page(&data, entry.vectors)?);
         self.time_counts[at].get_or_init(|| page.iter().map(|times| times.len() as u32).collect());
+        self.pieces.insert(piece, &page, page.iter().map(|times| size_of_val(&**times) + TIME_VECTOR_BYTES).sum());
 
         let mut used = used();
         used.retain(|_, page| page.strong_count() > 0);
@@ -447,120 +434,10 @@ impl MetricPartReader {
     }
 }
 
-/// Returns for each value number whether it matches. Values that no series in `chosen` has may be left false.
-fn matching_values(column: &LabelColumn, matcher: &Matcher, chosen: Option<&[u32]>) -> Vec<bool> {
-    let mut keep = vec![false; column.value_count() + 1];
-    // Values are sorted, so a matcher with few values looks them up instead of testing all.
-    if let Some(values) = matcher.values() {
-        values.iter().filter_map(|value| column.find(value)).for_each(|at| keep[at as usize] = true);
-        return keep;
-    }
-
-    match chosen.filter(|chosen| chosen.len() < column.value_count()) {
-        Some(chosen) => {
-            for series in chosen {
-                if let Some(is_kept) = keep.get_mut(column.value_number(*series) as usize) {
-                    *is_kept = true;
-                }
-            }
-        }
-        None => keep.fill(true),
-    }
-    for (number, is_kept) in (0u32..).zip(&mut keep) {
-        *is_kept = *is_kept && matcher.matches(column.value(number));
-    }
-    keep
-}
-
-/// Identities of all series are computed and kept if at least one in this many is needed.
-const IDENTITY_CACHE_RATIO: usize = 4;
 /// Larger frames are not cached.
 const MAX_CACHED_FRAME_BYTES: usize = 64 << 10;
 
 pub(super) fn series_labels(columns: &mut [LabelCursor], series: u32) -> Result<Labels, MetricStoreError> {
     Labels::from_sorted(columns.iter_mut().map(|column| column.label(series)))
         .ok_or(MetricStoreError::Corrupt { why: "label names are not sorted" })
-}
-
-/// Series of a part in the order of [`crate::compare_labels`]. Their samples are not read yet.
-pub struct FoundSeries {
-    reader: Arc<MetricPartReader>,
-    numbers: Vec<u32>,
-}
-
-impl FoundSeries {
-    pub fn len(&self) -> usize {
-        self.numbers.len()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.numbers.is_empty()
-    }
-
-    /// Estimated number of samples of the series.
-    pub fn estimated_samples(&self) -> u64 {
-        self.reader.rows() / self.reader.series_count().max(1) * self.numbers.len() as u64
-    }
-
-    /// Returns the labels of the series at index `at`.
-    pub fn labels_at(&self, at: usize) -> Result<Labels, MetricStoreError> {
-        series_labels(&mut self.reader.all_labels()?, self.numbers[at])
-    }
-
-    /// Removes and returns the series that sort before these labels.
-    pub fn split_before(&mut self, bound: &Labels) -> Result<FoundSeries, MetricStoreError> {
-        let mut columns = self.reader.all_labels()?;
-        let mut failed = Ok(());
-        let is_before = |series: &u32| match series_labels(&mut columns, *series) {
-            Ok(labels) => compare_labels(&labels, bound).is_lt(),
-            Err(error) => {
-                failed = Err(error);
-                false
-            }
-        };
-        let count = self.numbers.partition_point(is_before);
-        failed?;
-        Ok(FoundSeries { reader: self.reader.clone(), numbers: self.numbers.drain(..count).collect() })
-    }
-
-    /// Reads the series that have samples within `range` (milliseconds).
-    pub fn read(self, range: TimeRange, projection: SeriesProjection) -> PartSeriesIter<Arc<MetricPartReader>> {
-        PartSeriesIter::new(self.reader, self.numbers, range, projection)
-    }
-
-    /// Returns the identity of each series, which is the same in all parts and heads. See
-    /// [`series_identity`](crate::series_identity).
-    pub fn identities(&self) -> Result<Vec<u128>, MetricStoreError> {
-        let reader = &self.reader;
-        let identities = |series: &[u32]| {
-            let mut identities = vec![0; series.len()];
-            reader.for_each_column(|_| true, |column| column.add_identities(series, &mut identities))?;
-            Ok(identities)
-        };
-        let all = match reader.identities.get() {
-            Some(all) => all,
-            None if self.needs_few_identities() => {
-                return identities(&self.numbers);
-            }
-            None => {
-                let all = identities(&(0..reader.directory.series).collect::<Vec<_>>())?;
-                reader.identities.get_or_init(|| all)
-            }
-        };
-        Ok(self.numbers.iter().map(|number| all[*number as usize]).collect())
-    }
-
-    /// The bytes that the part keeps because of [`Self::identities`].
-    pub fn kept_identity_bytes(&self) -> usize {
-        if self.needs_few_identities() { 0 } else { size_of::<u128>() * self.reader.directory.series as usize }
-    }
-
-    fn needs_few_identities(&self) -> bool {
-        self.numbers.len() < self.reader.directory.series as usize / IDENTITY_CACHE_RATIO
-    }
-
-    /// Memory use of the list in bytes.
-    pub fn memory_bytes(&self) -> usize {
-        size_of::<u32>() * self.numbers.capacity()
-    }
 }

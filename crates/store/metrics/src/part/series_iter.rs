@@ -2,7 +2,8 @@
 
 use super::frame;
 use super::label_columns::LabelCursor;
-use super::page_reader::{PageBuffers, PageReader, TimeVectors};
+use super::page_layout::TimeVectors;
+use super::page_reader::{PageBuffers, PageCaching, PageReader};
 use super::reader::{MetricPartReader, TimeVectorPage, find_range, series_labels};
 use super::section;
 use crate::error::{MetricStoreError, corrupt};
@@ -18,6 +19,10 @@ const MAX_READ_GAP_BYTES: u64 = 16 << 10;
 const MAX_PREFETCHED_READS: usize = 16;
 /// Maximum number of pages of time vectors that are kept during a selection.
 pub(super) const MAX_TIMES_PAGES: usize = 32;
+/// The streams of a page are cached if a query uses less than this share of its samples.
+const MAX_CACHED_SHARE: f64 = 0.5;
+/// With more series for each time vector, threads would often count references to the same one.
+const MAX_SERIES_PER_SHARED_VECTOR: u32 = 64;
 /// Maximum number of label sets that are kept for reuse.
 pub const MAX_CACHED_LABEL_SETS: usize = 4096;
 
@@ -33,6 +38,9 @@ pub struct SeriesProjection {
     pub newest_only: bool,
     /// Only whether there is a float. Each one that is not a stale marker is returned as 0.
     pub presence_only: bool,
+    /// Histograms within a run that only grows lack buckets, and have reset hints instead. The series must not be
+    /// merged with samples of the same time span.
+    pub totals_only: bool,
 }
 
 /// Returns series one by one. A page is read when its first series is needed.
@@ -200,7 +208,14 @@ impl<R: Deref<Target = MetricPartReader> + Clone> PartSeriesIter<R> {
         let entry = self.reader.directory.pages[self.page_number];
         let data = self.page_bytes(self.page_number)?;
         frame::verify_checksum(&data, entry.crc)?;
-        PageReader::open(&data, entry.series, std::mem::take(&mut self.buffers), &mut self.vectors)
+
+        // If a query uses most samples of a page, decoding them is the smaller part of its work.
+        let length = |range: TimeRange| range.max.abs_diff(range.min) as f64 + 1.0;
+        let time_share = length(entry.times.intersect(self.range)) / length(entry.times);
+        let series_share = (self.page_end + 1 - self.next) as f64 / f64::from(entry.series);
+        let keeps_streams = time_share * series_share < MAX_CACHED_SHARE;
+        let caching = PageCaching { pieces: self.reader.pieces.clone(), page: self.page_number, keeps_streams };
+        PageReader::open(&data, entry.series, std::mem::take(&mut self.buffers), caching, &mut self.vectors)
     }
 
     fn page_bytes(&mut self, page: usize) -> Result<Bytes, MetricStoreError> {
@@ -376,8 +391,10 @@ impl<R: Deref<Target = MetricPartReader>> TimeVectorCache<R> {
             self.bytes = 0;
         }
         let mut vectors = self.reader.times_page(at)?;
-        if Arc::strong_count(&vectors) > 1 {
-            // Another thread uses this page too. A copy avoids contention on the reference counts.
+        let vector_count = ranges.last().map_or(0, |last| last.numbers.end);
+        if Arc::strong_count(&vectors) > 1 && self.reader.directory.series / MAX_SERIES_PER_SHARED_VECTOR > vector_count
+        {
+            // Another thread may use this page too. A copy avoids contention on the reference counts.
             vectors = Arc::new(vectors.iter().map(|vector| vector[..].into()).collect());
         }
         let found = vectors.get(within).cloned();

@@ -2,14 +2,15 @@
 
 use super::frame::FrameWriter;
 use super::numbers::NumberEncoder;
-use super::page_reader::{PageBuffers, PageReader, TimeVectors};
+use super::page_layout::TimeVectors;
+use super::page_reader::{PageBuffers, PageCaching, PageReader};
 use super::page_writer::PageWriter;
 use super::series_iter::{LabelFilter, SeriesProjection};
 use super::*;
 use crate::error::MetricStoreError;
 use crate::histogram::tests::any_histogram;
 use crate::series_order::compare_labels;
-use crate::{MetricEncoder, MetricPartReader, MetricStoreSettings, series_identity};
+use crate::{MetricEncoder, MetricPageCache, MetricPartReader, MetricStoreSettings, series_identity};
 use block::{MemorySections, TenantPart};
 use bytes::Bytes;
 use model::rows::{HistogramSample, STALE_NAN_BITS};
@@ -184,7 +185,7 @@ proptest! {
         let wanted: Vec<u32> = (0..all.len() as u32).collect();
         for bytes in [&flipped[..], &out[..cut % out.len()]] {
             for from in [0, wanted.len() / 2] {
-                if let Ok(mut page) = PageReader::open(&Bytes::copy_from_slice(bytes), entry.series, PageBuffers::default(), &mut vectors) {
+                if let Ok(mut page) = PageReader::open(&Bytes::copy_from_slice(bytes), entry.series, PageBuffers::default(), PageCaching::default(), &mut vectors) {
                     for place in &wanted[from..] {
                         let _ = page.read_series(*place, TimeRange::ALL, &SeriesProjection::default(), &mut vectors);
                     }
@@ -226,7 +227,7 @@ proptest! {
         prop_assert_eq!(identities, all.iter().map(|series| series_identity(&series.labels())).collect::<Vec<_>>());
         let names: Option<LabelFilter> = Some(Arc::new(|name: &str| name == "__name__"));
         for (labels, newest_only, presence_only) in [(&None, true, false), (&names, false, true), (&names, true, true), (&names, false, false)] {
-            let look = SeriesProjection { labels: labels.clone(), newest_only, presence_only };
+            let look = SeriesProjection { labels: labels.clone(), newest_only, presence_only, totals_only: false };
             let mut read = reader.find_series(&[]).expect("finds").read(range, look.clone());
             for (at, series) in all.iter().enumerate() {
                 let whole = clip_series(series, range);
@@ -270,6 +271,33 @@ proptest! {
             if let Ok(reader) = MetricPartReader::open(Arc::new(MemorySections(sections))) {
                 let _ = reader.verify();
                 let _ = reader.series(&[], TimeRange::ALL);
+            }
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 30, rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_page_cache_does_not_change_series(
+        parts in prop::collection::vec(prop::collection::vec(any_series(), 1..40), 2),
+        queries in prop::collection::vec((0..10, -200i64..400), 8),
+        max_bytes in prop::sample::select(vec![0, 8 << 10, 1 << 20]),
+    ) {
+        let cache = Arc::new(MetricPageCache::new(max_bytes));
+        for all in parts {
+            let part = encode(&with_labels(all), &MetricStoreSettings { page_samples: 200, ..MetricStoreSettings::default() });
+            let plain = open_reader(&part).expect("opens");
+            let cached = open_reader(&part).expect("opens").with_page_cache(&cache);
+            for (last_bucket, min) in &queries {
+                let matchers = [Matcher::new("le", model::MatchOp::Regex, format!("[0-{last_bucket}]")).expect("valid")];
+                let [got, want] = [&cached, &plain].map(|reader| {
+                    let series = reader.select(&matchers, TimeRange::new(*min, i64::MAX)).expect("selects");
+                    series.collect::<Result<Vec<_>, _>>().expect("decodes")
+                });
+                prop_assert_eq!(got.len(), want.len());
+                prop_assert!(got.iter().zip(&want).all(|(got, want)| are_identical(got, want)));
             }
         }
     }

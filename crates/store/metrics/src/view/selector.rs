@@ -58,13 +58,15 @@ impl SeriesSelector<'_> {
         let Some(tenant) = registry.tenant(tenant) else { return Some(Vec::new()) };
         let lists = registry.series_lists(tenant, selected_metric(matchers));
         let (by_metric, others): (Vec<_>, Vec<_>) = matchers.iter().partition(|matcher| matcher.name == METRIC_NAME);
+        let Some(mask) = registry.required_mask(&others) else { return Some(Vec::new()) };
         let mut tests: Vec<_> = others.into_iter().map(|matcher| SymbolMatcher::new(matcher, &registry)).collect();
         drop(registry);
         let mut candidates = Vec::new();
         for (metric, len) in lists {
             let registry = self.registry_at(epoch)?;
             if by_metric.iter().all(|matcher| matcher.matches(registry.symbols().text(metric))) {
-                candidates.extend_from_slice(&registry.series_list(tenant, metric)[..len]);
+                let listed = registry.series_list(tenant, metric)[..len].iter().copied();
+                candidates.extend(listed.filter(|series| registry.has_mask(*series, mask)));
             }
         }
         // Series lie in memory in the order of their numbers.

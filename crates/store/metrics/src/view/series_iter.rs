@@ -76,6 +76,8 @@ impl<'a> HeadSeriesIter<'a> {
             self.next += 1;
             let mut series = if self.projection.newest_only {
                 self.samples.read_newest(&self.view.generations, number, self.range)
+            } else if self.projection.totals_only {
+                self.samples.read_totals(&self.view.generations, number, self.range)
             } else {
                 self.samples.read(&self.view.generations, number, &[self.range])
             };
@@ -91,7 +93,7 @@ impl<'a> HeadSeriesIter<'a> {
         let is_decoded = |times: TimeRange| {
             times.overlaps(self.range) && !(self.projection.newest_only && self.range.contains(times.max))
         };
-        self.view.generations.iter().for_each(|generation| generation.preload(numbers, is_decoded));
+        self.view.generations.iter().for_each(|generation| generation.preload(numbers, self.range, is_decoded));
         let registry = self.view.shared.registry();
         registry.preload(numbers);
         let look_up = |&series: &u32| {
