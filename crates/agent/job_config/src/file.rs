@@ -1,5 +1,6 @@
 //! A configuration file, and the findings about it.
 
+use crate::envsubst::substitute;
 use crate::finding::{ConfigFinding, FindingLevel};
 use crate::value::{ConfigValue, child_key};
 use crate::yaml::{NodeReading, YamlContent, YamlNode, parse_yaml};
@@ -13,6 +14,7 @@ pub struct ConfigFile {
     pub(crate) path: PathBuf,
     root: YamlNode,
     is_parsed: bool,
+    pub(crate) is_checked: bool,
     findings: RefCell<Vec<ConfigFinding>>,
 }
 
@@ -20,16 +22,35 @@ impl ConfigFile {
     /// Parses YAML or JSON. `path` names the file in findings, and relative paths in it start at its folder. Invalid
     /// syntax gives an empty file with one finding.
     pub fn parse(path: impl AsRef<Path>, text: &str) -> ConfigFile {
-        let root = YamlNode::new(1, YamlContent::Null);
-        let mut file = ConfigFile { path: path.as_ref().into(), root, is_parsed: true, findings: RefCell::default() };
         match parse_yaml(text) {
-            Ok(root) => file.root = root,
-            Err(error) => {
-                file.add_finding(FindingLevel::Error, error.line, "", format!("invalid YAML: {}", error.text));
-                file.is_parsed = false;
-            }
+            Ok(root) => ConfigFile::with_root(path.as_ref(), root),
+            Err(error) => ConfigFile::invalid(path.as_ref(), error.line, format!("invalid YAML: {}", error.text)),
+        }
+    }
+
+    /// Like `parse`, after replacing variables and escapes as Promtail's `-config.expand-env` does.
+    pub fn parse_with_envsubst(path: &Path, text: &str, lookup: &dyn Fn(&str) -> Option<String>) -> ConfigFile {
+        let (text, warnings) = match substitute(text, lookup) {
+            Ok(expanded) => expanded,
+            Err(error) => return ConfigFile::invalid(path, error.line, error.text),
+        };
+        let file = ConfigFile::parse(path, &text);
+        for warning in warnings {
+            file.add_finding(FindingLevel::Warning, warning.line, "", warning.text);
         }
         file
+    }
+
+    /// An empty file whose only finding is this error.
+    pub fn invalid(path: &Path, line: usize, text: String) -> ConfigFile {
+        let file = ConfigFile::with_root(path, YamlNode::new(1, YamlContent::Null));
+        file.add_finding(FindingLevel::Error, line, "", text);
+        ConfigFile { is_parsed: false, ..file }
+    }
+
+    /// Reads the file for `--check`, which also looks for the files that it names.
+    pub fn checked(self) -> ConfigFile {
+        ConfigFile { is_checked: true, ..self }
     }
 
     pub fn root(&self) -> ConfigValue<'_> {
@@ -51,6 +72,10 @@ impl ConfigFile {
             let file = self.path.display().to_string();
             self.findings.borrow_mut().push(ConfigFinding { level, file, line, key: key.to_owned(), text });
         }
+    }
+
+    fn with_root(path: &Path, root: YamlNode) -> ConfigFile {
+        ConfigFile { path: path.into(), root, is_parsed: true, is_checked: false, findings: RefCell::default() }
     }
 
     fn report_unread_keys(&self, node: &YamlNode, key: &str) {

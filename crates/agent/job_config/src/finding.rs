@@ -4,7 +4,7 @@ use std::fmt;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FindingLevel {
-    /// The key has no effect in the agent.
+    /// The key has no effect in the agent, or another one than before.
     Notice,
     /// The file works, but probably not as intended.
     Warning,

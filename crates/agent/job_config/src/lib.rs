@@ -6,6 +6,7 @@
 //!
 //! The sections that many jobs share are here too: relabeling rules, and the [`ConnectionConfig`] of an [`HttpClient`].
 
+mod envsubst;
 mod file;
 mod finding;
 mod http_client;

@@ -5,7 +5,8 @@ use crate::finding::FindingLevel;
 use crate::yaml::{NodeReading, YamlContent, YamlNode};
 use model::{ByteSize, Labels, TenantId};
 use std::fmt::Display;
-use std::path::PathBuf;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -63,6 +64,13 @@ impl<'f> ConfigValue<'f> {
     /// Whether the key is written with a value.
     pub fn is_set(&self) -> bool {
         !matches!(self.content(), YamlContent::Null)
+    }
+
+    /// A hash of the content and of the file's path, valid within this process. It marks nothing as read.
+    pub fn fingerprint(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        (&self.file.path, self.content()).hash(&mut hasher);
+        hasher.finish()
     }
 
     pub fn is_list(&self) -> bool {
@@ -139,8 +147,29 @@ impl<'f> ConfigValue<'f> {
         self.convert(TenantId::new)
     }
 
-    /// A relative path starts at the folder of the file, as in Prometheus.
+    /// Whether the file is read for `--check`.
+    pub fn is_checked(&self) -> bool {
+        self.file.is_checked
+    }
+
+    /// With `--check`, warns if a path is missing. Its last part may have a `*`. This is no error, because the agent may
+    /// run on another machine, or the file may appear later.
+    pub fn check_exists(&self, path: &Path) {
+        if self.is_checked()
+            && let Err(error) = path.metadata()
+            && settings::matching_files(path).is_empty()
+        {
+            self.warn(format!("{} is missing on this machine: {error}", path.display()));
+        }
+    }
+
+    /// A path that the agent reads. A relative one starts at the folder of the file, as in Prometheus.
     pub fn path(&self) -> Option<PathBuf> {
+        self.path_to_create().inspect(|path| self.check_exists(path))
+    }
+
+    /// Like `path`, for one that need not exist.
+    pub fn path_to_create(&self) -> Option<PathBuf> {
         let path = self.non_empty_text()?;
         Some(self.file.path.parent().map_or_else(|| path.into(), |folder| folder.join(path)))
     }
@@ -163,6 +192,10 @@ impl<'f> ConfigValue<'f> {
         self.file.add_finding(FindingLevel::Warning, self.line, &self.key, text.to_string());
     }
 
+    pub fn notice(&self, text: impl Display) {
+        self.file.add_finding(FindingLevel::Notice, self.line, &self.key, text.to_string());
+    }
+
     /// If the key is written, reports an error for it, and nothing about the keys below it.
     pub fn refuse(&self, why: impl Display) {
         if self.is_written() {
@@ -174,7 +207,7 @@ impl<'f> ConfigValue<'f> {
     /// If the key has a value, adds a notice that it has no effect.
     pub fn ignore(&self, why: impl Display) {
         if self.is_set() {
-            self.file.add_finding(FindingLevel::Notice, self.line, &self.key, format!("ignored: {why}"));
+            self.notice(format!("ignored: {why}"));
         }
         self.skip();
     }

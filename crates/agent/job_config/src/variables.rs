@@ -1,4 +1,4 @@
-//! Replaces variables in the text of a file, as Promtail's `-config.expand-env` does.
+//! Replaces variables in the agent's own file and in Prometheus's. For Promtail's, see `envsubst`.
 
 /// Replaces `${NAME}`, `${NAME:-default}` and `${NAME:default}`, and `$$` by `$`. A variable that is not set is empty.
 /// Groups of regular expressions, such as `$1` and `${1}`, stay.

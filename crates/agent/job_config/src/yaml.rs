@@ -3,7 +3,8 @@
 use saphyr_parser::{Event, Parser, ScalarStyle};
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
+use std::hash::{Hash, Hasher};
 
 const MAX_DEPTH: usize = 64;
 /// Most bytes that anchors and aliases may copy, which bounds what a small file can expand to.
@@ -44,6 +45,21 @@ pub enum NodeReading {
 pub struct YamlSyntaxError {
     pub line: usize,
     pub text: String,
+}
+
+/// Ignores line numbers and the order of keys.
+impl Hash for YamlContent {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        std::mem::discriminant(self).hash(hasher);
+        match self {
+            YamlContent::Null => {}
+            YamlContent::Scalar(text) => text.hash(hasher),
+            YamlContent::List(items) => items.iter().map(|item| &item.content).collect::<Vec<_>>().hash(hasher),
+            YamlContent::Section(entries) => {
+                entries.iter().map(|(key, value)| (key, &value.content)).collect::<BTreeMap<_, _>>().hash(hasher)
+            }
+        }
+    }
 }
 
 impl YamlNode {

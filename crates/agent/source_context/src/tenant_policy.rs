@@ -12,7 +12,7 @@ pub const NAMESPACE_LABEL: &str = "__meta_kubernetes_namespace";
 const OURO_NAMESPACE_TENANT: &str = "ouro.namespace";
 
 /// Cheap to clone. By default, each namespace is a tenant.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct TenantPolicy {
     pub by_namespace: bool,
     /// See the discovered labels of a pod, with the tenant so far in [`TENANT_LABEL`].
