@@ -59,6 +59,14 @@ impl StageEntry {
         self.line.push_str(line);
     }
 
+    /// Removes a byte order mark that follows the prefix, and carriage returns at the end.
+    pub fn trim_line(&mut self, prefix_bytes: usize) {
+        self.line.truncate(self.line.trim_end_matches('\r').len());
+        if self.line.get(prefix_bytes..).is_some_and(|text| text.starts_with('\u{feff}')) {
+            self.line.remove(prefix_bytes);
+        }
+    }
+
     pub fn bytes(&self) -> usize {
         self.line.len() + self.extracted.bytes() + self.label_changes.bytes() + self.metadata.bytes()
     }

@@ -15,6 +15,7 @@ use tenancy::{RelabelRules, RelabelSettings};
 pub struct LogJob {
     rules: RelabelRules,
     pipeline: Arc<StagePipeline>,
+    shares_streams: bool,
 }
 
 /// Why a target has no stream.
@@ -45,7 +46,19 @@ impl LogJob {
         let rules = RelabelRules::try_from(rules).map_err(|why| section.error(why)).unwrap_or_default();
         // A mistake in the defaults must not go unnoticed.
         defaults.finish().iter().filter(|finding| finding.is_error()).for_each(|finding| section.error(finding));
-        LogJob { rules, pipeline: Arc::new(pipeline) }
+        LogJob { rules, pipeline: Arc::new(pipeline), shares_streams: false }
+    }
+
+    /// Declares that another job may write the same streams, so that equal lines of both must get distinct times.
+    pub fn sharing_streams(self) -> LogJob {
+        LogJob { shares_streams: true, ..self }
+    }
+
+    /// Returns those of a source's labels that the rules leave as they are.
+    pub fn fixed_labels(&self, labels: &Labels) -> Labels {
+        let relabeled = self.rules.relabel(labels).unwrap_or_else(Labels::empty);
+        let is_target = |name: &str| self.rules.settings().iter().any(|rule| rule.target_label == name);
+        relabeled.without(|name| name.starts_with("__") || is_target(name))
     }
 
     pub fn name(&self) -> &str {
@@ -81,7 +94,7 @@ impl LogJob {
     /// Starts the run for one file, container or connection. `saved` comes from [`PipelineRun::save`]; invalid bytes
     /// are ignored.
     pub fn start_run(&self, saved: Option<&[u8]>) -> PipelineRun {
-        PipelineRun::start(Arc::clone(&self.pipeline), saved)
+        PipelineRun::start(Arc::clone(&self.pipeline), saved, self.shares_streams)
     }
 
     /// The sender of a syslog message chooses some discovered labels. It must not reach [`TENANT_LABEL`] through a

@@ -13,6 +13,7 @@ mod label_cap;
 mod pipeline;
 mod run;
 mod sink;
+mod source_offsets;
 mod stages;
 
 pub use job::{LogJob, LogTargetError};

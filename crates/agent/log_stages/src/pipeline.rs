@@ -2,6 +2,7 @@
 //! any index.
 
 use crate::label_cap::LabelValueCap;
+use crate::source_offsets::SourceOffsets;
 use crate::stages::{LineSelector, StageAction};
 use job_config::ConfigValue;
 
@@ -10,6 +11,7 @@ pub(crate) struct StagePipeline {
     pub job_name: String,
     pub stages: Vec<NamedStage>,
     pub label_cap: LabelValueCap,
+    pub offsets: SourceOffsets,
 }
 
 #[derive(Debug)]
@@ -23,7 +25,12 @@ pub(crate) struct NamedStage {
 
 impl StagePipeline {
     pub fn new(job_name: &str, label_cap: LabelValueCap) -> StagePipeline {
-        StagePipeline { job_name: job_name.to_owned(), stages: Vec::new(), label_cap }
+        StagePipeline {
+            job_name: job_name.to_owned(),
+            stages: Vec::new(),
+            label_cap,
+            offsets: SourceOffsets::default(),
+        }
     }
 
     pub fn find_stage(&self, name: &str) -> Option<usize> {

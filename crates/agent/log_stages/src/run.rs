@@ -1,6 +1,7 @@
 //! Takes the lines of one file, container or connection through the stages.
 
 mod held_lines;
+mod source_identity;
 mod split_characters;
 mod stream_cache;
 mod stream_rules;
@@ -12,10 +13,12 @@ use crate::stages::{LastTimes, LinePart, StageBuffers, StageOutcome, StageState}
 use held_lines::{HeldLine, HeldLines};
 use model::TenantId;
 use source_context::{DistinctTimes, LogStream, LogWriter};
+use source_identity::SourceIdentity;
 use split_characters::SplitCharacters;
 use std::sync::Arc;
 use std::time::Instant;
 use stream_cache::RecentStreams;
+use wire::loki::parse_cri_line;
 
 /// The first byte of what [`PipelineRun::save`] returns.
 const SAVED_FORMAT: u8 = 1;
@@ -36,7 +39,7 @@ pub struct PipelineRun {
     split_characters: Option<SplitCharacters>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct RunState {
     stages: StageState,
     held: HeldLines,
@@ -45,15 +48,23 @@ struct RunState {
 }
 
 impl PipelineRun {
-    pub(crate) fn start(pipeline: Arc<StagePipeline>, saved: Option<&[u8]>) -> PipelineRun {
+    pub(crate) fn start(pipeline: Arc<StagePipeline>, saved: Option<&[u8]>, shares_streams: bool) -> PipelineRun {
         let saved = saved.and_then(|bytes| postcard::from_bytes::<SavedPipelineRun>(bytes).ok());
         let saved = saved.filter(|(format, ..)| *format == SAVED_FORMAT);
         let (_, times, last_times, split_characters, mut held) = saved.unwrap_or_default();
         held.adapt_to(&pipeline);
         let stages = StageState { last_times, buffers: StageBuffers::default() };
-        let state = RunState { stages, held, times, ..RunState::default() };
+        let streams = RecentStreams::new(SourceIdentity::of_job(&pipeline, shares_streams));
+        let state = RunState { stages, held, times, streams };
         let split_characters = pipeline.find_stage("cri").map(|_| split_characters);
         PipelineRun { pipeline, spare_entry: None, state, split_characters }
+    }
+
+    /// Names the file or container among those of its job, whose equal lines then stay distinct even with equal labels.
+    /// `id` must be the same after a restart. Call it before the first line.
+    pub fn with_source(mut self, id: &str) -> PipelineRun {
+        self.state.streams = RecentStreams::new(SourceIdentity::within_job(&self.pipeline, id));
+        self
     }
 
     /// Runs the stages for a line. `time` is in Unix nanoseconds and may repeat: the run makes times distinct. The
@@ -138,6 +149,10 @@ impl PipelineRun {
     ) {
         let entry = self.spare_entry.get_or_insert_with(|| Box::new(StageEntry::new(stream)));
         entry.reset(stream, time, line, metadata);
+        // A carriage return at the end of a partial line is in the middle of the whole one.
+        if self.split_characters.is_none() || !line.ends_with('\r') || parse_cri_line(line).is_none() {
+            entry.trim_line(0);
+        }
         self.state.run_stages(&self.pipeline, 0, entry, sink);
         while let Some(held) = self.state.held.take_excess() {
             self.state.release(&self.pipeline, held, sink);
@@ -165,13 +180,12 @@ impl RunState {
                     if self.join(pipeline, index, part, entry, sink) {
                         return;
                     }
-                    extract_joined(pipeline, index, part.prefix_bytes, entry);
+                    finish_joined(pipeline, index, part.prefix_bytes, entry);
                 }
             }
             index += 1;
         }
-        entry.time = self.times.assign(entry.time);
-        self.streams.write(pipeline, entry, sink);
+        self.streams.write(pipeline, entry, self.times.assign(entry.time), sink);
     }
 
     /// Returns whether the entry has become part of another line, or is held.
@@ -193,13 +207,14 @@ impl RunState {
     /// Runs the remaining stages for a line that is joined as far as it will be.
     fn release(&mut self, pipeline: &StagePipeline, mut held: HeldLine, sink: &mut dyn LineSink) {
         if let Some(stage) = held.stage {
-            extract_joined(pipeline, stage, held.prefix_bytes, &mut held.entry);
+            finish_joined(pipeline, stage, held.prefix_bytes, &mut held.entry);
         }
         self.run_stages(pipeline, held.stage.map_or(0, |stage| stage + 1), &mut held.entry, sink);
     }
 }
 
-fn extract_joined(pipeline: &StagePipeline, stage: usize, prefix_bytes: usize, entry: &mut StageEntry) {
+fn finish_joined(pipeline: &StagePipeline, stage: usize, prefix_bytes: usize, entry: &mut StageEntry) {
+    entry.trim_line(prefix_bytes);
     if let Some(name) = pipeline.stages[stage].action.joined_field().filter(|_| stage + 1 < pipeline.stages.len()) {
         entry.extracted.set(name, entry.line.get(prefix_bytes..).unwrap_or_default());
     }

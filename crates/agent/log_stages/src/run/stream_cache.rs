@@ -1,5 +1,6 @@
 //! The streams that a run has used last. With them, a line costs neither a new label set nor a hash.
 
+use super::source_identity::SourceIdentity;
 use super::stream_rules::{FinalStream, build_stream, fit_metadata};
 use crate::entry::StageEntry;
 use crate::field_map::FieldMap;
@@ -17,8 +18,9 @@ const MAX_CACHED_BYTES: usize = 4 << 10;
 const CAP_DECISION_LIFETIME: Duration = Duration::from_secs(10);
 const MAX_TENANTS: usize = 1000;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct RecentStreams {
+    identity: SourceIdentity,
     /// Newest first.
     streams: VecDeque<CachedStream>,
     tenants: Vec<Option<TenantId>>,
@@ -29,35 +31,52 @@ struct CachedStream {
     source: LogStream,
     label_changes: FieldMap,
     result: FinalStream,
+    /// `None` if no other source writes to the stream.
+    source_hash: Option<u64>,
     /// `None` if the cap had no say.
     expiry: Option<Instant>,
 }
 
 impl RecentStreams {
+    pub fn new(identity: SourceIdentity) -> RecentStreams {
+        RecentStreams { identity, streams: VecDeque::new(), tenants: Vec::new() }
+    }
+
     pub fn tenants(&self) -> &[Option<TenantId>] {
         &self.tenants
     }
 
-    /// Gives the sink a line that has passed all stages.
-    pub fn write(&mut self, pipeline: &StagePipeline, entry: &StageEntry, sink: &mut dyn LineSink) {
+    /// Gives the sink a line that has passed all stages. `time` is that of the entry, made distinct within the run.
+    pub fn write(&mut self, pipeline: &StagePipeline, entry: &StageEntry, time: i64, sink: &mut dyn LineSink) {
+        let stored_time = |source_hash: Option<u64>| {
+            source_hash.map_or(time, |hash| pipeline.offsets.assign(hash, entry.time, time, &entry.line))
+        };
         let is_wanted =
             |cached: &CachedStream| cached.label_changes == entry.label_changes && entry.has_source(&cached.source);
         if let Some(index) = self.streams.iter().position(is_wanted) {
             let cached = &self.streams[index];
             if cached.expiry.is_none_or(|expiry| Instant::now() < expiry) {
-                return write_line(&cached.result, entry, sink);
+                return write_line(&cached.result, entry, stored_time(cached.source_hash), sink);
             }
             self.streams.remove(index);
         }
+
         let now = Instant::now();
         let result = build_stream(pipeline, entry, now);
         self.record_tenant(&result.stream.tenant);
-        write_line(&result, entry, sink);
+        let source_hash = self.identity.hash_if_shared(&entry.source.labels, &result.stream.labels);
+        write_line(&result, entry, stored_time(source_hash), sink);
         if entry.label_changes.bytes() + result.metadata.bytes() <= MAX_CACHED_BYTES {
             let expiry = result.depends_on_cap.then(|| now + CAP_DECISION_LIFETIME);
             let label_changes = entry.label_changes.clone();
             self.streams.truncate(MAX_CACHED_STREAMS - 1);
-            self.streams.push_front(CachedStream { source: entry.source.clone(), label_changes, result, expiry });
+            self.streams.push_front(CachedStream {
+                source: entry.source.clone(),
+                label_changes,
+                result,
+                source_hash,
+                expiry,
+            });
         }
     }
 
@@ -71,12 +90,12 @@ impl RecentStreams {
     }
 }
 
-fn write_line(result: &FinalStream, entry: &StageEntry, sink: &mut dyn LineSink) {
+fn write_line(result: &FinalStream, entry: &StageEntry, time: i64, sink: &mut dyn LineSink) {
     if entry.metadata.bytes() + result.metadata.bytes() == 0 {
-        return sink.push_line(&result.stream, entry.time, &entry.line, &[]);
+        return sink.push_line(&result.stream, time, &entry.line, &[]);
     }
     let fields = entry.metadata.iter().chain(result.metadata.iter());
     let mut metadata: Vec<_> = fields.map(|field| (field.name, field.value)).collect();
     fit_metadata(&mut metadata);
-    sink.push_line(&result.stream, entry.time, &entry.line, &metadata);
+    sink.push_line(&result.stream, time, &entry.line, &metadata);
 }

@@ -2,6 +2,7 @@
 
 mod config;
 mod held_lines;
+mod sources;
 mod stages;
 mod streams;
 

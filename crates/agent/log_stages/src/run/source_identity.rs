@@ -1,0 +1,35 @@
+//! Decides whether other sources may write to a stream of a run.
+
+use crate::pipeline::StagePipeline;
+use model::Labels;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+const FILE_LABEL: &str = "filename";
+
+#[derive(Debug)]
+pub(super) struct SourceIdentity {
+    hash: u64,
+    /// Whether another source may have the same times and labels, even if the stages keep all labels.
+    shares_streams: bool,
+}
+
+impl SourceIdentity {
+    pub fn of_job(pipeline: &StagePipeline, shares_streams: bool) -> SourceIdentity {
+        SourceIdentity { hash: xxh3_64(pipeline.job_name.as_bytes()), shares_streams }
+    }
+
+    /// Without a `timestamp` stage, the times of files and containers have nanoseconds, and differ anyway.
+    pub fn within_job(pipeline: &StagePipeline, id: &str) -> SourceIdentity {
+        let job = SourceIdentity::of_job(pipeline, pipeline.find_stage("timestamp").is_some());
+        SourceIdentity { hash: xxh3_64_with_seed(id.as_bytes(), job.hash), ..job }
+    }
+
+    /// Takes the labels before and after the stages. Returns the hash of the source, unless the labels identify it.
+    pub fn hash_if_shared(&self, before: &Labels, after: &Labels) -> Option<u64> {
+        let is_lost = |(name, value): (&str, &str)| after.get(name) != Some(value);
+        match before.get(FILE_LABEL) {
+            Some(path) => is_lost((FILE_LABEL, path)).then(|| xxh3_64_with_seed(path.as_bytes(), self.hash)),
+            None => (self.shares_streams || before.iter().any(is_lost)).then_some(self.hash),
+        }
+    }
+}
