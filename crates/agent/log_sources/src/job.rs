@@ -56,6 +56,16 @@ impl SourceJob {
         SourceJob { job, source: SourceConfig::Journal(JournalConfig::built_in(section)) }
     }
 
+    /// Keeps equal lines of this job and of `others` apart, unless a fixed label does.
+    pub fn distinct_from<'j>(self, others: impl IntoIterator<Item = &'j SourceJob>) -> SourceJob {
+        let own = self.job.fixed_labels(self.labels());
+        let differs = |other: &SourceJob| {
+            let labels = other.job.fixed_labels(other.labels());
+            labels.iter().any(|(name, value)| own.get(name).is_some_and(|own| own != value))
+        };
+        if others.into_iter().all(differs) { self } else { SourceJob { job: self.job.sharing_streams(), ..self } }
+    }
+
     pub fn log_job(&self) -> &LogJob {
         &self.job
     }

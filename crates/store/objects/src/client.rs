@@ -2,9 +2,10 @@
 
 use crate::connector::StoreConnector;
 use crate::endpoint::StoreEndpoint;
+use crate::key_connector::{KeyConnector, RequestSigner};
 use crate::trusted_client::build_trusted_client;
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
-use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::azure::{AzureConfigKey, MicrosoftAzure, MicrosoftAzureBuilder};
 use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey};
 use object_store::memory::InMemory;
 use object_store::multipart::MultipartStore;
@@ -23,13 +24,26 @@ pub type StoreClient = (Arc<dyn ObjectStore>, Arc<dyn MultipartStore>);
 /// Parts of the names of options that sign requests.
 const SINGLE_LINE_WORDS: [&str; 4] = ["access_key", "session_token", "bearer_token", "region"];
 
+/// Which keys a store may have.
+#[derive(Debug, Clone, Copy)]
+pub enum KeySyntax {
+    /// Only those that Ouro writes.
+    Strict,
+    /// Objects have the names of `key_escape`.
+    Any,
+}
+
 /// Checks the options and creates the client. Does not connect.
-pub fn open_client(url: &Url, options: &BTreeMap<String, String>) -> Result<StoreClient, Box<dyn Error>> {
+pub fn open_client(
+    url: &Url,
+    options: &BTreeMap<String, String>,
+    keys: KeySyntax,
+) -> Result<StoreClient, Box<dyn Error>> {
     let (scheme, path) = ObjectStoreScheme::parse(url)?;
     check_line_breaks(options)?;
     // The builders have the same methods but no common trait.
     macro_rules! built {
-        ($builder:expr, $read_endpoint:expr) => {{
+        ($builder:expr, $read_endpoint:expr, $signer_of:expr) => {{
             let once = RetryConfig { max_retries: 0, retry_timeout: Duration::ZERO, backoff: BackoffConfig::default() };
             // The caller limits the time of a request.
             let client = ClientOptions::new().with_timeout_disabled();
@@ -43,16 +57,32 @@ pub fn open_client(url: &Url, options: &BTreeMap<String, String>) -> Result<Stor
             endpoint.check()?;
             let connector =
                 StoreConnector { trusted_client: build_trusted_client(options)?, omits_bucket: endpoint.omits_bucket };
-            Ok(with_prefix(builder.with_http_connector(connector).build()?, path))
+            let mut store = builder.clone().with_http_connector(connector.clone()).build()?;
+            // Only a client that is built has the credentials for the signer.
+            if let KeySyntax::Any = keys {
+                let connector = KeyConnector { inner: connector, signer: $signer_of(&store) };
+                store = builder.with_http_connector(connector).build()?;
+            }
+            Ok(with_prefix(store, path))
         }};
     }
     match scheme {
         // Objects are deleted one at a time, and some stores lack the bulk call. The options can override this.
         ObjectStoreScheme::AmazonS3 => {
-            built!(AmazonS3Builder::new().with_disable_bulk_delete(true), |builder| StoreEndpoint::of_s3(builder, url))
+            built!(
+                AmazonS3Builder::new().with_disable_bulk_delete(true),
+                |builder| StoreEndpoint::of_s3(builder, url),
+                |store: &AmazonS3| RequestSigner::Aws(Arc::clone(store.credentials()))
+            )
         }
-        ObjectStoreScheme::GoogleCloudStorage => built!(GoogleCloudStorageBuilder::new(), StoreEndpoint::of_google),
-        ObjectStoreScheme::MicrosoftAzure => built!(MicrosoftAzureBuilder::new(), StoreEndpoint::of_azure),
+        ObjectStoreScheme::GoogleCloudStorage => {
+            built!(GoogleCloudStorageBuilder::new(), StoreEndpoint::of_google, |_| RequestSigner::Token)
+        }
+        ObjectStoreScheme::MicrosoftAzure => built!(
+            MicrosoftAzureBuilder::new(),
+            StoreEndpoint::of_azure,
+            |store: &MicrosoftAzure| RequestSigner::Azure(Arc::clone(store.credentials()))
+        ),
         ObjectStoreScheme::Memory => Ok(with_prefix(InMemory::new(), path)),
         _ => Err("this kind of object store is not supported".into()),
     }

@@ -15,7 +15,7 @@ const MAX_ERROR_TEXT_BYTES: usize = 300;
 const METADATA_PATHS: [&str; 3] = ["/latest/api/token", "/metadata/identity/oauth2/token", "/computeMetadata/v1/"];
 const PLAIN_HTTP_ADVICE: &str = "begin the endpoint with http://, and set objects.options.allow_http to \"true\"";
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct StoreConnector {
     /// Takes the HTTPS requests, if there is one.
     pub trusted_client: Option<HttpClient>,
@@ -103,7 +103,7 @@ async fn check_status(answer: HttpResponse, omits_bucket: bool) -> Result<HttpRe
     }
 }
 
-fn to_http_error(error: impl Error + Send + Sync + 'static) -> HttpError {
+pub fn to_http_error(error: impl Error + Send + Sync + 'static) -> HttpError {
     HttpError::new(HttpErrorKind::Unknown, error)
 }
 

@@ -74,7 +74,7 @@ pub fn is_on(value: Option<String>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::client::open_client;
+    use crate::client::{KeySyntax, open_client};
 
     /// Options are words of the form `name=value`. An empty `want` means that they are accepted.
     #[track_caller]
@@ -82,7 +82,10 @@ mod tests {
         let keys = "access_key_id=a secret_access_key=b account_name=a account_key=YQ== bearer_token=t";
         let pairs = keys.split(' ').chain(options.split(' ')).filter_map(|pair| pair.split_once('='));
         let all = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        let error = open_client(&url.parse().expect("a URL"), &all).err().map(|e| e.to_string()).unwrap_or_default();
+        let error = open_client(&url.parse().expect("a URL"), &all, KeySyntax::Strict)
+            .err()
+            .map(|e| e.to_string())
+            .unwrap_or_default();
         assert!(error.contains(want) && error.is_empty() == want.is_empty(), "{options}: {error}");
     }
 

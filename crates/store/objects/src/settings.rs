@@ -1,6 +1,7 @@
 //! The settings of the object store.
 
 use crate::client::is_known_option;
+use crate::error::ObjectStorageError;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, fmt, time::Duration};
 
@@ -30,6 +31,10 @@ impl Default for ObjectStorageSettings {
 const SECRETS: [&str; 5] = ["secret", "token", "key", "password", "credential"];
 
 impl ObjectStorageSettings {
+    pub(crate) fn url_error(&self, why: impl ToString) -> ObjectStorageError {
+        ObjectStorageError::Url { url: settings::redact_text(&self.url), why: settings::redact_text(&why.to_string()) }
+    }
+
     /// Refuses unknown options. With a misspelled `endpoint`, for example, requests would go to another store.
     pub fn check(&self) -> Result<(), String> {
         match self.options.keys().find(|name| !is_known_option(name)).map(|name| settings::redact_key(name)) {

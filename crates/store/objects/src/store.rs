@@ -1,6 +1,6 @@
 //! Opens the configured store, and reads, writes, lists and deletes objects.
 
-use crate::client::{object_path, open_client};
+use crate::client::{KeySyntax, object_path, open_client};
 use crate::connector::{describe_with_root_cause, find_cause, is_transient};
 use crate::counters::{ReadCosts, StorageOperation};
 use crate::environment::merge_options;
@@ -65,22 +65,30 @@ impl ObjectStorage {
         settings: &ObjectStorageSettings,
         default_folder: &std::path::Path,
     ) -> Result<ObjectStorage, ObjectStorageError> {
-        let bad = |why: String| ObjectStorageError::Url { url: redact_text(&settings.url), why: redact_text(&why) };
         if settings.url.is_empty() {
             return ObjectStorage::local(default_folder, settings.timeout);
         }
-        let url = Url::parse(&settings.url).map_err(|e| bad(e.to_string()))?;
+        let url = Url::parse(&settings.url).map_err(|e| settings.url_error(e))?;
         if url.scheme() == "file" {
-            let folder = url.to_file_path().map_err(|()| bad("not an absolute path".into()))?;
+            let folder = url.to_file_path().map_err(|()| settings.url_error("not an absolute path"))?;
             if !folder.exists() {
                 tracing::warn!(folder = %folder.display(), "the folder of objects.url does not exist; creating it");
             }
             return ObjectStorage::local(&folder, settings.timeout);
         }
+        ObjectStorage::remote(&url, settings, KeySyntax::Strict)
+    }
+
+    pub(crate) fn remote(
+        url: &Url,
+        settings: &ObjectStorageSettings,
+        keys: KeySyntax,
+    ) -> Result<ObjectStorage, ObjectStorageError> {
         // Variables that are not UTF-8 cannot be store options.
         let variables = std::env::vars_os().filter_map(|(k, v)| Some((k.into_string().ok()?, v.into_string().ok()?)));
         let options = merge_options(url.scheme(), variables, &settings.options);
-        let (inner, parts) = open_client(&url, &options).map_err(|e| bad(describe_with_root_cause(&*e)))?;
+        let (inner, parts) =
+            open_client(url, &options, keys).map_err(|e| settings.url_error(describe_with_root_cause(&*e)))?;
         let location = redact_text(&settings.url).into();
         Ok(ObjectStorage {
             multipart: Some(parts),

@@ -3,9 +3,8 @@
 use super::folder_pattern::FolderPattern;
 use job_config::ConfigValue;
 use model::Labels;
-use objects::{ObjectStorage, ObjectStorageSettings};
+use objects::{ForeignBucket, ObjectStorageSettings};
 use std::fmt::Display;
-use std::path::Path;
 use std::time::Duration;
 use url::Url;
 use wire::lines::LineOptions;
@@ -48,13 +47,8 @@ impl BucketConfig {
         }
     }
 
-    pub(super) fn open_store(&self) -> Result<ObjectStorage, String> {
-        let url = Url::parse(&self.store.url).map_err(|error| error.to_string())?;
-        // `ObjectStorage` would create the folder.
-        if url.scheme() == "file" && !url.to_file_path().is_ok_and(|folder| folder.is_dir()) {
-            return Err("bucket.url names no existing folder".to_owned());
-        }
-        ObjectStorage::open(&self.store, Path::new("")).map_err(|error| self.describe_error(error))
+    pub(super) fn open_store(&self) -> Result<ForeignBucket, String> {
+        ForeignBucket::open(&self.store).map_err(|error| self.describe_error(error))
     }
 
     /// Uses the keys of this section, and hides credentials that a store quotes in its answer.
@@ -73,6 +67,9 @@ fn read_store(section: &ConfigValue<'_>) -> ObjectStorageSettings {
     if let Some(text) = url.required_text() {
         if !Url::parse(text).is_ok_and(|url| ["s3", "gs", "az", "file"].contains(&url.scheme())) {
             url.error("expected s3://bucket/prefix, gs://bucket/prefix, az://container/prefix or file:///folder");
+        }
+        if let Some(folder) = text.strip_prefix("file:").and_then(|_| Url::parse(text).ok()?.to_file_path().ok()) {
+            url.check_exists(&folder);
         }
         store.url = text.to_owned();
     }

@@ -7,13 +7,14 @@ use crate::source_thread::{SourceStopped, SourceThread};
 use crate::stream_cache::StreamCache;
 use log_stages::LogJob;
 use model::clock::{unix_nanos, unix_seconds};
-use objects::{ListedObject, ObjectStorage, ObjectStorageError};
+use objects::{ForeignBucket, ListedObject, ObjectStorageError};
 use outbox::OverflowPolicy;
 use source_context::{LogWriter, SourceContext};
 use source_status::{SourceStatus, StatusBoard};
 use wire::lines::{LineNotices, NoticeKind};
 
 const KEY_LABEL: &str = "__bucket_key";
+const INVALID_KEY_REASON: &str = "object_key_invalid";
 
 pub struct ObjectIntake {
     pub ledger: ObjectLedger,
@@ -50,13 +51,14 @@ impl ObjectIntake {
     /// Returns whether the object is finished. If not, a later call continues it.
     pub fn read_object(
         &mut self,
-        store: &ObjectStorage,
+        store: &ForeignBucket,
         config: &BucketConfig,
         object: &ListedObject,
         period: i64,
     ) -> Result<bool, SourceStopped> {
         let id = ObjectId::of(&object.name);
-        let Some(stream) = self.streams.stream_of(&[(KEY_LABEL, &object.name)]).cloned() else {
+        let key = object.key();
+        let Some(stream) = self.streams.stream_of(&[(KEY_LABEL, &key)]).cloned() else {
             self.ledger.finish(id, period, &mut self.writer);
             return self.commit_if_due().map(|()| true);
         };
@@ -75,7 +77,7 @@ impl ObjectIntake {
             notices: LineNotices::default(),
         };
         let failure = reader.read(store, &config.line_options).err();
-        let loss_reason = failure.as_ref().and_then(loss_reason);
+        let loss_reason = failure.as_ref().and_then(|failure| loss_reason(failure, object));
         let is_finished = failure.is_none() || loss_reason.is_some();
         if is_finished {
             reader.finish()
@@ -90,8 +92,15 @@ impl ObjectIntake {
         match failure {
             None => {}
             Some(ObjectFailure::Stopped) => return Err(SourceStopped),
-            Some(ObjectFailure::Store(error)) => self.show_error(config.describe_error(error)),
-            Some(ObjectFailure::Damaged(error)) => self.show_error(format!("{}: {error}", object.name)),
+            Some(ObjectFailure::Store(_)) if loss_reason == Some(INVALID_KEY_REASON) => {
+                // The status shows only the last error.
+                tracing::warn!(job = self.job.name(), ?key, "skipping an object whose key cannot be requested");
+                self.show_error(format!("the key {key:?} cannot be requested; copy the object to a plain key"));
+            }
+            Some(ObjectFailure::Store(error)) => {
+                self.show_error(config.describe_error(error).replace(&object.name, &key))
+            }
+            Some(ObjectFailure::Damaged(error)) => self.show_error(format!("{key}: {error}")),
         }
         self.commit_if_due()?;
         self.thread.wait_for_room(&run, &self.writer).map(|()| is_finished)
@@ -128,7 +137,7 @@ impl ObjectIntake {
         for notice in notices.iter() {
             if !self.logged_notices.contains(&notice.kind) {
                 self.logged_notices.push(notice.kind);
-                tracing::warn!(job = self.job.name(), object = object.name, %notice, "unusual lines in an object");
+                tracing::warn!(job = self.job.name(), object = object.key(), %notice, "unusual lines in an object");
             }
         }
     }
@@ -139,9 +148,12 @@ impl ObjectIntake {
 }
 
 /// Returns `None` if another attempt may succeed.
-fn loss_reason(failure: &ObjectFailure) -> Option<&'static str> {
+fn loss_reason(failure: &ObjectFailure, object: &ListedObject) -> Option<&'static str> {
     match failure {
         ObjectFailure::Damaged(_) => Some("object_damaged"),
+        ObjectFailure::Store(ObjectStorageError::NotFound { .. }) if object.has_unusual_key() => {
+            Some(INVALID_KEY_REASON)
+        }
         ObjectFailure::Store(ObjectStorageError::NotFound { .. }) => Some("object_deleted"),
         ObjectFailure::Store(_) | ObjectFailure::Stopped => None,
     }

@@ -7,7 +7,7 @@ use super::ledger::{ObjectId, ObjectLedger, ObjectProgress};
 use super::line_decoder::ObjectDecoder;
 use crate::source_thread::{SourceStopped, SourceThread};
 use log_stages::PipelineRun;
-use objects::{ListedObject, ObjectStorage, ObjectStorageError};
+use objects::{ForeignBucket, ListedObject, ObjectStorageError};
 use source_context::{LogStream, LogWriter};
 use wire::error::DecodeError;
 use wire::lines::{LineEntry, LineNotices, LineOptions};
@@ -45,7 +45,7 @@ pub struct ObjectReader<'r> {
 
 impl ObjectReader<'_> {
     /// Afterwards, the caller must [`finish`](Self::finish) or [`suspend`](Self::suspend).
-    pub fn read(&mut self, store: &ObjectStorage, options: &LineOptions) -> Result<(), ObjectFailure> {
+    pub fn read(&mut self, store: &ForeignBucket, options: &LineOptions) -> Result<(), ObjectFailure> {
         let mut decoder =
             ObjectDecoder::new(self.object, options, self.progress.started).map_err(ObjectFailure::Damaged)?;
         let mut entries = Vec::new();
@@ -74,13 +74,13 @@ impl ObjectReader<'_> {
 
     fn read_ranges(
         &mut self,
-        store: &ObjectStorage,
+        store: &ForeignBucket,
         decoder: &mut ObjectDecoder,
         entries: &mut Vec<LineEntry>,
     ) -> Result<(), ObjectFailure> {
         for start in (0..self.object.bytes).step_by(RANGE_BYTES as usize) {
             let end = self.object.bytes.min(start + RANGE_BYTES);
-            let range = self.thread.wait_for(store.get_range(&self.object.name, start..end))?;
+            let range = self.thread.wait_for(store.get_range(self.object, start..end))?;
             let mut input: &[u8] = &range.map_err(ObjectFailure::Store)?;
             let mut has_more = true;
             while has_more {
@@ -94,6 +94,7 @@ impl ObjectReader<'_> {
     }
 
     fn push_entries(&mut self, decoder: &mut ObjectDecoder, entries: &mut Vec<LineEntry>) -> Result<(), SourceStopped> {
+        let key = self.object.key();
         let mut metadata = Vec::new();
         for entry in &std::mem::take(entries) {
             let time = decoder.time_of(entry);
@@ -102,7 +103,7 @@ impl ObjectReader<'_> {
             }
             metadata.clear();
             metadata.extend(entry.metadata.iter().map(|(name, value)| (*name, value.as_str())));
-            metadata.push((OBJECT_METADATA, &self.object.name));
+            metadata.push((OBJECT_METADATA, &key));
             self.run.push(self.stream, time, &entry.line, &metadata, self.writer);
             self.progress.line_number = entry.line_number;
             self.rows += 1;

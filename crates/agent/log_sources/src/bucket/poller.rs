@@ -6,7 +6,7 @@ use super::ledger::ObjectId;
 use crate::source_thread::{SourceStopped, SourceThread};
 use log_stages::LogJob;
 use model::clock::{since_epoch, unix_seconds, unix_time};
-use objects::{ListedObject, ObjectStorage};
+use objects::{ForeignBucket, ListedObject};
 use source_context::SourceContext;
 use std::collections::BTreeMap;
 
@@ -41,7 +41,7 @@ impl BucketPoller {
         let _ = self.intake.commit();
     }
 
-    pub fn poll(&mut self, store: &ObjectStorage, now: i64) -> Result<(), SourceStopped> {
+    pub fn poll(&mut self, store: &ForeignBucket, now: i64) -> Result<(), SourceStopped> {
         if let Some(period_seconds) = self.config.folders.period_seconds {
             self.poll_folders(store, now, period_seconds)?;
         } else if let ListingOutcome::Listed { oldest_unread_period } = self.read_folder(store, None)? {
@@ -50,7 +50,7 @@ impl BucketPoller {
         self.intake.end_poll()
     }
 
-    fn poll_and_wait(&mut self, store: &mut Option<ObjectStorage>) -> Result<(), SourceStopped> {
+    fn poll_and_wait(&mut self, store: &mut Option<ForeignBucket>) -> Result<(), SourceStopped> {
         if store.is_none() {
             *store = self.config.open_store().map_err(|why| self.intake.status.record_error(why)).ok();
         }
@@ -61,7 +61,7 @@ impl BucketPoller {
         self.thread.sleep(self.config.poll_interval)
     }
 
-    fn poll_folders(&mut self, store: &ObjectStorage, now: i64, period_seconds: i64) -> Result<(), SourceStopped> {
+    fn poll_folders(&mut self, store: &ForeignBucket, now: i64, period_seconds: i64) -> Result<(), SourceStopped> {
         let first_period = self.config.folders.period_of(self.intake.ledger.open_from());
         let mut failed_listings = 0;
         let mut are_all_read = true;
@@ -100,7 +100,7 @@ impl BucketPoller {
     }
 
     /// `period` is `None` if the bucket has no folders by time.
-    fn read_folder(&mut self, store: &ObjectStorage, period: Option<i64>) -> Result<ListingOutcome, SourceStopped> {
+    fn read_folder(&mut self, store: &ForeignBucket, period: Option<i64>) -> Result<ListingOutcome, SourceStopped> {
         let folder = self.config.folders.folder_at(period.unwrap_or_default());
         let objects = match self.thread.wait_for(store.list(&folder))? {
             Ok(objects) => self.select_unread(objects, period),
@@ -138,7 +138,7 @@ impl BucketPoller {
     }
 
     /// Objects appear as a whole, but a local file may still be growing.
-    fn is_complete(&self, store: &ObjectStorage, object: &ListedObject) -> bool {
+    fn is_complete(&self, store: &ForeignBucket, object: &ListedObject) -> bool {
         !store.is_local() || unix_time().abs_diff(since_epoch(object.modified)) >= self.config.poll_interval
     }
 }

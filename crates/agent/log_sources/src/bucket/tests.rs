@@ -15,6 +15,8 @@ use source_fixture::{AgentFixture, wait_for};
 use std::fs;
 use std::io::Write;
 use std::time::{Duration, UNIX_EPOCH};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpListener;
 
 const BY_MINUTE: &str = "%Y/%m/%d/%H/%M";
 const HOUR: i64 = 3600;
@@ -185,4 +187,79 @@ fn errors_hide_credentials() {
     let file = ConfigFile::parse("job.yaml", "{url: 's3://b', options: {access_key_id: AKIA1, region: here}}");
     let text = BucketConfig::read(&file.root()).describe_error("<Key>AKIA1</Key> here (objects.timeout)");
     assert_eq!(text, "<Key><hidden></Key> here (bucket.timeout)");
+}
+
+#[tokio::test]
+async fn files_with_any_name_are_read_without_marks_and_returns() {
+    let fixture = AgentFixture::start().await;
+    let time = now() - 1;
+    for name in ["a\nb", "a#1", "OuroEscapedSegment61Z"] {
+        put(&fixture, time, name, &[gzip("\u{feff}x\r\n"), gzip("\u{feff}x\r\n")].concat());
+    }
+    std::os::unix::fs::symlink(".", fixture.folder().join("bucket/circle")).unwrap();
+    poll(&fixture, create_poller(&fixture, ""), time).await;
+    fixture.stop().await;
+    assert_eq!(texts(&fixture.server.lines()), ["x"; 6]);
+}
+
+/// An S3 server that lists `keys`, which are XML. The content of an object is the path of its request.
+async fn serve_keys(listener: TcpListener, keys: Vec<&str>) {
+    let time = jiff::Timestamp::now();
+    let item =
+        |key| format!("<Contents><Key>www/{key}</Key><Size>40</Size><LastModified>{time}</LastModified></Contents>");
+    let listing = format!("<ListBucketResult>{}</ListBucketResult>", keys.into_iter().map(item).collect::<String>());
+    let headers =
+        "Connection: close\r\nETag: e\r\nLast-Modified: Wed, 01 Jan 2020 00:00:00 GMT\r\nContent-Range: bytes 0-39/40";
+
+    while let Ok((socket, _)) = listener.accept().await {
+        let mut socket = BufReader::new(socket);
+        let mut head = String::new();
+        while socket.read_line(&mut head).await.is_ok_and(|bytes| bytes > 2) {}
+        let (status, body) = match head.split(' ').nth(1).unwrap_or_default() {
+            path if path.contains("list-type") => (200, listing.clone()),
+            path if path.contains("refused") => (400, String::new()),
+            path => (206, format!("{path:\n<40}")),
+        };
+        let answer = format!("HTTP/1.1 {status} X\r\n{headers}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        let _ = socket.write_all(answer.as_bytes()).await;
+    }
+}
+
+#[tokio::test]
+async fn objects_with_any_key_are_read_or_counted() {
+    let readable =
+        [("a//b", "a//b"), ("/a", "/a"), ("a/", "a/"), ("a&#x1;&amp;\tb", "a%01%26%09b"), ("a%2F ", "a%252F%20")];
+    let unreadable = ["../a", "a/./b", "a//refused"];
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(serve_keys(listener, readable.iter().map(|(key, _)| *key).chain(unreadable).collect()));
+
+    let fixture = AgentFixture::start().await;
+    let options = format!("endpoint: 'http://{address}', allow_http: true, access_key_id: made, secret_access_key: up");
+    let job = format!("{{job_name: b, bucket: {{url: 's3://logs/www', options: {{{options}}}}}}}");
+    read_job(&job).start(&fixture.context, None).unwrap();
+    wait_for("all objects", || (remembered_objects(&fixture) == readable.len() + unreadable.len()).then_some(())).await;
+    wait_for_error(&fixture, "cannot be requested").await;
+    fixture.stop().await;
+
+    let lines = fixture.server.lines();
+    for (_, path) in readable {
+        assert!(lines.iter().any(|stored| stored.line == format!("/logs/www/{path}")), "{path}: {:?}", texts(&lines));
+    }
+    assert!(lines.iter().any(|stored| stored.metadata.get("object") == Some("a//b")));
+    assert_eq!(loss_events(&fixture, "object_key_invalid"), 3);
+}
+
+#[tokio::test]
+async fn equal_lines_of_two_jobs_with_equal_labels_stay_distinct() {
+    let fixture = AgentFixture::start().await;
+    put(&fixture, now() - 1, "a", b"2020-01-01T00:00:00Z x\n");
+    let first = read_job(&job_text(&fixture, ""));
+    let second = read_job(&job_text(&fixture, "").replace("job_name: b", "job_name: c")).distinct_from([&first]);
+    for job in [first, second] {
+        job.start(&fixture.context, None).unwrap();
+    }
+    let lines = fixture.wait_for_lines(2).await;
+    assert_ne!(lines[0].time, lines[1].time);
+    fixture.stop().await;
 }
