@@ -2,6 +2,7 @@
 
 use model::TenantId;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The largest body that can be queued, as it is sent.
@@ -77,8 +78,24 @@ impl OutboxCommit {
     }
 
     pub(crate) fn size_bytes(&self) -> usize {
-        let positions = self.positions.iter().map(|(key, value)| key.len() + value.as_ref().map_or(0, Vec::len));
+        let positions = self.positions.iter().map(position_bytes);
         self.bodies.iter().map(|body| body.bytes.len() + RECORD_OVERHEAD_BYTES).chain(positions).sum()
+    }
+}
+
+/// The key of a position, and its new value. `None` removes it.
+pub(crate) type PositionChange = (String, Option<Vec<u8>>);
+
+pub(crate) fn position_bytes((key, value): &PositionChange) -> usize {
+    key.len() + value.as_ref().map_or(0, Vec::len)
+}
+
+pub(crate) fn apply_positions(positions: &mut BTreeMap<String, Vec<u8>>, changes: Vec<PositionChange>) {
+    for (key, value) in changes {
+        match value {
+            Some(value) => positions.insert(key, value),
+            None => positions.remove(&key),
+        };
     }
 }
 

@@ -2,16 +2,16 @@
 
 use crate::body::{BodyFormat, QueueKey, RequestEncoding};
 use crate::destination::Destination;
-use crate::disk_log::{BodyHeader, DiskLogError, QueuedBodyReader, SharedState};
+use crate::log_entry::{BodyHeader, LOG, decode_body};
 use crate::queue_table::QueuedBodyId;
-use crate::reply::{PushReply, ReplyOutcome};
+use crate::reply::ReplyOutcome;
 use crate::split::split_body;
+use crate::state::SharedState;
+use crate::store_client::StoreClient;
 use bytes::Bytes;
 use futures::future::join_all;
-use job_config::describe_request_error;
 use journal::JournalError;
 use model::clock::unix_seconds;
-use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use source_status::StatusBoard;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,10 +20,8 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
-/// Requests in flight to one destination, for all its queues.
-const MAX_DESTINATION_REQUESTS: usize = 16;
 /// Requests in flight for a queue of lines or spans. Samples must arrive in order, so their queues send one at a time.
 const MAX_UNORDERED_REQUESTS: usize = 4;
 /// Each read takes a thread, which keeps its memory for a while. A commit wakes the queues of many tenants at once.
@@ -36,7 +34,10 @@ const MAX_SPLIT_FACTOR: usize = 32;
 const MIN_SPLIT_BUDGET_BYTES: usize = 1 << 20;
 /// How long bodies wait for a destination that is missing from the configuration.
 const MAX_ORPHAN_SECONDS: u64 = 7 * 86_400;
-const MAX_REPLY_BYTES: usize = 16 << 10;
+/// How long a destination that a reload has removed still gets the rows that wait for it.
+const REMOVAL_DELAY: Duration = Duration::from_secs(5);
+/// How long bodies that the disk cannot read are passed over.
+const UNREADABLE_PAUSE: Duration = Duration::from_secs(30);
 /// Refusals are logged at most this often. The agent's own log is usually among what it sends.
 const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -47,39 +48,75 @@ pub struct DeliveryContext {
     pub sent_lines: AtomicU64,
     pub sent_samples: AtomicU64,
     pub sent_spans: AtomicU64,
-    reader: QueuedBodyReader,
     disk_reads: Semaphore,
-    destinations: HashMap<Arc<str>, (Destination, Semaphore)>,
+    destinations: watch::Sender<HashMap<Arc<str>, ListedDestination>>,
     runtime: Handle,
     closing: watch::Sender<bool>,
     last_refusal_log: Mutex<Option<Instant>>,
 }
 
+struct ListedDestination {
+    client: Arc<StoreClient>,
+    removed_at: Option<Instant>,
+}
+
+impl ListedDestination {
+    fn is_usable(&self) -> bool {
+        self.removed_at.is_none_or(|time| time.elapsed() < REMOVAL_DELAY)
+    }
+}
+
 impl DeliveryContext {
-    pub fn new(
-        state: SharedState,
-        reader: QueuedBodyReader,
-        destinations: Vec<Destination>,
-        status: StatusBoard,
-    ) -> Self {
-        let with_permits = |to: Destination| (Arc::clone(&to.name), (to, Semaphore::new(MAX_DESTINATION_REQUESTS)));
+    pub fn new(state: SharedState, status: StatusBoard) -> Self {
         DeliveryContext {
             state,
             status,
             sent_lines: AtomicU64::new(0),
             sent_samples: AtomicU64::new(0),
             sent_spans: AtomicU64::new(0),
-            reader,
             disk_reads: Semaphore::new(MAX_DISK_READS),
-            destinations: destinations.into_iter().map(with_permits).collect(),
+            destinations: watch::Sender::default(),
             runtime: Handle::current(),
             closing: watch::Sender::new(false),
             last_refusal_log: Mutex::new(None),
         }
     }
 
-    /// Starts the task that empties a queue.
-    pub fn start_queue(self: &Arc<Self>, key: Arc<QueueKey>) {
+    pub fn set_destinations(&self, destinations: Vec<Destination>) {
+        self.destinations.send_modify(|listed| {
+            listed.retain(|_, known| {
+                known.removed_at.get_or_insert_with(Instant::now);
+                known.is_usable()
+            });
+            for destination in destinations {
+                let name = Arc::clone(&destination.name);
+                let mut client = listed.remove(&name).map(|known| known.client);
+                if let Some(outdated) = client.take_if(|client| client.destination != destination) {
+                    outdated.abandon_pushes();
+                }
+                let client = client.unwrap_or_else(|| Arc::new(StoreClient::new(destination)));
+                listed.insert(name, ListedDestination { client, removed_at: None });
+            }
+        });
+    }
+
+    fn find_client(&self, destination: &str) -> Option<Arc<StoreClient>> {
+        let listed = self.destinations.borrow();
+        listed.get(destination).filter(|known| known.is_usable()).map(|known| Arc::clone(&known.client))
+    }
+
+    pub fn record_disk_failure(&self, why: &str) {
+        let status = self.state.lock().begin_disk_failure(&self.status);
+        status.record_error(format_args!("sending from memory: {why}"));
+    }
+
+    /// Starts a task for each queue that has none.
+    pub fn start_idle_queues(self: &Arc<Self>) {
+        let keys = self.state.lock().queues.claim_idle_queues();
+        keys.into_iter().for_each(|key| self.start_queue(key));
+    }
+
+    fn start_queue(self: &Arc<Self>, key: Arc<QueueKey>) {
         let mut closing = self.closing.subscribe();
         let delivery = QueueDelivery { context: Arc::clone(self), key };
         self.runtime.spawn(async move {
@@ -93,10 +130,6 @@ impl DeliveryContext {
     /// Ends all tasks. Their bodies stay queued.
     pub fn close(&self) {
         self.closing.send_replace(true);
-    }
-
-    pub fn is_closing(&self) -> bool {
-        *self.closing.borrow()
     }
 
     fn should_log_refusal(&self) -> bool {
@@ -114,12 +147,15 @@ struct QueueDelivery {
 }
 
 /// A body that is being sent. It stays in memory between attempts only if it was split.
+#[derive(Default)]
 struct BodyDelivery {
     id: QueuedBodyId,
     /// The parts that are left, the next one last.
     parts: Vec<BodyPart>,
     lost_rows: u64,
     split_budget_bytes: usize,
+    /// Whether the disk has failed to read it. It stays queued, and later bodies go first.
+    is_unreadable: bool,
 }
 
 struct BodyPart {
@@ -138,22 +174,31 @@ struct FailedAttempt {
 impl QueueDelivery {
     async fn run(&self) {
         let width = if self.has_samples() { 1 } else { MAX_UNORDERED_REQUESTS };
+        let mut last_unreadable: Option<(QueuedBodyId, Instant)> = None;
         loop {
+            if last_unreadable.take_if(|(_, time)| time.elapsed() >= UNREADABLE_PAUSE).is_some() {
+                self.context.state.lock().queues.set_error(&self.key, None);
+            }
             let ids = {
                 let queues = &mut self.context.state.lock().queues;
-                if queues.remove_if_empty(&self.key) {
-                    return;
+                let ids = queues.oldest_ids(&self.key, last_unreadable.map_or(0, |(id, _)| id + 1), width);
+                if ids.is_empty() && last_unreadable.is_none() {
+                    return queues.end_task(&self.key);
                 }
-                queues.oldest_ids(&self.key, width)
+                ids
             };
-            let mut bodies: Vec<_> = ids
-                .into_iter()
-                .map(|id| BodyDelivery { id, parts: Vec::new(), lost_rows: 0, split_budget_bytes: 0 })
-                .collect();
+            if ids.is_empty() {
+                sleep(MIN_BACKOFF).await;
+            }
+
+            let mut bodies: Vec<_> = ids.into_iter().map(|id| BodyDelivery { id, ..BodyDelivery::default() }).collect();
             let attempts = join_all(bodies.iter_mut().map(|body| self.attempt(body))).await;
             for (mut body, attempt) in bodies.into_iter().zip(attempts) {
                 if let Err(failure) = attempt {
                     self.retry(&mut body, failure).await;
+                }
+                if body.is_unreadable {
+                    last_unreadable = Some((body.id, Instant::now()));
                 }
             }
         }
@@ -176,14 +221,20 @@ impl QueueDelivery {
         let tenant = self.key.tenant.as_ref().map(ToString::to_string);
         let mut backoff = MIN_BACKOFF;
         let mut is_logged = false;
+        let mut destinations = self.context.destinations.subscribe();
         loop {
             // A single failure, such as a closed connection or a short rate limit, is not worth a line.
             if backoff > MIN_BACKOFF && !std::mem::replace(&mut is_logged, true) {
-                tracing::warn!(destination, tenant, error = failure.why, "push failed; rows wait on disk");
+                tracing::warn!(destination, tenant, error = failure.why, "push failed; rows wait in the queue");
             }
             self.context.state.lock().queues.set_error(&self.key, Some(failure.why));
+            if body.is_unreadable {
+                return;
+            }
+
+            // A reload ends the pause.
             let pause = backoff.mul_f64(rand::random_range(0.5..1.0));
-            sleep(pause.max(failure.retry_after.unwrap_or_default())).await;
+            let _ = timeout(pause.max(failure.retry_after.unwrap_or_default()), destinations.changed()).await;
             backoff = MAX_BACKOFF.min(2 * backoff);
             match self.attempt(body).await {
                 Ok(()) => break,
@@ -198,17 +249,18 @@ impl QueueDelivery {
 
     /// Sends what is left of a body, and removes it from the queue unless it must be tried again.
     async fn attempt(&self, body: &mut BodyDelivery) -> Result<(), FailedAttempt> {
-        let Some((destination, permits)) = self.context.destinations.get(&self.key.destination) else {
+        let Some(client) = self.context.find_client(&self.key.destination) else {
             return self.expire_orphan(body.id);
         };
-        let _permit = permits.acquire().await;
+        let _permit = client.permits.acquire().await;
         if body.parts.is_empty() {
-            let Some(whole) = self.read_body(body.id).await? else { return Ok(()) };
+            let whole = self.read_body(body.id).await.inspect_err(|_| body.is_unreadable = true)?;
+            let Some(whole) = whole else { return Ok(()) };
             body.split_budget_bytes = MAX_SPLIT_FACTOR * whole.bytes.len() + MIN_SPLIT_BUDGET_BYTES;
             body.parts.push(whole);
         }
         while let Some(part) = body.parts.pop() {
-            match self.push(destination, &part).await {
+            match client.push(&self.key, part.encoding, part.bytes.clone()).await {
                 ReplyOutcome::Stored => {}
                 ReplyOutcome::Refused { rows, why } => self.give_up(body, "refused", rows.unwrap_or(part.rows), &why),
                 ReplyOutcome::TooLarge { why } => match self.split(&part, &mut body.split_budget_bytes).await {
@@ -246,24 +298,35 @@ impl QueueDelivery {
 
     /// Returns `None` if the body has left the queue.
     async fn read_body(&self, id: QueuedBodyId) -> Result<Option<BodyPart>, FailedAttempt> {
+        let in_memory = self.context.state.lock().queues.payload(&self.key, id).cloned();
+        let payload = if in_memory.is_some() { in_memory } else { self.read_from_disk(id).await? };
+        let Some((BodyHeader { encoding, rows, .. }, bytes)) = payload.as_ref().and_then(decode_body) else {
+            self.discard(id, "queue_damaged");
+            return Ok(None);
+        };
+        Ok(Some(BodyPart { bytes, encoding, rows: rows.into(), is_whole: true }))
+    }
+
+    /// Returns `None` if the body is damaged, or has left the queue.
+    async fn read_from_disk(&self, id: QueuedBodyId) -> Result<Option<Bytes>, FailedAttempt> {
         let _permit = self.context.disk_reads.acquire().await;
-        let find = || self.context.state.lock().queues.find(&self.key, id);
-        while let Some(queued) = find() {
-            let reader = self.context.reader.clone();
+        let locate = || {
+            let state = self.context.state.lock();
+            Some((state.reader.clone()?, state.queues.find(&self.key, id)?.location?.index))
+        };
+        while let Some((reader, index)) = locate() {
             // Fails only while the runtime shuts down.
-            let read = spawn_blocking(move || reader.read(queued.index)).await;
+            let read = spawn_blocking(move || reader.read(LOG, index)).await;
             match read.map_err(|error| FailedAttempt { why: error.to_string(), retry_after: None })? {
-                Ok((BodyHeader { encoding, rows, .. }, bytes)) => {
-                    return Ok(Some(BodyPart { bytes, encoding, rows: rows.into(), is_whole: true }));
-                }
+                Ok(entry) => return Ok(Some(entry.payload)),
                 // Cleaning has moved it meanwhile.
-                Err(_) if find() != Some(queued) => {}
-                Err(DiskLogError::Journal(error @ JournalError::Io { .. })) => {
+                Err(_) if locate().is_none_or(|(_, current)| current != index) => {}
+                Err(error @ JournalError::Io { .. }) => {
                     return Err(FailedAttempt { why: error.to_string(), retry_after: None });
                 }
                 Err(error) => {
-                    tracing::error!(%error, rows = queued.rows, "cannot read a queued body; its rows are lost");
-                    self.discard(id, "queue_damaged");
+                    tracing::error!(%error, "cannot read a queued body; its rows are lost");
+                    break;
                 }
             }
         }
@@ -278,28 +341,6 @@ impl QueueDelivery {
         let [first, second] = spawn_blocking(move || split_body(&bytes, format, encoding)).await.ok()??;
         let half = |bytes, rows| BodyPart { bytes, encoding, rows, is_whole: false };
         Some([half(first, rows / 2), half(second, rows - rows / 2)])
-    }
-
-    async fn push(&self, destination: &Destination, part: &BodyPart) -> ReplyOutcome {
-        let retry = |why| ReplyOutcome::Retry { why, after: None };
-        let request = match destination.begin_push(self.key.tenant.as_ref(), self.key.format, part.encoding) {
-            Ok(request) => request.body(part.bytes.clone()),
-            Err(error) => return retry(error.to_string()),
-        };
-        let mut response = match request.send().await {
-            Ok(response) => response,
-            Err(error) => return retry(format!("{}: {}", destination.url.redacted(), describe_request_error(&error))),
-        };
-        let mut body = Vec::new();
-        while body.len() < MAX_REPLY_BYTES
-            && let Ok(Some(chunk)) = response.chunk().await
-        {
-            body.extend_from_slice(&chunk);
-        }
-        let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or("");
-        let status = response.status().as_u16();
-        PushReply { status, content_type: header(CONTENT_TYPE), retry_after: header(RETRY_AFTER), body: &body }
-            .outcome(self.key.format)
     }
 
     fn give_up(&self, body: &mut BodyDelivery, reason: &'static str, rows: u64, why: &str) {

@@ -11,13 +11,13 @@ use std::time::Duration;
 /// Maximum time for a response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Destination {
     pub name: Arc<str>,
     pub url: DestinationUrl,
     /// The tenant of bodies that name none. Without it the server decides, for example by the token.
     pub tenant: Option<TenantId>,
-    client: HttpClient,
+    pub(crate) http: ConnectionConfig,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,17 +31,19 @@ pub enum DestinationUrl {
 impl Destination {
     pub fn new(name: &str, url: DestinationUrl, tenant: Option<TenantId>, http: ConnectionConfig) -> Destination {
         // A redirect may turn the push into a GET, whose success would lose the rows.
-        let client = HttpClient::new(ConnectionConfig { follow_redirects: false, ..http });
-        Destination { name: name.into(), url, tenant, client }
+        let http = ConnectionConfig { follow_redirects: false, ..http };
+        Destination { name: name.into(), url, tenant, http }
     }
 
-    pub(crate) fn begin_push(
+    pub(crate) fn begin_request(
         &self,
+        client: &HttpClient,
+        method: Method,
         tenant: Option<&TenantId>,
         format: BodyFormat,
         encoding: RequestEncoding,
     ) -> Result<RequestBuilder, HttpClientError> {
-        let mut request = self.client.request(Method::POST, &self.url.for_format(format))?.timeout(REQUEST_TIMEOUT);
+        let mut request = client.request(method, &self.url.for_format(format))?.timeout(REQUEST_TIMEOUT);
         if let Some(tenant) = tenant.or(self.tenant.as_ref()) {
             request = request.header(tenancy::TENANT_HEADER, tenant.as_str());
         }

@@ -4,146 +4,164 @@
 //! the log. What is still needed there is written to the end again: the positions, and the bodies of stuck queues,
 //! which would otherwise keep every file in which they have a few bytes.
 
-use crate::body::{OutboxCommit, QueueKey, RequestBody, RequestEncoding};
-use crate::queue_table::{QueueTable, QueuedBody, QueuedBodyId};
-use bytes::Bytes;
-use journal::{DiskSpace, Journal, JournalError, JournalReader, JournalRound, JournalSettings};
-use model::{ByteSize, GroupId};
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+mod contents;
 
-const LOG: GroupId = GroupId(1);
-/// The kinds of entries. A body's term is its id.
-const BODY_ENTRY: u8 = 1;
-const STATE_ENTRY: u8 = 2;
+pub use contents::{ClosedLog, DiskLogError, LostBodies};
+
+use crate::body::{PositionChange, apply_positions};
+use crate::log_entry::{BODY_ENTRY, LOG, STATE_ENTRY, StateChange, encode};
+use crate::queue_table::LogLocation;
+use crate::state::{SharedState, UnsavedCommit};
+use bytes::Bytes;
+use contents::LogContents;
+use journal::faults::DiskFaults;
+use journal::{DiskSpace, Journal, JournalError, JournalRound, JournalSettings};
+use model::ByteSize;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
 /// Files of the journal that may be there in addition to twice the needed bytes, before cleaning begins.
 const SPARE_FILES: u64 = 2;
 /// Positions are written in entries of about this fraction of a file.
 const STATE_PART_DIVISOR: u64 = 16;
+/// Commits that have waited are written in rounds of about this fraction of a file.
+const ROUND_DIVISOR: u64 = 8;
 
-/// What precedes a body in its entry.
-#[derive(Serialize, Deserialize)]
-pub struct BodyHeader {
-    pub queue: QueueKey,
-    pub encoding: RequestEncoding,
-    pub rows: u32,
-    /// Unix seconds.
-    pub queued_at: u32,
-}
-
-#[derive(Default, Serialize, Deserialize)]
-struct StateChange {
-    positions: Vec<(String, Option<Vec<u8>>)>,
-    finished: Vec<QueuedBodyId>,
-}
-
-/// What the log holds, in memory.
-pub struct StoredState {
-    pub queues: QueueTable,
-    pub positions: BTreeMap<String, Vec<u8>>,
-}
-
+/// Where a log is stored.
 #[derive(Clone)]
-pub struct SharedState(Arc<Mutex<StoredState>>);
-
-impl SharedState {
-    pub fn lock(&self) -> MutexGuard<'_, StoredState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-#[derive(Debug, thiserror::Error)]
-pub enum DiskLogError {
-    #[error(transparent)]
-    Journal(#[from] JournalError),
-    #[error("entry {index} of the queue has an unknown format; a newer release may have written it")]
-    UnknownEntry { index: u64 },
+pub struct LogFolder {
+    pub path: PathBuf,
+    pub file_bytes: u64,
+    pub faults: Arc<DiskFaults>,
 }
 
 pub struct DiskLog {
     journal: Journal,
     state: SharedState,
-    folder: PathBuf,
-    max_size: ByteSize,
-    file_bytes: u64,
+    folder: LogFolder,
+    pub max_size: ByteSize,
+    /// The positions on disk, and the bodies of a write that has failed.
+    saved: ClosedLog,
     /// The entries from here on have all positions.
     snapshot_index: u64,
     snapshot_bytes: u64,
-    /// Finished bodies that the next round must record.
-    finished: Vec<QueuedBodyId>,
+    /// The terms of finished bodies that the next round must record.
+    finished: Vec<u64>,
 }
 
 impl DiskLog {
-    /// Opens the log, which takes at most about `max_size` in files of `file_bytes`, and reads it.
-    pub fn open(folder: &Path, max_size: ByteSize, file_bytes: u64) -> Result<DiskLog, DiskLogError> {
-        let settings =
-            JournalSettings { segment_size: ByteSize(file_bytes), max_size, reserve: ByteSize(file_bytes), sync: true };
-        let journal = Journal::open(folder, settings)?.journal;
-        let state = read_state(&journal)?;
-        let snapshot_bytes = count_bytes(&state.positions);
-        let snapshot_index = journal.first_index(LOG);
-        let state = SharedState(Arc::new(Mutex::new(state)));
-        let folder = folder.to_owned();
+    /// Opens the log, and brings `state` in line with it. `closed` is given if this process has had it open before.
+    pub fn open(
+        folder: &LogFolder,
+        state: &SharedState,
+        closed: Option<&ClosedLog>,
+    ) -> Result<(DiskLog, LostBodies), DiskLogError> {
+        let max_size = ByteSize(state.lock().max_bytes);
+        let file_size = ByteSize(folder.file_bytes);
+        let settings = JournalSettings { segment_size: file_size, max_size, reserve: file_size, sync: true };
+        let journal = Journal::open_with(&folder.path, settings, Arc::clone(&folder.faults))?.journal;
+        let mut contents = LogContents::read(&journal)?;
+        let lost = contents.merge_into(&mut state.lock(), journal.reader(), closed);
+
         let log = DiskLog {
-            journal,
-            state,
-            folder,
+            state: state.clone(),
+            folder: folder.clone(),
             max_size,
-            file_bytes,
-            snapshot_index,
-            snapshot_bytes,
-            finished: Vec::new(),
+            snapshot_index: journal.first_index(LOG),
+            snapshot_bytes: count_bytes(&contents.positions),
+            finished: contents.bodies.into_keys().collect(),
+            saved: ClosedLog { positions: contents.positions, unconfirmed: Vec::new() },
+            journal,
         };
         log.update_quota();
-        Ok(log)
+        Ok((log, lost))
     }
 
-    pub fn state(&self) -> SharedState {
-        self.state.clone()
+    pub fn close(self) -> ClosedLog {
+        self.saved
     }
 
-    pub fn reader(&self) -> QueuedBodyReader {
-        QueuedBodyReader(self.journal.reader())
+    pub fn has_position(&self, key: &str) -> bool {
+        self.saved.positions.contains_key(key)
     }
 
-    /// Stores a commit, and which bodies have finished, with one sync. Returns the queues that are new. After an
-    /// error, nothing of it is stored. `now` is in Unix seconds.
-    pub fn append(&mut self, commit: &OutboxCommit, now: u32) -> Result<Vec<Arc<QueueKey>>, JournalError> {
-        self.finished.append(&mut self.state.lock().queues.take_finished());
-        let first_index = self.next_index();
-        let mut round = JournalRound::new();
-        let mut bodies = Vec::new();
-        for (index, body) in (first_index..).zip(&commit.bodies) {
-            let (payload, queued) = encode_body(body, index, now);
-            round.push_entry(LOG, index, index, BODY_ENTRY, payload);
-            bodies.push((&body.queue, queued));
+    /// Stores the commits that are unsaved now, and which bodies have finished. `is_urgent` may use the reserve.
+    pub fn save_commits(&mut self, is_urgent: bool) -> Result<(), JournalError> {
+        let max_rounds = self.state.lock().unsaved_commits().max(1);
+        for _ in 0..max_rounds {
+            let (commit, payloads) = self.state.lock().take_unsaved((self.folder.file_bytes / ROUND_DIVISOR) as usize);
+            self.append(&commit, payloads, is_urgent).inspect_err(|_| self.state.lock().put_back(commit))?;
+            if self.state.lock().unsaved_commits() == 0 {
+                break;
+            }
         }
+        Ok(())
+    }
+
+    /// Stores only what was sent, which takes little space. May use the reserve.
+    pub fn save_progress(&mut self) -> Result<(), JournalError> {
+        let commit = self.state.lock().take_sent_positions();
+        self.append(&commit, Vec::new(), true).inspect_err(|_| self.state.lock().put_back(commit))
+    }
+
+    /// Adds or removes an empty position, ahead of the unsaved commits. May use the reserve.
+    pub fn save_flag(&mut self, key: &str, is_set: bool) -> Result<(), JournalError> {
+        if self.has_position(key) == is_set {
+            return Ok(());
+        }
+        let positions = vec![(key.to_owned(), is_set.then(Vec::new))];
+        self.append(&UnsavedCommit { bodies: Vec::new(), positions }, Vec::new(), true)
+    }
+
+    /// Fails unless half a file can be written.
+    pub fn check_room(&mut self) -> Result<(), JournalError> {
+        self.update_quota();
+        self.journal.reserve_room(1, self.folder.file_bytes / 2)
+    }
+
+    /// Writes one round, with one sync. `payloads` has the entry of each body.
+    fn append(&mut self, commit: &UnsavedCommit, payloads: Vec<Bytes>, is_urgent: bool) -> Result<(), JournalError> {
+        self.finished.append(&mut self.state.lock().queues.take_finished());
         let mut changes = self.divide_positions(commit.positions.iter().cloned());
         if !self.finished.is_empty() {
             changes.push(StateChange { positions: Vec::new(), finished: self.finished.clone() });
         }
-        for (index, change) in (first_index + bodies.len() as u64..).zip(&changes) {
+
+        let first_index = self.next_index();
+        let mut round = JournalRound::new();
+        if is_urgent {
+            round.urgent();
+        }
+        for (index, payload) in (first_index..).zip(payloads) {
+            round.push_entry(LOG, index, index, BODY_ENTRY, payload);
+        }
+        for (index, change) in (first_index + commit.bodies.len() as u64..).zip(&changes) {
             round.push_entry(LOG, index, 0, STATE_ENTRY, encode(change).into());
         }
+        let bodies = commit.bodies.iter().zip(first_index..);
+        self.saved.unconfirmed = bodies.map(|((key, id), term)| (Arc::clone(key), *id, term)).collect();
         self.journal.append(round)?;
+
         self.finished.clear();
-        let mut state = self.state.lock();
-        changes.into_iter().for_each(|change| apply_positions(&mut state.positions, change.positions));
-        Ok(bodies.into_iter().filter_map(|(key, body)| state.queues.insert(key, body.index, body)).collect())
+        changes.into_iter().for_each(|change| apply_positions(&mut self.saved.positions, change.positions));
+        let queues = &mut self.state.lock().queues;
+        for (key, id, term) in self.saved.unconfirmed.drain(..) {
+            queues.set_location(&key, id, LogLocation { term, index: term });
+        }
+        Ok(())
     }
 
     /// Frees space if more than half of the log is no longer needed, or `is_urgent`. Moves a quarter of a file, so call
     /// it after each round. Returns the queues and rows of bodies that were damaged.
-    pub fn clean(&mut self, is_urgent: bool) -> Result<Vec<(Arc<QueueKey>, u64)>, JournalError> {
-        if is_urgent || self.is_wasteful() {
+    pub fn clean(&mut self, is_urgent: bool) -> Result<LostBodies, JournalError> {
+        if is_urgent && self.journal.stats().files > 1 || self.is_wasteful() {
             self.release_front()?;
         }
         if !self.is_wasteful() {
             return Ok(Vec::new());
         }
-        let damaged = self.move_oldest_bodies()?;
+        let damaged = self.move_oldest_bodies(!is_urgent)?;
         self.release_front()?;
         Ok(damaged)
     }
@@ -154,17 +172,15 @@ impl DiskLog {
         self.journal.reclaim_space()
     }
 
-    /// Changes when cleaning has released something.
-    pub fn first_index(&self) -> u64 {
-        self.journal.first_index(LOG)
-    }
-
-    /// Queues must become full before the disk does, because a full disk stops all tenants.
+    /// Queues must become full before the disk does, because a full disk affects all tenants. They always get as
+    /// much as they would in memory.
     fn update_quota(&self) {
         let own = self.journal.stats();
-        let free_bytes = DiskSpace::measure(&self.folder).map_or(self.max_size.0, |disk| disk.free_bytes);
+        let free_bytes = DiskSpace::measure(&self.folder.path).map_or(self.max_size.0, |disk| disk.free_bytes);
         let usable_bytes = self.max_size.0.min(free_bytes + own.bytes + own.spare_bytes);
-        self.state.lock().queues.set_max_bytes(usable_bytes.saturating_sub(2 * SPARE_FILES * self.file_bytes) / 2);
+        let quota_bytes = usable_bytes.saturating_sub(2 * SPARE_FILES * self.folder.file_bytes) / 2;
+        let state = &mut *self.state.lock();
+        state.queues.set_max_bytes(quota_bytes.max(state.max_memory_bytes()));
     }
 
     fn next_index(&self) -> u64 {
@@ -172,8 +188,8 @@ impl DiskLog {
     }
 
     fn is_wasteful(&self) -> bool {
-        let needed_bytes = self.state.lock().queues.charged_bytes() + self.snapshot_bytes;
-        self.journal.stats().bytes > 2 * needed_bytes + SPARE_FILES * self.file_bytes
+        let needed_bytes = self.state.lock().queues.logged_bytes() + self.snapshot_bytes;
+        self.journal.stats().bytes > 2 * needed_bytes + SPARE_FILES * self.folder.file_bytes
     }
 
     /// Releases the entries before the oldest body.
@@ -188,11 +204,11 @@ impl DiskLog {
     }
 
     /// An entry cannot be larger than a file.
-    fn divide_positions(&self, positions: impl Iterator<Item = (String, Option<Vec<u8>>)>) -> Vec<StateChange> {
+    fn divide_positions(&self, positions: impl Iterator<Item = PositionChange>) -> Vec<StateChange> {
         let mut parts: Vec<StateChange> = Vec::new();
         let mut part_bytes = 0;
         for (key, value) in positions {
-            if parts.is_empty() || part_bytes >= self.file_bytes / STATE_PART_DIVISOR {
+            if parts.is_empty() || part_bytes >= self.folder.file_bytes / STATE_PART_DIVISOR {
                 parts.push(StateChange::default());
                 part_bytes = 0;
             }
@@ -205,7 +221,7 @@ impl DiskLog {
 
     fn write_snapshot(&mut self) -> Result<(), JournalError> {
         let first_index = self.next_index();
-        let positions = self.state.lock().positions.clone();
+        let positions = self.saved.positions.clone();
         let bytes = count_bytes(&positions);
         let parts = self.divide_positions(positions.into_iter().map(|(key, value)| (key, Some(value))));
         for part in parts {
@@ -219,8 +235,9 @@ impl DiskLog {
         Ok(())
     }
 
-    fn move_oldest_bodies(&mut self) -> Result<Vec<(Arc<QueueKey>, u64)>, JournalError> {
-        let most_bodies = (self.file_bytes / 1024) as usize;
+    /// A body that a working disk cannot read is damaged.
+    fn move_oldest_bodies(&mut self, is_disk_working: bool) -> Result<LostBodies, JournalError> {
+        let most_bodies = (self.folder.file_bytes / 1024) as usize;
         let indexes: Vec<u64> = self.state.lock().queues.indexes().take(most_bodies).collect();
         let first_index = self.next_index();
         let mut round = JournalRound::new();
@@ -229,16 +246,17 @@ impl DiskLog {
         let mut bytes = 0;
         for index in indexes {
             let entry = match self.journal.read(LOG, index) {
-                Err(JournalError::Corrupt { .. }) => {
-                    damaged.extend(self.state.lock().queues.finish_at(index));
+                Err(error) if is_disk_working || matches!(error, JournalError::Corrupt { .. }) => {
+                    damaged.push(index);
                     continue;
                 }
                 entry => entry?,
             };
             bytes += entry.payload.len() as u64;
-            round.push_entry(LOG, first_index + moved.len() as u64, entry.term, BODY_ENTRY, entry.payload);
-            moved.push(index);
-            if bytes >= self.file_bytes / 4 {
+            let to = LogLocation { term: entry.term, index: first_index + moved.len() as u64 };
+            round.push_entry(LOG, to.index, to.term, BODY_ENTRY, entry.payload);
+            moved.push((index, to));
+            if bytes >= self.folder.file_bytes / 4 {
                 break;
             }
         }
@@ -246,81 +264,13 @@ impl DiskLog {
         round.urgent();
         self.journal.append(round)?;
         let queues = &mut self.state.lock().queues;
-        moved.into_iter().zip(first_index..).for_each(|(from, to)| queues.relocate(from, to));
-        Ok(damaged)
+        moved.into_iter().for_each(|(from, to)| queues.relocate(from, to));
+        Ok(damaged.into_iter().filter_map(|index| queues.finish_at(index)).collect())
     }
-}
-
-/// Reads bodies from any thread.
-#[derive(Clone)]
-pub struct QueuedBodyReader(JournalReader);
-
-impl QueuedBodyReader {
-    pub fn read(&self, index: u64) -> Result<(BodyHeader, Bytes), DiskLogError> {
-        decode_body(&self.0.read(LOG, index)?.payload).ok_or(DiskLogError::UnknownEntry { index })
-    }
-}
-
-fn read_state(journal: &Journal) -> Result<StoredState, DiskLogError> {
-    let mut positions = BTreeMap::new();
-    let mut keys = BTreeMap::new();
-    // A body that was moved may be in the log twice.
-    let mut bodies = BTreeMap::new();
-    let mut finished = Vec::new();
-    for index in journal.first_index(LOG)..=journal.last_index(LOG) {
-        let entry = journal.read(LOG, index)?;
-        let unknown = || DiskLogError::UnknownEntry { index };
-        match entry.kind {
-            BODY_ENTRY => {
-                let (BodyHeader { queue, rows, queued_at, .. }, _) = decode_body(&entry.payload).ok_or_else(unknown)?;
-                let key = Arc::clone(keys.entry(queue).or_insert_with_key(|key| Arc::new(key.clone())));
-                bodies.insert(
-                    entry.term,
-                    (key, QueuedBody { index, bytes: entry.payload.len() as u32, rows, queued_at }),
-                );
-            }
-            STATE_ENTRY => {
-                let change: StateChange = postcard::from_bytes(&entry.payload).map_err(|_| unknown())?;
-                apply_positions(&mut positions, change.positions);
-                finished.extend(change.finished);
-            }
-            _ => return Err(unknown()),
-        }
-    }
-    finished.iter().for_each(|id| drop(bodies.remove(id)));
-    let mut queues = QueueTable::default();
-    bodies.into_iter().for_each(|(id, (key, body))| drop(queues.insert(&key, id, body)));
-    Ok(StoredState { queues, positions })
 }
 
 fn count_bytes(positions: &BTreeMap<String, Vec<u8>>) -> u64 {
     positions.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum()
-}
-
-fn apply_positions(positions: &mut BTreeMap<String, Vec<u8>>, changes: Vec<(String, Option<Vec<u8>>)>) {
-    for (key, value) in changes {
-        match value {
-            Some(value) => positions.insert(key, value),
-            None => positions.remove(&key),
-        };
-    }
-}
-
-fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("these types can be written to a vector")
-}
-
-fn encode_body(body: &RequestBody, index: u64, queued_at: u32) -> (Bytes, QueuedBody) {
-    let rows = u32::try_from(body.rows).unwrap_or(u32::MAX);
-    let header = encode(&BodyHeader { queue: body.queue.clone(), encoding: body.encoding, rows, queued_at });
-    let payload = [header.as_slice(), &body.bytes].concat();
-    let queued = QueuedBody { index, bytes: payload.len() as u32, rows, queued_at };
-    (payload.into(), queued)
-}
-
-fn decode_body(payload: &Bytes) -> Option<(BodyHeader, Bytes)> {
-    let (header, body) = postcard::take_from_bytes(payload).ok()?;
-    Some((header, payload.slice_ref(body)))
 }
 
 #[cfg(test)]

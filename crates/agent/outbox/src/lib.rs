@@ -6,20 +6,28 @@
 //!
 //! - `body` and `destination` say what is sent, and where.
 //! - `queue_table` has one queue for each destination, tenant and format, so that each backs off alone.
-//! - `disk_log` stores all queues and positions in one journal, and `writer` is the thread that owns it.
-//! - `delivery` empties a queue. `reply` classifies answers, and `split` halves a body that is too large.
+//! - `state` has the queues, the positions, and the commits that are not on disk yet.
+//! - `intake` is the thread that takes commits. It waits for `writer`, the thread that owns the `disk_log`.
+//! - `delivery` empties a queue through a `store_client`. `reply` classifies answers, and `split` halves a body.
+//!
+//! While the disk fails, bodies are sent from memory. A position is then saved only once the bodies before it are sent.
 
 mod body;
 mod delivery;
 mod destination;
 mod disk_log;
+mod intake;
+mod log_entry;
 mod outbox;
 mod queue_table;
 mod reply;
 mod split;
+mod state;
+mod store_client;
 mod writer;
 
 pub use body::{BodyFormat, MAX_BODY_BYTES, OutboxCommit, OverflowPolicy, QueueKey, RequestBody, RequestEncoding};
 pub use destination::{Destination, DestinationUrl};
 pub use outbox::{DEFAULT_MAX_SIZE, MIN_MAX_SIZE, Outbox, OutboxError};
 pub use queue_table::QueueReport;
+pub use state::QueueDiskReport;

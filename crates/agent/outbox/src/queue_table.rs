@@ -1,6 +1,7 @@
-//! Which bodies wait in which queue, and where they are in the journal. No I/O.
+//! Which bodies wait in which queue, and where they are: in the journal or in memory. No I/O.
 
 use crate::body::{BodyFormat, OverflowPolicy, QueueKey};
+use bytes::Bytes;
 use model::TenantId;
 use serde::Serialize;
 use std::collections::{BTreeMap, HashMap};
@@ -9,13 +10,24 @@ use std::sync::Arc;
 /// A body counts as at least this large, which bounds the memory of the table.
 const MIN_CHARGED_BYTES: u64 = 2048;
 
-/// Orders the bodies of a queue: the index at which a body was first written to the journal.
+/// The ids of new bodies lie above this, so that those of an earlier process come first, whenever they are loaded.
+const NEW_ID_BASE: QueuedBodyId = 1 << 62;
+
+/// Orders the bodies of a queue. For a body of an earlier process, it is its term.
 pub type QueuedBodyId = u64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct QueuedBody {
+pub struct LogLocation {
+    /// Identifies the body in the log.
+    pub term: u64,
     /// Where the body is now. Cleaning moves it.
     pub index: u64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct QueuedBody {
+    /// `None` while the body is only in memory.
+    pub location: Option<LogLocation>,
     pub bytes: u32,
     pub rows: u32,
     /// Unix seconds.
@@ -25,7 +37,11 @@ pub struct QueuedBody {
 #[derive(Default)]
 struct BodyQueue {
     bodies: BTreeMap<QueuedBodyId, QueuedBody>,
+    /// The entries of the bodies that are only in memory.
+    payloads: BTreeMap<QueuedBodyId, Bytes>,
     charged_bytes: u64,
+    memory_bytes: u64,
+    has_task: bool,
     error: Option<String>,
 }
 
@@ -34,10 +50,16 @@ pub struct QueueTable {
     /// A queue stays here until its delivery task has found it empty.
     queues: HashMap<Arc<QueueKey>, BodyQueue>,
     by_index: BTreeMap<u64, (Arc<QueueKey>, QueuedBodyId)>,
-    /// The bodies that were removed, and are not yet recorded as finished on disk.
-    finished: Vec<QueuedBodyId>,
+    /// The terms of the bodies that were removed, and are not yet recorded as finished on disk.
+    finished: Vec<u64>,
+    /// How many bodies were added, and how many of them may be sent.
+    added: u64,
+    released: u64,
     charged_bytes: u64,
+    memory_bytes: u64,
     max_bytes: u64,
+    /// Replaces `max_bytes` while the disk fails.
+    max_memory_bytes: Option<u64>,
 }
 
 /// The state of a queue that is not empty.
@@ -68,17 +90,51 @@ impl QueueTable {
         self.max_bytes = max_bytes;
     }
 
-    /// Adds a body. Returns the key of its queue if that is new, and needs a delivery task.
-    pub fn insert(&mut self, key: &QueueKey, id: QueuedBodyId, body: QueuedBody) -> Option<Arc<QueueKey>> {
-        let known = self.queues.get_key_value(key).map(|(known, _)| Arc::clone(known));
-        let is_new = known.is_none();
-        let key = known.unwrap_or_else(|| Arc::new(key.clone()));
+    pub fn set_max_memory_bytes(&mut self, max_bytes: Option<u64>) {
+        self.max_memory_bytes = max_bytes;
+    }
+
+    /// Adds a body in memory. It is not sent before the next `release_all`.
+    pub fn add(&mut self, key: &QueueKey, payload: Bytes, rows: u32, queued_at: u32) -> (Arc<QueueKey>, QueuedBodyId) {
+        self.added += 1;
+        let id = NEW_ID_BASE + self.added;
+        let body = QueuedBody { location: None, bytes: payload.len() as u32, rows, queued_at };
+        let key = self.insert(key, id, body);
+
+        let queue = self.queues.entry(Arc::clone(&key)).or_default();
+        queue.payloads.insert(id, payload);
+        queue.memory_bytes += body.charged_bytes();
+        self.memory_bytes += body.charged_bytes();
+        (key, id)
+    }
+
+    /// Adds a body that was found in the log.
+    pub fn insert(&mut self, key: &QueueKey, id: QueuedBodyId, body: QueuedBody) -> Arc<QueueKey> {
+        let key = self.queues.get_key_value(key).map_or_else(|| Arc::new(key.clone()), |(known, _)| Arc::clone(known));
         let queue = self.queues.entry(Arc::clone(&key)).or_default();
         queue.bodies.insert(id, body);
         queue.charged_bytes += body.charged_bytes();
         self.charged_bytes += body.charged_bytes();
-        self.by_index.insert(body.index, (Arc::clone(&key), id));
-        is_new.then_some(key)
+        self.by_index.extend(body.location.map(|location| (location.index, (Arc::clone(&key), id))));
+        key
+    }
+
+    pub fn release_all(&mut self) {
+        self.released = self.added;
+    }
+
+    /// Records that a body was written to the log, and frees its memory.
+    pub fn set_location(&mut self, key: &Arc<QueueKey>, id: QueuedBodyId, location: LogLocation) {
+        let Some(queue) = self.queues.get_mut(key) else { return self.finished.push(location.term) };
+        let Some(body) = queue.bodies.get_mut(&id) else { return self.finished.push(location.term) };
+        if let Some(previous) = body.location.replace(location) {
+            self.by_index.remove(&previous.index);
+        }
+        if queue.payloads.remove(&id).is_some() {
+            queue.memory_bytes -= body.charged_bytes();
+            self.memory_bytes -= body.charged_bytes();
+        }
+        self.by_index.insert(location.index, (Arc::clone(key), id));
     }
 
     /// Removes a body that was delivered or given up. Returns `None` if it is already gone.
@@ -87,43 +143,69 @@ impl QueueTable {
         let body = queue.bodies.remove(&id)?;
         queue.charged_bytes -= body.charged_bytes();
         self.charged_bytes -= body.charged_bytes();
-        self.by_index.remove(&body.index);
-        self.finished.push(id);
+        if let Some(location) = body.location {
+            self.by_index.remove(&location.index);
+            self.finished.push(location.term);
+        } else {
+            queue.payloads.remove(&id);
+            queue.memory_bytes -= body.charged_bytes();
+            self.memory_bytes -= body.charged_bytes();
+        }
         Some(body)
     }
 
     /// A queue may grow while it is smaller than the space that is still free. So the queues that are stuck never
     /// take all of it, however many they are. An empty queue always has room.
     pub fn has_room(&self, key: &QueueKey) -> bool {
-        let free_bytes = self.max_bytes.saturating_sub(self.charged_bytes);
-        self.queues.get(key).is_none_or(|queue| queue.bodies.is_empty() || queue.charged_bytes < free_bytes)
+        let Some(queue) = self.queues.get(key) else { return true };
+        let (own_bytes, free_bytes) = match self.max_memory_bytes {
+            Some(max_bytes) => (queue.memory_bytes, max_bytes.saturating_sub(self.memory_bytes)),
+            None => (queue.charged_bytes, self.max_bytes.saturating_sub(self.charged_bytes)),
+        };
+        own_bytes == 0 || own_bytes < free_bytes
     }
 
     /// Makes room in a queue that may drop bodies, but keeps its newest. Returns the number of dropped rows.
     pub fn drop_overflow(&mut self, key: &QueueKey) -> u64 {
         let mut rows = 0;
         while key.overflow == OverflowPolicy::DropOldest && !self.has_room(key) {
-            let [oldest, _] = self.oldest_ids(key, 2)[..] else { break };
+            // Dropping a body on disk would free no memory.
+            let first_id = self.max_memory_bytes.and_then(|_| self.queues.get(key)?.payloads.keys().next().copied());
+            let [oldest, _] = self.oldest_ids(key, first_id.unwrap_or(0), 2)[..] else { break };
             rows += self.finish(key, oldest).map_or(0, |body| u64::from(body.rows));
         }
         rows
     }
 
-    pub fn oldest_ids(&self, key: &QueueKey, count: usize) -> Vec<QueuedBodyId> {
-        self.queues.get(key).map_or_else(Vec::new, |queue| queue.bodies.keys().copied().take(count).collect())
+    /// The oldest bodies that may be sent, from `first_id` on.
+    pub fn oldest_ids(&self, key: &QueueKey, first_id: QueuedBodyId, count: usize) -> Vec<QueuedBodyId> {
+        let ids = self.queues.get(key).into_iter().flat_map(|queue| queue.bodies.range(first_id..).map(|(id, _)| *id));
+        ids.take_while(|id| *id <= NEW_ID_BASE + self.released).take(count).collect()
     }
 
     pub fn find(&self, key: &QueueKey, id: QueuedBodyId) -> Option<QueuedBody> {
         self.queues.get(key)?.bodies.get(&id).copied()
     }
 
-    /// Forgets a queue if it is empty, and returns whether it was.
-    pub fn remove_if_empty(&mut self, key: &QueueKey) -> bool {
-        let is_empty = self.queues.get(key).is_none_or(|queue| queue.bodies.is_empty());
-        if is_empty {
-            self.queues.remove(key);
+    /// The entry of a body that is only in memory.
+    pub fn payload(&self, key: &QueueKey, id: QueuedBodyId) -> Option<&Bytes> {
+        self.queues.get(key)?.payloads.get(&id)
+    }
+
+    /// Returns the queues that have no delivery task. The caller must start one for each.
+    pub fn claim_idle_queues(&mut self) -> Vec<Arc<QueueKey>> {
+        let claim = |(key, queue): (&Arc<QueueKey>, &mut BodyQueue)| {
+            (!std::mem::replace(&mut queue.has_task, true)).then(|| Arc::clone(key))
+        };
+        self.queues.iter_mut().filter_map(claim).collect()
+    }
+
+    /// Records that the delivery task of a queue ends, and forgets the queue if it is empty.
+    pub fn end_task(&mut self, key: &QueueKey) {
+        match self.queues.get_mut(key) {
+            Some(queue) if !queue.bodies.is_empty() => queue.has_task = false,
+            _ => drop(self.queues.remove(key)),
         }
-        is_empty
     }
 
     pub fn set_error(&mut self, key: &QueueKey, error: Option<String>) {
@@ -132,16 +214,27 @@ impl QueueTable {
         }
     }
 
-    pub fn keys(&self) -> Vec<Arc<QueueKey>> {
-        self.queues.keys().cloned().collect()
+    pub fn memory_bytes(&self) -> u64 {
+        self.memory_bytes
     }
 
-    pub fn take_finished(&mut self) -> Vec<QueuedBodyId> {
+    pub fn memory_rows(&self) -> u64 {
+        let bodies = self.queues.values().flat_map(|queue| queue.payloads.keys().map(|id| queue.bodies[id]));
+        bodies.map(|body| u64::from(body.rows)).sum()
+    }
+
+    /// The bodies in the log, with their terms.
+    pub fn logged_bodies(&self) -> Vec<(Arc<QueueKey>, QueuedBodyId, u64)> {
+        let bodies = self.by_index.values();
+        bodies.filter_map(|(key, id)| Some((Arc::clone(key), *id, self.find(key, *id)?.location?.term))).collect()
+    }
+
+    pub fn take_finished(&mut self) -> Vec<u64> {
         std::mem::take(&mut self.finished)
     }
 
-    pub fn charged_bytes(&self) -> u64 {
-        self.charged_bytes
+    pub fn logged_bytes(&self) -> u64 {
+        self.charged_bytes - self.memory_bytes
     }
 
     /// The journal indexes of all bodies, ascending.
@@ -150,12 +243,10 @@ impl QueueTable {
     }
 
     /// Records that the body at one index was copied to another, unless it has finished meanwhile.
-    pub fn relocate(&mut self, from: u64, to: u64) {
-        let Some((key, id)) = self.by_index.remove(&from) else { return };
-        if let Some(body) = self.queues.get_mut(&key).and_then(|queue| queue.bodies.get_mut(&id)) {
-            body.index = to;
+    pub fn relocate(&mut self, from: u64, to: LogLocation) {
+        if let Some((key, id)) = self.by_index.get(&from).cloned() {
+            self.set_location(&key, id, to);
         }
-        self.by_index.insert(to, (key, id));
     }
 
     /// Removes the body at an index. Returns its queue and its rows.
@@ -203,7 +294,11 @@ pub(crate) mod tests {
 
     fn add(table: &mut QueueTable, key: &QueueKey) -> QueuedBodyId {
         let index = table.indexes().last().unwrap_or(0) + 1;
-        table.insert(key, index, QueuedBody { index, bytes: BODY_BYTES, rows: 7, queued_at: 0 });
+        table.insert(
+            key,
+            index,
+            QueuedBody { location: Some(LogLocation { term: index, index }), bytes: BODY_BYTES, rows: 7, queued_at: 0 },
+        );
         index
     }
 
@@ -227,6 +322,19 @@ pub(crate) mod tests {
             add(&mut table, &key);
             dropped_rows += table.drop_overflow(&key);
         }
-        assert_eq!((table.oldest_ids(&key, 100), dropped_rows), (vec![17, 18, 19, 20], 16 * 7));
+        assert_eq!((table.oldest_ids(&key, 0, 100), dropped_rows), (vec![17, 18, 19, 20], 16 * 7));
+    }
+
+    #[test]
+    fn memory_is_bounded_without_dropping_what_is_on_disk() {
+        let mut table = QueueTable { max_memory_bytes: Some(10 * u64::from(BODY_BYTES)), ..QueueTable::default() };
+        let key = queue_key("a", OverflowPolicy::DropOldest);
+        let on_disk = add(&mut table, &key);
+        for _ in 0..20 {
+            table.add(&key, vec![0; BODY_BYTES as usize].into(), 1, 0);
+            table.release_all();
+            table.drop_overflow(&key);
+        }
+        assert_eq!((table.memory_rows(), table.oldest_ids(&key, 0, 1)), (4, vec![on_disk]));
     }
 }
