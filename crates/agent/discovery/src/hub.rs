@@ -64,7 +64,12 @@ impl DiscoveryHub {
         let start = || {
             let (sender, receiver) = watch::channel(PodIndex::default());
             let pods = self.watches.watch(None, ObjectQuery::pods(None, self.node_name()));
-            self.node.spawn_until_stop("pod index", PodIndex::follow(pods, sender));
+            self.node.spawn_until_stop("pod index", async move {
+                tokio::select! {
+                    () = PodIndex::follow(pods, sender.clone()) => {}
+                    () = sender.closed() => {}
+                }
+            });
             receiver
         };
         self.pods.get_or_init(start).clone()

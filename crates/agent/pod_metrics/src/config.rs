@@ -22,8 +22,19 @@ pub struct PodMetrics {
 pub type PodMetricsError = std::convert::Infallible;
 
 impl PodMetrics {
-    /// Reads `cadvisor`, `pod_state`, `cluster_state`, `annotated_pods`, `monitors`, `trusted_namespaces` and
-    /// `namespace_limits`. Does no I/O.
+    /// The keys of the section that `read` uses.
+    pub const KEYS: [&str; 8] = [
+        "node",
+        "cadvisor",
+        "pod_state",
+        "cluster_state",
+        "annotated_pods",
+        "monitors",
+        "trusted_namespaces",
+        "namespace_limits",
+    ];
+
+    /// Does no I/O.
     pub fn read(section: &ConfigValue<'_>, defaults: &ScrapeDefaults) -> PodMetrics {
         let pod_section = section.get("pod_state").feature(true);
         let pod_state = pod_section.as_ref().map(PodStateJob::read);
@@ -40,6 +51,11 @@ impl PodMetrics {
             targets: TargetPolicy::read(section, &defaults.settings),
             defaults: defaults.clone(),
         }
+    }
+
+    /// See [`ScrapeDefaults::share_series_with`].
+    pub fn share_series_with(&mut self, other: &ScrapeDefaults) {
+        self.defaults.share_series_with(other);
     }
 
     pub fn start(self, context: &SourceContext, hub: &DiscoveryHub) -> Result<(), PodMetricsError> {

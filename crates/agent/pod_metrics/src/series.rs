@@ -3,10 +3,14 @@
 use model::labels::METRIC_NAME;
 use model::rows::STALE_NAN_BITS;
 use model::{Labels, LabelsBuilder, TenantId};
-use source_context::{SAMPLE_BATCH_BYTES, SERIES_FIELD, SampleWriter, SourceContext};
+use source_context::{SAMPLE_BATCH_BYTES, SERIES_FIELD, SourceContext};
 use std::collections::HashMap;
+use std::time::Duration;
 use wire::prometheus::write::{put_labels, put_sample};
 use wire::protobuf::put_bytes;
+
+/// After a reload, a job has twice this long to continue the series of its predecessor.
+const HANDOVER_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A series and its tenant; `None` is the default tenant.
 pub type SeriesKey = (Option<TenantId>, Labels);
@@ -59,10 +63,9 @@ impl ObjectSeries<'_> {
     }
 }
 
-/// Remembers the last set. It writes no markers when it is dropped: the series go on after a restart of the agent.
+/// Remembers the last set. Its series end with it only at a reload: they go on after a restart, or at another agent.
 pub struct SeriesWriter {
-    samples: SampleWriter,
-    external_labels: Labels,
+    context: SourceContext,
     last_values: HashMap<SeriesKey, f64>,
     last_time: i64,
 }
@@ -73,14 +76,22 @@ struct TenantRequest {
     samples: u64,
 }
 
+impl Drop for SeriesWriter {
+    fn drop(&mut self) {
+        if self.context.node.stop_signal().is_set() && !self.context.agent_stop.is_set() {
+            let encode = |(tenant, labels): &SeriesKey| {
+                let mut request = TenantRequest::default();
+                self.encode_series(&mut request, labels, &[], (self.last_time, 0.0));
+                (tenant.clone(), request.bytes)
+            };
+            self.context.samples.live_series(HANDOVER_INTERVAL).replace(self.last_values.keys().map(encode));
+        }
+    }
+}
+
 impl SeriesWriter {
     pub fn new(context: &SourceContext) -> SeriesWriter {
-        SeriesWriter {
-            samples: context.samples.clone(),
-            external_labels: context.external_labels.clone(),
-            last_values: HashMap::new(),
-            last_time: 0,
-        }
+        SeriesWriter { context: context.clone(), last_values: HashMap::new(), last_time: 0 }
     }
 
     /// Writes all series at `time`, in Unix milliseconds. Returns the number of samples.
@@ -110,7 +121,7 @@ impl SeriesWriter {
                 let earlier = set.earlier.get(key).map_or(&[][..], Vec::as_slice);
                 self.encode_series(&mut request, &key.1, earlier, (time, *value));
                 if at + 1 == rows.len() || request.bytes.len() >= SAMPLE_BATCH_BYTES / 8 {
-                    self.samples.write(key.0.as_ref(), &request.bytes, request.samples).await;
+                    self.context.samples.write(key.0.as_ref(), &request.bytes, request.samples).await;
                     total += std::mem::take(&mut request).samples;
                 }
             }
@@ -122,9 +133,9 @@ impl SeriesWriter {
 
     fn encode_series(&self, request: &mut TenantRequest, labels: &Labels, earlier: &[(i64, f64)], last: (i64, f64)) {
         let mut series = Vec::new();
-        match self.external_labels.is_empty() {
+        match self.context.external_labels.is_empty() {
             true => put_labels(&mut series, labels),
-            false => put_labels(&mut series, &Labels::from_pairs(self.external_labels.iter().chain(labels))),
+            false => put_labels(&mut series, &Labels::from_pairs(self.context.external_labels.iter().chain(labels))),
         }
         // A sample that could not be attributed before the last set was written moves behind that set.
         let mut previous_time = self.last_time;

@@ -6,10 +6,11 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 
 #[derive(Debug, thiserror::Error)]
-#[error("cannot listen on {address} ({key}): {cause}")]
+#[error("cannot listen on {address} ({key})")]
 pub struct ReceiverBindError {
     key: &'static str,
     address: String,
+    #[source]
     cause: io::Error,
 }
 

@@ -11,22 +11,37 @@ use crate::scrape_loop::STATUS_KIND;
 use crate::target::{ScrapeTarget, without_secrets};
 use discovery::{DiscoveryConfig, DiscoveryHub, TargetSet};
 use job_config::ConfigValue;
-use model::{Labels, TenantId};
+use model::{ByteSize, Labels, TenantId};
 use relabeling::{ADDRESS_LABEL, TargetRelabeling};
 use source_context::{SourceContext, TenantPolicy};
 use source_status::SourceStatus;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 /// After relabeling its targets, a job pauses this many times as long, so that busy discovery takes little CPU.
 const RELABEL_PAUSE_FACTOR: u32 = 10;
+/// After a reload, discovered targets stay for at most this long while the new discovery has no result.
+const MAX_DISCOVERY_WAIT: Duration = Duration::from_secs(300);
 
 pub struct ScrapeJob {
     discovery: DiscoveryConfig,
     relabeling: TargetRelabeling,
     defaults: ScrapeDefaults,
+}
+
+/// Changes a job that runs. The job goes on if this is dropped.
+pub struct RunningScrapeJob {
+    versions: watch::Sender<Arc<JobVersion>>,
+    external_labels: Labels,
+    tenant_memory_limit: ByteSize,
+}
+
+struct JobVersion {
+    job: ScrapeJob,
+    context: SourceContext,
+    discovered: watch::Receiver<TargetSet>,
 }
 
 /// The address, tenant and error of a target that cannot be scraped.
@@ -61,34 +76,19 @@ impl ScrapeJob {
         self.relabeling.build_target(discovered, tenants)
     }
 
-    /// Must be called within the runtime.
-    pub fn start(self, context: &SourceContext, hub: &DiscoveryHub) {
-        let discovered = hub.watch_targets(self.name(), &self.discovery);
-        let (sender, targets) = watch::channel(Vec::new());
-        start_targets(context, &self.defaults, targets);
-        context.node.spawn_until_stop("scrape targets", self.follow_discovery(context.clone(), discovered, sender));
+    /// See [`ScrapeDefaults::share_series_with`].
+    pub fn share_series_with(&mut self, other: &ScrapeDefaults) {
+        self.defaults.share_series_with(other);
     }
 
-    async fn follow_discovery(
-        self,
-        context: SourceContext,
-        mut discovered: watch::Receiver<TargetSet>,
-        sender: watch::Sender<Vec<ScrapeTarget>>,
-    ) {
-        let mut statuses = HashMap::new();
-        loop {
-            let start = Instant::now();
-            let labels = Arc::clone(&discovered.borrow_and_update().targets);
-            let (mut targets, invalid) = self.build_targets(&labels, &context.tenants).await;
-            self.apply_target_limit(&mut targets);
-            sender.send_replace(targets);
-            self.report_invalid(invalid, &mut statuses, &context);
-            tokio::time::sleep(start.elapsed() * RELABEL_PAUSE_FACTOR).await;
-            if discovered.changed().await.is_err() {
-                // The targets are final, and the invalid ones must stay on the status board.
-                std::future::pending::<()>().await;
-            }
-        }
+    /// Must be called within the runtime.
+    pub fn start(self, context: &SourceContext, hub: &DiscoveryHub) -> RunningScrapeJob {
+        let (sender, targets) = watch::channel(Vec::new());
+        start_targets(context, &self.defaults, targets);
+        let tenant_memory_limit = self.defaults.registry.tenant_memory_limit;
+        let (versions, receiver) = watch::channel(JobVersion::start(self, context, hub));
+        context.node.spawn_until_stop("scrape targets", follow_versions(receiver, sender));
+        RunningScrapeJob { versions, external_labels: context.external_labels.clone(), tenant_memory_limit }
     }
 
     async fn build_targets(
@@ -134,6 +134,67 @@ impl ScrapeJob {
                 status.record_error(error);
                 status
             });
+        }
+    }
+}
+
+impl RunningScrapeJob {
+    /// Whether `update` can apply the job. If not, all its targets change, and it must start anew.
+    pub fn can_update(&self, job: &ScrapeJob, external_labels: &Labels) -> bool {
+        self.external_labels == *external_labels
+            && self.tenant_memory_limit == job.defaults.registry.tenant_memory_limit
+    }
+
+    /// Targets that stay the same keep their loops and connections.
+    pub fn update(&self, job: ScrapeJob, context: &SourceContext, hub: &DiscoveryHub) {
+        self.versions.send_replace(JobVersion::start(job, context, hub));
+    }
+}
+
+async fn follow_versions(mut versions: watch::Receiver<Arc<JobVersion>>, sender: watch::Sender<Vec<ScrapeTarget>>) {
+    let mut inherited = Vec::new();
+    loop {
+        let version = Arc::clone(&versions.borrow_and_update());
+        tokio::select! {
+            () = version.follow_discovery(&mut inherited, &sender) => {}
+            Ok(()) = versions.changed() => {}
+        }
+        let listed: HashSet<Labels> = version.job.discovery.static_targets().into_iter().collect();
+        inherited
+            .extend(version.discovered.borrow().targets.iter().filter(|labels| !listed.contains(*labels)).cloned());
+    }
+}
+
+impl JobVersion {
+    fn start(job: ScrapeJob, context: &SourceContext, hub: &DiscoveryHub) -> Arc<JobVersion> {
+        let discovered = hub.watch_targets(job.name(), &job.discovery);
+        Arc::new(JobVersion { job, context: context.clone(), discovered })
+    }
+
+    /// Never returns. `inherited` is what the discovery of earlier versions has found.
+    async fn follow_discovery(&self, inherited: &mut Vec<Labels>, sender: &watch::Sender<Vec<ScrapeTarget>>) {
+        let deadline = tokio::time::Instant::now() + MAX_DISCOVERY_WAIT;
+        let mut discovered = self.discovered.clone();
+        let mut statuses = HashMap::new();
+        loop {
+            let start = Instant::now();
+            let found = discovered.borrow_and_update().clone();
+            if found.is_synced {
+                inherited.clear();
+            }
+            let labels = [&found.targets[..], &inherited[..]].concat();
+            let (mut targets, invalid) = self.job.build_targets(&labels, &self.context.tenants).await;
+            self.job.apply_target_limit(&mut targets);
+            sender.send_replace(targets);
+            self.job.report_invalid(invalid, &mut statuses, &self.context);
+
+            tokio::time::sleep(start.elapsed() * RELABEL_PAUSE_FACTOR).await;
+            tokio::select! {
+                Ok(()) = discovered.changed() => {}
+                () = tokio::time::sleep_until(deadline), if !inherited.is_empty() => inherited.clear(),
+                // The targets are final, and the invalid ones must stay on the status board.
+                else => std::future::pending().await,
+            }
         }
     }
 }

@@ -20,7 +20,7 @@ mod series;
 mod target;
 
 pub use config::{NameEscaping, ScrapeDefaults, ScrapeLimits, ScrapeProtocol, ScrapeSettings};
-pub use job::{ScrapeJob, TargetError};
+pub use job::{RunningScrapeJob, ScrapeJob, TargetError};
 pub use pool::start_targets;
 pub use target::{ScrapeTarget, SeriesTenant, SeriesTenants};
 

@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 
-/// Scrapes the targets of the channel until the agent stops. The last set stays when the sender is dropped.
+/// Scrapes the targets of the channel until the source stops. The last set stays when the sender is dropped.
 ///
 /// Of the targets with the same URL, labels and tenant, the first is scraped. The series of a target that leaves the
 /// set get staleness markers two intervals later, unless another target has them by then.

@@ -15,20 +15,21 @@ pub(crate) const METADATA_INTERVAL: Duration = Duration::from_secs(600);
 /// The targets of a tenant send the metadata of at most this many families in an interval.
 const MAX_METADATA_FAMILIES: usize = 50_000;
 
-#[derive(Debug)]
+/// Clones share their series and tenants.
+#[derive(Debug, Clone)]
 pub(crate) struct TargetRegistry {
     /// Keyed, so that a tenant cannot make up a series with the id of another tenant's.
     hasher: RandomState,
     /// How many running targets have each series.
-    holders: Mutex<HashMap<u64, u32>>,
-    tenants: Mutex<HashMap<Option<TenantId>, Weak<TenantScrapes>>>,
-    tenant_memory_limit: ByteSize,
+    holders: Arc<Mutex<HashMap<u64, u32>>>,
+    tenants: Arc<Mutex<HashMap<Option<TenantId>, Weak<TenantScrapes>>>>,
+    pub tenant_memory_limit: ByteSize,
 }
 
 impl TargetRegistry {
     pub fn new(tenant_memory_limit: ByteSize) -> TargetRegistry {
         let hasher = RandomState::new();
-        TargetRegistry { hasher, holders: Mutex::default(), tenants: Mutex::default(), tenant_memory_limit }
+        TargetRegistry { hasher, holders: Arc::default(), tenants: Arc::default(), tenant_memory_limit }
     }
 
     pub fn series_id(&self, tenant: Option<&TenantId>, labels: &Labels) -> u64 {

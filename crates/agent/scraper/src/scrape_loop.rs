@@ -48,14 +48,14 @@ impl ScrapeLoop {
         }
     }
 
-    /// Scrapes until the agent stops or the sender of `ended` is dropped. Either abandons a request, but not a commit.
+    /// Scrapes until its source stops or the sender of `ended` is dropped. Either abandons a request, but not a commit.
     pub async fn run(mut self, mut ended: oneshot::Receiver<()>) {
         let mut stop = self.context.node.stop_signal();
         loop {
             let (outcome, duration) = tokio::select! {
                 biased;
-                () = stop.wait() => return,
-                _ = &mut ended => return self.end_series().await,
+                () = stop.wait() => break,
+                _ = &mut ended => break,
                 scraped = self.scrape() => scraped,
             };
             let samples = self.series.commit(&outcome, duration, &self.context).await;
@@ -63,6 +63,11 @@ impl ScrapeLoop {
                 Ok(_) => self.status.record_success(samples),
                 Err(error) => self.status.record_error(error),
             }
+        }
+
+        if !self.context.agent_stop.is_set() {
+            // A reload does not wait for the markers of a job that it removes.
+            tokio::spawn(self.end_series());
         }
     }
 
@@ -84,7 +89,7 @@ impl ScrapeLoop {
         drop(self.status);
         let ended = self.series.release_all();
         let delay = MAX_MARKER_DELAY.min(2 * self.schedule.interval());
-        if timeout(delay, self.context.node.stop_signal().wait()).await.is_err() {
+        if timeout(delay, self.context.agent_stop.wait()).await.is_err() {
             let time = self.schedule.next_time.min(unix_millis());
             self.series.write_markers(&ended, time, &self.context.samples).await;
         }

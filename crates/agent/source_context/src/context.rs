@@ -5,16 +5,18 @@ use crate::route::OutputRoute;
 use crate::sample_writer::SampleWriter;
 use crate::tenant_policy::TenantPolicy;
 use model::Labels;
-use node::ProcessNode;
+use node::{ProcessNode, StopSignal};
 use outbox::{Outbox, OverflowPolicy};
 use source_status::StatusBoard;
 use std::sync::Arc;
 
-/// Cheap to clone. The jobs of each configuration file have their own.
+/// Cheap to clone. Each source has its own.
 #[derive(Clone)]
 pub struct SourceContext {
     /// Runs the source's tasks. After its stop signal, a task commits what it has and ends; the outbox closes later.
     pub node: ProcessNode,
+    /// Is set before that of `node` if the whole agent stops, and not if a reload ends the source.
+    pub agent_stop: StopSignal,
     pub outbox: Outbox,
     pub status: StatusBoard,
     pub routes: Arc<[OutputRoute]>,

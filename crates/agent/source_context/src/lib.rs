@@ -3,11 +3,12 @@
 //! - A [`SourceContext`] has all of that. Its [`OutputRoute`]s name the destinations.
 //! - A [`LogWriter`] collects lines of [`LogStream`]s with the positions behind them. [`DistinctTimes`] keeps equal
 //!   lines apart.
-//! - The [`SampleWriter`] collects the samples of all sources.
+//! - The [`SampleWriter`] collects the samples of all sources. [`LiveSeries`] end with their source.
 //! - A [`TenantPolicy`] decides the tenant of a pod or target.
 
 mod context;
 mod distinct_times;
+mod ended_series;
 mod log_writer;
 mod route;
 mod sample_writer;
@@ -15,7 +16,8 @@ mod tenant_policy;
 
 pub use context::SourceContext;
 pub use distinct_times::DistinctTimes;
+pub use ended_series::SERIES_FIELD;
 pub use log_writer::{LOG_BATCH_WAIT, LogStream, LogWriter, MAX_LINE_BYTES};
 pub use route::OutputRoute;
-pub use sample_writer::{SAMPLE_BATCH_BYTES, SERIES_FIELD, SampleWriter};
+pub use sample_writer::{LiveSeries, SAMPLE_BATCH_BYTES, SampleWriter};
 pub use tenant_policy::{NAMESPACE_LABEL, TENANT_LABEL, TenantPolicy, TenantPolicyError};

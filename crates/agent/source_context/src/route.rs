@@ -5,7 +5,7 @@ use outbox::{BodyFormat, OverflowPolicy, QueueKey};
 use std::sync::Arc;
 use tenancy::RelabelRules;
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct OutputRoute {
     /// The name of a destination of the outbox.
     pub destination: Arc<str>,

@@ -1,7 +1,9 @@
 //! Collects the samples of many sources into few requests.
 
+use crate::ended_series::{EndedSeries, LABEL_FIELD, PlannedMarker, SERIES_FIELD};
 use crate::route::OutputRoute;
 use model::TenantId;
+use model::clock::unix_millis;
 use node::StopSignal;
 use outbox::{BodyFormat, Outbox, OutboxCommit, OverflowPolicy, RequestBody, RequestEncoding};
 use source_status::StatusBoard;
@@ -10,16 +12,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tenancy::{RelabelOutcome, RelabelRules};
 use tokio::sync::Mutex as AsyncMutex;
+use tokio::time::Instant;
 use wire::protobuf::{field_len, for_each_field, put_bytes, put_header};
 
 /// The size of a request before compression. A source writes at most about this much at once.
 pub const SAMPLE_BATCH_BYTES: usize = 512 << 10;
 /// How long a sample may wait for others.
 const SAMPLE_BATCH_WAIT: Duration = Duration::from_secs(1);
-/// The field of a `WriteRequest` that holds a series.
-pub const SERIES_FIELD: u32 = 1;
-/// Fields of `TimeSeries` and `Label`.
-const LABEL_FIELD: u32 = 1;
+/// Fields of `Label`.
 const NAME_FIELD: u32 = 1;
 const VALUE_FIELD: u32 = 2;
 
@@ -30,7 +30,8 @@ pub struct SampleWriter(Arc<SharedBatches>);
 struct SharedBatches {
     outbox: Outbox,
     status: StatusBoard,
-    routes: Arc<[OutputRoute]>,
+    routes: Mutex<Arc<[OutputRoute]>>,
+    ended: Mutex<EndedSeries>,
     batches: Mutex<HashMap<Option<TenantId>, SampleBatch>>,
     /// Held from taking batches until they are committed, so that a later batch cannot overtake them.
     commit_turn: AsyncMutex<()>,
@@ -42,19 +43,60 @@ struct SampleBatch {
     samples: u64,
 }
 
+/// The series that a source has written last. Two intervals after this is dropped, those that no other source has
+/// continued get a staleness marker, unless the agent has stopped.
+pub struct LiveSeries {
+    writer: SampleWriter,
+    interval: Duration,
+    requests: Vec<(Option<TenantId>, Vec<u8>)>,
+}
+
+impl LiveSeries {
+    /// Takes requests as for [`SampleWriter::write`]. Only their labels matter.
+    pub fn replace(&mut self, requests: impl IntoIterator<Item = (Option<TenantId>, Vec<u8>)>) {
+        self.requests = requests.into_iter().collect();
+    }
+}
+
+impl Drop for LiveSeries {
+    fn drop(&mut self) {
+        // The last samples may have the current time.
+        let marker = PlannedMarker { time: unix_millis() + 1, due: Instant::now() + 2 * self.interval };
+        let mut ended = lock(&self.writer.0.ended);
+        self.requests.iter().for_each(|(tenant, request)| ended.add(tenant.as_ref(), request, marker));
+    }
+}
+
 impl SampleWriter {
     pub fn new(outbox: Outbox, status: StatusBoard, routes: Arc<[OutputRoute]>) -> SampleWriter {
-        let batches = Mutex::default();
-        SampleWriter(Arc::new(SharedBatches { outbox, status, routes, batches, commit_turn: AsyncMutex::new(()) }))
+        SampleWriter(Arc::new(SharedBatches {
+            outbox,
+            status,
+            routes: Mutex::new(routes),
+            ended: Mutex::default(),
+            batches: Mutex::default(),
+            commit_turn: AsyncMutex::new(()),
+        }))
+    }
+
+    /// Applies to all samples that are not committed yet.
+    pub fn set_routes(&self, routes: Arc<[OutputRoute]>) {
+        *lock(&self.0.routes) = routes;
+    }
+
+    /// For a source that writes all its series once an `interval`.
+    pub fn live_series(&self, interval: Duration) -> LiveSeries {
+        LiveSeries { writer: self.clone(), interval, requests: Vec::new() }
     }
 
     /// Adds fields of an uncompressed remote write 1.0 request: series with sorted labels, and metadata. Waits only
     /// while a full batch is written to disk.
     pub async fn write(&self, tenant: Option<&TenantId>, request: &[u8], samples: u64) {
+        lock(&self.0.ended).remove_continued(tenant, request);
         let tenant = tenant.cloned();
         loop {
             {
-                let mut batches = self.lock();
+                let mut batches = lock(&self.0.batches);
                 let batch = batches.entry(tenant.clone()).or_default();
                 if batch.request.is_empty() || batch.request.len() + request.len() <= SAMPLE_BATCH_BYTES {
                     batch.request.extend_from_slice(request);
@@ -74,17 +116,22 @@ impl SampleWriter {
     /// Flushes every second. The owner flushes once more after the sources have stopped.
     pub async fn flush_until(self, mut stop: StopSignal) {
         while tokio::time::timeout(SAMPLE_BATCH_WAIT, stop.wait()).await.is_err() {
+            let markers = lock(&self.0.ended).take_due_markers(Instant::now());
+            for (tenant, marker) in markers {
+                self.write(tenant.as_ref(), &marker, 1).await;
+            }
             self.flush().await;
         }
     }
 
     async fn commit_batches(&self, is_wanted: impl Fn(&Option<TenantId>) -> bool) {
         let _turn = self.0.commit_turn.lock().await;
-        let batches: Vec<_> = self.lock().extract_if(|tenant, _| is_wanted(tenant)).collect();
+        let batches: Vec<_> = lock(&self.0.batches).extract_if(|tenant, _| is_wanted(tenant)).collect();
+        let routes = Arc::clone(&lock(&self.0.routes));
         let mut bodies = Vec::new();
         let mut bytes = 0;
         for (tenant, batch) in batches {
-            for body in self.0.routes.iter().filter_map(|route| build_body(route, tenant.as_ref(), &batch)) {
+            for body in routes.iter().filter_map(|route| build_body(route, tenant.as_ref(), &batch)) {
                 if body.bytes.len() > outbox::MAX_BODY_BYTES - SAMPLE_BATCH_BYTES {
                     self.0.status.count_lost_rows(tenant.as_ref(), "too_large", body.rows);
                     continue;
@@ -106,10 +153,10 @@ impl SampleWriter {
             let _ = self.0.outbox.commit(OutboxCommit { bodies, positions: Vec::new() }).await;
         }
     }
+}
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<Option<TenantId>, SampleBatch>> {
-        self.0.batches.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn build_body(route: &OutputRoute, tenant: Option<&TenantId>, batch: &SampleBatch) -> Option<RequestBody> {

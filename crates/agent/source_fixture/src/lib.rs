@@ -5,6 +5,7 @@ mod recorder;
 pub use recorder::{PushRecorder, RecordedLine, RecordedPush, RecordedSample};
 
 use job_config::ConnectionConfig;
+use journal::faults::DiskFaults;
 use model::Labels;
 use node::ProcessNode;
 use outbox::{Destination, DestinationUrl, MIN_MAX_SIZE, Outbox};
@@ -23,6 +24,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 pub struct AgentFixture {
     pub context: SourceContext,
     pub server: PushRecorder,
+    /// The faults of the disk below the queue.
+    pub disk: Arc<DiskFaults>,
     folder: TempDir,
 }
 
@@ -30,7 +33,8 @@ impl AgentFixture {
     pub async fn start() -> AgentFixture {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let server = PushRecorder::start().await;
-        AgentFixture { context: open_context(folder.path(), &server), server, folder }
+        let disk = Arc::default();
+        AgentFixture { context: open_context(folder.path(), &server, &disk), server, disk, folder }
     }
 
     /// A folder for the files of the test.
@@ -54,7 +58,7 @@ impl AgentFixture {
 
     /// After `stop` or `crash`, opens the same queue again. The test then starts its sources with the new context.
     pub fn reopen(&mut self) {
-        self.context = open_context(self.folder.path(), &self.server);
+        self.context = open_context(self.folder.path(), &self.server, &self.disk);
     }
 
     /// Waits until at least `count` distinct lines have arrived, and returns them.
@@ -83,16 +87,18 @@ pub async fn wait_for<T>(what: &str, mut find: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-fn open_context(folder: &Path, server: &PushRecorder) -> SourceContext {
+fn open_context(folder: &Path, server: &PushRecorder, disk: &Arc<DiskFaults>) -> SourceContext {
     let destination = Destination::new("main", DestinationUrl::Server(server.url()), None, ConnectionConfig::default());
     let status = StatusBoard::default();
-    let outbox = Outbox::open(&folder.join("queue"), MIN_MAX_SIZE, vec![destination], status.clone());
+    let outbox =
+        Outbox::open_with(&folder.join("queue"), MIN_MAX_SIZE, vec![destination], status.clone(), Arc::clone(disk));
     let outbox = outbox.expect("the queue opens");
     let routes: Arc<[OutputRoute]> = Arc::new([OutputRoute::to("main")]);
     let samples = SampleWriter::new(outbox.clone(), status.clone(), Arc::clone(&routes));
     let node = ProcessNode::new(1);
     node.spawn("samples", samples.clone().flush_until(node.stop_signal()));
     SourceContext {
+        agent_stop: node.stop_signal(),
         node,
         outbox,
         status,

@@ -1,7 +1,10 @@
 //! A server that keeps the pushes that it accepts.
 
 use axum::extract::{DefaultBodyLimit, State};
+use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::response::{IntoResponse, Response};
+use axum::routing::post;
 use bytes::Bytes;
 use model::{Histogram, Labels};
 use std::collections::HashSet;
@@ -58,7 +61,7 @@ impl PushRecorder {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let recorder = PushRecorder { address: listener.local_addr().expect("an address"), state: Arc::default() };
         let routes =
-            axum::Router::new().fallback(record).layer(DefaultBodyLimit::disable()).with_state(recorder.clone());
+            axum::Router::new().fallback(post(record)).layer(DefaultBodyLimit::disable()).with_state(recorder.clone());
         tokio::spawn(async move { axum::serve(listener, routes).await });
         recorder
     }
@@ -67,7 +70,7 @@ impl PushRecorder {
         format!("http://{}", self.address)
     }
 
-    /// Sets the status for each further push. Only those that get 204 are recorded.
+    /// Sets the status for each further push. Only those that get 204 are recorded; OTLP then gets 200, as from Ouro.
     pub fn answer_with(&self, rule: impl FnMut(&RecordedPush) -> u16 + Send + 'static) {
         self.lock().answer = Some(Box::new(rule));
     }
@@ -137,7 +140,7 @@ impl PushRecorder {
     }
 }
 
-async fn record(State(recorder): State<PushRecorder>, uri: Uri, headers: HeaderMap, body: Bytes) -> StatusCode {
+async fn record(State(recorder): State<PushRecorder>, uri: Uri, headers: HeaderMap, body: Bytes) -> Response {
     let tenant = headers.get(tenancy::TENANT_HEADER).and_then(|name| name.to_str().ok()).unwrap_or("").to_owned();
     let push = RecordedPush { path: uri.path().to_owned(), tenant, headers, body };
     let mut state = recorder.lock();
@@ -145,5 +148,11 @@ async fn record(State(recorder): State<PushRecorder>, uri: Uri, headers: HeaderM
     if status == 204 && state.known.insert((push.tenant.clone(), push.body.clone())) {
         state.pushes.push(push);
     }
-    StatusCode::from_u16(status).expect("a valid status")
+
+    let reply = match status {
+        204 if uri.path().starts_with("/otlp/") => [(CONTENT_TYPE, "application/x-protobuf")].into_response(),
+        400 => (StatusCode::BAD_REQUEST, "the test refuses it [invalid_entry]").into_response(),
+        _ => StatusCode::from_u16(status).expect("a valid status").into_response(),
+    };
+    ([("x-request-id", "0".repeat(32))], reply).into_response()
 }

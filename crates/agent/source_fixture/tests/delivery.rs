@@ -1,12 +1,15 @@
-//! From the writers through the queue on disk to a server that fails.
+//! From the writers through the queue on disk to a server, each of which may fail.
 
+use axum::http::StatusCode;
+use bytes::Bytes;
 use model::{Labels, TenantId};
 use ouro_source_fixture::{AgentFixture, wait_for};
-use outbox::OverflowPolicy;
+use outbox::{Destination, DestinationUrl, MIN_MAX_SIZE, OverflowPolicy};
 use source_context::{LogStream, OutputRoute, SampleWriter};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 use wire::prometheus::write::{put_labels, put_sample};
 
 fn stream(tenant: &str) -> LogStream {
@@ -179,4 +182,137 @@ async fn a_damaged_queue_is_set_aside() {
         ("queue_damaged", None)
     );
     assert!(agent.folder().join("queue.damaged").is_dir());
+}
+
+/// Starts a server that answers by the body alone. Returns its URL.
+async fn serve(answer: impl Fn(&[u8]) -> (u16, &'static str) + Clone + Send + Sync + 'static) -> String {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let url = format!("http://{}", listener.local_addr().expect("an address"));
+    let routes = axum::Router::new().fallback(move |body: Bytes| {
+        let (status, text) = answer(&body);
+        std::future::ready((StatusCode::from_u16(status).expect("a status"), text))
+    });
+    tokio::spawn(async move { axum::serve(listener, routes).await });
+    url
+}
+
+fn send_to(agent: &AgentFixture, url: DestinationUrl) {
+    agent.context.outbox.reconfigure(MIN_MAX_SIZE, vec![Destination::new("main", url, None, Default::default())]);
+}
+
+async fn wait_until_sent(agent: &AgentFixture) {
+    wait_for("empty queues", || agent.context.outbox.queues().is_empty().then_some(())).await;
+}
+
+#[tokio::test]
+async fn no_answer_of_a_default_route_takes_rows_from_the_queue() {
+    let agent = AgentFixture::start().await;
+    let mut count = 0;
+    for answer in [(200, "hello"), (200, ""), (200, "{}"), (202, ""), (204, ""), (400, "no"), (413, ""), (422, "")] {
+        let url = serve(move |_| answer).await;
+        for wrong in [DestinationUrl::Server(url.clone()), DestinationUrl::Endpoint(url)] {
+            send_to(&agent, wrong);
+            write_lines(&agent, "a", count..count + 2).await;
+            count += 2;
+            let error = wait_for("a failure", || agent.context.outbox.queues().pop().expect("rows wait").error).await;
+            assert!(error.contains("not the answer of a store"), "{answer:?}: {error}");
+            send_to(&agent, DestinationUrl::Server(agent.server.url()));
+            wait_until_sent(&agent).await;
+        }
+    }
+    assert_eq!((agent.server.lines().len(), agent.context.status.losses()), (count as usize, vec![]));
+}
+
+#[tokio::test]
+async fn other_stores_may_accept_and_refuse_in_their_own_words() {
+    let agent = AgentFixture::start().await;
+    for answer in [(200, ""), (200, "ok"), (204, ""), (400, "too old")] {
+        let store = move |body: &[u8]| match wire::snappy::decompress(body, 1 << 20) {
+            _ if body.len() <= 1 => (204, ""),
+            Ok(_) => answer,
+            Err(_) => (400, "corrupt"),
+        };
+        send_to(&agent, DestinationUrl::Endpoint(serve(store).await));
+        write_lines(&agent, "a", 0..2).await;
+        wait_until_sent(&agent).await;
+    }
+    assert_eq!((agent.context.outbox.sent_lines(), agent.lost_rows("refused")), (6, 2));
+}
+
+#[tokio::test]
+async fn rows_are_sent_while_the_disk_fails_and_saved_when_it_recovers() {
+    for is_full in [true, false] {
+        let mut agent = AgentFixture::start().await;
+        write_lines(&agent, "a", 0..3).await;
+        let budget = if is_full { &agent.disk.writable } else { &agent.disk.operations };
+        let healthy = budget.swap(0, Ordering::Relaxed);
+        write_lines(&agent, "a", 3..6).await;
+        wait_until_sent(&agent).await;
+        assert!(agent.context.outbox.disk().error.is_some());
+
+        agent.server.answer_with(|_| 503);
+        write_lines(&agent, "a", 6..8).await;
+        budget.store(healthy, Ordering::Relaxed);
+        wait_for("the disk", || (agent.context.outbox.disk() == Default::default()).then_some(())).await;
+        agent.crash().await;
+        agent.reopen();
+        assert_eq!((agent.context.outbox.queues()[0].rows, agent.context.outbox.position("a")), (2, Some("8".into())));
+        agent.server.answer_with(|_| 204);
+        assert_eq!(stored_numbers(&agent, 8).await, (0..8).collect::<Vec<_>>());
+        assert_eq!(agent.context.status.losses(), []);
+    }
+}
+
+#[tokio::test]
+async fn a_queue_that_cannot_be_opened_at_the_start_is_taken_over_later() {
+    let mut agent = AgentFixture::start().await;
+    agent.server.answer_with(|_| 503);
+    write_lines(&agent, "old", 0..3).await;
+    agent.stop().await;
+    agent.server.answer_with(|_| 204);
+
+    let healthy = agent.disk.operations.swap(0, Ordering::Relaxed);
+    agent.reopen();
+    assert!(agent.context.outbox.disk().lacks_positions);
+    write_lines(&agent, "new", 3..5).await;
+    assert_eq!(stored_numbers(&agent, 2).await, [3, 4]);
+
+    agent.disk.operations.store(healthy, Ordering::Relaxed);
+    assert_eq!(stored_numbers(&agent, 5).await, [0, 1, 2, 3, 4]);
+    assert_eq!(agent.context.outbox.position("old"), Some("3".into()));
+}
+
+#[tokio::test]
+async fn an_end_with_rows_in_memory_is_counted_and_moves_no_position() {
+    let mut agent = AgentFixture::start().await;
+    agent.disk.space.store(0, Ordering::Relaxed);
+    let mut writer = agent.context.log_writer(OverflowPolicy::PauseSource);
+    let filler = noise(1, 200_000);
+    while agent.context.outbox.disk().error.is_none() {
+        writer.push(&stream("filler"), 0, &filler, &[]);
+        writer.commit().await.expect("commits");
+    }
+
+    agent.server.answer_with(|_| 503);
+    let healthy = agent.disk.writable.swap(0, Ordering::Relaxed);
+    write_lines(&agent, "a", 0..3).await;
+    agent.crash().await;
+    agent.disk.writable.store(healthy, Ordering::Relaxed);
+    agent.reopen();
+    assert_eq!(
+        (agent.context.status.losses()[0].reason, agent.context.outbox.position("a")),
+        ("queue_not_saved", None)
+    );
+}
+
+#[tokio::test]
+async fn the_series_of_an_ended_source_get_markers_unless_they_continue() {
+    let agent = AgentFixture::start().await;
+    let samples = &agent.context.samples;
+    let sample = |name| encode_sample(&[("__name__", name)], 5);
+    samples.live_series(Duration::ZERO).replace([(None, sample("ends")), (None, sample("continues"))]);
+    samples.write(None, &sample("continues"), 1).await;
+    let stored = wait_for("a marker", || Some(agent.server.samples()).filter(|stored| stored.len() > 1)).await;
+    let stored: Vec<_> = stored.iter().map(|sample| (sample.labels.metric_name(), sample.value.is_nan())).collect();
+    assert_eq!(stored, [("continues", false), ("ends", true)]);
 }

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 const SERVICE_ACCOUNT_FOLDER: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// The default is the cluster in which the agent runs, without a node name.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct KubernetesAccess {
     pub(super) node: Option<String>,
     pub(super) location: ApiLocation,

@@ -42,7 +42,7 @@ impl StatsdReceiver {
     pub fn read(section: &ConfigValue<'_>) -> StatsdReceiver {
         let receiver = StatsdReceiver {
             listen: read_address(&section.get("listen"), DEFAULT_PORT),
-            socket: section.get("socket").path(),
+            socket: section.get("socket").path_to_create(),
             host_senders: HostSenders::read(&section.get("host_senders")),
             interval: section.get("interval").duration().unwrap_or(DEFAULT_INTERVAL),
             job: section.get("job").non_empty_text().unwrap_or("statsd").to_owned(),

@@ -54,7 +54,7 @@ impl StatsdTask {
         let status = context.status.register("statsd", "statsd", &sockets.describe(), None);
         let (output, intervals) = mpsc::channel(1);
         let mut stop = context.node.stop_signal();
-        context.node.spawn("statsd writer", write_samples(intervals, context.samples.clone()));
+        context.node.spawn("statsd writer", write_samples(intervals, context.samples.clone(), period));
         context.node.spawn("statsd", async move { self.run(sockets, period, output, status, stop.wait()).await });
     }
 
@@ -202,12 +202,16 @@ impl StatsdTask {
 }
 
 /// Apart from the receiving task, which must not wait for the disk.
-async fn write_samples(mut intervals: mpsc::Receiver<TenantRequests>, writer: SampleWriter) {
+async fn write_samples(mut intervals: mpsc::Receiver<TenantRequests>, writer: SampleWriter, period: Duration) {
+    let mut live = writer.live_series(period);
     while let Some(tenants) = intervals.recv().await {
+        let mut written = Vec::new();
         for (tenant, requests) in tenants {
             for request in requests {
                 writer.write(tenant.as_ref(), &request.bytes, request.samples).await;
+                written.push((tenant.clone(), request.bytes));
             }
         }
+        live.replace(written);
     }
 }

@@ -18,13 +18,20 @@ pub struct ScrapeDefaults {
     pub settings: ScrapeSettings,
     /// They take effect when the caller puts them into the `SourceContext`.
     pub external_labels: Labels,
+    /// Changes with the section.
+    pub fingerprint: u64,
     pub(crate) registry: Arc<TargetRegistry>,
 }
 
 impl Default for ScrapeDefaults {
     fn default() -> ScrapeDefaults {
         let registry = Arc::new(TargetRegistry::new(DEFAULT_TENANT_MEMORY));
-        ScrapeDefaults { settings: ScrapeSettings::default(), external_labels: Labels::empty(), registry }
+        ScrapeDefaults {
+            settings: ScrapeSettings::default(),
+            external_labels: Labels::empty(),
+            fingerprint: 0,
+            registry,
+        }
     }
 }
 
@@ -38,8 +45,16 @@ impl ScrapeDefaults {
         ScrapeDefaults {
             settings: ScrapeSettings::default().with_global_keys(section),
             external_labels: read_external_labels(&section.get("external_labels")),
+            fingerprint: section.fingerprint(),
             registry: Arc::new(TargetRegistry::new(tenant_memory)),
         }
+    }
+
+    /// Lets the targets that are started with this value know of those of `other`. The settings stay.
+    pub fn share_series_with(&mut self, other: &ScrapeDefaults) {
+        let mut registry = TargetRegistry::clone(&other.registry);
+        registry.tenant_memory_limit = self.registry.tenant_memory_limit;
+        self.registry = Arc::new(registry);
     }
 }
 
