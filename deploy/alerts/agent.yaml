@@ -57,8 +57,36 @@ groups:
             Their rows are missing. The agent's status page has the error of each.
           runbook: docs/runbook.md#ouroagentsourcefailing
 
-      # An agent that cannot reach the server cannot report its queue. Single agents end with their nodes, so only the
-      # silence of all is an alert.
+      - alert: OuroAgentDiskFailing
+        expr: max by (cluster, instance) (max_over_time(ouro_agent_disk_failing[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the agent on {{ $labels.instance }} cannot write its queue to disk'
+          description: >-
+            It sends from memory. A restart, or an outage of the server, can now lose rows.
+          runbook: docs/runbook.md#ouroagentdiskfailing
+
+      # An agent that cannot reach the server cannot report its queue. The last part leaves out the nodes that Kubernetes
+      # has removed.
+      - alert: OuroAgentSilent
+        expr: |
+          group by (cluster, instance) (last_over_time(ouro_agent_sent_lines_total[6h]))
+            unless on (cluster, instance) ouro_agent_sent_lines_total
+            unless on (cluster, instance) label_replace(
+              group by (cluster, node) (last_over_time(kube_node_status_condition{condition="Ready", status="true"}[7h]))
+                unless on (cluster, node) kube_node_status_condition
+                and on (cluster) kube_node_status_condition,
+              "instance", "$1", "node", "(.*)"
+            )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the agent on {{ $labels.instance }} sends nothing'
+          description: >-
+            The agent or its host is down, it cannot reach the server, or its token is refused.
+          runbook: docs/runbook.md#ouroagentsilent
+
       - alert: OuroAgentsSilent
         expr: |
           count by (cluster) (last_over_time(ouro_agent_sources_failing[6h]))
