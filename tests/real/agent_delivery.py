@@ -137,7 +137,9 @@ def main() -> None:
         late = NumberedLog(story, "late")
         late.write()
         installation.configure([quiet, loud, late])
-        agent.child.process.send_signal(signal.SIGHUP)
+        reload_url = f"{agent.url}/-/reload"
+        story.check("a web page cannot reload", request(reload_url, {}, {"Origin": "http://example.org"})[0] == 403)
+        story.check("/-/reload answers when it is done", request(reload_url, {})[0] == 200)
         installation.check_exactly_once("a reload starts a new job", late)
         quiet.write()
         installation.check_exactly_once("and repeats nothing of an old one", quiet)

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 const AFTER_HELP: &str = "\
 Without a file, the agent sends this host's journal, the logs of its Docker containers, and its metrics.
-SIGHUP reads the files again. Exit code: 64 if a file has errors, 1 after another failure.";
+SIGHUP or POST /-/reload reads the files again. Exit code: 64 if a file has errors, 1 after another failure.";
 
 /// Looks up an environment variable.
 pub type VariableLookup<'v> = &'v dyn Fn(&str) -> Option<String>;
@@ -23,7 +23,7 @@ pub struct AgentArgs {
     /// Prometheus's configuration.
     #[arg(long, value_name = "FILE")]
     pub prometheus: Option<PathBuf>,
-    /// Replace ${NAME} in the files by environment variables.
+    /// Replace ${NAME} in the files by environment variables; in Promtail's, as its -config.expand-env does.
     #[arg(long)]
     pub expand_env: bool,
     /// Folder for positions and for rows that wait [default: ~/.local/state/ouro/agent].
@@ -47,7 +47,7 @@ pub struct AgentArgs {
     /// Address of the status page and /metrics [default: 127.0.0.1:3110].
     #[arg(long, value_name = "ADDRESS")]
     pub listen: Option<SocketAddr>,
-    /// Name each unsupported or invalid key with its line, and exit.
+    /// Name invalid keys, missing files and what a switch to the agent changes, and exit.
     #[arg(long, conflicts_with = "dry_run")]
     pub check: bool,
     #[command(flatten)]

@@ -64,13 +64,18 @@ impl GroupPreview<'_> {
             return self.out.push(format!("job {}: its targets are discovered; describe one with --label", job.name()));
         }
         for target in self.with_given_labels(targets) {
-            let (stream, relabeled) = match job.stream_of(&target, &self.group.tenants) {
+            let (mut stream, relabeled) = match job.stream_of(&target, &self.group.tenants) {
                 Ok(found) => found,
                 Err(why) => {
                     self.out.push(format!("job {}: {} is not read: {why}", job.name(), label_text(target.iter())));
                     continue;
                 }
             };
+            // The pattern stands for its files, unless `--label` names one.
+            if let Some(path) = target.get("filename").or(relabeled.get("__path__")) {
+                stream.labels = stream.labels.with("filename", path);
+            }
+
             let path = relabeled.get("__path__").map(|path| format!(" reads {path}")).unwrap_or_default();
             self.out.push(format!("job {}:{path}", job.name()));
             if lines.is_empty() {

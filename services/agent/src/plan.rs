@@ -1,21 +1,24 @@
 //! What the agent is to run, from its arguments and up to three files.
 
 mod destinations;
+mod file_text;
+mod fingerprint;
 mod job_group;
 mod own_file;
 mod prometheus_file;
 mod promtail_file;
+mod switch_notes;
 
+pub use fingerprint::Fingerprinted;
 pub use job_group::JobGroup;
 pub use own_file::{BuiltinSources, StatusSettings};
 
 use crate::args::{AgentArgs, VariableLookup};
 use destinations::MainServer;
 use discovery::KubernetesAccess;
-use job_config::{ConfigFile, ConfigFinding, ConfigValue, FindingLevel, expand_variables};
+use job_config::{ConfigFile, ConfigFinding, ConfigValue, FindingLevel};
 use model::ByteSize;
 use outbox::Destination;
-use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use telemetry::LogSettings;
 
@@ -36,26 +39,17 @@ pub struct AgentPlan {
     pub log: LogSettings,
 }
 
-/// The contents of the files of a plan, from which it can be built again.
-#[derive(Default, PartialEq, Eq)]
-pub struct PlanFiles(HashMap<PathBuf, Vec<u8>>);
-
 /// Reads files, and collects their findings.
 struct PlanReader<'a> {
     args: &'a AgentArgs,
     variable: VariableLookup<'a>,
-    files: &'a mut PlanFiles,
     findings: Vec<ConfigFinding>,
 }
 
 impl AgentPlan {
-    /// Reads the files that are not in `files` yet, but nothing that they name. The plan must not run if a finding is an error.
-    pub fn read(
-        args: &AgentArgs,
-        variable: VariableLookup<'_>,
-        files: &mut PlanFiles,
-    ) -> (AgentPlan, Vec<ConfigFinding>) {
-        let mut reader = PlanReader { args, variable, files, findings: Vec::new() };
+    /// Reads the files. The plan must not run if a finding is an error.
+    pub fn read(args: &AgentArgs, variable: VariableLookup<'_>) -> (AgentPlan, Vec<ConfigFinding>) {
+        let mut reader = PlanReader { args, variable, findings: file_text::check_flag_files(args) };
         let has_imports = args.promtail.is_some() || args.prometheus.is_some();
         let own_file = match &args.config {
             Some(path) => reader.open(path),
@@ -107,15 +101,14 @@ impl PlanReader<'_> {
 
     /// A file that cannot be read is empty, after an error.
     fn open(&mut self, path: &Path) -> ConfigFile {
-        let bytes = self.files.0.remove(path).map_or_else(|| std::fs::read(path), Ok).unwrap_or_else(|error| {
+        let bytes = std::fs::read(path).unwrap_or_else(|error| {
             let file = path.display().to_string();
             let text = format!("cannot read the file: {error}");
             self.findings.push(ConfigFinding { level: FindingLevel::Error, file, line: 1, key: String::new(), text });
             Vec::new()
         });
         let text = decode_text(&bytes);
-        self.files.0.insert(path.to_owned(), bytes);
-        ConfigFile::parse(path, &if self.args.expand_env { expand_variables(&text, self.variable) } else { text })
+        file_text::parse(path, &text, self.args, self.variable)
     }
 }
 

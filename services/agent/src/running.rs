@@ -1,129 +1,215 @@
-//! Starts the queue and the sources of a plan, and stops them in the order that loses nothing.
+//! Runs a plan. The queue and the counts last as long as the process, and a source as long as its settings.
+//!
+//! The start is a reload from nothing: `planned_source` lists what is wanted, and `listeners` and `collectors` compare
+//! that with what runs.
 
-use crate::plan::{AgentPlan, BuiltinSources, JobGroup};
-use crate::status::{self, StatusSource};
-use anyhow::{Context, anyhow};
-use discovery::DiscoveryHub;
+mod collectors;
+mod listeners;
+mod planned_source;
+mod source_tasks;
+
+use crate::plan::{AgentPlan, JobGroup};
+use crate::status::{DEFAULT_LISTEN, ReloadRequest, StatusServer, StatusSource, StatusView};
+use anyhow::anyhow;
+use collectors::CollectorSet;
+use discovery::{DiscoveryHub, KubernetesAccess};
+use futures::future::select_all;
+use listeners::ListenerSet;
 use node::ProcessNode;
-use outbox::{Outbox, OutboxError};
+use outbox::{Outbox, OutboxCommit, OutboxError};
+use planned_source::{ClusterSettings, SourceList};
 use source_context::{SampleWriter, SourceContext};
 use source_status::{SourceStatus, StatusBoard};
-use std::fs::DirBuilder;
-use std::os::unix::fs::DirBuilderExt;
+use source_tasks::stop_nodes;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::timeout;
+use telemetry::LogSettings;
+use tokio::sync::{mpsc, watch};
+use tokio::time::{sleep, timeout};
 
-/// How long sources may take to commit what they have.
-const SOURCE_STOP_TIME: Duration = Duration::from_secs(10);
 /// How long a server that answers gets the remaining rows. Kubernetes kills a pod after 30 s.
 const DRAIN_TIME: Duration = Duration::from_secs(5);
 /// After a restart, the previous process may need a moment to exit. Each try waits about a second.
 const LOCK_TRIES: u32 = 4;
+const POSITIONS_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 pub struct RunningAgent {
+    /// Runs the tasks that belong to no single source.
     node: ProcessNode,
     outbox: Outbox,
     status: StatusBoard,
+    /// One for each group of the plan. The arguments decide which groups there are.
     sample_writers: Vec<SampleWriter>,
+    hub: DiscoveryHub,
+    cluster: ClusterSettings,
+    listeners: ListenerSet,
+    collectors: CollectorSet,
+    view: watch::Sender<StatusView>,
+    reloads: mpsc::Sender<ReloadRequest>,
+    log: LogSettings,
     /// Is there while the files differ from what runs.
     reload_status: Option<SourceStatus>,
 }
 
 impl RunningAgent {
-    pub async fn start(plan: AgentPlan, folder: &Path) -> anyhow::Result<RunningAgent> {
-        // The queue has the lines of all tenants.
-        let created = DirBuilder::new().recursive(true).mode(0o700).create(folder);
-        created.with_context(|| format!("cannot create {}; choose another folder with --data", folder.display()))?;
+    /// `reloads` gets the requests to `/-/reload`.
+    pub async fn start(
+        plan: AgentPlan,
+        folder: &Path,
+        reloads: mpsc::Sender<ReloadRequest>,
+    ) -> anyhow::Result<RunningAgent> {
+        let node = ProcessNode::new(1);
         let status = StatusBoard::default();
         let outbox = open_outbox(&plan, folder, &status)?;
-        let mut agent =
-            RunningAgent { node: ProcessNode::new(1), outbox, status, sample_writers: Vec::new(), reload_status: None };
-        match agent.start_sources(plan).await {
-            Ok(()) => Ok(agent),
-            Err(error) => {
-                agent.stop().await;
-                Err(error)
+        let start_writer = |group: &JobGroup| {
+            let writer = SampleWriter::new(outbox.clone(), status.clone(), group.routes.clone().into());
+            node.spawn("samples", writer.clone().flush_until(node.stop_signal()));
+            writer
+        };
+        let mut agent = RunningAgent {
+            sample_writers: plan.groups().map(start_writer).collect(),
+            hub: DiscoveryHub::new(&node, &status, KubernetesAccess::default()),
+            cluster: ClusterSettings::default(),
+            listeners: ListenerSet::default(),
+            collectors: CollectorSet::default(),
+            view: watch::Sender::default(),
+            log: plan.log.clone(),
+            reload_status: None,
+            node,
+            outbox,
+            status,
+            reloads,
+        };
+
+        if let Err(error) = agent.apply(plan).await.and_then(|()| agent.start_collectors()) {
+            agent.stop().await;
+            return Err(error);
+        }
+        agent.view.send_modify(|view| view.is_started = true);
+        Ok(agent)
+    }
+
+    /// Starts the sources that wait for their positions, and returns when the agent cannot go on. May be cancelled.
+    pub async fn supervise(&mut self) -> anyhow::Error {
+        loop {
+            let stops = self.nodes().map(ProcessNode::stop_signal);
+            let any_stop = select_all(stops.map(|mut stop| Box::pin(async move { stop.wait().await })));
+            tokio::select! {
+                () = self.outbox.ended() => return OutboxError::Closed.into(),
+                _ = any_stop => return anyhow!("a task has failed"),
+                () = sleep(POSITIONS_POLL_INTERVAL), if self.collectors.has_waiting() => {}
+            }
+            if let Err(error) = self.start_collectors() {
+                return error;
             }
         }
     }
 
-    /// Waits until the agent cannot go on.
-    pub async fn failed(&self) -> anyhow::Error {
-        let mut stop = self.node.stop_signal();
-        tokio::select! {
-            error = self.outbox.ended() => error.into(),
-            () = stop.wait() => anyhow!("a task has failed"),
-        }
-    }
+    /// Takes a new plan, or the errors of its files. A failure stays on the status page until the next reload.
+    pub async fn reload(&mut self, plan: Result<AgentPlan, String>) -> Result<(), String> {
+        // Findings may quote secrets, and the default tenant gets to see the status.
+        let findings = plan.as_ref().err().cloned();
+        let applied = match plan {
+            Ok(plan) => self.apply(plan).await,
+            Err(_) => Err(anyhow!("the new one has errors, which the agent's log and --check name")),
+        };
+        let applied = applied.map_err(|error| error.context("keeping the previous configuration"));
 
-    /// Shows on the status page why the last reload failed; `None` if it did not.
-    pub fn set_reload_error(&mut self, error: Option<&str>) {
-        self.reload_status = error.map(|error| {
-            let status = self.status.register("configuration", "", "reload", None);
-            status.record_error(format!("keeping the previous configuration: {error}"));
-            status
-        });
+        self.reload_status = None;
+        let Err(error) = applied.and_then(|()| self.start_collectors()) else {
+            tracing::info!("configuration reloaded");
+            return Ok(());
+        };
+        let status = self.reload_status.insert(self.status.register("configuration", "", "reload", None));
+        status.record_error(format!("{error:#}"));
+        Err(findings.unwrap_or_else(|| format!("{error:#}")))
     }
 
     pub async fn stop(self) {
-        for task in self.node.drain(SOURCE_STOP_TIME).await {
-            tracing::warn!(task, limit = ?SOURCE_STOP_TIME, "task did not end in time");
-        }
+        // Sources tell a stop from a reload by this signal.
+        self.node.stop();
+        stop_nodes(self.nodes()).await;
         for writer in &self.sample_writers {
             if timeout(DRAIN_TIME, writer.flush()).await.is_err() {
                 tracing::warn!("the last samples were not written to the queue");
             }
         }
+
         self.outbox.close(DRAIN_TIME).await;
         let waiting_rows: u64 = self.outbox.queues().iter().map(|queue| queue.rows).sum();
         tracing::info!(waiting_rows, "stopped");
     }
 
-    async fn start_sources(&mut self, plan: AgentPlan) -> anyhow::Result<()> {
-        let addresses = plan.used_addresses();
-        let hub = DiscoveryHub::new(&self.node, &self.status, plan.kubernetes);
-        let positions = plan.promtail_positions;
-        let own_context = self.context_of(&plan.own);
-        let mut groups = vec![(plan.own, own_context.clone())];
-        for group in plan.imported {
-            let context = self.context_of(&group);
-            groups.push((group, context));
-        }
-        let mut file_jobs = Vec::new();
-        for (group, context) in groups {
-            file_jobs.extend(group.file_jobs.into_iter().map(|job| (job, context.clone())));
-            for job in group.source_jobs {
-                job.start(&context, positions.as_deref())?;
-            }
-            for job in group.scrape_jobs {
-                job.start(&context, &hub);
-            }
-        }
-        file_logs::start_file_jobs(file_jobs, &hub, positions)?;
-        start_builtin(plan.builtin, &own_context, &hub).await?;
-        let source = StatusSource { board: self.status.clone(), outbox: self.outbox.clone(), addresses };
-        if plan.status.is_sent {
-            status::start_sending(source.clone(), &own_context, hub.node_name());
-        }
-        status::serve(source, plan.status, &self.node).await
+    fn nodes(&self) -> impl Iterator<Item = &ProcessNode> {
+        self.listeners.nodes().chain(self.collectors.nodes()).chain([&self.node])
     }
 
-    fn context_of(&mut self, group: &JobGroup) -> SourceContext {
-        let routes: Arc<[_]> = group.routes.clone().into();
-        let samples = SampleWriter::new(self.outbox.clone(), self.status.clone(), Arc::clone(&routes));
-        self.node.spawn("samples", samples.clone().flush_until(self.node.stop_signal()));
-        self.sample_writers.push(samples.clone());
-        SourceContext {
+    /// Does all but start the new collectors. After an error, the previous plan runs.
+    async fn apply(&mut self, plan: AgentPlan) -> anyhow::Result<()> {
+        let cluster =
+            ClusterSettings { access: plan.kubernetes.clone(), is_enabled: plan.builtin.pod_metrics.is_some() };
+        let hub = match cluster == self.cluster {
+            true => self.hub.clone(),
+            false => DiscoveryHub::new(&self.node, &self.status, cluster.access.clone()),
+        };
+        let view =
+            StatusView { addresses: plan.used_addresses(), is_public: plan.status.is_public, ..*self.view.borrow() };
+        let contexts = self.contexts_of(&plan);
+
+        let mut sources = SourceList::new(hub.clone(), cluster.clone());
+        sources.add_status(self.status_server(&plan), plan.status.is_sent, &contexts[0]);
+        sources.add_builtin(plan.builtin, &contexts[0]);
+        for (number, group) in std::iter::once(plan.own).chain(plan.imported).enumerate() {
+            sources.add_jobs(number, group, &contexts[number]);
+        }
+        self.listeners.apply(sources.listeners).await?;
+
+        if plan.log != self.log {
+            tracing::warn!("log.level and log.format change at the next start");
+        }
+        self.hub = hub;
+        self.cluster = cluster;
+        self.view.send_replace(view);
+        self.outbox.reconfigure(plan.queue_size, plan.destinations);
+        contexts.iter().for_each(|context| context.samples.set_routes(Arc::clone(&context.routes)));
+        self.collectors.promtail_positions = plan.promtail_positions;
+        self.collectors.apply(sources.collectors).await;
+
+        // A new source must see the last positions of its predecessor.
+        Ok(self.outbox.commit(OutboxCommit::default()).await?)
+    }
+
+    fn start_collectors(&mut self) -> anyhow::Result<()> {
+        self.collectors.start_waiting(&self.hub, !self.outbox.disk().lacks_positions)
+    }
+
+    fn status_server(&self, plan: &AgentPlan) -> StatusServer {
+        StatusServer {
+            source: StatusSource {
+                board: self.status.clone(),
+                outbox: self.outbox.clone(),
+                view: self.view.subscribe(),
+            },
+            address: plan.status.listen.unwrap_or(DEFAULT_LISTEN),
+            is_optional: plan.status.listen.is_none() && !self.view.borrow().is_started,
+            reloads: self.reloads.clone(),
+        }
+    }
+
+    /// One for each group; the first is that of the own file.
+    fn contexts_of(&self, plan: &AgentPlan) -> Vec<SourceContext> {
+        let context_of = |(group, samples): (&JobGroup, &SampleWriter)| SourceContext {
             node: self.node.clone(),
+            agent_stop: self.node.stop_signal(),
             outbox: self.outbox.clone(),
             status: self.status.clone(),
-            routes,
-            samples,
+            routes: group.routes.clone().into(),
+            samples: samples.clone(),
             external_labels: group.external_labels.clone(),
             tenants: group.tenants.clone(),
-        }
+        };
+        plan.groups().zip(&self.sample_writers).map(context_of).collect()
     }
 }
 
@@ -138,22 +224,5 @@ fn open_outbox(plan: &AgentPlan, folder: &Path, status: &StatusBoard) -> Result<
     open()
 }
 
-async fn start_builtin(sources: BuiltinSources, context: &SourceContext, hub: &DiscoveryHub) -> anyhow::Result<()> {
-    let BuiltinSources { pod_metrics, host_metrics, statsd, otlp } = sources;
-    // With the section `kubernetes`, the pod of a sender gives its tenant.
-    let is_in_cluster = pod_metrics.is_some();
-    let pods = || is_in_cluster.then(|| hub.watch_pods());
-    if let Some(source) = pod_metrics {
-        source.start(context, hub)?;
-    }
-    if let Some(source) = host_metrics {
-        source.on_node(hub.node_name()).start(context)?;
-    }
-    if let Some(receiver) = statsd {
-        receiver.on_node(hub.node_name()).start(context, pods())?;
-    }
-    if let Some(receiver) = otlp {
-        receiver.start(context, pods()).await?;
-    }
-    Ok(())
-}
+#[cfg(test)]
+mod tests;

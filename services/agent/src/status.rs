@@ -7,8 +7,8 @@ mod server;
 mod snapshot;
 mod tenant_reports;
 
-pub use server::serve;
-pub use snapshot::StatusSource;
+pub use server::{DEFAULT_LISTEN, ReloadRequest, StatusServer};
+pub use snapshot::{StatusSource, StatusView};
 
 use model::Labels;
 use outbox::OverflowPolicy;
@@ -27,14 +27,24 @@ pub fn start_sending(source: StatusSource, context: &SourceContext, node_name: O
     let instance = node_name.map_or_else(host_name, str::to_owned);
     let identity = Labels::from_pairs([("instance", instance.as_str()), ("job", OWN_JOB)]);
     let mut own_samples = OwnSamples::new(Labels::from_pairs(context.external_labels.iter().chain(&identity)));
+    if source.view.borrow().is_started {
+        // After a reload, the counters do not begin at zero again.
+        let snapshot = source.snapshot();
+        own_samples.encode(&metrics::summarize(&snapshot), snapshot.time - 1);
+    }
+
     let mut reports = TenantReports::new(identity);
     let mut lines = context.log_writer(OverflowPolicy::DropOldest);
     let samples = context.samples.clone();
+    let mut live = samples.live_series(SEND_INTERVAL);
+
     context.node.spawn_until_stop("own status", async move {
         loop {
             let snapshot = source.snapshot();
             let (request, count) = own_samples.encode(&metrics::summarize(&snapshot), snapshot.time);
             samples.write(None, &request, count).await;
+            live.replace([(None, request)]);
+
             for (stream, line) in reports.new_lines(&snapshot) {
                 lines.push(&stream, model::clock::unix_nanos(), &line, &[]);
                 if lines.is_full() && lines.commit().await.is_err() {

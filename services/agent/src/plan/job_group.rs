@@ -1,5 +1,6 @@
 //! The jobs of one file, and where their rows go.
 
+use super::fingerprint::Fingerprinted;
 use discovery::{DiscoveryConfig, KubernetesAccess};
 use file_logs::FileJob;
 use job_config::ConfigValue;
@@ -12,9 +13,9 @@ pub struct JobGroup {
     pub routes: Vec<OutputRoute>,
     pub external_labels: Labels,
     pub tenants: TenantPolicy,
-    pub file_jobs: Vec<FileJob>,
-    pub source_jobs: Vec<SourceJob>,
-    pub scrape_jobs: Vec<ScrapeJob>,
+    pub file_jobs: Vec<Fingerprinted<FileJob>>,
+    pub source_jobs: Vec<Fingerprinted<SourceJob>>,
+    pub scrape_jobs: Vec<Fingerprinted<ScrapeJob>>,
 }
 
 impl JobGroup {
@@ -34,18 +35,23 @@ impl JobGroup {
     }
 
     /// Reads a list like Promtail's `scrape_configs`.
-    pub fn read_log_jobs(&mut self, list: &ConfigValue<'_>, of_other_files: &[SourceJob]) {
+    pub fn read_log_jobs(&mut self, list: &ConfigValue<'_>, of_other_files: &[Fingerprinted<SourceJob>]) {
         for section in list.items() {
             let Some(job) = SourceJob::read(&section) else {
-                self.file_jobs.push(FileJob::read(&section));
+                self.file_jobs.push(Fingerprinted::new(FileJob::read(&section), &section));
                 continue;
             };
+            let others = || of_other_files.iter().chain(&self.source_jobs).map(|other| &other.source);
             let shares_position =
                 |other: &SourceJob| other.kind() == job.kind() && other.log_job().name() == job.log_job().name();
-            if of_other_files.iter().chain(&self.source_jobs).any(shares_position) {
+            if others().any(shares_position) {
                 section.get("job_name").error(format!("another {} job has this name", job.kind()));
             }
-            self.source_jobs.push(job);
+            let job = job.distinct_from(others());
+
+            // The client of a bucket reads its credentials once. All other sources follow their files themselves.
+            self.source_jobs
+                .push(Fingerprinted::new(job, &section).including_files(&section.get("bucket").get("options")));
         }
     }
 
@@ -67,7 +73,7 @@ impl JobGroup {
                 }
             }
             warn_of_shared_targets(&section, job.discovery(), kubernetes);
-            self.scrape_jobs.push(job);
+            self.scrape_jobs.push(Fingerprinted::new(job, &section).including(defaults.fingerprint));
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Reads the agent's own file.
 
 use super::destinations::{MAIN_DESTINATION, MainServer};
-use super::{AgentPlan, JobGroup};
+use super::{AgentPlan, Fingerprinted, JobGroup};
 use crate::args::AgentArgs;
 use discovery::KubernetesAccess;
 use file_logs::FileJob;
@@ -19,10 +19,10 @@ use telemetry::{LogFormat, LogSettings};
 
 /// The sources that are not jobs.
 pub struct BuiltinSources {
-    pub pod_metrics: Option<PodMetrics>,
-    pub host_metrics: Option<HostMetrics>,
-    pub statsd: Option<StatsdReceiver>,
-    pub otlp: Option<OtlpReceiver>,
+    pub pod_metrics: Option<Fingerprinted<PodMetrics>>,
+    pub host_metrics: Option<Fingerprinted<HostMetrics>>,
+    pub statsd: Option<Fingerprinted<StatsdReceiver>>,
+    pub otlp: Option<Fingerprinted<OtlpReceiver>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,17 +56,18 @@ pub fn read(root: &ConfigValue<'_>, args: &AgentArgs, server: &MainServer) -> Ag
     let feature = |name| root.get(name).feature(false);
     let cluster = feature("kubernetes");
     let kubernetes = cluster.as_ref().map(KubernetesAccess::read).unwrap_or_default();
-    own.file_jobs
-        .extend(cluster.as_ref().and_then(|cluster| cluster.get("logs").feature(true)).as_ref().map(FileJob::pods));
-    own.file_jobs.extend(feature("docker").as_ref().map(FileJob::docker));
-    own.source_jobs.extend(feature("journal").as_ref().map(SourceJob::journal));
+
+    let pod_logs = cluster.as_ref().and_then(|cluster| cluster.get("logs").feature(true));
+    own.file_jobs.extend(Fingerprinted::read(pod_logs, FileJob::pods));
+    own.file_jobs.extend(Fingerprinted::read(feature("docker"), FileJob::docker));
+    own.source_jobs.extend(Fingerprinted::read(feature("journal"), SourceJob::journal));
     own.read_log_jobs(&root.get("logs"), &[]);
     own.read_scrape_jobs(&root.get("metrics"), &defaults, &kubernetes);
     let builtin = BuiltinSources {
-        pod_metrics: cluster.as_ref().map(|cluster| PodMetrics::read(cluster, &defaults)),
-        host_metrics: feature("host_metrics").as_ref().map(HostMetrics::read),
-        statsd: feature("statsd").as_ref().map(StatsdReceiver::read),
-        otlp: feature("otlp").as_ref().map(OtlpReceiver::read),
+        pod_metrics: cluster.as_ref().map(|cluster| read_pod_metrics(cluster, &defaults)),
+        host_metrics: Fingerprinted::read(feature("host_metrics"), HostMetrics::read),
+        statsd: Fingerprinted::read(feature("statsd"), StatsdReceiver::read),
+        otlp: Fingerprinted::read(feature("otlp"), OtlpReceiver::read),
     };
     root.get("scrape_configs")
         .refuse("write `logs` or `metrics` here, or give this file with --promtail or --prometheus");
@@ -84,6 +85,12 @@ pub fn read(root: &ConfigValue<'_>, args: &AgentArgs, server: &MainServer) -> Ag
         status: read_status(&root.get("status"), args, is_main_used && has_own_settings),
         log: read_log(&root.get("log")),
     }
+}
+
+fn read_pod_metrics(cluster: &ConfigValue<'_>, defaults: &ScrapeDefaults) -> Fingerprinted<PodMetrics> {
+    let source = PodMetrics::read(cluster, defaults);
+    let values = PodMetrics::KEYS.map(|key| cluster.get(key)).map(|value| (value.is_written(), value.fingerprint()));
+    Fingerprinted { source, fingerprint: defaults.fingerprint }.including(values)
 }
 
 /// Reads labels that are added to streams. One invalid name would make the server refuse all lines.

@@ -39,7 +39,7 @@ fn read(files: &[(&str, &str)], mut args: AgentArgs) -> (AgentPlan, Vec<String>)
             _ => {}
         }
     }
-    let (plan, findings) = AgentPlan::read(&args, &|_| None, &mut PlanFiles::default());
+    let (plan, findings) = AgentPlan::read(&args, &|_| None);
     let prefix = format!("{}/", folder.path().display());
     (plan, findings.iter().map(|finding| finding.to_string().replace(&prefix, "")).collect())
 }
@@ -133,7 +133,7 @@ fn a_dry_run_shows_what_lines_become() {
     let lines = [r#"{"level":"warn","time":86400}"#, r#"{"level":"debug"}"#].map(String::from);
     let expected = [
         "job app: reads /var/log/app.log",
-        r#"  1970-01-02T00:00:00Z tenant team {host="h", job="app", level="warn"}"#,
+        r#"  1970-01-02T00:00:00Z tenant team {filename="/var/log/app.log", host="h", job="app", level="warn"}"#,
         r#"    | {"level":"warn","time":86400}"#,
         r#"  dropped by pipeline_stages[1].drop: {"level":"debug"}"#,
     ];

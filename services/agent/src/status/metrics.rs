@@ -37,6 +37,11 @@ pub fn summarize(snapshot: &StatusSnapshot) -> Exposition {
 }
 
 fn write_queues(snapshot: &StatusSnapshot, out: &mut Exposition) {
+    let is_failing = f64::from(snapshot.disk.error.is_some());
+    let memory_bytes = snapshot.disk.memory_bytes as f64;
+    out.gauge("ouro_agent_disk_failing", "1 while the queue cannot be written to disk.", &[], is_failing);
+    out.gauge("ouro_agent_queue_memory_bytes", "Requests that wait only in memory.", &[], memory_bytes);
+
     // The default tenant is always there, so that a dashboard shows a zero instead of no data.
     let mut tenants = BTreeMap::from([("", Vec::new())]);
     snapshot.queues.iter().for_each(|queue| tenants.entry(tenant_name(&queue.tenant)).or_default().push(queue));
@@ -45,7 +50,7 @@ fn write_queues(snapshot: &StatusSnapshot, out: &mut Exposition) {
         let bytes: u64 = queues.iter().map(|queue| queue.bytes).sum();
         let age = queues.iter().map(|queue| snapshot.queue_age_seconds(queue)).max().unwrap_or(0);
         let full = queues.iter().filter(|queue| queue.is_full).count();
-        out.gauge("ouro_agent_queue_bytes", "Requests that wait on disk.", &labels, bytes as f64);
+        out.gauge("ouro_agent_queue_bytes", "Requests that wait to be sent.", &labels, bytes as f64);
         out.gauge("ouro_agent_queue_age_seconds", "How long the oldest request has waited.", &labels, age as f64);
         out.gauge("ouro_agent_queues_full", "Queues that pause their files or drop rows.", &labels, full as f64);
     }

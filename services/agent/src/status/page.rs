@@ -22,9 +22,14 @@ pub fn render(snapshot: &StatusSnapshot) -> String {
     );
     let links = r#"<a href="metrics">Metrics</a> · <a href="status.json">JSON</a>"#;
     let mut page = format!("{PAGE_HEAD}<p>{} {links}</p>\n", escape(&summary));
+    if let Some(error) = &snapshot.disk.error {
+        let at_risk = describe_bytes(snapshot.disk.memory_bytes);
+        let paused = if snapshot.disk.lacks_positions { " Files, the journal and buckets wait." } else { "" };
+        page += &format!("<p><strong>The agent is {}.</strong> {at_risk} wait there.{paused}</p>\n", escape(error));
+    }
+
     let queues = snapshot.queues.iter().map(|queue| queue_row(snapshot, queue)).collect();
-    page +=
-        &render_table("Waiting on disk", &["Tenant", "Destination", "Kind", "Rows", "Size", "Oldest", "State"], queues);
+    page += &render_table("Waiting", &["Tenant", "Destination", "Kind", "Rows", "Size", "Oldest", "State"], queues);
     let losses = snapshot.losses.iter().map(loss_row).collect();
     page += &render_table("Lost since the start", &["Tenant", "Reason", "Times", "Rows", "Unread bytes"], losses);
     let sources = snapshot.sources.iter().map(|source| source_row(snapshot, source)).collect();

@@ -1,57 +1,128 @@
-//! Serves `/`, `/status.json`, `/metrics` and `/ready`.
+//! Serves `/`, `/status.json`, `/metrics`, `/ready`, `/-/healthy` and `/-/reload`.
 
 use super::snapshot::StatusSource;
 use super::{metrics, page};
-use crate::plan::StatusSettings;
 use anyhow::Context;
 use axum::Router;
 use axum::extract::{ConnectInfo, Request, State};
-use axum::http::StatusCode;
-use axum::http::header::{CONTENT_TYPE, HOST};
+use axum::http::header::{CONTENT_TYPE, HOST, ORIGIN};
+use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{self, Next};
 use axum::response::{Html, IntoResponse, Response};
-use axum::routing::get;
+use axum::routing::{get, post};
 use node::ProcessNode;
+use outbox::QueueDiskReport;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use tokio::sync::{mpsc, oneshot};
 
-const DEFAULT_LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 3110);
+pub const DEFAULT_LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 3110);
 const PRIVATE_TEXT: &str =
     "only this machine may read the agent's status, as localhost; set status.public to change that\n";
 
-/// Starts the server, and logs that the agent is ready.
-pub async fn serve(source: StatusSource, settings: StatusSettings, node: &ProcessNode) -> anyhow::Result<()> {
-    let address = settings.listen.unwrap_or(DEFAULT_LISTEN);
-    let destinations = source.addresses.join(", ");
-    let listener = match node::bind_tcp(address) {
-        Err(error) if settings.listen.is_none() => {
-            tracing::warn!(%address, %error, destinations, "ready, but without a status page; choose an address with --listen");
-            return Ok(());
-        }
-        bound => bound.with_context(|| format!("cannot listen on {address} (--listen)"))?,
-    };
-    tracing::info!(destinations, "ready; status at http://{}", listener.local_addr()?);
-    let mut routes = Router::new()
-        .route("/", get(show_page))
-        .route("/status.json", get(show_json))
-        .route("/metrics", get(show_metrics));
-    if !settings.is_public {
-        routes = routes.layer(middleware::from_fn(refuse_other_machines));
-    }
-    let service = routes.route("/ready", get(async || "ready\n")).with_state(source);
-    let mut stop = node.stop_signal();
-    let server = axum::serve(listener, service.into_make_service_with_connect_info::<SocketAddr>());
-    // This also closes idle connections, which would otherwise show the old state after a reload.
-    let server = server.with_graceful_shutdown(async move { stop.wait().await });
-    node.spawn_until_stop("status page", async move { drop(server.await) });
-    Ok(())
+/// Asks for a reload, and takes its result.
+pub type ReloadRequest = oneshot::Sender<Result<(), String>>;
+
+#[derive(Clone)]
+pub struct StatusServer {
+    pub source: StatusSource,
+    pub address: SocketAddr,
+    /// Whether the agent runs without the server if the address is taken.
+    pub is_optional: bool,
+    pub reloads: mpsc::Sender<ReloadRequest>,
 }
 
-async fn refuse_other_machines(ConnectInfo(peer): ConnectInfo<SocketAddr>, request: Request, next: Next) -> Response {
-    let host = request.headers().get(HOST).and_then(|host| host.to_str().ok()).unwrap_or("localhost");
-    match is_local_request(peer.ip(), host) {
+impl StatusServer {
+    /// Binds the address. Once all sources have started, logs that the agent is ready, and answers.
+    pub fn start(self, node: &ProcessNode) -> anyhow::Result<()> {
+        let address = self.address;
+        let bound = match node::bind_tcp(address).and_then(|listener| Ok((listener.local_addr()?, listener))) {
+            Err(error) if !self.is_optional => {
+                return Err(error).context(format!("cannot listen on {address} (--listen)"));
+            }
+            bound => bound,
+        };
+
+        let mut view = self.source.view.clone();
+        let mut stop = node.stop_signal();
+        node.spawn_until_stop("status page", async move {
+            let destinations = view.wait_for(|view| view.is_started).await.ok().map(|view| view.addresses.join(", "));
+            let (address, listener) = match bound {
+                Ok(bound) => bound,
+                Err(error) => {
+                    let advice = "choose an address with --listen";
+                    return tracing::warn!(%address, %error, destinations, "ready, but without a status page; {advice}");
+                }
+            };
+            tracing::info!(destinations, "ready; status at http://{address}");
+            let server = axum::serve(listener, self.into_router().into_make_service_with_connect_info::<SocketAddr>());
+            drop(server.with_graceful_shutdown(async move { stop.wait().await }).await);
+        });
+        Ok(())
+    }
+
+    fn into_router(self) -> Router {
+        Router::new()
+            .route("/", get(show_page))
+            .route("/status.json", get(show_json))
+            .route("/metrics", get(show_metrics))
+            .layer(middleware::from_fn_with_state(self.source.clone(), refuse_other_machines))
+            .route("/ready", get(show_readiness))
+            .route("/-/healthy", get(async || "healthy\n"))
+            .route("/-/reload", post(reload).put(reload).with_state(self.reloads))
+            .with_state(self.source)
+    }
+}
+
+async fn refuse_other_machines(
+    State(source): State<StatusSource>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let is_allowed = source.view.borrow().is_public || is_local_request(peer.ip(), host_of(request.headers()));
+    match is_allowed {
         true => next.run(request).await,
         false => (StatusCode::FORBIDDEN, PRIVATE_TEXT).into_response(),
     }
+}
+
+async fn reload(
+    State(reloads): State<mpsc::Sender<ReloadRequest>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    headers: HeaderMap,
+) -> (StatusCode, String) {
+    // Any web page can post to this machine, but a browser then names it.
+    if !is_local_request(peer.ip(), host_of(&headers)) || headers.contains_key(ORIGIN) {
+        return (StatusCode::FORBIDDEN, "only programs on this machine may reload the agent, as localhost\n".into());
+    }
+
+    let (request, result) = oneshot::channel();
+    // A request that is not taken is dropped, which ends the wait.
+    drop(reloads.send(request).await);
+    match result.await {
+        Ok(Ok(())) => (StatusCode::OK, "reloaded\n".into()),
+        Ok(Err(why)) => (StatusCode::INTERNAL_SERVER_ERROR, why + "\n"),
+        Err(_) => (StatusCode::SERVICE_UNAVAILABLE, "the agent is stopping\n".into()),
+    }
+}
+
+async fn show_readiness(State(source): State<StatusSource>) -> (StatusCode, &'static str) {
+    judge_readiness(&source.outbox.disk(), || source.outbox.queues().iter().any(|queue| queue.error.is_some()))
+}
+
+/// An agent that sends from memory is ready: a balancer would otherwise take away senders that it still serves.
+fn judge_readiness(disk: &QueueDiskReport, do_pushes_fail: impl Fn() -> bool) -> (StatusCode, &'static str) {
+    let unavailable = StatusCode::SERVICE_UNAVAILABLE;
+    match disk.error {
+        None => (StatusCode::OK, "ready\n"),
+        Some(_) if disk.lacks_positions => (unavailable, "not ready: the queue on disk cannot be opened\n"),
+        Some(_) if do_pushes_fail() => (unavailable, "not ready: rows can be neither sent nor written to disk\n"),
+        Some(_) => (StatusCode::OK, "ready, but sending from memory: the disk is full or fails\n"),
+    }
+}
+
+fn host_of(headers: &HeaderMap) -> &str {
+    headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or("localhost")
 }
 
 /// A web page can make its own name resolve to this machine, so the name in the request counts too.
@@ -79,6 +150,16 @@ async fn show_metrics(State(source): State<StatusSource>) -> impl IntoResponse {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_agent_is_ready_while_rows_are_saved_or_sent() {
+        for (does_disk_fail, lacks_positions, do_pushes_fail, status) in
+            [(false, false, true, 200), (true, false, false, 200), (true, false, true, 503), (true, true, false, 503)]
+        {
+            let disk = QueueDiskReport { error: does_disk_fail.then(String::new), lacks_positions, memory_bytes: 0 };
+            assert_eq!(judge_readiness(&disk, || do_pushes_fail).0, status, "{disk:?}");
+        }
+    }
 
     #[test]
     fn pods_and_web_pages_cannot_read_the_status() {

@@ -1,16 +1,26 @@
 //! The state of the agent at one moment.
 
 use model::TenantId;
-use outbox::{Outbox, QueueReport};
+use outbox::{Outbox, QueueDiskReport, QueueReport};
 use serde::Serialize;
 use source_status::{LossCount, SourceReport, StatusBoard};
+use tokio::sync::watch;
 
 #[derive(Clone)]
 pub struct StatusSource {
     pub board: StatusBoard,
     pub outbox: Outbox,
+    pub view: watch::Receiver<StatusView>,
+}
+
+/// What the status needs to know of the current plan.
+#[derive(Default)]
+pub struct StatusView {
     /// Where rows are sent, without credentials.
     pub addresses: Vec<String>,
+    pub is_public: bool,
+    /// Whether the sources of the first plan run.
+    pub is_started: bool,
 }
 
 /// The body of `/status.json`.
@@ -26,6 +36,7 @@ pub struct StatusSnapshot {
     pub filtered_lines: u64,
     pub sources: Vec<SourceReport>,
     pub queues: Vec<QueueReport>,
+    pub disk: QueueDiskReport,
     pub losses: Vec<LossCount>,
 }
 
@@ -33,13 +44,14 @@ impl StatusSource {
     pub fn snapshot(&self) -> StatusSnapshot {
         StatusSnapshot {
             time: model::clock::unix_millis(),
-            addresses: self.addresses.clone(),
+            addresses: self.view.borrow().addresses.clone(),
             sent_lines: self.outbox.sent_lines(),
             sent_samples: self.outbox.sent_samples(),
             sent_spans: self.outbox.sent_spans(),
             filtered_lines: self.board.filtered_lines(),
             sources: self.board.sources(),
             queues: self.outbox.queues(),
+            disk: self.outbox.disk(),
             losses: self.board.losses(),
         }
     }

@@ -1,0 +1,174 @@
+//! Divides a plan into the parts that a reload starts and stops on their own.
+
+use crate::plan::{BuiltinSources, Fingerprinted, JobGroup};
+use crate::status::{StatusServer, StatusSource};
+use discovery::{DiscoveryHub, KubernetesAccess};
+use file_logs::FileJob;
+use host_metrics::HostMetrics;
+use log_sources::SourceJob;
+use model::Labels;
+use pod_metrics::PodMetrics;
+use receivers::{OtlpReceiver, StatsdReceiver};
+use scraper::ScrapeJob;
+use source_context::{OutputRoute, SourceContext, TenantPolicy};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The kind of a source, and its name among those of that kind.
+pub type SourceId = (&'static str, String);
+
+/// Something that a source depends on. It is left alone while all its inputs stay the same.
+#[derive(Clone, PartialEq)]
+pub enum SourceInput {
+    Fingerprint(u64),
+    Routes(Arc<[OutputRoute]>),
+    Labels(Labels),
+    Tenants(TenantPolicy),
+    Cluster(ClusterSettings),
+    Address(std::net::SocketAddr),
+}
+
+#[derive(Clone, Default, PartialEq)]
+pub struct ClusterSettings {
+    pub access: KubernetesAccess,
+    /// With the section `kubernetes`, the pod of a sender gives its tenant.
+    pub is_enabled: bool,
+}
+
+#[derive(Clone)]
+pub struct PlannedSource<T> {
+    pub work: T,
+    pub inputs: Vec<SourceInput>,
+    /// Its node is the agent's. The source gets its own when it starts.
+    pub context: SourceContext,
+    pub hub: DiscoveryHub,
+}
+
+/// What binds an address, and can therefore fail to start.
+#[derive(Clone)]
+pub enum ListenerWork {
+    Syslog(Box<SourceJob>),
+    Statsd { receiver: Box<StatsdReceiver>, knows_pods: bool },
+    Otlp { receiver: OtlpReceiver, knows_pods: bool },
+    StatusPage(StatusServer),
+}
+
+pub enum CollectorWork {
+    /// The jobs of one name, whose order decides which positions each has.
+    Files(Vec<(FileJob, SourceContext)>),
+    JournalOrBucket(Box<SourceJob>),
+    Scrape(Box<ScrapeJob>),
+    PodMetrics(Box<PodMetrics>),
+    HostMetrics(Box<HostMetrics>),
+    OwnStatus(StatusSource),
+}
+
+pub struct SourceList {
+    pub listeners: BTreeMap<SourceId, PlannedSource<ListenerWork>>,
+    pub collectors: BTreeMap<SourceId, PlannedSource<CollectorWork>>,
+    hub: DiscoveryHub,
+    cluster: ClusterSettings,
+}
+
+impl CollectorWork {
+    pub fn needs_positions(&self) -> bool {
+        matches!(self, CollectorWork::Files(_) | CollectorWork::JournalOrBucket(_))
+    }
+}
+
+impl SourceList {
+    pub fn new(hub: DiscoveryHub, cluster: ClusterSettings) -> SourceList {
+        SourceList { listeners: BTreeMap::new(), collectors: BTreeMap::new(), hub, cluster }
+    }
+
+    /// `number` tells the group from the others of the plan.
+    pub fn add_jobs(&mut self, number: usize, group: JobGroup, context: &SourceContext) {
+        group.file_jobs.into_iter().for_each(|job| self.add_file_job(job, context));
+
+        for Fingerprinted { source, fingerprint } in group.source_jobs {
+            let id = (source.kind(), source.log_job().name().to_owned());
+            let inputs = log_inputs(fingerprint, context);
+            if source.kind() == "syslog" {
+                self.listeners.insert(id, self.plan(ListenerWork::Syslog(source.into()), inputs, context));
+            } else {
+                self.collectors.insert(id, self.plan(CollectorWork::JournalOrBucket(source.into()), inputs, context));
+            }
+        }
+
+        for Fingerprinted { source, fingerprint } in group.scrape_jobs {
+            let id = ("scrape", format!("{number}/{}", source.name()));
+            let inputs = self.sample_inputs(fingerprint, context);
+            self.collectors.insert(id, self.plan(CollectorWork::Scrape(source.into()), inputs, context));
+        }
+    }
+
+    pub fn add_builtin(&mut self, sources: BuiltinSources, context: &SourceContext) {
+        if let Some(Fingerprinted { source, fingerprint }) = sources.pod_metrics {
+            let inputs = self.sample_inputs(fingerprint, context);
+            let planned = self.plan(CollectorWork::PodMetrics(source.into()), inputs, context);
+            self.collectors.insert(("pod_metrics", String::new()), planned);
+        }
+        if let Some(Fingerprinted { source, fingerprint }) = sources.host_metrics {
+            let inputs = self.sample_inputs(fingerprint, context);
+            let planned = self.plan(CollectorWork::HostMetrics(source.into()), inputs, context);
+            self.collectors.insert(("host_metrics", String::new()), planned);
+        }
+
+        let knows_pods = self.cluster.is_enabled;
+        if let Some(Fingerprinted { source, fingerprint }) = sources.statsd {
+            let inputs = self.sample_inputs(fingerprint, context);
+            let planned = self.plan(ListenerWork::Statsd { receiver: source.into(), knows_pods }, inputs, context);
+            self.listeners.insert(("statsd", String::new()), planned);
+        }
+        if let Some(Fingerprinted { source, fingerprint }) = sources.otlp {
+            let tenants = SourceInput::Tenants(context.tenants.clone());
+            let inputs = vec![SourceInput::Fingerprint(fingerprint), tenants, self.cluster_input()];
+            let planned = self.plan(ListenerWork::Otlp { receiver: source, knows_pods }, inputs, context);
+            self.listeners.insert(("otlp", String::new()), planned);
+        }
+    }
+
+    pub fn add_status(&mut self, server: StatusServer, is_sent: bool, context: &SourceContext) {
+        let id = ("status", String::new());
+        if is_sent {
+            let labels = SourceInput::Labels(context.external_labels.clone());
+            let inputs = vec![labels, SourceInput::Routes(Arc::clone(&context.routes)), self.cluster_input()];
+            let planned = self.plan(CollectorWork::OwnStatus(server.source.clone()), inputs, context);
+            self.collectors.insert(id.clone(), planned);
+        }
+        let inputs = vec![SourceInput::Address(server.address)];
+        self.listeners.insert(id, self.plan(ListenerWork::StatusPage(server), inputs, context));
+    }
+
+    fn add_file_job(&mut self, job: Fingerprinted<FileJob>, context: &SourceContext) {
+        let mut inputs = log_inputs(job.fingerprint, context);
+        inputs.extend(job.discovery().has_kubernetes().then(|| self.cluster_input()));
+
+        let empty = self.plan(CollectorWork::Files(Vec::new()), Vec::new(), context);
+        let planned = self.collectors.entry(("file", job.log_job().name().to_owned())).or_insert(empty);
+        planned.inputs.extend(inputs);
+        if let CollectorWork::Files(jobs) = &mut planned.work {
+            jobs.push((job.source, context.clone()));
+        }
+    }
+
+    fn plan<T>(&self, work: T, inputs: Vec<SourceInput>, context: &SourceContext) -> PlannedSource<T> {
+        PlannedSource { work, inputs, context: context.clone(), hub: self.hub.clone() }
+    }
+
+    /// The routes of samples belong to their `SampleWriter`, which outlives a reload.
+    fn sample_inputs(&self, fingerprint: u64, context: &SourceContext) -> Vec<SourceInput> {
+        let labels = SourceInput::Labels(context.external_labels.clone());
+        let tenants = SourceInput::Tenants(context.tenants.clone());
+        vec![SourceInput::Fingerprint(fingerprint), labels, tenants, self.cluster_input()]
+    }
+
+    fn cluster_input(&self) -> SourceInput {
+        SourceInput::Cluster(self.cluster.clone())
+    }
+}
+
+fn log_inputs(fingerprint: u64, context: &SourceContext) -> Vec<SourceInput> {
+    let routes = SourceInput::Routes(Arc::clone(&context.routes));
+    vec![SourceInput::Fingerprint(fingerprint), routes, SourceInput::Tenants(context.tenants.clone())]
+}
