@@ -65,8 +65,6 @@ class AgentPeers(http.server.BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["Content-Length"]))
         self.send_response(204)
-        # As Ouro does. Without it, the agent takes a server that accepts every request for a wrong route.
-        self.send_header("X-Request-Id", "0" * 32)
         self.end_headers()
 
     def log_message(self, *_: object) -> None:

@@ -87,7 +87,7 @@ impl PushReply {
         };
         let has_usual_type = !format.is_otlp() || self.is_protobuf() || self.head.content_type == "application/json";
         match self.head.status {
-            _ if is_usual_success && has_usual_type && self.head.has_request_id => ReplyOrigin::Store,
+            _ if is_usual_success && has_usual_type => ReplyOrigin::Store,
             // Ouro answers 202 to the samples of a replica that is not elected.
             202 | 400 | 422 if is_ouro_error(&self.text()) => ReplyOrigin::Store,
             400 if format.is_otlp() && self.read_invalid_argument().is_some() => ReplyOrigin::Store,
@@ -223,7 +223,7 @@ mod tests {
         use BodyFormat::{LokiPush, OtlpLogs, RemoteWrite};
         use ReplyOrigin::{NotStore, Store, Unknown};
         for (format, status, body, at_ouro, elsewhere) in [
-            (LokiPush, 204, "", Unknown, Unknown),
+            (LokiPush, 204, "", Store, Store),
             (LokiPush, 200, "welcome", NotStore, Unknown),
             (RemoteWrite, 200, "", NotStore, Unknown),
             (RemoteWrite, 202, "not stored [replica_not_elected]\n", Store, Store),

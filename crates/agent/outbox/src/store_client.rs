@@ -1,6 +1,6 @@
 //! Pushes to one destination, and accepts only the answers of a store.
 //!
-//! Some answers, such as a bare 204, may come from a store or from a proxy's default route. A default route answers
+//! Some answers, such as a bare 200, may come from a store or from a proxy's default route. A default route answers
 //! all requests alike. So the client then sends a probe: a request without rows that a store answers differently.
 
 use crate::body::{BodyFormat, QueueKey, RequestEncoding};

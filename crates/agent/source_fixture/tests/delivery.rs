@@ -208,7 +208,7 @@ async fn wait_until_sent(agent: &AgentFixture) {
 async fn no_answer_of_a_default_route_takes_rows_from_the_queue() {
     let agent = AgentFixture::start().await;
     let mut count = 0;
-    for answer in [(200, "hello"), (200, ""), (200, "{}"), (202, ""), (204, ""), (400, "no"), (413, ""), (422, "")] {
+    for answer in [(200, "hello"), (200, ""), (200, "{}"), (202, ""), (400, "no"), (413, ""), (422, "")] {
         let url = serve(move |_| answer).await;
         for wrong in [DestinationUrl::Server(url.clone()), DestinationUrl::Endpoint(url)] {
             send_to(&agent, wrong);
