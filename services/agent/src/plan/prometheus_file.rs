@@ -1,7 +1,7 @@
 //! Reads Prometheus's file, and those that it includes.
 
 use super::destinations::{FileEndpoint, MAIN_DESTINATION, MainServer};
-use super::{AgentPlan, JobGroup, PlanReader};
+use super::{AgentPlan, JobGroup, PlanReader, switch_notes};
 use job_config::ConfigValue;
 use model::Labels;
 use scraper::ScrapeDefaults;
@@ -45,10 +45,14 @@ pub(super) fn read(root: &ConfigValue<'_>, server: &MainServer, plan: &mut Agent
     if group.routes.is_empty() {
         group.routes.push(OutputRoute::to(MAIN_DESTINATION));
     }
+
+    switch_notes::describe_prometheus(root, server);
+    switch_notes::describe_jobs(&root.get("scrape_configs"), &group.tenants);
     group.read_scrape_jobs(&root.get("scrape_configs"), &defaults, &plan.kubernetes);
     let patterns = root.get("scrape_config_files").items();
     for path in patterns.iter().filter_map(ConfigValue::path).flat_map(|pattern| settings::matching_files(&pattern)) {
         reader.read_file(&path, |_, root| {
+            switch_notes::describe_jobs(&root.get("scrape_configs"), &group.tenants);
             group.read_scrape_jobs(&root.get("scrape_configs"), &defaults, &plan.kubernetes)
         });
     }

@@ -2,7 +2,7 @@
 
 use super::destinations::{FileEndpoint, MAIN_DESTINATION, MainServer};
 use super::own_file::read_label_names;
-use super::{AgentPlan, JobGroup};
+use super::{AgentPlan, JobGroup, switch_notes};
 use job_config::ConfigValue;
 use model::Labels;
 use source_context::OutputRoute;
@@ -29,7 +29,10 @@ const IGNORED_CLIENT_KEYS: [(&str, &str); 6] = [
 pub fn read(root: &ConfigValue<'_>, server: &MainServer, plan: &mut AgentPlan) {
     IGNORED_KEYS.iter().for_each(|(key, why)| root.get(key).ignore(why));
     read_target_config(&root.get("target_config"));
-    plan.promtail_positions = Some(read_positions(&root.get("positions")));
+    let positions = read_positions(&root.get("positions"));
+    switch_notes::describe_promtail(root, server, &positions);
+    plan.promtail_positions = Some(positions);
+
     let mut group = JobGroup::new(Vec::new(), Labels::empty(), plan.own.tenants.clone());
     let own_labels = &plan.own.routes[0].stream_labels;
     let mut clients = root.get("clients").items();
@@ -47,6 +50,8 @@ pub fn read(root: &ConfigValue<'_>, server: &MainServer, plan: &mut AgentPlan) {
     if group.routes.is_empty() {
         group.routes.push(OutputRoute { stream_labels: own_labels.clone(), ..OutputRoute::to(MAIN_DESTINATION) });
     }
+
+    switch_notes::describe_jobs(&root.get("scrape_configs"), &group.tenants);
     group.read_log_jobs(&root.get("scrape_configs"), &plan.own.source_jobs);
     plan.imported.push(group);
 }

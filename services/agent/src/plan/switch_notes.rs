@@ -1,0 +1,138 @@
+//! Tells, for `--check`, what changes when the agent takes over a valid file of Promtail or Prometheus.
+
+use super::destinations::MainServer;
+use job_config::ConfigValue;
+use source_context::{TENANT_LABEL, TenantPolicy};
+use std::path::Path;
+
+/// The programs that the agent replaces, with their default ports.
+const REPLACED_PROGRAMS: [(&str, &str); 2] = [("Prometheus", "9090"), ("Promtail", "9080")];
+const OWN_HOSTS: [&str; 4] = ["localhost", "127.0.0.1", "0.0.0.0", "[::1]"];
+
+pub fn describe_promtail(root: &ConfigValue<'_>, server: &MainServer, positions: &Path) {
+    if !root.is_checked() {
+        return;
+    }
+    describe_destination(&root.get(if root.get("client").is_set() { "client" } else { "clients" }), server);
+    if let Err(error) = positions.metadata() {
+        let effect = "without Promtail's positions, the first start sends all files from their beginning";
+        root.get("positions").warn(format!("{} is missing on this machine: {error}; {effect}", positions.display()));
+    }
+}
+
+pub fn describe_prometheus(root: &ConfigValue<'_>, server: &MainServer) {
+    if !root.is_checked() {
+        return;
+    }
+    describe_destination(&root.get("remote_write"), server);
+
+    let global = root.get("global");
+    if !global.get("normalize_bounds").is_set() {
+        global.notice(r#"if this replaces Prometheus 3, set `normalize_bounds: true`, or le="1.0" becomes le="1""#);
+    }
+    if global.get("external_labels").is_set() && !root.get("remote_write").is_set() {
+        global.get("external_labels").notice("queries will show these labels on all series; Prometheus's did not");
+    }
+}
+
+/// `list` is the `scrape_configs` of either program.
+pub fn describe_jobs(list: &ConfigValue<'_>, tenants: &TenantPolicy) {
+    for job in list.items().iter().filter(|job| job.is_checked()) {
+        let rules = job.get("relabel_configs").items();
+        let sets_label = |name: &str| rules.iter().any(|rule| rule.get("target_label").text() == Some(name));
+        if tenants.by_namespace && !sets_label(TENANT_LABEL) {
+            describe_tenants(&job.get("kubernetes_sd_configs"));
+        }
+        // A rule sends the requests of a probe to its exporter, and a log's target is only a name.
+        let is_scraped =
+            |group: &&ConfigValue<'_>| !sets_label("__address__") && !group.get("labels").get("__path__").is_set();
+        for group in job.get("static_configs").items().iter().filter(is_scraped) {
+            describe_targets(&group.get("targets"), job.get("job_name").text().unwrap_or_default());
+        }
+    }
+}
+
+fn describe_destination(endpoints: &ConfigValue<'_>, server: &MainServer) {
+    match (server.is_given(), endpoints.is_set()) {
+        (true, _) => {}
+        (false, true) => endpoints.notice("the agent keeps sending here; --address sends to another server instead"),
+        (false, false) => {
+            endpoints.notice("the agent stores nothing, and sends to this machine unless --address names a server")
+        }
+    }
+}
+
+fn describe_tenants(discoveries: &ConfigValue<'_>) {
+    if discoveries.items().iter().any(|discovery| discovery.get("role").text() != Some("node")) {
+        discoveries.notice(
+            "each target goes to the tenant of its namespace, so a query of one tenant no longer sees all; to keep \
+             them together, write `tenants: {by_namespace: false}` in the agent's own file",
+        );
+    }
+}
+
+fn describe_targets(targets: &ConfigValue<'_>, job_name: &str) {
+    for address in targets.texts() {
+        let Some((host, port)) = address.rsplit_once(':') else { continue };
+        let is_own_host = OWN_HOSTS.contains(&host);
+        let is_target = |(program, default_port): &(&str, &str)| {
+            let signs = [is_own_host, port == *default_port, job_name.eq_ignore_ascii_case(program)];
+            host.eq_ignore_ascii_case(program) || signs.into_iter().filter(|sign| *sign).count() >= 2
+        };
+
+        if let Some((program, _)) = REPLACED_PROGRAMS.into_iter().find(is_target) {
+            targets.warn(format!(
+                "{address} seems to be {program} itself, and will be down when that stops; remove it and its alerts"
+            ));
+        } else if !is_own_host && (!host.contains(['.', ':']) || host.ends_with(".docker.internal")) {
+            targets.notice("names of containers and services resolve only if the agent runs in their network");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::file_text;
+    use super::*;
+    use crate::args::AgentArgs;
+
+    /// The findings about a Promtail file with these jobs, except for keys that only the jobs' readers know.
+    fn check(jobs: &str, args: AgentArgs) -> String {
+        let args = AgentArgs { promtail: Some("file".into()), ..args };
+        let file = file_text::parse(Path::new("file"), jobs, &args, &|_| None);
+        describe_jobs(&file.root(), &TenantPolicy::default());
+        file.root().items().iter().for_each(|job| _ = job.get("ca_file").path());
+        file.root().skip();
+        file.finish().into_iter().map(|finding| finding.text).collect()
+    }
+
+    #[test]
+    fn only_a_check_names_what_will_change() {
+        for (job, expected) in [
+            ("kubernetes_sd_configs: [{role: pod}]", "tenant of its namespace"),
+            ("kubernetes_sd_configs: [{role: node}]", ""),
+            ("kubernetes_sd_configs: [{role: pod}], relabel_configs: [{target_label: __tenant_id__}]", ""),
+            ("static_configs: [{targets: ['[::1]:9090']}]", "Prometheus itself"),
+            ("job_name: prometheus, static_configs: [{targets: ['a.invalid:9090']}]", "Prometheus itself"),
+            ("static_configs: [{targets: ['promtail:3101']}]", "Promtail itself"),
+            ("static_configs: [{targets: ['a.invalid:9090', 'localhost:9100']}]", ""),
+            ("static_configs: [{targets: ['cadvisor:8080']}]", "their network"),
+            ("ca_file: /none/ca.pem", "/none/ca.pem is missing"),
+            ("job_name: '${NAME}'", "--expand-env"),
+        ] {
+            let jobs = format!("[{{{job}}}]");
+            let found = check(&jobs, AgentArgs { check: true, ..AgentArgs::default() });
+            assert!(found.contains(expected) && found.is_empty() == expected.is_empty(), "{job}: {found}");
+            assert_eq!(check(&jobs, AgentArgs::default()), "");
+        }
+        assert!(check("// logs\nloki.source.file \"a\" {\n}", AgentArgs::default()).contains("Alloy"));
+    }
+
+    #[test]
+    fn only_promtails_file_has_promtails_escapes() {
+        let args = AgentArgs { promtail: Some("promtail".into()), expand_env: true, ..AgentArgs::default() };
+        for (path, expected) in [("promtail", r"\S"), ("own", r"\\S${1}")] {
+            assert_eq!(file_text::parse(Path::new(path), r"\\S${1}", &args, &|_| None).root().text(), Some(expected));
+        }
+    }
+}
