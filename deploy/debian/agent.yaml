@@ -1,5 +1,5 @@
 # Settings of the service ouro-agent, which is off until `systemctl enable --now ouro-agent`.
-# After a change: ouro agent --config /etc/ouro/agent.yaml --check && systemctl restart ouro-agent
+# After a change: ouro agent --config /etc/ouro/agent.yaml --check && systemctl reload ouro-agent
 
 address: http://127.0.0.1:3100
 tenant: infra
@@ -7,6 +7,7 @@ tenant: infra
 token_file: /run/credentials/ouro-agent.service/token
 
 journal: true
+# Includes systemd's units, and the files *.prom in /var/lib/prometheus/node-exporter.
 host_metrics: true
 
 # The logs of containers. This needs Docker's socket, which is as powerful as root: run `systemctl edit ouro-agent`,

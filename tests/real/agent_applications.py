@@ -24,8 +24,15 @@ tenant: applications
 labels: {{cluster: test}}
 statsd: {{listen: "127.0.0.1:{statsd}", socket: statsd.sock, interval: 500ms, expire_after: 8s}}
 otlp: {{listen: "127.0.0.1:{http}", grpc_listen: "127.0.0.1:{grpc}", trust_tenant_header: true}}
-host_metrics: {{interval: 500ms, instance: here, exclude_mount_points: "{mounts}"}}
+host_metrics: {{interval: 500ms, instance: here, exclude_mount_points: "{mounts}", systemd: false, textfile: {{directory: "{folder}"}}}}
 """
+TEXT_FILES = {
+    "backup.prom": '# TYPE node_backup histogram\nnode_backup_bucket{le="1.0"} 1\nnode_backup_bucket{le="+Inf"} 2\n'
+                   'node_backup_sum 3.5\nnode_backup_count 2\nnode_updates{origin="a b"} 4\n',
+    "empty.prom": "",
+    "timed.prom": "node_timed 1 1700000000000\n",
+    "unfinished.prom": "node_finished 1\nnode_unfinished 1",
+}
 ROUTES = """
 http:
   routers: {{shop: {{rule: "Path(`/ready`)", service: shop}}}}
@@ -33,16 +40,16 @@ http:
 """
 # Debian's build has other defaults. Other tests mount and unmount below /run, /tmp and /var.
 EXCLUDED_MOUNTS = "^/(dev|proc|run|sys|tmp|var|mnt|.*/target)($|/)"
-COLLECTORS = ("arp conntrack cpu diskstats entropy filefd filesystem loadavg meminfo netclass netdev netstat os pressure "
-              "schedstat sockstat softnet stat time uname vmstat").split()
+COLLECTORS = ("arp conntrack cpu diskstats entropy filefd filesystem loadavg mdadm meminfo netclass netdev netstat os pressure "
+              "schedstat sockstat softnet stat textfile time timex uname vmstat").split()
 NOT_IN_AGENT = re.compile(
-    r"node_(exporter_|scrape_|nf_conntrack_stat_|os_(version|support)|time_(clocksource|zone)|cpu_(core|package|isolated)"
+    r"node_(exporter_|scrape_|nf_conntrack_stat_|os_(version|support)|cpu_(core|package|isolated)"
     r"|disk_(ata|device_mapper|filesystem)|network_(.*_assign_type|carrier_(up|down)_|device_id|iface_link|net_dev_group))")
 # Added by later versions of node exporter than Debian 12's.
-NEWER = re.compile(r"node_(scrape_|netstat_TcpExt_TCP(OFOQueue|RcvQDrop)|pressure_irq_)")
+NEWER = re.compile(r"node_(scrape_|netstat_TcpExt_TCP(OFOQueue|RcvQDrop)|pressure_irq_|md_(degraded|raid_disks))")
 # Values that rise and fall, and sizes that must be equal.
 VARYING = re.compile(r"node_(load|procs_|memory_|sockstat_|filefd_allocated|disk_io_now|entropy_avail|arp_|nf_conntrack_entries$"
-                     r"|netstat_Tcp_CurrEstab|filesystem_(avail|free|files_free))")
+                     r"|timex_(offset|maxerror|estimated|frequency)|netstat_Tcp_CurrEstab|filesystem_(avail|free|files_free))")
 STEADY = re.compile(r"node_memory_(MemTotal|SwapTotal|Hugepagesize|VmallocTotal)")
 
 Series = tuple[tuple[str, str], ...]
@@ -174,9 +181,12 @@ def compare_host(ouro: Ouro, exporter: Callable[[], dict[Series, float]]) -> tup
 
 
 def check_host(story: Story, ouro: Ouro) -> None:
+    for name, text in TEXT_FILES.items():
+        story.write(name, text)
     [port] = free_ports(1)
     exporter = story.start("node-exporter", "prometheus-node-exporter", f"--web.listen-address=127.0.0.1:{port}",
                            "--collector.disable-defaults", *(f"--collector.{name}" for name in COLLECTORS),
+                           f"--collector.textfile.directory={story.folder}",
                            f"--collector.filesystem.mount-points-exclude={EXCLUDED_MOUNTS}", "--collector.netdev.device-exclude=^$",
                            r"--collector.diskstats.device-exclude=^(z?ram|loop|fd|(h|s|v|xv)d[a-z]|nvme\d+n\d+p)\d+$")
     url = f"http://127.0.0.1:{port}/metrics"
@@ -198,7 +208,7 @@ def main() -> None:
     with story:
         ouro = story.ouro()
         statsd, http, grpc = free_ports(3)
-        settings = SETTINGS.format(address=ouro.url, statsd=statsd, http=http, grpc=grpc, mounts=EXCLUDED_MOUNTS)
+        settings = SETTINGS.format(address=ouro.url, statsd=statsd, http=http, grpc=grpc, mounts=EXCLUDED_MOUNTS, folder=story.folder)
         agent = Agent(story, "--config", story.write("agent.yaml", settings))
         check_statsd(story, ouro, agent, statsd_python, statsd)
         if traefik:

@@ -36,10 +36,11 @@ impl HostCollection {
         HostCollection { collectors, target_labels, rules, external_labels: external, live_series: HashSet::new() }
     }
 
-    /// Writes no staleness markers when it is dropped: they would leave a gap at each restart of the agent.
+    /// Its series get staleness markers if a reload ends them, but not when the agent stops.
     pub async fn run(mut self, interval: Duration, writer: SampleWriter, status: SourceStatus) {
         let mut ticks = tokio::time::interval(interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut live = writer.live_series(interval);
         loop {
             ticks.tick().await;
             let collecting = tokio::task::spawn_blocking(move || (self.collect(), self));
@@ -52,6 +53,7 @@ impl HostCollection {
                 None => status.record_success(round.requests.iter().map(|(_, samples)| samples).sum()),
                 Some(error) => status.record_error(error),
             }
+            live.replace(round.requests.into_iter().map(|(request, _)| (None, request)));
         }
     }
 
@@ -70,7 +72,8 @@ impl HostCollection {
             samples.into_samples().filter_map(|(labels, value)| Some((self.rules.relabel(&labels)?, value)));
         let mut round = EncodedRound { error: outcome.error, ..EncodedRound::default() };
         let mut live_series = HashSet::with_capacity(self.live_series.len());
-        for (labels, value) in relabeled.chain(report.into_samples()) {
+        // The first of equal series counts, so a text file cannot replace `up`.
+        for (labels, value) in report.into_samples().chain(relabeled) {
             let labels = self.add_external_labels(labels);
             if live_series.insert(labels.clone()) {
                 round.add(&labels, time, value);

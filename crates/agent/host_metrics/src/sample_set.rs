@@ -29,6 +29,19 @@ impl SampleSet {
         }
     }
 
+    /// Adds a series of another program. As in a scrape, its own `job` becomes `exported_job`.
+    pub fn add_exposed(&mut self, labels: &Labels, value: f64) {
+        let mut all = LabelsBuilder::from(labels);
+        for (name, target_value) in &self.target_labels {
+            let mut free_name = name.to_owned();
+            while labels.get(&free_name).is_some() {
+                free_name.insert_str(0, "exported_");
+            }
+            all.set(free_name, labels.value(name)).set(name, target_value);
+        }
+        self.samples.push((all.build(), value));
+    }
+
     pub fn count(&self) -> usize {
         self.samples.len()
     }

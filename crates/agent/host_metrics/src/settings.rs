@@ -1,7 +1,7 @@
 //! The section `host_metrics`.
 
 use crate::collection::HostCollection;
-use crate::collectors::{DeviceExclusions, HostCollectors};
+use crate::collectors::{ConfiguredCollectors, DeviceExclusions, HostCollectors, SystemdCollector, TextfileCollector};
 use crate::host_files::HostFiles;
 use job_config::ConfigValue;
 use model::{GoRegex, LabelsBuilder};
@@ -30,7 +30,8 @@ pub struct HostMetrics {
     root: PathBuf,
     job: String,
     instance: Option<String>,
-    pub(crate) exclusions: DeviceExclusions,
+    exclusions: DeviceExclusions,
+    configured: ConfiguredCollectors,
     rules: RelabelRules,
 }
 
@@ -40,9 +41,17 @@ impl HostMetrics {
             let written = section.get(key).convert(|text| GoRegex::new(if text.is_empty() { "^$" } else { text }));
             written.unwrap_or_else(|| GoRegex::new(default).expect("the default is valid"))
         };
+        let root = section.get("root").path().unwrap_or_else(|| "/".into());
+        let files = HostFiles::new(&root);
+        let configured = ConfiguredCollectors {
+            systemd: section.get("systemd").feature(true).as_ref().map(SystemdCollector::read),
+            textfile: section.get("textfile").feature(true).map(|section| TextfileCollector::read(&section, &files)),
+        };
+
         HostMetrics {
             interval: read_interval(&section.get("interval")),
-            root: section.get("root").path().unwrap_or_else(|| "/".into()),
+            root,
+            configured,
             job: section.get("job").non_empty_text().unwrap_or("node").to_owned(),
             instance: section.get("instance").non_empty_text().map(str::to_owned),
             exclusions: DeviceExclusions {
@@ -60,13 +69,17 @@ impl HostMetrics {
         HostMetrics { instance: self.instance.or(node_name.map(str::to_owned)), ..self }
     }
 
+    pub(crate) fn collectors(&self) -> HostCollectors {
+        HostCollectors::new(HostFiles::new(&self.root), self.exclusions.clone(), self.configured.clone())
+    }
+
     /// Files that cannot be read are errors of the source's status.
     pub fn start(self, context: &SourceContext) -> Result<(), Infallible> {
         let files = HostFiles::new(&self.root);
+        let collectors = self.collectors();
         let mut labels = LabelsBuilder::default();
         labels.set("job", &self.job).set("instance", self.instance.unwrap_or_else(|| files.host_name()));
         let status = context.status.register("host_metrics", &self.job, &self.root.display().to_string(), None);
-        let collectors = HostCollectors::new(files, self.exclusions);
         let collection = HostCollection::new(collectors, labels.build(), self.rules, context.external_labels.clone());
         context.node.spawn_until_stop("host metrics", collection.run(self.interval, context.samples.clone(), status));
         Ok(())

@@ -1,8 +1,10 @@
 //! Runs the collectors on a folder that has the files of a host.
 
+mod systemd;
+mod textfile;
+
 use crate::HostMetrics;
 use crate::collectors::HostCollectors;
-use crate::host_files::HostFiles;
 use crate::sample_set::SampleSet;
 use job_config::ConfigFile;
 use model::Labels;
@@ -40,6 +42,12 @@ const HOST: &[(&str, &str)] = &[
         "rootfs / rootfs rw 0 0\n/dev/sda1 / ext4 rw,errors=remount-ro 0 0\n/dev/sdb /my\\040disk xfs ro 0 0\n\
          nas:/ /gone nfs rw 0 0\nshm /dev/shm tmpfs rw 0 0\noverlay /merged overlay rw 0 0\n",
     ),
+    (
+        "proc/mdstat",
+        "md1 : active raid1 sdc[2] sdb[1](F) sda[0]\n  900 blocks [2/1] [U_]\n  [>..] recovery = 1.0% (9/900)\n\n\
+         md2 : active raid0 sdd[0] sde[1]\n  50 blocks\n",
+    ),
+    ("sys/devices/system/clocksource/clocksource0/available_clocksource", "tsc hpet\n"),
     ("my disk/file", ""),
     ("sys/class/net/eth0/operstate", "up\n"),
     ("sys/class/net/eth0/speed", "1000\n"),
@@ -63,14 +71,24 @@ fn read_settings(text: &str) -> HostMetrics {
 }
 
 fn open_host(root: &Path) -> HostCollectors {
+    open_host_with(root, "")
+}
+
+fn open_host_with(root: &Path, keys: &str) -> HostCollectors {
     write_files(root, HOST);
-    HostCollectors::new(HostFiles::new(root), read_settings("").exclusions)
+    read_settings(&format!("root: {}\n{keys}", root.display())).collectors()
 }
 
 /// The values by series, which are written as in PromQL.
 fn collect(host: &mut HostCollectors) -> BTreeMap<String, f64> {
+    collect_with_error(host, "")
+}
+
+#[track_caller]
+fn collect_with_error(host: &mut HostCollectors, expected: &str) -> BTreeMap<String, f64> {
     let mut samples = SampleSet::new(Labels::empty());
-    assert_eq!(host.collect(&mut samples).error, None);
+    let error = host.collect(&mut samples).error.unwrap_or_default();
+    assert!(error.contains(expected) && error.is_empty() == expected.is_empty(), "{error:?}, not {expected:?}");
     let text = |labels: Labels| format!("{}{}", labels.metric_name(), labels.without(|name| name == "__name__"));
     samples.into_samples().map(|(labels, value)| (text(labels).replace("{}", ""), value)).collect()
 }
@@ -85,6 +103,14 @@ fn the_files_below_the_root_give_node_exporters_series() {
         (r#"node_schedstat_waiting_seconds_total{cpu="0"}"#, 0.5),
         ("node_boot_time_seconds", 1.7e9),
         ("node_load5", 1.25),
+        (r#"node_md_disks{device="md1", state="active"}"#, 1.0),
+        (r#"node_md_disks{device="md1", state="failed"}"#, 1.0),
+        (r#"node_md_state{device="md1", state="recovering"}"#, 1.0),
+        (r#"node_md_blocks_synced{device="md1"}"#, 9.0),
+        (r#"node_md_disks_required{device="md2"}"#, 2.0),
+        (r#"node_md_state{device="md2", state="active"}"#, 1.0),
+        (r#"node_time_clocksource_available_info{clocksource="hpet", device="0"}"#, 1.0),
+        ("node_textfile_scrape_error", 0.0),
         ("node_memory_Active_anon_bytes", 1024.0),
         ("node_memory_HugePages_Total", 3.0),
         ("node_vmstat_pgmajfault", 5.0),

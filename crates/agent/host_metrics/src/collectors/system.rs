@@ -79,11 +79,6 @@ pub fn collect_entropy(files: &HostFiles, out: &mut SampleSet) -> io::Result<()>
     Ok(())
 }
 
-pub fn collect_time(out: &mut SampleSet) -> io::Result<()> {
-    out.add("node_time_seconds", &[], model::clock::unix_time().as_secs_f64());
-    Ok(())
-}
-
 pub fn collect_uname(files: &HostFiles, out: &mut SampleSet) -> io::Result<()> {
     let uname = rustix::system::uname();
     let labels = [
