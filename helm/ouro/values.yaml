@@ -224,6 +224,7 @@ agent:
   promtail: ""
   prometheus: ""
   # Replaces ${NAME} in all files by variables of pod.env. The DaemonSet always replaces ${NODE_NAME}.
+  # Turn it on if Promtail ran with -config.expand-env, which also changes what backslashes mean in its file.
   expandEnv: false
   # Adds deploy/alerts/agent.yaml to the rules of config.tenant, if the agent sends to the server of this release.
   alerts: true

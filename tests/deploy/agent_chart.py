@@ -144,7 +144,18 @@ def check_changes(render: Renderer) -> None:
     expect("the mode agent", all(map(is_of_agent, alone)), f"has {[title(document) for document in alone]}")
 
 
+def check_escapes(render: Renderer) -> None:
+    """The DaemonSet always runs with --expand-env, which must not change a file unless `expandEnv` asks for that."""
+    text = r"# \\ ${1}"
+    for expands, wanted in ((False, [r"# \\\\ $${1}", r"# \\ $${1}"]), (True, [text, text])):
+        documents = render({"agent": {"enabled": True, "expandEnv": expands, "promtail": text, "prometheus": text}}, [])
+        [daemons] = of(documents, "DaemonSet")
+        found = [files_of(documents, daemons)[name].strip() for name in ("promtail.yaml", "prometheus.yml")]
+        expect(f"expandEnv: {expands}", found == wanted, f"gives {found}")
+
+
 def check_agent(render: Renderer) -> None:
+    check_escapes(render)
     check_least_rights(render)
     check_token(render)
     check_changes(render)

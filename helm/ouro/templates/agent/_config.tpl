@@ -92,6 +92,10 @@
 {{- /* The DaemonSet expands variables for the name of its node. Named groups in rules must survive that. */ -}}
 {{- if and (eq $.part "agent") (not $agent.expandEnv) -}}
 {{- $text = $text | replace "$" "$$" | replace "$${NODE_NAME}" "${NODE_NAME}" -}}
+{{- /* In Promtail's file, the expansion also turns two backslashes into one. */ -}}
+{{- if eq $name "promtail.yaml" -}}
+{{- $text = replace "\\" "\\\\" $text -}}
+{{- end -}}
 {{- end -}}
 {{- $_ := set $files $name $text -}}
 {{- end -}}

@@ -79,6 +79,10 @@ spec:
   serviceAccountName: {{ $name }}
   automountServiceAccountToken: {{ not (include "ouro.agent.rules" . | fromJsonArray | empty) }}
   enableServiceLinks: false
+  {{- if not $isOnNodes }}
+  # The agent's metrics carry this name. With a new one, the previous pod would count as a silent agent.
+  hostname: {{ $name | trunc 63 | trimSuffix "-" }}
+  {{- end }}
   {{- if $own.hostNetwork }}
   hostNetwork: true
   dnsPolicy: ClusterFirstWithHostNet
@@ -116,7 +120,6 @@ spec:
       image: {{ $values.image.repository }}:{{ $values.image.tag | default $root.Chart.AppVersion }}
       imagePullPolicy: {{ $values.image.pullPolicy }}
       args: {{ toJson $args }}
-      {{- if or $isOnNodes $pod.env }}
       env:
         {{- if $isOnNodes }}
         - name: NODE_NAME
@@ -124,7 +127,7 @@ spec:
             fieldRef:
               fieldPath: spec.nodeName
         {{- end }}
-        {{- if $own.hostNetwork }}
+        {{- if or $own.hostNetwork (not $isOnNodes) }}
         # The agent finds its own pod by this name.
         - name: HOSTNAME
           valueFrom:
@@ -134,7 +137,6 @@ spec:
         {{- with $pod.env }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- end }}
       ports:
         - {name: status, containerPort: 3110}
         {{- range ternary (include "ouro.agent.receiverPorts" $values.agent | fromJsonArray) list $isOnNodes }}
@@ -146,7 +148,7 @@ spec:
           {{- end }}
         {{- end }}
       startupProbe:
-        httpGet: {path: /ready, port: status}
+        httpGet: {path: /-/healthy, port: status}
         periodSeconds: 2
         failureThreshold: 300
       readinessProbe:
