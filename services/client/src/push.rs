@@ -9,6 +9,7 @@ mod batch;
 mod buffer;
 mod delivery;
 mod follow;
+mod log_progress;
 mod pipe;
 mod position;
 mod preview;

@@ -1,53 +1,26 @@
 //! Follows the containers of a Docker job. A container's log is read from its file if possible, else from the daemon.
 
-mod container_files;
 mod daemon_log;
 mod daemon_position;
+mod followed_container;
 
-pub use container_files::ContainerFiles;
 pub use daemon_position::DaemonPosition;
+pub use followed_container::DockerJob;
 
-use crate::finder::{FolderWatch, LogDescription, LogStreams};
+use crate::finder::{ContainerFiles, LogDescription, LogStreams};
 use crate::saved_log::decode;
 use daemon_log::DaemonLog;
-use discovery::{ContainerDetails, DiscoveryConfig, DockerClient, TargetSet};
-use log_stages::LogJob;
+use discovery::{ContainerDetails, TargetSet};
+use followed_container::{FollowedContainer, RETRY_PAUSE};
 use model::Labels;
 use outbox::OutboxCommit;
-use source_context::SourceContext;
-use source_status::SourceStatus;
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 const ID_LABEL: &str = "__meta_docker_container_id";
-const RETRY_PAUSE: Duration = Duration::from_secs(2);
-
-pub struct DockerJob {
-    /// Unique in the agent.
-    pub name: String,
-    /// For lines from the daemon.
-    pub log_job: LogJob,
-    pub discovery: DiscoveryConfig,
-    pub context: SourceContext,
-    /// Promtail's positions that are not stored yet, by container id.
-    pub imported: HashMap<String, DaemonPosition>,
-    /// The logs that the thread for files is to read.
-    pub files: watch::Sender<ContainerFiles>,
-    pub folders: Arc<FolderWatch>,
-}
-
-/// One container. `description` closes when it is removed.
-struct FollowedContainer {
-    job: Arc<DockerJob>,
-    id: String,
-    client: DockerClient,
-    description: watch::Receiver<LogDescription>,
-    status: SourceStatus,
-}
 
 impl DockerJob {
     pub async fn run(self, mut targets: watch::Receiver<TargetSet>) {
@@ -181,19 +154,5 @@ impl FollowedContainer {
                 result = description.changed() => if result.is_err() { return },
             }
         }
-    }
-
-    /// Returns false if the container is gone, or the agent stops.
-    async fn wait_for_change(&mut self, limit: Option<Duration>) -> bool {
-        let mut stop = self.job.context.node.stop_signal();
-        tokio::select! {
-            () = stop.wait() => false,
-            result = self.description.changed() => result.is_ok(),
-            () = tokio::time::sleep(limit.unwrap_or_default()), if limit.is_some() => true,
-        }
-    }
-
-    fn count_removal(&self) {
-        self.job.context.status.count_lost_bytes(self.description.borrow().streams.tenant(), "container_removed", 0);
     }
 }

@@ -1,18 +1,20 @@
 //! Which logs a job has, and what their lines become.
 
+mod container_files;
 mod description;
 mod folder_scan;
 mod glob;
 mod pods;
 mod targets;
 
+pub use container_files::ContainerFiles;
 pub use description::{LogDescription, LogStreams, LogVerdict};
 pub use folder_scan::{FolderScan, FolderWatch};
 pub use glob::PathGlob;
-pub use pods::PodFinder;
+pub use pods::{PodFinder, PodJob};
 pub use targets::{PATH_EXCLUDE_LABEL, PATH_LABEL, TargetFinder};
 
-use crate::docker::ContainerFiles;
+use follow::PathSelection;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use tokio::sync::watch;
@@ -48,6 +50,14 @@ impl LogFinder {
             LogFinder::Targets(finder) => finder.judge(path),
             LogFinder::Pods(finder) => finder.judge(path),
             LogFinder::Docker(files) => files.borrow().judge(path),
+        }
+    }
+
+    /// For a file beside a log.
+    pub fn select(&self, path: &Path) -> PathSelection {
+        match self {
+            LogFinder::Targets(finder) => finder.select(path),
+            LogFinder::Pods(_) | LogFinder::Docker(_) => PathSelection::Other,
         }
     }
 

@@ -2,11 +2,12 @@
 
 mod built_in;
 
-use crate::finder::{PATH_EXCLUDE_LABEL, PATH_LABEL, PathGlob};
+use crate::encoding::parse_encoding;
+use crate::finder::{FolderScan, FolderWatch, PATH_EXCLUDE_LABEL, PATH_LABEL, PathGlob, PodJob};
 use discovery::{DiscoveryConfig, DockerClient};
+use encoding_rs::Encoding;
 use job_config::ConfigValue;
 use log_stages::LogJob;
-use std::path::PathBuf;
 use tenancy::{RelabelAction, RelabelSettings};
 
 const DEFAULT_POD_FOLDER: &str = "/var/log/pods";
@@ -16,6 +17,7 @@ pub struct FileJob {
     pub(crate) log_job: LogJob,
     pub(crate) discovery: DiscoveryConfig,
     pub(crate) kind: JobKind,
+    pub(crate) encoding: Option<&'static Encoding>,
 }
 
 #[derive(Debug, Clone)]
@@ -29,15 +31,6 @@ pub enum JobKind {
     },
 }
 
-#[derive(Debug, Clone)]
-pub struct PodJob {
-    pub folder: PathBuf,
-    /// Whether the operator's rules or stages use more than the path of a log says.
-    pub needs_pod: bool,
-    /// For the containers of Traefik.
-    pub traefik_job: Option<LogJob>,
-}
-
 impl FileJob {
     /// Reads an item of Promtail's `scrape_configs`.
     pub fn read(job: &ConfigValue<'_>) -> FileJob {
@@ -47,7 +40,9 @@ impl FileJob {
         }
         let log_job = LogJob::read(job);
         check_paths(job, &discovery, &log_job);
-        FileJob { log_job, discovery, kind: JobKind::Targets }
+        let read_encoding = |name: &str| (!name.is_empty()).then(|| parse_encoding(name)).transpose();
+        let encoding = job.get("encoding").convert(read_encoding).flatten();
+        FileJob { log_job, discovery, kind: JobKind::Targets, encoding }
     }
 
     /// Reads the section `kubernetes.logs`.
@@ -66,7 +61,7 @@ impl FileJob {
             || log_job.has_stage("tenant")
             || log_job.has_stage("match");
         let kind = JobKind::Pods(PodJob { folder, needs_pod, traefik_job });
-        FileJob { log_job, discovery: DiscoveryConfig::node_pods(), kind }
+        FileJob { log_job, discovery: DiscoveryConfig::node_pods(), kind, encoding: None }
     }
 
     /// Reads the section `docker`.
@@ -104,7 +99,7 @@ impl FileJob {
 
     fn of_docker(discovery: DiscoveryConfig, build: impl Fn(&str) -> LogJob) -> FileJob {
         let kind = JobKind::Docker { daemon_job: build("{cri: {}}") };
-        FileJob { log_job: build("{docker: {}}"), discovery, kind }
+        FileJob { log_job: build("{docker: {}}"), discovery, kind, encoding: None }
     }
 }
 
@@ -120,12 +115,20 @@ fn check_paths(job: &ConfigValue<'_>, discovery: &DiscoveryConfig, log_job: &Log
         if target.get(PATH_LABEL).is_none() && !has_rule {
             job.get("static_configs").warn("a target has no label __path__, so it names no file");
         }
+        if let Some(pattern) = target.get(PATH_LABEL).filter(|pattern| job.is_checked() && matches_nothing(pattern)) {
+            job.get("static_configs").warn(format!("no file matches {pattern} on this machine"));
+        }
         for name in [PATH_LABEL, PATH_EXCLUDE_LABEL] {
             if let Some(Err(error)) = target.get(name).map(PathGlob::parse) {
                 job.get("static_configs").error(format!("invalid {name}: {error}"));
             }
         }
     }
+}
+
+fn matches_nothing(pattern: &str) -> bool {
+    let Ok(glob) = PathGlob::parse(pattern) else { return false };
+    FolderWatch::new().is_ok_and(|watch| glob.find_files(&mut FolderScan::new(&watch)).is_empty())
 }
 
 fn sets_label(rules: &[RelabelSettings], name: &str) -> bool {

@@ -3,23 +3,29 @@
 //! - `job` reads a [`FileJob`], and has the rules and stages of the built-in ones.
 //! - `finder` says which logs a job has now, and gives each its tenant and labels.
 //! - `reader` is the one thread that follows all logs and passes their lines through the stages.
+//! - `encoding`, `line_splitter` and `unfinished_lines` turn the bytes of files into lines.
 //! - `docker` decides for each container between its file and the daemon, and reads from the daemon.
 //! - `saved_log` is what a restart needs, and `promtail_positions` takes that over from Promtail.
 
 mod docker;
+mod encoding;
 mod finder;
 mod job;
+mod limits;
+mod line_splitter;
 mod promtail_positions;
 mod reader;
 mod saved_log;
 mod start;
+mod unfinished_lines;
 
 pub use job::FileJob;
-pub use start::{FileLimits, FileLogsError, start_file_jobs, start_file_jobs_with_limits};
+pub use limits::FileLimits;
+pub use start::{FileJobs, FileLogsError};
 
 /// The parsers of outside input, for the fuzz targets.
 #[doc(hidden)]
 pub mod parsers {
     pub use crate::finder::PathGlob;
-    pub use crate::reader::LineSplitter;
+    pub use crate::line_splitter::LineSplitter;
 }

@@ -48,7 +48,7 @@ pub fn import_positions(path: &Path, outbox: &Outbox) -> io::Result<ImportedPosi
             imported.containers.insert(id.to_owned(), position);
         } else if let Some(position) = LogPosition::from_foreign_offset(Path::new(&name), number, noted) {
             let log = SavedLog::new("", name.into(), position);
-            imported.changes.push((log.key(), encode(&log)));
+            imported.changes.push((log.key(), log.clone().encode()));
             imported.logs.push(log);
         } else if Path::new(&name).exists() {
             tracing::warn!(file = name, offset = number, "Promtail's position fits no file; reading from the start");

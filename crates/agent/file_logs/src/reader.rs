@@ -5,24 +5,21 @@
 
 mod followed_log;
 mod job_logs;
-mod line_splitter;
 mod log_context;
 mod log_lines;
 mod spare_positions;
 
 pub use job_logs::JobLogs;
-pub use line_splitter::LineSplitter;
+pub use spare_positions::SparePositions;
 
 use crate::finder::{FolderScan, FolderWatch};
-use crate::saved_log::SavedLog;
-use crate::start::FileLimits;
+use crate::limits::FileLimits;
 use log_context::ReadResources;
 use node::StopSignal;
 use outbox::OutboxError;
-use source_context::LogWriter;
-use spare_positions::SparePositions;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use tokio::sync::oneshot;
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
 const SCAN_INTERVAL: Duration = Duration::from_secs(1);
@@ -32,9 +29,23 @@ const MIN_SCAN_PAUSE: Duration = Duration::from_millis(5);
 /// How long reading goes on after the stop signal. Deleted files cannot be opened again.
 const MAX_DRAIN_TIME: Duration = Duration::from_millis(500);
 
+pub struct RunningJob {
+    pub logs: JobLogs,
+    pub stop: StopSignal,
+    /// Is closed when the job has committed its last lines.
+    pub end: oneshot::Sender<()>,
+}
+
+/// What the thread takes over at its next round.
+#[derive(Default)]
+pub struct ReaderInbox {
+    pub jobs: Vec<RunningJob>,
+    pub spare: Option<SparePositions>,
+}
+
 pub struct ReaderThread {
-    jobs: Vec<JobLogs>,
-    spare: SparePositions,
+    jobs: Vec<RunningJob>,
+    spare: Option<SparePositions>,
     resources: ReadResources,
     watch: Arc<FolderWatch>,
     next_look: Instant,
@@ -43,18 +54,11 @@ pub struct ReaderThread {
 }
 
 impl ReaderThread {
-    /// `spare` are the positions of no running job. `writer` stores what becomes of them.
-    pub fn new(
-        jobs: Vec<JobLogs>,
-        spare: Vec<SavedLog>,
-        writer: LogWriter,
-        limits: FileLimits,
-        watch: Arc<FolderWatch>,
-    ) -> ReaderThread {
+    pub fn new(limits: FileLimits, watch: Arc<FolderWatch>) -> ReaderThread {
         let now = Instant::now();
         ReaderThread {
-            jobs,
-            spare: SparePositions::new(spare, writer),
+            jobs: Vec::new(),
+            spare: None,
             resources: ReadResources { buffer: Vec::new(), open_files: 0, limits },
             watch,
             next_look: now,
@@ -63,19 +67,45 @@ impl ReaderThread {
         }
     }
 
-    pub fn run(mut self, stop: &StopSignal) -> Result<(), OutboxError> {
-        self.spare.forget_missing_logs()?;
-        // The first commit records from when on rotated files count.
-        self.run_round()?;
-        self.commit_all()?;
-        while !stop.is_set() {
+    /// Ends when no job is left, and nobody else has the inbox.
+    pub fn run(mut self, inbox: &Arc<Mutex<ReaderInbox>>) -> Result<(), OutboxError> {
+        loop {
+            let is_closed = Arc::strong_count(inbox) == 1;
+            let news = std::mem::take(&mut *inbox.lock().unwrap_or_else(PoisonError::into_inner));
+            self.start_jobs(news)?;
+            self.finish_stopped_jobs()?;
+            if is_closed && self.jobs.is_empty() {
+                return Ok(());
+            }
             let has_backlog = self.run_round()?;
             self.wait(has_backlog);
         }
+    }
+
+    fn start_jobs(&mut self, news: ReaderInbox) -> Result<(), OutboxError> {
+        let Some(spare) = news.spare else { return Ok(()) };
+        self.spare.insert(spare).forget_missing_logs()?;
+        self.jobs.extend(news.jobs);
+
+        // The first commit records from when on rotated files count.
+        self.next_scan = Instant::now();
+        self.run_round()?;
+        self.jobs.iter_mut().try_for_each(|job| job.logs.commit())
+    }
+
+    fn finish_stopped_jobs(&mut self) -> Result<(), OutboxError> {
+        if !self.jobs.iter().any(|job| job.stop.is_set()) {
+            return Ok(());
+        }
         let deadline = Instant::now() + MAX_DRAIN_TIME;
-        self.next_look = Instant::now();
+        self.next_scan = Instant::now();
         while self.run_round()? && Instant::now() < deadline {}
-        self.commit_all()
+
+        for job in self.jobs.extract_if(.., |job| job.stop.is_set()) {
+            job.logs.finish(&mut self.resources)?;
+            drop(job.end);
+        }
+        Ok(())
     }
 
     /// Returns whether some log has more to read.
@@ -90,17 +120,17 @@ impl ReaderThread {
         }
         let mut has_backlog = false;
         for job in &mut self.jobs {
-            has_backlog |= job.give_turns(&mut self.resources)?;
+            has_backlog |= job.logs.give_turns(&mut self.resources)?;
         }
         Ok(has_backlog)
     }
 
     fn look(&mut self, begun: Instant) {
         for job in &mut self.jobs {
-            if job.update_verdicts() {
+            let has_news = job.logs.update_verdicts();
+            if job.logs.look(&mut self.resources, begun) || has_news {
                 self.next_scan = self.next_scan.min(self.earliest_scan);
             }
-            job.look(&mut self.resources, begun);
         }
         self.limit_deleted_files();
         self.next_look = begun + LOOK_INTERVAL.max(begun.elapsed() * PAUSE_FACTOR);
@@ -109,7 +139,9 @@ impl ReaderThread {
     fn scan(&mut self, begun: Instant) -> Result<(), OutboxError> {
         let mut scan = FolderScan::new(&self.watch);
         for job in &mut self.jobs {
-            job.scan(&mut scan, &mut self.spare, &mut self.resources)?;
+            if let Some(spare) = &mut self.spare {
+                job.logs.scan(&mut scan, spare, &mut self.resources)?;
+            }
         }
         let pause = MIN_SCAN_PAUSE.max(begun.elapsed() * PAUSE_FACTOR);
         self.earliest_scan = Instant::now() + pause.min(SCAN_INTERVAL);
@@ -120,19 +152,21 @@ impl ReaderThread {
     /// The log that holds the most gives up first, so that a stuck tenant does not cost another its files.
     fn limit_deleted_files(&mut self) {
         loop {
-            let logs = self.jobs.iter_mut().flat_map(JobLogs::logs_mut);
-            let sizes: Vec<_> = logs.map(|log| (log.deleted_bytes(), log)).filter(|(bytes, _)| *bytes > 0).collect();
-            let total: u64 = sizes.iter().map(|(bytes, _)| bytes).sum();
-            let largest = sizes.into_iter().max_by_key(|(bytes, _)| *bytes);
+            let jobs = self.jobs.iter().enumerate();
+            let sizes: Vec<_> = jobs
+                .flat_map(|(index, job)| job.logs.deleted_bytes().map(move |(bytes, id)| (bytes, index, id)))
+                .collect();
+            let total: u64 = sizes.iter().map(|(bytes, ..)| bytes).sum();
+            let Some((_, index, id)) = sizes.into_iter().max() else { return };
             let is_over = total > self.resources.limits.max_deleted_size.0;
-            if !is_over || !largest.is_some_and(|(_, log)| log.give_up_deleted_file()) {
+            if !is_over || !self.jobs[index].logs.follower_mut(id).give_up_deleted_file() {
                 return;
             }
         }
     }
 
     fn wait(&mut self, has_backlog: bool) {
-        let deadlines = self.jobs.iter().filter_map(JobLogs::commit_deadline);
+        let deadlines = self.jobs.iter().filter_map(|job| job.logs.commit_deadline());
         let until = deadlines.fold(self.next_look.min(self.next_scan), Instant::min);
         let pause = if has_backlog { Duration::ZERO } else { until.saturating_duration_since(Instant::now()) };
         if self.next_scan <= self.earliest_scan {
@@ -141,9 +175,5 @@ impl ReaderThread {
         } else if self.watch.wait(pause) {
             self.next_scan = self.earliest_scan;
         }
-    }
-
-    fn commit_all(&mut self) -> Result<(), OutboxError> {
-        self.jobs.iter_mut().try_for_each(JobLogs::commit)
     }
 }

@@ -1,21 +1,20 @@
 //! Starts the jobs, and the thread that reads for all of them.
 
-use crate::docker::{ContainerFiles, DockerJob};
-use crate::finder::{FolderWatch, LogFinder, PodFinder, TargetFinder};
+use crate::docker::DockerJob;
+use crate::finder::{ContainerFiles, FolderWatch, LogFinder, PodFinder, TargetFinder};
 use crate::job::{FileJob, JobKind};
+use crate::limits::FileLimits;
 use crate::promtail_positions::{ImportedPositions, import_positions};
-use crate::reader::{JobLogs, ReaderThread};
+use crate::reader::{JobLogs, ReaderInbox, ReaderThread, RunningJob, SparePositions};
 use crate::saved_log::SavedLog;
 use discovery::DiscoveryHub;
-use model::ByteSize;
+use node::StopSignal;
 use outbox::OverflowPolicy;
-use rustix::process::{Resource, getrlimit};
 use source_context::SourceContext;
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{oneshot, watch};
 
 #[derive(Debug, thiserror::Error)]
@@ -26,72 +25,76 @@ pub enum FileLogsError {
     Start(#[from] io::Error),
 }
 
-/// For all jobs together.
-#[derive(Debug, Clone, Copy)]
-pub struct FileLimits {
-    /// Further logs are opened for each read. By default, half of what the process may open.
-    pub max_open_files: usize,
-    /// The space on disk that deleted files may take because they are not read yet.
-    pub max_deleted_size: ByteSize,
-    /// How long the deleted log of an unknown pod waits for its tenant.
-    pub max_pod_wait: Duration,
-}
-
-impl Default for FileLimits {
-    fn default() -> FileLimits {
-        let allowed = getrlimit(Resource::Nofile).current.map_or(usize::MAX, |count| count as usize);
-        FileLimits {
-            max_open_files: allowed / 2,
-            max_deleted_size: ByteSize::mib(1024),
-            max_pod_wait: Duration::from_secs(3600),
-        }
-    }
-}
-
-/// Must be called within the runtime, once. All contexts have the same node and outbox.
-pub fn start_file_jobs(
-    jobs: Vec<(FileJob, SourceContext)>,
-    hub: &DiscoveryHub,
-    promtail_positions: Option<PathBuf>,
-) -> Result<(), FileLogsError> {
-    start_file_jobs_with_limits(jobs, hub, promtail_positions, FileLimits::default())
-}
-
-pub fn start_file_jobs_with_limits(
-    jobs: Vec<(FileJob, SourceContext)>,
-    hub: &DiscoveryHub,
-    promtail_positions: Option<PathBuf>,
+/// The file jobs of an agent. Each runs until the node of its context stops, and the others do not notice that.
+#[derive(Default)]
+pub struct FileJobs {
     limits: FileLimits,
-) -> Result<(), FileLogsError> {
-    let Some((_, context)) = jobs.first().cloned() else { return Ok(()) };
-    let import = |path: PathBuf| {
-        import_positions(&path, &context.outbox).map_err(|source| FileLogsError::PromtailPositions { path, source })
-    };
-    let mut imported = promtail_positions.map(import).transpose()?.unwrap_or_default();
-    let mut writer = context.log_writer(OverflowPolicy::PauseSource);
-    imported.changes.drain(..).for_each(|(key, value)| writer.set_position(&key, Some(value)));
-    let mut saved = SavedLog::load_all(&context.outbox);
-    saved.append(&mut imported.logs);
-    let watch = Arc::new(FolderWatch::new()?);
-    let mut names = HashSet::new();
-    let mut running = Vec::new();
-    for (job, context) in jobs {
-        let name = unique_name(job.log_job.name(), &mut names);
-        let finder = start_finder(&name, &job, &context, hub, &watch, &imported);
-        let own = saved.extract_if(.., |log| log.job == name).collect();
-        running.push(JobLogs::new(name, &job, context, finder, own));
-    }
-    let reader = ReaderThread::new(running, saved, writer, limits, Arc::clone(&watch));
-    spawn_reader(reader, &context, watch)
+    /// By the unique name of each running job.
+    stop_signals: HashMap<String, StopSignal>,
+    /// `None` until there is a job.
+    reader: Option<ReaderHandle>,
 }
 
-/// Positions are kept by job, and two files may have a job of the same name.
-fn unique_name(name: &str, taken: &mut HashSet<String>) -> String {
-    let mut unique = name.to_owned();
-    while !taken.insert(unique.clone()) {
-        unique.push('+');
+#[derive(Clone)]
+struct ReaderHandle {
+    inbox: Arc<Mutex<ReaderInbox>>,
+    watch: Arc<FolderWatch>,
+}
+
+impl FileJobs {
+    pub fn with_limits(limits: FileLimits) -> FileJobs {
+        FileJobs { limits, ..FileJobs::default() }
     }
-    unique
+
+    /// Starts further jobs. Must be called within the runtime, when the positions of stopped jobs are in the outbox.
+    /// All contexts have the same outbox.
+    pub fn add(
+        &mut self,
+        jobs: Vec<(FileJob, SourceContext)>,
+        hub: &DiscoveryHub,
+        promtail_positions: Option<PathBuf>,
+    ) -> Result<(), FileLogsError> {
+        let Some((_, context)) = jobs.first().cloned() else { return Ok(()) };
+        let reader = self.reader.clone().map_or_else(|| spawn_reader(self.limits), Ok)?;
+        self.reader = Some(reader.clone());
+        self.stop_signals.retain(|_, stop| !stop.is_set());
+
+        let import = |path: PathBuf| {
+            import_positions(&path, &context.outbox).map_err(|source| FileLogsError::PromtailPositions { path, source })
+        };
+        let mut imported = promtail_positions.map(import).transpose()?.unwrap_or_default();
+        let mut writer = context.log_writer(OverflowPolicy::PauseSource);
+        imported.changes.drain(..).for_each(|(key, value)| writer.set_position(&key, Some(value)));
+        let mut saved = SavedLog::load_all(&context.outbox);
+        saved.retain(|log| !self.stop_signals.contains_key(&log.job));
+        saved.append(&mut imported.logs);
+
+        let mut running = Vec::new();
+        for (job, context) in jobs {
+            let stop = context.node.stop_signal();
+            let name = self.reserve_name(job.log_job.name(), &stop);
+            let finder = start_finder(&name, &job, &context, hub, &reader.watch, &imported);
+            let own = saved.extract_if(.., |log| log.job == name).collect();
+            let end = spawn_end_task(&context, Arc::clone(&reader.watch));
+            running.push(RunningJob { logs: JobLogs::new(name, &job, context, finder, own, &self.limits), stop, end });
+        }
+
+        let mut inbox = reader.inbox.lock().unwrap_or_else(PoisonError::into_inner);
+        inbox.jobs.append(&mut running);
+        inbox.spare = Some(SparePositions::new(saved, writer));
+        reader.watch.wake();
+        Ok(())
+    }
+
+    /// Positions are kept by job, and two files may have a job of the same name.
+    fn reserve_name(&mut self, name: &str, stop: &StopSignal) -> String {
+        let mut unique = name.to_owned();
+        while self.stop_signals.contains_key(&unique) {
+            unique.push('+');
+        }
+        self.stop_signals.insert(unique.clone(), stop.clone());
+        unique
+    }
 }
 
 fn start_finder(
@@ -130,19 +133,24 @@ fn start_finder(
     }
 }
 
-fn spawn_reader(reader: ReaderThread, context: &SourceContext, watch: Arc<FolderWatch>) -> Result<(), FileLogsError> {
-    let (end_sender, end) = oneshot::channel::<()>();
-    let mut stop = context.node.stop_signal();
-    let thread_stop = stop.clone();
+fn spawn_reader(limits: FileLimits) -> io::Result<ReaderHandle> {
+    let handle = ReaderHandle { inbox: Arc::default(), watch: Arc::new(FolderWatch::new()?) };
+    let ReaderHandle { inbox, watch } = handle.clone();
     std::thread::Builder::new().name("files".into()).spawn(move || {
         // Only a closed queue is an error, and its owner reports why.
-        let _ = reader.run(&thread_stop);
-        drop(end_sender);
+        let _ = ReaderThread::new(limits, watch).run(&inbox);
     })?;
+    Ok(handle)
+}
+
+/// The node of a job waits for this task, and so until the sender is dropped.
+fn spawn_end_task(context: &SourceContext, watch: Arc<FolderWatch>) -> oneshot::Sender<()> {
+    let (sender, end) = oneshot::channel();
+    let mut stop = context.node.stop_signal();
     context.node.spawn("files", async move {
         stop.wait().await;
         watch.wake();
         let _ = end.await;
     });
-    Ok(())
+    sender
 }

@@ -27,6 +27,13 @@ pub(crate) fn is_distinctive(head: &[u8], is_other_gone: bool) -> bool {
     distinct > 1 && (is_other_gone || is_varied)
 }
 
+/// Returns whether the bytes look random, as after `shred`. No text has that many different control characters.
+pub(crate) fn is_noise(head: &[u8]) -> bool {
+    let controls: HashSet<&u8> = head.iter().filter(|byte| matches!(byte, 1..=8 | 14..=26)).collect();
+    // UTF-16 can have them, but it has a zero for each ASCII character too.
+    controls.len() > 16 && head.iter().filter(|byte| **byte == 0).count() < 20
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -26,7 +26,7 @@ impl FolderCache {
     /// Returns the names in a folder that begin with `prefix`.
     pub(crate) fn find_names(&self, folder: &Path, prefix: &str) -> Vec<String> {
         let Ok(about) = std::fs::metadata(folder) else { return Vec::new() };
-        let stamp = PathStamp::new(folder, Some(&about));
+        let stamp = PathStamp::new(&about);
         let mut listings = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         listings.retain(|_, listing| listing.listed_at.elapsed() < MAX_AGE);
         if let Some(listing) = listings.get(folder).filter(|listing| listing.stamp == stamp) {

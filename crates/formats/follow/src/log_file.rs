@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::fs::{File, Metadata};
 use std::io::{self, Read};
 use std::ops::Range;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use wire::lines::{FILE_WINDOW_LOG, InputCompression, StreamInflater};
 
 /// Number of bytes at the start of a file that identify it.
@@ -25,6 +25,8 @@ pub struct FileIdentity {
 /// Reads the decompressed text of a file.
 pub struct LogFile {
     file: File,
+    /// Of the next chunk, if the descriptor is shared.
+    offset: Option<u64>,
     inflater: StreamInflater,
     /// The last chunk of the file, and the range of it that is not decompressed yet.
     chunk: Vec<u8>,
@@ -35,7 +37,12 @@ pub struct LogFile {
 impl LogFile {
     pub fn new(file: File) -> io::Result<LogFile> {
         let inflater = StreamInflater::new(InputCompression::Detect, FILE_WINDOW_LOG).map_err(io::Error::other)?;
-        Ok(LogFile { file, inflater, chunk: vec![0; CHUNK_BYTES], pending: 0..0, has_more: false })
+        Ok(LogFile { file, offset: None, inflater, chunk: vec![0; CHUNK_BYTES], pending: 0..0, has_more: false })
+    }
+
+    /// Reads from the start, and does not disturb other readers of the descriptor.
+    pub(crate) fn from_shared(file: &File) -> io::Result<LogFile> {
+        Ok(LogFile { offset: Some(0), ..LogFile::new(file.try_clone()?)? })
     }
 
     /// Returns the next text, at most 64 KiB; empty at the end.
@@ -43,7 +50,13 @@ impl LogFile {
         let mut text = Vec::new();
         while text.is_empty() {
             if !self.has_more {
-                self.pending = 0..self.file.read(&mut self.chunk)?;
+                let count = match &mut self.offset {
+                    Some(offset) => {
+                        self.file.read_at(&mut self.chunk, *offset).inspect(|count| *offset += *count as u64)?
+                    }
+                    None => self.file.read(&mut self.chunk)?,
+                };
+                self.pending = 0..count;
                 if self.pending.is_empty() {
                     self.inflater.finish(&mut text).map_err(io::Error::other)?;
                     break;

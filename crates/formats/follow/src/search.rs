@@ -1,313 +1,354 @@
-//! Finds the files of a log on disk: known ones that have moved, and those that have come after them.
+//! Decides what the files around one log are. The first rule that applies to a file wins:
 //!
-//! A rotation may be under way. So a search lists the rotated files before and after it opens them, and has no effect
-//! unless both lists agree. A file that it has not seen then gets its text later, and so has a later time.
+//! 1. It has the inode and the text of a known file: it is that file (`file_index`).
+//! 2. It has the text of a known file that is gone: it continues that file (`same_text`).
+//! 3. Its text is the start of a file that exists: it is a copy, and is not read (`same_text`).
+//! 4. It is, or may have been, at the log's path: it is new text of the log.
+//!
+//! Any other file that matches becomes a log of its own.
 
-use crate::copies::is_distinctive;
-use crate::file_queue::{FileClaim, FileQueue, FileState, FollowLoss, LossCause, QueuedFile};
-use crate::folder_cache::FolderCache;
-use crate::open_file::{FollowError, OpenFile, modified_nanos};
-use crate::position::FileMark;
-use crate::rotation::{RotatedFile, list_rotated};
+mod file_index;
+mod same_text;
+mod survey;
+
+pub use file_index::FileIndex;
+pub use survey::SearchScope;
+
+use crate::copies::{is_distinctive, is_noise};
+use crate::events::{FollowLoss, LossCause};
+use crate::file_mark::FileMark;
+use crate::follower::LogFollower;
+use crate::open_file::{FollowError, OpenFile, is_not_found};
+use crate::options::{LogKind, PathSelection};
+use crate::position::FileRole;
+use crate::rotation::{ListedFile, LogNames, NameLikeness, is_compressed_name, live_names, parent_of};
+use crate::tracked_file::{FilePlace, TrackedFile};
 use model::clock::unix_nanos;
-use rustix::io::Errno;
-use std::io::{self, ErrorKind};
+use same_text::{judge_copy, rank_continuation};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use survey::{CandidateFile, LogSurvey, known_folders};
 
-/// How much older than its original a copy may look. Some programs keep whole seconds only.
-const COPY_TIME_SLACK_NANOS: i64 = 2_000_000_000;
-/// How long a truncation may take to follow its copy, which logrotate syncs first.
-const MAX_COPY_AGE_NANOS: i64 = 60_000_000_000;
+/// Surveys in one search that a rotation may disturb. The next update tries again.
+const MAX_SURVEYS: usize = 3;
+/// Some programs keep whole seconds of the time of a file that they compress.
+const COPY_TIME_SLACK_NANOS: u64 = 1_000_000_000;
 
-/// Tells whether another follower has a file. Each file is then read once, even if it moves between their paths.
-pub type OtherClaims<'a> = &'a dyn Fn(&OpenFile) -> Option<FileClaim>;
-
-/// Why a search has to be repeated.
-pub enum SearchError {
-    RotationUnderWay,
-    Failed(FollowError),
+struct LogSearch<'a, 'b> {
+    scope: &'a mut SearchScope<'b>,
+    number: usize,
+    names: LogNames,
+    is_new_log: bool,
+    /// Where and how the known files of the log were rotated.
+    folders: BTreeSet<PathBuf>,
+    schemes: BTreeSet<(NameLikeness, String)>,
+    /// The time of a new file at the log's path.
+    live_modified: Option<i64>,
+    /// False if a known text is still at the log's path.
+    may_be_rotated: bool,
 }
 
-impl From<io::Error> for SearchError {
-    fn from(error: io::Error) -> SearchError {
-        SearchError::Failed(error.into())
-    }
-}
-
-pub struct FileSearch<'a> {
-    pub path: &'a Path,
-    pub queue: &'a mut FileQueue,
-    pub folders: &'a FolderCache,
-    pub others: OtherClaims<'a>,
-}
-
-/// The files that have come after the known ones.
-#[derive(Default)]
-struct LaterFiles {
-    files: Vec<QueuedFile>,
-    losses: Vec<FollowLoss>,
-    /// The earliest time of those for which there is no room.
-    left_since: Option<i64>,
-}
-
-impl FileSearch<'_> {
-    /// Brings the queue up to date. `live` is the file at the path, and `next` one that was there after the known ones.
-    /// Returns whether all files are known now.
-    pub fn run(mut self, live: Option<OpenFile>, next: Option<OpenFile>) -> Result<bool, SearchError> {
-        let live = live.filter(|live| !live.head.is_empty());
-        // The usual case after a restart needs no list: no file comes after the live one.
-        if let Some(live) = &live
-            && self.queue.files.len() == 1
-            && matches!(self.queue.files[0].state, FileState::Closed)
-            && self.queue.files[0].mark.is_same_as(live)
-            && self.is_unchanged(Some(live))?
-        {
-            self.reopen(0, live.try_clone()?);
-            return Ok(true);
-        }
-        if let Some(next) = next.filter(|next| self.first_unread_offset(next) == Some(0)) {
-            self.queue.files.push_back(QueuedFile::new(next, 0));
-        }
-        let rotated = &list_rotated(self.path, self.folders);
-        let missing = self.find_known_files(live.as_ref(), rotated)?;
-        let later = self.find_later_files(live.as_ref(), rotated)?;
-        let places =
-            |files: &[RotatedFile]| files.iter().map(|file| (file.path.clone(), file.inode)).collect::<Vec<_>>();
-        if places(rotated) != places(&list_rotated(self.path, self.folders)) || !self.is_unchanged(live.as_ref())? {
-            return Err(SearchError::RotationUnderWay);
-        }
-        missing.into_iter().for_each(|index| self.report_missing(index));
-        self.queue.losses.extend(later.losses);
-        self.queue.files.extend(later.files);
-        let new_live = live.as_ref().filter(|live| self.queue.claim_on(live).is_none());
-        let live_since = new_live.filter(|_| !self.queue.make_room(1)).map(|live| modified_nanos(&live.about));
-        if let Some(left_since) = later.left_since.into_iter().chain(live_since).min() {
-            self.queue.advance_since(left_since);
-            return Ok(false);
-        }
-        self.queue.advance_since(rotated.iter().map(|file| file.modified).max().unwrap_or(i64::MIN));
-        live.map_or(Ok(true), |live| self.add_live_file(live, rotated))
-    }
-
-    /// Returns whether the live file has not been truncated, or else is still empty.
-    fn is_unchanged(&self, live: Option<&OpenFile>) -> io::Result<bool> {
-        match live {
-            Some(live) => FileMark::of(live).is_intact(&live.file),
-            None => Ok(OpenFile::open_live(self.path).ok().is_none_or(|live| live.head.is_empty())),
-        }
-    }
-
-    /// Opens the files of the queue that are closed or truncated. Returns the indexes of those that are not found.
-    fn find_known_files(
-        &mut self,
-        live: Option<&OpenFile>,
-        rotated: &[RotatedFile],
-    ) -> Result<Vec<usize>, SearchError> {
-        let mut missing = Vec::new();
-        for index in 0..self.queue.files.len() {
-            if self.queue.files[index].needs_search() {
-                match self.find_known_file(index, live, rotated)? {
-                    Some(file) => self.reopen(index, file),
-                    None => missing.push(index),
-                }
+/// Returns false if the search has to be repeated. It has then added no file.
+pub fn search_log(scope: &mut SearchScope<'_>, number: usize) -> bool {
+    let names = LogNames::new(&scope.logs[number].path);
+    for _ in 0..MAX_SURVEYS {
+        scope.logs[number].problem = None;
+        match LogSurvey::take(scope, number, &names) {
+            Ok(survey) => {
+                LogSearch::new(scope, number, names).run(survey);
+                return true;
             }
+            Err(error) if is_not_found(&error) => {}
+            Err(error) => scope.logs[number].problem = Some(error.into()),
         }
-        Ok(missing)
     }
+    scope.logs[number].needs_search = true;
+    false
+}
 
-    fn find_known_file(
-        &self,
-        index: usize,
-        live: Option<&OpenFile>,
-        rotated: &[RotatedFile],
-    ) -> Result<Option<OpenFile>, SearchError> {
-        let known = &self.queue.files[index];
-        let mark = &known.mark;
-        let is_closed = matches!(known.state, FileState::Closed);
-        let renamed = rotated.iter().filter(|file| is_closed && file.inode == mark.identity.inode);
-        if let Some(file) = open_first(renamed, |file| mark.is_contained_in(file))? {
-            return Ok(Some(file));
-        }
-        let has_text = mark.identity.head_len > 0;
-        let has_live_inode = live.is_some_and(|live| mark.has_inode_of(&live.about));
-        // With another inode, it was restored from a backup or is on another device.
-        let is_here = |live: &&OpenFile| has_live_inode || has_text && self.queue.claim_on(live).is_none();
-        if let Some(live) = live.filter(is_here).filter(|live| is_closed && mark.is_contained_in(live)) {
-            return Ok(Some(live.try_clone()?));
-        }
-        let since = mark.modified.saturating_sub(COPY_TIME_SLACK_NANOS);
-        let recent = rotated.iter().filter(|file| has_text && file.modified >= since);
-        let is_other = |file: &OpenFile| {
-            let mut others = self.queue.files.iter().map(|queued| &queued.mark).chain(&self.queue.finished);
-            others.any(|other| other.identity != mark.identity && other.is_same_as(file))
-        };
-        match open_first(recent, |file| mark.is_contained_in(file) && !is_other(file))? {
-            None if matches!(known.state, FileState::Truncated) || self.is_at_path(mark) => {
-                // Earlier files can be shorter and begin alike, as all do that begin with a hole.
-                let earlier = self.queue.files.range(..index).map(|queued| &queued.mark).chain(&self.queue.finished);
-                let since =
-                    earlier.map(|mark| mark.modified).fold(mark.modified.saturating_sub(MAX_COPY_AGE_NANOS), i64::max);
-                let later = rotated.iter().filter(|file| has_text && file.modified >= since);
-                open_first(later, |file| mark.has_early_copy_in(file) && !is_other(file))
-            }
-            found => Ok(found),
+impl<'a, 'b> LogSearch<'a, 'b> {
+    fn new(scope: &'a mut SearchScope<'b>, number: usize, names: LogNames) -> LogSearch<'a, 'b> {
+        let is_new_log = scope.logs[number].next_id == 0;
+        LogSearch {
+            scope,
+            number,
+            names,
+            is_new_log,
+            folders: BTreeSet::new(),
+            schemes: BTreeSet::new(),
+            live_modified: None,
+            may_be_rotated: false,
         }
     }
 
-    fn is_at_path(&self, mark: &FileMark) -> bool {
-        std::fs::metadata(self.path).is_ok_and(|about| mark.has_inode_of(&about))
-    }
+    fn run(mut self, survey: LogSurvey) {
+        let LogSurvey { mut candidates, unreadable } = survey;
+        self.learn_rotation();
+        let log = &mut self.scope.logs[self.number];
+        log.files.retain(|file| !candidates.iter().any(|other| other.former.is_some() && other.id == file.state.id));
 
-    fn reopen(&mut self, index: usize, file: OpenFile) {
-        let known = &self.queue.files[index];
-        let is_copy = known.is_copy || file.path != self.path && self.is_at_path(&known.mark);
-        let mut found = QueuedFile { is_copy, ..QueuedFile::new(file, known.mark.offset) };
-        let cut_bytes = known.mark.length.saturating_sub(found.mark.length.max(known.mark.offset));
-        found.is_cut = cut_bytes > 0 && !found.is_compressed;
-        if found.is_cut {
-            self.queue.losses.push(FollowLoss { cause: LossCause::Truncated, bytes: cut_bytes });
+        self.continue_gone_files(&mut candidates);
+        self.learn_rotation();
+        self.learn_from_copies(&candidates);
+        self.settle_since();
+        for candidate in self.order(candidates) {
+            self.place(candidate);
         }
-        self.queue.since.get_or_insert(found.mark.modified.saturating_add(1));
-        self.queue.files[index] = found;
+        self.report_unreadable(&unreadable);
+
+        let log = &mut self.scope.logs[self.number];
+        log.needs_search = log.problem.is_some();
+        log.is_changed = true;
     }
 
-    fn report_missing(&mut self, index: usize) {
-        let mark = &self.queue.files[index].mark;
-        let is_at_path = self.is_at_path(mark);
-        let file = &mut self.queue.files[index];
-        let cause = match file.state {
-            FileState::GivenUp => LossCause::GivenUp,
-            FileState::Closed if !is_at_path => LossCause::Deleted,
-            _ => LossCause::Truncated,
-        };
-        // A file that is merely not found may be under another followed path, or come back with its file system.
-        if cause != LossCause::Deleted {
-            file.mark.forget_inode();
-        }
-        self.queue.losses.push(file.lose(cause));
-        self.queue.since.get_or_insert_with(unix_nanos);
+    fn log(&self) -> &LogFollower {
+        &self.scope.logs[self.number]
     }
 
-    fn find_later_files(
-        &mut self,
-        live: Option<&OpenFile>,
-        rotated: &[RotatedFile],
-    ) -> Result<LaterFiles, SearchError> {
-        let since = self.queue.since.unwrap_or(i64::MAX);
-        let is_known =
-            |file: &RotatedFile| self.queue.files.iter().any(|known| known.mark.identity.inode == file.inode);
-        let has_doubtful_names = rotated.iter().any(|file| file.is_doubtful && is_known(file));
-        let is_recent = |file: &&RotatedFile| file.modified >= since && (has_doubtful_names || !file.is_doubtful);
-        let recent: Vec<&RotatedFile> = rotated.iter().filter(is_recent).collect();
-        let mut later = LaterFiles::default();
-        for (index, listed) in recent.iter().enumerate() {
-            let Some(file) = open_listed(listed)? else {
-                // With the same time, it is probably a known file that was compressed.
-                later
-                    .losses
-                    .extend((listed.modified > since).then_some(FollowLoss { cause: LossCause::Unreadable, bytes: 0 }));
-                continue;
+    fn continue_gone_files(&mut self, candidates: &mut Vec<CandidateFile>) {
+        let files = &self.log().files;
+        let mut gone: Vec<usize> = (0..files.len()).filter(|index| files[*index].place != FilePlace::AtPath).collect();
+        gone.sort_by_key(|index| (files[*index].state.is_lost, !files[*index].is_original()));
+
+        for index in gone {
+            let rank = |(place, candidate): (usize, &CandidateFile)| {
+                let likeness = self.names.likeness(&candidate.file.path);
+                let rank = rank_continuation(&self.log().files[index], candidate, likeness)?;
+                Some((rank, candidate.file.length, Reverse(candidate.file.modified()), place))
             };
-            let is_live = live.is_some_and(|live| live.about.ino() == listed.inode);
-            let Some(offset) = self.first_unread_offset(&file).filter(|_| !is_live) else { continue };
-            if let Some(live) = live.filter(|_| index + 1 == recent.len())
-                && is_copy_of_live(&file, live)?
+            if let Some((.., best)) = candidates.iter().enumerate().filter_map(rank).max() {
+                self.continue_file(self.number, index, candidates.remove(best).file);
+            }
+        }
+    }
+
+    fn continue_file(&mut self, number: usize, index: usize, file: OpenFile) {
+        let log = &mut self.scope.logs[number];
+        log.losses.extend(log.files[index].continue_in(file));
+        log.reset_reader(log.files[index].state.id);
+        log.is_changed = true;
+        log.needs_search = true;
+        self.scope.index.add(number, &log.files[index]);
+    }
+
+    fn learn_rotation(&mut self) {
+        let log = &self.scope.logs[self.number];
+        let certain = log.files.iter().filter(|file| match file.state.role {
+            FileRole::Original | FileRole::Copy => true,
+            FileRole::Empty => self.names.likeness(&file.path) >= NameLikeness::Derived,
+            FileRole::PresumedCopy => false,
+        });
+        self.schemes.extend(certain.filter_map(|file| self.names.scheme_of(&file.path)));
+        self.folders.extend(known_folders(log, &self.names));
+        self.may_be_rotated = !log.files.iter().any(|file| file.is_original() && file.is_live(&log.path));
+    }
+
+    /// Copies show how the log is rotated: that of a deleted file, and a new file that is a copy of another new one.
+    fn learn_from_copies(&mut self, candidates: &[CandidateFile]) {
+        for CandidateFile { file, .. } in candidates {
+            let is_original = |known: &TrackedFile| {
+                known.place == FilePlace::Deleted
+                    && known.is_original()
+                    && known.mark.length == file.length
+                    && known.mark.is_contained_in(file)
+            };
+            if let Some(scheme) = self.names.scheme_of(&file.path)
+                && self.log().files.iter().any(is_original)
             {
-                continue;
+                self.schemes.insert(scheme);
+                self.folders.insert(parent_of(&file.path).to_owned());
             }
-            if !self.queue.make_room(later.files.len() + 1) {
-                later.left_since = recent[index..].iter().map(|file| file.modified).min();
-                break;
-            }
-            later.files.push(QueuedFile::new(file, offset));
         }
-        Ok(later)
-    }
 
-    /// A finished file has unread text if a slow writer has added to it.
-    fn first_unread_offset(&self, file: &OpenFile) -> Option<u64> {
-        match self.queue.claim_on(file) {
-            Some(FileClaim::ReadUpTo(offset)) if !file.is_compressed && offset < file.about.len() => Some(offset),
-            Some(_) => None,
-            None => (!file.head.is_empty() && (self.others)(file).is_none()).then_some(0),
+        let files = candidates.iter().map(|candidate| &candidate.file);
+        let mut dated: Vec<_> = files.filter(|file| self.names.likeness(&file.path) == NameLikeness::Dated).collect();
+        dated.sort_by_key(|file| (&file.head, file.length));
+        for pair in dated.windows(2) {
+            if is_distinctive(&pair[0].head, true) && FileMark::of(pair[0]).is_contained_in(pair[1]) {
+                self.schemes.extend(self.names.scheme_of(&pair[1].path));
+            }
         }
     }
 
-    /// Returns false if it has to wait for another follower.
-    fn add_live_file(&mut self, live: OpenFile, rotated: &[RotatedFile]) -> Result<bool, SearchError> {
-        let offset = match self.queue.claim_on(&live) {
-            Some(FileClaim::Reading) => return Ok(true),
-            Some(FileClaim::ReadUpTo(offset)) => offset,
-            None if self.replaces_last_file(&live, rotated)? => {
-                self.reopen(self.queue.files.len() - 1, live);
-                return Ok(true);
+    fn settle_since(&mut self) {
+        let log = &mut self.scope.logs[self.number];
+        let first = log.files.first().filter(|file| file.is_present());
+        log.since.get_or_insert_with(|| first.map_or_else(unix_nanos, |file| file.mark.modified));
+    }
+
+    /// Numbers the files by age, and returns them so that each original comes before its copies.
+    fn order(&mut self, candidates: Vec<CandidateFile>) -> Vec<CandidateFile> {
+        let log = &mut self.scope.logs[self.number];
+        let (mut live, mut others): (Vec<_>, Vec<_>) =
+            candidates.into_iter().partition(|other| other.file.path == log.path);
+        live.sort_by_key(|candidate| (candidate.former.is_none(), candidate.id));
+        self.live_modified = live.last().map(|candidate| candidate.file.modified());
+        self.names.sort_oldest_first(&mut others, |other| (&other.file.path, other.file.modified()));
+        // A file that was empty at the last look, and has been deleted at the path, came before all others.
+        let deleted = live.partition_point(|candidate| candidate.file.about.nlink() == 0);
+        let (earlier, latest) = live.split_at_mut(deleted);
+        earlier.iter_mut().chain(&mut others).chain(latest).for_each(|candidate| candidate.id = log.allocate_id());
+
+        others.sort_by_key(|other| {
+            (Reverse(other.file.length), other.file.is_compressed(), other.file.about.created().ok())
+        });
+        live.extend(others);
+        live
+    }
+
+    fn place(&mut self, candidate: CandidateFile) {
+        let file = &candidate.file;
+        if file.path == self.log().path && candidate.former.is_none_or(|(role, _)| role == FileRole::Empty) {
+            return self.place_live_file(candidate);
+        }
+
+        let likeness = self.likeness(&file.path);
+        let as_copy_of = |known| judge_copy(known, file, &self.names, likeness, self.is_new_log);
+        let find_copy_role = || self.log().files.iter().rev().find_map(as_copy_of);
+        let (role, offset) = match candidate.former {
+            Some((FileRole::Empty, _)) if self.is_of_other_log(&file.path) => return,
+            Some((FileRole::Empty, _)) if !file.is_compressed() && (file.length == 0 || is_noise(&file.head)) => {
+                (FileRole::Empty, 0)
             }
-            None => match (self.others)(&live) {
-                Some(FileClaim::Reading) => return Ok(false),
-                Some(FileClaim::ReadUpTo(offset)) => offset,
-                None => first_data_offset(&live),
+            None if likeness < NameLikeness::Numbered => return,
+            None if file.about.len() == 0 && self.is_unmatched_rotated_file(file) => (FileRole::Empty, 0),
+            _ if file.length == 0 => return,
+            Some((role, offset)) if offset >= file.length => (role, offset),
+            None if self.was_read_earlier(file) => (FileRole::Copy, file.length),
+            former => match (find_copy_role(), former) {
+                (Some(role), _) => (role, file.length),
+                (None, Some((FileRole::PresumedCopy, _))) => return,
+                (None, Some((_, offset))) => (FileRole::Original, offset.max(file.first_data_offset())),
+                (None, None) if self.is_rotated_file(&file.path, file.modified()) => {
+                    (FileRole::Original, file.first_data_offset())
+                }
+                (None, None) => return,
             },
         };
-        self.queue.files.push_back(QueuedFile::new(live, offset));
-        Ok(true)
-    }
 
-    /// Returns whether an editor or `rsync` has put a copy in the place of the last file.
-    fn replaces_last_file(&self, live: &OpenFile, rotated: &[RotatedFile]) -> Result<bool, SearchError> {
-        let Some(last) = self.queue.files.back().filter(|last| last.deleted_bytes().is_some()) else {
-            return Ok(false);
-        };
-        Ok(last.mark.is_contained_in(live)
-            && is_distinctive(&live.head[..last.mark.identity.head_len], true)
-            && open_first(rotated.last(), |file| last.mark.is_contained_in(file))?.is_none())
-    }
-}
-
-/// Returns `None` if the file is unreadable for good.
-fn open_listed(listed: &RotatedFile) -> Result<Option<OpenFile>, SearchError> {
-    match OpenFile::open_rotated(&listed.path) {
-        Ok(file) if file.about.ino() == listed.inode => Ok(Some(file)),
-        Ok(_) => Err(SearchError::RotationUnderWay),
-        Err(FollowError::Io(error)) if error.kind() == ErrorKind::NotFound => Err(SearchError::RotationUnderWay),
-        Err(FollowError::Io(error)) if is_out_of_resources(&error) => Err(error.into()),
-        Err(_) => Ok(None),
-    }
-}
-
-fn is_out_of_resources(error: &io::Error) -> bool {
-    matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM))
-}
-
-fn open_first<'a>(
-    listed: impl IntoIterator<Item = &'a RotatedFile>,
-    is_wanted: impl Fn(&OpenFile) -> bool,
-) -> Result<Option<OpenFile>, SearchError> {
-    for file in listed {
-        if let Some(file) = open_listed(file)?.filter(&is_wanted) {
-            return Ok(Some(file));
+        let is_new_text = role == FileRole::Original && offset == 0;
+        let kept = if is_new_text { self.offer_to_other_logs(candidate) } else { Some(candidate) };
+        if let Some(CandidateFile { file, id, .. }) = kept {
+            self.add(self.number, TrackedFile::from_open(file, id, role, offset));
         }
     }
-    Ok(None)
-}
 
-/// Returns whether `file` is a copy of the live file, which is about to be truncated.
-fn is_copy_of_live(file: &OpenFile, live: &OpenFile) -> Result<bool, SearchError> {
-    if !FileMark::of(file).is_contained_in(live) {
-        return Ok(false);
+    fn place_live_file(&mut self, candidate: CandidateFile) {
+        let Some(CandidateFile { file, id, .. }) = self.offer_to_other_logs(candidate) else { return };
+        if file.is_compressed() && (self.log().options.kind == LogKind::Named || !is_compressed_name(&file.path)) {
+            self.scope.logs[self.number].problem = Some(FollowError::Compressed);
+            return;
+        }
+        // An archive such as `logs.tar.gz` has zeros.
+        if file.is_compressed() && (file.length == 0 || file.head.contains(&0)) {
+            return;
+        }
+        let role = if file.length == 0 { FileRole::Empty } else { FileRole::Original };
+        let offset = file.first_data_offset();
+        self.add(self.number, TrackedFile::from_open(file, id, role, offset));
     }
-    let is_new = unix_nanos().abs_diff(modified_nanos(&file.about)) < COPY_TIME_SLACK_NANOS as u64;
-    match is_distinctive(&file.head, true) {
-        // Equal lines prove nothing. If it is a copy, the truncation follows soon.
-        false if is_new => Err(SearchError::RotationUnderWay),
-        is_copy => Ok(is_copy),
-    }
-}
 
-/// A writer without `O_APPEND` continues at its old offset after a truncation, which leaves a hole.
-fn first_data_offset(live: &OpenFile) -> u64 {
-    if live.head.first() != Some(&0) {
-        return 0;
+    /// Returns the file unless it has the text of another log.
+    fn offer_to_other_logs(&mut self, candidate: CandidateFile) -> Option<CandidateFile> {
+        // Containers of one image write the same lines, and nothing copies their logs.
+        if candidate.file.length == 0 || self.log().options.kind == LogKind::Container {
+            return Some(candidate);
+        }
+
+        // A syslog daemon writes the same lines to several logs.
+        let has_writer =
+            candidate.file.path != self.log().path || self.log().files.iter().any(TrackedFile::is_original);
+        for (number, id) in self.scope.index.find_similar(&candidate.file) {
+            let log = &mut self.scope.logs[number];
+            let Some(index) = log.index_of(id).filter(|_| number != self.number) else { continue };
+            log.check_file(index);
+            let names = LogNames::new(&log.path);
+            let likeness = names.likeness(&candidate.file.path);
+
+            if rank_continuation(&log.files[index], &candidate, likeness).is_some() {
+                self.continue_file(number, index, candidate.file);
+                return None;
+            }
+            if (!has_writer || likeness >= NameLikeness::Derived)
+                && let Some(role) = judge_copy(&log.files[index], &candidate.file, &names, likeness, false)
+            {
+                let length = candidate.file.length;
+                let copy = TrackedFile::from_open(candidate.file, log.allocate_id(), role, length);
+                self.add(number, copy);
+                return None;
+            }
+        }
+        Some(candidate)
     }
-    rustix::fs::seek(&live.file, rustix::fs::SeekFrom::Data(0)).unwrap_or(0)
+
+    fn add(&mut self, number: usize, file: TrackedFile) {
+        self.scope.index.add(number, &file);
+        self.scope.logs[number].insert_file(file);
+    }
+
+    /// A name of the scheme by which the log was rotated before is as good as a usual one.
+    fn likeness(&self, path: &Path) -> NameLikeness {
+        let is_usual = self.names.scheme_of(path).is_some_and(|scheme| self.schemes.contains(&scheme));
+        if is_usual { NameLikeness::Rotated } else { self.names.likeness(path) }
+    }
+
+    /// The inode of an empty file proves little, because it may have been reused.
+    fn is_of_other_log(&self, path: &Path) -> bool {
+        let is_other = |path: &Path| path != self.log().path && (self.scope.select)(path) == PathSelection::Matching;
+        self.likeness(path) < NameLikeness::Derived
+            && (is_other(path) || live_names(path).iter().any(|live| is_other(live)))
+    }
+
+    fn is_unmatched_rotated_file(&self, file: &OpenFile) -> bool {
+        (self.scope.select)(&file.path) == PathSelection::Other && self.is_rotated_file(&file.path, file.modified())
+    }
+
+    fn was_read_earlier(&self, file: &OpenFile) -> bool {
+        let log = self.log();
+        let is_matching = (self.scope.select)(&file.path) == PathSelection::Matching;
+        let needed = if is_matching { NameLikeness::Numbered } else { NameLikeness::Dated };
+        log.lacks_old_files && Some(file.modified()) < log.since && self.likeness(&file.path) >= needed
+    }
+
+    /// Returns whether a new text belongs to the log. For a file that matches, this decides only its label.
+    fn is_rotated_file(&self, path: &Path, modified: i64) -> bool {
+        let likeness = self.likeness(path);
+        let is_archived = is_compressed_name(path) && likeness >= NameLikeness::Derived;
+        let is_before_live = likeness == NameLikeness::Dated && Some(modified) <= self.live_modified;
+        // A rotated file was empty, has got a late line, and is compressed now.
+        let was_empty = |known: &TrackedFile| {
+            known.state.role == FileRole::Empty && known.is_sought() && known.mark.modified <= modified
+        };
+
+        match (self.scope.select)(path) {
+            _ if !self.folders.contains(parent_of(path)) => false,
+            PathSelection::Excluded => false,
+            PathSelection::Matching if is_archived => true,
+            PathSelection::Other if is_archived && self.log().files.iter().any(was_empty) => true,
+            _ if !self.may_be_rotated => false,
+            PathSelection::Matching => !self.is_new_log && (likeness == NameLikeness::Rotated || is_before_live),
+            PathSelection::Other => {
+                (is_archived || likeness >= NameLikeness::Dated) && Some(modified) >= self.log().since
+            }
+        }
+    }
+
+    /// A file with the time of a known one is probably that one, compressed.
+    fn report_unreadable(&mut self, files: &[ListedFile]) {
+        let is_lost = |file: &&ListedFile| {
+            let has_its_time = |known: &TrackedFile| {
+                known.place != FilePlace::AtPath
+                    && known.mark.modified.abs_diff(file.modified()) < COPY_TIME_SLACK_NANOS
+            };
+            let is_new = Some(file.modified()) > self.log().since && !self.log().files.iter().any(has_its_time);
+            is_new && self.may_be_rotated && self.is_rotated_file(&file.path, file.modified())
+        };
+        for file in files.iter().filter(is_lost).collect::<Vec<_>>() {
+            let log = &mut self.scope.logs[self.number];
+            log.losses.push(FollowLoss { cause: LossCause::Unreadable, bytes: 0 });
+            log.advance_since(file.modified());
+        }
+    }
 }

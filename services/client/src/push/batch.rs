@@ -84,12 +84,13 @@ impl BatchReader {
         BatchReader { decoder, pending: Vec::new(), labels: labels.to_owned(), input, end: 0, seed, window }
     }
 
-    /// Continues with another file of the same log, which `decoder` reads from position `start`.
-    pub fn switch_file(&mut self, decoder: LineDecoder, start: u64) {
-        self.decoder = decoder;
+    /// Continues with another file of the same log, which `decoder` reads from position `start`. Returns the
+    /// decoder of the previous file.
+    pub fn switch_file(&mut self, decoder: LineDecoder, start: u64) -> LineDecoder {
         self.pending.clear();
         self.end = start;
         self.seed.previous = None;
+        std::mem::replace(&mut self.decoder, decoder)
     }
 
     pub fn feed(&mut self, bytes: &[u8]) {

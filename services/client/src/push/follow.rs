@@ -2,11 +2,11 @@
 
 use super::batch::{BatchReader, PushBatch};
 use super::delivery::{BatchDelivery, DeliveryAbandoned, PushDeadline};
+use super::log_progress::{FileProgress, LogProgress};
 use super::position::{FollowPosition, PositionFile, SendingBatch};
 use super::report::{NoticeReport, OngoingProblem, PushReporter};
 use anyhow::{Context, anyhow, bail};
-use follow::{FileEnd, FileIdentity, FollowError, FollowEvent, LogFile, LogFollower, LogPosition};
-use follow::{MissingLogPolicy, PreviousFile};
+use follow::{FileEnd, FileId, FollowError, FollowEvent, LogFile, LogFollower, LogPosition, PreviousFile};
 use model::clock::unix_nanos;
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -50,16 +50,6 @@ impl From<std::io::Error> for GrowingLogError {
     }
 }
 
-/// How far the current file is read and stored.
-#[derive(Default)]
-struct FileProgress {
-    identity: FileIdentity,
-    read: u64,
-    stored: u64,
-    /// The batch that was in flight in the last run. It may be stored, so it must be built again with the same end.
-    sending: Option<SendingBatch>,
-}
-
 impl GrowingLog {
     /// Follows the log until it is told to stop.
     pub async fn run(mut self, known: Option<FollowPosition>) -> (Result<(), GrowingLogError>, BatchDelivery) {
@@ -68,34 +58,33 @@ impl GrowingLog {
     }
 
     async fn follow(&mut self, mut known: Option<FollowPosition>) -> Result<(), GrowingLogError> {
-        let resume = |known: &FollowPosition| LogPosition::in_file(known.file.clone(), known.place);
+        let resume = |known: &FollowPosition| {
+            known.log.clone().unwrap_or_else(|| LogPosition::in_file(known.file.clone(), known.place))
+        };
         let position = known.as_ref().map_or_else(|| LogPosition::start(unix_nanos()), resume);
-        let mut follower = LogFollower::new(self.path.clone(), position, MissingLogPolicy::KeepReading);
-        let mut file = FileProgress::default();
+        let known_file = position.current_file();
+        let mut log = LogProgress::new(&self.path, position);
         let mut buffer = Vec::new();
         let mut unreadable = OngoingProblem::default();
-        let mut has_looked = false;
+        self.look_ahead(&mut log, &mut unreadable)?;
+        let mut has_looked = true;
+
         while self.ending.borrow().is_none() {
-            match follower.read(&mut buffer, Instant::now())? {
-                FollowEvent::FileStarted => file = self.start_file(&follower, known.take())?,
-                FollowEvent::Text(text) => {
-                    if let Some(current) = follower.current_file() {
-                        file.identity.clone_from(current.identity);
+            match log.follower().read(&mut buffer, Instant::now())? {
+                FollowEvent::Switched(id) => {
+                    if let Some(known) = known.take_if(|_| known_file != Some(id)) {
+                        self.resume_after_lost_file(known)?;
                     }
-                    self.push_text(text, &mut file).await?;
+                    self.switch_to(id, &mut log, known.take()).await?;
                 }
-                FollowEvent::FileEnded(end) => {
-                    if let Some(known) = known.take() {
-                        file.identity = self.resume_after_lost_file(known)?;
-                    }
-                    self.finish_file(end, &mut file).await?;
-                }
+                FollowEvent::Text(text) => self.push_text(text, &mut log).await?,
+                FollowEvent::FileEnded(id, end) => self.finish_file(id, end, &mut log).await?,
                 FollowEvent::Idle if !has_looked => {
-                    self.look_ahead(&mut follower, &mut unreadable)?;
+                    self.look_ahead(&mut log, &mut unreadable)?;
                     has_looked = true;
                     continue;
                 }
-                FollowEvent::Idle => self.pause(&mut file).await?,
+                FollowEvent::Idle => self.pause(&mut log).await?,
             }
             has_looked = false;
         }
@@ -103,15 +92,17 @@ impl GrowingLog {
         Ok(())
     }
 
-    fn look_ahead(&self, follower: &mut LogFollower, unreadable: &mut OngoingProblem) -> anyhow::Result<()> {
+    fn look_ahead(&self, log: &mut LogProgress, unreadable: &mut OngoingProblem) -> anyhow::Result<()> {
         let path = self.path.display();
-        let problem = match follower.look_ahead(&|_| None) {
-            Err(FollowError::NotAFile) if self.path.is_dir() => bail!("{path} is a folder"),
-            Err(FollowError::NotAFile) => bail!("{path} is not a regular file"),
-            Err(FollowError::Compressed) => bail!("{path} is compressed and cannot grow; push it without --follow"),
-            Err(FollowError::Io(error)) => Some(error),
-            Ok(_) if follower.current_file().is_none() => std::fs::metadata(&self.path).err(),
-            Ok(_) => None,
+        log.look(&self.path);
+        let follower = log.follower();
+        let problem = match follower.problem() {
+            Some(FollowError::NotAFile) if self.path.is_dir() => bail!("{path} is a folder"),
+            Some(FollowError::NotAFile) => bail!("{path} is not a regular file"),
+            Some(FollowError::Compressed) => bail!("{path} is compressed and cannot grow; push it without --follow"),
+            Some(FollowError::Io(error)) => Some(error.to_string()),
+            None if follower.is_gone() => self.path.metadata().err().map(|error| error.to_string()),
+            None => None,
         };
         match problem {
             Some(error) if unreadable.should_report() => {
@@ -127,19 +118,53 @@ impl GrowingLog {
     }
 
     /// `known` is the position of the last run, which is in this file.
-    fn start_file(&mut self, follower: &LogFollower, known: Option<FollowPosition>) -> anyhow::Result<FileProgress> {
+    async fn switch_to(
+        &mut self,
+        id: FileId,
+        log: &mut LogProgress,
+        known: Option<FollowPosition>,
+    ) -> Result<(), GrowingLogError> {
+        if log.file.id == Some(id) {
+            return Ok(());
+        }
+        self.send_batches(BatchReader::next_complete, log).await?;
+        self.notices.report_notices(&mut self.batches, &self.report, true);
+
+        let (file, decoder) = match log.waiting.remove(&id) {
+            Some(waiting) => waiting,
+            None => self.start_file(id, log.follower(), known)?,
+        };
+        let decoder = self.batches.switch_file(decoder, file.stored);
+        let previous = std::mem::replace(&mut log.file, file);
+        log.waiting.extend(previous.id.map(|id| (id, (previous, decoder))));
+        Ok(())
+    }
+
+    fn start_file(
+        &mut self,
+        id: FileId,
+        follower: &LogFollower,
+        known: Option<FollowPosition>,
+    ) -> anyhow::Result<(FileProgress, LineDecoder)> {
         let current = follower.current_file().ok_or_else(|| anyhow!("{} has no open file", self.path.display()))?;
         let head = follower.read_head()?;
         match &known {
             Some(known) => self.restore_window(known.window, Some((current.path, &head)), current.offset)?,
-            None => self.forget_copied_lines(&head),
+            None if current.offset == 0 => self.forget_copied_lines(&head),
+            None => {}
         }
-        self.switch_file(&head, current.offset);
         let sending = known.and_then(|known| known.sending);
-        Ok(FileProgress { identity: current.identity.clone(), read: current.offset, stored: current.offset, sending })
+        let file = FileProgress {
+            id: Some(id),
+            identity: current.identity.clone(),
+            read: current.offset,
+            stored: current.offset,
+            sending,
+        };
+        Ok((file, self.start_decoder(&head, current.offset)))
     }
 
-    fn resume_after_lost_file(&mut self, known: FollowPosition) -> anyhow::Result<FileIdentity> {
+    fn resume_after_lost_file(&mut self, known: FollowPosition) -> anyhow::Result<()> {
         let FollowPosition { file, place, window, .. } = known;
         if place > 0 {
             let path = self.path.display();
@@ -147,40 +172,53 @@ impl GrowingLog {
                 "{path} was rotated, and the old file was not found: its lines after byte {place} are lost"
             ));
         }
-        self.restore_window(window, None, place)?;
-        Ok(file)
+        self.previous = Some(PreviousFile { identity: file, is_gone: true });
+        self.restore_window(window, None, place)
     }
 
-    async fn push_text(&mut self, mut text: &[u8], file: &mut FileProgress) -> Result<(), GrowingLogError> {
+    async fn push_text(&mut self, mut text: &[u8], log: &mut LogProgress) -> Result<(), GrowingLogError> {
+        if let Some(current) = log.followers[log.id].current_file() {
+            log.file.identity.clone_from(current.identity);
+        }
         self.report.add_bytes_read(text.len() as u64);
-        if let Some(SendingBatch { end, seed }) = file.sending.filter(|sending| sending.end > file.read) {
-            let (repeated, rest) = text.split_at((end - file.read).min(text.len() as u64) as usize);
+        if let Some(SendingBatch { end, seed }) = log.file.sending.filter(|sending| sending.end > log.file.read) {
+            let (repeated, rest) = text.split_at((end - log.file.read).min(text.len() as u64) as usize);
             self.batches.feed(repeated);
-            file.read += repeated.len() as u64;
-            if file.read < end {
+            log.file.read += repeated.len() as u64;
+            if log.file.read < end {
                 return Ok(());
             }
             if let Some(batch) = self.batches.next_repeated(seed) {
-                self.send_batch(&batch, file).await?;
+                self.send_batch(&batch, log).await?;
             }
             text = rest;
         }
-        file.read += text.len() as u64;
+        log.file.read += text.len() as u64;
         self.batches.feed(text);
-        self.send_batches(BatchReader::next_full, file).await
+        self.send_batches(BatchReader::next_full, log).await
     }
 
-    async fn finish_file(&mut self, end: FileEnd, file: &mut FileProgress) -> Result<(), GrowingLogError> {
-        self.send_batches(BatchReader::next_last, file).await?;
+    /// Stores a last line without a newline.
+    async fn finish_file(&mut self, id: FileId, end: FileEnd, log: &mut LogProgress) -> Result<(), GrowingLogError> {
+        let current = log.file.id;
+        if current != Some(id) && !log.waiting.contains_key(&id) {
+            return Ok(());
+        }
+        self.switch_to(id, log, None).await?;
+        self.send_batches(BatchReader::next_last, log).await?;
         self.notices.report_notices(&mut self.batches, &self.report, true);
+
         let is_gone = matches!(end, FileEnd::Deleted | FileEnd::Lost);
-        self.previous = Some(PreviousFile { identity: file.identity.clone(), is_gone });
-        Ok(())
+        self.previous = Some(PreviousFile { identity: std::mem::take(&mut log.file).identity, is_gone });
+        match current.filter(|current| *current != id) {
+            Some(current) => self.switch_to(current, log, None).await,
+            None => Ok(()),
+        }
     }
 
     /// Stores the complete lines, and waits for the next check or the signal to stop.
-    async fn pause(&mut self, file: &mut FileProgress) -> Result<(), GrowingLogError> {
-        self.send_batches(BatchReader::next_complete, file).await?;
+    async fn pause(&mut self, log: &mut LogProgress) -> Result<(), GrowingLogError> {
+        self.send_batches(BatchReader::next_complete, log).await?;
         self.notices.report_notices(&mut self.batches, &self.report, false);
         tokio::select! {
             () = sleep(POLL_INTERVAL) => {}
@@ -210,7 +248,7 @@ impl GrowingLog {
     /// Reads a file up to `place` and sends nothing.
     fn read_stored_lines(&mut self, path: &Path, head: &[u8], place: u64) -> anyhow::Result<()> {
         let mut log = LogFile::new(File::open(path)?)?;
-        self.switch_file(head, 0);
+        self.batches.switch_file(self.start_decoder(head, 0), 0);
         let mut left = place;
         while left > 0 {
             let text = log.read()?;
@@ -235,30 +273,29 @@ impl GrowingLog {
         }
     }
 
-    fn switch_file(&mut self, head: &[u8], place: u64) {
-        let decoder = LineDecoder::resume(self.options.clone(), unix_nanos(), head, place);
-        self.batches.switch_file(decoder, place);
+    fn start_decoder(&self, head: &[u8], place: u64) -> LineDecoder {
+        LineDecoder::resume(self.options.clone(), unix_nanos(), head, place)
     }
 
     async fn send_batches(
         &mut self,
         next: fn(&mut BatchReader) -> Option<PushBatch>,
-        file: &mut FileProgress,
+        log: &mut LogProgress,
     ) -> Result<(), GrowingLogError> {
         while let Some(batch) = next(&mut self.batches) {
-            self.send_batch(&batch, file).await?;
+            self.send_batch(&batch, log).await?;
         }
         Ok(())
     }
 
     /// Sends the next batch of a file, and stores the position before and after.
-    async fn send_batch(&mut self, batch: &PushBatch, file: &mut FileProgress) -> Result<(), GrowingLogError> {
+    async fn send_batch(&mut self, batch: &PushBatch, log: &mut LogProgress) -> Result<(), GrowingLogError> {
         let sending = SendingBatch { end: batch.end, seed: batch.seed };
-        self.write_position(&file.identity, file.stored, Some(sending));
+        self.write_position(log, Some(sending));
         self.delivery.deliver(batch).await.map_err(GrowingLogError::Abandoned)?;
         self.save_window();
-        file.stored = batch.end;
-        self.write_position(&file.identity, file.stored, None);
+        log.file.stored = batch.end;
+        self.write_position(log, None);
         Ok(())
     }
 
@@ -270,10 +307,17 @@ impl GrowingLog {
         }
     }
 
-    fn write_position(&mut self, file: &FileIdentity, place: u64, sending: Option<SendingBatch>) {
+    fn write_position(&mut self, log: &LogProgress, sending: Option<SendingBatch>) {
         let Some(positions) = &self.positions else { return };
         let path = self.path.display().to_string();
-        let position = FollowPosition { path, file: file.clone(), place, sending, window: Some(self.stored_window) };
+        let position = FollowPosition {
+            path,
+            file: log.file.identity.clone(),
+            place: log.file.stored,
+            sending,
+            window: Some(self.stored_window),
+            log: Some(log.stored_position()),
+        };
         match positions.write(&position) {
             Ok(()) => drop(self.unwritable.resolve()),
             Err(error) if self.unwritable.should_report() => {

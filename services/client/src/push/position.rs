@@ -3,7 +3,7 @@
 use super::batch::BatchSeed;
 use super::window_file::WindowFile;
 use anyhow::{Context, bail};
-use follow::FileIdentity;
+use follow::{FileIdentity, LogPosition};
 use model::labels::batch_id;
 use serde::{Deserialize, Serialize};
 use std::fs::{File, TryLockError};
@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use wire::lines::WindowSummary;
 
-/// Fixed size of the file in bytes, so that it can be written when the disk is full.
+/// Least size of the file in bytes, so that it can be written when the disk is full.
 const RECORD_BYTES: usize = 8192;
 /// How often to try the lock. After a restart, the previous process may need a moment to exit.
 const LOCK_TRIES: u32 = 50;
@@ -32,6 +32,8 @@ pub struct FollowPosition {
     pub sending: Option<SendingBatch>,
     /// The lines before `place`, as far as they are in the window file. Missing in positions of older releases.
     pub window: Option<WindowSummary>,
+    /// All files of the log, of which `file` is the current one. Missing in positions of older releases.
+    pub log: Option<LogPosition>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,7 +91,8 @@ impl PositionFile {
 
     pub fn write(&self, position: &FollowPosition) -> std::io::Result<()> {
         let mut text = serde_json::to_vec(position)?;
-        text.resize(text.len().max(RECORD_BYTES - 1), b' ');
+        let old_bytes = self.file.metadata()?.len() as usize;
+        text.resize(text.len().max(RECORD_BYTES.max(old_bytes) - 1), b' ');
         text.push(b'\n');
         self.file.write_all_at(&text, 0)
     }

@@ -128,6 +128,25 @@ fn rotated_logs_are_stored_completely() {
 }
 
 #[test]
+fn a_writer_may_stay_on_a_rotated_file() {
+    let mut story = FollowedLog::new();
+    story.write("x.log", 5);
+    for round in 0..2 {
+        let program = story.follow();
+        story.assert_stored();
+        if round == 0 {
+            story.rename("x.log", "x.log.1");
+        }
+        for name in ["x.log", "x.log.1", "x.log"] {
+            story.write(name, 2);
+            story.assert_stored();
+        }
+        program.kill();
+        story.write("x.log.1", 2);
+    }
+}
+
+#[test]
 fn the_batch_in_flight_is_repeated_exactly() {
     let mut story = FollowedLog::new();
     story.write("x.log", 5);

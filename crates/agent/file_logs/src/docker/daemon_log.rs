@@ -1,7 +1,7 @@
 //! Reads the log of one container from the daemon.
 
 use super::daemon_position::{DaemonPosition, ReplayFilter};
-use super::{FollowedContainer, RETRY_PAUSE};
+use super::followed_container::{FollowedContainer, RETRY_PAUSE};
 use crate::saved_log::encode;
 use discovery::{ContainerLogMessage, ContainerLogStream, DiscoveryError};
 use log_stages::PipelineRun;
@@ -38,7 +38,7 @@ impl DaemonLog {
         let job = &container.job;
         DaemonLog {
             key: DaemonPosition::key(&job.name, &container.id),
-            run: job.log_job.start_run(Some(&position.run)),
+            run: job.log_job.start_run(Some(&position.run)).with_source(&container.id),
             writer: job.context.log_writer(OverflowPolicy::PauseSource),
             container,
             has_tty,

@@ -2,7 +2,6 @@
 
 use super::description::{LogDescription, LogStreams, LogVerdict};
 use super::folder_scan::FolderScan;
-use crate::job::PodJob;
 use discovery::{Pod, PodIndex};
 use log_stages::LogJob;
 use model::Labels;
@@ -15,6 +14,15 @@ use tokio::sync::watch;
 
 /// How long new logs wait for the first list of pods. Otherwise each first start would store them without `image`.
 const FIRST_LIST_WAIT: Duration = Duration::from_secs(3);
+
+#[derive(Debug, Clone)]
+pub struct PodJob {
+    pub folder: PathBuf,
+    /// Whether the operator's rules or stages use more than the path of a log says.
+    pub needs_pod: bool,
+    /// For the containers of Traefik.
+    pub traefik_job: Option<LogJob>,
+}
 
 pub struct PodFinder {
     log_job: LogJob,

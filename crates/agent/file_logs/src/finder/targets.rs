@@ -4,6 +4,7 @@ use super::description::{LogDescription, LogStreams, LogVerdict};
 use super::folder_scan::FolderScan;
 use super::glob::PathGlob;
 use discovery::TargetSet;
+use follow::PathSelection;
 use log_stages::{LogJob, LogTargetError};
 use model::Labels;
 use source_context::{LogStream, NAMESPACE_LABEL, SourceContext, TenantPolicyError};
@@ -92,6 +93,17 @@ impl TargetFinder {
         }
     }
 
+    pub fn select(&self, path: &Path) -> PathSelection {
+        let targets = || self.targets.values().filter_map(|target| target.files.as_ref());
+        if targets().any(|files| files.included.is_match(path) && files.allows(path)) {
+            PathSelection::Matching
+        } else if targets().any(|files| files.excludes(path)) {
+            PathSelection::Excluded
+        } else {
+            PathSelection::Other
+        }
+    }
+
     fn build_target(&self, discovered: &Labels) -> FileTarget {
         let register = |name: &str, tenant| self.context.status.register(STATUS_KIND, self.job.name(), name, tenant);
         let fail = |status: SourceStatus, error: String| {
@@ -120,9 +132,12 @@ impl TargetFinder {
 }
 
 impl TargetPatterns {
+    fn excludes(&self, path: &Path) -> bool {
+        self.excluded.as_ref().is_some_and(|excluded| excluded.is_match(path))
+    }
+
     fn allows(&self, path: &Path) -> bool {
-        self.excluded.as_ref().is_none_or(|excluded| !excluded.is_match(path))
-            && self.namespace.as_ref().is_none_or(|namespace| may_belong_to(path, namespace))
+        !self.excludes(path) && self.namespace.as_ref().is_none_or(|namespace| may_belong_to(path, namespace))
     }
 }
 

@@ -2,8 +2,9 @@
 
 use super::log_lines::LogLines;
 use crate::finder::LogDescription;
-use crate::start::FileLimits;
-use follow::{FolderCache, LogFollower, LogPosition, MissingLogPolicy};
+use crate::limits::FileLimits;
+use encoding_rs::Encoding;
+use follow::FolderCache;
 use log_stages::LogJob;
 use source_context::LogWriter;
 use source_status::StatusBoard;
@@ -24,18 +25,15 @@ pub struct JobOutput {
     pub traefik_job: Option<LogJob>,
     /// Whether a line may go on in the next file after a rename. Other programs end their line with their file.
     pub reads_containers: bool,
+    pub encoding: Option<&'static Encoding>,
     pub writer: LogWriter,
     pub board: StatusBoard,
     pub folders: FolderCache,
 }
 
 impl JobOutput {
-    pub fn start_follower(&self, path: &Path, position: LogPosition) -> LogFollower {
-        LogFollower::new(path.to_owned(), position, MissingLogPolicy::Finish).with_folders(&self.folders)
-    }
-
-    pub fn start_lines(&self, description: LogDescription, saved: Option<&[u8]>) -> LogLines {
+    pub fn start_lines(&self, path: &Path, description: LogDescription, saved: Option<&[u8]>) -> LogLines {
         let job = self.traefik_job.as_ref().filter(|_| description.is_traefik).unwrap_or(&self.log_job);
-        LogLines::new(description, job.start_run(saved))
+        LogLines::new(description, job.start_run(saved).with_source(&path.to_string_lossy()))
     }
 }

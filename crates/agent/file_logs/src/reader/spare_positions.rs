@@ -1,9 +1,8 @@
 //! Positions of no running job: those of Promtail, and of jobs that were renamed. A job that finds such a path
 //! continues there.
 
-use super::line_splitter::LineSplitter;
 use crate::saved_log::SavedLog;
-use follow::{FolderCache, LogPosition};
+use follow::FolderCache;
 use outbox::OutboxError;
 use source_context::LogWriter;
 use std::collections::HashMap;
@@ -34,10 +33,14 @@ impl SparePositions {
     }
 
     /// Its removal goes to the job's writer, which stores the new position with it. Other jobs can take it too.
-    pub fn take(&self, path: &Path, job_writer: &mut LogWriter) -> Option<(LogPosition, LineSplitter)> {
+    pub fn take(&self, path: &Path, job_writer: &mut LogWriter) -> Option<SavedLog> {
         let log = self.logs.get(path)?;
         job_writer.set_position(&log.key(), None);
-        Some((log.position.clone(), log.splitter.clone()))
+        Some(SavedLog { description: None, run: Vec::new(), ..log.clone() })
+    }
+
+    pub fn contains(&self, path: &Path) -> bool {
+        self.logs.contains_key(path)
     }
 
     /// For a log whose files are gone.

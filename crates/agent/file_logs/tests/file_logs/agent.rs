@@ -2,7 +2,7 @@
 
 use discovery::{DiscoveryHub, KubernetesAccess};
 use job_config::ConfigFile;
-use ouro_file_logs::{FileJob, FileLimits, start_file_jobs_with_limits};
+use ouro_file_logs::{FileJob, FileJobs, FileLimits};
 use source_context::TenantPolicy;
 use source_fixture::{AgentFixture, RecordedLine, wait_for};
 use source_status::SourceReport;
@@ -47,7 +47,7 @@ impl FileAgent {
         let url = self.api_url.clone().unwrap_or_else(|| self.fixture.server.url());
         let hub = DiscoveryHub::new(&context.node, &context.status, KubernetesAccess::at_url(&url, Some("node-1")));
         let jobs = jobs.into_iter().map(|job| (job, context.clone())).collect();
-        start_file_jobs_with_limits(jobs, &hub, Some(self.path("positions.yaml")), self.limits).expect("starts");
+        FileJobs::with_limits(self.limits).add(jobs, &hub, Some(self.path("positions.yaml"))).expect("starts");
     }
 
     pub fn path(&self, name: &str) -> PathBuf {

@@ -85,7 +85,7 @@ async fn a_line_waits_for_its_newline_through_a_restart_and_a_truncation() {
     agent.find_line("two").await;
     agent.rename("x.log", "x.log.1");
     agent.append("x.log", "new\n");
-    assert_eq!(agent.wait_for_texts(4).await, ["one", "two", "last", "new"]);
+    assert_eq!(agent.wait_for_texts(4).await, ["one", "two", "new", "last"]);
 }
 
 #[tokio::test]
@@ -98,6 +98,10 @@ async fn long_invalid_and_equal_lines_are_kept() {
     assert_eq!((lines[0].line.len(), lines[0].metadata.value("truncated_from")), (MAX_LINE_BYTES, length.as_str()));
     assert_eq!(agent.wait_for_texts(4).await[1..], ["caf\u{fffd}", "same", "same"]);
     assert_eq!(agent.wait_for_loss("line_too_long").await, (Some("app".into()), 7));
+    assert_eq!(agent.wait_for_loss("invalid_encoding").await.1, 1);
+    agent
+        .wait_for_file("x.log", |file| file.current_error().is_some_and(|error| error.text.contains("`encoding`")))
+        .await;
 }
 
 #[tokio::test]
@@ -143,6 +147,7 @@ async fn a_log_may_be_rotated_between_promtails_stop_and_the_takeover() {
 #[tokio::test]
 async fn a_position_is_forgotten_with_the_last_file_of_its_log() {
     let mut agent = FileAgent::with_pattern("*.log").await;
+    agent.limits.max_absence = std::time::Duration::ZERO;
     agent.write("a.log", 0..1);
     agent.write("b.log", 1..2);
     agent.start();
@@ -156,4 +161,53 @@ async fn a_position_is_forgotten_with_the_last_file_of_its_log() {
     assert_eq!(text, "no file matches");
     agent.write("a.log", 2..3);
     agent.stop_with_numbers(3).await;
+}
+
+#[tokio::test]
+async fn two_files_of_a_log_may_both_be_within_a_line() {
+    let mut agent = FileAgent::with_pattern("x.log*").await;
+    agent.append("x.log", "old ");
+    agent.start();
+    agent.wait_for_file("x.log", |file| file.lag_bytes == 4).await;
+    agent.rename("x.log", "x.log.1");
+    agent.append("x.log", "new ");
+    agent.fixture.stop().await;
+    agent.append("x.log.1", "worker\n");
+    agent.append("x.log", "process\n");
+    agent.start();
+    assert_eq!(agent.find_line("old worker").await.labels, agent.find_line("new process").await.labels);
+}
+
+#[tokio::test]
+async fn live_files_keep_their_names_and_their_equal_lines() {
+    let mut agent = FileAgent::with_pattern("*").await;
+    agent.start();
+    for (index, name) in ["web", "web-1", "web-2"].into_iter().enumerate() {
+        agent.append(name, "starting\nready\n");
+        let lines = agent.fixture.wait_for_lines(2 * index + 2).await;
+        assert_eq!(lines.iter().filter(|line| line.labels.value("filename").ends_with(name)).count(), 2);
+    }
+}
+
+#[tokio::test]
+async fn encodings_are_decoded_also_after_a_restart_within_a_character() {
+    let jobs = [job("any", "*.log", ""), job("latin", "*.txt", "encoding: ISO-8859-1")];
+    let mut agent = FileAgent::new(&format!("logs: [{}]", jobs.join(","))).await;
+    let text = "café\r\ncafé\r\n";
+    let marked = format!("\u{feff}{text}");
+    let files = [
+        ("latin.txt", b"caf\xe9\r\ncaf\xe9\r\n".to_vec()),
+        ("marked.txt", marked.clone().into_bytes()),
+        ("little.log", marked.encode_utf16().flat_map(u16::to_le_bytes).collect()),
+        ("big.log", text.encode_utf16().flat_map(u16::to_be_bytes).collect()),
+    ];
+    files.iter().for_each(|(name, bytes)| agent.append(name, &bytes[..bytes.len() - 3]));
+    agent.start();
+    agent.fixture.wait_for_lines(4).await;
+    agent.fixture.stop().await;
+
+    files.iter().for_each(|(name, bytes)| agent.append(name, &bytes[bytes.len() - 3..]));
+    agent.start();
+    assert_eq!(agent.wait_for_texts(8).await, ["café"; 8]);
+    assert_eq!(agent.fixture.context.status.losses(), []);
 }

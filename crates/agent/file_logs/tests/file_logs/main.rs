@@ -6,3 +6,4 @@ mod files;
 mod findings;
 mod limits;
 mod pods;
+mod upgrade;

@@ -77,7 +77,7 @@ proptest! {
                 Step::Look => story.look(),
                 Step::Read => drop(story.step()),
                 Step::CatchUp => story.catch_up(),
-                Step::CloseFiles => story.follower.close_files(),
+                Step::CloseFiles => story.follower().close_files(),
                 Step::Restart => story.restart(),
             }
         }
@@ -93,7 +93,7 @@ fn more_rotations_than_files_may_be_open_are_read_in_order() {
         rotate(&mut story, RotationScheme::Kubelet, count);
     }
     story.look();
-    assert!(story.follower.open_files() < 150);
+    assert!(story.follower().open_files() < 150);
     story.restart();
     story.assert_complete();
 }
@@ -106,7 +106,7 @@ fn a_paused_follower_holds_a_limited_number_of_deleted_files_and_counts_the_othe
         story.look();
         story.remove("x.log");
     }
-    assert!(story.follower.open_files() < 150);
+    assert!(story.follower().open_files() < 150);
     story.catch_up();
     let lost_bytes: u64 = story.losses.iter().map(|loss| loss.bytes).sum();
     assert_eq!(story.read.len() + lost_bytes as usize, story.written.len());

@@ -1,15 +1,18 @@
 //! A log with its writer and its follower. The test decides when the follower runs.
 
-use ouro_follow::{FileEnd, FollowEvent, FollowLoss, LogFollower, LogPosition, MissingLogPolicy};
+use ouro_follow::{
+    FileEnd, FollowEvent, FollowLoss, FollowOptions, LogFollower, LogId, LogKind, LogPosition, LogSet, PathSelection,
+};
 use std::fs::File;
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 pub struct LogStory {
     folder: TempDir,
-    pub follower: LogFollower,
+    logs: LogSet,
+    id: LogId,
     pub written: String,
     pub read: Vec<u8>,
     pub ends: Vec<FileEnd>,
@@ -21,11 +24,13 @@ pub struct LogStory {
 impl LogStory {
     pub fn new() -> LogStory {
         let folder = tempfile::tempdir().expect("a folder");
-        let follower = LogFollower::new(folder.path().join("x.log"), LogPosition::start(0), MissingLogPolicy::Finish);
+        let mut logs = LogSet::new(FollowOptions::new(LogKind::Pattern, 0));
+        let id = logs.insert(folder.path().join("x.log"), LogPosition::start(0));
         let now = Instant::now();
         LogStory {
             folder,
-            follower,
+            logs,
+            id,
             written: String::new(),
             read: Vec::new(),
             ends: Vec::new(),
@@ -33,6 +38,10 @@ impl LogStory {
             lines: 0,
             now,
         }
+    }
+
+    pub fn follower(&mut self) -> &mut LogFollower {
+        &mut self.logs[self.id]
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -79,23 +88,28 @@ impl LogStory {
     }
 
     pub fn restart(&mut self) {
-        self.follower = LogFollower::new(self.path("x.log"), self.follower.position(), MissingLogPolicy::Finish);
+        let position = self.follower().position();
+        self.logs.remove(self.id);
+        self.id = self.logs.insert(self.path("x.log"), position);
     }
 
     pub fn look(&mut self) {
-        self.follower.look_ahead(&|_| None).expect("looks");
-        self.losses.extend(self.follower.take_losses());
+        self.logs[self.id].look(self.now);
+        let path = self.path("x.log");
+        let select = |other: &Path| if other == path { PathSelection::Matching } else { PathSelection::Other };
+        self.logs.update(&[path.clone()].into(), &select, usize::MAX);
+        self.losses.extend(self.logs[self.id].take_losses());
     }
 
     /// Takes one event. Returns false if there was none.
     pub fn step(&mut self) -> bool {
-        match self.follower.read(&mut Vec::new(), self.now).expect("reads") {
+        match self.logs[self.id].read(&mut Vec::new(), self.now).expect("reads") {
             FollowEvent::Text(text) => self.read.extend_from_slice(text),
-            FollowEvent::FileEnded(end) => self.ends.push(end),
-            FollowEvent::FileStarted => {}
+            FollowEvent::FileEnded(_, end) => self.ends.push(end),
+            FollowEvent::Switched(_) => {}
             FollowEvent::Idle => return false,
         }
-        self.losses.extend(self.follower.take_losses());
+        self.losses.extend(self.logs[self.id].take_losses());
         true
     }
 

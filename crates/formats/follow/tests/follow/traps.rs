@@ -25,10 +25,12 @@ fn a_renamed_file_is_read_until_its_writer_has_left() {
 }
 
 #[test]
-fn text_that_a_slow_writer_adds_to_a_finished_file_is_read_at_the_next_rotation() {
+fn text_that_a_slow_writer_adds_to_a_finished_file_is_read() {
     let mut story = story_with(5);
     story.rename("x.log", "x.log.1");
     story.write("x.log", 5);
+    story.assert_complete();
+    story.write("x.log.1", 5);
     story.assert_complete();
     story.write("x.log.1", 5);
     story.rename("x.log.1", "x.log.2");
@@ -125,9 +127,9 @@ fn files_that_were_seen_survive_their_deletion() {
         story.remove("x.log");
         story.look();
     }
-    assert_eq!(story.follower.deleted_bytes(), story.written.len() as u64);
+    assert_eq!(story.follower().deleted_bytes(), story.written.len() as u64);
     story.assert_complete();
-    assert_eq!(story.follower.open_files(), 0);
+    assert_eq!(story.follower().open_files(), 0);
 }
 
 #[test]
@@ -138,7 +140,7 @@ fn what_is_lost_with_deleted_files_is_reported() {
         story.look();
         story.remove("x.log");
     }
-    assert!(story.follower.give_up_deleted_file());
+    assert!(story.follower().give_up_deleted_file());
     story.look();
     story.restart();
     story.write("x.log", 1);
@@ -200,7 +202,8 @@ fn a_log_that_cannot_be_opened_for_a_while_is_not_read_again() {
     // A loop of links fails even for root.
     story.rename("x.log", "aside");
     std::os::unix::fs::symlink("x.log", story.path("x.log")).unwrap();
-    assert!(matches!(story.follower.look_ahead(&|_| None), Err(FollowError::Io(_))));
+    story.look();
+    assert!(matches!(story.follower().problem(), Some(FollowError::Io(_))));
     story.rename("aside", "x.log");
     story.write("x.log", 5);
     story.assert_complete();
@@ -211,7 +214,8 @@ fn a_log_that_cannot_be_opened_for_a_while_is_not_read_again() {
 fn a_named_pipe_is_refused_without_waiting() {
     let mut story = LogStory::new();
     rustix::fs::mkfifoat(rustix::fs::CWD, story.path("x.log"), rustix::fs::Mode::RWXU).unwrap();
-    assert!(matches!(story.follower.look_ahead(&|_| None), Err(FollowError::NotAFile)));
+    story.look();
+    assert!(matches!(story.follower().problem(), Some(FollowError::NotAFile)));
 }
 
 #[test]
@@ -240,4 +244,16 @@ fn an_early_copy_with_a_hole_is_told_from_the_copies_before_it() {
     assert_eq!(story.read, expected.as_bytes());
     assert_eq!(story.losses, [FollowLoss { cause: LossCause::Truncated, bytes: 5 }; 12]);
     assert_eq!(story.ends, [FileEnd::Lost; 12]);
+}
+
+#[test]
+fn the_first_rotations_to_a_subfolder_may_come_between_two_looks() {
+    let mut story = story_with(5);
+    std::fs::create_dir(story.path("old")).unwrap();
+    for name in ["old/x.log.2", "old/x.log.1"] {
+        story.rename("x.log", name);
+        story.compress(name, true);
+        story.write("x.log", 5);
+    }
+    story.assert_complete();
 }

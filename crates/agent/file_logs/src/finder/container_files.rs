@@ -1,6 +1,7 @@
 //! The containers of a job whose logs are read from files.
 
-use crate::finder::{FolderScan, LogDescription, LogVerdict};
+use super::description::{LogDescription, LogVerdict};
+use super::folder_scan::FolderScan;
 use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 

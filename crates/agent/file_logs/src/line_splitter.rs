@@ -1,5 +1,7 @@
 //! Splits text into lines, whatever the chunks in which it arrives.
 
+use crate::encoding::wide_newline;
+use encoding_rs::Encoding;
 use serde::{Deserialize, Serialize};
 use source_context::MAX_LINE_BYTES;
 
@@ -11,6 +13,9 @@ pub struct LineSplitter {
     /// The bytes of that line that are beyond the limit.
     cut_bytes: u64,
     is_at_file_start: bool,
+    /// Of the file; `None` while it is unknown.
+    #[serde(skip)]
+    pub encoding: Option<&'static Encoding>,
 }
 
 impl LineSplitter {
@@ -18,6 +23,9 @@ impl LineSplitter {
     ///
     /// Zeros at the start of a line or a file are dropped. They fill the holes that truncations and crashes leave.
     pub fn feed(&mut self, mut text: &[u8], mut take_line: impl FnMut(&[u8], u64)) {
+        if let Some(newline) = self.encoding.and_then(wide_newline) {
+            return self.feed_wide(text, newline, take_line);
+        }
         if self.is_at_file_start {
             text = skip_zeros(text);
             self.is_at_file_start = text.is_empty();
@@ -49,6 +57,26 @@ impl LineSplitter {
 
     pub fn held_bytes(&self) -> u64 {
         self.rest.len() as u64
+    }
+
+    /// For UTF-16, in which other characters have the byte of a newline too.
+    fn feed_wide(&mut self, text: &[u8], newline: [u8; 2], mut take_line: impl FnMut(&[u8], u64)) {
+        for byte in text {
+            self.rest.push(*byte);
+            let length = self.rest.len();
+            let Some(unit) = self.rest.last_chunk::<2>().copied().filter(|_| length.is_multiple_of(2)) else {
+                continue;
+            };
+            if unit == newline {
+                self.rest.truncate(length - 2);
+                self.release(&mut take_line);
+            } else if unit == [0, 0] {
+                self.rest.truncate(length - 2);
+            } else if length > MAX_LINE_BYTES {
+                self.rest.truncate(length - 2);
+                self.cut_bytes += 2;
+            }
+        }
     }
 
     fn hold(&mut self, piece: &[u8]) {
@@ -87,6 +115,19 @@ mod tests {
         let expected = [&b"one"[..], b"", b"t\0wo\r", b"", b"last"].map(|line| (line.to_vec(), 0));
         for chunk_bytes in 1..30 {
             assert_eq!(split(b"\0\0one\n\n\0t\0wo\r\n\0\nlast", chunk_bytes), expected, "{chunk_bytes}");
+        }
+    }
+
+    #[test]
+    fn utf16_is_split_between_characters() {
+        let encode = |text: &str| text.encode_utf16().flat_map(u16::to_be_bytes).collect::<Vec<_>>();
+        for chunk_bytes in 1..8 {
+            let mut lines = Vec::new();
+            let mut splitter = LineSplitter { encoding: Some(encoding_rs::UTF_16BE), ..LineSplitter::default() };
+            for chunk in encode("\0a上一ਅ\nb\n").chunks(chunk_bytes) {
+                splitter.feed(chunk, |line, _| lines.push(line.to_vec()));
+            }
+            assert_eq!(lines, ["a上一ਅ", "b"].map(encode));
         }
     }
 
