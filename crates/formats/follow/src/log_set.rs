@@ -150,7 +150,7 @@ impl LogSet {
             .collect()
     }
 
-    /// A log comes before the names that its rotation gives, and a file before a link to it.
+    /// A log comes before the names that its rotation gives, and a file before its links and archives.
     fn plan_searches(&self, unknown: Vec<ListedFile>) -> Vec<PathBuf> {
         let mut paths: BTreeSet<_> =
             self.logs.iter().filter(|log| wants_search(log)).map(|log| log.path.clone()).collect();
@@ -159,7 +159,9 @@ impl LogSet {
             paths.insert(file.path);
         }
         let mut paths = Vec::from_iter(paths);
-        paths.sort_by_cached_key(|path| (!self.contains(path) && path.is_symlink(), path.as_os_str().len()));
+        paths.sort_by_cached_key(|path| {
+            (!self.contains(path) && (is_compressed_name(path) || path.is_symlink()), path.as_os_str().len())
+        });
         paths
     }
 

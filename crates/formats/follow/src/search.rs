@@ -285,6 +285,9 @@ impl<'a, 'b> LogSearch<'a, 'b> {
 
     fn add(&mut self, number: usize, file: TrackedFile) {
         self.scope.index.add(number, &file);
+        if file.is_original() && file.place == FilePlace::Deleted {
+            self.scope.index.add_text(number, &file);
+        }
         self.scope.logs[number].insert_file(file);
     }
 

@@ -47,6 +47,12 @@ impl FileIndex {
         }
     }
 
+    /// For a file that was deleted before its text was known. It may have a copy under any name.
+    pub fn add_text(&mut self, log: usize, file: &TrackedFile) {
+        let entry = (file.mark.first_line_hash, Reverse(file.mark.modified), (log, file.state.id));
+        self.by_first_line.insert(self.by_first_line.partition_point(|other| *other < entry), entry);
+    }
+
     pub fn find_similar(&self, file: &OpenFile) -> Vec<FileKey> {
         let hash = hash_first_line(&file.head);
         let first = self.by_first_line.partition_point(|(other, ..)| *other < hash);
