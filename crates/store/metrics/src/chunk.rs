@@ -356,11 +356,10 @@ fn decode_chunk<'a>(
         };
         is_first = false;
         let value = match code {
-            // Counters often change only now and then, so a repeated value takes the same branch.
-            ..FIRST_XOR_CODE => {
+            0 => ChunkValue::Float(bits),
+            1..FIRST_XOR_CODE => {
                 whole = whole.wrapping_add(unzigzag(records.read_word(code)?));
-                let changed = u64::from(code != 0).wrapping_neg();
-                bits ^= (bits ^ (whole as f64).to_bits()) & changed;
+                bits = (whole as f64).to_bits();
                 ChunkValue::Float(bits)
             }
             FIRST_XOR_CODE..HISTOGRAM_CODE => {
@@ -398,31 +397,17 @@ impl<'a> RecordCursor<'a> {
         self.0.split_off(..len)
     }
 
-    /// Reads a little-endian number of 0 to 8 bytes with one load.
+    /// Reads a little-endian number of 1 to 8 bytes with one load.
     #[inline]
     fn read_word(&mut self, bytes: u8) -> Option<u64> {
         let word = u64::from_le_bytes(*self.0.first_chunk()?);
         self.read_slice(usize::from(bytes))?;
-        Some(word & !(u64::MAX << (4 * bytes) << (4 * bytes)))
+        Some(word & (u64::MAX >> (64 - 8 * bytes)))
     }
 
     #[inline]
     fn read_varint(&mut self) -> Option<u64> {
-        match *self.0 {
-            // Varints of one and of two bytes alternate unpredictably, so both take the same branch.
-            [low, high, ..] if (low & high) < 0x80 => {
-                let has_high = low >> 7;
-                self.0 = &self.0[1 + usize::from(has_high)..];
-                Some(u64::from(low & 0x7f) | (u64::from(high * has_high) << 7))
-            }
-            _ => {
-                // A copy lets the cursor itself stay in registers.
-                let mut rest = self.0;
-                let number = take_varint(&mut rest).ok();
-                self.0 = rest;
-                number
-            }
-        }
+        take_varint(&mut self.0).ok()
     }
 
     #[inline]

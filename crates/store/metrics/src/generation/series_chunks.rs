@@ -131,11 +131,10 @@ impl SeriesChunks {
         (!self.open.is_empty()).then(|| TimeRange::new(self.first_time, self.open.last_time()))
     }
 
-    /// Returns the main chunks that may have samples within a range.
-    pub fn main_chunks(&self, range: TimeRange) -> impl Iterator<Item = &SampleChunk> {
-        let full = self.extras.as_deref().map_or(&[][..], |extras| &extras.full);
-        let [first, last] = [range.min, range.max].map(|time| full.partition_point(|chunk| chunk.last_time() < time));
-        full.iter().chain([&self.open]).take(last + 1).skip(first)
+    /// The chunk with the newest samples.
+    #[inline]
+    pub fn open_chunk(&self) -> &SampleChunk {
+        &self.open
     }
 
     /// Copies at least the samples within `ranges`, which must be ascending and must not overlap.
