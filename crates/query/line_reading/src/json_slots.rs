@@ -22,6 +22,17 @@ pub struct JsonSlots<'r> {
 }
 
 impl JsonSlots<'_> {
+    /// Tests up to eight digits at once. The end of a loop over them could not be predicted.
+    #[inline]
+    fn is_short_integer(&self, line: &str, slot: usize) -> bool {
+        let Some(&(start, end)) = self.values.get(slot) else { return false };
+        let Some(word) = line.as_bytes().get(start as usize..).and_then(<[u8]>::first_chunk) else { return false };
+        let values = u64::from_le_bytes(*word) ^ u64::from_le_bytes([b'0'; 8]);
+        let digits =
+            ((values | values.wrapping_add(0x7676_7676_7676_7676)) & 0x8080_8080_8080_8080).trailing_zeros() / 8;
+        (digits == end - start) & ((digits == 1) | (digits > 1) & (word[0] != b'0'))
+    }
+
     fn value<'l>(&self, line: &'l str, slot: usize) -> Option<&'l str> {
         let (start, end) = *self.values.get(slot)?;
         line.get(start as usize..end as usize)
@@ -88,7 +99,9 @@ impl SlotPlan {
         let text = strip_runtime_prefix(line);
         let is_valid = line.len() - text.len() + self.lead_bytes == slots.values.first()?.0 as usize
             && has_valid_strings(line.trim_ascii_end().as_bytes())
-            && self.unquoted.iter().all(|slot| slots.value(line, *slot).is_some_and(is_plain_value));
+            && self.unquoted.iter().all(|slot| {
+                slots.is_short_integer(line, *slot) || slots.value(line, *slot).is_some_and(is_plain_value)
+            });
         if !is_valid {
             return None;
         }

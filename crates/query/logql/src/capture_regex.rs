@@ -8,7 +8,7 @@ mod matcher;
 mod program;
 
 pub(crate) use matcher::{Decided, MatchSubject, Undecided};
-pub(crate) use program::{ByteRun, MatchStart};
+pub(crate) use program::{ByteClass, ByteRun, MatchStart};
 
 use model::GoRegex;
 use program::RegexProgram;
@@ -68,7 +68,7 @@ mod tests {
 
     fn expressions() -> impl Strategy<Value = String> {
         let atoms = [
-            ".", r"\w", r"\d", r"\S", "[^a]", "[aé]", "(?s:.)", "(?i:k)", "a", "ab", " ", "é", "^", "$", r"\b",
+            ".", r"\w", r"\d", r"\S", "[^a]", "[aé]", "(?s:.)", "(?i:k)", "a", "ab", "aab", " ", "é", "^", "$", r"\b",
             "(?m:$)",
         ];
         let counts =

@@ -259,7 +259,7 @@ pub(crate) fn extracted_name(name: &str) -> Cow<'static, str> {
 
 /// Replaces characters that label names cannot have by `_`, and adds `_` before a leading digit.
 pub(crate) fn sanitize_label_name(name: &str) -> Cow<'_, str> {
-    if has_only_name_bytes(name) && !name.as_bytes().first().is_some_and(u8::is_ascii_digit) {
+    if is_label_name(name) {
         return Cow::Borrowed(name);
     }
     let name = name.trim();
@@ -271,9 +271,9 @@ pub(crate) fn sanitize_label_name(name: &str) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// Whether a text consists of ASCII letters, digits and underscores.
+/// Whether a text consists of ASCII letters, digits and underscores, and begins with no digit.
 #[inline]
-pub(crate) fn has_only_name_bytes(text: &str) -> bool {
+pub(crate) fn is_label_name(text: &str) -> bool {
     const NAME_BYTES: [bool; 256] = {
         let mut table = [false; 256];
         let mut byte = 0u8;
@@ -283,7 +283,8 @@ pub(crate) fn has_only_name_bytes(text: &str) -> bool {
         }
         table
     };
-    text.bytes().all(|byte| NAME_BYTES[usize::from(byte)])
+    let starts_well = !text.as_bytes().first().is_some_and(u8::is_ascii_digit);
+    text.bytes().fold(starts_well, |is_name, byte| is_name & NAME_BYTES[usize::from(byte)])
 }
 
 #[cfg(test)]

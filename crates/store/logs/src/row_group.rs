@@ -282,7 +282,9 @@ fn find_relations(splitter: &LineSplitter, rows: &[LogRow]) -> HashMap<u32, Numb
         let mut uses = vec![0u32; splitter.templates().len()];
         owners.iter().for_each(|owner| uses[*owner as usize] += 1);
         let of_row = |(row, id): (&LogRow, &u32)| std::iter::repeat_n(row.time, uses[*id as usize] as usize);
-        rows.iter().zip(splitter.row_templates()).flat_map(of_row).collect()
+        let mut times = Vec::with_capacity(rows.len());
+        rows.iter().zip(splitter.row_templates()).flat_map(of_row).for_each(|time| times.push(time));
+        times
     };
     relation::find_relations(&candidates, times).into_iter().collect()
 }

@@ -1,6 +1,6 @@
 //! Finds the first match of a program by backtracking.
 
-use super::program::{ByteRun, MatchStart, RegexProgram, RegexStep};
+use super::program::{ByteClass, ByteRun, MatchStart, RegexProgram, RegexStep};
 use crate::search_profile::SearchNeedle;
 use log_columns::ByteSet;
 use std::ops::Range;
@@ -25,7 +25,8 @@ impl Undecided {
 pub trait MatchSubject {
     fn text(&self) -> &str;
 
-    fn may_contain(&self, literal: &SearchNeedle) -> bool;
+    /// Returns the offset after the last foreign byte before a literal, or 0. `None` if the literal does not occur.
+    fn earliest_start(&self, literal: &SearchNeedle, foreign: Option<&ByteClass>) -> Option<usize>;
 
     /// False beyond the text.
     fn has_byte(&self, at: usize, set: ByteSet) -> Decided<bool>;
@@ -44,8 +45,9 @@ impl MatchSubject for str {
         self
     }
 
-    fn may_contain(&self, literal: &SearchNeedle) -> bool {
-        literal.find_exact(self.as_bytes()).is_some()
+    fn earliest_start(&self, literal: &SearchNeedle, foreign: Option<&ByteClass>) -> Option<usize> {
+        let before = &self.as_bytes()[..literal.find_exact(self.as_bytes())?];
+        Some(foreign.and_then(|foreign| foreign.find(before, true)).map_or(0, |at| at + 1))
     }
 
     fn has_byte(&self, at: usize, set: ByteSet) -> Decided<bool> {
@@ -84,13 +86,13 @@ struct RegexMatcher<'m, S: ?Sized> {
 
 /// Returns whether there is a match. `bounds` then has the start and end of each group in it.
 pub fn find_match<S: MatchSubject + ?Sized>(program: &RegexProgram, subject: &S, bounds: &mut [u32]) -> Decided<bool> {
-    if program.required.as_ref().is_some_and(|literal| !subject.may_contain(literal)) {
-        return Ok(false);
-    }
+    let first =
+        program.required.as_ref().map_or(Some(0), |literal| subject.earliest_start(literal, program.foreign.as_ref()));
+    let Some(first) = first else { return Ok(false) };
     let text = subject.text();
     let work_left = MIN_ALLOWED_WORK + ALLOWED_WORK_PER_BYTE * text.len();
     let mut matcher = RegexMatcher { steps: &program.steps, subject, bounds, work_left };
-    if matcher.matches_at(0, 0, 0)? {
+    if matcher.matches_at(0, first, 0)? {
         return Ok(true);
     }
     let Some(start) = &program.start else { return Ok(false) };
@@ -100,7 +102,7 @@ pub fn find_match<S: MatchSubject + ?Sized>(program: &RegexProgram, subject: &S,
         Some(RegexStep::Run(run, _)) if run.max == usize::MAX => subject.run_end(at, run),
         _ => Ok(at),
     };
-    let mut from = skip_leading_run(0)?;
+    let mut from = skip_leading_run(first)?;
     while let Some(at) = subject.find_start(from..text.len(), start, false)? {
         from = at + 1;
         if text.is_char_boundary(at) {

@@ -1,6 +1,6 @@
 //! Compiles an expression into steps for the backtracking matcher.
 
-use crate::regex_analysis::{bytes_of_class, required_literal};
+use crate::regex_analysis::{bytes_of_class, matched_bytes, required_literal};
 use crate::search_profile::SearchNeedle;
 use log_columns::ByteSet;
 use model::go_regex::parse_go_regex;
@@ -20,6 +20,8 @@ pub struct RegexProgram {
     pub start: Option<MatchStart>,
     /// Every match has it.
     pub required: Option<SearchNeedle>,
+    /// No match has one of these bytes.
+    pub foreign: Option<ByteClass>,
 }
 
 #[derive(Debug)]
@@ -125,7 +127,8 @@ impl RegexProgram {
     pub fn compile(pattern: &str) -> Option<RegexProgram> {
         let hir = parse_go_regex(pattern)?;
         let required = required_literal(pattern).map(|text| SearchNeedle::new(&text, false));
-        let mut program = RegexProgram { steps: Vec::new(), start: None, required };
+        let foreign = matched_bytes(pattern).map(|bytes| ByteClass::new(bytes.complement()));
+        let mut program = RegexProgram { steps: Vec::new(), start: None, required, foreign };
         program.add(&hir)?;
 
         if !matches!(program.step_from(0), Some(RegexStep::NotAfter(ByteSet::ALL))) {

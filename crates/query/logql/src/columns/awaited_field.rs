@@ -10,11 +10,14 @@ use model::{MatchOp, Matcher};
 const MAX_ALTERNATIVES: usize = 8;
 /// Shorter texts are in too many lines.
 const MIN_TEXT_BYTES: usize = 3;
+const MIN_LONG_TEXT_BYTES: usize = 8;
 
 /// A row that lacks this label before the parser is dropped after it, unless its line passes the filter.
 pub(super) struct AwaitedField {
     pub name: String,
     pub filter: CompiledLineFilter,
+    /// Few columns can have its texts, so the search costs less than narrowing forms.
+    pub is_long: bool,
 }
 
 impl AwaitedField {
@@ -32,10 +35,11 @@ impl AwaitedField {
 
         let choices = matchers.into_iter().filter_map(|matcher| Some((matcher, texts_in_line(matcher)?)));
         let (matcher, texts) = choices.max_by_key(|(_, texts)| texts.iter().map(String::len).min())?;
+        let is_long = texts.iter().all(|text| text.len() >= MIN_LONG_TEXT_BYTES);
         // This escape can stand for any character.
         let alternatives = texts.into_iter().chain([r"\u".to_owned()]).map(LineMatch::Text).collect();
         let filter = CompiledLineFilter::new(&LineFilterExpr { op: LineOp::Contains, alternatives }).ok()?;
-        Some(AwaitedField { name: matcher.name.clone(), filter })
+        Some(AwaitedField { name: matcher.name.clone(), filter, is_long })
     }
 }
 

@@ -1,7 +1,7 @@
 //! Lets a regular expression run on all lines of a form at once.
 
 use super::forms::{FormSlot, TextForm};
-use crate::capture_regex::{ByteRun, Decided, MatchStart, MatchSubject, Undecided};
+use crate::capture_regex::{ByteClass, ByteRun, Decided, MatchStart, MatchSubject, Undecided};
 use crate::search_profile::SearchNeedle;
 use log_columns::ByteSet;
 use std::ops::Range;
@@ -36,8 +36,11 @@ impl MatchSubject for TextForm {
         &self.text
     }
 
-    fn may_contain(&self, literal: &SearchNeedle) -> bool {
-        self.first_possible_end(literal, 0..self.text.len()).is_some()
+    fn earliest_start(&self, literal: &SearchNeedle, foreign: Option<&ByteClass>) -> Option<usize> {
+        let before = self.symbols(0..self.first_possible_end(literal, 0..self.text.len())?);
+        let barriers = before
+            .filter(|(_, byte, slot)| slot.is_none() && foreign.is_some_and(|foreign| foreign.set.contains(*byte)));
+        Some(barriers.last().map_or(0, |(at, ..)| at + 1))
     }
 
     fn has_byte(&self, at: usize, set: ByteSet) -> Decided<bool> {

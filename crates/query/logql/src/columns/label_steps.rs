@@ -91,16 +91,9 @@ impl RowTable<'_> {
         self.replace_lines(&texts)
     }
 
-    pub(super) fn replace_lines(&mut self, texts: &CellColumn) -> Result<(), BatchStop> {
-        let line = self.take_line()?.zip(texts, |old, new| if new.is_absent() { old } else { new });
-        self.put_line(line);
-        self.has_stored_lines &= texts.is_absent();
-        Ok(())
-    }
-
     pub(super) fn decolorize_lines(&mut self, escapes: &GoRegex) -> Result<(), BatchStop> {
         let selected = self.rows.clone();
-        let (groups, forms) = self.group_by_line_form(&selected)?;
+        let (groups, forms) = self.group_by_line_form(&selected, false)?;
         let may_have_colors =
             |form: &Option<u32>| form.is_none_or(|form| self.forms.get(form).may_have(ByteSet::of(b"\x1b\x9b")));
         let may_have_colors: Vec<bool> = forms.iter().map(may_have_colors).collect();

@@ -217,7 +217,7 @@ impl RowTable<'_> {
         if self.built_fragments > self.len as f32 {
             self.built_lines(rows)?;
         }
-        let (groups, forms) = self.group_by_line_form(rows)?;
+        let (groups, forms) = self.group_by_line_form(rows, true)?;
         let known = searches.entry(search.id()).or_default();
         let plan = |form: Option<u32>| match form {
             Some(form) => known.get_or_insert_with(form, || Arc::new(search.plan(form, self.forms))).clone(),

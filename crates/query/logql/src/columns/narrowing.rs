@@ -32,7 +32,7 @@ struct GroupMembers {
 
 impl<'r> FormGroups<'r> {
     pub fn new(table: &mut RowTable<'_>, rows: &'r [u32]) -> Result<FormGroups<'r>, BatchStop> {
-        let (of_rows, forms) = table.group_by_line_form(rows)?;
+        let (of_rows, forms) = table.group_by_line_form(rows, false)?;
         Ok(FormGroups { rows, of_rows, forms, members: Vec::new() })
     }
 

@@ -36,11 +36,15 @@ impl RowTable<'_> {
         };
 
         let mut fields = NamedColumns::default();
-        let mut unparsed = self.parse_forms(parser, &wanted, &rows, parsed, &mut fields)?;
-        if let Some(AwaitedField { name, filter }) = awaited.filter(|_| !unparsed.is_empty()) {
+        let searches_first = awaited.is_some_and(|awaited| awaited.is_long);
+        let mut unparsed = self.parse_forms(parser, &wanted, &rows, !searches_first, parsed, &mut fields)?;
+        if let Some(AwaitedField { name, filter, .. }) = awaited.filter(|_| !unparsed.is_empty()) {
             let has_text = self.match_lines(filter, unparsed.clone(), searches)?;
             let earlier = self.label(name);
             unparsed.retain(|row| has_text[*row as usize] || !earlier.get(*row).is_absent());
+        }
+        if searches_first && !unparsed.is_empty() {
+            unparsed = self.parse_forms(parser, &wanted, &unparsed, true, parsed, &mut fields)?;
         }
         self.parse_texts(parser, &wanted, &unparsed, &mut fields)?;
 
@@ -98,6 +102,7 @@ impl RowTable<'_> {
         parser: &LineParser,
         wanted: &WantedNames<'_>,
         rows: &[u32],
+        may_narrow: bool,
         parsed: &mut ParsedForms,
         columns: &mut NamedColumns,
     ) -> Result<Vec<u32>, BatchStop> {
@@ -118,7 +123,7 @@ impl RowTable<'_> {
                     fields.iter().try_for_each(|(name, cell)| found.add(group, name, *cell))?;
                     is_parsed.push(true);
                 }
-                Some(Err(Undecided(Some(slot)))) if groups.narrow(group, *slot, self)? => {
+                Some(Err(Undecided(Some(slot)))) if may_narrow && groups.narrow(group, *slot, self)? => {
                     found.grow(groups.forms.len())
                 }
                 _ => is_parsed.push(false),

@@ -67,6 +67,8 @@ pub(crate) struct RowTable<'t> {
     deferred: Vec<u32>,
     /// `None` until a stage reads the line.
     line: Option<CellColumn>,
+    /// Like `line`, with texts for the rows that were built. Parsers still prefer the forms.
+    built_line: Option<CellColumn>,
     pub(super) has_stored_lines: bool,
     /// The parts of lines that searches have built, counted in whole lines.
     pub(super) built_fragments: f32,
@@ -93,6 +95,7 @@ impl<'t> RowTable<'t> {
             rows,
             deferred: Vec::new(),
             line: None,
+            built_line: None,
             has_stored_lines: true,
             built_fragments: 0.0,
             labels: Vec::new(),
@@ -150,8 +153,8 @@ impl<'t> RowTable<'t> {
         self.deferred
     }
 
-    /// Returns the column of lines, for [`RowTable::put_line`].
-    pub(super) fn take_line(&mut self) -> Result<CellColumn, BatchStop> {
+    /// The caller puts the column back.
+    fn take_line(&mut self) -> Result<CellColumn, BatchStop> {
         if let Some(line) = self.line.take() {
             return Ok(line);
         }
@@ -166,14 +169,26 @@ impl<'t> RowTable<'t> {
         Ok(CellColumn::PerRow(cells.collect()))
     }
 
-    pub(super) fn put_line(&mut self, line: CellColumn) {
-        self.line = Some(line);
+    /// Replaces the lines of the rows that have a text.
+    pub(super) fn replace_lines(&mut self, texts: &CellColumn) -> Result<(), BatchStop> {
+        if !texts.is_absent() {
+            self.line = Some(self.take_line()?.zip(texts, |old, new| if new.is_absent() { old } else { new }));
+            self.built_line = None;
+            self.has_stored_lines = false;
+        }
+        Ok(())
     }
 
-    /// Groups rows by the form of their line. Returns the group of each, and its form, or `None` for texts.
-    pub(super) fn group_by_line_form(&mut self, rows: &[u32]) -> Result<(Vec<u32>, Vec<Option<u32>>), BatchStop> {
+    /// Groups rows by the form of their line. Returns the group of each, and its form, or `None` for texts. With
+    /// `prefers_texts`, lines that were built count as texts.
+    pub(super) fn group_by_line_form(
+        &mut self,
+        rows: &[u32],
+        prefers_texts: bool,
+    ) -> Result<(Vec<u32>, Vec<Option<u32>>), BatchStop> {
         let line = self.take_line()?;
         let line = self.line.insert(line);
+        let line = self.built_line.as_ref().filter(|_| prefers_texts).unwrap_or(line);
         if let Some(cell) = line.shared_cell(rows) {
             return Ok((vec![0; rows.len()], vec![cell.form()]));
         }
@@ -187,10 +202,11 @@ impl<'t> RowTable<'t> {
         if rows.is_empty() {
             return Ok(CellColumn::default());
         }
-        let mut line = self.take_line()?;
-        self.build_cells(&mut line, rows, |_| true)?;
-        self.put_line(line.clone());
-        Ok(line)
+        let line = self.take_line()?;
+        let mut built = self.built_line.take().unwrap_or_else(|| line.clone());
+        self.line = Some(line);
+        self.build_cells(&mut built, rows, |_| true)?;
+        Ok(self.built_line.insert(built).clone())
     }
 
     fn find_label(&self, name: &str) -> Result<usize, usize> {

@@ -1,6 +1,6 @@
 //! The `json` and `unpack` stages. They allocate only for keys and values that they return.
 
-use crate::row::{MAX_ADDED_BYTES, has_only_name_bytes, sanitize_label_name, too_large_text};
+use crate::row::{MAX_ADDED_BYTES, is_label_name, sanitize_label_name, too_large_text};
 use json_scanner::{JsonExpected, JsonResult, JsonScanner, JsonSyntaxError, RawString, decode_escape};
 use std::borrow::Cow;
 
@@ -131,9 +131,7 @@ impl ObjectFlattener<'_, '_> {
             }
 
             let name = match key {
-                Cow::Borrowed(key) if prefix_len == 0 => {
-                    Some(sanitize_label_name(key)).filter(|name| (self.is_wanted)(name))
-                }
+                Cow::Borrowed(name) if prefix_len == 0 && is_label_name(name) => (self.is_wanted)(name).then_some(key),
                 _ if prefix_len > 0 && self.copied_bytes > MAX_ADDED_BYTES => {
                     return Err(scanner.error(JsonExpected::Value));
                 }
@@ -155,13 +153,12 @@ impl ObjectFlattener<'_, '_> {
 /// Appends a sanitized key to a label name. Keys of nested objects may start with a digit.
 fn push_key(path: &mut String, key: &str) {
     let key = key.trim();
-    if path.is_empty() {
-        path.push_str(&sanitize_label_name(key));
-    } else if !key.is_empty() && has_only_name_bytes(key) {
+    if key.starts_with(|first: char| !path.is_empty() || first.is_ascii_digit()) {
         path.push('_');
+    }
+    if is_label_name(key) {
         path.push_str(key);
-    } else if !key.is_empty() {
-        path.push('_');
+    } else {
         path.extend(key.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }));
     }
 }

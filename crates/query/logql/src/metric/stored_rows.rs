@@ -7,6 +7,9 @@ use crate::error::LogqlError;
 use log_columns::{ReadFailed, StoredRows};
 use std::ops::Range;
 
+/// Neighbouring rows mostly have one series, and would wait for each other at one counter.
+const COUNTING_LANES: usize = 4;
+
 /// Consecutive rows, and the first and last step whose windows have them.
 type WindowRows = (Range<u32>, (usize, usize));
 
@@ -91,7 +94,7 @@ impl SampleCollector<'_> {
     ) -> Result<(), LogqlError> {
         let series = self.find_series(samples, set)?;
         let times = samples.table.times();
-        let mut counts = vec![0; series.len()];
+        let mut counts = vec![[0u32; COUNTING_LANES]; series.len()];
         let mut start = 0;
         for (window, steps) in windows {
             self.budget.check_cancelled()?;
@@ -114,9 +117,10 @@ impl SampleCollector<'_> {
                     groups.iter().for_each(|group| set.add_rows(series[*group as usize], 1, *steps))
                 }
                 (None, _) => {
-                    groups.iter().for_each(|group| counts[*group as usize] += 1);
-                    for (series, count) in series.iter().zip(&mut counts).filter(|(_, count)| **count > 0) {
-                        set.add_rows(*series, std::mem::take(count), *steps);
+                    groups.iter().enumerate().for_each(|(at, group)| counts[*group as usize][at % COUNTING_LANES] += 1);
+                    let sums = counts.iter_mut().map(|lanes| std::mem::take(lanes).into_iter().sum::<u32>());
+                    for (series, count) in series.iter().zip(sums).filter(|(_, count)| *count > 0) {
+                        set.add_rows(*series, count as usize, *steps);
                     }
                 }
             }

@@ -8,7 +8,7 @@ mod time;
 pub use time::TimeForm;
 
 use crate::short_text::append_first;
-use digits::{count_digits, parse_digits, write_digits, write_int};
+use digits::{count_digits, count_leading_digits, parse_digits, write_digits, write_int};
 use time::{TRIMMED_DIGITS, ZONES, parse_time, write_time};
 
 /// How a value is written. Each form has one or two numbers.
@@ -240,42 +240,42 @@ fn parse_float(text: &[u8]) -> Option<FormNumbers> {
 
 #[inline]
 fn parse_address(text: &[u8]) -> Option<i64> {
-    let mut value = 0u32;
-    let mut octet = 0u32;
-    let mut digits = 0;
-    let mut dots = 0;
-    for byte in text {
-        if *byte == b'.' {
-            if digits == 0 || dots == 3 {
-                return None;
-            }
-            value = value << 8 | octet;
-            (octet, digits, dots) = (0, 0, dots + 1);
-            continue;
-        }
-        let digit = byte.wrapping_sub(b'0');
-        if digit > 9 || (digits > 0 && octet == 0) {
-            return None;
-        }
-        octet = octet * 10 + u32::from(digit);
-        digits += 1;
-        if octet > 255 {
-            return None;
-        }
-    }
-    (dots == 3 && digits > 0).then_some(i64::from(value << 8 | octet))
+    split_address(text).filter(|(_, rest)| rest.is_empty()).map(|(address, _)| address)
 }
 
 #[inline]
 fn parse_address_port(text: &[u8]) -> Option<FormNumbers> {
-    // A port has one to five digits.
-    let tail = &text[text.len().saturating_sub(6)..];
-    let at = text.len() - tail.len() + tail.iter().position(|b| *b == b':')?;
-    let port = parse_int(&text[at + 1..])?;
-    if !(0..=65535).contains(&port) {
-        return None;
+    let (address, rest) = split_address(text)?;
+    let port = parse_int(rest.strip_prefix(b":")?)?;
+    (0..=65535).contains(&port).then_some([address, port])
+}
+
+/// Returns the address at the start of a text, and the rest. No branch depends on the lengths of its numbers, which
+/// cannot be predicted.
+#[inline]
+fn split_address(text: &[u8]) -> Option<(i64, &[u8])> {
+    let head = &text[..text.len().min(16)];
+    let mut bytes = match (head.first_chunk(), head.last_chunk()) {
+        (Some(low), Some(high)) => {
+            u128::from(u64::from_le_bytes(*low)) | u128::from(u64::from_le_bytes(*high)) << (8 * (head.len() - 8))
+        }
+        _ => head.iter().rfold(0, |bytes, byte| bytes << 8 | u128::from(*byte)),
+    };
+
+    let mut address = 0;
+    let mut end = 0;
+    for is_last in [false, false, false, true] {
+        let len = count_leading_digits(bytes as u64).min(4);
+        let [_, hundreds, tens, ones, next, ..] = ((bytes as u64) << (8 * (4 - len))).to_le_bytes().map(usize::from);
+        let number = (hundreds & 15) * 100 + (tens & 15) * 10 + (ones & 15);
+        if usize::from(ADDRESS_PARTS.get(number)?.1) != len + 1 || !is_last && next != usize::from(b'.') {
+            return None;
+        }
+        address = address << 8 | number as i64;
+        bytes >>= 8 * (len + 1);
+        end += len + 1;
     }
-    Some([parse_address(&text[..at])?, port])
+    Some((address, &text[end - 1..]))
 }
 
 const NOT_HEX: u8 = 0xff;

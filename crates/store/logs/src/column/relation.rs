@@ -5,6 +5,7 @@
 //! A term is never derived itself.
 
 use crate::error::LogStoreError;
+use std::cell::OnceCell;
 use wire::cursor::ByteCursor;
 use wire::varint;
 
@@ -26,9 +27,25 @@ pub enum TermSource {
 /// Nanoseconds in the units of `TermSource::Time`.
 pub const TIME_UNITS: [i64; 4] = [1, 1_000, 1_000_000, 1_000_000_000];
 
+/// Converts nanoseconds to one of [`TIME_UNITS`].
+pub fn to_unit(mut times: Vec<i64>, unit: u8) -> Vec<i64> {
+    // Division by a constant is many times faster.
+    fn divide_by<const BY: i64>(times: &mut [i64]) {
+        times.iter_mut().for_each(|time| *time = time.div_euclid(BY));
+    }
+    match unit {
+        1 => divide_by::<{ TIME_UNITS[1] }>(&mut times),
+        2 => divide_by::<{ TIME_UNITS[2] }>(&mut times),
+        3 => divide_by::<{ TIME_UNITS[3] }>(&mut times),
+        _ => {}
+    }
+    times
+}
+
 #[derive(Debug, PartialEq)]
 pub struct NumberRelation {
     pub terms: Vec<RelationTerm>,
+    /// Only one if the relation is exact.
     pub residuals: Vec<i64>,
 }
 
@@ -90,11 +107,13 @@ fn find_aligned(members: &[&RelationCandidate<'_>], times: &[i64], found: &mut V
     let positions: Vec<usize> = (0..SAMPLED_VALUES).map(|n| n * (len - 1) / (SAMPLED_VALUES - 1)).collect();
     let sample = |values: &[i64]| -> [i64; SAMPLED_VALUES] { std::array::from_fn(|n| values[positions[n]]) };
     let mut samples: Vec<[i64; SAMPLED_VALUES]> = members.iter().map(|m| sample(m.values)).collect();
-    let in_units: Vec<Vec<i64>> =
-        TIME_UNITS.iter().map(|unit| times.iter().map(|t| t.div_euclid(*unit)).collect()).collect();
-    samples.extend(in_units.iter().map(|times| sample(times)));
-    let values =
-        |at: usize| if at < members.len() { members[at].values } else { in_units[at - members.len()].as_slice() };
+    samples.extend(TIME_UNITS.map(|unit| sample(times).map(|time| time.div_euclid(unit))));
+    let in_units: [OnceCell<Vec<i64>>; TIME_UNITS.len()] = Default::default();
+    let values = |at: usize| match at.checked_sub(members.len()) {
+        None => members[at].values,
+        Some(0) => times,
+        Some(unit) => in_units[unit].get_or_init(|| to_unit(times.to_vec(), unit as u8)),
+    };
     let source = |at: usize| match at.checked_sub(members.len()) {
         Some(unit) => TermSource::Time(unit as u8),
         None => TermSource::Number(members[at].number),
@@ -190,7 +209,11 @@ fn subtract_terms<'a>(
             .zip(values(*at))
             .for_each(|(residual, value)| *residual = residual.wrapping_sub(with_sign(*value, *negative)));
     }
-    (!constant || residuals.iter().all(|value| *value == residuals[0])).then_some(residuals)
+    if constant {
+        residuals.iter().all(|value| *value == residuals[0]).then(|| vec![residuals[0]])
+    } else {
+        Some(residuals)
+    }
 }
 
 /// Appends the count, then `2 * source + sign` for each term. Sources 0 to 3 are times.

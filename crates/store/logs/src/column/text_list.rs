@@ -17,7 +17,7 @@ const LAYOUT_NEWLINES: u8 = 0;
 const LAYOUT_LENGTHS: u8 = 1;
 /// Distinct texts, and for each value the index of its text. Used in pages only.
 const LAYOUT_REPEATED: u8 = 2;
-/// With more matches, a search finds the ends of all values at once.
+/// With more matches, a search splits and checks all values at once.
 const MAX_VALUES_PER_MATCH: usize = 6;
 
 /// Appends a list: one byte for its layout, then the packed bytes.
@@ -138,14 +138,20 @@ impl TextList {
 
     /// Returns the positions of the matching values in ascending order.
     pub fn find_matches(&self, search: &dyn ValueSearch) -> Vec<u32> {
-        let matches = |value: &[u8]| simdutf8::basic::from_utf8(value).is_ok_and(|text| search.matches(text));
-        let Some(offsets) = search.find_candidates(&self.text) else {
-            return (0..).zip(self.iter()).filter(|(_, value)| matches(value)).map(|(at, _)| at).collect();
+        let offsets = search.find_candidates(&self.text);
+        let are_many = offsets.as_ref().is_none_or(|offsets| offsets.len() > self.count / MAX_VALUES_PER_MATCH);
+        let spans = if are_many { self.spans() } else { &[] };
+        let checked = are_many.then(|| simdutf8::basic::from_utf8(&self.text).ok()).flatten();
+        let matches = |value: Range<usize>| {
+            let text =
+                checked.and_then(|all| all.get(value.clone())).or_else(|| str::from_utf8(&self.text[value]).ok());
+            text.is_some_and(|text| search.matches(text))
+        };
+        let Some(offsets) = offsets else {
+            let found = (0..).zip(spans).filter(|(_, (start, end))| matches(*start as usize..*end as usize));
+            return found.map(|(at, _)| at).collect();
         };
 
-        if offsets.len() > self.count / MAX_VALUES_PER_MATCH {
-            self.spans.get_or_init(|| self.split_at_newlines());
-        }
         let mut found = Vec::new();
         // The value at `position` is the first one that begins at `from` or later.
         let mut from = 0;
@@ -156,7 +162,7 @@ impl TextList {
             }
             let Some((passed, value)) = self.value_at(offset, from, position) else { break };
             position += passed;
-            found.extend(matches(&self.text[value.clone()]).then_some(position as u32));
+            found.extend(matches(value.clone()).then_some(position as u32));
             from = value.end + usize::from(self.has_newlines);
             position += 1;
         }
@@ -176,16 +182,21 @@ impl TextList {
 
     #[inline]
     pub fn get(&self, at: usize) -> Option<&[u8]> {
-        let (start, end) = *self.spans.get_or_init(|| self.split_at_newlines()).get(at)?;
+        let (start, end) = *self.spans().get(at)?;
         self.text.get(start as usize..end as usize)
     }
 
     /// Returns `None` if there is no such value.
     #[inline(always)]
     pub fn append(&self, at: usize, out: &mut Vec<u8>) -> Option<()> {
-        let (start, end) = *self.spans.get_or_init(|| self.split_at_newlines()).get(at)?;
+        let (start, end) = *self.spans().get(at)?;
         append_range(&self.text, start as usize..end as usize, out);
         Some(())
+    }
+
+    #[inline]
+    fn spans(&self) -> &[(u32, u32)] {
+        self.spans.get_or_init(|| self.split_at_newlines())
     }
 
     fn split_at_newlines(&self) -> Vec<(u32, u32)> {

@@ -211,17 +211,21 @@ fn end_of_run(line: &[u8], at: usize, is_part: impl Fn(u8) -> bool) -> Option<us
     (len > 0).then_some(at + len)
 }
 
-/// Like [`find_closing_quote`] after an opening quote, but does not stop at each escape: values often contain JSON.
+/// Like [`find_closing_quote`], but does not stop at each escape: values often contain JSON.
 #[inline(always)]
 fn quoted_end(line: &[u8], start: usize) -> Option<usize> {
-    const STEP: usize = size_of::<u128>();
+    const ONES: u64 = 0x0101_0101_0101_0101;
+    const LOW_BITS: u64 = 0x7f * ONES;
+    // Has 1 in each byte that is 0.
+    let mark_zeros = |word: u64| !(((word & LOW_BITS) + LOW_BITS) | word | LOW_BITS) >> 7;
     let mut at = start;
-    while let Some(window) = line.get(at.wrapping_sub(1)..).and_then(<[u8]>::first_chunk::<{ STEP + 1 }>) {
-        // The compiler makes vector instructions of this.
-        let stop_after = |previous: u8| if previous == b'\\' { b'\\' } else { b'"' };
-        let stops = u128::from_le_bytes(std::array::from_fn(|n| u8::from(window[n + 1] == stop_after(window[n]))));
+    let mut last_backslash = 0;
+    for word in line[start..].as_chunks::<8>().0.iter().copied().map(u64::from_le_bytes) {
+        let [quotes, backslashes] = [b'"', b'\\'].map(|byte| mark_zeros(word ^ (u64::from(byte) * ONES)));
+        let escaped = backslashes << 8 | std::mem::replace(&mut last_backslash, backslashes >> 56);
+        let stops = quotes & !escaped | backslashes & escaped;
         if stops == 0 {
-            at += STEP;
+            at += 8;
             continue;
         }
         at += stops.trailing_zeros() as usize / 8;

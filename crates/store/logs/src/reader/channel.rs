@@ -3,7 +3,7 @@
 use super::LogPartState;
 use super::column::ColumnReader;
 use super::row_group::{ChannelLayout, ChannelReader, PageRegion, StoredTemplate};
-use crate::column::relation::{RelationTerm, TIME_UNITS, TermSource};
+use crate::column::relation::{RelationTerm, TermSource, to_unit};
 use crate::error::LogStoreError;
 use codecs::frame;
 use codecs::ints;
@@ -164,25 +164,19 @@ impl<'a> PageChannel<'a> {
         Ok(())
     }
 
-    /// Returns the row time for each value of a column, in a [unit](UNITS).
+    /// Returns the row time for each value of a column, in a unit of [`to_unit`].
     fn value_times(&self, column: usize, unit: u8) -> Vec<i64> {
         // A damaged page may have fewer times than rows. `ColumnReader::add_term` refuses that.
         let uses = self.values_per_row(column);
         let times = &self.times[..self.row_templates.len().min(self.times.len())];
-        let mut out = match self.has_one_each(&uses) {
+        let out = match self.has_one_each(&uses) {
             true => times.to_vec(),
             false => {
                 let rows = self.row_templates.iter().zip(times);
                 rows.flat_map(|(id, time)| std::iter::repeat_n(*time, uses[*id as usize])).collect()
             }
         };
-        match unit {
-            1 => divide_by::<{ TIME_UNITS[1] }>(&mut out),
-            2 => divide_by::<{ TIME_UNITS[2] }>(&mut out),
-            3 => divide_by::<{ TIME_UNITS[3] }>(&mut out),
-            _ => {}
-        }
-        out
+        to_unit(out, unit)
     }
 
     /// Returns whether each row has exactly one value of a column, given the values per template.
@@ -300,11 +294,6 @@ impl<'a> PageChannel<'a> {
         template.append_literal(&template.last_literal, out);
         Ok(())
     }
-}
-
-/// Division by a constant is many times faster.
-fn divide_by<const BY: i64>(times: &mut [i64]) {
-    times.iter_mut().for_each(|time| *time = time.div_euclid(BY));
 }
 
 /// Where the exact times of a page are stored.

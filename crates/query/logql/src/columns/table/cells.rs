@@ -223,18 +223,22 @@ impl RowGroups {
     #[inline]
     pub fn by_key(rows: &[u32], keys: usize, key: impl Fn(usize) -> usize) -> RowGroups {
         const MAX_KEYS_PER_ROW: usize = 16;
-        let mut dense = vec![u32::MAX; keys.min(MAX_KEYS_PER_ROW * rows.len())];
-        let mut sparse = HashMap::new();
-        let mut groups = RowGroups { of_rows: vec![0; rows.len()], first_rows: Vec::new() };
-        for (at, own) in groups.of_rows.iter_mut().enumerate() {
-            let key = key(at);
-            let group = dense.get_mut(key).unwrap_or_else(|| sparse.entry(key).or_insert(u32::MAX));
+        let mut first_rows = Vec::new();
+        let mut assign = |group: &mut u32, at: usize| {
             if *group == u32::MAX {
-                *group = groups.first_rows.len() as u32;
-                groups.first_rows.push(rows[at]);
+                *group = first_rows.len() as u32;
+                first_rows.push(rows[at]);
             }
-            *own = *group;
-        }
-        groups
+            *group
+        };
+
+        let of_rows = if keys <= MAX_KEYS_PER_ROW * rows.len() {
+            let groups = &mut vec![u32::MAX; keys][..];
+            (0..rows.len()).map(|at| assign(&mut groups[key(at)], at)).collect()
+        } else {
+            let mut groups = HashMap::new();
+            (0..rows.len()).map(|at| assign(groups.entry(key(at)).or_insert(u32::MAX), at)).collect()
+        };
+        RowGroups { of_rows, first_rows }
     }
 }

@@ -20,9 +20,18 @@ pub const DIGIT_PAIRS: [[u8; 2]; 100] = {
 pub fn parse_digits(text: &[u8]) -> Option<i64> {
     match text.len() {
         1..=8 => parse_short(text),
-        9..=18 => text.rchunks(8).rev().try_fold(0, |high, low| Some(high * EIGHT_DIGITS as i64 + parse_short(low)?)),
+        len @ 9..=16 => Some(parse_short(&text[..len - 8])? * EIGHT_DIGITS as i64 + parse_short(&text[len - 8..])?),
+        17..=18 => text.rchunks(8).rev().try_fold(0, |high, low| Some(high * EIGHT_DIGITS as i64 + parse_short(low)?)),
         _ => None,
     }
+}
+
+/// Returns how many of the lowest bytes of a word are digits.
+#[inline(always)]
+pub fn count_leading_digits(word: u64) -> usize {
+    let values = word ^ ZEROS;
+    // The sum has the high bit in each byte above 9.
+    ((values | values.wrapping_add(0x7676_7676_7676_7676)) & 0x8080_8080_8080_8080).trailing_zeros() as usize / 8
 }
 
 /// Parses 1 to 8 digits.
@@ -37,8 +46,7 @@ fn parse_short(text: &[u8]) -> Option<i64> {
         _ => [0, len / 2, len - 1].into_iter().fold(0, |word, at| word | u64::from(text[at]) << (8 * at)),
     };
     let digits = (word ^ ZEROS) << (8 * (8 - len));
-    // The sum has the high bit in each byte above 9.
-    if (digits | digits.wrapping_add(0x7676_7676_7676_7676)) & 0x8080_8080_8080_8080 != 0 {
+    if count_leading_digits(word) < len {
         return None;
     }
 

@@ -142,3 +142,12 @@ proptest! {
         check_round_trip(&text);
     }
 }
+
+proptest::proptest! {
+    #[test]
+    fn addresses_are_read_as_by_the_standard_library(text in r"(([12]?[1-6]?[0-9]\.){3}|([0-9]{0,4}\.){2,4})[0-2]{0,4}x?") {
+        let expected = text.parse::<std::net::Ipv4Addr>().ok().map(|address| i64::from(address.to_bits()));
+        assert_eq!(parse_address(text.as_bytes()), expected);
+        assert_eq!(parse_address_port(format!("{text}:80").as_bytes()), expected.map(|address| [address, 80]));
+    }
+}
