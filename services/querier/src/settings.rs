@@ -8,8 +8,8 @@ use std::time::Duration;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct QuerierSettings {
-    /// Memory for indexes of segments and blocks (label sets, positions and encodings of rows) that are kept for the
-    /// next queries. Increase it if queries over many objects are slow at the start.
+    /// Memory for indexes of segments and blocks (label sets, positions and encodings of rows) and for decoded pages
+    /// of metrics, which are kept for the next queries. Increase it if queries over many objects are slow at the start.
     pub indexes: ByteSize,
     /// Memory for cached data of segments and blocks. It is not used if objects are files on this machine. The queriers
     /// of a cluster divide the objects among themselves, so the total cache size is the sum over all queriers. Each also
