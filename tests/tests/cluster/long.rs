@@ -2,7 +2,7 @@
 //! them:
 //!
 //! ```sh
-//! cargo test -p ouro-tests --test cluster -- --ignored --nocapture long::store_away_for_ten_minutes
+//! cargo test --release -p ouro-tests --test cluster -- --ignored --nocapture long::store_away_for_ten_minutes
 //! ```
 
 use crate::{REPORT_FOLDER, ingester_failures, new_cluster, store_faults_under_load, zone_outage};

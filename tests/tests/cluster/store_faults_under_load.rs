@@ -39,7 +39,7 @@ pub async fn fail_store(
 ) {
     let s3 = S3Server::start();
     let roles = &[(Role::Ingester, 3), (Role::Distributor, 1), (Role::Querier, 1)];
-    // The backlog of a long outage is uploaded in large parts, which the unoptimized server is slow to hash.
+    // The backlog of a long outage is uploaded in large parts, which a busy server cannot hash in two seconds.
     let timeout = (length / 60).max(Duration::from_secs(2));
     let objects =
         s3_objects_table(&s3).replace("\"2s\"", &format!("\"{timeout:?}\"")) + "unsigned_payload = \"true\"\n";
