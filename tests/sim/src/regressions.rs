@@ -14,6 +14,8 @@ pub const REGRESSION_SEEDS: &[(u64, &str)] = &[
     ),
     (814, "like seed 502, before new shards were open for writes"),
     (1379, "a leader that lost its lead and received a snapshot at the same time never noticed that it no longer led"),
+    (1645, "a node was elected, committed its own removal, and kept leading the control group without taking writes"),
+    (1907, "like seed 1645, in a shard"),
     (
         4633,
         "shards that were added before the first ones were open for writes were opened together with them, without the \

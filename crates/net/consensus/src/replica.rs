@@ -207,6 +207,11 @@ impl RaftReplica {
         self.seed_election_timeout(election_ticks);
         // The only effect of ticks on a follower is to start an election.
         let mut wants = match self.is_leader() {
+            // A node can be elected with its own removal in its log. Raft lets it lead on, and drops all proposals.
+            true if !self.node.raft.promotable() => {
+                self.node.raft.become_follower(self.node.raft.term, raft::INVALID_ID);
+                true
+            }
             true => self.node.tick(),
             false if self.may_lead() => !self.lacks_former_entries() && self.node.tick(),
             false => self.tick_without_campaign(election_ticks),
