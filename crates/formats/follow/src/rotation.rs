@@ -38,7 +38,7 @@ pub struct ListedFile {
     pub about: Metadata,
 }
 
-/// The path of a log and, for a link, those of its targets.
+/// The path of a log and, for a link, those of its targets. A target with a date also counts without it.
 pub struct LogNames(Vec<PathBuf>);
 
 impl ListedFile {
@@ -65,7 +65,12 @@ impl PartialEq for ListedFile {
 impl LogNames {
     pub fn new(log: &Path) -> LogNames {
         let follow_link = |path: &PathBuf| Some(folder_of(path).join(std::fs::read_link(path).ok()?));
-        LogNames(std::iter::successors(Some(log.to_owned()), follow_link).take(MAX_LINKS).collect())
+        let mut paths: Vec<_> = std::iter::successors(Some(log.to_owned()), follow_link).take(MAX_LINKS).collect();
+        if let [_, .., target] = &paths[..] {
+            let is_undated = |live: &PathBuf| compare_names(name_of(live), name_of(target)) == NameLikeness::Dated;
+            paths.extend(live_names(target).into_iter().find(is_undated));
+        }
+        LogNames(paths)
     }
 
     pub fn folders(&self) -> BTreeSet<PathBuf> {

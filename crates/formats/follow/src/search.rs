@@ -24,7 +24,7 @@ use crate::position::FileRole;
 use crate::rotation::{ListedFile, LogNames, NameLikeness, is_compressed_name, live_names, parent_of};
 use crate::tracked_file::{FilePlace, TrackedFile};
 use model::clock::unix_nanos;
-use same_text::{judge_copy, rank_continuation};
+use same_text::{is_preserved_copy, judge_copy, rank_continuation};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt;
@@ -246,7 +246,8 @@ impl<'a, 'b> LogSearch<'a, 'b> {
             return;
         }
         let role = if file.length == 0 { FileRole::Empty } else { FileRole::Original };
-        let offset = file.first_data_offset();
+        let is_known = self.log().files.iter().any(|known| is_preserved_copy(known, &file));
+        let offset = if is_known { file.length } else { file.first_data_offset() };
         self.add(self.number, TrackedFile::from_open(file, id, role, offset));
     }
 

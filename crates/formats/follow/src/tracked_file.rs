@@ -11,7 +11,7 @@ use std::ops::Range;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 pub struct TrackedFile {
     pub mark: FileMark,
@@ -22,6 +22,8 @@ pub struct TrackedFile {
     pub handle: Option<File>,
     /// Since when it has had nothing to read, or is missing.
     pub quiet_since: Option<Instant>,
+    /// By the clock of its file system. Known only if it was open then.
+    pub deleted_at: Option<SystemTime>,
     /// As long as the file has this stamp, the mark is up to date.
     stamp: Option<PathStamp>,
 }
@@ -49,7 +51,7 @@ pub enum TextChange {
 impl TrackedFile {
     pub fn new(mark: FileMark, state: FileState, path: PathBuf) -> TrackedFile {
         let place = if state.is_lost { FilePlace::Missing } else { FilePlace::AtPath };
-        TrackedFile { mark, state, path, place, handle: None, quiet_since: None, stamp: None }
+        TrackedFile { mark, state, path, place, handle: None, quiet_since: None, deleted_at: None, stamp: None }
     }
 
     pub fn from_open(file: OpenFile, id: FileId, role: FileRole, offset: u64) -> TrackedFile {
@@ -250,7 +252,11 @@ impl TrackedFile {
         // The descriptor of a file on NFS can be stale.
         let about = self.handle.as_ref().and_then(|handle| handle.metadata().ok());
         match &about {
-            Some(about) if about.nlink() == 0 => self.place = FilePlace::Deleted,
+            Some(about) if about.nlink() == 0 => {
+                self.place = FilePlace::Deleted;
+                self.deleted_at =
+                    UNIX_EPOCH.checked_add(Duration::new(about.ctime() as u64, about.ctime_nsec() as u32));
+            }
             Some(_) => self.place = FilePlace::Moved,
             None => self.seek(LossCause::Deleted),
         }

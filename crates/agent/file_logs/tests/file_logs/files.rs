@@ -211,3 +211,18 @@ async fn encodings_are_decoded_also_after_a_restart_within_a_character() {
     assert_eq!(agent.wait_for_texts(8).await, ["café"; 8]);
     assert_eq!(agent.fixture.context.status.losses(), []);
 }
+
+#[tokio::test]
+async fn a_dated_file_with_the_same_banner_is_a_log_of_its_own() {
+    let mut agent = FileAgent::with_pattern("*.log").await;
+    agent.write("app.log", 0..5);
+    agent.start();
+    agent.fixture.wait_for_lines(5).await;
+    agent.write("app-20261228.log", 0..3);
+    agent.write("later.log", 5..6);
+    agent.find_line("5").await;
+
+    agent.write("app-20261228.log", 6..7);
+    assert!(labels_text(&agent.find_line("6").await).contains("app-20261228.log"));
+    agent.fixture.wait_for_lines(10).await;
+}

@@ -10,6 +10,10 @@ use crate::open_file::OpenFile;
 use crate::position::FileRole;
 use crate::rotation::{LogNames, NameLikeness};
 use crate::tracked_file::{FilePlace, TrackedFile};
+use std::time::Duration;
+
+/// Some programs delete a file, and write it again from memory.
+const MAX_REWRITE_DELAY: Duration = Duration::from_secs(1);
 
 /// How well a file continues one that is gone.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,7 +40,7 @@ pub fn rank_continuation(
     if !is_gone || mark.identity.head_len == 0 || file.length == 0 || !mark.starts_like(file) {
         return None;
     }
-    if !known.is_original() && file.length != mark.length {
+    if !known.is_original() && file.length != mark.length || is_written_after_deletion(known, file) {
         return None;
     }
 
@@ -67,6 +71,20 @@ pub fn rank_continuation(
     mark.is_contained_in(file).then_some(rank)
 }
 
+/// A copy is made while its original exists, or comes from another copy that has kept its time.
+fn is_written_after_deletion(known: &TrackedFile, file: &OpenFile) -> bool {
+    let times = known.deleted_at.zip(file.about.created().ok());
+    let is_later = times.is_some_and(|(deleted, created)| created > deleted + MAX_REWRITE_DELAY);
+    is_later && !known.state.is_away && !file.is_compressed() && file.modified() > known.mark.modified
+}
+
+/// Whether `file` is a whole copy of `known` that has kept its time, as when a folder is moved to another disk.
+pub fn is_preserved_copy(known: &TrackedFile, file: &OpenFile) -> bool {
+    let is_backdated = file.about.modified().ok() < file.about.created().ok();
+    let is_alike = known.mark.modified == file.modified() && known.mark.length == file.length;
+    is_backdated && is_alike && known.is_original() && known.is_present() && known.mark.is_contained_in(file)
+}
+
 /// Returns the role of `file` if it is a copy of `known`, which still exists. In a new log, it is unknown which of the
 /// two had the text first.
 pub fn judge_copy(
@@ -84,8 +102,10 @@ pub fn judge_copy(
     let is_expected = !is_new_log && is_being_rotated && !known.mark.is_created_after(&file.about);
     let is_plausible = is_expected || is_distinctive(&file.head, true);
     let role = match likeness {
-        NameLikeness::Dated | NameLikeness::Rotated if is_plausible => FileRole::Copy,
+        NameLikeness::Rotated if is_plausible => FileRole::Copy,
         _ if file.is_compressed() && is_plausible => FileRole::Copy,
+        // Programs also write to dated names, and begin each file with the same lines.
+        NameLikeness::Dated if is_plausible => FileRole::PresumedCopy,
         _ if is_new_log => return None,
         NameLikeness::Derived if is_plausible => FileRole::PresumedCopy,
         _ if is_distinctive(&file.head, false) => FileRole::PresumedCopy,

@@ -257,3 +257,44 @@ fn the_first_rotations_to_a_subfolder_may_come_between_two_looks() {
     }
     story.assert_complete();
 }
+
+#[test]
+fn equal_text_that_is_written_after_a_deletion_is_read_again() {
+    let mut story = story_with(200);
+    story.remove("x.log");
+    story.read_now();
+    // The file system's own clock tells this from a rewrite. A longer wait does no harm.
+    std::thread::sleep(std::time::Duration::from_millis(1100));
+    story.append("x.log", &story.written.clone());
+    story.assert_complete();
+}
+
+#[test]
+fn the_targets_that_a_link_had_meanwhile_are_read() {
+    let mut story = LogStory::new();
+    for day in 1..=4 {
+        let target = format!("app-2026120{day}.log");
+        story.write(&target, 5);
+        std::os::unix::fs::symlink(&target, story.path("next")).expect("links");
+        story.rename("next", "x.log");
+        if day == 1 {
+            story.assert_complete();
+            story.restart();
+        }
+    }
+    story.assert_complete();
+}
+
+#[test]
+fn a_copy_with_the_same_time_takes_the_place_of_a_file() {
+    let mut story = story_with(5);
+    story.copy("x.log", "next");
+    for name in ["x.log", "next"] {
+        File::open(story.path(name)).and_then(|file| file.set_modified(std::time::UNIX_EPOCH)).expect("dates");
+    }
+    story.rename("x.log", "aside");
+    story.rename("next", "x.log");
+    story.assert_complete();
+    story.write("x.log", 5);
+    story.assert_complete();
+}
