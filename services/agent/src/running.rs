@@ -17,7 +17,7 @@ use futures::future::select_all;
 use listeners::ListenerSet;
 use node::ProcessNode;
 use outbox::{Outbox, OutboxCommit, OutboxError};
-use planned_source::{ClusterSettings, SourceList};
+use planned_source::{KubernetesInputs, SourceList};
 use source_context::{SampleWriter, SourceContext};
 use source_status::{SourceStatus, StatusBoard};
 use source_tasks::stop_nodes;
@@ -42,7 +42,7 @@ pub struct RunningAgent {
     /// One for each group of the plan. The arguments decide which groups there are.
     sample_writers: Vec<SampleWriter>,
     hub: DiscoveryHub,
-    cluster: ClusterSettings,
+    cluster: KubernetesInputs,
     listeners: ListenerSet,
     collectors: CollectorSet,
     view: watch::Sender<StatusView>,
@@ -70,7 +70,7 @@ impl RunningAgent {
         let mut agent = RunningAgent {
             sample_writers: plan.groups().map(start_writer).collect(),
             hub: DiscoveryHub::new(&node, &status, KubernetesAccess::default()),
-            cluster: ClusterSettings::default(),
+            cluster: KubernetesInputs::default(),
             listeners: ListenerSet::default(),
             collectors: CollectorSet::default(),
             view: watch::Sender::default(),
@@ -148,7 +148,7 @@ impl RunningAgent {
     /// Does all but start the new collectors. After an error, the previous plan runs.
     async fn apply(&mut self, plan: AgentPlan) -> anyhow::Result<()> {
         let cluster =
-            ClusterSettings { access: plan.kubernetes.clone(), is_enabled: plan.builtin.pod_metrics.is_some() };
+            KubernetesInputs { access: plan.kubernetes.clone(), is_enabled: plan.builtin.pod_metrics.is_some() };
         let hub = match cluster == self.cluster {
             true => self.hub.clone(),
             false => DiscoveryHub::new(&self.node, &self.status, cluster.access.clone()),

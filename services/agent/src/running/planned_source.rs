@@ -24,12 +24,12 @@ pub enum SourceInput {
     Routes(Arc<[OutputRoute]>),
     Labels(Labels),
     Tenants(TenantPolicy),
-    Cluster(ClusterSettings),
+    Cluster(KubernetesInputs),
     Address(std::net::SocketAddr),
 }
 
 #[derive(Clone, Default, PartialEq)]
-pub struct ClusterSettings {
+pub struct KubernetesInputs {
     pub access: KubernetesAccess,
     /// With the section `kubernetes`, the pod of a sender gives its tenant.
     pub is_enabled: bool,
@@ -67,7 +67,7 @@ pub struct SourceList {
     pub listeners: BTreeMap<SourceId, PlannedSource<ListenerWork>>,
     pub collectors: BTreeMap<SourceId, PlannedSource<CollectorWork>>,
     hub: DiscoveryHub,
-    cluster: ClusterSettings,
+    cluster: KubernetesInputs,
 }
 
 impl CollectorWork {
@@ -77,7 +77,7 @@ impl CollectorWork {
 }
 
 impl SourceList {
-    pub fn new(hub: DiscoveryHub, cluster: ClusterSettings) -> SourceList {
+    pub fn new(hub: DiscoveryHub, cluster: KubernetesInputs) -> SourceList {
         SourceList { listeners: BTreeMap::new(), collectors: BTreeMap::new(), hub, cluster }
     }
 
