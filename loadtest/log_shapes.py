@@ -31,8 +31,8 @@ RANGE_SECONDS = 3000
 STEP_SECONDS = 30
 LINE_LIMIT = 1000
 STREAMS = 4
-# VictoriaLogs writes flushed rows to disk within 5 seconds.
-SETTLE_SECONDS = 6
+# VictoriaLogs can keep flushed rows in memory for two of its intervals of 5 seconds.
+SETTLE_SECONDS = 11
 PUSH_BYTES = 500_000
 NOUNS = ["invoice", "account", "basket", "parcel", "coupon", "review", "payment", "address"]
 EVENTS = ["was loaded", "was saved", "is not cached", "waits for a lock", "hit a Timeout", "was retried after a timeout"]
