@@ -114,24 +114,23 @@ async fn a_crash_of_the_ruler_leaves_only_a_gap() {
     };
     more_than(1).await;
     let mut downtime = Duration::ZERO;
-    let mut kills = 0;
     for _ in 0..3 {
         let begun = Instant::now();
         let before = recorded_times(&read).await.len();
         running.remove("ruler-0").expect("it runs").kill();
         cluster.start(&mut running, "ruler-0");
         more_than(before + 1).await;
-        (downtime, kills) = (downtime.max(begun.elapsed()), kills + 1);
+        downtime = downtime.max(begun.elapsed());
     }
-    let times = recorded_times(&read).await;
-    let gaps = times.windows(2).map(|pair| pair[1] - pair[0]);
-    let longest = gaps.fold(0.0, f64::max);
-    println!(
-        "killed {kills} times: {} samples, the longest gap is {longest:.1} s of at most {downtime:.1?}",
-        times.len()
-    );
     // The gap may be one interval longer, since an evaluation may have been due when the ruler was killed.
-    assert!(longest <= downtime.as_secs_f64() + 1.0, "{longest} s without a sample: {times:?}");
+    let allowed = downtime.as_secs_f64() + 1.0;
+    // A ruler that was killed while it made up for missed evaluations leaves the rest to the next one.
+    wait_until("no gap is longer than the downtime", async || {
+        recorded_times(&read).await.windows(2).all(|pair| pair[1] - pair[0] <= allowed)
+    })
+    .await;
+    let times = recorded_times(&read).await;
+    println!("recorded with a downtime of {downtime:.1?}: {times:?}");
     let mut seconds: Vec<i64> = times.iter().map(|time| time.floor() as i64).collect();
     seconds.dedup();
     assert_eq!(seconds.len(), times.len(), "an interval has two samples: {times:?}");
