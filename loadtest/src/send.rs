@@ -176,7 +176,7 @@ pub fn build_client(reading: &TargetArgs, timeout: Duration) -> anyhow::Result<C
         let (name, value) = header.split_once(':').with_context(|| format!("header {header:?} has no colon"))?;
         headers.append(name.trim().parse::<HeaderName>()?, value.trim().parse()?);
     }
-    crypto::install();
+    outbound::install();
     let mut builder = Client::builder().default_headers(headers).timeout(timeout).connect_timeout(timeout);
     if let Some(path) = &reading.ca {
         let pem = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;

@@ -69,7 +69,7 @@ async fn receive_push(State(pushes): State<SharedPushes>, headers: HeaderMap, bo
         pushes.refusals += 1;
         return StatusCode::SERVICE_UNAVAILABLE;
     }
-    let raw = wire::snappy::decompress(&body, 1 << 26).expect("is snappy");
+    let raw = encoding::snappy::decompress(&body, 1 << 26).expect("is snappy");
     let lines = wire::loki::streams(&raw).map(|stream| stream.expect("is a stream").entries().count()).sum::<usize>();
     let tenant = headers["x-scope-orgid"].to_str().expect("is text").to_owned();
     *pushes.lines.entry(tenant).or_default() += lines;

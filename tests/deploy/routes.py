@@ -64,7 +64,7 @@ def pushes_reach_distributors(documents: list[Json]) -> None:
 
 def only_tenants_are_served(documents: list[Json]) -> None:
     """The gate's policy names every route that is not for the administrator."""
-    policy = (ROOT / "crates/access/gate/src/route_policy.rs").read_text().partition("#[cfg(test)]")[0]
+    policy = (ROOT / "crates/access/src/gate/route_policy.rs").read_text().partition("#[cfg(test)]")[0]
     for ingress in of(documents, "Ingress", "HTTPRoute"):
         paths = public_paths(ingress)
         for route in OPERATOR_ROUTES + re.findall(r'"(/(?!{)[^"]*)"', policy):

@@ -18,7 +18,7 @@ pub fn cluster_with_tokens(program: &str, roles: &[(Role, usize)]) -> ProcessClu
 
 /// Returns an administrator's token, as `ouro login --print-token` does.
 pub async fn admin_token(data: &Path) -> String {
-    use accounts::login_socket::{LoginRequest, request_login};
+    use access::accounts::login_socket::{LoginRequest, request_login};
     request_login(data, LoginRequest::Token).await.expect("the socket answers").expect("a token")
 }
 

@@ -50,7 +50,7 @@ impl TestClient {
 
     fn from_builder(url: &str, builder: reqwest::ClientBuilder) -> TestClient {
         // The tests use plain HTTP. Loading the system's certificate authorities for each client would be slow.
-        crypto::install();
+        outbound::install();
         let builder = builder.tls_certs_only([]).redirect(reqwest::redirect::Policy::none());
         let http = builder.build().expect("a client can be built");
         TestClient { http, url: url.to_owned() }

@@ -131,7 +131,7 @@ impl PushGenerator {
             LOKI_PUSH_PATH,
             &self.tenant,
             &[PROTOBUF_TYPE, SNAPPY_ENCODING],
-            wire::snappy::compress(&builder.finish()),
+            encoding::snappy::compress(&builder.finish()),
             rows,
         )
     }
@@ -160,7 +160,7 @@ impl PushGenerator {
             REMOTE_WRITE_PATH,
             &self.tenant,
             &[kind, SNAPPY_ENCODING],
-            wire::snappy::compress(&body),
+            encoding::snappy::compress(&body),
             rows,
         )
     }

@@ -1,7 +1,7 @@
 //! Encodes bodies of Prometheus remote write, versions 1.0 and 2.0.
 
-use wire::protobuf::{put_bytes, put_double, put_uint};
-use wire::varint::{put_varint, zigzag};
+use encoding::protobuf::{put_bytes, put_double, put_uint};
+use encoding::varint::{put_varint, zigzag};
 
 /// Label names and values, in the order in which they are sent.
 pub type LabelPairs = Vec<(String, String)>;

@@ -43,7 +43,7 @@ impl S3Server {
     /// Starts a server on a free port of 127.0.0.1.
     pub fn start() -> S3Server {
         // Tests that build their own clients need a provider of cryptography.
-        crypto::install();
+        outbound::install();
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let address = listener.local_addr().expect("a bound listener has an address");
         let runtime = tokio::runtime::Builder::new_multi_thread()

@@ -45,7 +45,7 @@ pub const PURE_CRATES: [&str; 11] = [
 const SIGNAL_NEUTRAL_FOLDERS: [&str; 6] = [
     "crates/store/signals/src",
     "crates/store/integrity/src",
-    "crates/store/backup/src",
+    "crates/store/integrity/src/backup",
     "services/distributor/src",
     "services/ingester/src",
     "services/compactor/src",

@@ -6,7 +6,7 @@ use signals::SignalError;
 #[derive(Debug, thiserror::Error)]
 pub enum BuiltinSignalError {
     #[error("the entry cannot be read: {0}")]
-    MalformedBatch(#[from] wire::error::DecodeError),
+    MalformedBatch(#[from] encoding::error::DecodeError),
     #[error(transparent)]
     Logs(#[from] logs::LogStoreError),
     #[error(transparent)]

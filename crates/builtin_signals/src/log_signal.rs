@@ -7,7 +7,7 @@ mod select;
 use crate::error::BuiltinSignalError;
 use block::{HeadPart, PartDamage, PartSections, TenantPart};
 use bytes::Bytes;
-use control_state::FeatureVersion;
+use control::state::FeatureVersion;
 use logs::{FrozenLogs, LogHead, LogHeadView, LogPartReader, LogStoreSettings};
 use merge::CheckedLogMerge;
 use model::{Matcher, Signal, TenantId};

@@ -6,7 +6,7 @@ mod select;
 use crate::error::BuiltinSignalError;
 use block::{PartDamage, PartSections, TenantPart};
 use bytes::Bytes;
-use control_state::FeatureVersion;
+use control::state::FeatureVersion;
 use delete_filter::HiddenRows;
 use metrics::{
     AdmissionLimits, AdmittedSamples, FrozenMetrics, MetricHead, MetricHeadView, MetricMerge, MetricPartReader,
@@ -88,7 +88,7 @@ impl SignalStore for MetricSignal {
         header.id = batch_id(header.tenant.as_str(), &rest);
         header.rows -= rows;
         header.body_len = rest.len() as u32;
-        let batch = ShardBatch { header, payload: wire::snappy::compress(&rest).into() };
+        let batch = ShardBatch { header, payload: encoding::snappy::compress(&rest).into() };
         Ok(AdmittedBatch { batch: Some(batch), decoded: Some(DecodedWrite::Body(rest.into())), refused })
     }
 
@@ -234,7 +234,7 @@ mod tests {
     fn a_push_is_no_repeat_of_the_part_that_was_admitted_before() {
         let mut body = Vec::new();
         for name in ["a", "b"] {
-            wire::protobuf::put_message(&mut body, 1, |out| {
+            encoding::protobuf::put_message(&mut body, 1, |out| {
                 prometheus::write::put_labels(out, &Labels::from_pairs([("__name__", name)]));
                 prometheus::write::put_sample(out, 1000, 1.0);
             });
@@ -248,7 +248,7 @@ mod tests {
             times: TimeRange::new(1000, 1000),
             streams: Vec::new(),
         };
-        let push = ShardBatch { header, payload: wire::snappy::compress(&body).into() };
+        let push = ShardBatch { header, payload: encoding::snappy::compress(&body).into() };
 
         let [part, same_part, whole] = [1, 1, 2].map(|max_series| {
             let limits = TenantLimits { max_series: Some(max_series), ..TenantLimits::default() };

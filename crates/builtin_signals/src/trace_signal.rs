@@ -7,7 +7,7 @@ mod select;
 
 use crate::error::BuiltinSignalError;
 use block::{HeadPart, PartDamage, PartSections, TenantPart};
-use control_state::FeatureVersion;
+use control::state::FeatureVersion;
 use counts::TenantSpanCounter;
 use merge::TraceMerge;
 use model::{Matcher, Signal, TenantId};

@@ -1,7 +1,7 @@
 //! Merges of spans: what they keep, however the spans were divided.
 
 use block::{MemorySections, PartSections, TenantPart};
-use deletes::{DeleteProgress, DeleteRequest};
+use control::deletes::{DeleteProgress, DeleteRequest};
 use model::{ByteSize, Signal, TenantId, TimeRange};
 use proptest::prelude::*;
 use signals::{MergeRequest, SignalError};

@@ -1,4 +1,8 @@
 //! Serves the files of the web interface. Vite builds `dist` from `ui`; both are committed, so Cargo needs no Node.js.
+//!
+//! [`api`] has the routes that the interface needs besides queries.
+
+pub mod api;
 
 use axum::Router;
 use axum::body::Bytes;

@@ -25,7 +25,7 @@ const PUSH_TIMEOUT: Duration = Duration::from_secs(120);
 /// if a body was not acknowledged.
 pub async fn push_corpus_files(args: &CorpusPushArgs) -> anyhow::Result<ExitCode> {
     let counters = Arc::new(LoadCounters::default());
-    crypto::install();
+    outbound::install();
     let sender = Arc::new(PushSender {
         client: Client::builder().timeout(PUSH_TIMEOUT).build()?,
         urls: TargetUrls::new(std::slice::from_ref(&args.url), None, "--url")?,

@@ -8,7 +8,7 @@ fn body_id(tenant: u32, lane: u32, number: u32) -> BodyId {
 
 /// Decodes a body into (labels, time, line).
 fn decode_rows(body: &PushBody) -> Vec<(String, i64, String)> {
-    let raw = wire::snappy::decompress(&body.payload, 1 << 26).expect("is snappy");
+    let raw = encoding::snappy::decompress(&body.payload, 1 << 26).expect("is snappy");
     assert_eq!(raw.len(), body.raw_len);
     let mut rows = Vec::new();
     for stream in wire::loki::streams(&raw) {

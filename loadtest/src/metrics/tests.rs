@@ -9,7 +9,7 @@ fn body_id(tenant: u32, lane: u32, number: u32) -> BodyId {
 
 /// Decodes a body into (canonical labels, time, value bits).
 fn decode_samples(body: &PushBody, version: RemoteWriteVersion) -> Vec<(String, i64, u64)> {
-    let raw = wire::snappy::decompress(&body.payload, 1 << 26).expect("is snappy");
+    let raw = encoding::snappy::decompress(&body.payload, 1 << 26).expect("is snappy");
     assert_eq!(raw.len(), body.raw_len);
     let mut rows = Vec::new();
     for series in wire::prometheus::series(&raw, version) {

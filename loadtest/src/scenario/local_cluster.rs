@@ -46,7 +46,7 @@ impl LocalCluster {
         variables: Vec<(&'static str, String)>,
     ) -> anyhow::Result<LocalCluster> {
         TcpListener::bind(("127.0.0.1", base_port)).with_context(|| format!("cannot use --base-port {base_port}"))?;
-        crypto::install();
+        outbound::install();
         let client = reqwest::Client::builder().no_proxy().timeout(READY_TIMEOUT).build()?;
         let mut cluster =
             LocalCluster { members: Vec::new(), children: Vec::new(), variables, client, folder: tempfile::tempdir()? };

@@ -6,13 +6,13 @@ use crate::corpus::BodyId;
 use crate::state::LaneRecord;
 use crate::traces::{BASE_MICROS_KEY, LANE_KEY, TraceGenerator};
 use anyhow::Context;
+use encoding::error::DecodeError;
+use encoding::protobuf::for_each_field;
 use serde::Deserialize;
 use spans::fixture::{PlainSpan, encode_request};
 use spans::otlp::{repeated, resources, span_field};
 use spans::{SpanId, TraceId};
 use std::collections::HashMap;
-use wire::error::DecodeError;
-use wire::protobuf::for_each_field;
 
 /// How far the range of the count reaches beyond the base times of a lane.
 const RANGE_MARGIN_SECONDS: i64 = 60;

@@ -6,6 +6,7 @@ use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
+use encoding::protobuf::{for_each_field, put_bytes, put_message};
 use serde_json::{Value, json};
 use spans::TraceId;
 use spans::otlp::{repeated, resources, span_field};
@@ -15,7 +16,6 @@ use std::sync::{Arc, Mutex, Once};
 use std::time::Duration;
 use tokio::runtime::Runtime;
 use wire::prometheus::RemoteWriteVersion;
-use wire::protobuf::{for_each_field, put_bytes, put_message};
 
 /// A fault of the store. Unless stated otherwise, it affects one row of the fifth push.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -150,7 +150,7 @@ fn tenant(headers: &HeaderMap) -> String {
 
 async fn push_logs(State(inner): State<Arc<FaultyStoreState>>, headers: HeaderMap, body: Bytes) -> Response {
     assert_eq!(headers["content-type"], "application/x-protobuf");
-    let raw = wire::snappy::decompress(&body, 1 << 26).expect("is snappy");
+    let raw = encoding::snappy::decompress(&body, 1 << 26).expect("is snappy");
     let mut rows = Vec::new();
     for stream in wire::loki::streams(&raw) {
         let stream = stream.expect("is a stream");
@@ -173,7 +173,7 @@ async fn push_logs(State(inner): State<Arc<FaultyStoreState>>, headers: HeaderMa
 async fn push_metrics(State(inner): State<Arc<FaultyStoreState>>, headers: HeaderMap, body: Bytes) -> Response {
     assert_eq!(headers["content-encoding"], "snappy");
     let v2 = headers["content-type"] == "application/x-protobuf;proto=io.prometheus.write.v2.Request";
-    let raw = wire::snappy::decompress(&body, 1 << 26).expect("is snappy");
+    let raw = encoding::snappy::decompress(&body, 1 << 26).expect("is snappy");
     let mut rows = Vec::new();
     for series in wire::prometheus::series(&raw, if v2 { RemoteWriteVersion::V2 } else { RemoteWriteVersion::V1 }) {
         let series = series.expect("is a series");
@@ -192,7 +192,7 @@ async fn push_metrics(State(inner): State<Arc<FaultyStoreState>>, headers: Heade
 }
 
 async fn push_spans(State(inner): State<Arc<FaultyStoreState>>, headers: HeaderMap, body: Bytes) -> Response {
-    let raw = wire::snappy::decompress(&body, 1 << 26).expect("is snappy");
+    let raw = encoding::snappy::decompress(&body, 1 << 26).expect("is snappy");
     let mut rows = Vec::new();
     for resource in resources(&raw).flatten() {
         for scope in resource.scopes().flatten() {

@@ -4,8 +4,8 @@ use crate::args::PreviewArgs;
 use crate::plan::{AgentPlan, JobGroup};
 use anyhow::{Context, ensure};
 use log_stages::{LogJob, PipelineLine};
+use metric_sources::scraper::{ScrapeJob, ScrapeTarget};
 use model::{Labels, TenantId};
-use scraper::{ScrapeJob, ScrapeTarget};
 use std::io::{IsTerminal, Read};
 use wire::loki::label_text;
 

@@ -14,11 +14,11 @@ pub use job_group::JobGroup;
 pub use own_file::{BuiltinSources, StatusSettings};
 
 use crate::args::{AgentArgs, VariableLookup};
+use agent_core::config::{ConfigFile, ConfigFinding, ConfigValue, FindingLevel};
+use agent_core::outbox::Destination;
 use destinations::MainServer;
 use discovery::KubernetesAccess;
-use job_config::{ConfigFile, ConfigFinding, ConfigValue, FindingLevel};
 use model::ByteSize;
-use outbox::Destination;
 use std::path::{Path, PathBuf};
 use telemetry::LogSettings;
 

@@ -10,10 +10,10 @@ mod tenant_reports;
 pub use server::{DEFAULT_LISTEN, ReloadRequest, StatusServer};
 pub use snapshot::{StatusSource, StatusView};
 
+use agent_core::context::SourceContext;
+use agent_core::outbox::OverflowPolicy;
 use model::Labels;
-use outbox::OverflowPolicy;
 use own_samples::OwnSamples;
-use source_context::SourceContext;
 use std::time::Duration;
 use tenant_reports::TenantReports;
 

@@ -11,7 +11,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
-use catalog::Catalog;
+use control::catalog::Catalog;
 use integrity::CatalogObject;
 use model::clock::unix_millis;
 use model::{Signal, TenantId};

@@ -11,9 +11,9 @@ use crate::retention::{RetentionLedger, expired_objects};
 use crate::shard_heads;
 use crate::tenant_deletion::find_missing_request;
 use crate::tenant_removal::TenantRemovals;
-use catalog::object_name::OBJECT_FOLDERS;
-use catalog::{Catalog, CatalogCommand, CatalogReply};
-use deletes::DeleteReply;
+use control::catalog::object_name::OBJECT_FOLDERS;
+use control::catalog::{Catalog, CatalogCommand, CatalogReply};
+use control::deletes::DeleteReply;
 use mesh::ShardDirectory;
 use node::StopSignal;
 use objects::ListedObject;
@@ -202,7 +202,7 @@ impl BucketJanitor {
         let epoch = Some(lease.epoch);
         let done = clear.into_iter().map(|(tenant, request)| (tenant, request.version)).collect();
         match control
-            .propose(&CatalogCommand::Delete { command: ::deletes::DeleteCommand::Finish { done }, epoch })
+            .propose(&CatalogCommand::Delete { command: ::control::deletes::DeleteCommand::Finish { done }, epoch })
             .await?
         {
             CatalogReply::Delete { .. } => {
@@ -227,9 +227,9 @@ impl BucketJanitor {
 
     async fn save_usage(&mut self, lease: &HeldLease) -> Result<(), CompactorError> {
         let catalog = self.current_catalog(lease).await?;
-        let today = usage_reports::today();
+        let today = integrity::usage_reports::today();
         if catalog.version() > 0 && self.reported != Some((catalog.version(), today)) {
-            usage_reports::save_reports(&self.merger.store, &catalog, today).await?;
+            integrity::usage_reports::save_reports(&self.merger.store, &catalog, today).await?;
             self.reported = Some((catalog.version(), today));
         }
         Ok(())

@@ -12,7 +12,7 @@ use crate::retention::RetentionGuard;
 use crate::salvage::SalvageLoop;
 use crate::scrubber::ObjectScrubber;
 use crate::settings::CompactorSettings;
-use catalog::{Catalog, CatalogCommand, CatalogReply};
+use control::catalog::{Catalog, CatalogCommand, CatalogReply};
 use mesh::ShardDirectory;
 use model::TenantId;
 use node::{ComputePools, StopSignal};
@@ -91,7 +91,10 @@ impl Compactor {
     }
 
     /// Commits a command about delete requests in the control group.
-    pub async fn commit_delete(&self, command: deletes::DeleteCommand) -> Result<deletes::DeleteReply, CompactorError> {
+    pub async fn commit_delete(
+        &self,
+        command: control::deletes::DeleteCommand,
+    ) -> Result<control::deletes::DeleteReply, CompactorError> {
         match self.merger.control.propose(&CatalogCommand::Delete { command, epoch: None }).await? {
             CatalogReply::Delete { reply, .. } => Ok(reply),
             other => Err(CompactorError::Refused(format!("{other:?}"))),

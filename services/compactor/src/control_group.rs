@@ -1,14 +1,14 @@
 //! A client of the control group.
 
 use crate::error::CompactorError;
-use catalog::{Catalog, CatalogCommand, CatalogReply};
-use control_client::{ControlGroupClient, PartCopy, WatchOptions};
+use control::catalog::{Catalog, CatalogCommand, CatalogReply};
+use mesh::control_client::{ControlGroupClient, PartCopy, WatchOptions};
 use model::TenantId;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use transport::ServiceLink;
-use transport::v1::{RemoveTenantRequest, control_client::ControlClient};
+use transport::v1::{RemoveTenantRequest, mesh::control_client::ControlClient};
 
 /// How long to wait for an answer.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);

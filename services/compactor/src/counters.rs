@@ -1,7 +1,7 @@
 //! Metrics of the compactor.
 
 use crate::merger::MergeSummary;
-use catalog::Catalog;
+use control::catalog::Catalog;
 use model::PerSignal;
 use serde::Serialize;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -2,7 +2,7 @@
 
 use crate::error::CompactorError;
 use bytes::Bytes;
-use catalog::Catalog;
+use control::catalog::Catalog;
 use integrity::{IntegrityError, LoadedObject, PartCondition, PartFinding, SalvagedObject};
 use node::{ComputePools, WorkKind};
 use objects::{ObjectStorage, ObjectStorageError};

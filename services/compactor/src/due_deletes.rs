@@ -4,8 +4,8 @@
 use crate::due_sampling::DueSampling;
 use crate::retention::RetentionLedger;
 use crate::settings::CompactorSettings;
-use catalog::{BlockEntry, Catalog, MergeInputs, SegmentEntry};
-use deletes::{DeleteRequest, DeleteRequests};
+use control::catalog::{BlockEntry, Catalog, MergeInputs, SegmentEntry};
+use control::deletes::{DeleteRequest, DeleteRequests};
 use model::{PerSignal, Signal, TenantId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -169,16 +169,18 @@ fn request_covers_block(block: &BlockEntry, tenant: &TenantId, request: &DeleteR
 mod tests {
     use super::*;
     use crate::test_catalogs::{catalog_with, replace_by_block, segment_entry, test_planner};
-    use catalog::{CatalogCommand, CatalogReply, ObjectName};
+    use control::catalog::{CatalogCommand, CatalogReply, ObjectName};
     use std::time::Duration;
     use tenancy::ShorterRetention;
 
     fn request_delete(catalog: &mut Catalog, tenant: &str, signal: Signal, start: i64, end: i64, created: i64) -> u64 {
         let tenant = TenantId::new(tenant).expect("a name");
         let query = "{a=\"b\"}".into();
-        let command = ::deletes::DeleteCommand::Request { tenant, signal, query, start, end, created };
+        let command = ::control::deletes::DeleteCommand::Request { tenant, signal, query, start, end, created };
         match catalog.apply(&CatalogCommand::Delete { command, epoch: None }.encode()) {
-            CatalogReply::Delete { reply: ::deletes::DeleteReply::Accepted { request }, .. } => request.version,
+            CatalogReply::Delete { reply: ::control::deletes::DeleteReply::Accepted { request }, .. } => {
+                request.version
+            }
             other => panic!("{other:?}"),
         }
     }
@@ -284,11 +286,12 @@ mod tests {
         let due = DueDeletes::new(catalog.deletes(), |_| true);
         assert_eq!(due.requests_for(&again, Signal::Logs, &tenant).len(), 1);
         // A request that was cancelled meanwhile is not applied.
-        let cancel = ::deletes::DeleteCommand::Cancel { tenant, signal: Signal::Logs, request: version, force: false };
+        let cancel =
+            ::control::deletes::DeleteCommand::Cancel { tenant, signal: Signal::Logs, request: version, force: false };
         withdrawn.apply(&CatalogCommand::Delete { command: cancel.clone(), epoch: None }.encode());
         assert_eq!(withdrawn.apply(&replace.encode()), CatalogReply::Withdrawn);
         // A request that was applied cannot be cancelled.
         let late = catalog.apply(&CatalogCommand::Delete { command: cancel, epoch: None }.encode());
-        assert!(matches!(late, CatalogReply::Delete { reply: ::deletes::DeleteReply::Begun, .. }), "{late:?}");
+        assert!(matches!(late, CatalogReply::Delete { reply: ::control::deletes::DeleteReply::Begun, .. }), "{late:?}");
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A block lists the version of the rule that it was sampled by among those of its shorter retentions.
 
-use catalog::{BlockEntry, Catalog, MergeInputs};
+use control::catalog::{BlockEntry, Catalog, MergeInputs};
 use model::{Signal, TenantId, TimeRange};
 use signals::SamplingRule;
 use std::collections::BTreeMap;

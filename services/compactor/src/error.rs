@@ -13,7 +13,7 @@ pub enum CompactorError {
     #[error("the control group did not answer within {limit:?}")]
     Timeout { limit: Duration },
     #[error(transparent)]
-    Catalog(#[from] catalog::CatalogError),
+    Catalog(#[from] control::catalog::CatalogError),
     #[error("writing the backup of the catalog failed: {0}")]
     CatalogBackup(#[from] integrity::IntegrityError),
     #[error("checking {name} failed: {source}")]

@@ -6,7 +6,7 @@
 
 use crate::control_group::ControlGroup;
 use crate::error::CompactorError;
-use catalog::{CatalogCommand, CatalogReply, CompactionLease};
+use control::catalog::{CatalogCommand, CatalogReply, CompactionLease};
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;

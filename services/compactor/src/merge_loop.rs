@@ -7,7 +7,7 @@ use crate::lease::{self, HeldLease, LeaseResult};
 use crate::merge_planner::{MergeJob, MergePlanner};
 use crate::merger::BlockMerger;
 use crate::peer_merges::PeerMerges;
-use catalog::Catalog;
+use control::catalog::Catalog;
 use model::TenantId;
 use model::clock::unix_millis;
 use node::StopSignal;

@@ -10,7 +10,7 @@
 use crate::damaged_objects::DamagedObject;
 use crate::due_deletes::DueDeletes;
 use crate::settings::CompactorSettings;
-use catalog::{BlockEntry, Catalog, MergeInputs, RowPlace, SegmentEntry};
+use control::catalog::{BlockEntry, Catalog, MergeInputs, RowPlace, SegmentEntry};
 use model::{Signal, TenantId};
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -95,7 +95,7 @@ impl Drop for ProgressGuard<'_> {
 mod tests {
     use super::*;
     use crate::test_catalogs::segment_entry;
-    use catalog::MergeInputs;
+    use control::catalog::MergeInputs;
     use model::Signal;
     use std::sync::Arc;
 

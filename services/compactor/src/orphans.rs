@@ -1,6 +1,6 @@
 //! Finds objects that the catalog does not list and can never list again.
 
-use catalog::{Catalog, ObjectName};
+use control::catalog::{Catalog, ObjectName};
 use objects::ListedObject;
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -48,7 +48,7 @@ pub fn can_never_be_added(catalog: &Catalog, name: &str) -> bool {
 mod tests {
     use super::*;
     use crate::test_catalogs::{catalog_with, segment_entry};
-    use catalog::{CatalogCommand, CompactionLease};
+    use control::catalog::{CatalogCommand, CompactionLease};
     use model::{ShardId, Signal, TenantId};
     use std::time::SystemTime;
 

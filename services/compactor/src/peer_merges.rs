@@ -1,6 +1,6 @@
 //! Tracks the merges of other compactors, and finds those whose compactor has failed.
 
-use catalog::CompactionLease;
+use control::catalog::CompactionLease;
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 use tokio::time::Instant;

@@ -4,7 +4,7 @@ use crate::error::CompactorError;
 use crate::lease::{self, LeaseResult};
 use crate::merge_planner::MergeJob;
 use crate::merger::BlockMerger;
-use catalog::{Catalog, MergeInputs, MergeRecord};
+use control::catalog::{Catalog, MergeInputs, MergeRecord};
 use integrity::loss_marker::is_loss_marker;
 use model::TenantId;
 

@@ -10,7 +10,7 @@ use crate::error::CompactorError;
 use crate::lease::{self, LeaseResult};
 use crate::merge_planner::MergeJob;
 use crate::merger::BlockMerger;
-use catalog::{Catalog, MergeInputs};
+use control::catalog::{Catalog, MergeInputs};
 use integrity::loss_marker::is_loss_marker;
 use std::collections::HashSet;
 use std::sync::Arc;

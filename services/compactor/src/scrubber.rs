@@ -6,7 +6,7 @@
 use crate::counters::CompactorCounters;
 use crate::error::CompactorError;
 use crate::merger::BlockMerger;
-use catalog::Catalog;
+use control::catalog::Catalog;
 use objects::ObjectStorageError;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! Asks the leaders of all shards whether their heads have rows that must be deleted.
 
 use crate::error::CompactorError;
-use deletes::DeleteRequest;
+use control::deletes::DeleteRequest;
 use mesh::ShardDirectory;
 use model::{Matcher, ShardCounts, ShardId, TenantId};
 use signals::SignalRegistry;

@@ -13,9 +13,9 @@ use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
-use catalog::Catalog;
-use catalog::object_name::LINK_FOLDER;
-use deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
+use control::catalog::Catalog;
+use control::catalog::object_name::LINK_FOLDER;
+use control::deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
 use model::{ShardCounts, Signal, TenantId};
 use serde::Serialize;
 use tenancy::RequestCaller;
@@ -139,7 +139,7 @@ mod tests {
             let tenant = TenantId::new("a").expect("a name");
             for signal in requested {
                 let command = request_all_rows(&tenant, *signal, 7);
-                catalog.apply(&catalog::CatalogCommand::Delete { command, epoch: None }.encode());
+                catalog.apply(&control::catalog::CatalogCommand::Delete { command, epoch: None }.encode());
             }
             let request = &catalog.deletes().tenant_requests(&tenant)[0];
             let shards = ShardCounts::default().with_count(Signal::Traces, 1);
@@ -165,8 +165,8 @@ mod tests {
             let tenant = tenant.clone();
             let query = String::new();
             let command = DeleteCommand::Request { tenant, signal, query, start: i64::MIN, end: 9, created: 7 };
-            match catalog.apply(&catalog::CatalogCommand::Delete { command, epoch: None }.encode()) {
-                catalog::CatalogReply::Delete { reply: DeleteReply::Accepted { request }, .. } => {
+            match catalog.apply(&control::catalog::CatalogCommand::Delete { command, epoch: None }.encode()) {
+                control::catalog::CatalogReply::Delete { reply: DeleteReply::Accepted { request }, .. } => {
                     versions.push(request.version)
                 }
                 other => panic!("{other:?}"),
@@ -176,12 +176,13 @@ mod tests {
         let now = status(&catalog);
         assert_eq!((now.processed, now.segments, now.blocks, now.asked), (false, 1, 1, Some(7)));
         let names = catalog.segments().map(|s| s.name.clone()).chain(catalog.blocks().map(|b| b.name.clone()));
-        let remove = catalog::CatalogCommand::Remove { names: names.collect(), epoch: None };
+        let remove = control::catalog::CatalogCommand::Remove { names: names.collect(), epoch: None };
         catalog.apply(&remove.encode());
         assert!(!status(&catalog).blocks_deleted, "heads may have rows");
         let done = versions.into_iter().map(|version| (tenant.clone(), version)).collect();
-        catalog
-            .apply(&catalog::CatalogCommand::Delete { command: DeleteCommand::Finish { done }, epoch: None }.encode());
+        catalog.apply(
+            &control::catalog::CatalogCommand::Delete { command: DeleteCommand::Finish { done }, epoch: None }.encode(),
+        );
         assert!(status(&catalog).blocks_deleted);
     }
 }

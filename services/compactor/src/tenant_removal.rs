@@ -5,7 +5,7 @@
 
 use crate::error::CompactorError;
 use crate::merger::BlockMerger;
-use catalog::object_name::{
+use control::catalog::object_name::{
     DASHBOARD_FOLDER, DASHBOARD_VERSION_FOLDER, DISMISSAL_FOLDER, LINK_FOLDER, SEARCH_FOLDER, document_folder,
 };
 use model::TenantId;

@@ -3,7 +3,7 @@
 use crate::due_deletes::DueDeletes;
 use crate::merge_planner::MergePlanner;
 use crate::settings::CompactorSettings;
-use catalog::{
+use control::catalog::{
     BlockEntry, Catalog, CatalogCommand, CatalogReply, CompactionLease, MergeInputs, ObjectName, SegmentEntry,
     TenantEntry,
 };

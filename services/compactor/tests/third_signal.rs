@@ -7,10 +7,10 @@ mod third_signal {
 }
 
 use axum::http::Method;
-use backup::BackupRepository;
-use catalog::usage::{DayUsage, SignalUsage};
-use control_state::FeatureVersion;
-use deletes::DeleteCommand;
+use control::catalog::usage::{DayUsage, SignalUsage};
+use control::deletes::DeleteCommand;
+use control::state::FeatureVersion;
+use integrity::backup::BackupRepository;
 use model::Signal;
 use model::clock::unix_millis;
 use signals::SignalRegistry;
@@ -126,10 +126,13 @@ async fn a_backup_is_restored_and_continued() {
     let snapshot = call(process.ingester.control().snapshot_router(), Method::GET, "/snapshot", "anonymous").await;
     let snapshot = serde_json::from_slice(&snapshot).expect("a snapshot");
     let repository = BackupRepository::new(open_store(backups.path()));
-    let manifest = backup::copy_snapshot(snapshot, &process.store, &repository, &|_| {}).await.expect("copied");
+    let manifest =
+        integrity::backup::copy_snapshot(snapshot, &process.store, &repository, &|_| {}).await.expect("copied");
     process.stop().await;
 
-    backup::restore_backup(&manifest, &repository, &open_store(target.path()), &|_| {}).await.expect("restored");
+    integrity::backup::restore_backup(&manifest, &repository, &open_store(target.path()), &|_| {})
+        .await
+        .expect("restored");
     let process = ToyProcess::start(target.path(), three_signals()).await;
     process.push("b", "later", 0).await;
     process.flush().await;

@@ -49,7 +49,7 @@ async fn main() {
         Arc::new(DiscardingAppender),
         transport::link::select_per_request(|| None),
     );
-    let routes = gate::trust_callers(router(Arc::new(distributor)));
+    let routes = access::gate::trust_callers(router(Arc::new(distributor)));
     for path in std::env::args().skip(1) {
         let data = Bytes::from(std::fs::read(&path).expect("the file can be read"));
         let metrics = Path::new(&path).file_name().is_some_and(|name| name.to_string_lossy().starts_with("metrics"));

@@ -4,16 +4,16 @@ use crate::budget::InflightClaim;
 use crate::error::PushError;
 use axum::body::{Body, Bytes};
 use bytes::BytesMut;
+use encoding::error::DecodeError;
+use encoding::{gzip, lz4, snappy, zstd};
 use http::{HeaderMap, header};
 use http_body_util::BodyExt;
 use model::ByteSize;
 use std::time::Duration;
 use tenancy::{TenantAccess, WriteAccess};
 use tokio::time::{Instant, timeout_at};
-use wire::error::DecodeError;
 use wire::otlp::OtlpSignal;
 use wire::prometheus::RemoteWriteVersion;
-use wire::{gzip, lz4, snappy, zstd};
 
 /// Before a refusal is sent, at most this much of the remaining body is read and dropped, for at most this long.
 const DRAIN_BYTES: usize = 256 << 20;

@@ -326,7 +326,7 @@ impl Distributor {
             true => Vec::new(),
             false => {
                 let total = self.count_shards(signal)?;
-                let shards = ring::tenant_shards(admitted.tenant(), signal, total, admitted.limits().shards);
+                let shards = control::ring::tenant_shards(admitted.tenant(), signal, total, admitted.limits().shards);
                 let compression = self.settings.compression;
                 BatchBuilder { admitted, compression, queues: &self.shard_queues }.build_batches(&shards, checked)?
             }

@@ -1,11 +1,11 @@
 //! The reasons for which a push fails. The texts are written for operators of agents.
 
 use crate::shard_queues::AppendError;
+use encoding::error::DecodeError;
 use http::StatusCode;
 use model::{ByteSize, Reason, Signal, TenantId};
 use std::time::Duration;
 use tenancy::TenancyError;
-use wire::error::DecodeError;
 use wire::loki::LokiJsonError;
 
 #[derive(Debug, Clone, thiserror::Error)]
@@ -33,7 +33,7 @@ pub enum PushError {
     #[error(transparent)]
     OtlpJson(#[from] wire::otlp::OtlpJsonError),
     #[error(transparent)]
-    Zipkin(#[from] span_requests::zipkin::ZipkinError),
+    Zipkin(#[from] spans::requests::zipkin::ZipkinError),
     #[error("the lines cannot be stored: {why}")]
     InvalidLines { why: String },
     #[error("at least one valid stream is required for ingestion")]

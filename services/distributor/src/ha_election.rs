@@ -7,8 +7,10 @@
 //! samples of elected replicas sends heartbeats for all of them at once, a few times per failover period.
 
 use crate::error::PushError;
-use control_client::{ControlGroupClient, PartCopy, WatchOptions};
-use ha_tracker::{ElectedReplica, ElectionChanges, ElectionCommand, ElectionReply, MAX_NAME_BYTES, ReplicaElections};
+use control::ha_tracker::{
+    ElectedReplica, ElectionChanges, ElectionCommand, ElectionReply, MAX_NAME_BYTES, ReplicaElections,
+};
+use mesh::control_client::{ControlGroupClient, PartCopy, WatchOptions};
 use model::TenantId;
 use std::collections::{HashMap, HashSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -2,9 +2,9 @@
 
 use crate::checked_push::shorten_text;
 use crate::discard::DiscardReason;
+use encoding::error::DecodeError;
 use model::labels::METRIC_NAME;
 use tenancy::TenantLimits;
-use wire::error::DecodeError;
 use wire::loki::LabelTextError;
 
 /// The reason for which a label set is refused, and the error text; `None` if it is valid.

@@ -11,10 +11,10 @@ use crate::label_limits::check_stream;
 use crate::shorter_retentions::{SelectedRules, ShorterRetentions};
 use crate::time_rules::TimeRules;
 use bytes::Bytes;
+use encoding::error::DecodeError;
 use model::{Labels, TimeRange};
 use tenancy::TenantLimits;
 use wire::batch::{BodyFormat, StreamHeader};
-use wire::error::DecodeError;
 use wire::loki::{
     LokiPushBuilder, PushEntry, PushStream, is_label_name, parse_labels, sanitize, stream_key, streams,
     with_service_name,

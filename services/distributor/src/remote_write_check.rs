@@ -10,10 +10,10 @@ use crate::label_limits::{LabelProblem, check_series, format_series, read_sorted
 use crate::shorter_retentions::SelectedRules;
 use crate::translate::translation_error;
 use bytes::Bytes;
+use encoding::error::DecodeError;
 use model::{Labels, TimeRange};
 use std::collections::BTreeMap;
 use tenancy::{LabelPair, RelabelOutcome};
-use wire::error::DecodeError;
 use wire::prometheus::{
     RemoteWriteVersion, RemovalKind, SampleRemoval, TimeSeries, metadata, remove_samples, replace_labels, series,
 };

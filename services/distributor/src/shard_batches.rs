@@ -35,7 +35,7 @@ impl BatchBuilder<'_> {
     ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
         let format = checked.format;
         let first = *shards.first().ok_or(PushError::Internal("the tenant has no shards"))?;
-        let shard_of = |key: &u128| ring::series_shard(*key, shards).unwrap_or(first);
+        let shard_of = |key: &u128| control::ring::series_shard(*key, shards).unwrap_or(first);
         if format.signal() == Signal::Traces && shards.len() > 1 {
             return self.build_span_batches(&checked, |trace| shard_of(&(u128::from(trace.stable_hash()) << 64)));
         }
@@ -67,7 +67,7 @@ impl BatchBuilder<'_> {
         shard_of: impl Fn(TraceId) -> u32,
     ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
         let max_bytes = self.admitted.limits().max_push_inflated.as_usize();
-        let parts = span_requests::split_request(&checked.body, max_bytes, shard_of)
+        let parts = spans::requests::split_request(&checked.body, max_bytes, shard_of)
             .map_err(|error| translation_error(error, self.admitted))?;
         let batches = parts.into_iter().map(|part| {
             let shard = ShardId::new(Signal::Traces, part.shard);

@@ -8,7 +8,7 @@ use crate::translate::translation_error;
 use bytes::Bytes;
 use delete_filter::{HiddenSpans, expired_requests};
 use model::{Signal, TimeRange};
-use span_requests::{RefusedSpan, SpanDefect, check_request, remove_hidden};
+use spans::requests::{RefusedSpan, SpanDefect, check_request, remove_hidden};
 use wire::batch::BodyFormat;
 
 /// Checks an uncompressed body. `payload` is the body as received, if it was compressed by snappy.

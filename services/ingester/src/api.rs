@@ -80,8 +80,8 @@ async fn flush_shard(directory: &ShardDirectory, shard: ShardId, wait: bool, dea
 #[cfg(test)]
 mod tests {
     use super::*;
+    use control::placement::{PlacementCommand, PlacementTable};
     use model::{ShardCounts, Signal};
-    use placement::{PlacementCommand, PlacementTable};
     use std::sync::Arc;
     use transport::link;
 

@@ -100,7 +100,7 @@ pub async fn append_entry(
 
 fn decode_batches(shard: &LocalShard, entry: Bytes) -> Result<Vec<ShardBatch>, IngesterError> {
     let ShardLogEntry::Batches(batches) = ShardLogEntry::decode(entry)? else {
-        return Err(IngesterError::MalformedEntry(wire::error::DecodeError::Protobuf {
+        return Err(IngesterError::MalformedEntry(encoding::error::DecodeError::Protobuf {
             why: "not an entry of batches",
         }));
     };

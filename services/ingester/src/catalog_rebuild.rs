@@ -3,7 +3,7 @@
 use crate::bucket_owner::BucketClaims;
 use crate::control::StateRestore;
 use crate::error::IngesterError;
-use catalog::Catalog;
+use control::catalog::Catalog;
 use integrity::ownership::HeartbeatWatch;
 
 /// A bucket that has lost a folder could otherwise fill the log.

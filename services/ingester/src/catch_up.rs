@@ -3,10 +3,10 @@
 //! Members find each other and elect leaders whether they are ready or not, so a cold start does not wait for itself.
 //! Readiness is not withdrawn later: the loss of one ingester must not make the others unready.
 
+use control::placement::PlacementTable;
 use mesh::{GroupReports, Mesh};
 use model::GroupId;
 use node::ProcessNode;
-use placement::PlacementTable;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -26,11 +26,13 @@ use crate::error::IngesterError;
 use crate::leadership;
 use crate::peers::IngesterPeers;
 use bytes::Bytes;
-use catalog::Catalog;
 use consensus::{CommittedEntry, RaftGroup, RaftHost, StateMachine};
-use control_state::{ChangeLog, ClusterCommand, ClusterReply, ControlPart, ControlState, FeatureVersion, encode_entry};
+use control::catalog::Catalog;
+use control::placement::PlacementTable;
+use control::state::{
+    ChangeLog, ClusterCommand, ClusterReply, ControlPart, ControlState, FeatureVersion, encode_entry,
+};
 use model::{ByteSize, GroupId, ShardId};
-use placement::PlacementTable;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use telemetry::Exposition;
@@ -85,7 +87,7 @@ impl AppliedState {
 struct ControlStateMachine(Arc<ControlReplicaState>);
 
 /// Ends the process. A replica that went on without an entry or snapshot would differ from the others unnoticed.
-fn halt(index: u64, error: &control_state::ControlStateError) -> ! {
+fn halt(index: u64, error: &control::state::ControlStateError) -> ! {
     panic!("the control group cannot continue at log index {index}: {error}")
 }
 
@@ -261,9 +263,11 @@ impl ControlReplica {
     /// Commits a catalog command.
     pub async fn commit_catalog(
         &self,
-        command: &catalog::CatalogCommand,
-    ) -> Result<catalog::CatalogReply, IngesterError> {
-        Ok(catalog::CatalogReply::decode(&self.commit_command(Catalog::TAG, command.encode().into(), true).await?))
+        command: &control::catalog::CatalogCommand,
+    ) -> Result<control::catalog::CatalogReply, IngesterError> {
+        Ok(control::catalog::CatalogReply::decode(
+            &self.commit_command(Catalog::TAG, command.encode().into(), true).await?,
+        ))
     }
 
     /// Commits a command that concerns all parts.
@@ -289,20 +293,20 @@ impl ControlReplica {
     pub async fn begin_groups(
         &self,
         groups: Vec<(GroupId, Vec<u64>)>,
-    ) -> Result<placement::PlacementReply, IngesterError> {
+    ) -> Result<control::placement::PlacementReply, IngesterError> {
         let catalog = self.catalog();
         let through = |group: GroupId| ShardId::from_group(group).map_or(0, |shard| catalog.shard(shard).through);
         let after = groups.iter().map(|(group, _)| (*group, through(*group))).filter(|(_, after)| *after > 0).collect();
-        self.commit_placement(&placement::PlacementCommand::Place { groups, after }).await
+        self.commit_placement(&control::placement::PlacementCommand::Place { groups, after }).await
     }
 
     /// Commits a placement command; this node must lead.
     pub async fn commit_placement(
         &self,
-        command: &placement::PlacementCommand,
-    ) -> Result<placement::PlacementReply, IngesterError> {
+        command: &control::placement::PlacementCommand,
+    ) -> Result<control::placement::PlacementReply, IngesterError> {
         let reply = self.commit_command(PlacementTable::TAG, command.encode().into(), false).await?;
-        Ok(placement::PlacementReply::decode(&reply))
+        Ok(control::placement::PlacementReply::decode(&reply))
     }
 
     /// This node must lead. The entry is urgent: a full disk can only free space by committing it.

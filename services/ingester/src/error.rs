@@ -34,7 +34,7 @@ pub enum IngesterError {
     #[error("the control group refused: {why}")]
     CommandRefused { why: String },
     #[error(transparent)]
-    ControlState(#[from] control_state::ControlStateError),
+    ControlState(#[from] control::state::ControlStateError),
     #[error(transparent)]
     Mesh(#[from] mesh::MeshError),
     #[error("heads take {used} of memory, the limit is {limit} (ingester.memory.heads): flushes free memory")]
@@ -44,7 +44,7 @@ pub enum IngesterError {
     #[error("shard {shard} has reached the limit of concurrent reads (ingester.reads)")]
     TooManyReads { shard: ShardId },
     #[error("the entry cannot be read: {0}")]
-    MalformedEntry(#[from] wire::error::DecodeError),
+    MalformedEntry(#[from] encoding::error::DecodeError),
     #[error("a replica of shard {shard} is not known to read zstd (distributor.compression)")]
     ZstdNotReadable { shard: ShardId },
     #[error("an entry of {found} was sent to shard {shard}")]
@@ -54,11 +54,11 @@ pub enum IngesterError {
     #[error(transparent)]
     Store(#[from] objects::ObjectStorageError),
     #[error(transparent)]
-    Catalog(#[from] catalog::CatalogError),
+    Catalog(#[from] control::catalog::CatalogError),
     #[error(transparent)]
     Integrity(#[from] integrity::IntegrityError),
     #[error(transparent)]
-    Backup(#[from] backup::BackupError),
+    Backup(#[from] integrity::backup::BackupError),
     #[error("{store} belongs to {owner}; waiting {MAX_OWNER_SILENCE:?} to see whether that still runs")]
     OwnerUnknown { store: String, owner: String },
     #[error(

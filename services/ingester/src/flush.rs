@@ -14,7 +14,7 @@ use crate::shard::{FrozenRows, LocalShard};
 use crate::shard_snapshot::FlushPosition;
 use block::SegmentMeta;
 use bytes::Bytes;
-use catalog::{CatalogCommand, CatalogReply, SegmentEntry};
+use control::catalog::{CatalogCommand, CatalogReply, SegmentEntry};
 use model::clock::unix_millis;
 use node::{ComputePools, ProcessFault, ProcessHealth, StopSignal, WorkKind};
 use objects::{ObjectStorage, ObjectStorageError};

@@ -20,7 +20,7 @@ use crate::shard_supervisor::ShardSupervisor;
 use crate::zstd_readers::ZstdReaders;
 use block::HeadPartPool;
 use consensus::{NoPeers, RaftGroup, RaftHost};
-use control_state::{ClusterCommand, FeatureVersion};
+use control::state::{ClusterCommand, FeatureVersion};
 use integrity::ownership::HeartbeatWatch;
 use model::{ByteSize, GroupId, ShardCounts, ShardId, TenantId, TimeRange};
 use node::{ComputePools, ProcessFault, ProcessHealth, ProcessNode};
@@ -356,7 +356,7 @@ impl Ingester {
     async fn append(&self, request: v1::AppendRequest) -> Result<v1::AppendReply, IngesterError> {
         let inner = &self.inner;
         let shard = rows::decode_shard(request.shard)
-            .map_err(|_| IngesterError::MalformedEntry(wire::error::DecodeError::Truncated))?;
+            .map_err(|_| IngesterError::MalformedEntry(encoding::error::DecodeError::Truncated))?;
         let used = inner.shards.memory_bytes();
         if used > inner.memory.heads.0 {
             inner.shards.all().iter().for_each(|shard| shard.flush_requested.notify_one());

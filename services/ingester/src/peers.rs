@@ -2,10 +2,10 @@
 
 use crate::error::IngesterError;
 use bytes::Bytes;
-use catalog::{Catalog, InstallationId};
-use control_client::{Confirmation, ControlGroupClient, PartCopy, WatchOptions};
+use control::catalog::{Catalog, InstallationId};
 use futures::future::join_all;
 use mesh::Mesh;
+use mesh::control_client::{Confirmation, ControlGroupClient, PartCopy, WatchOptions};
 use model::{Role, ShardId};
 use rand::seq::IndexedRandom;
 use std::time::Duration;

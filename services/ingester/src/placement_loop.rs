@@ -8,15 +8,15 @@ use crate::ingester::Ingester;
 use crate::recovery::RecoveryLedger;
 use crate::settings::PlacementSettings;
 use cluster::ClusterMember;
-use control_state::{ClusterCommand, FeatureVersion};
+use control::placement::{
+    GroupReplicas, MemberProgress, PlacementCommand, PlacementIngester, PlacementReply, PlacementRules, PlacementStep,
+    PlacementTable, ShardGrowth,
+};
+use control::state::{ClusterCommand, FeatureVersion};
 use futures::future::join_all;
 use integrity::ownership::HeartbeatWatch;
 use mesh::{GroupReports, Mesh};
 use model::{GroupId, Role, ShardCounts, ShardId};
-use placement::{
-    GroupReplicas, MemberProgress, PlacementCommand, PlacementIngester, PlacementReply, PlacementRules, PlacementStep,
-    PlacementTable, ShardGrowth,
-};
 use signals::SignalRegistry;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -132,7 +132,7 @@ impl PlacementLoop {
             max_lag: self.settings.lag,
             control_voters: self.settings.control.clone(),
         };
-        let mut steps = placement::plan_steps(&self.table(), &ingesters, &found, &rules);
+        let mut steps = control::placement::plan_steps(&self.table(), &ingesters, &found, &rules);
         steps.retain(|step| !promotes_stopping_node(step, &reports));
         self.run_steps(steps).await;
         self.forget_gone(&ingesters, &found).await
@@ -175,7 +175,7 @@ impl PlacementLoop {
         let catalog = self.control.catalog();
         let placed = table.groups().filter_map(|(group, _)| ShardId::from_group(group));
         let flushed = catalog.shards().map(|(shard, _)| shard);
-        let shards = placement::include_shards(self.shard_growth.raise(self.shards), placed.chain(flushed));
+        let shards = control::placement::include_shards(self.shard_growth.raise(self.shards), placed.chain(flushed));
         self.signals.supported_shards(shards, self.control.feature_version())
     }
 
@@ -248,7 +248,7 @@ impl PlacementLoop {
         if unplaced.is_empty() || alive.is_empty() || !enough {
             return Ok(());
         }
-        let groups = placement::select_first_voters(&table, &alive, &unplaced, self.settings.replicas);
+        let groups = control::placement::select_first_voters(&table, &alive, &unplaced, self.settings.replicas);
         tracing::info!(shards = groups.len(), ingesters = alive.len(), "placing new shards");
         check_reply(self.control.begin_groups(groups).await?)
     }

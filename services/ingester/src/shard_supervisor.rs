@@ -7,9 +7,9 @@ use crate::open_shards::OpenShards;
 use crate::shard::LocalShard;
 use crate::shard_state_machine::ShardStateMachine;
 use consensus::RaftHost;
+use control::placement::{GroupPlacement, PlacementCommand, PlacementTable};
 use model::{ShardCounts, ShardId};
 use node::{ProcessNode, StopSignal};
-use placement::{GroupPlacement, PlacementCommand, PlacementTable};
 use signals::{HeadContext, SignalRegistry};
 use std::sync::Arc;
 use std::time::Duration;
@@ -107,7 +107,7 @@ impl ShardSupervisor {
     pub async fn place_all(&self, shards: ShardCounts) -> Result<Arc<PlacementTable>, IngesterError> {
         let control = &self.flusher.control;
         // Queries find the segments of a restored catalog only if their shards exist.
-        let shards = placement::include_shards(shards, control.catalog().shards().map(|(shard, _)| shard));
+        let shards = control::placement::include_shards(shards, control.catalog().shards().map(|(shard, _)| shard));
         let shards = self.signals.supported_shards(shards, control.feature_version());
         let now = || control.table().borrow().clone();
         if now().readable().max_each(shards) != now().readable() || now().writable() != now().readable() {

@@ -1,6 +1,7 @@
 //! The program `ouro`: all services in one process, and the command-line client.
 
-use allocator as _;
+mod allocator;
+
 use std::process::ExitCode;
 
 fn main() -> ExitCode {

@@ -68,7 +68,7 @@ fn build_segment(number: usize) -> (LogPartReader, usize) {
             times,
             streams: vec![StreamHeader { key: wire::loki::stream_key(&labels), rows: ROWS_PER_BATCH as u32, times }],
         };
-        let payload: Bytes = wire::snappy::compress(&body).into();
+        let payload: Bytes = encoding::snappy::compress(&body).into();
         head.apply(batch as u64 + 1, &header, &payload, Arc::new(MemoryPayload(payload.clone()))).expect("applies");
     }
     let part = head.freeze(BATCHES_PER_SEGMENT as u64).encode().next().expect("a part").expect("encodes");

@@ -95,8 +95,8 @@ macro_rules! from_store_errors {
 from_store_errors!(block::BlockError, objects::ObjectStorageError);
 from_store_errors!(logs::LogStoreError, metrics::MetricStoreError, traces::TraceStoreError);
 
-impl From<trace_api::TraceApiError> for QueryError {
-    fn from(error: trace_api::TraceApiError) -> QueryError {
+impl From<spans::api::TraceApiError> for QueryError {
+    fn from(error: spans::api::TraceApiError) -> QueryError {
         QueryError::new(error.reason(), error.to_string())
     }
 }

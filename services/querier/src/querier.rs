@@ -12,7 +12,7 @@ use crate::object_cache::subrange_cache::SubrangeCache;
 use crate::peer_service::PeerTaskService;
 use crate::settings::QuerierSettings;
 use crate::tail::open_tails::OpenTails;
-use catalog::Catalog;
+use control::catalog::Catalog;
 use mesh::{Mesh, ShardDirectory};
 use model::TenantId;
 use node::{ProcessNode, StopSignal};

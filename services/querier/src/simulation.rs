@@ -13,7 +13,7 @@ use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
 use crate::settings::QuerierSettings;
 use bytes::Bytes;
-use deletes::{DeleteCommand, DeleteReply};
+use control::deletes::{DeleteCommand, DeleteReply};
 use mesh::ShardDirectory;
 use model::clock::unix_millis;
 use model::{ByteSize, LogPage, SeriesSamples, ShardId, Signal, TenantId, TimeRange};

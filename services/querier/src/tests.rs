@@ -25,6 +25,7 @@ mod world;
 use crate::log_rows::log_reader::LogReader;
 use crate::rows::signal_reader::SignalReader;
 use crate::tail::{LogTail, TailBatch, TailRequest};
+use encoding::protobuf::{put_bytes, put_double, put_uint};
 use eval::source::{LogDirection, LogSelection, LogSource, PageIter, RowBatch, SeriesIter, SeriesSource, SourceError};
 use eval::value::{QueryValue, SampleValue};
 use memory::Memory;
@@ -35,7 +36,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
-use wire::protobuf::{put_bytes, put_double, put_uint};
 use world::{RUNTIME, TestWorld, tenant};
 
 /// A sequence of random choices, one byte each, repeated from the start.

@@ -4,7 +4,7 @@
 use crate::error::RulerError;
 use axum::Router;
 use axum::body::{Body, Bytes};
-use control_state::FeatureVersion;
+use control::state::FeatureVersion;
 use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
 use mesh::Mesh;

@@ -17,13 +17,13 @@ use crate::backend::{RulerBackend, call_ruler};
 use crate::error::RulerError;
 use crate::runtime::lock;
 use crate::slot_lease::SlotLease;
+use alerting::notifications::PostedAlert;
 use axum::body::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use model::clock::unix_millis;
 use model::{Role, TenantId};
 use node::{ProcessNode, run_blocking};
-use notifications::PostedAlert;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use task_signals::{DocumentSignal, SlotHeartbeat, WATCH_INTERVAL};
@@ -196,7 +196,7 @@ async fn watch_slots(services: Arc<DispatchServices>, slots: SlotsByNumber) {
 }
 
 fn tenant_slot(tenant: &TenantId) -> u32 {
-    ring::key_slot(tenant.as_str().as_bytes(), rule_leases::SLOT_COUNT)
+    control::ring::key_slot(tenant.as_str().as_bytes(), control::rule_leases::SLOT_COUNT)
 }
 
 fn no_dispatcher(tenant: &TenantId) -> RulerError {

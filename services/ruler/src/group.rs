@@ -2,8 +2,8 @@
 
 use crate::runtime::millis;
 use crate::schedule::GroupSchedule;
+use control::ring::key_slot;
 use model::{RuleLanguage, TenantId};
-use ring::key_slot;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -104,7 +104,7 @@ impl RuleGroup {
     /// The rule slot of the group. The ruler with the lease on it evaluates the group.
     pub fn slot(&self) -> u32 {
         let (tenant, name) = self.key();
-        key_slot(format!("{tenant}/{name}").as_bytes(), rule_leases::SLOT_COUNT)
+        key_slot(format!("{tenant}/{name}").as_bytes(), control::rule_leases::SLOT_COUNT)
     }
 
     pub fn schedule(&self, may_spread: bool) -> GroupSchedule {

@@ -41,7 +41,7 @@ pub struct RuleMemory {
 }
 
 /// The maximum size of the annotations that are saved per group. All groups of a tenant share
-/// `rule_leases::MAX_TENANT_BYTES`.
+/// `control::rule_leases::MAX_TENANT_BYTES`.
 pub const MAX_SAVED_TEXT_BYTES: usize = 16 << 10;
 
 /// The alerts of a group as they are saved in the control group. The series of recording rules are not saved but

@@ -4,10 +4,10 @@ mod alertmanager;
 
 use crate::error::RulerError;
 use crate::settings::RulerSettings;
+use alerting::notifications::PostedAlert;
 use alertmanager::AlertmanagerClient;
 use model::TenantId;
 use node::ProcessNode;
-use notifications::PostedAlert;
 use std::sync::Arc;
 use telemetry::Exposition;
 use tenancy::{RelabelOutcome, RelabelRules};

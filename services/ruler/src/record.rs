@@ -2,14 +2,14 @@
 
 use crate::error::RulerError;
 use crate::group::RuleSpec;
+use encoding::error::DecodeError;
+use encoding::protobuf::put_bytes;
 use model::histogram::ResetHint;
 use model::{Histogram, Labels, LabelsBuilder, labels::METRIC_NAME, rows::STALE_NAN_BITS};
 use serde::Deserialize;
 use std::collections::{BTreeMap, HashSet};
-use wire::error::DecodeError;
 use wire::prometheus::write::{put_histogram, put_labels, put_sample};
 use wire::prometheus::{RemoteWriteVersion, TimeSeries};
-use wire::protobuf::put_bytes;
 
 /// The maximum number of series per push, far below the limits of distributors.
 pub const MAX_SERIES_PER_PUSH: usize = 2000;

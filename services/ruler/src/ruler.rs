@@ -268,16 +268,16 @@ impl RulerTask {
     /// Returns the slots that the ring assigns to this ruler.
     fn wanted(&self) -> BTreeSet<u32> {
         let RulerBackend::Cluster(mesh) = &self.ruler.inner.backend else {
-            return (0..rule_leases::SLOT_COUNT).collect();
+            return (0..control::rule_leases::SLOT_COUNT).collect();
         };
         let members = mesh.members().borrow().clone();
         let me = mesh.me();
         let rulers = members.with_role(Role::Ruler).filter(|member| !member.draining && member.name != me.name);
         let rulers = rulers.map(|member| (member.name.clone(), member.zone.clone()));
         let rulers = rulers.chain([(me.name.clone(), me.zone.clone())]);
-        let ring = ring::HashRing::new(rulers.map(|(name, zone)| ring::RingMember { name, zone }));
+        let ring = control::ring::HashRing::new(rulers.map(|(name, zone)| control::ring::RingMember { name, zone }));
         let is_mine = |slot: &u32| ring.replicas(format!("rules-{slot}").as_bytes(), 1) == [me.name.as_str()];
-        (0..rule_leases::SLOT_COUNT).filter(is_mine).collect()
+        (0..control::rule_leases::SLOT_COUNT).filter(is_mine).collect()
     }
 
     /// Starts and stops tasks according to the rules and leases.

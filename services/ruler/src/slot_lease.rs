@@ -8,9 +8,9 @@
 
 use crate::error::RulerError;
 use crate::runtime::lock;
-use control_client::ControlGroupClient;
+use control::rule_leases::{LeaseCommand, LeaseReply, RuleLeases};
+use mesh::control_client::ControlGroupClient;
 use model::TenantId;
-use rule_leases::{LeaseCommand, LeaseReply, RuleLeases};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -65,7 +65,7 @@ pub struct SlotLeases {
     announced_duration: Duration,
     held: Arc<Mutex<HeldSlots>>,
     /// Other rulers: their last renewal, and when this ruler first saw it.
-    other_holders: HashMap<String, (rule_leases::LeaseHolder, Instant)>,
+    other_holders: HashMap<String, (control::rule_leases::LeaseHolder, Instant)>,
 }
 
 /// The lease on one rule slot. It is the right to evaluate its groups. Cheap to clone.
@@ -98,7 +98,7 @@ impl SlotLeases {
         let want = wanted.iter().filter(|slot| !lock(&self.held).epochs.contains_key(slot)).copied().collect();
         // The slots are released from here on, whether the request succeeds or not.
         lock(&self.held).epochs.retain(|slot, _| !free.contains(slot));
-        let is_over = |(other, since): &(rule_leases::LeaseHolder, Instant)| {
+        let is_over = |(other, since): &(control::rule_leases::LeaseHolder, Instant)| {
             sent_at - *since >= Duration::from_millis(other.lease_millis)
         };
         let dead = self
@@ -199,7 +199,7 @@ impl SlotLease {
         text: Option<Arc<str>>,
     ) -> Result<(), RulerError> {
         let bytes = text.as_ref().map_or(0, |text| text.len() as u64);
-        let limit = rule_leases::MAX_TENANT_BYTES;
+        let limit = control::rule_leases::MAX_TENANT_BYTES;
         // The control group would replicate the checkpoint before it refuses it.
         if bytes > limit {
             return Err(RulerError::CheckpointsFull { tenant, bytes, limit });

@@ -8,16 +8,16 @@ use crate::group::RuleGroup;
 use crate::memory_account::MemoryReservation;
 use crate::record::{self, LabeledSample, RecordedValue};
 use crate::runtime::lock;
+use alerting::notifications::LabelMap;
+use alerting::templates::MAX_LINES;
 use memory_rows::MemoryRows;
 use model::{Labels, RuleLanguage, TenantId};
-use notifications::LabelMap;
 use promql::rule_batch::{BatchAnswer, RuleBatch};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use templates::MAX_LINES;
 use tenancy::LimitTable;
 use wire::prometheus::RemoteWriteVersion;
 
@@ -152,7 +152,7 @@ impl RuleStorage {
             }
             Self::Remote(rows) => {
                 rows.backend
-                    .push(tenant, wire::snappy::compress(&record::encode_push(series, at)), rows.timeout)
+                    .push(tenant, encoding::snappy::compress(&record::encode_push(series, at)), rows.timeout)
                     .await?
             }
         }

@@ -7,6 +7,7 @@ use crate::simulation::{self, Simulation};
 use crate::span_rows::{build_span_batch, read_span_names};
 use anyhow::Result;
 use distributor::{LeaderAppender, ShardAppender};
+use encoding::snappy;
 use mesh::{Mesh, ShardDirectory};
 use model::labels::batch_id;
 use model::{Role, ShardId, Signal, TenantId, TimeRange};
@@ -19,7 +20,6 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use wire::batch::{BatchHeader, BodyFormat, ShardBatch, StreamHeader};
 use wire::loki::{LokiPushBuilder, stream_key};
-use wire::snappy;
 
 /// Time of the first row, in Unix nanoseconds.
 const FIRST_ROW_NS: i64 = 1_700_000_000_000_000_000;

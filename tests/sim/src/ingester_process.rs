@@ -116,7 +116,7 @@ pub fn describe_member(name: &str, id: u64, role: Role) -> ClusterMember {
         role,
         zone: simulation::member_zone(name),
         address: simulation::member_address(name),
-        version: control_state::FeatureVersion::announce("0.0.0"),
+        version: control::state::FeatureVersion::announce("0.0.0"),
         incarnation: 0,
         draining: false,
     }

@@ -2,11 +2,11 @@
 
 use crate::ingester_process::SimulatedIngester;
 use crate::simulation::{self, Simulation};
-use catalog::{Catalog, ObjectName};
 use consensus::RaftGroup;
+use control::catalog::{Catalog, ObjectName};
+use control::placement::PlacementTable;
 use ingester::simulated;
 use model::{GroupId, ShardId};
-use placement::PlacementTable;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

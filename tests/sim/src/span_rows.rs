@@ -24,7 +24,7 @@ pub fn build_span_batch(tenant: TenantId, rows: &[String], start: i64) -> ShardB
         times: TimeRange::new(start, start),
         streams: Vec::new(),
     };
-    ShardBatch { header, payload: wire::snappy::compress(&body).into() }
+    ShardBatch { header, payload: encoding::snappy::compress(&body).into() }
 }
 
 /// Returns the names of a tenant's spans in some segments and head parts.

@@ -24,7 +24,7 @@ async fn push_lines(client: &TestClient, time: i64) {
 
 async fn push_samples(client: &TestClient, time: i64) {
     let series = ["a", "b"].map(|job| WriteSeries::new(&[("__name__", "up"), ("job", job)], &[(time, 1.0)]));
-    let body = wire::snappy::compress(&encode_v1(&series));
+    let body = encoding::snappy::compress(&encode_v1(&series));
     let headers = [("content-encoding", "snappy"), ("x-scope-orgid", TENANT_NAME)];
     client.send("POST", REMOTE_WRITE_PATH, &headers, body).await.expect("an answer").assert_status("samples", 204, &[]);
 }

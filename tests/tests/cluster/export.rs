@@ -61,7 +61,7 @@ async fn all_rows_of_a_range_are_exported() {
     ]);
     let headers = [("content-encoding", "snappy"), ("x-scope-orgid", "t")];
     client
-        .send("POST", REMOTE_WRITE_PATH, &headers, wire::snappy::compress(&body))
+        .send("POST", REMOTE_WRITE_PATH, &headers, encoding::snappy::compress(&body))
         .await
         .expect("an answer")
         .assert_status("rows", 204, &[]);

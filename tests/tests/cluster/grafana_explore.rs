@@ -130,7 +130,7 @@ async fn logs_drilldown_works() {
 
 /// Encodes a `prometheus.ReadRequest` with one matcher for the metric name.
 fn encode_read_request(start: i64, end: i64, name: &str) -> Vec<u8> {
-    use wire::protobuf::{put_bytes, put_uint};
+    use encoding::protobuf::{put_bytes, put_uint};
     let mut matcher = Vec::new();
     let mut query = Vec::new();
     let mut out = Vec::new();
@@ -140,7 +140,7 @@ fn encode_read_request(start: i64, end: i64, name: &str) -> Vec<u8> {
     put_uint(&mut query, 2, end as u64);
     put_bytes(&mut query, 3, &matcher);
     put_bytes(&mut out, 1, &query);
-    wire::snappy::compress(&out)
+    encoding::snappy::compress(&out)
 }
 
 #[tokio::test]
@@ -157,7 +157,7 @@ async fn metadata_endpoints_of_prometheus_work() {
         WriteSeries::new(&[("__name__", "up"), ("job", "b")], &[(time, 1.0)]),
     ];
     let headers = [("content-encoding", "snappy"), ("x-scope-orgid", "t")];
-    let body = wire::snappy::compress(&encode_v1(&series));
+    let body = encoding::snappy::compress(&encode_v1(&series));
     client.send("POST", REMOTE_WRITE_PATH, &headers, body).await.expect("an answer").assert_status("samples", 204, &[]);
     for when in ["in heads", "in segments"] {
         let ask = async |path: &str, more: &[(&str, &str)]| {

@@ -15,7 +15,7 @@ async fn push_series(client: &TestClient, tenant: &str, series: usize, time: i64
         .map(|n| WriteSeries::new(&[("__name__", "m"), ("n", &n.to_string())], &[(time - 15_000, 1.0), (time, 2.0)]))
         .collect();
     let headers = [("content-encoding", "snappy"), ("x-scope-orgid", tenant)];
-    let body = wire::snappy::compress(&encode_v1(&all));
+    let body = encoding::snappy::compress(&encode_v1(&all));
     client.send("POST", REMOTE_WRITE_PATH, &headers, body).await.expect("an answer").assert_status(tenant, 204, &[]);
 }
 

@@ -41,7 +41,8 @@ async fn push_rows(client: &TestClient, tenant: &str) {
     client.send("POST", LOKI_PUSH_PATH, &headers, body).await.expect("an answer").assert_status("lines", 204, &[]);
     // Calls can overlap in time, so a value depends only on its time.
     let samples: Vec<(i64, f64)> = (now..now + 100).map(|time| (time, (time % 100) as f64)).collect();
-    let body = wire::snappy::compress(&encode_v1(&[WriteSeries::new(&[("__name__", "up"), ("job", "a")], &samples)]));
+    let body =
+        encoding::snappy::compress(&encode_v1(&[WriteSeries::new(&[("__name__", "up"), ("job", "a")], &samples)]));
     let headers = [("content-encoding", "snappy"), ("x-scope-orgid", tenant)];
     client.send("POST", REMOTE_WRITE_PATH, &headers, body).await.expect("an answer").assert_status("samples", 204, &[]);
 }

@@ -2,6 +2,7 @@
 
 use crate::new_cluster;
 use bytes::Bytes;
+use encoding::protobuf::for_each_field;
 use http_body_util::{BodyExt, Empty};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
@@ -10,7 +11,6 @@ use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::process_cluster::ClusterSpec;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
-use wire::protobuf::for_each_field;
 
 const TRACE_ID: &str = "000000000000000000000000000000ab";
 const TRACEPARENT: (&str, &str) = ("traceparent", "00-000000000000000000000000000000ab-00000000000000cd-01");

@@ -39,7 +39,7 @@ async fn partial_answers_have_a_warning() {
         &[],
     );
     let body =
-        wire::snappy::compress(&encode_v1(&[WriteSeries::new(&[("__name__", "m"), ("app", "a")], &[(time, 1.0)])]));
+        encoding::snappy::compress(&encode_v1(&[WriteSeries::new(&[("__name__", "m"), ("app", "a")], &[(time, 1.0)])]));
     let headers = [("content-encoding", "snappy"), ("x-scope-orgid", "t")];
     push.send("POST", REMOTE_WRITE_PATH, &headers, body).await.expect("an answer").assert_status("a sample", 204, &[]);
     let read = cluster.querier_client();

@@ -24,7 +24,7 @@ fn new_cluster() -> ProcessCluster {
 /// Sends a sample of a replica, and returns whether it was stored. The value identifies the replica.
 async fn send_sample(client: &TestClient, replica: &str, value: f64, time: i64) -> bool {
     let labels = [("__name__", "up"), ("cluster", "pair"), ("__replica__", replica)];
-    let body = wire::snappy::compress(&encode_v1(&[WriteSeries::new(&labels, &[(time, value)])]));
+    let body = encoding::snappy::compress(&encode_v1(&[WriteSeries::new(&labels, &[(time, value)])]));
     let headers = [("content-encoding", "snappy"), ("x-scope-orgid", "ha")];
     let answer = client.send("POST", REMOTE_WRITE_PATH, &headers, body).await.expect("an answer");
     match answer.status {

@@ -22,7 +22,7 @@ fn compress_gzip(bytes: &[u8]) -> Vec<u8> {
 }
 
 fn compress_snappy(bytes: &[u8]) -> Vec<u8> {
-    wire::snappy::compress(bytes)
+    encoding::snappy::compress(bytes)
 }
 
 fn json_body(labels: &str, time: i64, line: &str) -> Vec<u8> {

@@ -20,7 +20,7 @@ async fn push_samples(client: &TestClient, name: &str, times: &[i64]) {
             let samples: Vec<(i64, f64)> = times.iter().map(|time| (*time, *i as f64)).collect();
             WriteSeries::new(&[("__name__", name), ("i", &i.to_string()), ("half", &(i % 2).to_string())], &samples)
         });
-        let body = wire::snappy::compress(&encode_v1(&series.collect::<Vec<_>>()));
+        let body = encoding::snappy::compress(&encode_v1(&series.collect::<Vec<_>>()));
         let headers = [("content-encoding", "snappy"), ("x-scope-orgid", "sums")];
         client.send("POST", REMOTE_WRITE_PATH, &headers, body).await.expect("an answer").assert_status(
             "samples",

@@ -4,6 +4,7 @@
 
 use crate::access_routes::reader_routes;
 use crate::new_home;
+use encoding::protobuf::{put_bytes, put_uint};
 use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::ledger::{REMOTE_WRITE_PATH, now_ms};
 use ouro_tests::remote_write::{WriteSeries, encode_v1, to_label_pairs};
@@ -14,7 +15,6 @@ use serde_json::{Value, json};
 use spans::fixture::{PlainSpan, PlainValue, encode_request};
 use spans::{SpanKind, SpanStatus};
 use std::collections::{BTreeSet, HashMap};
-use wire::protobuf::{put_bytes, put_uint};
 
 const TENANTS: [&str; 2] = ["a", "b"];
 const SERVICES: [&str; 3] = ["blog", "shop", "wiki"];
@@ -117,8 +117,14 @@ async fn push_rows(client: &TestClient, tenant: &str, service: &str, failing: i6
 
     let streams = json!({"streams": [{"stream": {"service_name": service}, "values": lines}]});
     post(client, tenant, "/loki/api/v1/push", "application/json", streams.to_string().into_bytes()).await;
-    post(client, tenant, REMOTE_WRITE_PATH, "application/x-protobuf", wire::snappy::compress(&encode_v1(&[series])))
-        .await;
+    post(
+        client,
+        tenant,
+        REMOTE_WRITE_PATH,
+        "application/x-protobuf",
+        encoding::snappy::compress(&encode_v1(&[series])),
+    )
+    .await;
     post(client, tenant, "/otlp/v1/traces", "application/x-protobuf", encode_request(&spans)).await;
 }
 
@@ -146,7 +152,7 @@ fn remote_read_body() -> Vec<u8> {
     put_bytes(&mut query, 3, &matcher);
     let mut request = Vec::new();
     put_bytes(&mut request, 1, &query);
-    wire::snappy::compress(&request)
+    encoding::snappy::compress(&request)
 }
 
 fn remove_varying_fields(value: &mut Value) {

@@ -10,8 +10,10 @@ const DAY_MS: i64 = 86_400_000;
 const STEP_MS: i64 = 3_600_000;
 
 async fn push_samples(client: &TestClient, series: &str, samples: &[(i64, f64)]) -> ClientResponse {
-    let body =
-        wire::snappy::compress(&encode_v1(&[WriteSeries::new(&[("__name__", "kept"), ("series", series)], samples)]));
+    let body = encoding::snappy::compress(&encode_v1(&[WriteSeries::new(
+        &[("__name__", "kept"), ("series", series)],
+        samples,
+    )]));
     let headers = [("content-encoding", "snappy"), ("x-scope-orgid", "a")];
     client.send("POST", REMOTE_WRITE_PATH, &headers, body).await.expect("an answer")
 }

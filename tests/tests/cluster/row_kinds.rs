@@ -95,7 +95,7 @@ async fn all_kinds_of_samples_are_stored() {
         let series = build_series(version, base);
         let bytes = if version == "one" { encode_v1(&series) } else { encode_v2(&series) };
         let headers = [kind, SNAPPY_ENCODING, ("x-scope-orgid", "rows")];
-        let sent = process.client().send("POST", REMOTE_WRITE_PATH, &headers, wire::snappy::compress(&bytes)).await;
+        let sent = process.client().send("POST", REMOTE_WRITE_PATH, &headers, encoding::snappy::compress(&bytes)).await;
         let answer = sent.expect("an answer");
         answer.assert_status(version, 204, &[]);
         let written =
@@ -129,7 +129,7 @@ async fn valid_series_of_a_refused_request_are_stored() {
     let send = async |series: Vec<WriteSeries>| {
         let headers = [REMOTE_WRITE_V2_TYPE, SNAPPY_ENCODING, ("x-scope-orgid", "part")];
         client
-            .send("POST", REMOTE_WRITE_PATH, &headers, wire::snappy::compress(&encode_v2(&series)))
+            .send("POST", REMOTE_WRITE_PATH, &headers, encoding::snappy::compress(&encode_v2(&series)))
             .await
             .expect("an answer")
     };

@@ -33,7 +33,7 @@ fn cluster_with_ruler() -> ProcessCluster {
 
 /// Pushes a series of the tenant `ruled`.
 async fn write_series(client: &TestClient, series: WriteSeries) {
-    let body = wire::snappy::compress(&ouro_tests::remote_write::encode_v1(&[series]));
+    let body = encoding::snappy::compress(&ouro_tests::remote_write::encode_v1(&[series]));
     let headers = [("content-encoding", "snappy"), ("x-scope-orgid", "ruled")];
     let sent = client.send("POST", "/api/v1/push", &headers, body).await;
     sent.expect("an answer").assert_status("a sample", 204, &[]);

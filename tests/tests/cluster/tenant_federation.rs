@@ -18,7 +18,7 @@ async fn push_rows(client: &TestClient, tenant: &str, time: i64, labels: &[(&str
     );
     let labels = [labels, &[("__name__", "shared")]].concat();
     let headers = [("content-encoding", "snappy"), ("x-scope-orgid", tenant)];
-    let body = wire::snappy::compress(&encode_v1(&[WriteSeries::new(&labels, &[(time, tenant.len() as f64)])]));
+    let body = encoding::snappy::compress(&encode_v1(&[WriteSeries::new(&labels, &[(time, tenant.len() as f64)])]));
     client.send("POST", REMOTE_WRITE_PATH, &headers, body).await.expect("an answer").assert_status(tenant, 204, &[]);
 }
 

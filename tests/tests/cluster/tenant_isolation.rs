@@ -23,7 +23,7 @@ async fn push_rows(client: &TestClient, tenant: &str, time: i64) {
         WriteSeries::new(&[("__name__", "same")], &[(time, value)]),
     ];
     let headers = [("content-encoding", "snappy"), ("x-scope-orgid", tenant)];
-    let body = wire::snappy::compress(&encode_v1(&series));
+    let body = encoding::snappy::compress(&encode_v1(&series));
     client.send("POST", REMOTE_WRITE_PATH, &headers, body).await.expect("an answer").assert_status(tenant, 204, &[]);
 }
 

@@ -2,7 +2,7 @@
 
 use crate::target_set::TargetPublisher;
 use crate::timing::DiscoveryTiming;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use model::Labels;
 use std::fmt::Display;
 use std::time::Duration;

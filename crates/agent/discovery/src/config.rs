@@ -7,7 +7,7 @@ use crate::http_targets::HttpDiscovery;
 use crate::kubernetes::{KubernetesDiscovery, KubernetesRole};
 use crate::target_groups::TargetGroup;
 use crate::target_set::TargetPurpose;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use model::Labels;
 
 #[derive(Debug, Clone, Default)]

@@ -9,7 +9,7 @@ use crate::backoff::{poll_targets, read_refresh_interval};
 use crate::meta_labels::{ADDRESS_LABEL, join_host_port};
 use crate::target_set::TargetPublisher;
 use crate::timing::DiscoveryTiming;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use model::{Labels, LabelsBuilder};
 use resolver::DnsRecord;
 use simple_dns::{Name, TYPE};

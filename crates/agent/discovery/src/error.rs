@@ -1,6 +1,6 @@
 //! Why a discovery failed.
 
-use job_config::{HttpClientError, describe_request_error};
+use agent_core::config::{HttpClientError, describe_request_error};
 use std::time::Duration;
 
 /// The texts hold no credentials.

@@ -6,7 +6,7 @@ use crate::response::{REQUEST_TIMEOUT, check_http_url, read_body, send_request, 
 use crate::target_groups::{parse_target_groups, targets_with_origin};
 use crate::target_set::{TargetPublisher, TargetPurpose};
 use crate::timing::DiscoveryTiming;
-use job_config::{ConfigValue, ConnectionConfig, HttpClient};
+use agent_core::config::{ConfigValue, ConnectionConfig, HttpClient};
 use model::Labels;
 use reqwest::Method;
 use reqwest::header::ACCEPT;

@@ -4,11 +4,11 @@ use crate::config::DiscoveryConfig;
 use crate::kubernetes::{KubernetesAccess, ObjectQuery, ObjectSet, PodIndex, WatchRegistry};
 use crate::target_set::{TargetMerger, TargetPurpose, TargetSet};
 use crate::timing::DiscoveryTiming;
+use agent_core::status::StatusBoard;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use node::ProcessNode;
 use serde::de::DeserializeOwned;
-use source_status::StatusBoard;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
 

@@ -3,7 +3,7 @@
 use crate::meta_labels::ADDRESS_LABEL;
 use crate::objects::null_as_default;
 use crate::target_set::TargetPurpose;
-use job_config::{ConfigFile, ConfigValue};
+use agent_core::config::{ConfigFile, ConfigValue};
 use model::Labels;
 use serde::Deserialize;
 use std::collections::BTreeMap;

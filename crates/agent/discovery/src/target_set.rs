@@ -1,7 +1,7 @@
 //! The targets of a job, merged from all its discoveries.
 
+use agent_core::status::{SourceStatus, StatusBoard};
 use model::Labels;
-use source_status::{SourceStatus, StatusBoard};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::watch;
 

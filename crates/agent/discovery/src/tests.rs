@@ -11,11 +11,11 @@ mod watches;
 
 use crate::timing::DiscoveryTiming;
 use crate::{DiscoveryConfig, DiscoveryHub, KubernetesAccess, TargetSet};
-use job_config::ConfigFile;
+use agent_core::config::ConfigFile;
+use agent_core::status::StatusBoard;
 use node::ProcessNode;
 use serde_json::{Value, json};
 use source_fixture::wait_for;
-use source_status::StatusBoard;
 use std::time::Duration;
 use tokio::sync::watch;
 

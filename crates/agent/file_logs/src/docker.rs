@@ -9,11 +9,11 @@ pub use followed_container::DockerJob;
 
 use crate::finder::{ContainerFiles, LogDescription, LogStreams};
 use crate::saved_log::decode;
+use agent_core::outbox::OutboxCommit;
 use daemon_log::DaemonLog;
 use discovery::{ContainerDetails, TargetSet};
 use followed_container::{FollowedContainer, RETRY_PAUSE};
 use model::Labels;
-use outbox::OutboxCommit;
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;

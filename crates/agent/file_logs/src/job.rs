@@ -4,9 +4,9 @@ mod built_in;
 
 use crate::encoding::parse_encoding;
 use crate::finder::{FolderScan, FolderWatch, PATH_EXCLUDE_LABEL, PATH_LABEL, PathGlob, PodJob};
+use agent_core::config::ConfigValue;
 use discovery::{DiscoveryConfig, DockerClient};
 use encoding_rs::Encoding;
-use job_config::ConfigValue;
 use log_stages::LogJob;
 use tenancy::{RelabelAction, RelabelSettings};
 

@@ -1,9 +1,9 @@
 //! Splits text into lines, whatever the chunks in which it arrives.
 
 use crate::encoding::wide_newline;
+use agent_core::context::MAX_LINE_BYTES;
 use encoding_rs::Encoding;
 use serde::{Deserialize, Serialize};
-use source_context::MAX_LINE_BYTES;
 
 /// It is saved with the position, so a line may span files and restarts.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,9 +2,9 @@
 
 use crate::docker::DaemonPosition;
 use crate::saved_log::{SavedLog, encode};
+use agent_core::config::ConfigFile;
+use agent_core::outbox::Outbox;
 use follow::LogPosition;
-use job_config::ConfigFile;
-use outbox::Outbox;
 use std::collections::HashMap;
 use std::io::{self, ErrorKind};
 use std::path::Path;

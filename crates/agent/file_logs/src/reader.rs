@@ -14,9 +14,9 @@ pub use spare_positions::SparePositions;
 
 use crate::finder::{FolderScan, FolderWatch};
 use crate::limits::FileLimits;
+use agent_core::outbox::OutboxError;
 use log_context::ReadResources;
 use node::StopSignal;
-use outbox::OutboxError;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;

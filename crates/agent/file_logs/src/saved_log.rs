@@ -3,9 +3,9 @@
 use crate::finder::LogDescription;
 use crate::line_splitter::LineSplitter;
 use crate::unfinished_lines::UnfinishedLines;
+use agent_core::outbox::Outbox;
 use follow::{LogMarks, LogNotes, LogPosition};
 use model::labels::batch_id;
-use outbox::Outbox;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;

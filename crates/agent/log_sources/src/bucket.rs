@@ -16,9 +16,9 @@ mod poller;
 pub use config::BucketConfig;
 
 use crate::source_thread::{SourceThread, spawn_source};
+use agent_core::context::SourceContext;
 use log_stages::LogJob;
 use poller::BucketPoller;
-use source_context::SourceContext;
 
 impl BucketConfig {
     pub fn start(self, job: LogJob, context: &SourceContext) {

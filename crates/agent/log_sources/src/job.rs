@@ -3,10 +3,10 @@
 use crate::bucket::BucketConfig;
 use crate::journald::JournalConfig;
 use crate::syslog::{ListenError, SyslogConfig};
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
+use agent_core::context::SourceContext;
 use log_stages::LogJob;
 use model::Labels;
-use source_context::SourceContext;
 use std::path::Path;
 
 const SOURCE_KEYS: [&str; 3] = ["journal", "syslog", "bucket"];

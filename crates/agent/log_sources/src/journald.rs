@@ -22,9 +22,9 @@ pub use config::JournalConfig;
 pub use follower::count_journal_entries;
 
 use crate::source_thread::{SourceThread, spawn_source};
+use agent_core::context::SourceContext;
 use log_stages::LogJob;
 use reader::JournaldReader;
-use source_context::SourceContext;
 use std::path::Path;
 
 impl JournalConfig {

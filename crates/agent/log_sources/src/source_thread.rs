@@ -1,9 +1,9 @@
 //! Runs a source on a thread of its own, so that a backlog does not occupy the runtime's workers.
 
+use agent_core::context::{LogWriter, SourceContext};
+use agent_core::outbox::OutboxError;
 use log_stages::PipelineRun;
 use node::StopSignal;
-use outbox::OutboxError;
-use source_context::{LogWriter, SourceContext};
 use std::time::Duration;
 use tokio::runtime::Handle;
 

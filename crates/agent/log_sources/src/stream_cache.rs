@@ -1,8 +1,8 @@
 //! Finds the stream of each line of a source whose lines have labels of their own.
 
+use agent_core::context::{LogStream, SourceContext, TenantPolicy};
 use log_stages::LogJob;
 use model::{Labels, LabelsBuilder};
-use source_context::{LogStream, SourceContext, TenantPolicy};
 use std::collections::HashMap;
 use tenancy::RelabelAction;
 
@@ -78,7 +78,7 @@ impl StreamCache {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use job_config::ConfigFile;
+    use agent_core::config::ConfigFile;
     use source_fixture::AgentFixture;
 
     #[tokio::test]

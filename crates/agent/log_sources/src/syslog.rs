@@ -15,9 +15,9 @@ pub use config::SyslogConfig;
 pub use framing::{FrameSplitter, SyslogFrame};
 pub use message::ParsedMessage;
 
+use agent_core::context::SourceContext;
 use intake::SyslogIntake;
 use log_stages::LogJob;
-use source_context::SourceContext;
 use std::io;
 use std::net::SocketAddr;
 use tcp::TcpReceiver;

@@ -1,7 +1,7 @@
 //! Tests of the keys of all three sources, and what their tests share.
 
 use crate::SourceJob;
-use job_config::{ConfigFile, FindingLevel};
+use agent_core::config::{ConfigFile, FindingLevel};
 use source_fixture::{AgentFixture, RecordedLine, wait_for};
 
 /// Reads a job that has no mistakes.

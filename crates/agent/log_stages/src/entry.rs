@@ -1,9 +1,9 @@
 //! A line on its way through the stages.
 
 use crate::field_map::{FieldMap, FieldOrigin};
+use agent_core::context::{LogStream, TENANT_LABEL};
 use model::{Labels, TenantId};
 use serde::{Deserialize, Serialize};
-use source_context::{LogStream, TENANT_LABEL};
 use std::collections::BTreeMap;
 
 /// A run fills the same entry for each line, so its buffers are allocated once.

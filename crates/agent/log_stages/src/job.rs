@@ -3,10 +3,10 @@
 use crate::label_cap::{DEFAULT_MAX_LABEL_VALUES, LabelValueCap};
 use crate::pipeline::StagePipeline;
 use crate::run::PipelineRun;
-use job_config::{ConfigFile, ConfigValue};
+use agent_core::config::{ConfigFile, ConfigValue};
+use agent_core::context::{LogStream, NAMESPACE_LABEL, TENANT_LABEL, TenantPolicy, TenantPolicyError};
 use model::tenant::OURO_TENANT;
 use model::{Labels, TenantId};
-use source_context::{LogStream, NAMESPACE_LABEL, TENANT_LABEL, TenantPolicy, TenantPolicyError};
 use std::sync::Arc;
 use tenancy::{RelabelRules, RelabelSettings};
 

@@ -4,7 +4,7 @@
 use crate::label_cap::LabelValueCap;
 use crate::source_offsets::SourceOffsets;
 use crate::stages::{LineSelector, StageAction};
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 
 #[derive(Debug)]
 pub(crate) struct StagePipeline {

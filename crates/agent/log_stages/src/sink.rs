@@ -1,6 +1,6 @@
 //! Where the lines of a pipeline go.
 
-use source_context::{LogStream, LogWriter};
+use agent_core::context::{LogStream, LogWriter};
 
 pub trait LineSink {
     /// Takes a finished line. `time` is in Unix nanoseconds.

@@ -24,7 +24,7 @@ pub(crate) use outcome::{LinePart, PartRole, StageOutcome};
 pub(crate) use timestamp::LastTimes;
 
 use crate::entry::StageEntry;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use std::time::Duration;
 
 #[derive(Debug)]

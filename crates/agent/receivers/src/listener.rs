@@ -1,6 +1,6 @@
 //! The addresses on which receivers listen.
 
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use std::fmt::Display;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -37,7 +37,7 @@ pub fn read_address(value: &ConfigValue<'_>, default_port: u16) -> Option<Socket
 #[cfg(test)]
 mod tests {
     use super::*;
-    use job_config::ConfigFile;
+    use agent_core::config::ConfigFile;
 
     #[test]
     fn only_a_written_address_is_public() {

@@ -1,7 +1,7 @@
 //! Shows on the status board why input of a tenant was refused.
 
+use agent_core::status::{SourceStatus, StatusBoard};
 use model::TenantId;
-use source_status::{SourceStatus, StatusBoard};
 use std::collections::HashMap;
 use std::fmt::Display;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,10 +1,10 @@
 //! Decides from its address who has sent something, and to which tenant it belongs.
 
+use agent_core::config::ConfigValue;
+use agent_core::context::{TenantPolicy, TenantPolicyError};
 use discovery::{Pod, PodIndex};
 use ipnet::IpNet;
-use job_config::ConfigValue;
 use model::TenantId;
-use source_context::{TenantPolicy, TenantPolicyError};
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -150,8 +150,8 @@ impl fmt::Display for SenderAddress {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use agent_core::config::ConfigFile;
     use discovery::{ContainerStatus, ObjectTime, TerminatedState};
-    use job_config::ConfigFile;
 
     fn pod(namespace: &str, ip: &str, start: i64, end: Option<i64>) -> Pod {
         let time = |unix_seconds| Some(ObjectTime { unix_seconds });

@@ -5,8 +5,8 @@ mod otlp;
 #[path = "receivers/statsd.rs"]
 mod statsd;
 
+use agent_core::config::{ConfigFile, ConfigValue};
 use discovery::{Pod, PodIndex};
-use job_config::{ConfigFile, ConfigValue};
 use source_fixture::AgentFixture;
 use std::net::SocketAddr;
 

@@ -131,7 +131,7 @@ impl PushRecorder {
     /// The tenants and decompressed bodies of the pushes to a path.
     fn bodies(&self, path: &str) -> Vec<(String, Vec<u8>)> {
         let inflate =
-            |push: RecordedPush| (push.tenant, wire::snappy::decompress(&push.body, usize::MAX).expect("snappy"));
+            |push: RecordedPush| (push.tenant, encoding::snappy::decompress(&push.body, usize::MAX).expect("snappy"));
         self.pushes().into_iter().filter(|push| push.path == path).map(inflate).collect()
     }
 

@@ -1,11 +1,11 @@
 //! From the writers through the queue on disk to a server, each of which may fail.
 
+use agent_core::context::{LogStream, OutputRoute, SampleWriter};
+use agent_core::outbox::{Destination, DestinationUrl, MIN_MAX_SIZE, OverflowPolicy};
 use axum::http::StatusCode;
 use bytes::Bytes;
 use model::{Labels, TenantId};
 use ouro_source_fixture::{AgentFixture, wait_for};
-use outbox::{Destination, DestinationUrl, MIN_MAX_SIZE, OverflowPolicy};
-use source_context::{LogStream, OutputRoute, SampleWriter};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -42,7 +42,7 @@ fn encode_sample(labels: &[(&str, &str)], time: i64) -> Vec<u8> {
     put_labels(&mut series, &Labels::from_pairs(labels.iter().copied()));
     put_sample(&mut series, time, 1.0);
     let mut request = Vec::new();
-    wire::protobuf::put_bytes(&mut request, 1, &series);
+    encoding::protobuf::put_bytes(&mut request, 1, &series);
     request
 }
 
@@ -148,7 +148,7 @@ async fn a_full_queue_of_samples_drops_the_oldest_and_counts_them() {
 async fn samples_are_relabeled_for_their_destination() {
     let agent = AgentFixture::start().await;
     let rules = "[{source_labels: [__name__], regex: b, action: drop}, {regex: id, action: labeldrop}]";
-    let sample_rules = job_config::ConfigFile::parse("rules.yaml", rules).root().relabel_rules();
+    let sample_rules = agent_core::config::ConfigFile::parse("rules.yaml", rules).root().relabel_rules();
     let routes = Arc::new([OutputRoute { sample_rules, ..OutputRoute::to("main") }]);
     let writer = SampleWriter::new(agent.context.outbox.clone(), agent.context.status.clone(), routes);
     for labels in [&[("__name__", "a")][..], &[("__name__", "b")], &[("__name__", "c"), ("id", "1"), ("job", "j")]] {
@@ -227,7 +227,7 @@ async fn no_answer_of_a_default_route_takes_rows_from_the_queue() {
 async fn other_stores_may_accept_and_refuse_in_their_own_words() {
     let agent = AgentFixture::start().await;
     for answer in [(200, ""), (200, "ok"), (204, ""), (400, "too old")] {
-        let store = move |body: &[u8]| match wire::snappy::decompress(body, 1 << 20) {
+        let store = move |body: &[u8]| match encoding::snappy::decompress(body, 1 << 20) {
             _ if body.len() <= 1 => (204, ""),
             Ok(_) => answer,
             Err(_) => (400, "corrupt"),

@@ -124,7 +124,7 @@ mod tests {
             let mut series = Vec::new();
             prometheus::write::put_labels(&mut series, &Labels::from_pairs([("pod", format!("{pod:0100}"))]));
             (1..=2).for_each(|time| prometheus::write::put_sample(&mut series, time, 1.0));
-            wire::protobuf::put_bytes(&mut body, 1, &series);
+            encoding::protobuf::put_bytes(&mut body, 1, &series);
         }
         let header = wire::batch::BatchHeader {
             id: model::BatchId(0),

@@ -1,6 +1,6 @@
 //! Why a body cannot be parsed. No error quotes the body, which its reader may have no right to see.
 
-use wire::error::DecodeError;
+use encoding::error::DecodeError;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{unit} {number}: {fault}")]

@@ -13,10 +13,10 @@ use crate::error::ExpositionFault::{self, Invalid};
 use crate::error::ParseStop;
 use crate::item::{ExemplarList, ExpositionItem, MetricFamily, MetricKind};
 use crate::parser::ParserOptions;
+use encoding::protobuf::ProtobufFields;
+use encoding::varint::{VarintError, take_varint};
 use metric::MetricReader;
 use model::Histogram;
-use wire::protobuf::ProtobufFields;
-use wire::varint::{VarintError, take_varint};
 
 pub(crate) const POSITION_UNIT: &str = "metric family";
 /// Each sample repeats the name, so a long one would make a small body expensive.

@@ -2,7 +2,7 @@
 
 use crate::*;
 use ExpositionFormat::{OpenMetrics, Protobuf, Text};
-use wire::protobuf::{put_bytes, put_double, put_doubles, put_sint, put_uint};
+use encoding::protobuf::{put_bytes, put_double, put_doubles, put_sint, put_uint};
 
 const OPTIONS: ParserOptions = ParserOptions {
     max_item_bytes: 400,
@@ -137,7 +137,7 @@ fn family(kind: u64, field: u32, content: &[u8], b: &str, count: usize) -> Vec<u
     put_uint(&mut family, 3, kind);
     (0..count).for_each(|_| put_bytes(&mut family, 4, &metric));
     put_bytes(&mut family, 5, b"s");
-    message(|out| wire::varint::put_bytes(out, &family))
+    message(|out| encoding::varint::put_bytes(out, &family))
 }
 
 fn exemplar() -> Vec<u8> {

@@ -12,11 +12,11 @@ use crate::otlp::usual::{UsualSpanField, split_span_field};
 use crate::otlp::{self, SpanGroup, span_field};
 use crate::table::{ColumnResult, SpanColumns};
 use attributes::{AttributeBuilder, BatchAttributes};
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufField, ProtobufFields};
 use hashbrown::HashMap;
 use open_span::{OpenSpan, read_span_id, read_trace_id};
 use std::sync::Arc;
-use wire::error::DecodeError;
-use wire::protobuf::{ProtobufField, ProtobufFields};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// Collects the spans of requests. Unknown fields are dropped, and so is the second of two attributes with the same key

@@ -4,8 +4,8 @@
 
 use crate::dictionary::DictionaryColumn;
 use crate::fields::RowLevel;
+use encoding::protobuf::{ProtobufField, WireValue};
 use wire::otlp::AttributeValue;
-use wire::protobuf::{ProtobufField, WireValue};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AttributeType {

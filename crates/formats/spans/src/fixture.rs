@@ -4,7 +4,7 @@ use crate::batch::SpanBatch;
 use crate::fields::{SpanKind, SpanStatus};
 use crate::gathered::GatheredSpans;
 use crate::otlp::span_field;
-use wire::protobuf::{put_bytes, put_double, put_fixed64, put_message, put_uint};
+use encoding::protobuf::{put_bytes, put_double, put_fixed64, put_message, put_uint};
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum PlainValue {

@@ -7,7 +7,9 @@
 //!   rows are merged, and how a query joins the fragments of a trace.
 //! - [`OtlpWriter`] turns rows back into the spans that came in.
 //! - [`fixture`] writes requests for tests and load generators.
+//! - [`requests`] checks and converts what clients push, and [`api`] has the formats in which they query.
 
+pub mod api;
 mod batch;
 mod columns;
 mod dictionary;
@@ -16,6 +18,7 @@ pub mod fixture;
 mod gathered;
 mod ids;
 pub mod otlp;
+pub mod requests;
 mod table;
 mod writer;
 

@@ -2,8 +2,8 @@
 
 pub mod usual;
 
-use wire::error::DecodeError;
-use wire::protobuf::{ProtobufField, ProtobufFields};
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufField, ProtobufFields};
 
 /// A `ResourceSpans` or a `ScopeSpans`. Both have the same field numbers.
 #[derive(Debug, Clone, Copy)]

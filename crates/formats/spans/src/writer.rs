@@ -6,8 +6,8 @@ use crate::fields::{NumberField, RowLevel, TextField};
 use crate::ids::TraceId;
 use crate::otlp::span_field;
 use crate::table::{ColumnResult, SpanColumns};
+use encoding::protobuf::{put_bytes, put_fixed32, put_fixed64, put_message, put_uint};
 use std::ops::Range;
-use wire::protobuf::{put_bytes, put_fixed32, put_fixed64, put_message, put_uint};
 use xxhash_rust::xxh3::xxh3_128;
 
 pub struct OtlpWriter<'c> {

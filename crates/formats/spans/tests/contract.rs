@@ -1,5 +1,6 @@
 //! Spans come out as they went in, in an order that depends only on them.
 
+use encoding::protobuf::{for_each_field, put_bytes, varint_len};
 use ouro_spans::fixture::{PlainAttributes, PlainSpan, PlainValue, encode_request, table_of};
 use ouro_spans::{
     GatheredSpans, OtlpWriter, SpanBatch, SpanColumns, SpanKind, SpanRun, SpanTable, SpanTree, TextField,
@@ -7,7 +8,6 @@ use ouro_spans::{
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use wire::protobuf::{for_each_field, put_bytes, varint_len};
 
 /// Shows each span with the name of its parent in the tree. Those that are not rooted have a `?`.
 fn check(spans: &[PlainSpan], want: &str) {

@@ -7,9 +7,9 @@
 //!
 //! Kind 3 is kind 1 with at least one payload in Zstandard. Versions that cannot read such payloads refuse the entry.
 
-use crate::error::DecodeError;
 use crate::payload;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use encoding::error::DecodeError;
 use model::{BatchId, Signal, TenantId, TimeRange};
 
 const ENTRY_VERSION: u8 = 1;

@@ -2,8 +2,8 @@
 //!
 //! Protobuf is usually shorter than JSON. But `0,` can become nine bytes, and a span of Zipkin gets all its defaults.
 
-use crate::error::DecodeError;
-use json_scanner::{JsonExpected, JsonResult, JsonScanner};
+use encoding::error::DecodeError;
+use encoding::json_scanner::{JsonExpected, JsonResult, JsonScanner};
 use std::cell::Cell;
 
 const REPLACEMENT_BYTES: usize = char::REPLACEMENT_CHARACTER.len_utf8();

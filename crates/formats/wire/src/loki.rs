@@ -18,8 +18,8 @@ pub use json::{LokiJsonBody, LokiJsonError, from_json, from_json_within};
 pub use labels::{LabelTextError, label_text, parse_labels};
 pub use metadata_names::{is_label_name, stored_metadata};
 
-use crate::error::DecodeError;
-use crate::protobuf::{ProtobufField, ProtobufFields};
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufField, ProtobufFields};
 use xxhash_rust::xxh3::xxh3_128;
 
 pub(crate) const STREAMS: u32 = 1;

@@ -3,9 +3,9 @@
 //! The first bytes of a payload tell the two apart. Read as snappy, the magic number of Zstandard would begin with a
 //! copy of earlier output, which is invalid.
 
-use crate::error::DecodeError;
-use crate::snappy;
 use bytes::Bytes;
+use encoding::error::DecodeError;
+use encoding::snappy;
 use serde::{Deserialize, Serialize};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -18,8 +18,8 @@ pub use removal::{RemovalKind, SampleRemoval, remove_samples, split_request, ver
 pub use series::{FloatSample, MetadataRef, TimeSeries};
 
 use crate::batch::BodyFormat;
-use crate::error::DecodeError;
-use crate::protobuf::ProtobufFields;
+use encoding::error::DecodeError;
+use encoding::protobuf::ProtobufFields;
 use model::MetricMetadata;
 use std::sync::Arc;
 use symbols::RequestSymbols;

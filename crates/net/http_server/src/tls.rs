@@ -92,7 +92,7 @@ impl TlsFiles {
         // Omits the parser's error, because it may contain a line of the file.
         let key = PrivateKeyDer::from_pem_slice(&self.key).map_err(|_| "http.tls.key holds no private key in PEM")?;
         let verifier = self.client_verifier()?;
-        let mut config = ServerConfig::builder_with_provider(crypto::provider())
+        let mut config = ServerConfig::builder_with_provider(outbound::provider())
             .with_safe_default_protocol_versions()
             .and_then(|builder| builder.with_client_cert_verifier(verifier).with_single_cert(chain, key))
             .map_err(|why| format!("http.tls.key cannot be used with http.tls.certificate: {why}"))?;
@@ -106,7 +106,7 @@ impl TlsFiles {
         let Some(pem) = &self.client_ca else { return Ok(WebPkiClientVerifier::no_client_auth()) };
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(parse_certificates("client_ca", pem)?);
-        let builder = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), crypto::provider());
+        let builder = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), outbound::provider());
         builder.allow_unauthenticated().build().map_err(|why| format!("http.tls.client_ca: {why}"))
     }
 }

@@ -39,11 +39,11 @@ impl TlsConfigs {
         let roots = root_store(files, ca_path)?;
         let certified = certified_key(files)?;
 
-        let chain = WebPkiClientVerifier::builder_with_provider(roots.clone(), crypto::provider())
+        let chain = WebPkiClientVerifier::builder_with_provider(roots.clone(), outbound::provider())
             .build()
             .map_err(|error| IdentityError::content(ca_path, error.to_string()))?;
         let clients = PeerClientVerifier::new(chain, names.clone());
-        let algorithms = crypto::provider().signature_verification_algorithms;
+        let algorithms = outbound::provider().signature_verification_algorithms;
         let servers = PeerServerVerifier::new(roots, algorithms, names.clone());
 
         let leaf = &certified.cert[0];
@@ -75,7 +75,7 @@ impl TlsConfigs {
 }
 
 fn server_config(clients: PeerClientVerifier, resolver: Arc<SingleCertAndKey>) -> Result<ServerConfig, IdentityError> {
-    let mut server = ServerConfig::builder_with_provider(crypto::provider())
+    let mut server = ServerConfig::builder_with_provider(outbound::provider())
         .with_protocol_versions(&[&TLS13])
         .map_err(IdentityError::make("TLS configuration"))?
         .with_client_cert_verifier(Arc::new(clients))
@@ -87,7 +87,7 @@ fn server_config(clients: PeerClientVerifier, resolver: Arc<SingleCertAndKey>) -
 }
 
 fn client_config(servers: PeerServerVerifier, resolver: Arc<SingleCertAndKey>) -> Result<ClientConfig, IdentityError> {
-    let mut client = ClientConfig::builder_with_provider(crypto::provider())
+    let mut client = ClientConfig::builder_with_provider(outbound::provider())
         .with_protocol_versions(&[&TLS13])
         .map_err(IdentityError::make("TLS configuration"))?
         .dangerous()
@@ -112,7 +112,7 @@ fn root_store(files: &CertificateFiles, path: &Path) -> Result<Arc<RootCertStore
 /// Our certificate chain and key; checks that they match.
 fn certified_key(files: &CertificateFiles) -> Result<CertifiedKey, IdentityError> {
     let [_, certificate, key_path] = files.paths();
-    let key = crypto::provider()
+    let key = outbound::provider()
         .key_provider
         .load_private_key(files.key()?)
         .map_err(|error| IdentityError::content(key_path, format!("holds a key that cannot be used: {error}")))?;

@@ -22,7 +22,7 @@ const ALLOWED_ROLES: &[(&str, &[Role])] = &[
     ("/ouro.v1.Read/", &[Querier, Compactor]),
     ("/ouro.v1.Ranges/", &[Querier]),
     ("/ouro.v1.Slices/", &[Querier]),
-    // Each part of the control group has its own rules (`control_state::ControlPart`).
+    // Each part of the control group has its own rules (`control::state::ControlPart`).
     ("/ouro.v1.ControlPlane/", ALL_ROLES),
     ("/ouro.v1.Control/Delete", &[Ingester, Querier]),
     ("/ouro.v1.Control/RemoveTenant", &[Compactor]),

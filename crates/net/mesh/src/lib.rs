@@ -14,8 +14,10 @@
 //! - `status_pages` and `readiness` serve status pages, with the cluster state that `overview` collects.
 //! - `own_report` serves what `ouro doctor` asks of each member.
 //! - `shared_limits` passes valid limits to a member that starts without any.
+//! - [`control_client`] commits commands to the control group, and keeps copies of its parts.
 
 mod access;
+pub mod control_client;
 mod control_watcher;
 mod error;
 mod forward;

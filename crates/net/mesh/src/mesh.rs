@@ -77,7 +77,7 @@ impl Mesh {
             role,
             zone: cluster.zone_name(),
             address: cluster.address()?,
-            version: control_state::FeatureVersion::announce(env!("CARGO_PKG_VERSION")),
+            version: control::state::FeatureVersion::announce(env!("CARGO_PKG_VERSION")),
             incarnation: 0,
             draining: false,
         };

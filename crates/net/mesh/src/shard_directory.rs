@@ -1,13 +1,13 @@
 //! Finds the leaders of shards: keeps a copy of the placement and the last known leaders, and retries until a leader
 //! answers.
 
+use crate::control_client::{ControlGroupClient, PartCopy, WatchOptions};
 use crate::group_reports::GroupReports;
 use crate::leader_lookup;
 use crate::mesh::Mesh;
-use control_client::{ControlGroupClient, PartCopy, WatchOptions};
+use control::placement::PlacementTable;
 use model::clock::unix_millis;
 use model::{GroupId, Role, ShardId};
-use placement::PlacementTable;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

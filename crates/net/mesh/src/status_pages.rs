@@ -9,7 +9,7 @@ use axum::response::{Html, IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
 use cluster::{ClusterMember, MemberList};
-use placement::PlacementTable;
+use control::placement::PlacementTable;
 use std::fmt::Write;
 use std::sync::Arc;
 use telemetry::Exposition;

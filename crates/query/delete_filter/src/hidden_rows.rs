@@ -2,7 +2,7 @@
 
 use crate::error::SelectorError;
 use crate::selector::DeleteSelector;
-use deletes::DeleteRequest;
+use control::deletes::DeleteRequest;
 use model::{Exemplar, Labels, LogPage, MatchOp, Matcher, SeriesSamples, TimeRange};
 
 /// Rows that must not be returned by queries or written by merges.

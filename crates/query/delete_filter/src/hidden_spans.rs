@@ -1,7 +1,7 @@
 //! The spans that some requests of one tenant select.
 
 use crate::error::SelectorError;
-use deletes::DeleteRequest;
+use control::deletes::DeleteRequest;
 use eval::budget::EvalBudget;
 use model::{RegexBudget, TimeRange};
 use spans::{ColumnResult, NumberField, SpanColumnError, SpanRun, SpanTable};

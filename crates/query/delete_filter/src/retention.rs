@@ -1,6 +1,6 @@
 //! Treats rows that have passed a shorter retention as delete requests.
 
-use deletes::{DeleteProgress, DeleteRequest};
+use control::deletes::{DeleteProgress, DeleteRequest};
 use model::Signal;
 use tenancy::RetentionSettings;
 use xxhash_rust::xxh3::xxh3_64_with_seed;

@@ -5,6 +5,7 @@
 //! - `health` judges each application by the summaries and metrics of its last days.
 //! - `tally` adds summaries up on the steps of a request (`steps`), and `variants` merges similar patterns.
 //! - `overview` and `changes` build their responses of a tally, with the tests in `statistics`.
+//! - [`traces`] tells from spans where the time of views and tasks goes.
 
 mod changes;
 mod explanation;
@@ -15,6 +16,7 @@ mod statistics;
 mod steps;
 mod summary;
 mod tally;
+pub mod traces;
 mod variants;
 
 pub use changes::{

@@ -103,7 +103,7 @@ fn add_common_log_fields(line: &str, add: &mut impl FnMut(&'static str, &str)) -
 }
 
 fn split_quoted(text: &str) -> Option<(&str, &str)> {
-    let end = json_scanner::find_closing_quote(text.as_bytes(), 0)?;
+    let end = encoding::json_scanner::find_closing_quote(text.as_bytes(), 0)?;
     Some((&text[..end], &text[end + 1..]))
 }
 

@@ -176,7 +176,7 @@ fn is_plain_value(value: &str) -> bool {
 fn are_plain_elements(mut rest: &[u8]) -> bool {
     loop {
         let len = if rest.starts_with(b"\"") {
-            json_scanner::find_closing_quote(rest, 1).map(|quote| quote + 1)
+            encoding::json_scanner::find_closing_quote(rest, 1).map(|quote| quote + 1)
         } else {
             let len = rest.iter().take_while(|byte| **byte != b',').count();
             is_plain_scalar(&rest[..len]).then_some(len)

@@ -272,7 +272,7 @@ fn split_value(text: &str, is_end: impl Fn(u8) -> bool) -> (&str, &str) {
 
 /// Splits a text at the first quote that is not escaped.
 fn split_quoted(text: &str) -> (&str, &str) {
-    match json_scanner::find_closing_quote(text.as_bytes(), 0) {
+    match encoding::json_scanner::find_closing_quote(text.as_bytes(), 0) {
         Some(end) => (&text[..end], &text[end + 1..]),
         None => (text, &text[text.len()..]),
     }

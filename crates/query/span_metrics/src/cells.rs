@@ -1,8 +1,8 @@
 //! The counts of one series over time. They stay encoded in memory, because queries read them only in order.
 
 use crate::durations::CLASS_COUNT;
+use encoding::varint::{put_bytes, put_varint, take_varint, unzigzag, zigzag};
 use model::TimeRange;
-use wire::varint::{put_bytes, put_varint, take_varint, unzigzag, zigzag};
 
 pub const INTERVAL_NANOS: i64 = 15_000_000_000;
 

@@ -8,6 +8,7 @@ use crate::counts::{CountSet, SpanCounts};
 use crate::durations::class_exponent;
 use crate::keys::{CountKey, OVERFLOW_NAME, SpanCountKey};
 use crate::series_collector::CountedSeries;
+use encoding::protobuf::{put_bytes, put_message, put_uint};
 use eval::EvalError;
 use hashbrown::HashMap;
 use model::TimeRange;
@@ -15,7 +16,6 @@ use spans::otlp::span_field;
 use spans::{GatheredSpans, RowLevel, SERVICE_NAME, SpanBatch};
 use traceql::metrics::{AggregationEvaluator, CountedSpans, MetricsExemplar, PartialAggregate};
 use traceql::{Intrinsic, SpanField, TraceqlResult};
-use wire::protobuf::{put_bytes, put_message, put_uint};
 
 /// A table has copies of the names of its keys, which no budget counts.
 const KEYS_PER_TABLE: usize = 1024;

@@ -53,7 +53,7 @@ pub fn fill_head_with(settings: logs::LogStoreSettings, rows: &[TestRow], annota
             times: all,
             streams,
         };
-        let payload: bytes::Bytes = wire::snappy::compress(&body).into();
+        let payload: bytes::Bytes = encoding::snappy::compress(&body).into();
         head.apply(number, &header, &payload, Arc::new(LinePayload(payload.clone()))).expect("applies");
     }
     head

@@ -2,7 +2,9 @@
 //!
 //! FORMAT.md in this crate specifies the bytes. A container has one part per tenant, and a part has sections. The
 //! crates `logs` and `metrics` define what the sections contain.
+//! [`codecs`] has the encodings that they share.
 
+pub mod codecs;
 mod damage;
 mod decompress;
 mod directory;

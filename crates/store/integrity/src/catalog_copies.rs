@@ -5,7 +5,7 @@
 
 use crate::compression::{compress_json, decompress};
 use crate::error::IntegrityError;
-use catalog::Catalog;
+use control::catalog::Catalog;
 use objects::ObjectStorage;
 
 pub const COPIES_FOLDER: &str = "catalog";
@@ -76,7 +76,7 @@ fn decode_copy(data: &[u8]) -> Result<Catalog, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use catalog::{CatalogCommand, CompactionLease};
+    use control::catalog::{CatalogCommand, CompactionLease};
     use objects::ObjectStorageSettings;
 
     #[tokio::test]

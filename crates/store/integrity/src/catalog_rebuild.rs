@@ -7,7 +7,7 @@ use crate::catalog_copies;
 use crate::error::IntegrityError;
 use crate::segment_entry::segment_entry;
 use block::{ContainerMeta, SegmentReader};
-use catalog::{Catalog, CatalogCommand, CatalogReply, ObjectName, SegmentEntry, object_name::OBJECT_FOLDERS};
+use control::catalog::{Catalog, CatalogCommand, CatalogReply, ObjectName, SegmentEntry, object_name::OBJECT_FOLDERS};
 use model::ShardId;
 use objects::{ListedObject, ObjectStorage};
 use std::collections::{BTreeMap, HashMap, HashSet};

@@ -4,7 +4,7 @@ use crate::error::IntegrityError;
 use crate::loss_marker::LossMarker;
 use crate::verify::check_name;
 use block::{BlockError, ObjectSource, PartDamage, SegmentReader};
-use catalog::Catalog;
+use control::catalog::Catalog;
 use model::{Signal, TenantId, TimeRange};
 use objects::ObjectStorageError;
 use signals::SignalRegistry;

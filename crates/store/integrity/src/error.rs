@@ -25,7 +25,7 @@ pub enum IntegrityError {
     #[error("the object is named {name}, but contains {is}")]
     Name { name: String, is: String },
     #[error(transparent)]
-    Catalog(#[from] catalog::CatalogError),
+    Catalog(#[from] control::catalog::CatalogError),
 }
 
 impl IntegrityError {

@@ -2,7 +2,9 @@
 //! `bucket_audit` compares a catalog with the bucket, and `catalog_rebuild` restores a lost catalog.
 //! `damage` finds what a damaged object still has, and `loss_marker` records what it has lost.
 //! `ownership` decides which installation may write to a bucket.
+//! [`backup`] copies a cluster to a second store and back, and [`usage_reports`] keeps the usage of past days.
 
+pub mod backup;
 mod bucket_audit;
 pub mod catalog_copies;
 mod catalog_rebuild;
@@ -14,6 +16,7 @@ mod loaded_object;
 pub mod loss_marker;
 pub mod ownership;
 mod segment_entry;
+pub mod usage_reports;
 mod verify;
 
 pub use bucket_audit::{BucketAudit, CatalogObject};

@@ -4,7 +4,7 @@
 //! every release, until the marker expires like the rows would have.
 
 use block::{BlockError, PartSections, TenantPart};
-use catalog::ObjectName;
+use control::catalog::ObjectName;
 use model::{TenantId, TimeRange};
 use serde::{Deserialize, Serialize};
 

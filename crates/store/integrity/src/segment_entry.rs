@@ -1,7 +1,7 @@
 //! Builds the catalog's entry for a segment.
 
 use block::{ContainerDirectory, SegmentMeta};
-use catalog::{ObjectName, PartSize, SegmentEntry, TenantEntry};
+use control::catalog::{ObjectName, PartSize, SegmentEntry, TenantEntry};
 
 /// Returns the catalog entry for a segment with `bytes` bytes. Its name contains the shard, the log range and the term,
 /// so that no other upload can overwrite it.

@@ -4,7 +4,7 @@ use crate::error::IntegrityError;
 use crate::inspect::ObjectOrigin;
 use crate::loss_marker::LossMarker;
 use block::{ContainerMeta, ObjectSource, PartEntry, SegmentReader};
-use catalog::ObjectName;
+use control::catalog::ObjectName;
 use model::TenantId;
 use signals::{RegisteredSignal, SignalRegistry};
 

@@ -3,7 +3,7 @@
 
 use block::{MemorySections, PartSections, SegmentMeta, TenantPart};
 use bytes::Bytes;
-use catalog::ObjectName;
+use control::catalog::ObjectName;
 use logs::{LineSelection, LogHead, LogPartReader, LogStoreSettings, StoredPayload};
 use metrics::{MetricEncoder, MetricPartReader, MetricStoreSettings};
 use model::{BatchId, Labels, SeriesSamples, ShardId, Signal, TenantId, TimeRange};
@@ -59,7 +59,7 @@ fn encode_lines(rows: &[PlainRow]) -> TenantPart {
         streams: vec![StreamHeader { key: wire::loki::stream_key(labels), rows, times }],
     };
 
-    let payload = Bytes::from(wire::snappy::compress(&body));
+    let payload = Bytes::from(encoding::snappy::compress(&body));
     let head = LogHead::new(LogStoreSettings::default());
     head.apply(1, &header, &payload, Arc::new(MemoryPayload(payload.clone()))).expect("applies");
     let part = head.freeze(1).encode().next().expect("a part").expect("encodes");

@@ -1,6 +1,6 @@
 //! What all values of a column have in common.
 
-use json_scanner::{JsonExpected, JsonResult, JsonScanner};
+use encoding::json_scanner::{JsonExpected, JsonResult, JsonScanner};
 
 const MAX_CHECKED_DEPTH: usize = 32;
 
@@ -142,7 +142,7 @@ impl ValueShapeBuilder {
 
 fn fits_in_quotes(value: &[u8]) -> bool {
     let last_backslashes = value.iter().rev().take_while(|byte| **byte == b'\\').count();
-    last_backslashes % 2 == 0 && json_scanner::find_closing_quote(value, 0).is_none()
+    last_backslashes % 2 == 0 && encoding::json_scanner::find_closing_quote(value, 0).is_none()
 }
 
 fn is_json_value(value: &[u8]) -> bool {

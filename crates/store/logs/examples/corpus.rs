@@ -59,7 +59,7 @@ fn load(dir: &str) -> LogCorpus {
             let tenant = file.split_to(tenant_len);
             let payload = file.split_to(len as usize);
             let tenant = std::str::from_utf8(&tenant).ok().and_then(|name| TenantId::new(name).ok());
-            let body = wire::snappy::decompress(&payload, 1 << 30).expect("snappy");
+            let body = encoding::snappy::decompress(&payload, 1 << 30).expect("snappy");
             let mut times = TimeRange::EMPTY;
             let mut streams = Vec::new();
             for stream in wire::loki::streams(&body) {
@@ -212,7 +212,7 @@ fn compare(corpus: &LogCorpus, readers: &[LogPartReader]) {
     let mut want = 0u128;
     let mut have = 0u128;
     for (header, payload) in &corpus.batches {
-        let body = wire::snappy::decompress(payload, header.body_len as usize).expect("snappy");
+        let body = encoding::snappy::decompress(payload, header.body_len as usize).expect("snappy");
         for stream in wire::loki::streams(&body) {
             let stream = stream.expect("a stream");
             let labels = wire::loki::parse_labels(stream.labels).expect("labels").to_string();

@@ -168,7 +168,7 @@ fn run(name: &str, make: MakeLine, rows: u64, tenants: u64) {
         let body_len = body.len() as u32;
         let header =
             BatchHeader { id: BatchId(0), tenant, format: BodyFormat::LokiPush, rows, body_len, times, streams };
-        let payload: Bytes = wire::snappy::compress(&body).into();
+        let payload: Bytes = encoding::snappy::compress(&body).into();
         compressed += payload.len();
         head.apply(at, &header, &payload, Arc::new(HostilePayload(payload.clone()))).expect("applies");
     }

@@ -97,7 +97,7 @@ fn batch(stream: u64, first: u64, base: i64) -> (BatchHeader, Bytes, u64) {
         times,
         streams: vec![StreamHeader { key: wire::loki::stream_key(&labels), rows: 400, times }],
     };
-    (header, wire::snappy::compress(&body).into(), raw)
+    (header, encoding::snappy::compress(&body).into(), raw)
 }
 
 fn flush(number: u64, bytes: u64, settings: &LogStoreSettings) -> (TenantPart, u64) {

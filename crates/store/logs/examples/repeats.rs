@@ -55,7 +55,7 @@ fn head(agents: i64, settings: &LogStoreSettings) -> LogHead {
             times,
             streams: vec![StreamHeader { key: wire::loki::stream_key(&labels), rows: ROWS as u32, times }],
         };
-        let payload: Bytes = wire::snappy::compress(&body).into();
+        let payload: Bytes = encoding::snappy::compress(&body).into();
         head.apply(batch as u64 + 1, &header, &payload, Arc::new(DuplicatePayload(payload.clone()))).expect("applies");
     }
     head

@@ -10,8 +10,8 @@ use crate::row_group::{self, EncoderBuffers, SectionBuffers};
 use crate::settings::LogStoreSettings;
 use crate::sorted_streams::SortedStreams;
 use crate::summary_section::SummarySectionBuilder;
+use block::codecs::frame::FrameCompressor;
 use block::{MemorySections, TenantPart};
-use codecs::frame::FrameCompressor;
 use model::{Labels, PackedLabels, TenantId, TimeRange};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

@@ -1,8 +1,8 @@
 //! Errors of storing and reading log rows.
 
-use codecs::StoreCodecError;
+use block::codecs::StoreCodecError;
+use encoding::cursor::CursorError;
 use model::Reason;
-use wire::cursor::CursorError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum LogStoreError {
@@ -11,7 +11,7 @@ pub enum LogStoreError {
     #[error("cannot read the payload of the batch at log index {index}: {source}")]
     UnreadablePayload { index: u64, source: std::io::Error },
     #[error("the batch at log index {index} has an invalid body: {source}")]
-    InvalidBody { index: u64, source: wire::error::DecodeError },
+    InvalidBody { index: u64, source: encoding::error::DecodeError },
     #[error("the batch at log index {index} has a stream whose labels are not valid: {why}")]
     InvalidLabels { index: u64, why: String },
     #[error("the batch at log index {index} does not hold log lines")]

@@ -262,7 +262,7 @@ pub fn read_metadata(index: u64, entry: &loki::PushEntry<'_>) -> Result<Labels, 
 fn read_pairs<'e>(
     entry: &loki::PushEntry<'e>,
     pairs: &mut Vec<(&'e str, &'e str)>,
-) -> Result<(), wire::error::DecodeError> {
+) -> Result<(), encoding::error::DecodeError> {
     pairs.clear();
     for pair in entry.metadata() {
         pairs.push(pair?);

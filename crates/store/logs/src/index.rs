@@ -4,12 +4,12 @@ use crate::error::LogStoreError;
 use crate::group_rows::GroupRun;
 use crate::row_counts::CountInterval;
 use crate::search_index::IndexContents;
-use codecs::frame::{self, FrameCompressor};
+use block::codecs::frame::{self, FrameCompressor};
+use encoding::cursor::ByteCursor;
+use encoding::varint;
 use model::{LabelSets, PackedLabels, TimeRange};
 use std::ops::Range;
 use std::sync::Arc;
-use wire::cursor::ByteCursor;
-use wire::varint;
 
 /// Section kinds of a part.
 pub const INDEX_SECTION: u8 = 1;

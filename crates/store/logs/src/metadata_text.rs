@@ -3,7 +3,7 @@
 //! It is split into templates like a line, so each name gets a column. Empty metadata is an empty text.
 
 use crate::error::LogStoreError;
-use json_scanner::find_closing_quote;
+use encoding::json_scanner::find_closing_quote;
 use model::Labels;
 use std::borrow::Cow;
 

@@ -26,9 +26,9 @@ use crate::index::{
 use crate::row_counts::CountInterval;
 use crate::selection::{LineSelection, RowQuota};
 use block::PartSections;
+use block::codecs::frame;
+use block::codecs::ints;
 use bytes::Bytes;
-use codecs::frame;
-use codecs::ints;
 use filter_lookup::KnownFilters;
 pub use layout_cache::LayoutCache;
 use layout_cache::PartLayouts;

@@ -3,12 +3,12 @@
 use crate::annotator::ClassTable;
 use crate::error::LogStoreError;
 use crate::row_numbers::{RowNumbers, write_row_numbers};
+use block::codecs::frame::{self, FrameCompressor};
+use block::codecs::ints;
 use bytes::Bytes;
-use codecs::frame::{self, FrameCompressor};
-use codecs::ints;
+use encoding::cursor::ByteCursor;
+use encoding::varint;
 use model::Labels;
-use wire::cursor::ByteCursor;
-use wire::varint;
 
 /// Appends the classes of a row group to an empty buffer.
 pub fn encode_classes(

@@ -6,9 +6,9 @@
 
 use crate::error::LogStoreError;
 use crate::group_rows::GroupRun;
+use encoding::cursor::ByteCursor;
+use encoding::varint;
 use model::{TimeGrid, TimeRange};
-use wire::cursor::ByteCursor;
-use wire::varint;
 
 /// The interval that one count covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -21,13 +21,13 @@ use crate::row_classes::encode_classes;
 use crate::row_counts::{self, CountInterval};
 use crate::row_numbers::write_row_numbers;
 use crate::search_index::SearchIndexBuilder;
+use block::codecs::frame::{self, FrameCompressor};
+use block::codecs::ints;
 use buffers::MIN_COLUMNAR_BYTES;
-use codecs::frame::{self, FrameCompressor};
-use codecs::ints;
+use encoding::varint;
 use model::LabelSets;
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
-use wire::varint;
 
 /// The encoded sections of a part, except for the index.
 pub type SectionBuffers = PerSection<Vec<u8>>;

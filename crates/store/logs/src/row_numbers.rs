@@ -1,10 +1,10 @@
 //! One number for each row of a row group, stored apart from its lines: its class, or the length of its line.
 
 use crate::error::LogStoreError;
+use block::codecs::{frame, ints};
 use bytes::Bytes;
-use codecs::{frame, ints};
-use wire::cursor::ByteCursor;
-use wire::varint;
+use encoding::cursor::ByteCursor;
+use encoding::varint;
 
 /// Appends a header and the pages of a column of numbers to an empty buffer.
 pub fn write_row_numbers(header: &[u8], pages: &[Vec<u8>], out: &mut Vec<u8>) {

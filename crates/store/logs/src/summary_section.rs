@@ -2,11 +2,11 @@
 //! and does not interpret them.
 
 use crate::error::LogStoreError;
+use block::codecs::frame::{self, CHECKSUM_BYTES, FrameCompressor};
 use block::{HeadPart, PartSections, TenantPart};
-use codecs::frame::{self, CHECKSUM_BYTES, FrameCompressor};
+use encoding::cursor::ByteCursor;
+use encoding::varint;
 use std::ops::Range;
-use wire::cursor::ByteCursor;
-use wire::varint;
 
 const SUMMARIES_SECTION: u8 = 7;
 const OFFSET_BYTES: usize = size_of::<u32>();

@@ -67,7 +67,7 @@ fn batch(tenant: &str, lines: &[TestLine]) -> (BatchHeader, Bytes) {
         times: all,
         streams,
     };
-    (header, wire::snappy::compress(&body).into())
+    (header, encoding::snappy::compress(&body).into())
 }
 
 struct TestStore {

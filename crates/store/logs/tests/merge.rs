@@ -45,7 +45,7 @@ fn batch(lines: &[LineTuple]) -> (BatchHeader, Bytes) {
         times: all,
         streams,
     };
-    (header, wire::snappy::compress(&body).into())
+    (header, encoding::snappy::compress(&body).into())
 }
 
 fn settings() -> LogStoreSettings {

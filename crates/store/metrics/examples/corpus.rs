@@ -38,7 +38,7 @@ fn main() {
         readers.retain_mut(|file| {
             let Some((count, packed)) = next_body(file) else { return false };
             let start = thread_cpu_time();
-            let body = wire::snappy::decompress(&packed, 1 << 30).expect("decompresses");
+            let body = encoding::snappy::decompress(&packed, 1 << 30).expect("decompresses");
             spent[0] += thread_cpu_time() - start;
             let start = thread_cpu_time();
             let admission = head.admit(&tenant, BodyFormat::PromV1, &body, &bounds).expect("admits");

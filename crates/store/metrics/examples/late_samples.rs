@@ -3,12 +3,12 @@
 //!
 //! Usage: `metrics-late-samples [SAMPLES] [SAMPLES A PUSH]`.
 
+use encoding::protobuf::put_bytes;
 use model::{BatchId, Labels, TenantId, TimeRange};
 use ouro_metrics::{AdmissionLimits, MetricHead, MetricStoreSettings};
 use std::time::Duration;
 use wire::batch::{BatchHeader, BodyFormat};
 use wire::prometheus::write::{put_labels, put_sample};
-use wire::protobuf::put_bytes;
 
 fn main() {
     let argument = |at: usize, default: i64| std::env::args().nth(at).map_or(default, |n| n.parse().expect("a number"));

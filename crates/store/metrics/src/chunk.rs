@@ -14,7 +14,7 @@
 //! - 45: a histogram, as a varint length and its bytes.
 
 use crate::whole_numbers::as_int;
-use wire::varint::{put_signed, put_varint, take_varint, unzigzag, zigzag};
+use encoding::varint::{put_signed, put_varint, take_varint, unzigzag, zigzag};
 
 const BLOCK_BYTES: usize = 64;
 const PAYLOAD_BYTES: usize = BLOCK_BYTES - 4;

@@ -1,12 +1,12 @@
 //! Errors of storing and reading metric samples.
 
+use encoding::cursor::CursorError;
 use model::{Labels, Reason};
-use wire::cursor::CursorError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum MetricStoreError {
     #[error(transparent)]
-    Decode(#[from] wire::error::DecodeError),
+    Decode(#[from] encoding::error::DecodeError),
     #[error(transparent)]
     Block(#[from] block::BlockError),
     #[error("the metrics of this part are corrupt: {why}")]

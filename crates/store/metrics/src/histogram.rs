@@ -6,11 +6,11 @@ pub use totals::{HistogramTotals, TotalsDecoder};
 
 use crate::error::{MetricStoreError, corrupt};
 use crate::whole_numbers::as_int;
+use encoding::cursor::ByteCursor;
+use encoding::varint::{put_signed, put_varint, unzigzag};
 use model::Histogram;
 use model::histogram::{BucketSpan, ResetHint};
 use std::sync::Arc;
-use wire::cursor::ByteCursor;
-use wire::varint::{put_signed, put_varint, unzigzag};
 
 /// 2^-128, the zero threshold of nearly all histograms.
 const DEFAULT_ZERO_THRESHOLD_BITS: u64 = (1023 - 128) << 52;

@@ -4,11 +4,11 @@
 
 use crate::part::label_columns::series_identity;
 use crate::symbols::SymbolTable;
+use encoding::varint::{put_varint, take_varint};
 use hashbrown::{HashMap, HashTable};
 use model::labels::METRIC_NAME;
 use model::{Labels, TenantId};
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
-use wire::varint::{put_varint, take_varint};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The tenant of a free entry.

@@ -11,12 +11,12 @@
 
 use crate::error::{MetricStoreError, corrupt};
 use crate::histogram;
+use encoding::cursor::ByteCursor;
+use encoding::varint::{put_bytes, put_signed, put_varint};
 use hashbrown::HashMap;
 use model::rows::HistogramSample;
 use model::{Labels, SeriesSamples, SharedTimes};
 use std::sync::Arc;
-use wire::cursor::ByteCursor;
-use wire::varint::{put_bytes, put_signed, put_varint};
 
 /// A series that may lack labels, and the [`series_identity`](crate::series_identity) of all its labels.
 #[derive(Debug, Clone, PartialEq, Default)]

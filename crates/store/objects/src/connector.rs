@@ -25,7 +25,7 @@ pub struct StoreConnector {
 
 impl HttpConnector for StoreConnector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        crypto::install();
+        outbound::install();
         Ok(HttpClient::new(StoreHttpService {
             client: ReqwestConnector::default().connect(options)?,
             trusted_client: self.trusted_client.clone(),
@@ -70,7 +70,7 @@ impl HttpService for StoreHttpService {
 }
 
 fn explain_failure(error: HttpError, host: &str, path: &str) -> HttpError {
-    if let Some(text) = crypto::explain_handshake_failure(&error, "SSL_CERT_FILE", PLAIN_HTTP_ADVICE) {
+    if let Some(text) = outbound::explain_handshake_failure(&error, "SSL_CERT_FILE", PLAIN_HTTP_ADVICE) {
         return to_http_error(StoreRefusal(format!("cannot connect to {host}: {text}")));
     }
     if METADATA_PATHS.iter().any(|metadata| path.starts_with(metadata)) {

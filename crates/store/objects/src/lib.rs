@@ -1,7 +1,9 @@
 //! Object storage: a local folder, S3, Google Cloud Storage or Azure behind one interface.
 //!
 //! Object names are never reused, so nothing here needs conditional writes.
+//! [`cache`] keeps ranges of objects on a local disk.
 
+pub mod cache;
 mod client;
 mod connector;
 mod counters;

@@ -4,9 +4,9 @@
 //! itself, and its verifier cannot be replaced. This client equals it in its default configuration otherwise.
 
 use crate::endpoint::is_on;
-use crypto::TrustedCertificates;
 use object_store::ClientConfigKey;
 use object_store::client::HttpClient;
+use outbound::TrustedCertificates;
 use rand::seq::SliceRandom;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use rustls::pki_types::CertificateDer;

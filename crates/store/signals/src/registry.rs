@@ -3,7 +3,7 @@
 use crate::erased::{ErasedSignal, RegisteredSignal};
 use crate::error::SignalError;
 use crate::store::SignalStore;
-use control_state::FeatureVersion;
+use control::state::FeatureVersion;
 use model::{PerSignal, ShardCounts, Signal};
 use std::sync::Arc;
 use tenancy::{RetentionSettings, ShorterRetention, TenantLimits};

@@ -5,7 +5,7 @@ use crate::head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHe
 use crate::query::{EmitReply, QueryResources, ShardQuery};
 use crate::stored_parts::{MergeRequest, PartContents, SamplingRule};
 use block::{HeadPart, PartDamage, PartSections, TenantPart};
-use control_state::FeatureVersion;
+use control::state::FeatureVersion;
 use model::{Matcher, Signal, TenantId};
 use std::sync::Arc;
 use tenancy::TenantLimits;

@@ -1,7 +1,7 @@
 //! The types for merging and describing a tenant's parts of segments and blocks.
 
 use block::PartSections;
-use deletes::DeleteRequest;
+use control::deletes::DeleteRequest;
 use model::{TenantId, TimeRange};
 use std::sync::Arc;
 use std::time::Duration;

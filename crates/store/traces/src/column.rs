@@ -11,9 +11,9 @@ pub mod shapes;
 pub mod tree;
 
 use crate::error::TraceStoreError;
-use codecs::frame::{self, FrameCompressor};
-use wire::cursor::ByteCursor;
-use wire::varint;
+use block::codecs::frame::{self, FrameCompressor};
+use encoding::cursor::ByteCursor;
+use encoding::varint;
 
 /// The buffer that a column is written to.
 pub struct ColumnOutput {

@@ -1,9 +1,9 @@
 //! Errors of storing and reading spans.
 
-use codecs::StoreCodecError;
+use block::codecs::StoreCodecError;
+use encoding::cursor::CursorError;
 use model::Reason;
 use spans::SpanColumnError;
-use wire::cursor::CursorError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum TraceStoreError {
@@ -15,7 +15,7 @@ pub enum TraceStoreError {
     #[error("cannot read the payload of the batch at log index {index}: {source}")]
     UnreadablePayload { index: u64, source: std::io::Error },
     #[error("the batch at log index {index} has an invalid body: {source}")]
-    InvalidBody { index: u64, source: wire::error::DecodeError },
+    InvalidBody { index: u64, source: encoding::error::DecodeError },
     #[error("the batch at log index {index} does not hold spans")]
     WrongSignal { index: u64 },
     #[error("the spans of this part are corrupt: {why}")]

@@ -66,7 +66,7 @@ impl SpanTestHead {
     }
 
     fn push_body(&mut self, name: &str, body: &[u8], rows: usize) {
-        let payload = Bytes::from(wire::snappy::compress(body));
+        let payload = Bytes::from(encoding::snappy::compress(body));
         let reads = self.reads.clone();
         let read = move || {
             reads.fetch_add(1, Relaxed);

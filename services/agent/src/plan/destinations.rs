@@ -1,16 +1,16 @@
 //! The servers that rows go to: the main one, and the endpoints that Promtail's and Prometheus's files name.
 
 use crate::args::{AgentArgs, VariableLookup};
-use job_config::{ConfigValue, ConnectionConfig, HttpAuthorization, SecretSource, TlsClientConfig};
+use agent_core::config::{ConfigValue, ConnectionConfig, HttpAuthorization, SecretSource, TlsClientConfig};
+use agent_core::outbox::{Destination, DestinationUrl};
 use model::TenantId;
-use outbox::{Destination, DestinationUrl};
 use reqwest::Url;
 use reqwest::header::HeaderName;
 
 /// The names of destinations are stored with waiting bodies.
 pub const MAIN_DESTINATION: &str = "main";
 const DEFAULT_ADDRESS: &str = "http://127.0.0.1:3100";
-/// A commit has a body for each destination, and must stay below `outbox::MAX_BODY_BYTES`.
+/// A commit has a body for each destination, and must stay below `agent_core::outbox::MAX_BODY_BYTES`.
 const MAX_ENDPOINTS: usize = 3;
 
 /// The Ouro of `--address`.

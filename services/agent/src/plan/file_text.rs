@@ -1,7 +1,7 @@
 //! Turns the text of a configuration file into its tree, by the rules of the program that it was written for.
 
 use crate::args::{AgentArgs, VariableLookup};
-use job_config::{ConfigFile, ConfigFinding, expand_variables};
+use agent_core::config::{ConfigFile, ConfigFinding, expand_variables};
 use std::path::Path;
 
 /// How the names of Alloy's components begin.

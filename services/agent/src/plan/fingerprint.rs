@@ -1,6 +1,6 @@
 //! Lets a reload tell which sources have changed.
 
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Deref;
 use std::path::Path;

@@ -1,13 +1,13 @@
 //! The jobs of one file, and where their rows go.
 
 use super::fingerprint::Fingerprinted;
+use agent_core::config::ConfigValue;
+use agent_core::context::{OutputRoute, TenantPolicy};
 use discovery::{DiscoveryConfig, KubernetesAccess};
 use file_logs::FileJob;
-use job_config::ConfigValue;
 use log_sources::SourceJob;
+use metric_sources::scraper::{ScrapeDefaults, ScrapeJob};
 use model::Labels;
-use scraper::{ScrapeDefaults, ScrapeJob};
-use source_context::{OutputRoute, TenantPolicy};
 
 pub struct JobGroup {
     pub routes: Vec<OutputRoute>,

@@ -3,17 +3,17 @@
 use super::destinations::{MAIN_DESTINATION, MainServer};
 use super::{AgentPlan, Fingerprinted, JobGroup};
 use crate::args::AgentArgs;
+use agent_core::config::ConfigValue;
+use agent_core::context::{OutputRoute, TenantPolicy};
+use agent_core::outbox::{DEFAULT_MAX_SIZE, MIN_MAX_SIZE};
 use discovery::KubernetesAccess;
 use file_logs::FileJob;
-use host_metrics::HostMetrics;
-use job_config::ConfigValue;
 use log_sources::SourceJob;
+use metric_sources::host_metrics::HostMetrics;
+use metric_sources::pod_metrics::PodMetrics;
+use metric_sources::scraper::ScrapeDefaults;
 use model::{ByteSize, Labels};
-use outbox::{DEFAULT_MAX_SIZE, MIN_MAX_SIZE};
-use pod_metrics::PodMetrics;
 use receivers::{OtlpReceiver, StatsdReceiver};
-use scraper::ScrapeDefaults;
-use source_context::{OutputRoute, TenantPolicy};
 use std::net::SocketAddr;
 use telemetry::{LogFormat, LogSettings};
 

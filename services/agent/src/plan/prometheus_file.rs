@@ -2,10 +2,10 @@
 
 use super::destinations::{FileEndpoint, MAIN_DESTINATION, MainServer};
 use super::{AgentPlan, JobGroup, PlanReader, switch_notes};
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
+use agent_core::context::OutputRoute;
+use metric_sources::scraper::ScrapeDefaults;
 use model::Labels;
-use scraper::ScrapeDefaults;
-use source_context::OutputRoute;
 
 const IGNORED_KEYS: [(&str, &str); 7] = [
     ("rule_files", "the server evaluates rules; upload them with `ouro rules`"),

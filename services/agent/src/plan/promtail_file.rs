@@ -3,9 +3,9 @@
 use super::destinations::{FileEndpoint, MAIN_DESTINATION, MainServer};
 use super::own_file::read_label_names;
 use super::{AgentPlan, JobGroup, switch_notes};
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
+use agent_core::context::OutputRoute;
 use model::Labels;
-use source_context::OutputRoute;
 use std::path::PathBuf;
 
 const DEFAULT_POSITIONS: &str = "/var/log/positions.yaml";

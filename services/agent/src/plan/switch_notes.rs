@@ -1,8 +1,8 @@
 //! Tells, for `--check`, what changes when the agent takes over a valid file of Promtail or Prometheus.
 
 use super::destinations::MainServer;
-use job_config::ConfigValue;
-use source_context::{TENANT_LABEL, TenantPolicy};
+use agent_core::config::ConfigValue;
+use agent_core::context::{TENANT_LABEL, TenantPolicy};
 use std::path::Path;
 
 /// The programs that the agent replaces, with their default ports.

@@ -3,11 +3,11 @@
 use super::planned_source::{CollectorWork, PlannedSource, SourceId, SourceInput};
 use super::source_tasks::{on_node, stop_nodes};
 use crate::status;
+use agent_core::context::SourceContext;
 use discovery::DiscoveryHub;
 use file_logs::{FileJob, FileJobs};
+use metric_sources::scraper::{RunningScrapeJob, ScrapeDefaults};
 use node::ProcessNode;
-use scraper::{RunningScrapeJob, ScrapeDefaults};
-use source_context::SourceContext;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 

@@ -2,8 +2,8 @@
 
 use super::planned_source::{ListenerWork, PlannedSource, SourceId};
 use super::source_tasks::{on_node, stop_nodes};
+use agent_core::context::SourceContext;
 use node::ProcessNode;
-use source_context::SourceContext;
 use std::collections::BTreeMap;
 use std::io;
 

@@ -2,15 +2,15 @@
 
 use crate::plan::{BuiltinSources, Fingerprinted, JobGroup};
 use crate::status::{StatusServer, StatusSource};
+use agent_core::context::{OutputRoute, SourceContext, TenantPolicy};
 use discovery::{DiscoveryHub, KubernetesAccess};
 use file_logs::FileJob;
-use host_metrics::HostMetrics;
 use log_sources::SourceJob;
+use metric_sources::host_metrics::HostMetrics;
+use metric_sources::pod_metrics::PodMetrics;
+use metric_sources::scraper::ScrapeJob;
 use model::Labels;
-use pod_metrics::PodMetrics;
 use receivers::{OtlpReceiver, StatsdReceiver};
-use scraper::ScrapeJob;
-use source_context::{OutputRoute, SourceContext, TenantPolicy};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! Each source has a node of its own, so that it can be stopped alone.
 
+use agent_core::context::SourceContext;
 use futures::future::join_all;
 use node::ProcessNode;
-use source_context::SourceContext;
 use std::time::Duration;
 
 /// How long sources may take to commit what they have.

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::args::AgentArgs;
+use agent_core::status::SourceReport;
 use source_fixture::{PushRecorder, wait_for};
-use source_status::SourceReport;
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::net::{TcpListener, TcpStream};

@@ -1,7 +1,7 @@
 //! The agent's own metrics.
 
 use super::snapshot::{StatusSnapshot, tenant_name};
-use source_status::SourceReport;
+use agent_core::status::SourceReport;
 use std::collections::BTreeMap;
 use telemetry::Exposition;
 

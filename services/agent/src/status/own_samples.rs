@@ -1,12 +1,12 @@
 //! Encodes the agent's metrics as samples, as if they were scraped.
 
+use agent_core::context::SERIES_FIELD;
+use encoding::protobuf::put_bytes;
 use model::Labels;
 use model::rows::STALE_NAN_BITS;
-use source_context::SERIES_FIELD;
 use std::collections::HashSet;
 use telemetry::{ExposedKind, Exposition};
 use wire::prometheus::write::{put_labels, put_sample};
-use wire::protobuf::put_bytes;
 
 pub struct OwnSamples {
     /// Added to each series.

@@ -1,9 +1,9 @@
 //! The status page.
 
 use super::snapshot::StatusSnapshot;
+use agent_core::outbox::{BodyFormat, QueueReport};
+use agent_core::status::{LossCount, SourceReport};
 use model::{ByteSize, TenantId};
-use outbox::{BodyFormat, QueueReport};
-use source_status::{LossCount, SourceReport};
 
 const PAGE_HEAD: &str = include_str!("page.html");
 /// Longer cells may be wrapped.
@@ -127,7 +127,7 @@ fn escape(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use source_status::StatusBoard;
+    use agent_core::status::StatusBoard;
 
     #[test]
     fn failing_sources_come_first_and_their_texts_stay_texts() {

@@ -2,6 +2,7 @@
 
 use super::snapshot::StatusSource;
 use super::{metrics, page};
+use agent_core::outbox::QueueDiskReport;
 use anyhow::Context;
 use axum::Router;
 use axum::extract::{ConnectInfo, Request, State};
@@ -11,7 +12,6 @@ use axum::middleware::{self, Next};
 use axum::response::{Html, IntoResponse, Response};
 use axum::routing::{get, post};
 use node::ProcessNode;
-use outbox::QueueDiskReport;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use tokio::sync::{mpsc, oneshot};
 

@@ -1,9 +1,9 @@
 //! The state of the agent at one moment.
 
+use agent_core::outbox::{Outbox, QueueDiskReport, QueueReport};
+use agent_core::status::{LossCount, SourceReport, StatusBoard};
 use model::TenantId;
-use outbox::{Outbox, QueueDiskReport, QueueReport};
 use serde::Serialize;
-use source_status::{LossCount, SourceReport, StatusBoard};
 use tokio::sync::watch;
 
 #[derive(Clone)]

@@ -3,9 +3,9 @@
 
 use super::OWN_JOB;
 use super::snapshot::StatusSnapshot;
+use agent_core::context::LogStream;
 use model::quote;
 use model::{Labels, TenantId};
-use source_context::LogStream;
 use std::collections::HashMap;
 
 /// A pod often needs a moment until it answers, so a source must fail for this long.
@@ -100,7 +100,7 @@ fn format_line(message: &str, fields: &[(&str, &str)]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use source_status::StatusBoard;
+    use agent_core::status::StatusBoard;
 
     #[test]
     fn a_tenant_is_told_of_its_own_lasting_problems() {

@@ -1,7 +1,7 @@
 //! Several candidates, a control group that does not answer, and holders that fail, hang, or release the lease.
 
 use super::*;
-use catalog::Catalog;
+use control::catalog::Catalog;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tonic::{Request, Response, Status};

@@ -79,8 +79,8 @@ fn a_row_is_rewritten_at_most_three_times() {
         if now < 1000 {
             let one = segment_entry(Signal::Logs, 0, tick as u64, now);
             assert!(matches!(
-                catalog.apply(&catalog::CatalogCommand::Add { segment: one }.encode()),
-                catalog::CatalogReply::Done { .. }
+                catalog.apply(&control::catalog::CatalogCommand::Add { segment: one }.encode()),
+                control::catalog::CatalogReply::Done { .. }
             ));
         }
         while let Some(job) = test_planner(&catalog, &settings, now, &Arc::default()).next_job() {
@@ -118,7 +118,7 @@ fn a_small_tenant_has_few_objects_after_years() {
         let kept = |_: &TenantId, _| kept.map(Duration::from_millis);
         for day in 0..700i64 {
             let one = segment_entry(Signal::Logs, 0, day as u64, day * 1000);
-            catalog.apply(&catalog::CatalogCommand::Add { segment: one }.encode());
+            catalog.apply(&control::catalog::CatalogCommand::Add { segment: one }.encode());
             let now = day * 1000 + 500;
             while let Some(job) =
                 (MergePlanner { retention: &kept, ..test_planner(&catalog, &settings, now, &Arc::default()) })

@@ -1,6 +1,6 @@
 //! Finds objects of which all rows have expired. This is a pure function of the catalog and the time.
 
-use catalog::Catalog;
+use control::catalog::Catalog;
 use model::{Signal, TenantId};
 use tenancy::RetentionSettings;
 
@@ -50,7 +50,10 @@ mod tests {
             let mut segment = segment_entry(signal, 0, 0, 0);
             segment.tenants = tenants
                 .iter()
-                .map(|(tenant, max)| catalog::TenantEntry { max: *max, ..crate::test_catalogs::tenant_entry(tenant) })
+                .map(|(tenant, max)| control::catalog::TenantEntry {
+                    max: *max,
+                    ..crate::test_catalogs::tenant_entry(tenant)
+                })
                 .collect();
             let expired = expired_objects(&catalog_with([segment]), now, test_retention);
             assert_eq!(!expired.is_empty(), want, "{signal} {tenants:?} at {now}");

@@ -10,7 +10,7 @@ use super::rules::ConfiguredRules;
 use crate::control_group::ControlGroup;
 use crate::error::CompactorError;
 use crate::settings::CompactorSettings;
-use catalog::Catalog;
+use control::catalog::Catalog;
 use integrity::IntegrityError;
 use integrity::compression::{compress_json, decompress};
 use mesh::ShardDirectory;

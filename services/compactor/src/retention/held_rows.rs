@@ -1,7 +1,7 @@
 //! Counts the rows that have expired by the settings and the wall clock, but may not be destroyed yet.
 
 use super::ledger::RetentionLedger;
-use catalog::Catalog;
+use control::catalog::Catalog;
 use model::{Signal, TenantId, TimeRange};
 use serde::Serialize;
 use settings::duration::format;

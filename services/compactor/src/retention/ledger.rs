@@ -1,7 +1,7 @@
 //! The recent rules of all tenants, and the time by which rows expire. It reads no clock and does no I/O.
 
 use super::rules::{ConfiguredRules, ExpiryRules};
-use deletes::{DeleteCommand, DeleteRequest, DeleteRequests};
+use control::deletes::{DeleteCommand, DeleteRequest, DeleteRequests};
 use model::{Signal, TenantId};
 use node::{ClockJumpLimits, SteadyClock};
 use serde::{Deserialize, Serialize};

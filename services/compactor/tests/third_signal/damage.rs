@@ -4,7 +4,7 @@ use super::process::{ToyProcess, tenant, wait_until};
 use super::toy::TOY;
 use crate::{start_with_segments, three_signals};
 use bytes::Bytes;
-use deletes::DeleteCommand;
+use control::deletes::DeleteCommand;
 use model::ByteSize;
 use model::clock::unix_millis;
 use ouro_compactor::Compactor;

@@ -5,7 +5,7 @@ use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::http::{Method, Request};
 use block::SegmentReader;
-use catalog::Catalog;
+use control::catalog::Catalog;
 use ingester::{Ingester, IngesterSettings};
 use mesh::ShardDirectory;
 use model::clock::unix_millis;
@@ -139,7 +139,7 @@ impl ToyProcess {
             streams: Vec::new(),
         };
         let entry =
-            ShardLogEntry::encode_batches(&[ShardBatch { header, payload: wire::snappy::compress(&body).into() }]);
+            ShardLogEntry::encode_batches(&[ShardBatch { header, payload: encoding::snappy::compress(&body).into() }]);
         let request = AppendRequest { shard: Some(transport::rows::encode_shard(ShardId::new(TOY, 0))), entry };
         let reply = IngestClient::new(self.ingester.in_process_link()).append(request).await.expect("appended");
         assert_eq!(reply.into_inner().outcomes, [Default::default()]);

@@ -1,7 +1,7 @@
 //! A third signal, as one implementation of one trait. A row is a time and a word, and a selector is such a word.
 
 use block::{PartDamage, PartSections, TenantPart};
-use control_state::FeatureVersion;
+use control::state::FeatureVersion;
 use model::{Labels, Matcher, Reason, Signal, TenantId, TimeRange};
 use signals::{
     AdmittedBatch, EmitReply, HeadContext, MergeRequest, PartContents, PayloadLocation, QueryResources, ShardHeadStats,

@@ -5,10 +5,10 @@ use super::line_parameters::LineParameters;
 use super::recent_lines::{BodyProgress, RecentLines};
 use crate::error::PushError;
 use axum::body::Bytes;
+use encoding::error::DecodeError;
 use model::TenantId;
 use model::clock::unix_nanos;
 use tenancy::{TenantAccess, WriteAccess};
-use wire::error::DecodeError;
 use wire::lines::{
     EntryBatch, HTTP_WINDOW_LOG, LineDecoder, LineEntry, LineNotices, LineOptions, RepeatWindow, StreamInflater,
 };

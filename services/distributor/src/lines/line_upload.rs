@@ -5,6 +5,7 @@ use crate::body::{BodyEncoding, PushContent};
 use crate::distributor::{Distributor, PushRequest, PushResult};
 use crate::error::PushError;
 use axum::body::{Body, Bytes};
+use encoding::error::DecodeError;
 use http::HeaderMap;
 use http_body_util::BodyExt;
 use std::fmt::Write as _;
@@ -12,7 +13,6 @@ use std::sync::Arc;
 use tenancy::{RequestCaller, TenantAccess, TenantRight, WriteAccess};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
-use wire::error::DecodeError;
 
 /// A tenant has one turn for each such part of `distributor.inflight`. A body that is being read holds one, for its
 /// pending lines and those that it remembers.

@@ -3,6 +3,8 @@
 use crate::shards::RecordingShards;
 use axum::body::Body;
 use axum::http::{HeaderMap, Request, StatusCode};
+use encoding::protobuf::{put_bytes, put_double, put_uint};
+use encoding::varint::put_varint;
 use http_body_util::BodyExt;
 use ouro_distributor::{Distributor, DistributorSettings, router};
 use serde_json::{Value, json};
@@ -10,8 +12,6 @@ use std::sync::Arc;
 use tenancy::{LimitOverrides, LimitTable};
 use tower::ServiceExt;
 use wire::loki::LokiPushBuilder;
-use wire::protobuf::{put_bytes, put_double, put_uint};
-use wire::varint::put_varint;
 
 pub const LOKI_PATH: &str = "/loki/api/v1/push";
 pub const REMOTE_WRITE_PATH: &str = "/api/v1/write";
@@ -69,7 +69,7 @@ impl TestAgent {
 
     pub async fn send(&self, request: Request<Body>) -> AgentResponse {
         let response =
-            gate::trust_callers(router(Arc::clone(&self.distributor))).oneshot(request).await.expect("answers");
+            access::gate::trust_callers(router(Arc::clone(&self.distributor))).oneshot(request).await.expect("answers");
         let (parts, body) = response.into_parts();
         let text = body.collect().await.expect("a body").to_bytes();
         let text = String::from_utf8_lossy(&text).into_owned();
@@ -77,11 +77,11 @@ impl TestAgent {
     }
 
     pub async fn push_logs(&self, body: &[u8]) -> AgentResponse {
-        self.post(LOKI_PATH, &[PROTOBUF_HEADER], wire::snappy::compress(body)).await
+        self.post(LOKI_PATH, &[PROTOBUF_HEADER], encoding::snappy::compress(body)).await
     }
 
     pub async fn push_metrics(&self, version: (&str, &str), body: &[u8]) -> AgentResponse {
-        self.post(REMOTE_WRITE_PATH, &[version, SNAPPY_HEADER], wire::snappy::compress(body)).await
+        self.post(REMOTE_WRITE_PATH, &[version, SNAPPY_HEADER], encoding::snappy::compress(body)).await
     }
 }
 

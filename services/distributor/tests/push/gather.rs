@@ -167,7 +167,7 @@ async fn pushes_in_flight_are_limited() {
     let other = |tenant: &'static str| {
         let agent = Arc::clone(&agent);
         let headers = [PROTOBUF_HEADER, ("x-scope-orgid", tenant)];
-        tokio::spawn(async move { agent.post(LOKI_PATH, &headers, wire::snappy::compress(&encode_body(0))).await })
+        tokio::spawn(async move { agent.post(LOKI_PATH, &headers, encoding::snappy::compress(&encode_body(0))).await })
     };
     let push = other("b");
     settle().await;
@@ -198,7 +198,7 @@ async fn large_pushes_are_checked_on_another_thread() {
     let lines: Vec<(i64, &str)> = (0..2000).map(|n| (n, line.as_str())).collect();
     let body = encode_logs(&[(r#"{app="web"}"#, &lines)]);
     let frames: Vec<_> =
-        wire::snappy::compress(&body).chunks(1000).map(|c| Ok::<_, std::io::Error>(c.to_vec())).collect();
+        encoding::snappy::compress(&body).chunks(1000).map(|c| Ok::<_, std::io::Error>(c.to_vec())).collect();
     agent.post(LOKI_PATH, &[PROTOBUF_HEADER], Body::from_stream(stream::iter(frames))).await.assert_status(204, &[]);
     assert_eq!(agent.shards.only_batch().header.rows, 2000);
     assert_eq!(agent.shards.only_batch().body().as_deref(), Ok(body.as_slice()));

@@ -4,10 +4,10 @@ use crate::agent::{TestAgent, decode_lines};
 use crate::shards::RecordingShards;
 use axum::body::Body;
 use axum::http::Request;
+use encoding::gzip;
 use model::clock::unix_nanos;
 use ouro_distributor::DistributorSettings;
 use proptest::prelude::*;
-use wire::gzip;
 
 const LINES_PATH: &str = "/ingest/lines?label=job=cdn";
 const GZIP_HEADER: (&str, &str) = ("content-encoding", "gzip");

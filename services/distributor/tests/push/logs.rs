@@ -3,12 +3,12 @@
 use crate::agent::{JSON_HEADER, LOKI_PATH, PROTOBUF_HEADER, TestAgent, decode_lines, encode_logs};
 use crate::shards::RecordingShards;
 use axum::body::{Body, Bytes};
+use encoding::{gzip, snappy};
 use model::clock::unix_nanos;
 use model::{ByteSize, Reason, Signal, TimeRange};
 use ouro_distributor::{AppendError, AppendOutcome, DistributorSettings, RefusedRows};
 use std::time::Duration;
 use wire::batch::BodyFormat;
-use wire::{gzip, snappy};
 
 const WEB_STREAM: &str = r#"{app="web"}"#;
 

@@ -4,13 +4,13 @@ use crate::agent::{
     AgentResponse, PROTOBUF_HEADER, REMOTE_WRITE_PATH, SNAPPY_HEADER, TestAgent, V1_HEADER, V2_HEADER, encode_v1,
     encode_v2,
 };
+use encoding::protobuf::{put_bytes, put_double, put_uint};
+use encoding::snappy;
 use model::clock::unix_nanos;
 use model::{Signal, TimeRange};
 use ouro_distributor::{AppendOutcome, RefusedRows};
 use wire::batch::{BodyFormat, ShardBatch};
 use wire::prometheus::{RemoteWriteVersion, series};
-use wire::protobuf::{put_bytes, put_double, put_uint};
-use wire::snappy;
 
 const UP_LABELS: &[(&str, &str)] = &[("__name__", "up"), ("job", "web")];
 const DOWN_LABELS: &[(&str, &str)] = &[("__name__", "down")];

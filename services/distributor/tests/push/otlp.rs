@@ -3,6 +3,7 @@
 use crate::agent::{JSON_HEADER, LOKI_PATH, PROTOBUF_HEADER, TestAgent, decode_lines, encode_logs};
 use axum::body::Body;
 use axum::http::{HeaderMap, Request, StatusCode};
+use encoding::{gzip, snappy};
 use http_body_util::BodyExt;
 use model::Reason;
 use model::clock::unix_nanos;
@@ -15,7 +16,6 @@ use tower::ServiceExt;
 use wire::batch::{BodyFormat, ShardBatch};
 use wire::otlp::{self, from_json};
 use wire::prometheus::{RemoteWriteVersion, series};
-use wire::{gzip, snappy};
 
 const LOGS_PATH: &str = "/otlp/v1/logs";
 const METRICS_PATH: &str = "/otlp/v1/metrics";
@@ -179,7 +179,8 @@ async fn call_with_trailers(agent: &TestAgent, encoding: &str, sent: Vec<u8>) ->
     let request =
         Request::post(GRPC_LOGS_PATH).header("content-type", "application/grpc").header("grpc-encoding", encoding);
     let request = request.body(Body::from(sent)).expect("a request");
-    let response = gate::trust_callers(router(Arc::clone(&agent.distributor))).oneshot(request).await.expect("answers");
+    let response =
+        access::gate::trust_callers(router(Arc::clone(&agent.distributor))).oneshot(request).await.expect("answers");
     assert_eq!(
         (response.status().as_u16(), &response.headers()["content-type"]),
         (200, &"application/grpc".parse().expect("a value"))

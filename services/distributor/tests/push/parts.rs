@@ -3,11 +3,11 @@
 use crate::agent::{
     JSON_HEADER, LOKI_PATH, PROTOBUF_HEADER, TestAgent, V1_HEADER, decode_lines, encode_logs, encode_v1,
 };
+use encoding::snappy;
 use model::clock::unix_nanos;
 use serde_json::json;
 use wire::batch::ShardBatch;
 use wire::loki::LokiPushBuilder;
-use wire::snappy;
 
 /// Returns each line with its metadata.
 fn stored_lines(batch: &ShardBatch) -> Vec<String> {

@@ -86,7 +86,7 @@ async fn pushes_without_matching_rules_are_stored_unchanged() {
     let agent = TestAgent::with_limits(&RELABEL_LIMITS.replace("\"shards\": 4", "\"shards\": 1"));
     let body = encode_v1(&[(&[("__name__", "up"), ("job", "a")], &[(1, 1.0)])]);
     agent.push_metrics(V1_HEADER, &body).await.assert_status(204, &[]);
-    assert_eq!(agent.shards.only_batch().payload, wire::snappy::compress(&body));
+    assert_eq!(agent.shards.only_batch().payload, encoding::snappy::compress(&body));
 }
 
 #[tokio::test]

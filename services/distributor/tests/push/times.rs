@@ -1,9 +1,9 @@
 //! Tests times in a unit other than the protocol's.
 
 use crate::agent::{JSON_HEADER, LOKI_PATH, TestAgent, V1_HEADER, V2_HEADER, encode_logs, encode_v1, encode_v2};
+use encoding::protobuf::{put_bytes, put_uint};
 use model::clock::unix_nanos;
 use serde_json::json;
-use wire::protobuf::{put_bytes, put_uint};
 
 /// Creates one agent with the default limits, and one whose tenant stores rows of any age.
 fn default_and_unlimited_agents() -> [TestAgent; 2] {

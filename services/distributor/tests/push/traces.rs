@@ -1,6 +1,7 @@
 //! Tests pushes of spans.
 
 use crate::agent::{JSON_HEADER, PROTOBUF_HEADER, SNAPPY_HEADER, TestAgent};
+use encoding::{gzip, snappy};
 use model::clock::unix_nanos;
 use model::{Signal, TimeRange};
 use serde_json::{Value, json};
@@ -10,7 +11,6 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use telemetry::Exposition;
 use wire::batch::BodyFormat;
-use wire::{gzip, snappy};
 
 const TRACES_PATH: &str = "/otlp/v1/traces";
 const GRPC_PATH: &str = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";

@@ -7,9 +7,9 @@ use super::guard::BucketGuard;
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::peers::IngesterPeers;
-use backup::check_restore_finished;
-use catalog::{CatalogCommand, InstallationId};
-use control_state::ControlPart;
+use control::catalog::{CatalogCommand, InstallationId};
+use control::state::ControlPart;
+use integrity::backup::check_restore_finished;
 use integrity::catalog_copies::{delete_copies_after, save_copy};
 use integrity::ownership::{
     BucketClaim, BucketSurvey, HEARTBEAT_INTERVAL, HeartbeatWatch, OwnerActivity, OwnerMarker, write_heartbeat,
@@ -149,7 +149,7 @@ impl BucketClaims {
     /// but has logged it for the replicas that know it.
     async fn commit_id(&self, installation: &InstallationId, forward: bool) -> Result<(), IngesterError> {
         let command = CatalogCommand::Identify { installation: installation.clone() };
-        self.control.commit_command(catalog::Catalog::TAG, command.encode().into(), forward).await.map(drop)
+        self.control.commit_command(control::catalog::Catalog::TAG, command.encode().into(), forward).await.map(drop)
     }
 
     /// If two installations still write their markers at the same moment, the last one wins, and the other's guard

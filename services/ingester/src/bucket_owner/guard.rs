@@ -6,11 +6,11 @@
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::peers::IngesterPeers;
-use catalog::{Catalog, InstallationId};
-use control_client::PartCopy;
+use control::catalog::{Catalog, InstallationId};
 use futures::FutureExt;
 use integrity::ownership::{BucketSurvey, OwnerConflict, OwnerMarker};
 use mesh::Mesh;
+use mesh::control_client::PartCopy;
 use node::{ProcessFault, ProcessHealth, ProcessNode};
 use objects::{ObjectStorage, ObjectStorageError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -3,8 +3,8 @@
 
 use super::{ControlReplica, run_blocking};
 use crate::error::IngesterError;
-use alerting_store::{AlertingChange, AlertingStore};
-use control_state::{ControlPart, ControlStateError, FeatureVersion};
+use control::alerting_store::{AlertingChange, AlertingStore};
+use control::state::{ControlPart, ControlStateError, FeatureVersion};
 use objects::{ObjectStorage, ObjectStorageError};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

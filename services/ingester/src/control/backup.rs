@@ -7,9 +7,9 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::get;
-use backup::{BackupError, ControlSnapshot, restored_part_object};
-use catalog::Catalog;
-use control_state::{AnyPart, ClusterCommand, ControlPart, ControlStateError, FeatureVersion, encode_restore_entry};
+use control::catalog::Catalog;
+use control::state::{AnyPart, ClusterCommand, ControlPart, ControlStateError, FeatureVersion, encode_restore_entry};
+use integrity::backup::{BackupError, ControlSnapshot, restored_part_object};
 use objects::{ObjectStorage, ObjectStorageError};
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
 //! Delete requests, which are part of the catalog, and the removal of a deleted tenant from all parts.
 
 use super::ControlReplica;
-use catalog::{CatalogCommand, CatalogReply};
-use control_state::ClusterCommand;
-use deletes::DeleteCommand;
+use control::catalog::{CatalogCommand, CatalogReply};
+use control::deletes::DeleteCommand;
+use control::state::ClusterCommand;
 use model::{Reason, TenantId};
 use tonic::Status;
 use transport::{status, v1};

@@ -2,16 +2,16 @@
 //!
 //! Such a member can return after traces have got shards, and should still serve logs and metrics.
 
-use catalog::Catalog;
+use control::catalog::Catalog;
+use control::placement::PlacementTable;
 use mesh::PeerIdentity;
 use model::{Role, Signal};
-use placement::PlacementTable;
 use serde_json::Value;
 use std::sync::Arc;
 use tonic::Request;
 
 pub fn knows_all_signals<T>(request: &Request<T>) -> bool {
-    request.metadata().contains_key(control_client::ALL_SIGNALS_HEADER)
+    request.metadata().contains_key(mesh::control_client::ALL_SIGNALS_HEADER)
 }
 
 /// A compactor must not work with a part of the catalog: it would store that as the catalog's copy in the bucket. An old
@@ -72,10 +72,10 @@ fn is_later_signal(name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use catalog::{CatalogCommand, ObjectName, SegmentEntry, TenantEntry};
-    use deletes::DeleteCommand;
+    use control::catalog::{CatalogCommand, ObjectName, SegmentEntry, TenantEntry};
+    use control::deletes::DeleteCommand;
+    use control::placement::PlacementCommand;
     use model::{ShardCounts, ShardId, TenantId};
-    use placement::PlacementCommand;
 
     fn add_segment(catalog: &mut Catalog, signal: Signal) {
         let shard = ShardId::new(signal, 0);

@@ -1,14 +1,14 @@
 //! The calls of members that do not know the service `ControlPlane`: one set for each part. `mesh::access` checks roles.
 
 use super::{CATALOG_CONFIRM_TIMEOUT, CONFIRM_TIMEOUT, ControlReplica, deletes, initial_signals, run_blocking};
-use alerting_store::AlertingStore;
 use bytes::Bytes;
-use catalog::Catalog;
-use control_state::ControlPart;
-use credentials::{CredentialCommand, CredentialState};
-use ha_tracker::{ElectionChanges, ReplicaElections};
-use placement::PlacementTable;
-use rule_leases::RuleLeases;
+use control::alerting_store::AlertingStore;
+use control::catalog::Catalog;
+use control::credentials::{CredentialCommand, CredentialState};
+use control::ha_tracker::{ElectionChanges, ReplicaElections};
+use control::placement::PlacementTable;
+use control::rule_leases::RuleLeases;
+use control::state::ControlPart;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;

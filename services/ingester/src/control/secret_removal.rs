@@ -2,9 +2,9 @@
 //! new key. They are in the last snapshot, in the log, and in journal files that would be reused without being cleared.
 
 use super::ControlReplica;
-use alerting_store::AlertingStore;
 use consensus::RaftHost;
-use control_state::ControlPart;
+use control::alerting_store::AlertingStore;
+use control::state::ControlPart;
 use std::collections::BTreeSet;
 
 /// Begins empty, so that a restart repeats a removal that it may have interrupted.

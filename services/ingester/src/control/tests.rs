@@ -2,15 +2,15 @@
 
 use super::alerting_copy::read_alerting_copy;
 use super::*;
-use ::backup::{BackupRepository, copy_snapshot, restore_backup};
-use alerting_store::{AlertingCommand, AlertingStore, DocumentKey};
-use catalog::{CatalogCommand, InstallationId};
+use ::integrity::backup::{BackupRepository, copy_snapshot, restore_backup};
 use consensus::{NoPeers, NodeId};
-use control_client::{Confirmation, ControlGroupClient, PartCopy, WatchOptions};
-use control_state::collections::value_change;
-use credentials::{CredentialCommand, CredentialState};
+use control::alerting_store::{AlertingCommand, AlertingStore, DocumentKey};
+use control::catalog::{CatalogCommand, InstallationId};
+use control::credentials::{CredentialCommand, CredentialState};
+use control::state::collections::value_change;
 use http_body_util::BodyExt;
 use mesh::PeerIdentity;
+use mesh::control_client::{Confirmation, ControlGroupClient, PartCopy, WatchOptions};
 use model::{Role, TenantId};
 use objects::{ObjectStorage, ObjectStorageSettings};
 use serde::{Deserialize, Serialize};
@@ -238,13 +238,13 @@ async fn each_part_decides_which_roles_use_it() {
     for (tag, command, expected) in [
         (Catalog::TAG, Vec::new(), &[Role::Compactor][..]),
         (PlacementTable::TAG, Vec::new(), &[]),
-        (rule_leases::RuleLeases::TAG, Vec::new(), &[Role::Ruler]),
-        (ha_tracker::ReplicaElections::TAG, Vec::new(), &[Role::Distributor]),
+        (control::rule_leases::RuleLeases::TAG, Vec::new(), &[Role::Ruler]),
+        (control::ha_tracker::ReplicaElections::TAG, Vec::new(), &[Role::Distributor]),
         (AlertingStore::TAG, Vec::new(), &[Role::Ruler]),
         (CredentialState::TAG, revoke, &[Role::Querier]),
         (CredentialState::TAG, record_use, &roles),
         (ClusterCommand::TAG, remove_tenant, &[]),
-        (control_state::encode_restore_entry(0, b"")[0], vec![AlertingStore::TAG, b'[', b']'], &[]),
+        (control::state::encode_restore_entry(0, b"")[0], vec![AlertingStore::TAG, b'[', b']'], &[]),
     ] {
         let command = Bytes::from(command);
         let commit = |client: ControlGroupClient| -> futures::future::BoxFuture<'static, _> {
@@ -258,7 +258,7 @@ async fn each_part_decides_which_roles_use_it() {
     }
     assert_eq!(allowed(&read::<Catalog>).await, [Role::Querier, Role::Compactor]);
     assert_eq!(allowed(&read::<AlertingStore>).await, [Role::Ruler]);
-    assert_eq!(allowed(&read::<rule_leases::RuleLeases>).await, []);
+    assert_eq!(allowed(&read::<control::rule_leases::RuleLeases>).await, []);
 }
 
 #[tokio::test]

@@ -3,8 +3,8 @@
 use super::{AppliedState, CONFIRM_TIMEOUT, ControlReplica};
 use crate::error::IngesterError;
 use bytes::Bytes;
-use catalog::Catalog;
-use control_state::{AnyPart, ControlStateError};
+use control::catalog::Catalog;
+use control::state::{AnyPart, ControlStateError};
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use transport::v1::{LogPosition, WatchEnd, WatchRequest};

@@ -4,13 +4,13 @@ use super::plan::{check_all_answer, needs_recovery};
 use crate::error::IngesterError;
 use crate::ingester::Ingester;
 use crate::stop_guard::StopNote;
-use catalog::CatalogCommand;
 use consensus::{ConsensusError, ForcedLeadership, NodeId, RaftGroup};
-use control_state::ControlPart;
+use control::catalog::CatalogCommand;
+use control::placement::{PlacementCommand, PlacementTable};
+use control::state::ControlPart;
 use integrity::catalog_copies::read_newest_copy;
 use mesh::{GroupReports, Mesh};
 use model::{GroupId, ShardId};
-use placement::{PlacementCommand, PlacementTable};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -106,7 +106,7 @@ async fn prepare_control_group(ingester: &Ingester) -> Result<(), IngesterError>
     // The placement loop fills a new control group from the object store.
     let store = ingester.bucket_claims().unguarded_store();
     if let Some(note) = StopNote::read_if_current(store).await? {
-        backup::stage_parts(&note.parts, store).await?;
+        integrity::backup::stage_parts(&note.parts, store).await?;
     }
     Ok(())
 }

@@ -1,9 +1,9 @@
 //! Plans a recovery from the reports of the running ingesters. No I/O.
 
 use crate::error::IngesterError;
+use control::placement::PlacementTable;
 use mesh::GroupReports;
 use model::GroupId;
-use placement::PlacementTable;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use transport::v1::{GroupsReply, RecoveryRecord};
@@ -140,8 +140,8 @@ fn absent_nodes(reports: &GroupReports, table: &PlacementTable) -> BTreeSet<u64>
 #[cfg(test)]
 mod tests {
     use super::*;
+    use control::placement::PlacementCommand;
     use model::{ShardId, Signal};
-    use placement::PlacementCommand;
     use transport::v1::GroupStatus;
 
     fn shard(index: u32) -> GroupId {

@@ -67,7 +67,7 @@ fn one_line_batch(n: u8) -> ShardBatch {
         times,
         streams: vec![StreamHeader { key: wire::loki::stream_key(labels), rows: 1, times }],
     };
-    ShardBatch { header, payload: wire::snappy::compress(&body).into() }
+    ShardBatch { header, payload: encoding::snappy::compress(&body).into() }
 }
 
 /// A repeated batch is logged twice and stored once. That must stay so when another leader's flush forces this node to

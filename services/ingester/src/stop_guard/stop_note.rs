@@ -6,8 +6,8 @@
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::ingester::Ingester;
-use backup::{BackupError, ControlSnapshot};
-use catalog::Catalog;
+use control::catalog::Catalog;
+use integrity::backup::{BackupError, ControlSnapshot};
 use integrity::catalog_copies::save_copy;
 use model::{GroupId, ShardId};
 use objects::{ObjectStorage, ObjectStorageError};

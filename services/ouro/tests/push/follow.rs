@@ -115,7 +115,7 @@ fn rotated_logs_are_stored_completely() {
     // Rotated twice while no process runs; the first file is compressed.
     story.write("x.log", 5);
     let text = std::fs::read(story.path("x.log")).expect("reads");
-    std::fs::write(story.path("x.log.4.gz"), wire::gzip::compress(&text)).expect("writes");
+    std::fs::write(story.path("x.log.4.gz"), encoding::gzip::compress(&text)).expect("writes");
     std::fs::remove_file(story.path("x.log")).expect("removes");
     story.write("x.log", 5);
     story.rename("x.log", "x.log.3");

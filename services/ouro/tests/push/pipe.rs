@@ -123,7 +123,7 @@ fn encodings_and_compression_are_detected() {
     let folder = tempfile::tempdir().expect("a folder");
     let text = "2026-01-02 03:04:05 für\r\n2026-01-02 03:04:06 alle";
     let utf_16: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let gzip = wire::gzip::compress(text.as_bytes());
+    let gzip = encoding::gzip::compress(text.as_bytes());
     for (name, bytes) in [("x.log", utf_16), ("x.log.gz", gzip)] {
         let port = free_port();
         let server = FakePushServer::start(port, &[]);

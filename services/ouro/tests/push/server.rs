@@ -65,7 +65,7 @@ async fn answer_push(State(state): State<Arc<FakePushState>>, body: Bytes) -> (S
     let stored = matches!(status, 204 | 400 | 599);
     if stored {
         let mut known = state.known.lock().expect("not poisoned");
-        let push = wire::snappy::decompress(&body, 1 << 30).expect("snappy");
+        let push = encoding::snappy::decompress(&body, 1 << 30).expect("snappy");
         let streams = wire::loki::streams(&push).map(|stream| stream.expect("reads"));
         let entries = streams.flat_map(|stream| stream.entries().map(|entry| entry.expect("reads")));
         let entries = entries.map(|entry| (entry.time, entry.line.to_owned())).skip(usize::from(status == 400));

@@ -11,7 +11,7 @@ use axum::Router;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
-use deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
+use control::deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
 use model::{Reason, Signal, TenantId};
 use tenancy::RequestCaller;
 

@@ -4,9 +4,9 @@
 use crate::error::QueryError;
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
+use encoding::protobuf::put_bytes;
 use eval::value::{QueryAnswer, QueryValue, SampleValue};
 use wire::prometheus::write::{QUERY_RESULT_TYPE, put_histogram, put_labels, put_sample};
-use wire::protobuf::put_bytes;
 
 /// Whether the client accepts this format.
 pub fn is_accepted(headers: &HeaderMap) -> bool {

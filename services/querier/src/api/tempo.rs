@@ -27,8 +27,8 @@ use axum::response::Response;
 use axum::routing::{MethodRouter, get};
 use futures::FutureExt;
 use serde_json::json;
+use spans::api::grpc::TempoCallKind::{Metrics, Search, TagNames, TagValues};
 use std::sync::Arc;
-use trace_api::grpc::TempoCallKind::{Metrics, Search, TagNames, TagValues};
 
 /// The Tempo version whose API this is. Grafana enables features by it.
 const TEMPO_API_VERSION: &str = "3.0.3";

@@ -15,7 +15,7 @@ use crate::pushdown::peer_tasks::{PeerTasks, collect_partial_result};
 use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use bytes::Bytes;
-use catalog::ObjectName;
+use control::catalog::ObjectName;
 use eval::source::PartialResult;
 use model::{LogPage, TimeRange};
 use std::sync::Arc;

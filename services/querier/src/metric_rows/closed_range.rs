@@ -6,7 +6,7 @@
 
 use crate::error::QueryError;
 use crate::rows::tenant_rows::TenantRows;
-use catalog::Catalog;
+use control::catalog::Catalog;
 use model::{ShardId, TimeRange};
 use std::sync::Arc;
 use transport::v1::select_reply::Reply;

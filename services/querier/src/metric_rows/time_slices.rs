@@ -7,7 +7,7 @@ use crate::error::QueryError;
 use crate::metric_rows::object_series::IDENTITY_BYTES;
 use crate::read_control::parallel_reads::{MAX_PARALLEL_ITEMS, map_in_parallel};
 use crate::rows::tenant_rows::{TenantRows, stored_times};
-use catalog::Catalog;
+use control::catalog::Catalog;
 use model::TimeRange;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock};

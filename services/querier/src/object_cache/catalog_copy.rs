@@ -2,10 +2,10 @@
 //! `querier.catalog_age`, because the compactor deletes replaced objects after a while.
 
 use crate::error::QueryError;
-use catalog::Catalog;
-use control_client::{ControlGroupClient, PartCopy, PartUpdate, WatchOptions};
+use control::catalog::Catalog;
 use futures::future::select_ok;
 use mesh::ShardDirectory;
+use mesh::control_client::{ControlGroupClient, PartCopy, PartUpdate, WatchOptions};
 use model::Reason;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

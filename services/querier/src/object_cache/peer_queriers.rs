@@ -1,9 +1,9 @@
 //! The other queriers of the cluster: which one caches an object's subranges, and which ones can get requests now.
 
 use cluster::MemberList;
+use control::ring::{HashRing, RingMember};
 use mesh::Mesh;
 use model::Role;
-use ring::{HashRing, RingMember};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

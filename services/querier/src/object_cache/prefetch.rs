@@ -3,8 +3,8 @@
 
 use crate::object_cache::catalog_copy::CatalogCopy;
 use crate::object_cache::subrange_cache::SubrangeCache;
-use catalog::{Catalog, CatalogChange};
-use control_state::ControlPart;
+use control::catalog::{Catalog, CatalogChange};
+use control::state::ControlPart;
 use futures::{StreamExt, stream};
 use node::StopSignal;
 use std::collections::BTreeSet;

@@ -5,7 +5,7 @@ use crate::object_cache::object_alias::new_alias;
 use crate::object_cache::subrange_cache::SubrangeCache;
 use crate::object_cache::subrange_cache::cached_object::CachedObject;
 use block::SegmentReader;
-use catalog::Catalog;
+use control::catalog::Catalog;
 use integrity::{PartCondition, PartFinding, SalvagedObject};
 use model::TenantId;
 use std::collections::BTreeMap;

@@ -19,7 +19,7 @@ use crate::object_cache::object_alias::{is_alias, stored_name};
 use crate::object_cache::peer_queriers::PeerQueriers;
 use crate::settings::QuerierSettings;
 use bytes::{Bytes, BytesMut};
-use catalog::ObjectName;
+use control::catalog::ObjectName;
 use disk_cache::SubrangeDiskCache;
 use futures::future::try_join_all;
 use model::Reason;

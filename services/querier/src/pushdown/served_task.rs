@@ -4,7 +4,7 @@ use crate::error::QueryError;
 use crate::read_control::read_budget::ReadBudget;
 use crate::read_control::read_counters::ReadCounters;
 use bytes::Bytes;
-use catalog::ObjectName;
+use control::catalog::ObjectName;
 use eval::EvalError;
 use eval::threads::SpareThreads;
 use model::{ByteSize, QueryMemory, TenantId};

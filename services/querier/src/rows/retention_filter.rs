@@ -1,6 +1,6 @@
 //! Removes rows that have passed their tenant's retention, wherever they still are.
 
-use deletes::DeleteRequest;
+use control::deletes::DeleteRequest;
 use model::{Signal, TimeRange};
 use std::sync::Arc;
 use tenancy::RetentionSettings;

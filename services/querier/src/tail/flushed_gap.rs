@@ -4,7 +4,7 @@
 use crate::error::{QueryError, in_object};
 use crate::log_rows::seen_rows::SeenRows;
 use crate::rows::tenant_rows::TenantRows;
-use catalog::Catalog;
+use control::catalog::Catalog;
 use model::{Labels, LogPage, Matcher, ShardId, TimeRange};
 use node::ComputePools;
 

@@ -16,17 +16,17 @@ use crate::rows::tenant_rows::TenantScope;
 use crate::settings::QuerierSettings;
 use block::{BlockMeta, HeadPartPool, SegmentMeta, SegmentReader, TenantPart};
 use bytes::Bytes;
-use catalog::{
+use control::catalog::{
     BlockEntry, Catalog, CatalogCommand, CatalogReply, CompactionLease, MergeInputs, ObjectName, RowPlace,
     SegmentEntry, TenantEntry,
 };
+use control::placement::PlacementTable;
 use delete_filter::HiddenRows;
 use futures::stream;
 use mesh::ShardDirectory;
 use model::{ByteSize, ShardCounts, ShardId, Signal, TenantId, TimeRange};
 use node::ProcessNode;
 use objects::ObjectStorage;
-use placement::PlacementTable;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
 use std::time::Duration;
@@ -130,7 +130,7 @@ impl TestWorld {
         let ingesters = FakeIngesters(Arc::new(Mutex::new(state)));
         let mut table = PlacementTable::default();
         table.apply(
-            &placement::PlacementCommand::Read {
+            &control::placement::PlacementCommand::Read {
                 shards: ShardCounts::from_iter([(Signal::Logs, shards), (Signal::Metrics, shards), (signal, shards)]),
             }
             .encode(),
@@ -220,7 +220,7 @@ impl TestWorld {
         shard.applied += 1;
         match &shard.head {
             TestHead::Logs(head) => {
-                let payload: Bytes = wire::snappy::compress(body).into();
+                let payload: Bytes = encoding::snappy::compress(body).into();
                 let rest = Arc::new(FakePayload(payload.clone()));
                 head.apply(shard.applied, header, &payload, rest).expect("applies");
             }
@@ -413,18 +413,18 @@ impl TestWorld {
         let query = query.to_owned();
         let start = range.min;
         let end = range.max;
-        let ask = deletes::DeleteCommand::Request { tenant: tenant(), signal, query, start, end, created: 0 };
+        let ask = control::deletes::DeleteCommand::Request { tenant: tenant(), signal, query, start, end, created: 0 };
         self.ingesters.delete(ask).version
     }
 
     /// Marks a request as processed.
     pub fn finish_delete(&self, request: u64) {
-        self.ingesters.delete(deletes::DeleteCommand::Finish { done: vec![(tenant(), request)] });
+        self.ingesters.delete(control::deletes::DeleteCommand::Finish { done: vec![(tenant(), request)] });
     }
 }
 
 impl FakeIngesters {
-    fn delete(&self, command: deletes::DeleteCommand) -> v1::DeleteReply {
+    fn delete(&self, command: control::deletes::DeleteCommand) -> v1::DeleteReply {
         match self.lock().catalog.apply(&CatalogCommand::Delete { command, epoch: None }.encode()) {
             CatalogReply::Delete { reply, version } => {
                 let reply = serde_json::to_vec(&reply).expect("writes").into();

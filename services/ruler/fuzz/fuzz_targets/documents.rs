@@ -1,7 +1,7 @@
 //! Everything that tenants send to a ruler: rules, notification configurations, matchers, silences and alerts.
 #![no_main]
 
-use notifications::{ConfigSource, DispatchState, MatcherSet, NotificationConfig, PostedBatch, Silence};
+use alerting::notifications::{ConfigSource, DispatchState, MatcherSet, NotificationConfig, PostedBatch, Silence};
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
     for api in [model::RuleLanguage::LogQl, model::RuleLanguage::PromQl] {
@@ -17,7 +17,7 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
     let source = ConfigSource::Tenant { template_files: &Default::default(), max_regex_size };
     let config_text = config;
     let config = NotificationConfig::parse(config_text, source).unwrap_or_default();
-    notifications::find_config_warnings(&config, config_text, std::time::Duration::from_millis(100));
+    alerting::notifications::find_config_warnings(&config, config_text, std::time::Duration::from_millis(100));
     config.describe(&Default::default());
     let mut state = DispatchState::default();
     state.post(PostedBatch::parse(json.as_bytes(), 10).unwrap_or_default().alerts, &config, 10, 1);

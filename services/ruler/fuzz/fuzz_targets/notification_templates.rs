@@ -1,7 +1,7 @@
 //! A template of a notification and the value of its dot, with a NUL between them. `@` stands for `{{ . }}`.
 #![no_main]
 
-use templates::{NotificationTemplate, TemplateLibrary, TemplateValue};
+use alerting::templates::{NotificationTemplate, TemplateLibrary, TemplateValue};
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
     let (page, value) = text.split_once('\0').unwrap_or((text, text));

@@ -5,10 +5,10 @@ use crate::error::RulerError;
 use crate::files::yaml::{self, YamlBounds};
 use crate::sources::encryption::encode_config;
 use crate::sources::saved::{ConfigDocument, MAX_CONFIG_SIZE, ParsedDocument, SavedAlerting};
-use alerting_store::DocumentKey::NotificationConfig;
-use alerting_store::TenantDocuments;
 use axum::Json;
 use axum::response::IntoResponse;
+use control::alerting_store::DocumentKey::NotificationConfig;
+use control::alerting_store::TenantDocuments;
 use http::{StatusCode, header};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -101,10 +101,10 @@ pub async fn save(
 
 /// Returns the warnings. A syntax error is refused instead, since its author is here to correct it.
 fn try_templates(
-    config: &notifications::NotificationConfig,
+    config: &alerting::notifications::NotificationConfig,
     document: &ConfigDocument,
 ) -> Result<Vec<String>, RulerError> {
-    let warnings = notifications::find_config_warnings(config, &document.config_text()?, TEMPLATE_TRIAL_TIME);
+    let warnings = alerting::notifications::find_config_warnings(config, &document.config_text()?, TEMPLATE_TRIAL_TIME);
     match warnings.iter().find(|warning| warning.is_syntax_error) {
         Some(error) => Err(RulerError::invalid(error)),
         None => Ok(warnings.iter().map(ToString::to_string).collect()),
@@ -114,7 +114,7 @@ fn try_templates(
 pub async fn validate(
     request: &RulerRequest,
     document: &ConfigDocument,
-) -> Result<notifications::NotificationConfig, RulerError> {
+) -> Result<alerting::notifications::NotificationConfig, RulerError> {
     // A tenant above the limit can still shrink.
     let current = request.fetch_saved().await?.config.as_ref().map(|config| config.regex_size);
     document.parse_config(current.max(Some(request.limits().notifications.max_regex_size)))
@@ -134,7 +134,7 @@ pub async fn status(request: RulerRequest) -> RulerResponse {
     json_response(json!({
         "cluster": { "status": "ready", "peers": [] },
         "config": { "original": yaml::to_yaml(&shown) },
-        "uptime": notifications::format_time(request.ruler.inner.started_at),
+        "uptime": alerting::notifications::format_time(request.ruler.inner.started_at),
         "versionInfo": {
             "version": ALERTMANAGER_VERSION, "revision": concat!("ouro-", env!("CARGO_PKG_VERSION")),
             "branch": "", "buildUser": "", "buildDate": "", "goVersion": "",

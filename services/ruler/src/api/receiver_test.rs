@@ -5,13 +5,13 @@ use super::{config_editing, notification_config};
 use crate::dispatcher::{DispatchServices, MAX_CONCURRENT_SENDS};
 use crate::error::RulerError;
 use crate::files::yaml;
-use futures::{StreamExt, stream};
-use model::TenantId;
-use model::clock::unix_millis;
-use notifications::{
+use alerting::notifications::{
     IntegrationGates, IntegrationId, NotificationConfig, NotificationError, PlannedNotification, describe_failure,
     format_time, plan_test_notifications,
 };
+use futures::{StreamExt, stream};
+use model::TenantId;
+use model::clock::unix_millis;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;

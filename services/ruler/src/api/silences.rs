@@ -4,12 +4,12 @@ use super::request::{RulerRequest, RulerResponse, is_switched_on, json_response}
 use crate::error::RulerError;
 use crate::sources::saved::{ParsedDocument, SavedAlerting};
 use crate::sources::tenant_copy::PreparedDocuments;
-use alerting_store::{DocumentChange, DocumentKey};
+use alerting::notifications::SilenceState::{Active, Expired, Pending};
+use alerting::notifications::{MatcherSet, Silence};
 use axum::response::IntoResponse;
+use control::alerting_store::{DocumentChange, DocumentKey};
 use model::ByteSize;
 use model::clock::unix_millis;
-use notifications::SilenceState::{Active, Expired, Pending};
-use notifications::{MatcherSet, Silence};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use tenancy::NotificationLimits;
@@ -174,7 +174,7 @@ fn random_uuid() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use alerting_store::TenantDocuments;
+    use control::alerting_store::TenantDocuments;
 
     #[test]
     fn a_silence_is_shown_as_it_was_stored() {

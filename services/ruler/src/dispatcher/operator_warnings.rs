@@ -2,7 +2,7 @@
 
 use crate::files;
 use crate::files::yaml::YamlBounds;
-use notifications::NotificationConfig;
+use alerting::notifications::NotificationConfig;
 use std::path::Path;
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ const TEMPLATE_TRIAL_TIME: Duration = Duration::from_secs(5);
 pub fn find_operator_warnings(path: &Path, config: &NotificationConfig) -> Vec<String> {
     let text = files::read_text(path).ok().and_then(|text| Some(YamlBounds::FILE.prepare(&text).ok()?.into_owned()));
     let warnings =
-        notifications::find_config_warnings(config, text.as_deref().unwrap_or_default(), TEMPLATE_TRIAL_TIME);
+        alerting::notifications::find_config_warnings(config, text.as_deref().unwrap_or_default(), TEMPLATE_TRIAL_TIME);
     warnings.iter().map(|warning| format!("{} (ruler.notifications.file): {warning}", path.display())).collect()
 }
 

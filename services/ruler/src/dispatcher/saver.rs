@@ -2,14 +2,14 @@
 
 use crate::error::RulerError;
 use crate::slot_lease::SlotLease;
+use alerting::notifications::{DispatchState, StateRevision};
 use model::TenantId;
 use model::clock::unix_millis;
 use node::run_blocking;
-use notifications::{DispatchState, StateRevision};
 
 /// The checkpoints of groups have a semicolon in their names.
 pub const DISPATCH_CHECKPOINT: &str = "notifications";
-/// A part of `rule_leases::MAX_TENANT_BYTES`.
+/// A part of `control::rule_leases::MAX_TENANT_BYTES`.
 const MAX_CHECKPOINT_BYTES: usize = 256 << 10;
 /// After a save of the largest size, deliveries are collected for this long; after a smaller one, proportionally less.
 /// If the ruler dies, the next one repeats them.

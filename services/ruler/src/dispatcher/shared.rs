@@ -11,12 +11,12 @@ use crate::settings::RulerSettings;
 use crate::slot_lease::SlotLease;
 use crate::sources::document_copy::DocumentCopy;
 use crate::sources::saved::SavedAlerting;
-use model::TenantId;
-use node::run_blocking;
-use notifications::{
+use alerting::notifications::{
     ConfigSource, INTEGRATION_KINDS, IntegrationGates, NotificationConfig, NotificationError, PlannedNotification,
     SendOptions,
 };
+use model::TenantId;
+use node::run_blocking;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -153,7 +153,7 @@ impl DispatchServices {
             allowed_networks: &own.allowed_networks,
             timeout: own.timeout,
         };
-        notifications::send_notification(config, planned, options).await
+        alerting::notifications::send_notification(config, planned, options).await
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {

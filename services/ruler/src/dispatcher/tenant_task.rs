@@ -7,13 +7,13 @@ use crate::counters::increment;
 use crate::runtime::{ThreadQuota, millis};
 use crate::slot_lease::SlotLease;
 use crate::sources::saved::SavedAlerting;
-use model::TenantId;
-use model::clock::unix_millis;
-use node::run_blocking;
-use notifications::{
+use alerting::notifications::{
     DispatchState, IntegrationId, MatchCost, NotificationConfig, NotificationError, PlannedNotification, PostedAlert,
     Silence, StateRevision, TrackedAlert,
 };
+use model::TenantId;
+use model::clock::unix_millis;
+use node::run_blocking;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -273,7 +273,7 @@ impl TenantDispatchTask {
         match sent {
             Ok(()) => tracing::info!(%tenant, receiver, integration, "sent a notification"),
             Err(error) => {
-                let error = notifications::describe_failure(&error, false);
+                let error = alerting::notifications::describe_failure(&error, false);
                 tracing::warn!(%tenant, receiver, integration, error, "failed to notify a receiver; will retry");
             }
         }

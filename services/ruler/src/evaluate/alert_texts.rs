@@ -7,12 +7,12 @@ use crate::group::{AlertingSpec, GroupSource, RuleGroup, RuleSpec};
 use crate::memory_account::MemoryReservation;
 use crate::record::{LabeledSample, RecordedValue};
 use crate::runtime::TimeSlice;
+use alerting::templates::{AlertData, AlertTemplate, ExpandError, QueryAnswers};
 use logql::LogqlExpr;
 use logql::ast::{LabelFilterExpr, MetricExpr, PipelineStage};
 use model::{Labels, LabelsBuilder, Matcher, RuleLanguage};
 use node::poll_blocking;
 use std::collections::{BTreeMap, HashMap, HashSet};
-use templates::{AlertData, AlertTemplate, ExpandError, QueryAnswers};
 use tokio::time::Instant;
 
 /// For one evaluation of a rule. Further alerts get no lines.

@@ -8,6 +8,7 @@ use crate::storage::{RemoteRows, RuleStorage};
 use axum::Router;
 use axum::extract::Form;
 use axum::routing::post;
+use encoding::protobuf::put_bytes;
 use model::ByteSize;
 use promql::rule_batch::{BatchAnswer, BatchResult, RULE_BATCH_PATH, RuleBatch};
 use std::collections::HashMap;
@@ -16,7 +17,6 @@ use transport::v1::rules_server::{Rules, RulesServer};
 use transport::v1::{CommitReply, CommitRequest};
 use wire::prometheus::write::{QUERY_RESULT_TYPE, put_histogram, put_labels, put_sample};
 use wire::prometheus::{FloatSample, HistogramSample, RemoteWriteVersion, series};
-use wire::protobuf::put_bytes;
 
 type SharedCell<T> = Arc<Mutex<T>>;
 
@@ -29,7 +29,7 @@ struct FakeCluster {
     range_answers: SharedCell<HashMap<String, Vec<&'static str>>>,
     pushed_samples: SharedCell<Vec<String>>,
     refuses_pushes: SharedCell<bool>,
-    leases: SharedCell<rule_leases::RuleLeases>,
+    leases: SharedCell<control::rule_leases::RuleLeases>,
     commits: SharedCell<usize>,
     /// Instant queries, batches and pushes.
     requests: SharedCell<Vec<String>>,
@@ -216,7 +216,7 @@ impl EvaluationTest {
                 "{} {:?} {}",
                 alert.labels["l"],
                 alert.annotations.get("text"),
-                notifications::format_time(alert.ends_at)
+                alerting::notifications::format_time(alert.ends_at)
             )
         };
         let mut queued: Vec<String> = self.queued.drain(..).map(show).collect();
@@ -331,7 +331,7 @@ async fn a_ruler_without_a_lease_writes_nothing() {
     // The lease is renewed, but another ruler takes the slot.
     story.leases.renew(&[story.group.slot()].into(), &[]).await.expect("beats");
     assert!(story.lease.check().is_ok());
-    let lost = rule_leases::LeaseCommand::Leave { holder: "me".into() };
+    let lost = control::rule_leases::LeaseCommand::Leave { holder: "me".into() };
     story.cluster.leases.lock().expect("not poisoned").apply(&lost.encode());
     assert!(matches!(story.run().evaluate(45_000).await, Err(RulerError::LeaseLost)), "saving is rejected");
     let written = story.cluster.written();

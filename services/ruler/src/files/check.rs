@@ -5,12 +5,12 @@ use super::format::{DocumentText, GroupText, RuleText};
 use super::yaml::{self, PathStep, TextMap, YamlBounds};
 use crate::error::RulerError;
 use crate::group::{AlertingSpec, GroupSource, RuleGroup, RuleSpec};
+use alerting::templates::{AlertTemplate, parse_duration};
 use model::{ByteSize, RegexBudget, RuleLanguage, TenantId};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use templates::{AlertTemplate, parse_duration};
 
 /// The maximum number of mistakes that are reported per file.
 const MAX_MISTAKES: usize = 10;

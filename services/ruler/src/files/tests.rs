@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::group::RuleSpec;
-use templates::parse_duration;
+use alerting::templates::parse_duration;
 
 fn read_one(text: &str) -> Result<Vec<Arc<RuleGroup>>, Vec<RulerError>> {
     let name = (TenantId::new("team-a").expect("a name"), "rules.yaml".to_owned());

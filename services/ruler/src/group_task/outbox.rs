@@ -3,8 +3,8 @@
 use crate::alert::RESOLVED_RETENTION_MS;
 use crate::dispatcher::TenantDispatchers;
 use crate::slot_lease::SlotLease;
+use alerting::notifications::PostedAlert;
 use model::TenantId;
-use notifications::PostedAlert;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

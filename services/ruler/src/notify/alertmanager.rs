@@ -4,10 +4,10 @@
 
 use crate::error::RulerError;
 use crate::settings::AlertmanagerSettings;
+use alerting::notifications::PostedAlert;
 use http::{HeaderMap, HeaderValue};
 use model::TenantId;
 use node::StopSignal;
-use notifications::PostedAlert;
 use reqwest::{Certificate, Client, Url};
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
@@ -61,7 +61,7 @@ impl AlertmanagerClient {
         let _ = if url.password().is_some() { shown.set_password(None) } else { shown.set_username("") };
         shown.set_query(None);
         let headers = settings.header_map().map_err(bad)?;
-        crypto::install();
+        outbound::install();
         let mut builder = Client::builder().connect_timeout(CONNECT_TIMEOUT).timeout(settings.timeout);
         if !settings.ca.as_os_str().is_empty() {
             let unread = |error| RulerError::UnreadableFile { path: settings.ca.clone(), error };

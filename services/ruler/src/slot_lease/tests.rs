@@ -7,7 +7,7 @@ use transport::v1::{CommitReply, CommitRequest};
 
 /// A control group that never fails.
 #[derive(Clone, Default)]
-struct FakeRulesService(Arc<Mutex<rule_leases::RuleLeases>>);
+struct FakeRulesService(Arc<Mutex<control::rule_leases::RuleLeases>>);
 
 #[tonic::async_trait]
 impl Rules for FakeRulesService {

@@ -7,8 +7,8 @@
 use crate::error::RulerError;
 use crate::files;
 use crate::settings::NotificationSettings;
-use alerting_store::DocumentEnvelope;
 use base64::prelude::{BASE64_STANDARD, Engine};
+use control::alerting_store::DocumentEnvelope;
 use model::TenantId;
 use ring_crypto::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce};
 use ring_crypto::error::Unspecified;

@@ -3,7 +3,7 @@
 use super::keyring::ConfigKeyring;
 use super::saved::{ParsedDocument, SavedAlerting};
 use crate::runtime::{TimeSlice, lock};
-use alerting_store::{DocumentKey, TenantDocuments};
+use control::alerting_store::{DocumentKey, TenantDocuments};
 use model::TenantId;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, Weak};

@@ -2,6 +2,7 @@
 
 use crate::error::RulerError;
 use crate::record::{LabeledSample, RecordedValue, label_map};
+use alerting::templates::MAX_LINES;
 use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SeriesIter, SeriesSource, SourceError};
 use eval::value::{QueryValue, SampleValue};
 use model::rows::HistogramSample;
@@ -9,7 +10,6 @@ use model::{Labels, LogPage, Matcher, RuleLanguage, SeriesSamples, TimeRange};
 use promql::PromqlOptions;
 use std::collections::BTreeMap;
 use std::ops::Range;
-use templates::MAX_LINES;
 
 #[derive(Default)]
 pub struct MemoryRows {

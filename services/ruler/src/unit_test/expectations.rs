@@ -7,8 +7,8 @@ use crate::group::RuleGroup;
 use crate::memory::GroupMemory;
 use crate::record::RecordedValue;
 use crate::storage::memory_rows::MemoryRows;
+use alerting::notifications::LabelMap;
 use model::{Labels, RuleLanguage};
-use notifications::LabelMap;
 use std::collections::HashMap;
 use std::sync::Arc;
 

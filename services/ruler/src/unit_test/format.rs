@@ -117,7 +117,7 @@ impl TryFrom<String> for TestTime {
     type Error = String;
 
     fn try_from(text: String) -> Result<TestTime, String> {
-        templates::parse_duration(&text).map(millis).map(TestTime)
+        alerting::templates::parse_duration(&text).map(millis).map(TestTime)
     }
 }
 

@@ -9,8 +9,8 @@ use crate::faults;
 use crate::simulation::Simulation;
 use crate::wall_clock::true_ms;
 use anyhow::{Context, Result, bail, ensure};
-use catalog::Catalog;
-use catalog::object_name::OBJECT_FOLDERS;
+use control::catalog::Catalog;
+use control::catalog::object_name::OBJECT_FOLDERS;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 

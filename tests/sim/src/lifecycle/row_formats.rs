@@ -3,12 +3,12 @@
 use super::retention_model::RowSource;
 use super::row_model::RowNumber;
 use crate::clients::build_stream_batch;
+use encoding::protobuf::put_message;
 use model::labels::{METRIC_NAME, batch_id};
 use model::{Labels, LogPage, SeriesSamples, Signal, TenantId, TimeRange};
 use std::ops::Range;
 use wire::batch::{BatchHeader, ShardBatch};
 use wire::prometheus::{RemoteWriteVersion, write};
-use wire::protobuf::put_message;
 
 pub fn tenant_id(name: &str) -> TenantId {
     TenantId::new(name).expect("the tenants of the model have valid names")
@@ -44,7 +44,7 @@ pub fn build_batch(source: RowSource, rows: Range<RowNumber>, time: i64) -> Shar
         times: TimeRange::new(time, time),
         streams: Vec::new(),
     };
-    ShardBatch { header, payload: wire::snappy::compress(&body).into() }
+    ShardBatch { header, payload: encoding::snappy::compress(&body).into() }
 }
 
 /// Returns the rows with their times. A line that is no number becomes a row that was never written.

@@ -6,7 +6,7 @@ use super::row_model::{ModelDelete, ModelRow, NEVER, ObservedRead};
 use super::run_state::LifecycleRun;
 use crate::clients::append_until_answered;
 use crate::wall_clock::true_ms;
-use deletes::{DeleteCommand, DeleteReply};
+use control::deletes::{DeleteCommand, DeleteReply};
 use distributor::{LeaderAppender, ShardAppender};
 use integrity::loss_marker::is_loss_marker;
 use mesh::ShardDirectory;

@@ -2,8 +2,8 @@
 
 use crate::simulation::Simulation;
 use anyhow::{Result, bail};
+use control::placement::PlacementTable;
 use model::{GroupId, Role, Signal};
-use placement::PlacementTable;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;

@@ -5,9 +5,9 @@ use super::tenants::{TENANTS_PER_READ_CHECK, TenantLoad, flush_all};
 use crate::simulation::Simulation;
 use anyhow::{Context, Result};
 use consensus::{NodeId, RaftGroup};
-use control_state::ControlPart;
+use control::placement::{GroupReplicas, KnownIngester, MemberProgress, PlacementIngester, PlacementRules};
+use control::state::ControlPart;
 use model::{GroupId, Signal};
-use placement::{GroupReplicas, KnownIngester, MemberProgress, PlacementIngester, PlacementRules};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -99,7 +99,7 @@ pub fn measure_plans(sim: &Simulation, lost_zone: &str) -> Result<()> {
     for (title, ingesters) in [("at rest", all), ("after the loss of a zone", surviving)] {
         let time_plan = |_| {
             let begun = std::time::Instant::now();
-            std::hint::black_box(placement::plan_steps(&table, &ingesters, &found, &rules));
+            std::hint::black_box(control::placement::plan_steps(&table, &ingesters, &found, &rules));
             begun.elapsed()
         };
         println!("a plan {title}: {:.1?} of real time", (0..PLAN_REPETITIONS).map(time_plan).min().unwrap_or_default());

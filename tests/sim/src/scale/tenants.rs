@@ -45,7 +45,9 @@ impl TenantLoad {
         let total = self.appender.shards().count(Signal::Logs);
         let mut batches: BTreeMap<ShardId, Vec<ShardBatch>> = BTreeMap::new();
         for tenant in &self.tenants {
-            let index = *ring::tenant_shards(tenant, Signal::Logs, total, 1).first().context("no shard is writable")?;
+            let index = *control::ring::tenant_shards(tenant, Signal::Logs, total, 1)
+                .first()
+                .context("no shard is writable")?;
             let batch = clients::build_batch(tenant.clone(), &[format_line(tenant, self.rounds)], self.rounds.into());
             batches.entry(ShardId::new(Signal::Logs, index)).or_default().push(batch);
         }

@@ -1,8 +1,8 @@
 //! No credential or group causes a panic, and no header takes a credential to another tenant.
 #![no_main]
 
-use credentials::{AccessScope, GroupMapping};
-use gate::presented::{CookiePolicy, PresentedCredential};
+use control::credentials::{AccessScope, GroupMapping};
+use access::gate::presented::{CookiePolicy, PresentedCredential};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use std::sync::Arc;
 use tenancy::{AccessGrants, RequestCaller, TenantRight, VerifiedCredential};
@@ -20,7 +20,7 @@ libfuzzer_sys::fuzz_target!(|data: &[u8]| {
     let headers: HeaderMap = data.split(|byte| *byte == b'\n').filter_map(parse_header).collect();
     let user = match PresentedCredential::from_headers(&headers, CookiePolicy { is_secure: false }) {
         Ok(PresentedCredential::Token { user, .. }) => user,
-        Ok(PresentedCredential::Signed(token)) => oidc::unverified_issuer(token),
+        Ok(PresentedCredential::Signed(token)) => access::oidc::unverified_issuer(token),
         _ => None,
     };
     let scope: AccessScope = serde_json::from_str(r#"{"tenants": ["a"], "rights": ["read"]}"#).expect("a scope");

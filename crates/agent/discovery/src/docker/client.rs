@@ -4,7 +4,7 @@ use super::containers::{ContainerSummary, NetworkSummary};
 use super::log_stream::ContainerLogStream;
 use crate::error::DiscoveryError;
 use crate::response::{REQUEST_TIMEOUT, read_body, send_request, without_credentials};
-use job_config::{ConnectionConfig, HttpClient};
+use agent_core::config::{ConnectionConfig, HttpClient};
 use reqwest::{Method, Response};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

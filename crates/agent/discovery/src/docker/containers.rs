@@ -4,7 +4,7 @@ use super::DOCKER_HOST_LABEL;
 use crate::meta_labels::{ADDRESS_LABEL, join_host_port, sanitize_label_name};
 use crate::objects::null_as_default;
 use crate::target_set::TargetPurpose;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use model::{Labels, LabelsBuilder};
 use serde::Deserialize;
 use std::collections::BTreeMap;

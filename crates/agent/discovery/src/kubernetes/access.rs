@@ -3,7 +3,7 @@
 use super::kubeconfig::read_kubeconfig;
 use crate::meta_labels::join_host_port;
 use crate::response::check_http_url;
-use job_config::{ConfigValue, ConnectionConfig, HttpAuthorization, SecretSource, TlsClientConfig};
+use agent_core::config::{ConfigValue, ConnectionConfig, HttpAuthorization, SecretSource, TlsClientConfig};
 use std::path::{Path, PathBuf};
 
 /// Where Kubernetes mounts the credentials of a pod.

@@ -4,7 +4,7 @@ use super::access::{ApiEndpoint, ApiLocation};
 use super::object_query::ObjectQuery;
 use crate::error::DiscoveryError;
 use crate::response::send_request;
-use job_config::HttpClient;
+use agent_core::config::HttpClient;
 use reqwest::header::ACCEPT;
 use reqwest::{Method, RequestBuilder, Response};
 use std::sync::{Mutex, PoisonError};

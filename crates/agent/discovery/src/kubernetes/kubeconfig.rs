@@ -2,9 +2,9 @@
 
 use super::access::ApiEndpoint;
 use crate::response::check_http_url;
+use agent_core::config::{ConfigFile, ConfigValue, ConnectionConfig, HttpAuthorization, SecretSource, TlsClientConfig};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use job_config::{ConfigFile, ConfigValue, ConnectionConfig, HttpAuthorization, SecretSource, TlsClientConfig};
 use std::path::Path;
 
 /// The agent runs no programs, and does not act as another user.

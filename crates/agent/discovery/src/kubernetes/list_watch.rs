@@ -8,7 +8,7 @@ use crate::backoff::{RetryBackoff, random_part};
 use crate::error::DiscoveryError;
 use crate::json_splitter::{JsonSplitter, MAX_OBJECT_BYTES, SplitObject};
 use crate::timing::DiscoveryTiming;
-use source_status::SourceStatus;
+use agent_core::status::SourceStatus;
 use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Reads an entry of `kubernetes_sd_configs`.
 
 use super::access::ApiLocation;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use std::str::FromStr;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

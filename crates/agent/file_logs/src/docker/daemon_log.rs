@@ -3,10 +3,10 @@
 use super::daemon_position::{DaemonPosition, ReplayFilter};
 use super::followed_container::{FollowedContainer, RETRY_PAUSE};
 use crate::saved_log::encode;
+use agent_core::context::LogWriter;
+use agent_core::outbox::{OutboxError, OverflowPolicy};
 use discovery::{ContainerLogMessage, ContainerLogStream, DiscoveryError};
 use log_stages::PipelineRun;
-use outbox::{OutboxError, OverflowPolicy};
-use source_context::LogWriter;
 use std::io::Write;
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, sleep_until};

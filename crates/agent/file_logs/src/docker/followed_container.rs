@@ -2,10 +2,10 @@
 
 use super::daemon_position::DaemonPosition;
 use crate::finder::{ContainerFiles, FolderWatch, LogDescription};
+use agent_core::context::SourceContext;
+use agent_core::status::SourceStatus;
 use discovery::{DiscoveryConfig, DockerClient};
 use log_stages::LogJob;
-use source_context::SourceContext;
-use source_status::SourceStatus;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;

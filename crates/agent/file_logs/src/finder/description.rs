@@ -1,8 +1,8 @@
 //! What a job knows about one log. The order of fields and variants is part of the format on disk.
 
+use agent_core::context::LogStream;
 use model::{Labels, TenantId};
 use serde::{Deserialize, Serialize};
-use source_context::LogStream;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LogVerdict {

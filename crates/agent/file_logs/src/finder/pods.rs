@@ -2,11 +2,11 @@
 
 use super::description::{LogDescription, LogStreams, LogVerdict};
 use super::folder_scan::FolderScan;
+use agent_core::context::{NAMESPACE_LABEL, SourceContext, TenantPolicy};
+use agent_core::status::SourceStatus;
 use discovery::{Pod, PodIndex};
 use log_stages::LogJob;
 use model::Labels;
-use source_context::{NAMESPACE_LABEL, SourceContext, TenantPolicy};
-use source_status::SourceStatus;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};

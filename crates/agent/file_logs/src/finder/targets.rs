@@ -3,12 +3,12 @@
 use super::description::{LogDescription, LogStreams, LogVerdict};
 use super::folder_scan::FolderScan;
 use super::glob::PathGlob;
+use agent_core::context::{LogStream, NAMESPACE_LABEL, SourceContext, TenantPolicyError};
+use agent_core::status::SourceStatus;
 use discovery::TargetSet;
 use follow::PathSelection;
 use log_stages::{LogJob, LogTargetError};
 use model::Labels;
-use source_context::{LogStream, NAMESPACE_LABEL, SourceContext, TenantPolicyError};
-use source_status::SourceStatus;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 use tokio::sync::watch;

@@ -3,11 +3,11 @@
 use super::log_lines::LogLines;
 use crate::finder::LogDescription;
 use crate::limits::FileLimits;
+use agent_core::context::LogWriter;
+use agent_core::status::StatusBoard;
 use encoding_rs::Encoding;
 use follow::FolderCache;
 use log_stages::LogJob;
-use source_context::LogWriter;
-use source_status::StatusBoard;
 use std::path::Path;
 
 /// What all logs of all jobs share.

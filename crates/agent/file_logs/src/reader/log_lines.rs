@@ -2,11 +2,11 @@
 
 use crate::finder::LogDescription;
 use crate::line_splitter::LineSplitter;
+use agent_core::context::LogWriter;
 use encoding_rs::{Encoding, UTF_8};
 use log_stages::PipelineRun;
 use memchr::memmem;
 use model::clock::unix_nanos;
-use source_context::LogWriter;
 use std::borrow::Cow;
 use wire::loki::TRUNCATED_FROM;
 

@@ -2,9 +2,9 @@
 //! continues there.
 
 use crate::saved_log::SavedLog;
+use agent_core::context::LogWriter;
+use agent_core::outbox::OutboxError;
 use follow::FolderCache;
-use outbox::OutboxError;
-use source_context::LogWriter;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 

@@ -1,11 +1,11 @@
 //! An agent with file jobs, and the files that it reads.
 
+use agent_core::config::ConfigFile;
+use agent_core::context::TenantPolicy;
+use agent_core::status::SourceReport;
 use discovery::{DiscoveryHub, KubernetesAccess};
-use job_config::ConfigFile;
 use ouro_file_logs::{FileJob, FileJobs, FileLimits};
-use source_context::TenantPolicy;
 use source_fixture::{AgentFixture, RecordedLine, wait_for};
-use source_status::SourceReport;
 use std::fs::File;
 use std::io::Write;
 use std::ops::Range;

@@ -1,7 +1,7 @@
 //! Promtail's jobs with `__path__`.
 
 use crate::agent::{FileAgent, job, labels_text};
-use source_context::MAX_LINE_BYTES;
+use agent_core::context::MAX_LINE_BYTES;
 use source_fixture::wait_for;
 
 #[tokio::test]
@@ -156,7 +156,7 @@ async fn a_position_is_forgotten_with_the_last_file_of_its_log() {
     std::fs::remove_file(agent.path("b.log")).unwrap();
     agent.start();
     agent.wait_for_positions("file/", 1).await;
-    let error = |source: source_status::SourceReport| source.current_error().map(|error| error.text.clone());
+    let error = |source: agent_core::status::SourceReport| source.current_error().map(|error| error.text.clone());
     let text = wait_for("an error", || agent.fixture.context.status.sources().into_iter().find_map(error)).await;
     assert_eq!(text, "no file matches");
     agent.write("a.log", 2..3);

@@ -1,6 +1,6 @@
 //! What `--check` says about file jobs.
 
-use job_config::ConfigFile;
+use agent_core::config::ConfigFile;
 use ouro_file_logs::FileJob;
 
 #[test]

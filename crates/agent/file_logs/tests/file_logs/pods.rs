@@ -113,7 +113,7 @@ async fn a_record_may_span_the_kubelets_files() {
     let mut agent = agent_with("", &[pod("web:1", json!({}))]).await;
     agent.append(
         &format!("{LOG}.20261226-101010.gz"),
-        wire::gzip::compress((cri("F", "old") + &cri("P", "a")).as_bytes()),
+        encoding::gzip::compress((cri("F", "old") + &cri("P", "a")).as_bytes()),
     );
     let last = cri("F", "c");
     agent.append(&format!("{LOG}.20261226-101020"), cri("P", "b") + &last[..10]);

@@ -1,8 +1,8 @@
 //! Positions of an earlier release.
 
 use crate::agent::FileAgent;
+use agent_core::outbox::OutboxCommit;
 use model::labels::batch_id;
-use outbox::OutboxCommit;
 use std::time::{Duration, UNIX_EPOCH};
 
 /// What commit 3b82795 stored behind the job and the path. It had read `sent 1` to `sent 4` from `x.log.1` and `x.log`,
@@ -21,7 +21,7 @@ async fn an_earlier_position_is_continued_after_a_rotation() {
     // That release kept no marks of old files.
     agent.append("x.log.3", "sent 0\n");
     std::fs::File::open(agent.path("x.log.3")).unwrap().set_modified(UNIX_EPOCH + Duration::from_secs(1)).unwrap();
-    agent.append("x.log.2.gz", wire::gzip::compress(b"sent 1\nsent 2\n"));
+    agent.append("x.log.2.gz", encoding::gzip::compress(b"sent 1\nsent 2\n"));
     agent.append("x.log.1", "sent 3\nsent 4\n10\n");
     agent.write("x.log", 0..10);
     agent.start();

@@ -1,7 +1,7 @@
 //! The section `bucket` of a job.
 
 use super::folder_pattern::FolderPattern;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use model::Labels;
 use objects::{ForeignBucket, ObjectStorageSettings};
 use std::fmt::Display;

@@ -5,12 +5,12 @@ use super::ledger::{ObjectId, ObjectLedger, ObjectProgress};
 use super::object_reader::{ObjectFailure, ObjectReader};
 use crate::source_thread::{SourceStopped, SourceThread};
 use crate::stream_cache::StreamCache;
+use agent_core::context::{LogWriter, SourceContext};
+use agent_core::outbox::OverflowPolicy;
+use agent_core::status::{SourceStatus, StatusBoard};
 use log_stages::LogJob;
 use model::clock::{unix_nanos, unix_seconds};
 use objects::{ForeignBucket, ListedObject, ObjectStorageError};
-use outbox::OverflowPolicy;
-use source_context::{LogWriter, SourceContext};
-use source_status::{SourceStatus, StatusBoard};
 use wire::lines::{LineNotices, NoticeKind};
 
 const KEY_LABEL: &str = "__bucket_key";

@@ -4,9 +4,9 @@
 //! it was written. A period is *closed* once it is behind the window and all its objects are read. Its objects are then
 //! forgotten.
 
-use outbox::Outbox;
+use agent_core::context::LogWriter;
+use agent_core::outbox::Outbox;
 use serde::{Deserialize, Serialize};
-use source_context::LogWriter;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 /// Finished objects are saved in groups of this size, so that a commit rewrites only the last group of a period.

@@ -1,8 +1,8 @@
 //! Converts the bytes of an object to lines with times.
 
+use encoding::error::DecodeError;
 use model::clock::since_epoch;
 use objects::ListedObject;
-use wire::error::DecodeError;
 use wire::lines::{
     HTTP_WINDOW_LOG, InputCompression, LineDecoder, LineEntry, LineNotices, LineOptions, StreamInflater,
 };

@@ -6,10 +6,10 @@
 use super::ledger::{ObjectId, ObjectLedger, ObjectProgress};
 use super::line_decoder::ObjectDecoder;
 use crate::source_thread::{SourceStopped, SourceThread};
+use agent_core::context::{LogStream, LogWriter};
+use encoding::error::DecodeError;
 use log_stages::PipelineRun;
 use objects::{ForeignBucket, ListedObject, ObjectStorageError};
-use source_context::{LogStream, LogWriter};
-use wire::error::DecodeError;
 use wire::lines::{LineEntry, LineNotices, LineOptions};
 
 const RANGE_BYTES: u64 = 1 << 20;

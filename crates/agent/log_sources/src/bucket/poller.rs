@@ -4,10 +4,10 @@ use super::config::BucketConfig;
 use super::intake::ObjectIntake;
 use super::ledger::ObjectId;
 use crate::source_thread::{SourceStopped, SourceThread};
+use agent_core::context::SourceContext;
 use log_stages::LogJob;
 use model::clock::{since_epoch, unix_seconds, unix_time};
 use objects::{ForeignBucket, ListedObject};
-use source_context::SourceContext;
 use std::collections::BTreeMap;
 
 /// A folder is listed again after its age divided by this, because stores charge for each listing.

@@ -2,7 +2,7 @@
 
 use super::folders::JournalFolder;
 use super::matches::FieldMatches;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use model::Labels;
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! The positions of a job in its files. Each has its own key in the outbox, so a commit has only those that changed.
 
 use super::follower::FilePosition;
-use outbox::Outbox;
-use source_context::LogWriter;
+use agent_core::context::LogWriter;
+use agent_core::outbox::Outbox;
 use std::collections::{HashMap, HashSet};
 use std::time::{Duration, Instant};
 

@@ -1,7 +1,7 @@
 //! Where a job begins in files that it has never read: at `max_age` before its first start, or at Promtail's cursor.
 
 use super::format::EntryHeader;
-use job_config::ConfigFile;
+use agent_core::config::ConfigFile;
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::Path;

@@ -6,7 +6,7 @@ use super::positions::FilePositions;
 use super::test_file::{SEQNUM_ID, TestJournal};
 use crate::SourceJob;
 use crate::tests::{loss_events, noise, read_job, texts, wait_for_error};
-use job_config::ConfigFile;
+use agent_core::config::ConfigFile;
 use model::Labels;
 use source_fixture::{AgentFixture, wait_for};
 use std::collections::HashSet;
@@ -205,7 +205,7 @@ async fn each_entry_arrives_once_through_rotations_a_full_queue_and_crashes() {
             journal = TestJournal::create(&active, number as u128, true);
         }
     }
-    let writer = fixture.context.log_writer(outbox::OverflowPolicy::PauseSource);
+    let writer = fixture.context.log_writer(agent_core::outbox::OverflowPolicy::PauseSource);
     wait_for("a full queue", || (!writer.has_room(None)).then_some(())).await;
     let read = fixture.context.status.sources()[0].rows;
     assert!(read < ENTRIES as u64, "{read} entries were read into a full queue");

@@ -1,10 +1,10 @@
 //! The section `syslog` of a job.
 
 use super::tls::ListenerTlsFiles;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
+use agent_core::context::MAX_LINE_BYTES;
 use log_stages::LogJob;
 use model::{ByteSize, Labels};
-use source_context::MAX_LINE_BYTES;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::num::NonZeroUsize;

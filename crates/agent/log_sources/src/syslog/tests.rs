@@ -1,8 +1,8 @@
 //! Tests of syslog jobs with sockets. `tests/real` tries TLS and real senders.
 
 use crate::tests::{loss_events, noise, read_job, texts, wait_for_error};
+use agent_core::outbox::OverflowPolicy;
 use model::{Labels, TenantId};
-use outbox::OverflowPolicy;
 use source_fixture::{AgentFixture, wait_for};
 use std::net::UdpSocket;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -1,6 +1,6 @@
 //! The TLS of a listener, whose files are read again when they change.
 
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
@@ -73,14 +73,14 @@ impl ListenerTls {
 }
 
 fn build_acceptor(texts: &PemTexts) -> Result<TlsAcceptor, String> {
-    let builder = ServerConfig::builder_with_provider(crypto::provider()).with_safe_default_protocol_versions();
+    let builder = ServerConfig::builder_with_provider(outbound::provider()).with_safe_default_protocol_versions();
     let builder = builder.map_err(|error| error.to_string())?;
     let builder = match &texts.ca {
         None => builder.with_no_client_auth(),
         Some(pem) => {
             let mut roots = RootCertStore::empty();
             roots.add_parsable_certificates(read_certificates("ca_file", pem)?);
-            let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), crypto::provider()).build();
+            let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), outbound::provider()).build();
             builder.with_client_cert_verifier(verifier.map_err(|error| format!("ca_file: {error}"))?)
         }
     };

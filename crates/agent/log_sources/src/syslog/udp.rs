@@ -3,9 +3,9 @@
 use super::config::SyslogConfig;
 use super::framing::SyslogFrame;
 use super::intake::{MAX_FINAL_READ_TIME, SyslogBatch};
+use agent_core::context::SourceContext;
+use agent_core::status::{SourceStatus, StatusBoard};
 use node::StopSignal;
-use source_context::SourceContext;
-use source_status::{SourceStatus, StatusBoard};
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;

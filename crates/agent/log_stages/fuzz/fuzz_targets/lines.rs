@@ -1,11 +1,11 @@
 //! Any lines, with restarts between them, give streams that the server accepts, and never Ouro's own tenant.
 #![no_main]
 
-use job_config::ConfigFile;
+use agent_core::config::ConfigFile;
 use libfuzzer_sys::fuzz_target;
 use log_stages::{LogJob, PipelineLine};
 use model::Labels;
-use source_context::LogStream;
+use agent_core::context::LogStream;
 use std::sync::LazyLock;
 
 const PIPELINES: [&str; 3] = [

@@ -3,8 +3,8 @@
 use crate::entry::StageEntry;
 use crate::pipeline::StagePipeline;
 use crate::stages::{LinePart, OUTPUT_LABEL, PartRole};
+use agent_core::context::MAX_LINE_BYTES;
 use serde::{Deserialize, Serialize};
-use source_context::MAX_LINE_BYTES;
 use std::time::{Duration, Instant};
 
 /// Beyond these limits of one run, the oldest lines are released as they are.

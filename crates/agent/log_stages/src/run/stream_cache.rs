@@ -6,8 +6,8 @@ use crate::entry::StageEntry;
 use crate::field_map::FieldMap;
 use crate::pipeline::StagePipeline;
 use crate::sink::LineSink;
+use agent_core::context::LogStream;
 use model::TenantId;
-use source_context::LogStream;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 

@@ -4,9 +4,9 @@
 use crate::entry::StageEntry;
 use crate::field_map::{FieldMap, FieldOrigin};
 use crate::pipeline::StagePipeline;
+use agent_core::context::{LogStream, TENANT_LABEL};
 use model::tenant::OURO_TENANT;
 use model::{Labels, TenantId};
-use source_context::{LogStream, TENANT_LABEL};
 use std::collections::BTreeMap;
 use std::time::Instant;
 use wire::loki::is_label_name;

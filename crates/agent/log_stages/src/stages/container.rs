@@ -6,7 +6,7 @@ use super::outcome::{LinePart, PartRole, StageOutcome};
 use super::timestamp::parse_rfc3339;
 use crate::entry::StageEntry;
 use crate::field_map::FieldOrigin;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use std::ops::Range;
 use std::time::Duration;
 use wire::loki::parse_cri_line;

@@ -2,7 +2,7 @@
 //! literals and `||`.
 
 use super::json_text::decode_string;
-use json_scanner::{JsonScanner, find_closing_quote};
+use encoding::json_scanner::{JsonScanner, find_closing_quote};
 
 /// One side of `||`.
 #[derive(Debug, Clone, PartialEq, Eq)]

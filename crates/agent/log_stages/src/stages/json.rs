@@ -6,7 +6,7 @@ use super::json_text::{decode_string, find_item, find_member, find_members};
 use super::keys::read_source;
 use super::outcome::StageOutcome;
 use crate::entry::StageEntry;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use std::fmt::Write;
 use std::ops::Range;
 

@@ -1,6 +1,6 @@
 //! Finds values in a JSON text without building a tree. Values are returned as they are written.
 
-use json_scanner::{JsonExpected, JsonResult, JsonScanner, decode_escape};
+use encoding::json_scanner::{JsonExpected, JsonResult, JsonScanner, decode_escape};
 use std::ops::Range;
 
 /// Checks that `text` is an object, and sets `found[i]` to the place of the member `names[i]`.

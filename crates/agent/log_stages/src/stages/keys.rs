@@ -1,6 +1,6 @@
 //! Reads keys that several stages have.
 
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use std::fmt::Display;
 
 /// Reads the optional key `source` of a parsing stage.

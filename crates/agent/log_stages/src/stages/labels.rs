@@ -3,8 +3,8 @@
 use super::buffers::StageBuffers;
 use crate::entry::StageEntry;
 use crate::field_map::FieldOrigin;
-use job_config::ConfigValue;
-use source_context::TENANT_LABEL;
+use agent_core::config::ConfigValue;
+use agent_core::context::TENANT_LABEL;
 use wire::loki::is_label_name;
 
 /// Pairs are a label's name, and where its value comes from.

@@ -3,7 +3,7 @@
 use super::keys::read_required;
 use super::outcome::{LinePart, PartRole, StageOutcome};
 use crate::entry::StageEntry;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use model::GoRegex;
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! The stage `pack`, which moves labels into the line. LogQL's `unpack` reverses it.
 
 use crate::entry::StageEntry;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use model::clock::unix_nanos;
 use serde_json::Value;
 

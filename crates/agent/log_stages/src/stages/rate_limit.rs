@@ -2,7 +2,7 @@
 
 use super::keys::read_required;
 use crate::entry::StageEntry;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{Mutex, PoisonError};
@@ -75,7 +75,7 @@ impl LimitStage {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use job_config::ConfigFile;
+    use agent_core::config::ConfigFile;
     use std::time::Duration;
 
     #[test]

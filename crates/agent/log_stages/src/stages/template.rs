@@ -2,7 +2,7 @@
 
 use super::keys::read_required;
 use crate::entry::StageEntry;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use logql::{TemplateScope, TextTemplate};
 use model::clock::unix_nanos;
 use std::borrow::Cow;

@@ -3,7 +3,7 @@
 use super::buffers::StageBuffers;
 use super::keys::{read_required, read_source};
 use crate::entry::StageEntry;
-use job_config::ConfigValue;
+use agent_core::config::ConfigValue;
 use logql::{LogfmtMode, parse_logfmt};
 use model::GoRegex;
 

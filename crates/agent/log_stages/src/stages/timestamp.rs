@@ -1,10 +1,10 @@
 //! The stage `timestamp`. All times are in Unix nanoseconds.
 
 use crate::entry::StageEntry;
+use agent_core::config::ConfigValue;
 use go_template::time_layout::parse_time;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
-use job_config::ConfigValue;
 use serde::{Deserialize, Serialize};
 
 /// The layouts of Go's package `time`, but for RFC 3339.

@@ -1,7 +1,7 @@
 //! What `--check` says about stages.
 
 use crate::{app_stream, describe, push_all};
-use job_config::ConfigFile;
+use agent_core::config::ConfigFile;
 use ouro_log_stages::LogJob;
 
 fn findings(stage: &str) -> Vec<String> {

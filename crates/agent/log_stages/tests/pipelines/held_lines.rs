@@ -1,11 +1,11 @@
 //! Partial lines and multi-line blocks: their limits, their timers, and restarts.
 
 use crate::{READ_TIME, app_stream, describe, push_all, read_stages, run_stages, texts};
+use agent_core::context::{LogStream, MAX_LINE_BYTES};
 use model::{Labels, TenantId};
 use ouro_log_stages::{PipelineLine, PipelineRun};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
-use source_context::{LogStream, MAX_LINE_BYTES};
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 

@@ -6,10 +6,10 @@ mod sources;
 mod stages;
 mod streams;
 
-use job_config::ConfigFile;
+use agent_core::config::ConfigFile;
+use agent_core::context::LogStream;
 use model::Labels;
 use ouro_log_stages::{LogJob, PipelineLine, PipelineRun};
-use source_context::LogStream;
 
 /// When the source has read each line.
 const READ_TIME: i64 = 1_000_000_000_000_000_000;

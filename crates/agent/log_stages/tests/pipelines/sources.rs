@@ -1,8 +1,8 @@
 //! Equal lines of different sources, and the marks and line ends of their programs.
 
 use crate::{app_stream, push_all, read_stages, run_stages, texts};
+use agent_core::context::LogStream;
 use ouro_log_stages::LogJob;
-use source_context::LogStream;
 use std::collections::HashSet;
 
 const TIMESTAMP: &str = "regex: {expression: '(?P<time>.+)'}, timestamp: {source: time, format: UnixNs}";

@@ -1,8 +1,8 @@
 //! What each stage does to a line.
 
 use crate::{READ_TIME, app_stream, check, push_all, read_stages, run_stages, texts};
+use agent_core::context::LogStream;
 use model::Labels;
-use source_context::LogStream;
 
 /// 2026-11-30T22:31:58Z
 const SECOND: i64 = 1_796_077_918_000_000_000;

@@ -1,9 +1,9 @@
 //! The stream and the tenant of a line, also if its writer means harm.
 
 use crate::{READ_TIME, app_stream, check, describe, push_all, read_job, read_stages, run_stages};
+use agent_core::context::{LogStream, TenantPolicy};
 use model::{Labels, TenantId};
 use ouro_log_stages::{LogTargetError, PipelineLine};
-use source_context::{LogStream, TenantPolicy};
 use std::collections::HashSet;
 
 const HOST_LABEL: &str = "logfmt: {mapping: {host: }}, labels: {host: }";

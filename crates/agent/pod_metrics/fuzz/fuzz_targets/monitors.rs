@@ -2,9 +2,9 @@
 //! must have the pod's address and tenant, and no credentials.
 #![no_main]
 
-use job_config::ConfigFile;
+use agent_core::config::ConfigFile;
 use libfuzzer_sys::fuzz_target;
-use pod_metrics::{TargetPolicy, targets_of_objects};
+use metric_sources::pod_metrics::{TargetPolicy, targets_of_objects};
 use serde_json::{Value, json};
 
 const POD_IP: &str = "10.0.1.5";

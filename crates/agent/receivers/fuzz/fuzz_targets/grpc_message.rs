@@ -2,7 +2,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use outbox::RequestEncoding;
+use agent_core::outbox::RequestEncoding;
 use receivers::parsers::{count_rows, split_grpc_message};
 use wire::otlp::OtlpSignal;
 

@@ -97,6 +97,6 @@ mod tests {
         assert_eq!(claims.each_ref().map(Vec::len), [192, 96, 48, 24]);
         drop(claims);
         assert!(budget.lock().tenants.is_empty());
-        assert_eq!(budget.claim(None).unwrap().grow(2 * outbox::MAX_BODY_BYTES), Ok(()));
+        assert_eq!(budget.claim(None).unwrap().grow(2 * agent_core::outbox::MAX_BODY_BYTES), Ok(()));
     }
 }

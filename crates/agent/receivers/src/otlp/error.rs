@@ -1,9 +1,9 @@
 //! Why a request is refused.
 
 use crate::senders::SenderError;
+use agent_core::context::TenantPolicyError;
 use model::tenant::OURO_TENANT;
 use model::{ByteSize, Reason};
-use source_context::TenantPolicyError;
 use std::time::Duration;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -6,13 +6,15 @@ use super::request::{RequestFormat, RouteContent};
 use super::row_count::{RowCount, count_rows, translate_zipkin};
 use crate::problems::TenantProblems;
 use crate::senders::{SenderAddress, SenderDirectory, SenderError};
+use agent_core::context::{SourceContext, TenantPolicyError};
+use agent_core::outbox::{
+    BodyFormat, MAX_BODY_BYTES, OutboxCommit, OverflowPolicy, QueueKey, RequestBody, RequestEncoding,
+};
 use axum::body::{Body, HttpBody};
 use http::HeaderMap;
 use http_body_util::BodyExt;
 use model::clock::unix_seconds;
 use model::{ByteSize, TenantId};
-use outbox::{BodyFormat, MAX_BODY_BYTES, OutboxCommit, OverflowPolicy, QueueKey, RequestBody, RequestEncoding};
-use source_context::{SourceContext, TenantPolicyError};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout, timeout_at};

@@ -1,8 +1,8 @@
 //! The format of a request: its headers, and gRPC's framing.
 
 use super::error::OtlpError;
+use agent_core::outbox::{BodyFormat, RequestEncoding};
 use http::{HeaderMap, header};
-use outbox::{BodyFormat, RequestEncoding};
 use wire::otlp::OtlpSignal;
 
 /// A flag for compression, and the length.

@@ -1,16 +1,16 @@
 //! Checks that a body is an OTLP request, and counts its log records, data points or spans.
 
 use super::error::OtlpError;
+use agent_core::outbox::{MAX_BODY_BYTES, RequestEncoding};
+use encoding::error::DecodeError;
+use encoding::protobuf::ProtobufFields;
 use model::ByteSize;
 use model::clock::unix_nanos;
-use outbox::{MAX_BODY_BYTES, RequestEncoding};
-use span_requests::zipkin;
+use spans::requests::zipkin;
 use std::borrow::Cow;
 use std::fmt::Display;
 use wire::conversion_limit::ConversionLimit;
-use wire::error::DecodeError;
 use wire::otlp::{OtlpJsonBody, OtlpSignal, from_json_within};
-use wire::protobuf::ProtobufFields;
 
 /// As in the OpenTelemetry Collector.
 const MAX_INFLATED_SIZE: ByteSize = ByteSize::mib(20);
@@ -46,7 +46,7 @@ pub fn translate_zipkin(body: &[u8], encoding: RequestEncoding) -> Result<(Vec<u
     let translated =
         convert_json(&decompress(body, encoding)?, |json, limit| zipkin::translate(json, unix_nanos(), limit))?;
     let valid = count_along(ProtobufFields::new(&translated.body), RECORD_PATH).map_err(to_refusal)?;
-    let compressed = wire::gzip::compress(&translated.body);
+    let compressed = encoding::gzip::compress(&translated.body);
     if compressed.len() > MAX_BODY_BYTES {
         return Err(OtlpError::TooLarge { limit: ByteSize(MAX_BODY_BYTES as u64), state: "as OTLP" });
     }
@@ -65,7 +65,7 @@ fn convert_json<E: Display>(
 fn decompress(body: &[u8], encoding: RequestEncoding) -> Result<Cow<'_, [u8]>, OtlpError> {
     match encoding {
         RequestEncoding::GzipProtobuf | RequestEncoding::GzipJson => {
-            wire::gzip::decompress(body, MAX_INFLATED_SIZE.as_usize()).map(Cow::from).map_err(to_refusal)
+            encoding::gzip::decompress(body, MAX_INFLATED_SIZE.as_usize()).map(Cow::from).map_err(to_refusal)
         }
         _ => Ok(body.into()),
     }
@@ -102,7 +102,7 @@ mod tests {
 
     #[test]
     fn a_compressed_body_is_limited() {
-        let bomb = wire::gzip::compress(&[0; 1 << 20]).repeat(21);
+        let bomb = encoding::gzip::compress(&[0; 1 << 20]).repeat(21);
         let error = count_rows(&bomb, OtlpSignal::Logs, RequestEncoding::GzipProtobuf).unwrap_err();
         assert_eq!(error, OtlpError::TooLarge { limit: MAX_INFLATED_SIZE, state: "once decompressed" });
     }

@@ -2,15 +2,15 @@
 
 use super::line::{LineError, StatsdKind, StatsdLine};
 use super::series::SeriesValue;
+use agent_core::context::{SAMPLE_BATCH_BYTES, SERIES_FIELD};
+use encoding::protobuf::{put_bytes, put_uint};
 use model::Labels;
 use model::rows::STALE_NAN_BITS;
-use source_context::{SAMPLE_BATCH_BYTES, SERIES_FIELD};
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use wire::prometheus::write::{put_labels, put_sample};
-use wire::protobuf::{put_bytes, put_uint};
 
 /// Members of sets and values of timed gauges, for one tenant and interval.
 pub const MAX_HELD_VALUES: usize = 100_000;

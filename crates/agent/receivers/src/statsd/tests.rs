@@ -5,7 +5,7 @@ use super::line::LineError;
 use super::series_table::MAX_HELD_VALUES;
 use super::{StatsdReceiver, aggregate_datagram};
 use crate::senders::{KnownSender, SenderAddress};
-use job_config::ConfigFile;
+use agent_core::config::ConfigFile;
 use model::rows::STALE_NAN_BITS;
 use model::{Labels, TenantId};
 use proptest::prelude::*;

@@ -74,11 +74,11 @@ async fn bodies_reach_the_server_unchanged() {
     let metrics = br#"{"resourceMetrics": [{"scopeMetrics": [{"metrics": [{"gauge": {"dataPoints": [{}]}}]}]}]}"#;
     let cases = [
         ("/v1/logs", JSON.to_owned(), json_logs("a"), None),
-        ("/v1/logs", gzip(JSON), wire::gzip::compress(&json_logs("b")), None),
+        ("/v1/logs", gzip(JSON), encoding::gzip::compress(&json_logs("b")), None),
         ("/otlp/v1/logs", PROTOBUF.to_owned(), protobuf_logs("c"), None),
         ("/v1/metrics", JSON.to_owned(), metrics.to_vec(), None),
         (GRPC_LOGS, PROTOBUF.to_owned(), protobuf_logs("d"), Some(0)),
-        (GRPC_LOGS, gzip(PROTOBUF), wire::gzip::compress(&protobuf_logs("e")), Some(1)),
+        (GRPC_LOGS, gzip(PROTOBUF), encoding::gzip::compress(&protobuf_logs("e")), Some(1)),
     ];
     for (number, (path, headers, body, grpc_flag)) in cases.into_iter().enumerate() {
         let response = match grpc_flag {
@@ -99,12 +99,12 @@ async fn spans_reach_the_server_as_otlp() {
     let json = br#"{"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a"}, {"name": "b"}]}]}]}"#;
     let protobuf = from_json(json, OtlpSignal::Traces).expect("valid JSON").body;
     let zipkin = br#"[{"traceId": "1", "id": "2", "timestamp": 3}]"#;
-    let translated = span_requests::zipkin::translate(zipkin, 0, &ConversionLimit::unlimited()).expect("a list").body;
+    let translated = spans::requests::zipkin::translate(zipkin, 0, &ConversionLimit::unlimited()).expect("a list").body;
     let grpc_path = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
     let cases = [
         ("/v1/traces", JSON, json.to_vec(), "200 OK", json.to_vec()),
         (grpc_path, GRPC, grpc_frame(0, &protobuf), "200 OK", protobuf),
-        ("/api/v2/spans", JSON, zipkin.to_vec(), "202 Accepted", wire::gzip::compress(&translated)),
+        ("/api/v2/spans", JSON, zipkin.to_vec(), "202 Accepted", encoding::gzip::compress(&translated)),
     ];
     for (number, (path, headers, body, status, want)) in cases.into_iter().enumerate() {
         assert_has(post(&agent, path, headers, &body).await, &[status]);
@@ -145,7 +145,7 @@ async fn bad_requests_are_refused_with_a_reason_and_never_queued() {
     let agent = AgentFixture::start().await;
     start(&agent, "", None).await;
     let logs = protobuf_logs("a");
-    let huge = vec![b' '; outbox::MAX_BODY_BYTES + 1];
+    let huge = vec![b' '; agent_core::outbox::MAX_BODY_BYTES + 1];
     let zstd = format!("{PROTOBUF}content-encoding: zstd\r\n");
     let bad_row = br#"{"resourceLogs": [{"scopeLogs": [{"logRecords": [{"timeUnixNano": "noon"}]}]}]}"#;
     let cases: [(&str, &str, &[u8], &[&str]); 12] = [

@@ -7,9 +7,9 @@ use crate::error::{ExpositionFault, ParseStop};
 use crate::item::{ExemplarList, ExposedValue, ExpositionItem, MetricFamily, MetricKind, ServedSample};
 use crate::parser::ParserOptions;
 use crate::series::{ExposedSeries, ServedSeries};
+use encoding::error::DecodeError;
+use encoding::protobuf::ProtobufFields;
 use model::Histogram;
-use wire::error::DecodeError;
-use wire::protobuf::ProtobufFields;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 const METRIC_GAUGE: u32 = 2;

@@ -3,12 +3,12 @@
 use super::series::read_exemplar;
 use crate::error::ExpositionFault::{self, Invalid};
 use crate::item::{ExemplarList, MetricKind};
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufField, ProtobufFields};
+use encoding::varint::unzigzag;
 use model::Histogram;
 use model::histogram::{BucketSpan, ResetHint};
 use std::ops::RangeInclusive;
-use wire::error::DecodeError;
-use wire::protobuf::{ProtobufField, ProtobufFields};
-use wire::varint::unzigzag;
 
 pub const COUNT: u32 = 1;
 pub const SUM: u32 = 2;

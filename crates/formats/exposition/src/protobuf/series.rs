@@ -4,9 +4,9 @@ use crate::bounds::write_bound;
 use crate::error::ExpositionFault;
 use crate::item::ExemplarList;
 use crate::label_buffer::LabelBuffer;
+use encoding::error::DecodeError;
+use encoding::protobuf::ProtobufFields;
 use model::labels::METRIC_NAME;
-use wire::error::DecodeError;
-use wire::protobuf::ProtobufFields;
 
 /// In both `Metric` and `Exemplar`.
 pub const LABEL: u32 = 1;

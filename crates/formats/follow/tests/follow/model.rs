@@ -181,7 +181,7 @@ impl FolderModel {
         let ModelFile { name, log, text, .. } = self.files.remove(index);
         let plain = self.path(&name);
         let name = format!("{name}.gz");
-        let file = self.write_slowly(&name, &wire::gzip::compress(text.as_bytes()));
+        let file = self.write_slowly(&name, &encoding::gzip::compress(text.as_bytes()));
         file.set_modified(plain.metadata().and_then(|about| about.modified()).expect("a time")).expect("dates");
         fs::remove_file(plain).expect("removes");
         self.files.push(ModelFile { name, log, text, writer: None });

@@ -80,7 +80,7 @@ impl LogStory {
     pub fn compress(&self, name: &str, keeps_time: bool) {
         let modified = self.path(name).metadata().and_then(|about| about.modified()).expect("a time");
         let mut file = File::create(self.path(&format!("{name}.gz"))).expect("creates");
-        file.write_all(&wire::gzip::compress(&std::fs::read(self.path(name)).expect("reads"))).expect("writes");
+        file.write_all(&encoding::gzip::compress(&std::fs::read(self.path(name)).expect("reads"))).expect("writes");
         if keeps_time {
             file.set_modified(modified).expect("dates");
         }

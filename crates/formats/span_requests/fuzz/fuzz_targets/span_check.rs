@@ -3,7 +3,7 @@
 
 use libfuzzer_sys::fuzz_target;
 use model::ByteSize;
-use span_requests::{check_request, split_request};
+use spans::requests::{check_request, split_request};
 use spans::SpanBatch;
 use tenancy::TraceLimits;
 use wire::otlp::{OtlpSignal, from_json};

@@ -4,9 +4,9 @@ use crate::columns::{AttributeColumn, AttributeKey, AttributeShapes, AttributeTy
 use crate::dictionary::{DictionaryBuilder, DictionaryColumn};
 use crate::fields::RowLevel;
 use crate::otlp::usual::ScalarAttribute;
+use encoding::error::DecodeError;
+use encoding::protobuf::ProtobufFields;
 use hashbrown::HashMap;
-use wire::error::DecodeError;
-use wire::protobuf::ProtobufFields;
 
 #[derive(Default)]
 pub(super) struct AttributeBuilder {

@@ -4,9 +4,9 @@ use crate::fields::NumberField;
 use crate::ids::{SpanId, TraceId};
 use crate::otlp::span_field;
 use crate::otlp::usual::UsualSpanField;
+use encoding::error::DecodeError;
+use encoding::protobuf::ProtobufField;
 use std::ops::{Index, IndexMut};
-use wire::error::DecodeError;
-use wire::protobuf::ProtobufField;
 
 const LONG_ID: DecodeError = DecodeError::Protobuf { why: "the id of a trace or span is too long" };
 /// The numbers of spans precede those of the other levels.

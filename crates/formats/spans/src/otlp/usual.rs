@@ -4,7 +4,7 @@
 
 use super::span_field;
 use crate::fields::NumberField;
-use wire::varint::take_varint;
+use encoding::varint::take_varint;
 
 const fn varint_tag(number: u32) -> u8 {
     (number << 3) as u8

@@ -3,9 +3,9 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use trace_api::grpc::{TempoCallKind, read_frame};
-use trace_api::tag_search::{DurationBounds, parse_logfmt_tags, tempo_query};
-use trace_api::{OtlpJsonDialect, OtlpJsonWriter, SpanWalker, parse_trace_id};
+use spans::api::grpc::{TempoCallKind, read_frame};
+use spans::api::tag_search::{DurationBounds, parse_logfmt_tags, tempo_query};
+use spans::api::{OtlpJsonDialect, OtlpJsonWriter, SpanWalker, parse_trace_id};
 
 fuzz_target!(|data: &[u8]| {
     for encoding in ["gzip", "snappy", "zstd"] {

@@ -2,7 +2,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use wire::{gzip, lz4, snappy, zstd};
+use encoding::{gzip, lz4, snappy, zstd};
 
 const LIMIT: usize = 1 << 16;
 

@@ -3,7 +3,7 @@
 
 use libfuzzer_sys::fuzz_target;
 use tenancy::TenantLimits;
-use wire::error::DecodeError;
+use encoding::error::DecodeError;
 use wire::loki::{LokiPushBuilder, is_label_name, sanitize, stored_metadata, streams, unwrap_cri};
 
 fn walk(body: &[u8]) -> Result<Vec<u8>, DecodeError> {

@@ -3,7 +3,7 @@
 
 use super::{LineEntry, RepeatWindow};
 use crate::loki::{LokiPushBuilder, STREAMS, streams};
-use crate::protobuf::{put_bytes, put_uint};
+use encoding::protobuf::{put_bytes, put_uint};
 
 /// The most entries in one push.
 pub const MAX_ENTRIES_PER_PUSH: usize = 10_000;

@@ -1,6 +1,6 @@
 //! Decompresses gzip and zstd data that arrives in pieces, and detects compression from the first bytes.
 
-use crate::error::DecodeError;
+use encoding::error::DecodeError;
 use flate2::{Decompress, FlushDecompress, Status};
 use zstd::stream::raw::{DParameter, Decoder, Operation};
 
@@ -194,7 +194,7 @@ mod tests {
     #[test]
     fn compression_is_detected() {
         let text = "a line of text\n".repeat(2_000).into_bytes();
-        let gzip = crate::gzip::compress(&text);
+        let gzip = encoding::gzip::compress(&text);
         let zeros = vec![0u8; 300_000];
         let twice = text.repeat(2);
         for (name, data, want) in [
@@ -204,7 +204,7 @@ mod tests {
             ("padding", [gzip.clone(), vec![0; 100]].concat(), &text),
             ("zstd", zstd(&text), &text),
             ("two frames", zstd(&text).repeat(2), &twice),
-            ("a bomb", crate::gzip::compress(&zeros), &zeros),
+            ("a bomb", encoding::gzip::compress(&zeros), &zeros),
             ("a zstd bomb", zstd(&zeros), &zeros),
             ("nothing", Vec::new(), &Vec::new()),
             ("a short text", b"PK".to_vec(), &b"PK".to_vec()),
@@ -218,7 +218,7 @@ mod tests {
 
     #[test]
     fn invalid_data_is_refused_with_a_reason() {
-        let packed = [crate::gzip::compress(b"some text, some text"), zstd(b"some text, some text")];
+        let packed = [encoding::gzip::compress(b"some text, some text"), zstd(b"some text, some text")];
         for data in &packed {
             for len in 5..data.len() {
                 assert!(inflate(&data[..len], 3, InputCompression::Detect).is_err(), "cut at {len}");

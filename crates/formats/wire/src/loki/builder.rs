@@ -4,8 +4,8 @@ use super::{
     ENTRIES, LABELS, LINE, METADATA, NAME, PushEntry, PushStream, RawEntry, STREAMS, TIMESTAMP, VALUE, read_pair,
     stored_metadata,
 };
-use crate::error::DecodeError;
-use crate::protobuf::{ProtobufFields, field_len, put_bytes, put_header, put_uint, varint_len};
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufFields, field_len, put_bytes, put_header, put_uint, varint_len};
 
 /// The metadata of a truncated line with its original length in bytes.
 pub const TRUNCATED_FROM: &str = "truncated_from";

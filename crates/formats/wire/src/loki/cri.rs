@@ -6,7 +6,7 @@
 
 use super::discovered::with_service_name;
 use super::{LokiPushBuilder, PushEntry, PushStream, label_text, parse_labels, streams};
-use crate::error::DecodeError;
+use encoding::error::DecodeError;
 use std::borrow::Cow;
 use tenancy::TenantLimits;
 

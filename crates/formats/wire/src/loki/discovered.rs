@@ -2,7 +2,7 @@
 
 use super::{LokiPushBuilder, label_text, parse_labels, streams};
 use crate::discover::{DETECTED_LEVEL, LevelDetector, SERVICE_NAME, service_name};
-use crate::error::DecodeError;
+use encoding::error::DecodeError;
 use model::Labels;
 use tenancy::DiscoverySettings;
 

@@ -8,7 +8,7 @@
 use super::LokiPushBuilder;
 use super::labels::label_text;
 use crate::conversion_limit::ConversionLimit;
-use json_scanner::{JsonScanner, JsonSyntaxError};
+use encoding::json_scanner::{JsonScanner, JsonSyntaxError};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
 //! Converts names of structured metadata to names that LogQL can select.
 
 use super::PushEntry;
-use crate::error::DecodeError;
 use crate::otlp::push_label;
+use encoding::error::DecodeError;
 use std::collections::BTreeMap;
 
 /// Whether a name needs no conversion: it has only letters, digits and underscores, and does not start with a digit.

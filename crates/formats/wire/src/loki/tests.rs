@@ -1,7 +1,7 @@
 //! Tests reading, building and converting Loki pushes.
 
 use super::*;
-use crate::protobuf::{put_bytes, put_uint};
+use encoding::protobuf::{put_bytes, put_uint};
 use proptest::prelude::*;
 
 type TestRow = (i64, String, Vec<(String, String)>);

@@ -4,9 +4,9 @@
 //! *i* + 1. Prometheus does not support scales over 8, so buckets are merged until the scale is 8.
 
 use super::metrics::{DataPoint, STALE_MARKER};
-use crate::error::DecodeError;
-use crate::protobuf::{ProtobufField, put_bytes, put_double, put_sint, put_uint};
-use crate::varint::{put_varint, zigzag};
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufField, put_bytes, put_double, put_sint, put_uint};
+use encoding::varint::{put_varint, zigzag};
 use model::histogram::ResetHint;
 
 const MAX_SCALE: i32 = 8;

@@ -8,9 +8,9 @@
 use super::schema::{FieldKind, LOGS, METRICS, MessageSchema, TRACES};
 use super::value::decode_base64;
 use crate::conversion_limit::ConversionLimit;
-use crate::protobuf::{put_bytes, put_double, put_sint, put_uint, varint_len};
-use crate::varint::put_varint;
-use json_scanner::{JsonScanner, JsonSyntaxError};
+use encoding::json_scanner::{JsonScanner, JsonSyntaxError};
+use encoding::protobuf::{put_bytes, put_double, put_sint, put_uint, varint_len};
+use encoding::varint::put_varint;
 
 /// The reason for which a whole JSON request is refused. The text has the position.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

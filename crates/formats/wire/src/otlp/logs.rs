@@ -8,9 +8,9 @@
 use super::names::push_label;
 use super::value::{AttributeValue, for_each_value, read_attribute, write_display, write_hex};
 use crate::discover::{self, SERVICE_NAME};
-use crate::error::DecodeError;
 use crate::loki::{LokiPushBuilder, label_text};
-use crate::protobuf::{ProtobufField, ProtobufFields};
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufField, ProtobufFields};
 use std::collections::BTreeMap;
 use tenancy::{DiscoverySettings, OtlpSettings};
 

@@ -12,8 +12,8 @@ mod series;
 use self::labels::{LabelRank, RankedLabel};
 use super::names::{SuffixKind, write_metric_name};
 use super::symbols::{SymbolIndex, SymbolInterner};
-use crate::error::DecodeError;
-use crate::protobuf::{ProtobufField, ProtobufFields};
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufField, ProtobufFields};
 use model::rows::STALE_NAN_BITS;
 use tenancy::{DeltaPolicy, OtlpSettings};
 

@@ -2,7 +2,7 @@
 
 use super::OtlpSignal;
 use super::value::encode_base64;
-use crate::protobuf::{put_bytes, put_uint};
+use encoding::protobuf::{put_bytes, put_uint};
 use std::time::Duration;
 
 /// Encodes an `Export…ServiceResponse`, with `partial_success` if rows were refused.

@@ -2,8 +2,8 @@
 
 use super::json::OtlpSignal;
 use super::schema::{FieldKind, MessageSchema};
-use crate::error::DecodeError;
-use crate::protobuf::{ProtobufFields, for_each_field, put_bytes};
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufFields, for_each_field, put_bytes};
 
 /// The maximum nesting depth of messages.
 const MAX_DEPTH: u32 = 128;

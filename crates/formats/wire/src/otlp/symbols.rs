@@ -1,6 +1,6 @@
 //! Builds the symbol table of a remote write 2.0.
 
-use crate::protobuf::put_bytes;
+use encoding::protobuf::put_bytes;
 use hashbrown::HashTable;
 use std::hash::{BuildHasher, RandomState};
 

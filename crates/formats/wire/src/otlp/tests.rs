@@ -3,9 +3,9 @@
 use super::logs::LogMapping;
 use super::metrics::TranslatedMetrics;
 use super::*;
-use crate::error::DecodeError;
 use crate::loki::streams;
 use crate::prometheus::{RemoteWriteVersion, TimeSeries, series};
+use encoding::error::DecodeError;
 use model::histogram::ResetHint;
 use model::rows::STALE_NAN_BITS;
 use proptest::prelude::*;
@@ -500,24 +500,24 @@ fn any_fields() -> impl Strategy<Value = Vec<u8>> {
     let leaf = prop_oneof![
         (1u32..16, any::<u64>()).prop_map(|(number, value)| {
             let mut out = Vec::new();
-            crate::protobuf::put_uint(&mut out, number, value);
+            encoding::protobuf::put_uint(&mut out, number, value);
             out
         }),
         (1u32..16, any::<u64>()).prop_map(|(number, bits)| {
             let mut out = Vec::new();
-            crate::protobuf::put_double(&mut out, number, f64::from_bits(bits));
+            encoding::protobuf::put_double(&mut out, number, f64::from_bits(bits));
             out
         }),
         (1u32..16, "[a-z.]{0,8}").prop_map(|(number, text)| {
             let mut out = Vec::new();
-            crate::protobuf::put_bytes(&mut out, number, text.as_bytes());
+            encoding::protobuf::put_bytes(&mut out, number, text.as_bytes());
             out
         }),
     ];
     leaf.prop_recursive(8, 200, 6, |inner| {
         (1u32..12, prop::collection::vec(inner, 0..6)).prop_map(|(number, parts)| {
             let mut out = Vec::new();
-            crate::protobuf::put_bytes(&mut out, number, &parts.concat());
+            encoding::protobuf::put_bytes(&mut out, number, &parts.concat());
             out
         })
     })

@@ -1,7 +1,7 @@
 //! Reads OTLP attributes and formats their values.
 
-use crate::error::DecodeError;
-use crate::protobuf::{ProtobufField, ProtobufFields};
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufField, ProtobufFields};
 use std::fmt::Write;
 
 /// The maximum nesting depth of values. Deeper ones are refused.

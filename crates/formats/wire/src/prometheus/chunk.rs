@@ -4,8 +4,8 @@
 //! Source of the formats: Prometheus's `tsdb/docs/format/chunks.md`.
 
 use super::histogram::{check_histogram, check_spans};
-use crate::error::DecodeError;
-use crate::protobuf::ProtobufFields;
+use encoding::error::DecodeError;
+use encoding::protobuf::ProtobufFields;
 use model::Histogram;
 use model::histogram::{BucketSpan, CUSTOM_BUCKETS, ResetHint};
 
@@ -50,7 +50,7 @@ fn decode_floats(data: &[u8]) -> Result<Vec<(i64, f64)>, DecodeError> {
     for number in 0..count {
         match number {
             0 => {
-                time = crate::varint::unzigzag(bits.read_varint()?);
+                time = encoding::varint::unzigzag(bits.read_varint()?);
                 value.bits = bits.read_bits(64)?;
             }
             1 => step = bits.read_varint()? as i64,
@@ -270,7 +270,7 @@ impl XorFloat {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protobuf::{put_bytes, put_uint};
+    use encoding::protobuf::{put_bytes, put_uint};
     use proptest::prelude::*;
 
     fn chunk(kind: u64, data: &[u8]) -> Vec<u8> {

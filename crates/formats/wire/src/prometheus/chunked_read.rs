@@ -3,8 +3,8 @@
 //! A frame consists of the message's length as a varint, the CRC32C of the message in big-endian, and the message.
 
 use super::series::read_label;
-use crate::error::DecodeError;
-use crate::protobuf::{ProtobufFields, read_varint};
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufFields, read_varint};
 use model::Labels;
 
 /// The media type of a streamed response.
@@ -69,7 +69,7 @@ fn read_one_series(fields: ProtobufFields<'_>) -> Result<ChunkedSeries<'_>, Deco
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::varint::put_varint;
+    use encoding::varint::put_varint;
 
     fn framed(message: &[u8]) -> Vec<u8> {
         let mut out = Vec::new();

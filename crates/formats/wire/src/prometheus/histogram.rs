@@ -1,8 +1,8 @@
 //! Reads the native histograms of remote write. Their message is the same in both versions, except for the start time.
 
-use crate::error::DecodeError;
-use crate::protobuf::{ProtobufField, ProtobufFields};
-use crate::varint::unzigzag;
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufField, ProtobufFields};
+use encoding::varint::unzigzag;
 use model::Histogram;
 use model::histogram::{BucketSpan, CUSTOM_BUCKETS, ResetHint};
 use std::ops::RangeInclusive;

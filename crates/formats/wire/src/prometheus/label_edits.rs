@@ -3,9 +3,9 @@
 use super::series::{LABELS, read_label};
 use super::symbols::SYMBOLS;
 use super::{RemoteWriteVersion, read_symbols, series};
-use crate::error::DecodeError;
-use crate::protobuf::{ProtobufFields, for_each_field, put_bytes, read_varint};
-use crate::varint::put_varint;
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufFields, for_each_field, put_bytes, read_varint};
+use encoding::varint::put_varint;
 use std::collections::{BTreeMap, HashMap};
 
 /// Returns the values of two labels from the first series that has both.

@@ -3,8 +3,8 @@
 use super::RemoteWriteVersion;
 use super::series::{SAMPLES, SeriesFields, V1_FIELDS, V2_FIELDS};
 use super::symbols::SYMBOLS;
-use crate::error::DecodeError;
-use crate::protobuf::{for_each_field, put_bytes};
+use encoding::error::DecodeError;
+use encoding::protobuf::{for_each_field, put_bytes};
 
 /// A sample or a series to remove from a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]

@@ -3,9 +3,9 @@
 use super::histogram::{self, HistogramSample};
 use super::symbols::RequestSymbols;
 use super::type_name;
-use crate::error::DecodeError;
-use crate::protobuf::{ProtobufField, ProtobufFields, read_varint};
-use crate::varint::put_varint;
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufField, ProtobufFields, read_varint};
+use encoding::varint::put_varint;
 use model::{Exemplar, LabelsBuilder};
 use std::sync::Arc;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};

@@ -1,7 +1,7 @@
 //! Reads the symbol table of remote write 2.0.
 
-use crate::error::DecodeError;
-use crate::protobuf::ProtobufFields;
+use encoding::error::DecodeError;
+use encoding::protobuf::ProtobufFields;
 use xxhash_rust::xxh3::xxh3_128;
 
 pub(super) const SYMBOLS: u32 = 4;

@@ -1,8 +1,8 @@
 //! Tests reading and changing remote write requests.
 
 use super::*;
-use crate::protobuf::{put_bytes, put_double, put_uint};
-use crate::varint::put_varint;
+use encoding::protobuf::{put_bytes, put_double, put_uint};
+use encoding::varint::put_varint;
 use model::histogram::{BucketSpan, ResetHint};
 use model::{Exemplar, Histogram, Labels};
 use proptest::prelude::*;

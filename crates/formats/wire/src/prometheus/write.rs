@@ -1,7 +1,7 @@
 //! Encodes `prometheus.TimeSeries`, the common part of remote write 1.0, responses to remote read, and
 //! `prometheus.QueryResult`.
 
-use crate::protobuf::{put_bytes, put_double, put_doubles, put_header, put_sint, put_uint, varint_len};
+use encoding::protobuf::{put_bytes, put_double, put_doubles, put_header, put_sint, put_uint, varint_len};
 use model::{Histogram, Labels};
 
 /// The media type of a `prometheus.QueryResult`, which is encoded like a remote write 1.0 with the same series.

@@ -77,7 +77,7 @@ impl<'a> HostileClient<'a> {
     }
 
     fn config(&self) -> ClientConfig {
-        let provider = crypto::provider();
+        let provider = outbound::provider();
         let config = ClientConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&[self.version])
             .unwrap()
@@ -211,7 +211,7 @@ async fn a_connector_does_not_resume_sessions() {
     let ca = TestAuthority::new();
     let from = member(&ca, Role::Querier, "querier-0").connector();
     let (chain, key) = parsed(&ca.member("spiffe://ouro/ingester/a"));
-    let mut generous = ServerConfig::builder_with_provider(crypto::provider())
+    let mut generous = ServerConfig::builder_with_provider(outbound::provider())
         .with_protocol_versions(&[&version::TLS13])
         .unwrap()
         .with_no_client_auth()

@@ -1,7 +1,7 @@
 //! Compares hidden rows with a simple filter.
 
 use super::*;
-use deletes::DeleteProgress;
+use control::deletes::DeleteProgress;
 use model::Signal;
 use proptest::prelude::*;
 

@@ -4,10 +4,10 @@
 use super::{CountSeries, DurationCount, LogSummary, StreamSummary};
 use crate::statistics::DURATION_BUCKETS;
 use crate::steps::{SECOND_NS, to_seconds};
+use encoding::protobuf::read_varint;
+use encoding::varint::put_varint;
 use line_reading::{LinePattern, LineSeverity, PatternKind};
 use model::{Labels, TimeRange};
-use wire::protobuf::read_varint;
-use wire::varint::put_varint;
 
 /// Stored summaries of other versions are ignored. Raise it when the encoding changes, or when a line gets another
 /// pattern or duration: otherwise the old and the new pattern of the same lines would be reported as a change.

@@ -93,7 +93,7 @@ impl<'f> JsonForm<'f> {
         while let Some((at, byte, slot)) = symbols.next() {
             match (byte, slot) {
                 (b'"', _) => {
-                    let end = json_scanner::find_closing_quote(bytes, at + 1).ok_or(ANYWAY)?;
+                    let end = encoding::json_scanner::find_closing_quote(bytes, at + 1).ok_or(ANYWAY)?;
                     let is_key = next_after(end) == Some(b':');
                     form.slots_in(&(at..end))
                         .iter()
@@ -246,7 +246,7 @@ fn certain_key<'f>(form: &'f TextForm, token: &Range<usize>, mode: LogfmtMode) -
     let is_certain = |slot: &FormSlot| match value.strip_prefix('"') {
         _ if slot.at < value_start || key.contains(char::REPLACEMENT_CHARACTER) => false,
         Some(quoted) => {
-            let end = json_scanner::find_closing_quote(quoted.as_bytes(), 0);
+            let end = encoding::json_scanner::find_closing_quote(quoted.as_bytes(), 0);
             let is_valid = !mode.strict || lacks(slot, b"\\") && !quoted.contains('\\');
             end.is_some_and(|end| slot.at <= value_start + end) && stays_in_quotes(form, slot) && is_valid
         }

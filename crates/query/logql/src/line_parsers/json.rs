@@ -1,7 +1,7 @@
 //! The `json` and `unpack` stages. They allocate only for keys and values that they return.
 
 use crate::row::{MAX_ADDED_BYTES, is_label_name, sanitize_label_name, too_large_text};
-use json_scanner::{JsonExpected, JsonResult, JsonScanner, JsonSyntaxError, RawString, decode_escape};
+use encoding::json_scanner::{JsonExpected, JsonResult, JsonScanner, JsonSyntaxError, RawString, decode_escape};
 use std::borrow::Cow;
 
 type FieldSink<'l, 's> = dyn FnMut(Cow<'l, str>, Cow<'l, str>) + 's;

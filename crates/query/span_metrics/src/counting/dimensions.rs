@@ -1,10 +1,10 @@
 //! Reads the attributes that `limits.traces.dimensions` names.
 
 use crate::keys::{DimensionValue, MAX_NAME_BYTES};
+use encoding::protobuf::{put_bytes, put_double, put_uint};
 use hashbrown::HashMap;
 use spans::{AttributeColumn, AttributeType, AttributeValues, ColumnResult, RowLevel, SpanTable};
 use std::sync::Arc;
-use wire::protobuf::{put_bytes, put_double, put_uint};
 
 pub struct DimensionColumns<'t> {
     columns: Vec<(RowLevel, Arc<str>, &'t AttributeColumn)>,

@@ -7,10 +7,10 @@ use crate::keys::{CallCountKey, CallSide, ConnectionType, DimensionValue, GraphN
 use crate::open_ends::{CallSpan, CalleeEnd, CalleeParent, CallerEnd, CallerState, OpenEnds};
 use crate::series_collector::{CountedSeries, SlowestSpan};
 use crate::weight::ExtraWeight;
+use encoding::varint::{take_varint, unzigzag};
 use model::TimeRange;
 use spans::{RowLevel, SpanId, SpanKind, SpanStatus, TraceId};
 use std::sync::Arc;
-use wire::varint::{take_varint, unzigzag};
 
 pub fn read_body(body: &[u8]) -> Option<SpanCounts> {
     let mut reader = CountsReader { rest: body, names: Vec::new(), last_start: 0 };

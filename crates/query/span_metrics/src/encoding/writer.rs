@@ -5,8 +5,8 @@ use crate::counts::{CountSet, SpanCounts};
 use crate::keys::{CallCountKey, GraphNode, SpanCountKey};
 use crate::open_ends::{CallSpan, CalleeEnd, CalleeParent, CallerEnd, CallerState};
 use crate::series_collector::CountedSeries;
+use encoding::varint::{put_bytes, put_signed, put_varint};
 use spans::{DictionaryBuilder, RowLevel};
-use wire::varint::{put_bytes, put_signed, put_varint};
 
 pub fn write_body(counts: &SpanCounts, out: &mut Vec<u8>) {
     let mut writer = CountsWriter::default();

@@ -2,7 +2,7 @@
 
 use crate::memory_source::{MemoryTraces, PartSpans};
 use crate::{pipeline, search, whole_otlp};
-use deletes::{DeleteProgress, DeleteRequest};
+use control::deletes::{DeleteProgress, DeleteRequest};
 use model::{Signal, TimeRange};
 use ouro_stored_traces::{FoundTrace, TagOptions, TraceJoinLimits, TraceSource, TraceSpanFilter};
 use proptest::prelude::*;

@@ -2,8 +2,8 @@
 
 use block::{BlockError, MemorySections, PartSections};
 use bytes::Bytes;
+use control::deletes::DeleteRequest;
 use delete_filter::HiddenSpans;
-use deletes::DeleteRequest;
 use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::SpareThreads;

@@ -1,6 +1,6 @@
 //! The reasons for which an installation may not write to a bucket.
 
-use catalog::InstallationId;
+use control::catalog::InstallationId;
 
 /// The texts continue a sentence that begins with the bucket's URL.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

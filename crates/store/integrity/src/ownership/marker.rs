@@ -3,7 +3,7 @@
 //! Older versions ignore the object, and backups leave it out.
 
 use super::conflict::OwnerConflict;
-use catalog::InstallationId;
+use control::catalog::InstallationId;
 use objects::{ObjectStorage, ObjectStorageError};
 use serde::{Deserialize, Serialize};
 

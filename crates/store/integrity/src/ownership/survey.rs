@@ -6,7 +6,7 @@ use crate::catalog_copies::read_newest_copy;
 use crate::catalog_rebuild::open_object;
 use crate::error::IntegrityError;
 use block::ContainerMeta;
-use catalog::{Catalog, InstallationId, ObjectName, object_name::OBJECT_FOLDERS};
+use control::catalog::{Catalog, InstallationId, ObjectName, object_name::OBJECT_FOLDERS};
 use model::Reason;
 use objects::ObjectStorage;
 use std::cmp::Reverse;

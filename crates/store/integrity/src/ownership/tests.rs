@@ -4,7 +4,7 @@ use super::*;
 use crate::catalog_copies::save_copy;
 use block::{SegmentMeta, TenantPart};
 use bytes::Bytes;
-use catalog::{Catalog, CatalogCommand, InstallationId, SegmentEntry};
+use control::catalog::{Catalog, CatalogCommand, InstallationId, SegmentEntry};
 use model::{ShardId, Signal, TenantId, TimeRange};
 use objects::{ObjectStorage, ObjectStorageSettings};
 

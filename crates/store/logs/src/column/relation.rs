@@ -5,9 +5,9 @@
 //! A term is never derived itself.
 
 use crate::error::LogStoreError;
+use encoding::cursor::ByteCursor;
+use encoding::varint;
 use std::cell::OnceCell;
-use wire::cursor::ByteCursor;
-use wire::varint;
 
 /// What a number is derived from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

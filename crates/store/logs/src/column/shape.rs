@@ -2,8 +2,8 @@
 
 use super::form::ValueForm;
 use crate::error::LogStoreError;
+use encoding::cursor::ByteCursor;
 use log_columns::{ByteSet, ValueShape};
-use wire::cursor::ByteCursor;
 
 /// `None` takes one byte.
 pub fn write_shape(shape: Option<ValueShape>, out: &mut Vec<u8>) {

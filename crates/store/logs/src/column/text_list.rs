@@ -3,13 +3,13 @@
 use super::dictionary::TextDictionary;
 use crate::error::LogStoreError;
 use crate::short_text::append_range;
-use codecs::frame::{self, FrameCompressor};
-use codecs::ints;
+use block::codecs::frame::{self, FrameCompressor};
+use block::codecs::ints;
+use encoding::cursor::ByteCursor;
+use encoding::varint;
 use log_columns::ValueSearch;
 use std::ops::Range;
 use std::sync::OnceLock;
-use wire::cursor::ByteCursor;
-use wire::varint;
 
 /// Each value ends with a newline. Used if no value contains one.
 const LAYOUT_NEWLINES: u8 = 0;

@@ -1,7 +1,7 @@
 //! Finds the template of a JSON object: scalars and arrays are slots, identified by their path.
 
 use super::template::{BARE_ENDS, SlotKind, TemplateDraft};
-use json_scanner::{JsonExpected, JsonResult, JsonScanner};
+use encoding::json_scanner::{JsonExpected, JsonResult, JsonScanner};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 const MAX_DEPTH: usize = 16;

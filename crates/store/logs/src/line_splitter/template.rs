@@ -3,7 +3,7 @@
 use super::words::{classify_value, mix_hash};
 use crate::column::TextSpan;
 use crate::short_text::are_equal;
-use json_scanner::{JsonScanner, find_closing_quote};
+use encoding::json_scanner::{JsonScanner, find_closing_quote};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// How the end of a slot is found. Any end preserves the line, because a slot holds the text between two literals

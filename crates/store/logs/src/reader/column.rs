@@ -8,13 +8,13 @@ use crate::column::text_list::TextList;
 use crate::column::{KIND_CONSTANT, KIND_DICTIONARY, KIND_TEXTS, KIND_TYPED};
 use crate::error::LogStoreError;
 use crate::short_text::append_range;
+use block::codecs::frame;
+use block::codecs::ints;
 use bytes::Bytes;
-use codecs::frame;
-use codecs::ints;
+use encoding::cursor::ByteCursor;
 use hashbrown::HashMap;
 use log_columns::ValueShape;
 use std::sync::{Arc, OnceLock};
-use wire::cursor::ByteCursor;
 
 pub struct ColumnReader {
     pub(super) kind: Arc<ColumnKind>,

@@ -6,8 +6,8 @@
 use super::LogPartState;
 use crate::error::LogStoreError;
 use crate::index::RowGroupEntry;
+use block::codecs::fuse::FilterLayout;
 use bytes::Bytes;
-use codecs::fuse::FilterLayout;
 use std::sync::OnceLock;
 
 const PIECE_BYTES: usize = 1 << 10;

@@ -7,10 +7,10 @@ use crate::column::shape::read_shape;
 use crate::error::LogStoreError;
 use crate::metadata_text::name_before_slot;
 use crate::short_text::append_range;
+use encoding::cursor::ByteCursor;
 use log_columns::{ColumnId, LineTemplate, ValueShape};
 use std::collections::BTreeSet;
 use std::ops::Range;
-use wire::cursor::ByteCursor;
 
 impl RowGroupLayout {
     /// Reads the rest of the header. Small row groups, and those of older releases, have none.

@@ -3,7 +3,7 @@
 use super::LogPartState;
 use crate::column::id_pool::{IDS_PER_CHUNK, IdPacking, PackedIds};
 use crate::error::LogStoreError;
-use codecs::frame;
+use block::codecs::frame;
 use std::ops::Range;
 use std::sync::OnceLock;
 

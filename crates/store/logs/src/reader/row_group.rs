@@ -11,15 +11,15 @@ use crate::row_classes::StoredClasses;
 use crate::row_counts::{self, CountInterval};
 use crate::row_numbers::RowNumbers;
 use crate::short_text::COPIED_BYTES;
+use block::codecs::frame;
+use block::codecs::ints;
 use bytes::Bytes;
-use codecs::frame;
-use codecs::ints;
+use encoding::cursor::ByteCursor;
 use log_columns::ValueShape;
 use model::TimeGrid;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use wire::cursor::ByteCursor;
 
 /// Page directories are rarely longer than this.
 const DIRECTORY_READ_BYTES: u64 = 2048;

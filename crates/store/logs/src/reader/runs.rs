@@ -6,12 +6,12 @@ use crate::error::LogStoreError;
 use crate::head::stream_key;
 use crate::index::{DATA_SECTION, RowGroupEntry};
 use crate::selection::LineSelection;
-use codecs::frame;
-use codecs::ints;
+use block::codecs::frame;
+use block::codecs::ints;
+use encoding::cursor::ByteCursor;
 use model::TimeRange;
 use std::ops::Range;
 use std::sync::Arc;
-use wire::cursor::ByteCursor;
 
 /// The rows of one stream in a row group.
 #[derive(Debug, Clone)]

@@ -8,7 +8,7 @@ use crate::group_rows::GroupRows;
 use crate::line_splitter::LineSplitter;
 use crate::metadata_text::{parse_metadata, split_metadata};
 use crate::search_index::SearchIndexBuilder;
-use codecs::frame::FrameCompressor;
+use block::codecs::frame::FrameCompressor;
 use model::{LabelSets, Labels, PackedLabels};
 use std::collections::BTreeSet;
 

@@ -7,7 +7,7 @@ use super::terms::{
     TextTerm, fold_case, is_random_word, read_address, visit_terms,
 };
 use crate::column::form::{ValueForm, parse_hex32};
-use codecs::fuse;
+use block::codecs::fuse;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// A row group with more keys, as of random letters, gets no index. It would be as large as the rows.
@@ -196,7 +196,7 @@ fn resolve_escapes(text: &[u8]) -> Option<Vec<u8>> {
     let mut resolved = Vec::with_capacity(text.len());
     let mut rest = text;
     while let Some(backslash) = memchr::memchr(b'\\', rest) {
-        let (letter, len) = json_scanner::decode_escape(&rest[backslash..]).unwrap_or((' ', 1));
+        let (letter, len) = encoding::json_scanner::decode_escape(&rest[backslash..]).unwrap_or((' ', 1));
         resolved.extend_from_slice(&rest[..backslash]);
         resolved.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes());
         rest = &rest[backslash + len..];

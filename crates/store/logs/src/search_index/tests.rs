@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::error::LogStoreError;
-use codecs::fuse::FilterLayout;
+use block::codecs::fuse::FilterLayout;
 use log_columns::{RequiredText, TextCondition};
 use proptest::prelude::*;
 

@@ -4,11 +4,11 @@ use super::MetricGeneration;
 use super::series_chunks::{ChunkMemory, OwnedSample, SeriesChunks};
 use crate::chunk::{ChunkValue, for_each_sample};
 use crate::histogram::{self, TotalsDecoder};
+use encoding::cursor::ByteCursor;
 use hashbrown::HashSet;
 use model::rows::HistogramSample;
 use model::{SeriesSamples, SharedTimes, TimeRange};
 use std::sync::Arc;
-use wire::cursor::ByteCursor;
 
 /// Maximum number of times in the vectors that are kept for reuse.
 const MAX_KEPT_TIMES: usize = 1 << 16;

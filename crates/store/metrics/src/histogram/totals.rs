@@ -3,11 +3,11 @@
 
 use super::{BucketSide, decode_reusing};
 use crate::error::MetricStoreError;
+use encoding::cursor::ByteCursor;
 use model::histogram::ResetHint;
 use model::rows::{HistogramSample, STALE_NAN_BITS};
 use model::{Histogram, TimeRange};
 use std::sync::Arc;
-use wire::cursor::ByteCursor;
 
 #[derive(Default)]
 pub struct HistogramTotals {

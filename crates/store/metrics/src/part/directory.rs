@@ -6,9 +6,9 @@ use super::label_columns::{ColumnEntry, FrameEntry};
 use super::page_writer::PageEntry;
 use super::time_vectors::TimesPageEntry;
 use crate::error::{MetricStoreError, corrupt};
+use encoding::cursor::ByteCursor;
+use encoding::varint::{put_bytes, put_signed, put_varint};
 use model::TimeRange;
-use wire::cursor::ByteCursor;
-use wire::varint::{put_bytes, put_signed, put_varint};
 
 /// Length of the version and checksum before the body.
 const HEADER_BYTES: usize = 5;

@@ -2,9 +2,9 @@
 
 use super::frame::{self, FrameWriter};
 use crate::error::{MetricStoreError, corrupt};
+use encoding::cursor::ByteCursor;
+use encoding::varint::{put_bytes, put_signed, put_varint};
 use model::{Exemplar, Labels, MetricMetadata};
-use wire::cursor::ByteCursor;
-use wire::varint::{put_bytes, put_signed, put_varint};
 
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct PartExtras {

@@ -1,9 +1,9 @@
 //! Frames: bytes that are compressed by zstd if that makes them smaller.
 
 use crate::error::{MetricStoreError, corrupt};
+use encoding::cursor::ByteCursor;
+use encoding::varint::put_varint;
 use std::borrow::Cow;
-use wire::cursor::ByteCursor;
-use wire::varint::put_varint;
 
 const METHOD_RAW: u8 = 0;
 const METHOD_ZSTD: u8 = 1;

@@ -2,13 +2,13 @@
 
 use super::frame::{self, FrameWriter};
 use crate::error::{MetricStoreError, corrupt};
+use encoding::cursor::ByteCursor;
+use encoding::varint::put_varint;
 use hashbrown::HashMap;
 use model::Labels;
 use std::cmp::Ordering;
 use std::ops::Range;
 use std::sync::Arc;
-use wire::cursor::ByteCursor;
-use wire::varint::put_varint;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 
 /// Columns are added to a frame until it has this many bytes.

@@ -1,9 +1,9 @@
 //! Encodes runs of integers, with pco or with bit packing per group, whichever is smaller.
 
 use crate::error::{MetricStoreError, corrupt};
+use encoding::cursor::ByteCursor;
+use encoding::varint::{put_signed, put_varint};
 use pco::ChunkConfig;
-use wire::cursor::ByteCursor;
-use wire::varint::{put_signed, put_varint};
 
 const METHOD_PCO: u8 = 0;
 const METHOD_PACKED: u8 = 1;

@@ -6,9 +6,9 @@ use super::page_writer::flag;
 use super::time_vectors::MAX_TIMES;
 use super::values::{EncodedValues, ValueKind};
 use crate::error::{MetricStoreError, corrupt};
+use encoding::cursor::ByteCursor;
 use std::ops::Range;
 use std::sync::Arc;
-use wire::cursor::ByteCursor;
 
 /// Maximum number of values in one stream of a page. Pages end once they are full, so only the last series can exceed
 /// the page size.

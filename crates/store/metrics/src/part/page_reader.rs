@@ -9,11 +9,11 @@ use super::values::EncodedValues;
 use crate::error::{MetricStoreError, corrupt};
 use crate::histogram::{self, HistogramTotals, TotalsDecoder};
 use bytes::Bytes;
+use encoding::cursor::ByteCursor;
 use model::rows::HistogramSample;
 use model::{SeriesSamples, SharedTimes, TimeRange};
 use std::ops::Range;
 use std::sync::Arc;
-use wire::cursor::ByteCursor;
 
 /// An opened page. A stream is decoded when the first of its series is read.
 pub struct PageReader {

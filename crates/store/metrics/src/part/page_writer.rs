@@ -5,8 +5,8 @@ use super::numbers::NumberEncoder;
 use super::values::{EncodedValues, ValueEncoder, estimate_bits};
 use crate::error::MetricStoreError;
 use crate::histogram;
+use encoding::varint::{put_bytes, put_signed, put_varint};
 use model::{SeriesSamples, TimeRange};
-use wire::varint::{put_bytes, put_signed, put_varint};
 
 /// Flags of a series in a page.
 pub mod flag {

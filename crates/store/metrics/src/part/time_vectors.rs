@@ -5,10 +5,10 @@ use super::frame::{self, FrameWriter};
 use super::numbers::{self, NumberEncoder};
 use super::values::estimate_bits;
 use crate::error::{MetricStoreError, corrupt};
+use encoding::cursor::ByteCursor;
+use encoding::varint::{put_bytes, put_signed, put_varint};
 use hashbrown::HashMap;
 use std::sync::Arc;
-use wire::cursor::ByteCursor;
-use wire::varint::{put_bytes, put_signed, put_varint};
 use xxhash_rust::xxh3::xxh3_128;
 
 /// Approximate number of times per page.

@@ -2,9 +2,9 @@
 
 use crate::error::{MetricStoreError, corrupt};
 use crate::whole_numbers::as_int;
+use encoding::cursor::ByteCursor;
+use encoding::varint::{put_signed, put_varint, zigzag};
 use std::ops::Range;
-use wire::cursor::ByteCursor;
-use wire::varint::{put_signed, put_varint, zigzag};
 
 /// How the values of a series are stored. The codes are part of the format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

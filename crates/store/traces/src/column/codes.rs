@@ -2,7 +2,7 @@
 
 use super::{ColumnOutput, numbers};
 use crate::error::{TraceStoreError, require};
-use wire::cursor::ByteCursor;
+use encoding::cursor::ByteCursor;
 
 const LAYOUT_PLAIN: u8 = 0;
 /// Each code is subtracted from the lowest one above all earlier codes, so that new values are zeros.

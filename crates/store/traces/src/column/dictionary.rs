@@ -3,8 +3,8 @@
 use super::hex_ids::{self, ExtractedIds};
 use super::{ColumnOutput, codes, numbers, read_packed, sum_lengths};
 use crate::error::{TraceStoreError, require};
+use encoding::cursor::ByteCursor;
 use spans::{DictionaryColumn, PackedValues};
-use wire::cursor::ByteCursor;
 
 const LAYOUT_PLAIN: u8 = 0;
 /// See [`hex_ids`].

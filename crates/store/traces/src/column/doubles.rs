@@ -2,7 +2,7 @@
 
 use super::{ColumnOutput, numbers};
 use crate::error::TraceStoreError;
-use wire::cursor::ByteCursor;
+use encoding::cursor::ByteCursor;
 
 const SCALES: [f64; 7] = [1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6];
 /// Stands in place of a number of digits if the bits are stored.

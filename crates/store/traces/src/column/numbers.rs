@@ -2,10 +2,10 @@
 
 use super::{ColumnOutput, read_packed};
 use crate::error::{TraceStoreError, require};
-use codecs::ints::{self, IntDecoder};
+use block::codecs::ints::{self, IntDecoder};
+use encoding::cursor::ByteCursor;
+use encoding::varint;
 use hashbrown::HashMap;
-use wire::cursor::ByteCursor;
-use wire::varint;
 
 /// A constant, runs or packed bits.
 const LAYOUT_PAGE: u8 = 0;

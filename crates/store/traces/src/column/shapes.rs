@@ -2,8 +2,8 @@
 
 use super::{ColumnOutput, codes, numbers, sum_lengths};
 use crate::error::{TraceStoreError, require};
+use encoding::cursor::ByteCursor;
 use spans::{AttributeKey, AttributeShapes, RowLevel};
-use wire::cursor::ByteCursor;
 
 const TOO_MANY_VALUES: &str = "a row group has too many attributes for its size";
 

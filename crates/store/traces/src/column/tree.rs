@@ -2,9 +2,9 @@
 
 use super::{ColumnOutput, numbers, sum_lengths};
 use crate::error::{TraceStoreError, require};
+use encoding::cursor::ByteCursor;
 use spans::{SpanTree, TraceFragment, TraceId};
 use std::ops::Range;
-use wire::cursor::ByteCursor;
 
 /// The parent id is the id of the parent row, or zero if there is none.
 const PARENT_IMPLIED: i64 = 0;

@@ -5,11 +5,11 @@ use crate::error::{TraceStoreError, require};
 use crate::row_group::{SpanGroupEntry, SpanGroupMeta};
 use crate::sections::{INDEX_SECTION, PerSpanSection, SpanSection, TRACE_INDEX_SECTION, read_range, take_range};
 use block::PartSections;
-use codecs::frame::{self, FrameCompressor};
+use block::codecs::frame::{self, FrameCompressor};
+use encoding::cursor::ByteCursor;
+use encoding::varint;
 use model::TimeRange;
 use std::ops::Range;
-use wire::cursor::ByteCursor;
-use wire::varint;
 
 const FORMAT_VERSION: u8 = 1;
 

@@ -3,11 +3,11 @@
 //! Buckets have a fixed number of entries, not a fixed range of hashes, so that chosen ids cannot make one of them large.
 
 use crate::error::{TraceStoreError, require};
-use codecs::{frame, ints};
+use block::codecs::{frame, ints};
+use encoding::cursor::ByteCursor;
+use encoding::varint;
 use spans::TraceId;
 use std::ops::Range;
-use wire::cursor::ByteCursor;
-use wire::varint;
 
 /// An entry has the upper 40 bits of a hash, and the number of a row group in these bits.
 const GROUP_BITS: u32 = 24;

@@ -6,8 +6,8 @@ use crate::error::TraceStoreError;
 use crate::row_group::EncodedRowGroup;
 use crate::sections::{INDEX_SECTION, PerSpanSection, SPAN_COUNTS_SECTION, SpanSection, TRACE_INDEX_SECTION};
 use block::TenantPart;
+use block::codecs::frame::{self, FrameCompressor};
 use bytes::Bytes;
-use codecs::frame::{self, FrameCompressor};
 use model::{TenantId, TimeRange};
 
 #[derive(Default)]

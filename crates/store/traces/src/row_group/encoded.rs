@@ -4,9 +4,9 @@ use super::meta::{SpanGroupEntry, SpanGroupMeta};
 use super::stored_spans::StoredSpans;
 use crate::error::TraceStoreError;
 use crate::sections::{PerSpanSection, SpanSection};
+use block::codecs::frame;
 use block::{MemorySections, PartSections};
 use bytes::Bytes;
-use codecs::frame;
 use spans::TraceId;
 use std::sync::Arc;
 

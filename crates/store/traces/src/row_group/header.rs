@@ -5,11 +5,11 @@ use super::meta::SpanGroupEntry;
 use crate::column::{ColumnOutput, read_packed};
 use crate::error::{TraceStoreError, require};
 use crate::sections::{PerSpanSection, SpanSection, take_range};
-use codecs::frame;
+use block::codecs::frame;
+use encoding::cursor::ByteCursor;
+use encoding::varint;
 use spans::{AttributeKey, AttributeType, RowLevel};
 use std::ops::Range;
-use wire::cursor::ByteCursor;
-use wire::varint;
 
 /// Columns up to this size are stored in the header. They need no read and no checksum of their own there, and are
 /// compressed together.

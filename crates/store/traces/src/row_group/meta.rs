@@ -3,8 +3,8 @@
 use crate::error::TraceStoreError;
 use crate::sections::{PerSpanSection, SpanSection, read_range};
 use block::PartSections;
+use block::codecs::frame::CHECKSUM_BYTES;
 use bytes::Bytes;
-use codecs::frame::CHECKSUM_BYTES;
 use model::TimeRange;
 use std::ops::Range;
 

@@ -9,7 +9,8 @@ use crate::column::{codes, dictionary, doubles, numbers, shapes, sum_lengths, tr
 use crate::error::{TraceStoreError, require};
 use crate::sections::{SpanSection, read_range};
 use block::PartSections;
-use codecs::frame;
+use block::codecs::frame;
+use encoding::cursor::ByteCursor;
 use model::TimeRange;
 use spans::{
     AttributeColumn, AttributeKey, AttributeShapes, AttributeType, AttributeValues, ColumnResult, DictionaryColumn,
@@ -18,7 +19,6 @@ use spans::{
 use std::borrow::Cow;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
-use wire::cursor::ByteCursor;
 
 /// An opened row group. Each column is read, checked and decoded when it is first requested, which may block.
 ///

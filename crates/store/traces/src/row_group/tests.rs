@@ -10,9 +10,9 @@ use crate::column::{ColumnOutput, read_packed};
 use crate::error::TraceStoreError;
 use crate::sections::SpanSection;
 use crate::settings::TraceStoreSettings;
-use codecs::frame;
+use block::codecs::frame;
+use encoding::cursor::ByteCursor;
 use spans::{GatheredSpans, OtlpWriter, SpanRun, SpanTable};
-use wire::cursor::ByteCursor;
 
 const HEADERS: usize = SpanSection::Headers as usize;
 

@@ -1,9 +1,9 @@
 //! A filter of the whole texts of a row group, so that a search for an absent value reads no columns.
 
 use crate::error::TraceStoreError;
+use block::codecs::frame;
+use block::codecs::fuse::{self, FilterLayout};
 use bytes::Bytes;
-use codecs::frame;
-use codecs::fuse::{self, FilterLayout};
 use spans::{AttributeType, AttributeValue, PackedValues};
 use xxhash_rust::xxh3::xxh3_64;
 

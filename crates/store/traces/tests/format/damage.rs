@@ -2,7 +2,7 @@
 
 use crate::{open, sample, write_part};
 use block::TenantPart;
-use codecs::frame;
+use block::codecs::frame;
 use ouro_traces::{SpanSection, TraceStoreError, add_span_counts};
 use spans::{NumberField, SpanColumns, TraceId};
 

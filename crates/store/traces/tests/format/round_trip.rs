@@ -3,13 +3,13 @@
 use crate::{assert_has_spans, finish, open, sample, stored_bytes, write_part};
 use block::{MemorySections, TenantPart};
 use bytes::Bytes;
+use encoding::cursor::ByteCursor;
 use model::TimeRange;
 use ouro_traces::{TracePartReader, TracePartWriter, add_span_counts};
 use proptest::prelude::*;
 use spans::fixture::{PlainAttributes, PlainSpan, PlainValue};
 use spans::{SpanColumns, SpanKind, TraceId};
 use std::sync::Arc;
-use wire::cursor::ByteCursor;
 
 fn check(spans: &[PlainSpan], group_rows: usize) -> TenantPart {
     let part = write_part(spans.chunks(group_rows));

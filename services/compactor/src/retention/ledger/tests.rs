@@ -3,7 +3,7 @@
 use super::*;
 use crate::retention::held_rows::find_held_rows;
 use crate::test_catalogs::{catalog_with, segment_entry};
-use catalog::{Catalog, CatalogCommand};
+use control::catalog::{Catalog, CatalogCommand};
 use proptest::prelude::*;
 use signals::SamplingRule;
 use tenancy::{RetentionSettings, ShorterRetention};

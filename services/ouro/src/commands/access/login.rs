@@ -2,7 +2,7 @@
 
 use crate::args::LoginArgs;
 use crate::commands::stored::data_folder;
-use accounts::login_socket::{LoginRequest, request_login};
+use access::accounts::login_socket::{LoginRequest, request_login};
 use anyhow::anyhow;
 use std::io::ErrorKind;
 

@@ -4,7 +4,7 @@ use crate::args::ShowArgs;
 use crate::output::json_output::fetch_or_print;
 use crate::output::terminal::printable;
 use crate::output::time_range::format_relative;
-use accounts::RefusalReport;
+use access::accounts::RefusalReport;
 use tenancy::{REFUSAL_HOURS, RefusalEntry};
 
 pub async fn show_refusals(args: ShowArgs) -> anyhow::Result<()> {

@@ -3,12 +3,12 @@
 use crate::commands::rows::query_response::format_local_time;
 use crate::output::table::format_table;
 use anyhow::Context;
+use insights::traces::{STATEMENT_KEYS, normalize_statement};
 use model::TimeRange;
 use spans::{
     AttributeValue, ColumnResult, NumberField, RowLevel, SERVICE_NAME, SpanBatch, SpanStatus, SpanTable, SpanTree,
     TextField,
 };
-use trace_insights::{STATEMENT_KEYS, normalize_statement};
 
 const BAR_WIDTH: usize = 24;
 /// Deeper spans are not indented further.

@@ -10,8 +10,8 @@ use anyhow::{Context, bail};
 use client::http::ApiClient;
 use model::clock::unix_seconds;
 use spans::TraceId;
-use trace_api::Message;
-use trace_api::tempo::{
+use spans::api::Message;
+use spans::api::tempo::{
     TempoRangeResponse, TempoRangeSeries, TempoSearchResponse, TempoTraceMatch, TempoTraceResponse,
 };
 use traceql::{SpansetStage, TraceqlBody};

@@ -5,9 +5,9 @@ use super::object_location::{create_store, data_folder, open_repository, open_st
 use crate::args::{BackupArgs, RestoreArgs};
 use crate::output::table::format_table;
 use anyhow::{Context, bail, ensure};
-use backup::{BackupManifest, BackupRepository};
 use client::http::ApiClient;
 use indicatif::{ProgressBar, ProgressStyle};
+use integrity::backup::{BackupManifest, BackupRepository};
 use model::ByteSize;
 use objects::ObjectStorage;
 use std::collections::HashSet;
@@ -50,7 +50,8 @@ async fn copy_until_consistent(
     let mut missing_before = HashSet::new();
     for _ in 0..MAX_SNAPSHOTS {
         let snapshot = serde_json::from_str(&server.get("/snapshot", &[]).await?)?;
-        let manifest = backup::copy_snapshot(snapshot, source, repository, &|bytes| progress.inc(bytes)).await?;
+        let manifest =
+            integrity::backup::copy_snapshot(snapshot, source, repository, &|bytes| progress.inc(bytes)).await?;
         if manifest.missing.iter().all(|name| missing_before.contains(name)) {
             return Ok(manifest);
         }
@@ -79,13 +80,13 @@ pub async fn restore_backup(args: RestoreArgs) -> anyhow::Result<()> {
         let log = data_folder(&args.store)?.join("raft");
         let target = create_store(&args.store)?;
         // A server that was started too early has an empty log, and waits for the rest.
-        let is_resumed = backup::unfinished_restore(&target).await?.is_some();
+        let is_resumed = integrity::backup::unfinished_restore(&target).await?.is_some();
         ensure!(
             is_resumed || !log.exists(),
             "{} is the log of another server; restore with an empty data folder",
             log.display()
         );
-        backup::restore_backup(&manifest, &repository, &target, &|bytes| progress.inc(bytes)).await?;
+        integrity::backup::restore_backup(&manifest, &repository, &target, &|bytes| progress.inc(bytes)).await?;
         format!("is restored to {}; start Ouro with empty disks", target.describe())
     };
     progress.finish_and_clear();

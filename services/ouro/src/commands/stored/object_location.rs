@@ -3,7 +3,7 @@
 use crate::args::{RepositoryArgs, StoreArgs};
 use ::settings::SettingsSources;
 use anyhow::Context;
-use catalog::{ObjectName, object_name::OBJECT_FOLDERS};
+use control::catalog::{ObjectName, object_name::OBJECT_FOLDERS};
 use objects::{ObjectHandle, ObjectStorage, ObjectStorageSettings};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};

@@ -2,8 +2,8 @@
 
 use super::object_location::{self, LocatedObject};
 use crate::args::{CatalogVerifyArgs, VerifyArgs};
-use catalog::{ObjectName, object_name::OBJECT_FOLDERS};
 use client::http::ApiClient;
+use control::catalog::{ObjectName, object_name::OBJECT_FOLDERS};
 use indicatif::{ProgressBar, ProgressStyle};
 use integrity::{BucketAudit, CatalogObject};
 use model::{ByteSize, TenantId};

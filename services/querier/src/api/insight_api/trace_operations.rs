@@ -3,13 +3,13 @@
 use super::charged_json;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
+use insights::traces::OperationAnalysis;
 use model::TimeRange;
 use serde_json::{Value, json};
 use spans::SpanTable;
 use std::cmp::Reverse;
 use std::sync::{Mutex, PoisonError};
 use stored_traces::{TraceSource, column_error};
-use trace_insights::OperationAnalysis;
 use traces::SpanGroupMeta;
 
 /// A page shows the report without being asked, so it must not read a whole month.

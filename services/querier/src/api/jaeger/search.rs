@@ -15,10 +15,10 @@ use model::TimeRange;
 use model::clock::unix_nanos;
 use serde_json::{Value, json};
 use spans::TraceId;
+use spans::api::jaeger::JaegerTraceWriter;
+use spans::api::parse_trace_id;
+use spans::api::tag_search::{SearchTags, jaeger_query};
 use stored_traces::{TraceSearchOptions, TraceSummary};
-use trace_api::jaeger::JaegerTraceWriter;
-use trace_api::parse_trace_id;
-use trace_api::tag_search::{SearchTags, jaeger_query};
 use traceql::SpansetPipeline;
 
 const DEFAULT_LIMIT: usize = 100;

@@ -10,10 +10,10 @@ use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use eval::value::{InstantSample, QueryValue, SampleValue};
 use serde_json::{Value, json};
+use spans::api::tag_search::{DurationBounds, SearchTags, jaeger_query};
 use spans::{NumberField, RowLevel, SERVICE_NAME, SpanKind, SpanTable, TextField};
 use std::collections::BTreeSet;
 use stored_traces::{TagOptions, column_error};
-use trace_api::tag_search::{DurationBounds, SearchTags, jaeger_query};
 use traceql::{SpanField, SpansetPipeline};
 
 /// These requests have no time range.

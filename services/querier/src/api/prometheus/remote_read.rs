@@ -17,10 +17,10 @@ use crate::execution::query_context::QueryContext;
 use crate::execution::request_scope::parse_in_scope;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use encoding::error::DecodeError;
+use encoding::protobuf::ProtobufFields;
+use encoding::snappy;
 use model::{MatchOp, Matcher, Reason, RegexBudget, TimeRange};
-use wire::error::DecodeError;
-use wire::protobuf::ProtobufFields;
-use wire::snappy;
 
 /// The maximum size of a request after decompression.
 const MAX_REQUEST_BYTES: usize = 1 << 20;
@@ -153,7 +153,7 @@ mod tests {
     fn decode(request: &[u8]) -> Result<(Vec<RemoteReadQuery>, ResponseType), QueryError> {
         decode_request(request, &mut RegexBudget::default())
     }
-    use wire::protobuf::{put_bytes, put_uint};
+    use encoding::protobuf::{put_bytes, put_uint};
 
     fn encode_test_matcher(kind: u64, name: &str, value: &str) -> Vec<u8> {
         let mut out = Vec::new();

@@ -1,6 +1,6 @@
 //! TraceQL's values as OTLP's.
 
-use trace_api::otlp::{OtlpArray, OtlpAttribute, OtlpValue, OtlpValueKind};
+use spans::api::otlp::{OtlpArray, OtlpAttribute, OtlpValue, OtlpValueKind};
 use traceql::TraceqlValue;
 
 pub fn to_attributes(values: Vec<(String, TraceqlValue)>) -> Vec<OtlpAttribute> {

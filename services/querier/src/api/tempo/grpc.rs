@@ -9,8 +9,8 @@ use crate::querier::Querier;
 use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter};
 use futures::FutureExt;
+use spans::api::grpc::{TAG_NAME_PARAM, TempoCallKind, read_frame};
 use std::sync::Arc;
-use trace_api::grpc::{TAG_NAME_PARAM, TempoCallKind, read_frame};
 
 pub fn method<F>(kind: TempoCallKind, handler: fn(TempoRequest) -> F) -> MethodRouter<Querier>
 where

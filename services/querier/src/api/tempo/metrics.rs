@@ -12,8 +12,8 @@ use axum::response::Response;
 use model::TimeRange;
 use model::clock::unix_nanos;
 use serde::Serialize;
-use trace_api::otlp::{OtlpAttribute, OtlpValueKind};
-use trace_api::tempo::{
+use spans::api::otlp::{OtlpAttribute, OtlpValueKind};
+use spans::api::tempo::{
     TempoExemplar, TempoInstantResponse, TempoInstantSeries, TempoQueryStats, TempoRangeResponse, TempoRangeSeries,
     TempoSample,
 };

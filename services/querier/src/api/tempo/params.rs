@@ -7,8 +7,8 @@ use crate::execution::query_context::QueryContext;
 use crate::execution::request_scope::parse_in_scope;
 use model::TimeRange;
 use model::clock::unix_nanos;
+use spans::api::tag_search::DurationBounds;
 use std::ops::RangeInclusive;
-use trace_api::tag_search::DurationBounds;
 use traceql::{SpansetPipeline, TraceqlBody};
 
 pub const SECOND_NS: i64 = 1_000_000_000;

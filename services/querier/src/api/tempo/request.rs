@@ -7,8 +7,8 @@ use crate::execution::QueryOptions;
 use crate::execution::query_context::QueryContext;
 use axum::response::Response;
 use serde::Serialize;
+use spans::api::Message;
 use std::ops::Deref;
-use trace_api::Message;
 
 pub struct TempoRequest {
     request: ApiRequest,

@@ -8,10 +8,10 @@ use axum::response::{IntoResponse, Response};
 use http_body_util::BodyExt;
 use model::Reason;
 use serde::Serialize;
+use spans::api::grpc::frame_response;
+use spans::api::tempo::{PARTIAL_STATUS, TempoQueryStats};
+use spans::api::{Message, TraceApiError};
 use std::io;
-use trace_api::grpc::frame_response;
-use trace_api::tempo::{PARTIAL_STATUS, TempoQueryStats};
-use trace_api::{Message, TraceApiError};
 
 pub const JSON_TYPE: &str = "application/json";
 pub const PROTOBUF_TYPE: &str = "application/protobuf";
@@ -123,7 +123,7 @@ pub fn failure(error: &QueryError) -> Response {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use trace_api::tempo::TempoTagNames;
+    use spans::api::tempo::TempoTagNames;
 
     #[test]
     fn the_format_follows_accept() {

@@ -10,11 +10,11 @@ use super::response::query_stats;
 use crate::api::request_params::RequestParams;
 use crate::error::QueryError;
 use axum::response::Response;
-use stored_traces::{MatchedSpan, MatchedSpanset, TraceMatch, TraceSearchOptions, TraceSearchResult};
-use trace_api::tag_search::{SearchTags, parse_logfmt_tags, tempo_query};
-use trace_api::tempo::{
+use spans::api::tag_search::{SearchTags, parse_logfmt_tags, tempo_query};
+use spans::api::tempo::{
     TempoQueryStats, TempoSearchResponse, TempoServiceStats, TempoSpan, TempoSpanSet, TempoTraceMatch,
 };
+use stored_traces::{MatchedSpan, MatchedSpanset, TraceMatch, TraceSearchOptions, TraceSearchResult};
 
 const DEFAULT_LIMIT: usize = 20;
 const DEFAULT_SPANS_PER_SPANSET: usize = 3;

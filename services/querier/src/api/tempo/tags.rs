@@ -9,13 +9,13 @@ use crate::execution::request_scope::parse_in_scope;
 use axum::response::Response;
 use model::TimeRange;
 use spans::RowLevel;
-use std::collections::BTreeSet;
-use stored_traces::{TagOptions, TagValue};
-use trace_api::tag_search::tempo_tag_field;
-use trace_api::tempo::{
+use spans::api::tag_search::tempo_tag_field;
+use spans::api::tempo::{
     TempoEmptyStats, TempoScopedTagNames, TempoTagNames, TempoTagScope, TempoTagValue, TempoTagValues,
     TempoTypedTagValues,
 };
+use std::collections::BTreeSet;
+use stored_traces::{TagOptions, TagValue};
 use traceql::{Intrinsic, SpanField, SpansetPipeline};
 
 const DEFAULT_LIMIT: usize = 10_000;

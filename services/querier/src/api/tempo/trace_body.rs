@@ -3,8 +3,8 @@
 use super::streamed_body::StreamedBody;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
+use spans::api::{OtlpJsonDialect, OtlpJsonWriter, SpanWalker, WalkStep, max_step_bytes};
 use stored_traces::FoundTrace;
-use trace_api::{OtlpJsonDialect, OtlpJsonWriter, SpanWalker, WalkStep, max_step_bytes};
 
 /// Decodes a trace one span at a time.
 pub fn walk_trace(

@@ -10,13 +10,13 @@ use crate::error::QueryError;
 use axum::body::{Body, HttpBody};
 use axum::response::Response;
 use bytes::Bytes;
+use encoding::protobuf::put_header;
 use model::{Reason, TimeRange};
 use spans::TraceId;
+use spans::api::tempo::{TempoEmptyStats, TempoTraceResponse};
+use spans::api::{Message, TraceApiError, parse_trace_id};
 use stored_traces::{TraceSpanFilter, find_trace};
-use trace_api::tempo::{TempoEmptyStats, TempoTraceResponse};
-use trace_api::{Message, TraceApiError, parse_trace_id};
 use traceql::{Intrinsic, SpanField, SpansetExpr, SpansetPipeline, SpansetStage};
-use wire::protobuf::put_header;
 
 /// Which spans of a trace are wanted. A depth of `None` is unlimited.
 #[derive(Debug, Clone)]

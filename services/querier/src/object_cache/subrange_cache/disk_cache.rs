@@ -5,7 +5,7 @@
 use super::subrange_key::SubrangeKey;
 use crate::settings::DiskCacheSettings;
 use bytes::Bytes;
-use cache::DiskCache;
+use objects::cache::DiskCache;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

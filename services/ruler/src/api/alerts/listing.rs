@@ -6,10 +6,10 @@ use crate::dispatcher::DispatchReport;
 use crate::error::RulerError;
 use crate::runtime::TimeSlice;
 use crate::sources::saved::SavedAlerting;
-use model::{MatchOp, Matcher, QueryMemory};
-use notifications::{
+use alerting::notifications::{
     AlertRoute, MatchCost, MatcherSet, NotificationConfig, PostedAlert, TrackedAlert, filter_budget, format_api_time,
 };
+use model::{MatchOp, Matcher, QueryMemory};
 use serde::Serialize;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet, HashMap};

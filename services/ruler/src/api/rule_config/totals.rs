@@ -4,7 +4,7 @@ use crate::api::request::RulerRequest;
 use crate::error::RulerError;
 use crate::files::GroupText;
 use crate::sources::saved::{SavedAlerting, SavedGroup};
-use alerting_store::DocumentKey;
+use control::alerting_store::DocumentKey;
 use model::{ByteSize, TenantId};
 use std::sync::Arc;
 use tenancy::{RuleLimits, TenantLimits};

@@ -1,8 +1,8 @@
 //! The parameters of `/prometheus/api/v1/rules`: filters and pagination.
 
 use crate::group::{RuleGroup, RuleSpec};
+use alerting::notifications::{MAX_FILTER_MATCHERS, filter_budget};
 use model::Matcher;
-use notifications::{MAX_FILTER_MATCHERS, filter_budget};
 use std::fmt::Display;
 use xxhash_rust::xxh3::xxh3_128;
 

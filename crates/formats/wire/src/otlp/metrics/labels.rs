@@ -1,11 +1,11 @@
 //! The labels of series, from the resource, the scope and the data point.
 
 use super::{MetricTranslation, ReusedBuffers};
-use crate::error::DecodeError;
 use crate::otlp::names::{push_escaped, push_label};
 use crate::otlp::symbols::{SymbolIndex, SymbolInterner};
 use crate::otlp::value::read_attribute;
-use crate::protobuf::ProtobufField;
+use encoding::error::DecodeError;
+use encoding::protobuf::ProtobufField;
 
 /// The precedence of a label if there are several of the same name. The lowest rank wins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

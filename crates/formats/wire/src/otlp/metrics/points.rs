@@ -2,11 +2,11 @@
 
 use super::labels::LabelRank;
 use super::{MetricContext, MetricTranslation, STALE_MARKER, shorten_name};
-use crate::error::DecodeError;
 use crate::otlp::exponential;
 use crate::otlp::value::{write_display, write_hex};
-use crate::protobuf::{ProtobufField, ProtobufFields, put_bytes, put_double, put_uint};
-use crate::varint::put_varint;
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufField, ProtobufFields, put_bytes, put_double, put_uint};
+use encoding::varint::put_varint;
 use model::histogram::ResetHint;
 
 /// The common fields of all types of data points.

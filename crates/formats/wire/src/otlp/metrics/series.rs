@@ -3,11 +3,11 @@
 use super::labels::{LabelRank, RankedLabel};
 use super::points::DataPoint;
 use super::{MetricContext, MetricTranslation, ReusedBuffers, STALE_MARKER};
-use crate::error::DecodeError;
 use crate::otlp::symbols::SymbolInterner;
 use crate::otlp::value::read_attribute;
-use crate::protobuf::{ProtobufField, ProtobufFields, put_bytes, put_double, put_uint};
-use crate::varint::put_varint;
+use encoding::error::DecodeError;
+use encoding::protobuf::{ProtobufField, ProtobufFields, put_bytes, put_double, put_uint};
+use encoding::varint::put_varint;
 
 impl MetricTranslation<'_> {
     /// Writes a series with one float sample. `extra` is the name of an additional label, whose value is in the buffer

@@ -1,8 +1,8 @@
 //! Writes remote write bodies of versions 1.0 and 2.0.
 
+use encoding::varint::{put_varint, zigzag};
 use model::{Exemplar, Histogram, Labels, MetricMetadata};
 use wire::batch::BodyFormat;
-use wire::varint::{put_varint, zigzag};
 
 #[derive(Debug, Clone)]
 pub enum SentValue {

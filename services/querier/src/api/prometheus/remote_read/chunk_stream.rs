@@ -9,6 +9,8 @@ use crate::execution::QueryOptions;
 use crate::execution::query_context::QueryContext;
 use crate::querier::Querier;
 use axum::body::{Body, Bytes};
+use encoding::protobuf::{put_bytes, put_uint};
+use encoding::varint::put_varint;
 use eval::source::SeriesSource;
 use futures::{StreamExt, stream};
 use model::labels::METRIC_NAME;
@@ -21,8 +23,6 @@ use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::SendTimeoutError;
 pub use wire::prometheus::chunked_read::CHUNKED_READ_TYPE;
 use wire::prometheus::write::put_labels;
-use wire::protobuf::{put_bytes, put_uint};
-use wire::varint::put_varint;
 
 /// The maximum size of a frame, as in Prometheus.
 const MAX_FRAME_BYTES: usize = 1 << 20;

@@ -4,10 +4,10 @@
 //! Format: Prometheus' `tsdb/docs/format/chunks.md`.
 
 use super::bit_writer::{BitWriter, XorEncoder};
+use encoding::protobuf::{put_bytes, put_uint};
 use model::histogram::{BucketSpan, CUSTOM_BUCKETS, Histogram, ResetHint};
 use model::rows::HistogramSample;
 use model::{SeriesSamples, TimeRange};
-use wire::protobuf::{put_bytes, put_uint};
 
 /// The maximum number of samples in a chunk.
 pub const MAX_CHUNK_SAMPLES: usize = 120;

@@ -3,11 +3,11 @@
 use crate::api::prometheus::remote_read::read_query::RemoteReadQuery;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
+use encoding::protobuf::put_bytes;
+use encoding::snappy;
 use eval::source::SeriesSource;
 use model::{Reason, SeriesSamples, TimeRange};
 use wire::prometheus::write::{put_histogram, put_labels, put_sample};
-use wire::protobuf::put_bytes;
-use wire::snappy;
 
 /// Returns the results of all queries. The whole response is held in memory.
 pub fn answer_samples(context: &QueryContext, queries: &[RemoteReadQuery]) -> Result<Vec<u8>, QueryError> {
@@ -63,8 +63,8 @@ fn encode_series(series: &SeriesSamples, range: TimeRange) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use encoding::protobuf::ProtobufFields;
     use model::Labels;
-    use wire::protobuf::ProtobufFields;
 
     #[test]
     fn samples_outside_the_range_are_left_out() {

@@ -1,8 +1,8 @@
 //! What the parameters of a request select, and the status of the selected alerts.
 
 use super::*;
+use alerting::notifications::{ConfigSource, Silence};
 use model::MemoryPool;
-use notifications::{ConfigSource, Silence};
 use serde_json::Value;
 
 const NOW: i64 = 1_000_000;

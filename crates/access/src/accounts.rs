@@ -1,0 +1,59 @@
+//! The routes by which people sign in and look after their tenants. The crate `gate` decides who may call them.
+//!
+//! - `issuing` creates and revokes credentials, each time with an audit line.
+//! - `delegation` bounds how long they last. `creator` records who made them, and `departure` finds them by that.
+//! - `token_api`, `people_api` and `group_api` manage tokens, sessions, invited people and groups.
+//! - `sign_in` starts and ends sessions; `page` is what a browser shows.
+//! - `login_socket` lets the owner of the data folder in as the administrator.
+//! - `refusal_api` tells tenants why their rows were not stored.
+
+mod creator;
+mod delegation;
+mod departure;
+mod group_api;
+mod issuing;
+pub mod login_socket;
+mod page;
+mod people_api;
+mod refusal_api;
+mod sign_in;
+mod token_api;
+
+pub use creator::describe_creator;
+pub use delegation::watch_invitations;
+pub use departure::{CreationSummary, DepartureSearch};
+pub use group_api::GroupSummary;
+pub use issuing::{issue_link, revoke_credential};
+pub use people_api::{IssuedInvitation, PersonSummary};
+pub use refusal_api::{RefusalReport, refusal_router};
+pub use token_api::{CredentialSummary, TokenRequest};
+
+use crate::gate::{AccessError, AccessGate};
+use axum::Router;
+use axum::extract::{DefaultBodyLimit, Request, State};
+use axum::middleware::{Next, from_fn_with_state, map_response};
+use axum::response::{IntoResponse, Response};
+use std::sync::Arc;
+
+const MAX_BODY_BYTES: usize = 256 << 10;
+
+/// The routes under `/auth`, and those for tokens, sessions, people and groups.
+pub fn router(gate: Arc<AccessGate>) -> Router {
+    let api = token_api::routes().merge(people_api::routes()).merge(group_api::routes()).merge(sign_in::routes());
+    api.route_layer(from_fn_with_state(gate.clone(), refuse_if_open))
+        .merge(page::routes())
+        .route_layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
+        .route_layer(map_response(page::add_browser_restrictions))
+        .with_state(gate)
+}
+
+/// Otherwise anyone could create a token now that stays valid once the mode is `tokens`.
+async fn refuse_if_open(State(gate): State<Arc<AccessGate>>, request: Request, next: Next) -> Response {
+    match gate.is_open() {
+        true => {
+            AccessError::Forbidden("access.mode is open, so there are no tokens or sessions; set it to tokens".into())
+                .into_response()
+        }
+        false => next.run(request).await,
+    }
+}

@@ -1,0 +1,132 @@
+//! Creates and revokes credentials.
+
+use crate::gate::{AccessError, AccessGate, CredentialPurpose, credential_name, credential_noun};
+use control::credentials::{
+    AccessScope, CredentialCommand, CredentialKind, CredentialRecord, SecretHash, SecretToken, SingleUseProof,
+};
+use model::clock::unix_seconds;
+use std::time::Duration;
+
+const LINK_LIFETIME: Duration = Duration::from_hours(1);
+/// The creator of credentials that were requested on the server's machine.
+pub const LOCAL_OWNER: &str = "owner of the data folder";
+
+/// A credential that is not stored yet.
+pub struct NewCredential {
+    pub record: CredentialRecord,
+    pub proof: Option<SingleUseProof>,
+    secret: SecretToken,
+    /// For the audit line.
+    creator: String,
+}
+
+impl NewCredential {
+    pub fn new(
+        kind: CredentialKind,
+        name: &str,
+        scope: AccessScope,
+        lifetime: Option<Duration>,
+        creator: &str,
+    ) -> NewCredential {
+        let secret = SecretToken::generate();
+        let now = unix_seconds();
+        let record = CredentialRecord {
+            kind,
+            id: secret.id().to_owned(),
+            hash: secret.hash(),
+            name: name.to_owned(),
+            scope,
+            groups: Vec::new(),
+            created_by: creator.to_owned(),
+            created: now,
+            expires: lifetime.map(|lifetime| now + lifetime.as_secs()),
+            last_used: None,
+        };
+        NewCredential { record, proof: None, secret, creator: creator.to_owned() }
+    }
+
+    pub fn hash_with(&mut self, hash: fn(&SecretToken) -> SecretHash) {
+        self.record.hash = hash(&self.secret);
+    }
+
+    /// Stores the record, and returns the only copy of its secret.
+    pub async fn issue(self, gate: &AccessGate) -> Result<SecretToken, AccessError> {
+        let NewCredential { record, proof, secret, creator } = self;
+        let rights = match CredentialPurpose::of(&record) {
+            CredentialPurpose::TokenSession(_) => "the rights of its token".into(),
+            CredentialPurpose::Plain if !record.groups.is_empty() => format!("groups {}", record.groups.join(", ")),
+            _ => record.scope.to_string(),
+        };
+        let change = AuditedChange {
+            event: format!("{} created", credential_noun(&record)),
+            actor: creator,
+            detail: format!("{}: {rights}", credential_name(&record)),
+        };
+        change.commit(gate, CredentialCommand::Create { record: Box::new(record), proof }).await.map(|()| secret)
+    }
+}
+
+/// Returns a link that signs one browser in as the administrator. `own_url` is used without `access.public_url`.
+pub async fn issue_link(gate: &AccessGate, own_url: &str) -> Result<String, AccessError> {
+    let link = NewCredential::new(
+        CredentialKind::Link,
+        "administrator",
+        AccessScope::administrator(),
+        Some(LINK_LIFETIME),
+        LOCAL_OWNER,
+    );
+    let secret = link.issue(gate).await?;
+    // Browsers do not send a fragment, so it is in no proxy's log.
+    Ok(format!("{}/auth#{}", gate.settings.public_origin().as_deref().unwrap_or(own_url), secret.expose()))
+}
+
+pub async fn revoke_credential(gate: &AccessGate, record: &CredentialRecord, actor: &str) -> Result<(), AccessError> {
+    let change = AuditedChange {
+        event: format!("{} revoked", credential_noun(record)),
+        actor: actor.to_owned(),
+        detail: credential_name(record),
+    };
+    change.commit(gate, CredentialCommand::Revoke { id: record.id.clone() }).await
+}
+
+/// Also withdraws the open invitations of this credential, by which its holder could come back.
+pub async fn revoke_with_invitations(
+    gate: &AccessGate,
+    record: &CredentialRecord,
+    actor: &str,
+) -> Result<(), AccessError> {
+    revoke_credential(gate, record, actor).await?;
+    let table = gate.store.table();
+    let inviter = &credential_name(record);
+    for other in table.stored.records.values() {
+        if CredentialPurpose::of(other) == (CredentialPurpose::Invitation { inviter }) {
+            revoke_credential(gate, other, actor).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The audit line of a command.
+pub struct AuditedChange {
+    pub event: String,
+    pub actor: String,
+    pub detail: String,
+}
+
+impl AuditedChange {
+    /// Runs in a task of its own, so that a client cannot avoid the audit line by disconnecting.
+    pub async fn commit(self, gate: &AccessGate, command: CredentialCommand) -> Result<(), AccessError> {
+        let store = gate.store.clone();
+        let task = tokio::spawn(async move {
+            let result = store.commit(command).await;
+            let remark = match result {
+                Ok(()) => "",
+                Err(AccessError::ControlUnavailable) => "; not confirmed by the control group",
+                Err(_) => return result,
+            };
+            telemetry::audit(&self.event, &self.actor, format_args!("{}{remark}", self.detail));
+            result
+        });
+        task.await.unwrap_or(Err(AccessError::ControlUnavailable))
+    }
+}

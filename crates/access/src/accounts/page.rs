@@ -1,0 +1,46 @@
+//! The page at `/auth`: sign-in, invitations, one's own rights, and tokens.
+
+use crate::gate::{AccessError, AccessGate};
+use axum::Router;
+use axum::extract::State;
+use axum::response::{Html, Response};
+use axum::routing::get;
+use http::{HeaderValue, header};
+use std::sync::Arc;
+
+pub fn routes() -> Router<Arc<AccessGate>> {
+    let file = |kind: &'static str, text: &'static str| get(async move || ([(header::CONTENT_TYPE, kind)], text));
+    Router::new()
+        .route("/auth", get(async |State(gate): State<Arc<AccessGate>>| Html(render_page(&gate, ""))))
+        .route("/auth/page.js", file("text/javascript; charset=utf-8", include_str!("page/page.js")))
+        .route("/auth/page.css", file("text/css; charset=utf-8", include_str!("page/page.css")))
+}
+
+pub fn error_page(gate: &AccessGate, error: &AccessError) -> Response {
+    error.respond_with("text/html; charset=utf-8", render_page(gate, &format!("Sign-in failed: {error}")))
+}
+
+fn render_page(gate: &AccessGate, error: &str) -> String {
+    let methods = [
+        ("open", gate.is_open()),
+        ("oidc", gate.providers.oidc_client().is_some()),
+        ("github", gate.providers.github_client().is_some()),
+    ];
+    let methods = Vec::from_iter(methods.into_iter().filter_map(|(name, is_offered)| is_offered.then_some(name)));
+    let error = error.replace('&', "&amp;").replace('<', "&lt;");
+    include_str!("page/page.html").replace("{methods}", &methods.join(" ")).replace("{error}", &error)
+}
+
+/// Keeps responses out of caches and frames, and allows only the page's own script.
+pub async fn add_browser_restrictions(mut response: Response) -> Response {
+    let policy = "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+    for (name, value) in [
+        (header::CONTENT_SECURITY_POLICY, policy),
+        (header::CACHE_CONTROL, "no-store"),
+        (header::REFERRER_POLICY, "same-origin"),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ] {
+        response.headers_mut().insert(name, HeaderValue::from_static(value));
+    }
+    response
+}

@@ -1,0 +1,81 @@
+//! `GET /api/v1/ouro/refused`: why rows of the caller's tenants were not stored.
+
+use crate::gate::{AccessError, AccessGate};
+use axum::extract::State;
+use axum::routing::get;
+use axum::{Extension, Json, Router};
+use futures::{StreamExt, stream};
+use http_body_util::{BodyExt, Limited};
+use mesh::Mesh;
+use model::Role;
+use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+use tenancy::{RefusalEntry, RequestCaller, TENANT_HEADER};
+use tower::{BoxError, ServiceExt};
+use transport::ServiceLink;
+
+const DISTRIBUTOR_TIMEOUT: Duration = Duration::from_secs(5);
+const MAX_CONCURRENT_REQUESTS: usize = 16;
+const MAX_REPORT_BYTES: usize = 16 << 20;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct RefusalReport {
+    /// The most recent reason first.
+    pub refused: Vec<RefusalEntry>,
+    /// Names the distributors whose refusals are missing.
+    pub warnings: Vec<String>,
+}
+
+/// Reports the refusals of all distributors of `cluster`, or without one those of this process.
+pub fn refusal_router(gate: Arc<AccessGate>, cluster: Option<Mesh>) -> Router {
+    Router::new().route("/api/v1/ouro/refused", get(report_refusals)).with_state((gate, cluster))
+}
+
+async fn report_refusals(
+    State((gate, cluster)): State<(Arc<AccessGate>, Option<Mesh>)>,
+    Extension(caller): Extension<RequestCaller>,
+) -> Result<Json<RefusalReport>, AccessError> {
+    let admitted = tenancy::admit_reads(gate.store.limits(), &caller)?;
+    let mut report = RefusalReport::default();
+    match cluster {
+        None => report.refused.extend(admitted.iter().flat_map(|tenant| gate.refusals.list(tenant, SystemTime::now()))),
+        Some(mesh) => report.add_distributors(&mesh, &tenancy::join_tenants(&admitted)).await,
+    }
+    report.refused.sort_by_key(|entry| Reverse(entry.last_seen));
+    Ok(Json(report))
+}
+
+impl RefusalReport {
+    async fn add_distributors(&mut self, mesh: &Mesh, tenants: &str) {
+        let members = mesh.members().borrow().clone();
+        let fetches = members.with_role(Role::Distributor).map(|member| async move {
+            (&member.name, tokio::time::timeout(DISTRIBUTOR_TIMEOUT, fetch_report(mesh.link(member), tenants)).await)
+        });
+        let mut answers = stream::iter(fetches.collect::<Vec<_>>()).buffer_unordered(MAX_CONCURRENT_REQUESTS);
+        while let Some((name, answer)) = answers.next().await {
+            match answer {
+                Ok(Ok(report)) => report.refused.into_iter().for_each(|entry| self.add_entry(entry)),
+                _ => self.warnings.push(format!("{name} did not answer, so its refusals are missing")),
+            }
+        }
+    }
+
+    fn add_entry(&mut self, new: RefusalEntry) {
+        let same = self.refused.iter_mut().find(|entry| entry.tenant == new.tenant && entry.reason == new.reason);
+        let Some(entry) = same else { return self.refused.push(new) };
+        entry.pushes += new.pushes;
+        entry.rows += new.rows;
+        if new.last_seen > entry.last_seen {
+            (entry.last_seen, entry.example) = (new.last_seen, new.example);
+        }
+    }
+}
+
+async fn fetch_report(link: ServiceLink, tenants: &str) -> Result<RefusalReport, BoxError> {
+    let request =
+        http::Request::get("/api/v1/ouro/refused").header(TENANT_HEADER, tenants).body(tonic::body::Body::empty())?;
+    let body = Limited::new(link.oneshot(request).await?.into_body(), MAX_REPORT_BYTES).collect().await?;
+    Ok(serde_json::from_slice(&body.to_bytes())?)
+}

@@ -1,0 +1,149 @@
+//! Starts and ends sessions: by a sign-in link here, and otherwise by `providers` or `tokens`. `invitations` gives people
+//! their keys.
+//!
+//! The HTTP server refuses a `POST` from a page of another site, so no such page can sign a browser in or out.
+
+mod invitations;
+mod providers;
+mod tokens;
+
+use self::tokens::SignInCounter;
+use crate::accounts::issuing::{NewCredential, revoke_credential};
+use crate::accounts::page::error_page;
+use crate::gate::presented::SESSION_COOKIE;
+use crate::gate::{AccessError, AccessGate};
+use axum::extract::{Query, State};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::{get, post};
+use axum::{Extension, Form, Router};
+use control::credentials::{AccessScope, CredentialKind, SecretToken, SingleUseProof};
+use http::request::Parts;
+use http::{HeaderName, StatusCode, header};
+use model::clock::unix_seconds;
+use serde::Deserialize;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Keeps the cookie below the 4 KiB that browsers accept.
+const MAX_NEXT_BYTES: usize = 1800;
+
+/// The parameters of all steps.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct SignInParams {
+    /// The page to show afterwards.
+    next: String,
+    token: String,
+    code: String,
+    state: String,
+    error: Option<String>,
+    error_description: String,
+}
+
+/// A browser's request at one step of signing in or out.
+struct SignInStep {
+    gate: Arc<AccessGate>,
+    sign_ins: Arc<SignInCounter>,
+    request: Parts,
+    params: SignInParams,
+}
+
+pub fn routes() -> Router<Arc<AccessGate>> {
+    macro_rules! step {
+        ($source:ident, $method:ident) => {
+            async |State(gate), Extension(sign_ins), request, $source(params)| {
+                let step = SignInStep { gate, sign_ins, request, params };
+                step.$method().await.unwrap_or_else(|error| step.refuse(error))
+            }
+        };
+    }
+    Router::new()
+        .route("/auth/link", post(step!(Form, redeem_link)))
+        .route("/auth/login", get(step!(Query, redirect_to_oidc)))
+        .route("/auth/callback", get(step!(Query, redeem_oidc_code)))
+        .route("/auth/github", get(step!(Query, redirect_to_github)))
+        .route("/auth/github/callback", get(step!(Query, redeem_github_code)))
+        .route("/auth/token", post(step!(Form, redeem_token)))
+        .route("/auth/invitation", post(step!(Form, describe_invitation)))
+        .route("/auth/invitation/accept", post(step!(Form, accept_invitation)))
+        .route("/auth/handover", post(step!(Form, redeem_platform_token)))
+        .route("/auth/logout", post(step!(Query, end_session)))
+        .route_layer(Extension(Arc::new(SignInCounter::default())))
+}
+
+impl SignInStep {
+    async fn redeem_link(&self) -> Result<Response, AccessError> {
+        let secret =
+            SecretToken::parse(&self.params.token).ok_or_else(|| AccessError::Unknown("this sign-in link".into()))?;
+        let link = self.gate.find_credential(&self.request, CredentialKind::Link, &secret).await?;
+        if link.has_expired(unix_seconds()) {
+            return Err(AccessError::Expired(link.record.to_string()));
+        }
+        let mut session = self.new_session(&link.record.name, link.record.scope.clone(), &link.record.created_by);
+        session.proof = Some(SingleUseProof { hash: link.record.hash, expires: link.expires.unwrap_or(u64::MAX) });
+        self.start_session(session, &self.params.next).await
+    }
+
+    async fn end_session(&self) -> Result<Response, AccessError> {
+        if let Some(secret) = self.read_cookie(SESSION_COOKIE).and_then(SecretToken::parse) {
+            match self.gate.find_credential(&self.request, CredentialKind::Session, &secret).await {
+                Ok(session) => {
+                    let actor = session.token.as_ref().map_or(session.record.created_by.as_str(), |token| token.name());
+                    revoke_credential(&self.gate, &session.record, actor).await?;
+                }
+                Err(AccessError::Unknown(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        let cookie = self.gate.cookie_policy(&self.request).write(SESSION_COOKIE, "", Duration::ZERO);
+        Ok((StatusCode::NO_CONTENT, [cookie]).into_response())
+    }
+
+    fn new_session(&self, name: &str, scope: AccessScope, subject: &str) -> NewCredential {
+        NewCredential::new(CredentialKind::Session, name, scope, Some(self.gate.settings.session_lifetime), subject)
+    }
+
+    async fn start_session(&self, session: NewCredential, next: &str) -> Result<Response, AccessError> {
+        Ok(([self.issue_cookie(session).await?], Redirect::to(local_target(next))).into_response())
+    }
+
+    async fn issue_cookie(&self, session: NewCredential) -> Result<(HeaderName, String), AccessError> {
+        let secret = session.issue(&self.gate).await?;
+        let policy = self.gate.cookie_policy(&self.request);
+        Ok(policy.write(SESSION_COOKIE, secret.expose(), self.gate.settings.session_lifetime))
+    }
+
+    fn read_cookie(&self, name: &str) -> Option<&str> {
+        self.gate.cookie_policy(&self.request).read(&self.request.headers, name)
+    }
+
+    fn refuse(&self, error: AccessError) -> Response {
+        let error = self.gate.record_failure(&self.request, error);
+        match self.request.headers.get(header::ACCEPT).is_some_and(|accept| accept.as_bytes().starts_with(b"text/html"))
+        {
+            true => error_page(&self.gate, &error),
+            false => error.into_response(),
+        }
+    }
+}
+
+/// Returns `next` if it is a page of this server. Browsers read `//host` and `/\host` as other servers, and drop tabs.
+fn local_target(next: &str) -> &str {
+    let is_plain = next.len() <= MAX_NEXT_BYTES && next.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
+    if is_plain && next.starts_with('/') && !next.starts_with("//") { next } else { "/auth" }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sign_in_never_leads_to_another_server() {
+        assert_eq!(local_target("/ring?a=b%20c"), "/ring?a=b%20c");
+        for other in
+            ["", "https://example.org", "//example.org", "/\\example.org", "/\t/example.org", "/\r\na: b", "/é"]
+        {
+            assert_eq!(local_target(other), "/auth", "{other:?}");
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! Tokens and groups of the settings.
+
+use crate::gate::settings::{AccessSettings, ConfiguredToken};
+use control::credentials::{CredentialKind, CredentialRecord, GroupMapping};
+use std::collections::BTreeMap;
+
+/// Stands where stored tokens have their id and their creator.
+const SOURCE_NAME: &str = "access.tokens";
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct ConfiguredAccess {
+    /// By name. A token whose file is gone or invalid is left out, which revokes it.
+    pub tokens: BTreeMap<String, CredentialRecord>,
+    pub groups: BTreeMap<String, GroupMapping>,
+    pub problems: Vec<String>,
+}
+
+impl ConfiguredAccess {
+    pub fn read(settings: &AccessSettings) -> ConfiguredAccess {
+        let mut configured = ConfiguredAccess { groups: settings.groups.clone(), ..ConfiguredAccess::default() };
+        for (name, token) in &settings.tokens {
+            match read_token(name, token) {
+                Ok(record) => drop(configured.tokens.insert(name.clone(), record)),
+                Err(problem) => configured.problems.push(problem),
+            }
+        }
+        configured
+    }
+
+    pub fn log_problems(&self) {
+        self.problems.iter().for_each(|problem| tracing::error!(problem, "a token of the settings is not in effect"));
+    }
+}
+
+fn read_token(name: &str, token: &ConfiguredToken) -> Result<CredentialRecord, String> {
+    Ok(CredentialRecord {
+        kind: CredentialKind::Token,
+        id: SOURCE_NAME.into(),
+        hash: token.read_hash(name)?,
+        name: name.to_owned(),
+        scope: token.scope.clone(),
+        groups: Vec::new(),
+        created_by: SOURCE_NAME.into(),
+        created: 0,
+        expires: token.expiry()?,
+        last_used: None,
+    })
+}

@@ -1,0 +1,152 @@
+//! This member's copy of all credentials. Known ones are checked in memory, also while the control group is away.
+
+use crate::gate::configured::ConfiguredAccess;
+use crate::gate::credential_client::{CredentialClient, RETRY_PAUSE};
+use crate::gate::credential_table::CredentialTable;
+use crate::gate::error::AccessError;
+use crate::gate::settings::AccessSettings;
+use arc_swap::ArcSwap;
+use control::credentials::{CredentialCommand, CredentialState};
+use mesh::control_client::PartCopy;
+use model::clock::unix_seconds;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tenancy::{LimitTable, RefusalLog};
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, sleep, timeout};
+use transport::ServiceLink;
+
+/// A revocation reaches every member within about this time.
+const FETCH_INTERVAL: Duration = Duration::from_secs(1);
+/// Bounds the load that unknown tokens can put on the control group.
+const MIN_FETCH_INTERVAL: Duration = Duration::from_millis(20);
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(5);
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Cheap to clone.
+#[derive(Clone)]
+pub struct CredentialStore(Arc<CredentialStoreState>);
+
+struct CredentialStoreState {
+    table: ArcSwap<CredentialTable>,
+    /// Held while the table is rebuilt.
+    rebuilding: Mutex<()>,
+    idle_timeout: Duration,
+    limits: Arc<LimitTable>,
+    control: CredentialClient,
+    fetch_wanted: Notify,
+    /// The table has everything that was committed before this time. At first, the start of the process.
+    current_as_of: watch::Sender<Instant>,
+    unreported_uses: Mutex<BTreeSet<String>>,
+}
+
+impl CredentialStore {
+    pub(crate) fn new(settings: &AccessSettings, control: ServiceLink, limits: Arc<LimitTable>) -> CredentialStore {
+        let table = CredentialTable::new(
+            Arc::default(),
+            Arc::new(ConfiguredAccess::read(settings)),
+            settings.session_idle_timeout,
+        );
+        table.configured.log_problems();
+        CredentialStore(Arc::new(CredentialStoreState {
+            table: ArcSwap::from_pointee(table),
+            rebuilding: Mutex::default(),
+            idle_timeout: settings.session_idle_timeout,
+            limits,
+            control: CredentialClient::new(control),
+            fetch_wanted: Notify::new(),
+            current_as_of: watch::Sender::new(Instant::now()),
+            unreported_uses: Mutex::default(),
+        }))
+    }
+
+    pub fn table(&self) -> Arc<CredentialTable> {
+        self.0.table.load_full()
+    }
+
+    pub fn limits(&self) -> &LimitTable {
+        &self.0.limits
+    }
+
+    /// Returns a table with everything that any member committed before this call. Concurrent calls share a fetch.
+    pub async fn current_table(&self) -> Result<Arc<CredentialTable>, AccessError> {
+        let now = Instant::now();
+        let mut as_of = self.0.current_as_of.subscribe();
+        self.0.fetch_wanted.notify_one();
+        let fetched = timeout(REFRESH_TIMEOUT, as_of.wait_for(|time| *time > now)).await;
+        fetched.map(|_| self.table()).map_err(|_| AccessError::ControlUnavailable)
+    }
+
+    /// Commits a command, and waits until it is in effect on this member.
+    pub async fn commit(&self, command: CredentialCommand) -> Result<(), AccessError> {
+        self.0.control.commit(&command).await?;
+        // The command has succeeded even if this fails.
+        let _ = self.current_table().await;
+        Ok(())
+    }
+
+    /// How long ago the control group last confirmed the table.
+    pub(crate) fn age(&self) -> Duration {
+        self.0.current_as_of.borrow().elapsed()
+    }
+
+    pub(crate) fn record_use(&self, id: &str) {
+        self.0.unreported_uses.lock().unwrap_or_else(PoisonError::into_inner).insert(id.to_owned());
+    }
+
+    pub(crate) async fn report_uses(self) {
+        loop {
+            sleep(REPORT_INTERVAL).await;
+            let ids = std::mem::take(&mut *self.0.unreported_uses.lock().unwrap_or_else(PoisonError::into_inner));
+            if !ids.is_empty() {
+                self.0.control.record_use(ids.into_iter().collect(), unix_seconds()).await;
+            }
+        }
+    }
+
+    pub(crate) async fn follow_control_group(self, refusals: Arc<RefusalLog>) {
+        let mut copy = PartCopy::default();
+        loop {
+            let start = Instant::now();
+            if self.fetch(&mut copy, &refusals).await {
+                self.0.current_as_of.send_replace(start);
+                sleep(MIN_FETCH_INTERVAL).await;
+                let _ = timeout(FETCH_INTERVAL, self.0.fetch_wanted.notified()).await;
+            } else {
+                sleep(RETRY_PAUSE).await;
+            }
+        }
+    }
+
+    /// Returns whether the table is now known to be current.
+    async fn fetch(&self, copy: &mut PartCopy<CredentialState>, refusals: &RefusalLog) -> bool {
+        let Some(updated) = self.0.control.update(copy).await else { return false };
+        if !Arc::ptr_eq(&updated.part, &copy.part) {
+            updated.part.tenants_removed_since(&copy.part).for_each(|tenant| refusals.forget(&tenant));
+            let store = self.clone();
+            let stored = updated.part.clone();
+            if tokio::task::spawn_blocking(move || store.rebuild(Some(stored), None)).await.is_err() {
+                return false;
+            }
+        }
+        *copy = updated;
+        copy.is_confirmed
+    }
+
+    pub(crate) fn replace_configured(&self, configured: ConfiguredAccess) {
+        self.rebuild(None, Some(configured));
+    }
+
+    fn rebuild(&self, stored: Option<Arc<CredentialState>>, configured: Option<ConfiguredAccess>) {
+        let _rebuilding = self.0.rebuilding.lock().unwrap_or_else(PoisonError::into_inner);
+        let old = self.table();
+        let stored = stored.unwrap_or_else(|| old.stored.clone());
+        let configured = configured.map_or_else(|| old.configured.clone(), Arc::new);
+        let table = CredentialTable::new(stored, configured, self.0.idle_timeout);
+        if table.templates() != old.templates() {
+            self.0.limits.assign_templates(table.templates());
+        }
+        self.0.table.store(Arc::new(table));
+    }
+}

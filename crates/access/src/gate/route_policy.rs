@@ -1,0 +1,209 @@
+//! Who may call each route, and what a call may cost. A route that is not listed here is for the administrator only.
+
+use self::AccessPolicy::{Administrator, Authenticated, OwnMetrics, Public, Tenant};
+use crate::gate::error::AccessError;
+use http::Method;
+use model::{ByteSize, TenantId};
+use tenancy::TenantRight::{Manage, Read, Write};
+use tenancy::{RequestCaller, TenantRight};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RoutePolicy {
+    pub access: AccessPolicy,
+    pub cost: CostPolicy,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AccessPolicy {
+    Public,
+    /// Any valid credential. The route shows nothing of a tenant, or its handler decides.
+    Authenticated,
+    /// This right for every tenant of the request.
+    Tenant(TenantRight),
+    /// The right to read the tenant `ouro`.
+    OwnMetrics,
+    Administrator,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CostPolicy {
+    pub work: RouteWork,
+    pub max_body: ByteSize,
+}
+
+/// The kinds of requests. A tenant has a share of each.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum RouteWork {
+    /// The answer depends on no input and takes microseconds. It never waits, and its handler gets no body.
+    Constant,
+    /// Distributors read the body, and bound its size, memory and time.
+    Push,
+    Query,
+    /// Names of labels and series, which editors and menus wait for.
+    Lookup,
+    /// A query whose answer has no end. `limits.max_tails` bounds those that have begun.
+    Tail,
+    /// Reads or changes what a tenant saves: rules, alerts, silences, dashboards, links and tokens.
+    Document,
+    /// For operators and other members. It has no deadline, and is answered when memory is short.
+    Operator,
+}
+
+/// For requests that have no use for a body. Some clients send one anyway.
+const UNUSED_BODY: ByteSize = ByteSize(64 << 10);
+
+const CONSTANT: CostPolicy = CostPolicy { work: RouteWork::Constant, max_body: ByteSize(0) };
+const PUSH: CostPolicy = CostPolicy { work: RouteWork::Push, max_body: ByteSize(u64::MAX) };
+const QUERY: CostPolicy = CostPolicy { work: RouteWork::Query, max_body: ByteSize::mib(2) };
+const LOOKUP: CostPolicy = CostPolicy { work: RouteWork::Lookup, ..QUERY };
+const TAIL: CostPolicy = CostPolicy { work: RouteWork::Tail, ..QUERY };
+const ACCOUNT: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize(256 << 10) };
+const DOCUMENT: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize::mib(2) };
+const ALERTING: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize::mib(4) };
+const OPERATOR: CostPolicy = CostPolicy { work: RouteWork::Operator, max_body: ByteSize::mib(2) };
+const MEMBER: CostPolicy = CostPolicy { max_body: ByteSize(transport::link::MAX_MESSAGE_BYTES as u64), ..OPERATOR };
+
+impl RoutePolicy {
+    /// `route` is the pattern that the router matched, so no other spelling of a path can change the result.
+    pub fn for_route(route: &str, method: &Method) -> RoutePolicy {
+        let apis = ["/loki/api/v1/", "/prometheus/api/v1/", "/api/v1/"];
+        let editor = Tenant(if method.is_safe() { Read } else { Manage });
+        let (access, mut cost) = match apis.iter().find_map(|api| route.strip_prefix(api)) {
+            _ if let Some(access) = alerting_access(route, editor) => (access, ALERTING),
+            _ if let Some(policy) = trace_query_policy(route) => policy,
+            Some(endpoint) => endpoint_policy(endpoint, editor),
+            None => other_route_policy(route, editor),
+        };
+        if cost.work == RouteWork::Document && method.is_safe() {
+            cost.max_body = UNUSED_BODY;
+        }
+        RoutePolicy { access, cost }
+    }
+}
+
+/// `editor` is the right to read or to manage, by the request's method.
+fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostPolicy) {
+    match endpoint {
+        "push" | "write" | "otlp/v1/metrics" => (Tenant(Write), PUSH),
+        "query" | "query_range" | "query_exemplars" | "read" | "patterns" => (Tenant(Read), QUERY),
+        "tail" => (Tenant(Read), TAIL),
+        "index/stats" | "index/volume" | "index/volume_range" => (Tenant(Read), QUERY),
+        "detected_fields" | "ouro/overview" | "ouro/errors" | "ouro/changes" | "ouro/event" => (Tenant(Read), QUERY),
+        "labels" | "label" | "label/{name}/values" | "series" | "metadata" => (Tenant(Read), LOOKUP),
+        "detected_labels" | "detected_field/{name}/values" | "ouro/complete" => (Tenant(Read), LOOKUP),
+        "cardinality/label_names" | "cardinality/label_values" | "cardinality/active_series" => (Tenant(Read), LOOKUP),
+        "status/tsdb" | "status/config" | "status/flags" | "features" | "drilldown-limits" => (Tenant(Read), LOOKUP),
+        "format_query" | "parse_query" | "ouro/usage" => (Authenticated, LOOKUP),
+        "ouro/changes/fields" | "ouro/usage/applications" => (Tenant(Read), QUERY),
+        "ouro/traces/operations" | "ouro/traces/export" => (Tenant(Read), QUERY),
+        "ouro/usage/links" => (Tenant(Manage), DOCUMENT),
+        "status/buildinfo" => (Authenticated, CONSTANT),
+        "ouro/refused" => (Tenant(Read), ACCOUNT),
+        "ouro/dashboards" | "ouro/dashboards/{id}" => (editor, DOCUMENT),
+        "ouro/dashboards/{id}/versions" | "ouro/dashboards/{id}/versions/{number}" => (Tenant(Read), DOCUMENT),
+        "ouro/dismissals" | "ouro/searches" | "ouro/searches/{id}" => (editor, DOCUMENT),
+        "ouro/links" | "ouro/links/{id}" | "delete" | "admin/tsdb/delete_series" => (Tenant(Manage), DOCUMENT),
+        "ouro/whoami" | "ouro/tokens" | "ouro/tokens/{id}" | "ouro/session" => (Authenticated, ACCOUNT),
+        "ouro/people" | "ouro/people/{id}" | "ouro/people/{id}/creations" => (Authenticated, ACCOUNT),
+        // The handlers check the secret of the link.
+        "ouro/public/dashboard" | "ouro/public/query" | "ouro/public/usage" => (Public, QUERY),
+        _ => (Administrator, OPERATOR),
+    }
+}
+
+fn other_route_policy(route: &str, editor: AccessPolicy) -> (AccessPolicy, CostPolicy) {
+    match route {
+        "/api/prom/push" | "/ingest/lines" => (Tenant(Write), PUSH),
+        "/otlp/v1/logs" | "/otlp/v1/metrics" | "/v1/logs" | "/v1/metrics" => (Tenant(Write), PUSH),
+        "/otlp/v1/traces" | "/v1/traces" | "/api/v2/spans" | "/zipkin/api/v2/spans" => (Tenant(Write), PUSH),
+        "/opentelemetry.proto.collector.trace.v1.TraceService/Export" => (Tenant(Write), PUSH),
+        "/opentelemetry.proto.collector.logs.v1.LogsService/Export" => (Tenant(Write), PUSH),
+        "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export" => (Tenant(Write), PUSH),
+        "/config/tenant/v1/limits" => (Tenant(Read), LOOKUP),
+        "/api/dashboards/db" | "/api/dashboards/uid/{uid}" | "/api/search" => (editor, DOCUMENT),
+        "/metrics" => (OwnMetrics, OPERATOR),
+        "/" | "/graph" | "/ui" | "/ui/" | "/ui/{*path}" => (Public, CONSTANT),
+        "/ready" | "/.well-known/fastly/logging/challenge" => (Public, CONSTANT),
+        "/auth/page.js" | "/auth/page.css" => (Public, CONSTANT),
+        "/auth" | "/auth/link" | "/auth/login" | "/auth/callback" | "/auth/handover" | "/auth/logout" => {
+            (Public, ACCOUNT)
+        }
+        "/auth/token" | "/auth/invitation" | "/auth/invitation/accept" => (Public, ACCOUNT),
+        "/auth/github" | "/auth/github/callback" => (Public, ACCOUNT),
+        "/prometheus/rule_batch/1" => (Tenant(Read), QUERY),
+        "/ruler/groups" | "/ruler/alerts" => (Administrator, MEMBER),
+        _ => (Administrator, OPERATOR),
+    }
+}
+
+/// The routes of Tempo's and Jaeger's query APIs.
+fn trace_query_policy(route: &str) -> Option<(AccessPolicy, CostPolicy)> {
+    let cost = if let Some(endpoint) = route.strip_prefix("/tempo/api/") {
+        match endpoint.strip_prefix("v2/").unwrap_or(endpoint) {
+            "status/buildinfo" => return Some((Authenticated, CONSTANT)),
+            "delete" => return Some((Tenant(Manage), DOCUMENT)),
+            // Grafana tests a data source with it, which should fail for a token that cannot read.
+            "echo" => CONSTANT,
+            "search" | "traces/{id}" | "metrics/query" | "metrics/query_range" => QUERY,
+            "search/tags" | "search/tag/{name}/values" => LOOKUP,
+            _ => return None,
+        }
+    } else if let Some(method) = route.strip_prefix("/tempopb.StreamingQuerier/") {
+        match method {
+            "Search" | "MetricsQueryRange" | "MetricsQueryInstant" => QUERY,
+            "SearchTags" | "SearchTagsV2" | "SearchTagValues" | "SearchTagValuesV2" => LOOKUP,
+            _ => return None,
+        }
+    } else {
+        match route.strip_prefix("/jaeger/api/")? {
+            "traces" | "traces/{id}" | "dependencies" | "metrics/{name}" | "v3/trace-summaries" => QUERY,
+            "services" | "services/{name}/operations" | "operations" | "v3/services" | "v3/operations" => LOOKUP,
+            _ => return None,
+        }
+    };
+    Some((Tenant(Read), cost))
+}
+
+/// Who may call a route of the ruler.
+fn alerting_access(route: &str, editor: AccessPolicy) -> Option<AccessPolicy> {
+    let route = route.strip_prefix("/alertmanager").unwrap_or(route);
+    match route.trim_end_matches("/{group}").trim_end_matches("/{namespace}") {
+        "/prometheus/config/v1/rules" | "/loki/api/v1/rules" | "/api/prom/rules" => Some(editor),
+        "/prometheus/api/v1/rules" | "/prometheus/api/v1/alerts" => Some(Tenant(Read)),
+        "/api/v2/alerts/groups" | "/api/v2/status" | "/api/v2/receivers" => Some(Tenant(Read)),
+        // Whoever posts alerts can also resolve them.
+        "/api/v2/alerts" | "/api/v2/alerts/" => Some(editor),
+        "/api/v2/silences" | "/api/v2/silences/" | "/api/v2/silence/{id}" => Some(editor),
+        // The notification configuration contains secrets.
+        "/api/v1/alerts" | "/api/v1/alerts/config" | "/api/v1/alerts/test" => Some(Tenant(Manage)),
+        _ => None,
+    }
+}
+
+impl AccessPolicy {
+    pub fn check(self, caller: &RequestCaller) -> Result<(), AccessError> {
+        let credential = caller.credential().ok_or(AccessError::Missing)?;
+        match self {
+            Public | Authenticated => Ok(()),
+            Tenant(right) => Ok(caller.select_tenants(right).map(drop)?),
+            OwnMetrics => Ok(credential.check_right(&TenantId::ouro(), Read)?),
+            Administrator if credential.grants.admin => Ok(()),
+            Administrator => Err(AccessError::Forbidden(format!(
+                "this route is for the administrator, which {} is not",
+                credential.name
+            ))),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_route_is_closed() {
+        for route in ["/new", "/auth/new", "/loki/api/v1/new", "/api/v1/ouro/new", "/tempo/api/new", ""] {
+            assert_eq!(RoutePolicy::for_route(route, &Method::GET).access, Administrator, "{route}");
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Reads the metric jobs of the section `kubernetes`, and starts them.
+
+use crate::pod_metrics::state::{ClusterStateJob, PodStateJob};
+use crate::pod_metrics::targets::{self, TargetPolicy};
+use crate::pod_metrics::usage::UsageJob;
+use crate::scraper::ScrapeDefaults;
+use agent_core::config::ConfigValue;
+use agent_core::context::SourceContext;
+use discovery::DiscoveryHub;
+use model::Labels;
+
+#[derive(Debug)]
+pub struct PodMetrics {
+    usage: UsageJob,
+    pod_state: Option<PodStateJob>,
+    cluster_state: Option<ClusterStateJob>,
+    targets: TargetPolicy,
+    defaults: ScrapeDefaults,
+}
+
+/// The jobs bind nothing, so starting them cannot fail. Their errors go to the status board.
+pub type PodMetricsError = std::convert::Infallible;
+
+impl PodMetrics {
+    /// The keys of the section that `read` uses.
+    pub const KEYS: [&str; 8] = [
+        "node",
+        "cadvisor",
+        "pod_state",
+        "cluster_state",
+        "annotated_pods",
+        "monitors",
+        "trusted_namespaces",
+        "namespace_limits",
+    ];
+
+    /// Does no I/O.
+    pub fn read(section: &ConfigValue<'_>, defaults: &ScrapeDefaults) -> PodMetrics {
+        let pod_section = section.get("pod_state").feature(true);
+        let pod_state = pod_section.as_ref().map(PodStateJob::read);
+        let cluster_section = section.get("cluster_state").feature(pod_state.is_some());
+        let has_node = section.get("node").is_set();
+        let cadvisor = section.get("cadvisor");
+        if !has_node && cadvisor.is_written() && cadvisor.feature(true).is_some() {
+            cadvisor.warn("this has no effect without kubernetes.node");
+        }
+        PodMetrics {
+            usage: UsageJob::read(cadvisor.feature(true).as_ref(), pod_section.as_ref()),
+            cluster_state: cluster_section.map(|section| ClusterStateJob::read(&section, pod_state.clone())),
+            pod_state,
+            targets: TargetPolicy::read(section, &defaults.settings),
+            defaults: defaults.clone(),
+        }
+    }
+
+    /// See [`ScrapeDefaults::share_series_with`].
+    pub fn share_series_with(&mut self, other: &ScrapeDefaults) {
+        self.defaults.share_series_with(other);
+    }
+
+    pub fn start(self, context: &SourceContext, hub: &DiscoveryHub) -> Result<(), PodMetricsError> {
+        let external_labels = Labels::from_pairs(self.defaults.external_labels.iter().chain(&context.external_labels));
+        let context = &SourceContext { external_labels, ..context.clone() };
+        self.usage.start(context, hub, &self.defaults);
+        if let Some(job) = self.pod_state {
+            job.start(context, hub);
+        }
+        if let Some(job) = self.cluster_state {
+            job.start(context, hub);
+        }
+        targets::start(self.targets, context, hub, &self.defaults);
+        Ok(())
+    }
+}

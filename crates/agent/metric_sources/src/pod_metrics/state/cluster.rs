@@ -1,0 +1,140 @@
+//! Watches the objects that belong to no node, and sends their series while this agent is elected.
+
+use super::election::{PeerPod, PodName};
+use super::nodes::add_nodes;
+use super::workloads::{Workload, WorkloadResource};
+use super::{DEFAULT_INTERVAL, PodStateJob};
+use crate::pod_metrics::series::{ObjectSeriesSet, SeriesWriter};
+use crate::pod_metrics::timing::{CHANGE_DELAY, changed, read_interval, ticks};
+use agent_core::config::ConfigValue;
+use agent_core::context::{SourceContext, TenantPolicy};
+use agent_core::status::SourceStatus;
+use discovery::{DiscoveryHub, Node, ObjectSet, Pod};
+use model::clock::unix_millis;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// Most pods are scheduled sooner, and then only the agent of their node writes their series.
+const MIN_UNSCHEDULED_SECONDS: i64 = 10;
+
+#[derive(Debug)]
+pub struct ClusterStateJob {
+    interval: Duration,
+    /// By default, an agent that has a node name is one of many.
+    elects: Option<bool>,
+    own_pod: Option<String>,
+    pod_state: Option<PodStateJob>,
+}
+
+struct ClusterWatches {
+    nodes: watch::Receiver<ObjectSet<Node>>,
+    workloads: [(WorkloadResource, watch::Receiver<ObjectSet<Workload>>); 5],
+    unscheduled: Option<(PodStateJob, watch::Receiver<ObjectSet<Pod>>)>,
+}
+
+impl ClusterStateJob {
+    /// Reads the section `cluster_state`.
+    pub fn read(section: &ConfigValue<'_>, pod_state: Option<PodStateJob>) -> ClusterStateJob {
+        ClusterStateJob {
+            interval: read_interval(&section.get("interval"), DEFAULT_INTERVAL),
+            elects: section.get("elect").boolean(),
+            own_pod: section.get("pod").non_empty_text().map(str::to_owned),
+            pod_state,
+        }
+    }
+
+    pub fn start(self, context: &SourceContext, hub: &DiscoveryHub) {
+        context.node.spawn_until_stop("cluster state", self.run(context.clone(), hub.clone()));
+    }
+
+    async fn run(self, context: SourceContext, hub: DiscoveryHub) {
+        let status = context.status.register("state", "cluster_state", "workloads and nodes", None);
+        if !self.elects.unwrap_or(hub.node_name().is_some()) {
+            return self.send_series(&context, &hub, &status).await;
+        }
+        let own = match PodName::find_own(self.own_pod.as_deref()) {
+            Ok(own) => own,
+            Err(error) => {
+                status.record_error(error);
+                return std::future::pending().await;
+            }
+        };
+        let mut peers = hub.watch_objects(&format!("/api/v1/namespaces/{}/pods", own.namespace), None);
+        loop {
+            wait_for_election(&own, &mut peers, true, &status).await;
+            tracing::info!("elected to send the state of the cluster");
+            // No series is marked as stale at the end, since another agent continues them.
+            tokio::select! {
+                () = wait_for_election(&own, &mut peers, false, &status) => {}
+                () = self.send_series(&context, &hub, &status) => {}
+            }
+        }
+    }
+
+    /// Never returns.
+    async fn send_series(&self, context: &SourceContext, hub: &DiscoveryHub, status: &SourceStatus) {
+        // Without a node name, the agent's own pods include those that are not scheduled.
+        let pod_state = self.pod_state.clone().filter(|_| hub.node_name().is_some());
+        let watches = ClusterWatches {
+            nodes: hub.watch_objects("/api/v1/nodes", None),
+            workloads: WorkloadResource::ALL.map(|kind| (kind, hub.watch_objects(kind.api_path(), None))),
+            unscheduled: pod_state.map(|job| (job, hub.watch_objects("/api/v1/pods", Some("spec.nodeName=")))),
+        };
+        let mut writer = SeriesWriter::new(context);
+        // The lists usually arrive meanwhile.
+        tokio::time::sleep(CHANGE_DELAY.min(self.interval)).await;
+        let mut ticks = ticks(self.interval);
+        loop {
+            ticks.tick().await;
+            let set = node::run_blocking(|| watches.collect(&context.tenants, unix_millis() / 1000));
+            status.record_success(writer.write_all(set, unix_millis()).await);
+        }
+    }
+}
+
+async fn wait_for_election(
+    own: &PodName,
+    peers: &mut watch::Receiver<ObjectSet<PeerPod>>,
+    wanted: bool,
+    status: &SourceStatus,
+) {
+    loop {
+        let set = peers.borrow_and_update().clone();
+        if set.is_synced {
+            let outcome = own.is_elected(set.iter().map(Arc::as_ref));
+            match &outcome {
+                Ok(_) => status.record_success(0),
+                Err(error) => status.record_error(error),
+            }
+            if outcome.unwrap_or(false) == wanted {
+                return;
+            }
+        }
+        changed(Some(peers)).await;
+    }
+}
+
+impl ClusterWatches {
+    fn collect(&self, tenants: &TenantPolicy, now_seconds: i64) -> ObjectSeriesSet {
+        let mut set = ObjectSeriesSet::default();
+        for (kind, watch) in &self.workloads {
+            let workloads = watch.borrow().clone();
+            workloads.iter().for_each(|workload| workload.add_series(*kind, &mut set, tenants));
+        }
+        if let Some((job, watch)) = &self.unscheduled {
+            let pods = watch.borrow().clone();
+            let has_waited = |pod: &&Arc<Pod>| {
+                pod.metadata
+                    .creation_timestamp
+                    .is_none_or(|time| now_seconds - time.unix_seconds >= MIN_UNSCHEDULED_SECONDS)
+            };
+            pods.iter().filter(has_waited).for_each(|pod| job.add_pod(&mut set, pod, tenants));
+        }
+        let nodes = self.nodes.borrow().clone();
+        if nodes.is_synced {
+            add_nodes(&mut set, &nodes.iter().map(Arc::as_ref).collect::<Vec<_>>());
+        }
+        set
+    }
+}

@@ -1,0 +1,152 @@
+//! Scrapes what tenants ask for: annotated pods, ServiceMonitors and PodMonitors.
+//!
+//! - `objects` and `annotations` are what tenants write, and `policy` is what the operator allows.
+//! - `catalog` compiles each `monitor`, with its `selector` and within a `rule_budget`.
+//! - `plan` joins them with the pods of this node. It picks `ports`, and `endpoint` makes a safe target of each.
+
+mod annotations;
+mod catalog;
+mod endpoint;
+mod monitor;
+mod objects;
+mod plan;
+mod policy;
+mod ports;
+mod rule_budget;
+mod selector;
+
+pub use policy::TargetPolicy;
+
+use crate::pod_metrics::timing::{CHANGE_DELAY, changed};
+use crate::scraper::{ScrapeDefaults, ScrapeTarget};
+use agent_core::context::{SourceContext, TenantPolicy};
+use agent_core::status::{SourceStatus, StatusBoard};
+use catalog::MonitorCatalog;
+use discovery::{DiscoveryHub, ObjectSet, Pod, PodIndex};
+use monitor::MonitorKind;
+use objects::{MonitorObject, ServiceObject};
+use plan::{PlanInputs, RefusedSource, TargetPlan, plan_targets};
+use serde::Deserialize;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::sync::watch;
+
+const SERVICE_MONITORS_PATH: &str = "/apis/monitoring.coreos.com/v1/servicemonitors";
+const POD_MONITORS_PATH: &str = "/apis/monitoring.coreos.com/v1/podmonitors";
+
+type ObjectWatch<T> = Option<watch::Receiver<ObjectSet<T>>>;
+
+struct TargetFollower {
+    policy: TargetPolicy,
+    context: SourceContext,
+    hub: DiscoveryHub,
+    pods: watch::Receiver<PodIndex>,
+    service_monitors: ObjectWatch<MonitorObject>,
+    pod_monitors: ObjectWatch<MonitorObject>,
+    /// Watched only once there is a ServiceMonitor.
+    services: ObjectWatch<ServiceObject>,
+}
+
+pub fn start(policy: TargetPolicy, context: &SourceContext, hub: &DiscoveryHub, defaults: &ScrapeDefaults) {
+    if policy.annotated_pod_labels.is_none() && !policy.reads_monitors {
+        return;
+    }
+    let (sender, targets) = watch::channel(Vec::new());
+    crate::scraper::start_targets(context, defaults, targets);
+    let watch_monitors = |path| policy.reads_monitors.then(|| hub.watch_objects(path, None));
+    let follower = TargetFollower {
+        context: context.clone(),
+        hub: hub.clone(),
+        pods: hub.watch_pods(),
+        service_monitors: watch_monitors(SERVICE_MONITORS_PATH),
+        pod_monitors: watch_monitors(POD_MONITORS_PATH),
+        services: None,
+        policy,
+    };
+    context.node.spawn_until_stop("targets of tenants", follower.run(sender));
+}
+
+impl TargetFollower {
+    async fn run(mut self, sender: watch::Sender<Vec<ScrapeTarget>>) {
+        let mut catalog = self.read_monitors();
+        let mut refusals = BTreeMap::new();
+        loop {
+            let plan = node::run_blocking(|| self.plan(&catalog));
+            refusals = report_refusals(&self.context.status, refusals, plan.refusals);
+            sender.send_replace(plan.targets);
+            tokio::time::sleep(CHANGE_DELAY).await;
+            tokio::select! {
+                () = changed(Some(&mut self.pods)) => {}
+                () = changed(self.services.as_mut()) => {}
+                () = changed(self.service_monitors.as_mut()) => catalog = self.read_monitors(),
+                () = changed(self.pod_monitors.as_mut()) => catalog = self.read_monitors(),
+            }
+        }
+    }
+
+    fn read_monitors(&mut self) -> MonitorCatalog {
+        let mut catalog = MonitorCatalog::default();
+        for (kind, watch) in
+            [(MonitorKind::Service, &mut self.service_monitors), (MonitorKind::Pod, &mut self.pod_monitors)]
+        {
+            let set = watch.as_mut().map(|watch| watch.borrow_and_update().clone()).unwrap_or_default();
+            set.iter().for_each(|object| catalog.add(kind, Arc::clone(object)));
+            set.invalid().for_each(|(key, reason)| catalog.add_undecodable(kind, &key.namespace, &key.name, reason));
+            if kind == MonitorKind::Service && set.iter().next().is_some() {
+                self.services.get_or_insert_with(|| self.hub.watch_objects("/api/v1/services", None));
+            }
+        }
+        catalog
+    }
+
+    fn plan(&mut self, monitors: &MonitorCatalog) -> TargetPlan {
+        let pods = self.pods.borrow_and_update().clone();
+        let services = self.services.as_mut().map(|watch| watch.borrow_and_update().clone()).unwrap_or_default();
+        let services = services.iter().map(Arc::as_ref).collect();
+        plan_targets(&PlanInputs {
+            pods: &pods,
+            services,
+            monitors,
+            policy: &self.policy,
+            tenants: &self.context.tenants,
+        })
+    }
+}
+
+/// Returns the entries that are on the board from now on.
+fn report_refusals(
+    board: &StatusBoard,
+    mut previous: BTreeMap<RefusedSource, SourceStatus>,
+    refusals: BTreeMap<RefusedSource, String>,
+) -> BTreeMap<RefusedSource, SourceStatus> {
+    let report = |(source, reason): (RefusedSource, String)| {
+        let register = || board.register("monitor", &source.job, &source.name, source.tenant.clone());
+        let status = previous.remove(&source).unwrap_or_else(register);
+        status.record_error(reason);
+        (source, status)
+    };
+    refusals.into_iter().map(report).collect()
+}
+
+/// Returns the targets for pods, services and monitors in JSON, as the API server sends them. For fuzzing.
+#[doc(hidden)]
+pub fn targets_of_objects(objects: &[Value], policy: &TargetPolicy) -> Vec<ScrapeTarget> {
+    plan_objects(objects, policy, &TenantPolicy::default()).targets
+}
+
+fn plan_objects(objects: &[Value], policy: &TargetPolicy, tenants: &TenantPolicy) -> TargetPlan {
+    let of_kind = |kind: &'static str| objects.iter().filter(move |object| object["kind"] == kind);
+    let pods = PodIndex::from_pods(of_kind("Pod").filter_map(|pod| Pod::deserialize(pod).ok()));
+    let services: Vec<_> = of_kind("Service").filter_map(|service| ServiceObject::deserialize(service).ok()).collect();
+    let mut monitors = MonitorCatalog::default();
+    for (kind, name) in [(MonitorKind::Service, "ServiceMonitor"), (MonitorKind::Pod, "PodMonitor")] {
+        of_kind(name)
+            .filter_map(|object| MonitorObject::deserialize(object).ok())
+            .for_each(|object| monitors.add(kind, object.into()));
+    }
+    plan_targets(&PlanInputs { pods: &pods, services: services.iter().collect(), monitors: &monitors, policy, tenants })
+}
+
+#[cfg(test)]
+mod tests;

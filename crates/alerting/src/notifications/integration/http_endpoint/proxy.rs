@@ -1,0 +1,148 @@
+//! Chooses the proxy for a URL.
+
+use super::clients::ChosenProxy;
+use super::prepared::{configured_header, header_value};
+use crate::notifications::error::{NotificationError, invalid};
+use crate::notifications::http_config::ProxyKeys;
+use crate::notifications::shared_fields::ConfigSource;
+use ipnet::IpNet;
+use reqwest::header::{HeaderName, HeaderValue};
+use std::net::IpAddr;
+use url::{Host, Url};
+
+/// The proxy of the environment is not used for this machine.
+const LOCAL_HOSTS: &str = "localhost,127.0.0.0/8,::1";
+
+pub struct ProxyChoice {
+    source: ProxySource,
+    headers: Vec<(HeaderName, HeaderValue)>,
+}
+
+enum ProxySource {
+    None,
+    Environment,
+    Configured { url: Url, no_proxy: String },
+}
+
+impl ProxyChoice {
+    pub fn new(keys: ProxyKeys<'_>, author: ConfigSource<'_>) -> Result<ProxyChoice, NotificationError> {
+        let is_from_operator = matches!(author, ConfigSource::Operator { .. });
+        let source = match (keys.url, keys.from_environment) {
+            (_, Some(true)) if !is_from_operator => {
+                return invalid("proxy_from_environment: only the operator's configuration can set it; set proxy_url");
+            }
+            (Some(_), Some(true)) => return invalid("set only one of proxy_url and proxy_from_environment"),
+            (Some(url), _) => ProxySource::Configured {
+                url: parse_proxy_url("proxy_url", url)?,
+                no_proxy: keys.no_proxy.clone().unwrap_or_default(),
+            },
+            // Alertmanager's default is false. Installations of earlier releases rely on true.
+            (None, Some(true) | None) if is_from_operator => ProxySource::Environment,
+            (None, _) => ProxySource::None,
+        };
+        let value_count = keys.connect_headers.values().map(Vec::len).sum();
+        let mut headers = Vec::new();
+        for (name, values) in keys.connect_headers {
+            let name = configured_header("proxy_connect_header", name, value_count)?;
+            for value in values {
+                headers.push((name.clone(), header_value(&name, value)?));
+            }
+        }
+        Ok(ProxyChoice { source, headers })
+    }
+
+    pub fn choose(&self, target: &Url) -> Result<Option<ChosenProxy>, NotificationError> {
+        let url = match &self.source {
+            ProxySource::None => None,
+            ProxySource::Environment => find_in_environment(target, |name| std::env::var(name).ok())?,
+            ProxySource::Configured { url, no_proxy } => Some(url.clone()).filter(|_| !is_excluded(target, no_proxy)),
+        };
+        // Plain HTTP has no CONNECT request, and the proxy would pass the headers on to the receiver.
+        let headers = if target.scheme() == "https" { self.headers.as_slice() } else { &[] };
+        Ok(url.map(|url| ChosenProxy { url, headers: headers.to_vec() }))
+    }
+}
+
+fn find_in_environment(
+    target: &Url,
+    variable: impl Fn(&str) -> Option<String>,
+) -> Result<Option<Url>, NotificationError> {
+    let read =
+        |name: &str| [name, &name.to_lowercase()].into_iter().filter_map(&variable).find(|text| !text.is_empty());
+    let name = if target.scheme() == "https" { "HTTPS_PROXY" } else { "HTTP_PROXY" };
+    let Some(url) = read(name).or_else(|| read("ALL_PROXY")) else { return Ok(None) };
+    if is_excluded(target, LOCAL_HOSTS) || is_excluded(target, &read("NO_PROXY").unwrap_or_default()) {
+        return Ok(None);
+    }
+    parse_proxy_url(name, &url).map(Some)
+}
+
+fn parse_proxy_url(key: &str, text: &str) -> Result<Url, NotificationError> {
+    let url = if text.contains("://") { Url::parse(text) } else { Url::parse(&format!("http://{text}")) };
+    match url {
+        Ok(url) if matches!(url.scheme(), "http" | "https") => Ok(url),
+        Ok(url) if url.scheme().starts_with("socks") => invalid(format!("{key}: SOCKS is not supported")),
+        _ => invalid(format!("{key} is not valid; write http://host:port")),
+    }
+}
+
+/// `no_proxy` lists networks, and addresses and domains with an optional port. `.example.org` and `*.example.org` are
+/// only the hosts below `example.org`.
+fn is_excluded(target: &Url, no_proxy: &str) -> bool {
+    let address: Option<IpAddr> = match target.host() {
+        Some(Host::Ipv4(address)) => Some(address.into()),
+        Some(Host::Ipv6(address)) => Some(address.into()),
+        _ => None,
+    };
+    no_proxy.split(',').map(str::trim).any(|entry| {
+        let (host, port) = split_port(entry);
+        let has_host = match address {
+            Some(address) => {
+                host.parse() == Ok(address) || host.parse::<IpNet>().is_ok_and(|network| network.contains(&address))
+            }
+            None => is_in_domain(target.host_str().unwrap_or_default(), &host.to_lowercase()),
+        };
+        entry == "*" || (has_host && (port.is_none() || port == target.port_or_known_default()))
+    })
+}
+
+fn split_port(entry: &str) -> (&str, Option<u16>) {
+    let split = entry.rsplit_once(':').filter(|(host, _)| !host.contains(':') || host.ends_with(']'));
+    let (host, port) = split.map_or((entry, None), |(host, port)| (host, port.parse().ok()));
+    (host.trim_matches(['[', ']']), port)
+}
+
+fn is_in_domain(host: &str, domain: &str) -> bool {
+    let domain = domain.trim_start_matches('*');
+    let Some(prefix) = host.strip_suffix(domain).filter(|_| !domain.is_empty()) else { return false };
+    prefix.is_empty() || prefix.ends_with('.') || domain.starts_with('.')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[track_caller]
+    fn check(target: &str, no_proxy: &str, want: Option<&str>) {
+        let variables = [("http_proxy", "plain:3128"), ("HTTPS_PROXY", "http://secure"), ("no_proxy", no_proxy)];
+        let variable = |name: &str| Some(variables.iter().find(|(known, _)| *known == name)?.1.to_owned());
+        let proxy = find_in_environment(&target.parse().expect("a URL"), variable).expect("valid");
+        assert_eq!(proxy.as_ref().and_then(Url::host_str), want, "{target} {no_proxy}");
+    }
+
+    #[test]
+    fn the_scheme_and_no_proxy_choose_the_proxy() {
+        check("http://a.test", "", Some("plain"));
+        check("https://a.test", "b.test, ,.a.test,a.test:80,est", Some("secure"));
+        check("https://a.test", "b.test, A.test:443", None);
+        check("http://b.a.test", "a.test", None);
+        check("http://b.a.test", "*.a.test", None);
+        check("http://a.test", "*", None);
+        check("http://192.0.2.1", "192.0.2.0/24", None);
+        check("http://192.0.2.1", "2.1,192.0.2.1:81", Some("plain"));
+        check("http://[2001:db8::1]", "2001:db8::1", None);
+        check("http://[2001:db8::1]:81", "[2001:db8::1]:81", None);
+        check("http://localhost:5001", "", None);
+        check("http://127.0.0.1:5001", "", None);
+    }
+}

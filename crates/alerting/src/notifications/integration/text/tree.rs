@@ -1,0 +1,82 @@
+//! Nested values whose texts are templates: a webhook's `payload`, PagerDuty's `details`, Slack's `actions`.
+
+use crate::notifications::error::{NotificationError, invalid};
+use crate::notifications::message::NotificationMessage;
+use crate::notifications::shared_fields::TemplateField;
+use serde::Deserialize;
+use serde_json::Value;
+use serde_yaml_ng::Value as YamlValue;
+
+#[derive(Deserialize)]
+#[serde(try_from = "YamlValue")]
+pub enum TemplateTree {
+    Text(TemplateField),
+    /// A number, a boolean or null.
+    Constant(Value),
+    List(Vec<TemplateTree>),
+    Map(Vec<(TemplateField, TemplateTree)>),
+}
+
+/// What becomes of the leaves of a tree.
+#[derive(Clone, Copy, PartialEq)]
+pub enum LeafTyping {
+    /// All are strings.
+    Strings,
+    /// A text that is a JSON object or array, such as the result of `toJson`, becomes that value.
+    Collections,
+    /// So does one that is a number or a boolean.
+    AnyJson,
+}
+
+impl TryFrom<YamlValue> for TemplateTree {
+    type Error = NotificationError;
+
+    fn try_from(value: YamlValue) -> Result<TemplateTree, NotificationError> {
+        Ok(match value {
+            YamlValue::String(text) => TemplateTree::Text(TemplateField::parse(&text)),
+            YamlValue::Tagged(tagged) => tagged.value.try_into()?,
+            YamlValue::Sequence(items) => {
+                TemplateTree::List(items.into_iter().map(TemplateTree::try_from).collect::<Result<_, _>>()?)
+            }
+            YamlValue::Mapping(entries) => {
+                TemplateTree::Map(entries.into_iter().map(parse_entry).collect::<Result<_, _>>()?)
+            }
+            constant => TemplateTree::Constant(serde_json::to_value(constant).unwrap_or_default()),
+        })
+    }
+}
+
+fn parse_entry((key, value): (YamlValue, YamlValue)) -> Result<(TemplateField, TemplateTree), NotificationError> {
+    let key = match TemplateTree::try_from(key)? {
+        TemplateTree::Text(key) => key,
+        TemplateTree::Constant(key) => TemplateField::parse(&key.to_string()),
+        _ => return invalid("a key is a list or a mapping; put a template in quotes"),
+    };
+    Ok((key, value.try_into()?))
+}
+
+impl TemplateTree {
+    pub fn expand(&self, message: &NotificationMessage<'_>, typing: LeafTyping) -> Value {
+        match self {
+            TemplateTree::Text(field) => typing.apply(message, message.expand(field, false)),
+            TemplateTree::Constant(Value::Null) if typing == LeafTyping::Strings => "".into(),
+            TemplateTree::Constant(value) if typing == LeafTyping::Strings => value.to_string().into(),
+            TemplateTree::Constant(value) => value.clone(),
+            TemplateTree::List(items) => items.iter().map(|item| item.expand(message, typing)).collect(),
+            TemplateTree::Map(entries) => {
+                entries.iter().map(|(key, value)| (message.expand(key, false), value.expand(message, typing))).collect()
+            }
+        }
+    }
+}
+
+impl LeafTyping {
+    fn apply(self, message: &NotificationMessage<'_>, text: String) -> Value {
+        let may_be_json = match self {
+            LeafTyping::Strings => false,
+            LeafTyping::Collections => text.trim_start().starts_with(['{', '[']),
+            LeafTyping::AnyJson => true,
+        };
+        may_be_json.then(|| message.parse_json(&text)).flatten().unwrap_or(Value::String(text))
+    }
+}

@@ -1,0 +1,82 @@
+//! Webhooks with Alertmanager's payload, or with one that the configuration defines.
+
+use super::IntegrationKind;
+use super::destination::DestinationFields;
+use super::http_endpoint::{EndpointRequest, HttpEndpoint};
+use super::service_api::{expand_secret, positive_duration};
+use super::text::{LeafTyping, TemplateTree};
+use crate::notifications::error::NotificationError;
+use crate::notifications::http_config::HttpClientConfig;
+use crate::notifications::message::NotificationMessage;
+use crate::notifications::network::AddressPolicy;
+use crate::notifications::route::ConfigDuration;
+use crate::notifications::shared_fields::{ConfigContext, SecretField, TemplateField, required};
+use serde::Deserialize;
+use std::path::PathBuf;
+
+/// The URL of an endpoint whose requests all have their own. Its host cannot exist.
+const PLACEHOLDER_URL: &str = "https://template.invalid/";
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct WebhookConfig {
+    send_resolved: Option<bool>,
+    url: Option<String>,
+    url_file: Option<PathBuf>,
+    http_config: Option<HttpClientConfig>,
+    timeout: Option<ConfigDuration>,
+    max_alerts: usize,
+    payload: Option<TemplateTree>,
+}
+
+pub struct WebhookIntegration {
+    config: WebhookConfig,
+    /// The URL, if it is a template or comes from a file, which can have one.
+    url_template: Option<SecretField>,
+    endpoint: HttpEndpoint,
+}
+
+impl IntegrationKind for WebhookIntegration {
+    type Config = WebhookConfig;
+
+    fn new(config: WebhookConfig, context: &ConfigContext<'_>) -> Result<Self, NotificationError> {
+        let url = required("url", context.secret("url", &config.url, &config.url_file)?)?;
+        let is_template = match &url {
+            // Earlier releases accepted any URL with braces, so one that is no valid template is taken as it is.
+            SecretField::Text(url) => url.contains("{{") && TemplateField::try_from(url.clone()).is_ok(),
+            _ => true,
+        };
+        let (endpoint_url, url_template) =
+            if is_template { (SecretField::Text(PLACEHOLDER_URL.into()), Some(url)) } else { (url, None) };
+        let endpoint = HttpEndpoint::new(endpoint_url, &config.http_config, context)?;
+        Ok(WebhookIntegration { config, url_template, endpoint })
+    }
+
+    fn sends_resolved(&self) -> bool {
+        self.config.send_resolved.unwrap_or(true)
+    }
+
+    fn destination_fields(&self) -> DestinationFields<'_> {
+        DestinationFields::default().with_secrets(&self.url_template)
+    }
+
+    async fn notify(
+        &self,
+        message: &NotificationMessage<'_>,
+        policy: AddressPolicy<'_>,
+    ) -> Result<(), NotificationError> {
+        let mut request = EndpointRequest::json(match &self.config.payload {
+            Some(payload) => payload.expand(message, LeafTyping::AnyJson),
+            None => {
+                let mut body = message.to_json(self.config.max_alerts);
+                body["notification_reason"] = message.planned.reason.into();
+                body
+            }
+        });
+        request.timeout = positive_duration(self.config.timeout);
+        if let Some(template) = &self.url_template {
+            request.url = Some(expand_secret("url", template, message).await?);
+        }
+        self.endpoint.send(request, policy).await?.into_result().map(drop)
+    }
+}

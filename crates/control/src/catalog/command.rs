@@ -1,0 +1,94 @@
+//! Commands and replies of the catalog. Encoded as JSON, because they are few and old log entries must stay readable.
+
+use crate::catalog::compaction_lease::CompactionLease;
+use crate::catalog::entry::{BlockEntry, SegmentEntry};
+use crate::catalog::installation_id::InstallationId;
+use crate::catalog::state::Catalog;
+use model::TenantId;
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "do", rename_all = "snake_case")]
+pub enum CatalogCommand {
+    /// Adds the segment of a flush. Accepted only if it begins where the shard's last segment ended.
+    Add { segment: SegmentEntry },
+    /// Restores a whole catalog, if this one is empty. Only older releases propose it: a log entry holds no large one.
+    Restore { catalog: Box<Catalog> },
+    /// Sets the id of the installation. Replicas of older versions refuse this command, so it must not change the
+    /// version or the outcome of any other command.
+    Identify { installation: InstallationId },
+    /// Removes segments and blocks whose retention has passed. Skips objects that are being merged. With an epoch,
+    /// accepted only under the maintenance lease of that epoch.
+    Remove {
+        names: Vec<String>,
+        #[serde(default)]
+        epoch: Option<u64>,
+    },
+    /// Requests a lease. Without inputs it is the maintenance lease, which `holder` last saw with this epoch and
+    /// renewal; with inputs, a lease to merge these objects. Without a holder, releases the lease with this epoch and
+    /// renewal. See [`CompactionLease`].
+    Lease(CompactionLease),
+    /// Replaces segments and blocks by blocks, all or none. Accepted only under the lease of this epoch, which then
+    /// ends, and only if no row is lost, duplicated or reordered.
+    Replace {
+        epoch: u64,
+        /// Ordered by rows, oldest first.
+        removed: Vec<String>,
+        added: Vec<BlockEntry>,
+        /// The delete requests whose rows were left out. Refused if one of them was cancelled.
+        #[serde(default)]
+        without: Vec<(TenantId, u64)>,
+        /// The removed blocks are damaged, and the added ones were merged again from their original inputs.
+        #[serde(default, rename = "anew")]
+        is_repair: bool,
+    },
+    /// Confirms that the blocks added in this version are undamaged: their inputs may be deleted, unless they are being
+    /// merged. Accepted only under the maintenance lease of this epoch.
+    Settle { version: u64, epoch: u64 },
+    /// A command for the delete requests. With an epoch, accepted only under the maintenance lease of that epoch.
+    Delete {
+        command: crate::deletes::DeleteCommand,
+        #[serde(default)]
+        epoch: Option<u64>,
+    },
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "is", rename_all = "snake_case")]
+pub enum CatalogReply {
+    /// Done; the catalog now has this version.
+    Done { version: u64 },
+    /// Another flush was first: the shard's segments reach up to `through` since `version`.
+    #[serde(rename = "taken")]
+    Conflict { through: u64, version: u64 },
+    /// The current lease, or one that conflicts with the request, and the catalog's version. It was granted if its
+    /// holder is the caller.
+    Lease { lease: CompactionLease, version: u64 },
+    /// Some inputs are no longer in the catalog, which has this version.
+    Gone { version: u64 },
+    /// A delete request that was applied has been cancelled.
+    Withdrawn,
+    /// The reply of the delete requests, and the catalog's version.
+    Delete { reply: crate::deletes::DeleteReply, version: u64 },
+    /// The lease has another epoch: the caller must stop.
+    Fenced { epoch: u64 },
+    /// The command is malformed or not allowed; `why` is the reason.
+    Refused { why: String },
+}
+
+impl CatalogCommand {
+    pub fn encode(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_default()
+    }
+}
+
+impl CatalogReply {
+    pub fn encode(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_default()
+    }
+
+    pub fn decode(bytes: &[u8]) -> CatalogReply {
+        serde_json::from_slice(bytes)
+            .unwrap_or_else(|e| CatalogReply::Refused { why: format!("the reply cannot be read: {e}") })
+    }
+}

@@ -1,0 +1,346 @@
+//! The catalog's state machine.
+
+mod changes;
+
+pub use changes::CatalogChange;
+
+use crate::catalog::block_index::BlockIndex;
+use crate::catalog::command::{CatalogCommand, CatalogReply};
+use crate::catalog::compaction_lease::{CompactionLease, MergeLeases};
+use crate::catalog::entry::{BlockEntry, SegmentEntry, ShardEntry};
+use crate::catalog::installation_id::InstallationId;
+use crate::catalog::merge_records::{MergeRecord, MergeRecords};
+use crate::catalog::replacement;
+use crate::catalog::usage::RecentIntake;
+use crate::deletes::DeleteRequests;
+use crate::state::collections::OrdMap;
+use crate::state::{ControlPart, FeatureVersion};
+use model::{Role, ShardId, Signal, TenantId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The JSON of a segment without its tenants, and that of one tenant in it.
+const SEGMENT_JSON_BYTES: usize = 300;
+const TENANT_JSON_BYTES: usize = 150;
+
+/// All segments and blocks, the flush position of each shard, the leases, and the delete requests. Clones share the
+/// entries.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+pub struct Catalog {
+    version: u64,
+    shards: Vec<(ShardId, ShardEntry)>,
+    segments: OrdMap<Arc<str>, Arc<SegmentEntry>>,
+    #[serde(default)]
+    blocks: BlockIndex,
+    /// The maintenance lease.
+    #[serde(default)]
+    lease: CompactionLease,
+    #[serde(default)]
+    merges: MergeLeases,
+    #[serde(default)]
+    deletes: Arc<DeleteRequests>,
+    #[serde(default, rename = "origins")]
+    merge_records: MergeRecords,
+    #[serde(default)]
+    pub(crate) intake: RecentIntake,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    installation: Option<InstallationId>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum CatalogError {
+    #[error("the catalog cannot be read: {0}")]
+    Unreadable(#[from] serde_json::Error),
+}
+
+impl Catalog {
+    pub fn version(&self) -> u64 {
+        self.version
+    }
+
+    /// `None` before the first claim of a bucket, and in a replica that an older version has kept since.
+    pub fn installation(&self) -> Option<&InstallationId> {
+        self.installation.as_ref()
+    }
+
+    /// The flush position of a shard. Zero if it was never flushed.
+    pub fn shard(&self, shard: ShardId) -> ShardEntry {
+        self.shards.iter().find(|(id, _)| *id == shard).map_or(ShardEntry::default(), |(_, entry)| *entry)
+    }
+
+    pub fn segments(&self) -> impl Iterator<Item = &Arc<SegmentEntry>> {
+        self.segments.values()
+    }
+
+    pub fn segment(&self, name: &str) -> Option<&Arc<SegmentEntry>> {
+        self.segments.get(name)
+    }
+
+    pub fn blocks(&self) -> impl Iterator<Item = &Arc<BlockEntry>> {
+        self.blocks.all()
+    }
+
+    /// Ordered by name. The blocks of other tenants do not slow this down.
+    pub fn tenant_blocks(&self, tenant: &TenantId, signal: Signal) -> &[Arc<BlockEntry>] {
+        self.blocks.of_tenant(tenant, signal)
+    }
+
+    /// The blocks of each tenant and signal that has any.
+    pub fn blocks_by_tenant(&self) -> impl Iterator<Item = (&TenantId, Signal, &[Arc<BlockEntry>])> {
+        self.blocks.groups()
+    }
+
+    /// The tenants that have rows in a segment or block.
+    pub fn tenants(&self) -> BTreeSet<&TenantId> {
+        let in_segments = self.segments().flat_map(|segment| &segment.tenants).map(|entry| &entry.tenant);
+        in_segments.chain(self.blocks_by_tenant().map(|(tenant, ..)| tenant)).collect()
+    }
+
+    pub fn block(&self, name: &str) -> Option<&Arc<BlockEntry>> {
+        self.blocks.get(name)
+    }
+
+    /// The size of an object in bytes.
+    pub fn object_bytes(&self, name: &str) -> Option<u64> {
+        self.segment(name).map(|segment| segment.bytes).or_else(|| self.block(name).map(|block| block.bytes))
+    }
+
+    /// Whether the catalog has an object of this name.
+    pub fn contains(&self, name: &str) -> bool {
+        self.segments.contains_key(name) || self.block(name).is_some()
+    }
+
+    /// The maintenance lease.
+    pub fn maintenance_lease(&self) -> &CompactionLease {
+        &self.lease
+    }
+
+    /// The leases of running merges.
+    pub fn merge_leases(&self) -> &[CompactionLease] {
+        &self.merges.held
+    }
+
+    /// Whether an object is being merged.
+    pub fn is_being_merged(&self, name: &str) -> bool {
+        self.merges.lease_on(name).is_some()
+    }
+
+    /// The highest epoch of any lease.
+    pub fn epoch(&self) -> u64 {
+        self.lease.epoch.max(self.merges.epoch)
+    }
+
+    pub fn deletes(&self) -> &DeleteRequests {
+        &self.deletes
+    }
+
+    /// The merges whose blocks were not read back yet.
+    pub fn merge_records(&self) -> &[Arc<MergeRecord>] {
+        &self.merge_records.0
+    }
+
+    /// All shards that were ever flushed.
+    pub fn shards(&self) -> impl Iterator<Item = (ShardId, ShardEntry)> {
+        self.shards.iter().copied()
+    }
+
+    /// Applies a command, encoded by [`CatalogCommand::encode`], to a catalog that is not replicated.
+    pub fn apply(&mut self, command: &[u8]) -> CatalogReply {
+        self.apply_at(command, FeatureVersion::SUPPORTED)
+    }
+
+    fn apply_at(&mut self, command: &[u8], features: FeatureVersion) -> CatalogReply {
+        match serde_json::from_slice(command) {
+            Ok(CatalogCommand::Add { segment }) => self.add(segment),
+            Ok(CatalogCommand::Restore { .. }) if self.version > 0 => {
+                CatalogReply::Refused { why: format!("the catalog has version {} already", self.version) }
+            }
+            Ok(CatalogCommand::Restore { catalog }) => {
+                *self = catalog.restored_into(self);
+                CatalogReply::Done { version: self.version }
+            }
+            Ok(CatalogCommand::Identify { installation }) => {
+                self.installation = Some(installation);
+                CatalogReply::Done { version: self.version }
+            }
+            Ok(
+                CatalogCommand::Remove { epoch: Some(epoch), .. }
+                | CatalogCommand::Delete { epoch: Some(epoch), .. }
+                | CatalogCommand::Settle { epoch, .. },
+            ) if !self.lease.is_held_under(epoch) => CatalogReply::Fenced { epoch: self.lease.epoch },
+            Ok(CatalogCommand::Replace { epoch, ref removed, .. }) if !self.may_replace(epoch, removed) => {
+                CatalogReply::Fenced { epoch: self.epoch() }
+            }
+            Ok(CatalogCommand::Remove { mut names, .. }) => {
+                names.retain(|name| self.merges.lease_on(name).is_none());
+                self.remove(&names);
+                self.increment_version()
+            }
+            Ok(CatalogCommand::Replace { without, .. }) if !self.deletes.are_open(&without) => CatalogReply::Withdrawn,
+            Ok(CatalogCommand::Replace { epoch, removed, added, without, is_repair }) => {
+                match replacement::check_replacement(self, &removed, &added) {
+                    Ok(()) => {
+                        self.merges.release(epoch);
+                        self.merge_records.record(self.version + 1, &removed, &added, is_repair);
+                        self.remove(&removed);
+                        added.into_iter().for_each(|block| self.blocks.insert(Arc::new(block)));
+                        if !without.is_empty() {
+                            Arc::make_mut(&mut self.deletes).mark_begun(&without, self.version + 1);
+                        }
+                        self.increment_version()
+                    }
+                    Err(why) => CatalogReply::Refused { why },
+                }
+            }
+            Ok(CatalogCommand::Settle { version, .. }) => {
+                self.merge_records.confirm(version, |name| self.merges.lease_on(name).is_some());
+                CatalogReply::Done { version: self.version }
+            }
+            Ok(CatalogCommand::Delete { command, .. }) => {
+                if let crate::deletes::DeleteCommand::Finish { done } = &command {
+                    done.iter().for_each(|(tenant, _)| self.merge_records.forget_tenant(tenant));
+                }
+                let before = self.deletes.changed_version();
+                let deletes = Arc::make_mut(&mut self.deletes);
+                let reply = match features >= FeatureVersion::TENANT_REMOVAL && command.is_for_whole_tenant() {
+                    true => deletes.apply_without_limits(command, self.version + 1),
+                    false => deletes.apply(command, self.version + 1),
+                };
+                self.version = if self.deletes.changed_version() == before { self.version } else { self.version + 1 };
+                CatalogReply::Delete { reply, version: self.version }
+            }
+            // Leases do not matter to readers, so the version stays the same.
+            Ok(CatalogCommand::Lease(asked)) if !asked.inputs.iter().all(|name| self.contains(name)) => {
+                CatalogReply::Gone { version: self.version }
+            }
+            Ok(CatalogCommand::Lease(asked)) => {
+                CatalogReply::Lease { lease: self.request_lease(asked), version: self.version }
+            }
+            Err(error) => CatalogReply::Refused { why: error.to_string() },
+        }
+    }
+
+    /// Prepares a rebuilt catalog: releases all leases, makes later epochs higher than `epoch`, and lets shards
+    /// continue after these log indexes.
+    pub fn resume(&mut self, epoch: u64, logs: &[(ShardId, u64)]) {
+        self.merges = MergeLeases { epoch: self.epoch().max(epoch), held: Vec::new() };
+        self.lease = CompactionLease::default();
+        for &(shard, through) in logs {
+            let entry = ShardEntry { through: through.max(self.shard(shard).through), version: self.version };
+            self.set_shard(shard, entry);
+        }
+    }
+
+    /// Returns what the catalog of a new control group becomes if this one is restored into it.
+    pub fn restored_into(self, new: &Catalog) -> Catalog {
+        Catalog { version: self.version + 1, installation: new.installation.clone(), ..self }
+    }
+
+    /// For a store that has only the listed objects, so that no block can be merged again from its inputs.
+    pub fn forget_merge_inputs(&mut self) {
+        self.merge_records = MergeRecords::default();
+    }
+
+    fn set_shard(&mut self, shard: ShardId, next: ShardEntry) {
+        match self.shards.iter_mut().find(|(id, _)| *id == shard) {
+            Some((_, entry)) => *entry = next,
+            None => self.shards.push((shard, next)),
+        }
+    }
+
+    /// The holder of the maintenance lease may replace all objects that are not being merged.
+    fn may_replace(&self, epoch: u64, names: &[String]) -> bool {
+        match self.lease.is_held_under(epoch) {
+            true => names.iter().all(|name| self.merges.lease_on(name).is_none()),
+            false => self.merges.covers(epoch, names),
+        }
+    }
+
+    fn request_lease(&mut self, asked: CompactionLease) -> CompactionLease {
+        let next = self.epoch() + 1;
+        if !asked.inputs.is_empty() {
+            return self.merges.request(asked, next);
+        }
+        self.lease.request(asked, next);
+        self.lease.clone()
+    }
+
+    fn increment_version(&mut self) -> CatalogReply {
+        self.version += 1;
+        CatalogReply::Done { version: self.version }
+    }
+
+    fn remove(&mut self, names: &[String]) {
+        self.merge_records.forget_blocks(names);
+        for name in names {
+            self.segments.remove(name.as_str());
+            self.blocks.remove(name);
+        }
+    }
+
+    fn add(&mut self, mut segment: SegmentEntry) -> CatalogReply {
+        let entry = self.shard(segment.shard);
+        if segment.after != entry.through || segment.through <= segment.after {
+            return CatalogReply::Conflict { through: entry.through, version: entry.version };
+        }
+        self.version += 1;
+        segment.order = self.version;
+        let next = ShardEntry { through: segment.through, version: self.version };
+        self.set_shard(segment.shard, next);
+        self.intake.add_segment(&segment);
+        self.segments.insert(segment.name.as_str().into(), Arc::new(segment));
+        CatalogReply::Done { version: self.version }
+    }
+
+    pub fn encode(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_default()
+    }
+
+    pub fn decode(bytes: &[u8]) -> Result<Catalog, CatalogError> {
+        Ok(serde_json::from_slice(bytes)?)
+    }
+}
+
+impl ControlPart for Catalog {
+    const TAG: u8 = 1;
+    const NAME: &str = "catalog";
+    const READERS: &[Role] = &[Role::Ingester, Role::Querier, Role::Compactor];
+    const IS_ESSENTIAL: bool = true;
+
+    type Change = CatalogChange;
+
+    fn may_commit(role: Role, _: &[u8]) -> bool {
+        role == Role::Compactor
+    }
+
+    fn apply_command(&mut self, command: &[u8], version: FeatureVersion) -> Vec<u8> {
+        self.apply_at(command, version).encode()
+    }
+
+    fn version(&self) -> u64 {
+        self.version
+    }
+
+    fn changes_since<'a>(&'a self, older: &'a Catalog) -> impl Iterator<Item = CatalogChange> + Send + 'a {
+        changes::find_changes(older, self)
+    }
+
+    fn apply_change(&mut self, change: CatalogChange) {
+        changes::apply_change(self, change);
+    }
+
+    /// Its rows are gone by then, through delete requests. Its usage stays, because it may not be billed yet.
+    fn remove_tenant(&mut self, tenant: &TenantId) {
+        self.version += 1;
+        Arc::make_mut(&mut self.deletes).drop_processed_selectors(tenant, self.version);
+    }
+
+    fn size_bytes(&self) -> u64 {
+        let segments = self.segments().map(|segment| SEGMENT_JSON_BYTES + segment.tenants.len() * TENANT_JSON_BYTES);
+        segments.sum::<usize>() as u64 + self.blocks.size_bytes()
+    }
+}
+
+#[cfg(test)]
+mod tests;

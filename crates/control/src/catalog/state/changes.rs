@@ -1,0 +1,70 @@
+//! The differences between two catalogs. A flush is one segment, the position of its shard, and its tenants' usage.
+
+use super::Catalog;
+use crate::catalog::compaction_lease::{CompactionLease, MergeLeases};
+use crate::catalog::entry::{BlockEntry, SegmentEntry, ShardEntry};
+use crate::catalog::installation_id::InstallationId;
+use crate::catalog::merge_records::MergeRecord;
+use crate::catalog::usage::IntakeChange;
+use crate::deletes::DeleteRequests;
+use crate::state::collections::{list_changes, map_changes, set_in_list, value_change};
+use model::ShardId;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CatalogChange {
+    Segment(Arc<SegmentEntry>),
+    SegmentRemoved(Arc<str>),
+    Block(Arc<BlockEntry>),
+    BlockRemoved(Arc<str>),
+    Shard(ShardId, ShardEntry),
+    MaintenanceLease(CompactionLease),
+    MergeLeases(MergeLeases),
+    Deletes(Arc<DeleteRequests>),
+    MergeRecord(u64, Option<Arc<MergeRecord>>),
+    Intake(IntakeChange),
+    Installation(Option<InstallationId>),
+    Version(u64),
+}
+
+pub(super) fn find_changes<'a>(older: &'a Catalog, newer: &'a Catalog) -> impl Iterator<Item = CatalogChange> + 'a {
+    let segments = map_changes(&older.segments, &newer.segments)
+        .map(|(name, segment)| segment.map_or(CatalogChange::SegmentRemoved(name), CatalogChange::Segment));
+    let blocks = (newer.blocks.changes_since(&older.blocks))
+        .map(|(name, block)| block.map_or(CatalogChange::BlockRemoved(name), CatalogChange::Block));
+    let shards = (newer.shards().filter(|shard| !older.shards.contains(shard)))
+        .map(|(shard, entry)| CatalogChange::Shard(shard, entry));
+    let merge_records = list_changes(&older.merge_records.0, &newer.merge_records.0, |record| &record.version)
+        .map(|(version, record)| CatalogChange::MergeRecord(*version, record.cloned()));
+    let intake = newer.intake.changes_since(&older.intake).map(CatalogChange::Intake);
+    let has_same_deletes = Arc::ptr_eq(&older.deletes, &newer.deletes) || older.deletes == newer.deletes;
+    let values = [
+        value_change(&older.lease, &newer.lease).map(CatalogChange::MaintenanceLease),
+        value_change(&older.merges, &newer.merges).map(CatalogChange::MergeLeases),
+        (!has_same_deletes).then(|| CatalogChange::Deletes(newer.deletes.clone())),
+        value_change(&older.installation, &newer.installation).map(CatalogChange::Installation),
+        value_change(&older.version, &newer.version).map(CatalogChange::Version),
+    ];
+    segments.chain(blocks).chain(shards).chain(merge_records).chain(intake).chain(values.into_iter().flatten())
+}
+
+pub(super) fn apply_change(catalog: &mut Catalog, change: CatalogChange) {
+    match change {
+        CatalogChange::Segment(segment) => drop(catalog.segments.insert(segment.name.as_str().into(), segment)),
+        CatalogChange::SegmentRemoved(name) => drop(catalog.segments.remove(&name)),
+        CatalogChange::Block(block) => catalog.blocks.insert(block),
+        CatalogChange::BlockRemoved(name) => catalog.blocks.remove(&name),
+        CatalogChange::Shard(shard, entry) => catalog.set_shard(shard, entry),
+        CatalogChange::MaintenanceLease(lease) => catalog.lease = lease,
+        CatalogChange::MergeLeases(leases) => catalog.merges = leases,
+        CatalogChange::Deletes(deletes) => catalog.deletes = deletes,
+        CatalogChange::MergeRecord(version, record) => {
+            set_in_list(&mut catalog.merge_records.0, |record| &record.version, &version, record);
+        }
+        CatalogChange::Intake(change) => catalog.intake.apply_change(change),
+        CatalogChange::Installation(installation) => catalog.installation = installation,
+        CatalogChange::Version(version) => catalog.version = version,
+    }
+}

@@ -1,0 +1,215 @@
+//! What each tenant sends and stores. Rows are counted when their segment enters the catalog, and so exactly once.
+
+mod records;
+
+use crate::catalog::entry::{SegmentEntry, TenantEntry};
+use crate::catalog::state::Catalog;
+use crate::state::collections::{OrdMap, map_changes, set_in_map, value_change};
+use model::{Signal, TenantId};
+use records::TenantIntake;
+pub use records::{SignalUsage, TenantUsage};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+pub const DAY_MS: i64 = 86_400_000;
+/// The compactor has this many days to copy a day to the bucket.
+const RECENT_DAYS: usize = 3;
+
+pub type DayUsage = BTreeMap<TenantId, TenantUsage>;
+
+/// By days since 1970, in UTC.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct RecentIntake(Vec<(i64, OrdMap<TenantId, TenantIntake>)>);
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum IntakeChange {
+    /// All other days are dropped.
+    Days(Vec<i64>),
+    Tenant(i64, TenantId, Option<TenantIntake>),
+}
+
+impl RecentIntake {
+    pub(crate) fn changes_since(&self, older: &RecentIntake) -> impl Iterator<Item = IntakeChange> + use<> {
+        let days = |intake: &RecentIntake| Vec::from_iter(intake.0.iter().map(|(day, _)| *day));
+        let mut changes = Vec::from_iter(value_change(&days(older), &days(self)).map(IntakeChange::Days));
+        for (day, tenants) in &self.0 {
+            let before = older.tenants_of(*day);
+            let changed = map_changes(&before, tenants);
+            changes.extend(changed.map(|(tenant, intake)| IntakeChange::Tenant(*day, tenant, intake)));
+        }
+        changes.into_iter()
+    }
+
+    pub(crate) fn apply_change(&mut self, change: IntakeChange) {
+        match change {
+            IntakeChange::Days(days) => self.0 = days.into_iter().map(|day| (day, self.tenants_of(day))).collect(),
+            IntakeChange::Tenant(day, tenant, intake) => {
+                drop(set_in_map(find_or_push(&mut self.0, day), tenant, intake))
+            }
+        }
+    }
+
+    fn tenants_of(&self, day: i64) -> OrdMap<TenantId, TenantIntake> {
+        self.0.iter().find(|(known, _)| *known == day).map(|(_, tenants)| tenants.clone()).unwrap_or_default()
+    }
+
+    pub(crate) fn add_segment(&mut self, segment: &SegmentEntry) {
+        let tenants = find_or_push(&mut self.0, segment.created.div_euclid(DAY_MS));
+        for part in &segment.tenants {
+            let raw_bytes = share_of(segment.raw_bytes, segment, part, |part| part.size.raw_bytes);
+            let sent = SignalUsage { rows: part.rows, raw_bytes, series: part.size.series, stored_bytes: 0 };
+            tenants.entry(part.tenant.clone()).or_default().add(segment.shard, sent);
+        }
+        self.0.drain(..self.0.len().saturating_sub(RECENT_DAYS));
+    }
+}
+
+fn find_or_push<K: PartialEq, V: Default>(pairs: &mut Vec<(K, V)>, key: K) -> &mut V {
+    let at = pairs.iter().position(|(known, _)| *known == key).unwrap_or(pairs.len());
+    pairs.extend((at == pairs.len()).then(|| (key, V::default())));
+    &mut pairs[at].1
+}
+
+/// Returns a part's own size. For an entry without sizes, `total` is divided by rows.
+fn share_of(total: u64, segment: &SegmentEntry, part: &TenantEntry, size: impl Fn(&TenantEntry) -> u64) -> u64 {
+    match part.size.bytes {
+        0 => (u128::from(total) * u128::from(part.rows) / u128::from(segment.rows.max(1))) as u64,
+        _ => size(part),
+    }
+}
+
+impl Catalog {
+    /// Returns the bytes that each tenant has in segments and blocks now.
+    pub fn stored_usage(&self) -> DayUsage {
+        let mut usage = DayUsage::new();
+        let mut add = |tenant: &TenantId, signal: Signal, bytes: u64| {
+            usage.entry(tenant.clone()).or_default().update(signal, |own| own.stored_bytes += bytes);
+        };
+        for (tenant, signal, blocks) in self.blocks_by_tenant() {
+            add(tenant, signal, blocks.iter().map(|block| block.bytes).sum());
+        }
+        for segment in self.segments() {
+            let directory = segment.bytes.saturating_sub(segment.tenants.iter().map(|part| part.size.bytes).sum());
+            let size = |part: &TenantEntry| part.size.bytes + directory / segment.tenants.len() as u64;
+            segment
+                .tenants
+                .iter()
+                .for_each(|part| add(&part.tenant, segment.shard.signal, share_of(segment.bytes, segment, part, size)));
+        }
+        usage
+    }
+
+    /// The days of which [`Catalog::update_usage`] knows what was sent.
+    pub fn recent_usage_days(&self) -> impl Iterator<Item = i64> {
+        self.intake.0.iter().map(|(day, _)| *day)
+    }
+
+    /// Updates a saved report. What was sent only rises, because a rebuilt catalog may know less than the report.
+    pub fn update_usage(&self, report: &mut DayUsage, day: i64, today: i64) {
+        if day == today {
+            report.values_mut().for_each(TenantUsage::clear_stored_bytes);
+            for (tenant, stored) in self.stored_usage() {
+                let own = report.entry(tenant).or_default();
+                for (signal, stored) in stored.by_signal() {
+                    own.update(signal, |own| own.stored_bytes = stored.stored_bytes);
+                }
+            }
+        }
+        for (tenant, intake) in self.intake.0.iter().filter(|(known, _)| *known == day).flat_map(|(_, tenants)| tenants)
+        {
+            let own = report.entry(tenant.clone()).or_default();
+            for (signal, sent) in intake.by_signal() {
+                own.update(signal, |own| {
+                    own.rows = own.rows.max(sent.rows);
+                    own.raw_bytes = own.raw_bytes.max(sent.raw_bytes);
+                    own.series = own.series.max(sent.series);
+                });
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::catalog::{CatalogCommand, PartSize};
+    use model::ShardId;
+
+    const SIZE: PartSize = PartSize { raw_bytes: 70, bytes: 40, series: 5 };
+
+    /// Adds a segment of two tenants twice, as a leader does that gets no reply.
+    fn add(catalog: &mut Catalog, (signal, index): (Signal, u32), day: i64, size: PartSize) {
+        let shard = ShardId { signal, index };
+        let name = catalog.version().to_string();
+        let tenants = [(TenantId::anonymous(), 1), (TenantId::ouro(), 3)]
+            .map(|(tenant, rows)| TenantEntry { tenant, rows, min: 0, max: 0, size })
+            .into();
+        let after = catalog.shard(shard).through;
+        let created = day * DAY_MS;
+        let segment = SegmentEntry {
+            name,
+            shard,
+            level: 0,
+            after,
+            through: after + 1,
+            term: 1,
+            created,
+            order: 0,
+            rows: 4,
+            raw_bytes: 140,
+            bytes: 100,
+            tenants,
+        };
+        let command = CatalogCommand::Add { segment }.encode();
+        (0..2).for_each(|_| drop(catalog.apply(&command)));
+    }
+
+    #[test]
+    fn rows_are_counted_once_on_their_day() {
+        let mut catalog = Catalog::default();
+        let mut report = DayUsage::new();
+        [SIZE, PartSize::default()].into_iter().for_each(|size| add(&mut catalog, (Signal::Logs, 0), 7, size));
+        [0, 0, 1].into_iter().for_each(|shard| add(&mut catalog, (Signal::Metrics, shard), 7, SIZE));
+        let mut restored = Catalog::default();
+        restored.apply(&CatalogCommand::Restore { catalog: Box::new(catalog.clone()) }.encode());
+        restored.update_usage(&mut report, 7, 7);
+        let want = TenantUsage {
+            log_lines: 2,
+            log_bytes: 70 + 35,
+            samples: 3,
+            series: 10,
+            stored_log_bytes: 50 + 25,
+            stored_metric_bytes: 150,
+            later_signals: BTreeMap::new(),
+        };
+        for today in 8..11 {
+            add(&mut catalog, (Signal::Logs, 0), today, SIZE);
+            catalog.update_usage(&mut report, 7, today);
+            assert_eq!(report[&TenantId::anonymous()], want);
+        }
+        assert!(catalog.recent_usage_days().eq(8..11));
+    }
+
+    #[test]
+    fn a_later_signal_adds_a_field_and_changes_no_other() {
+        let mut catalog = Catalog::default();
+        let mut check = |signal, intake: &str, usage: &str| {
+            add(&mut catalog, (signal, 0), 7, SIZE);
+            let mut report = DayUsage::new();
+            catalog.update_usage(&mut report, 7, 7);
+            let tenant = TenantId::anonymous();
+            let want = format!(r#"{{"lines":0,"bytes":0,"samples":1,"series":[[0,5]]{intake}}}"#);
+            assert_eq!(serde_json::to_string(&catalog.intake.0[0].1[&tenant]).expect("encodes"), want);
+            let released = r#""log_lines":0,"log_bytes":0,"samples":1,"series":5,"stored_log_bytes":0"#;
+            let want = format!(r#"{{{released},"stored_metric_bytes":50{usage}}}"#);
+            assert_eq!(serde_json::to_string(&report[&tenant]).expect("encodes"), want);
+        };
+        check(Signal::Metrics, "", "");
+        check(
+            Signal::from_name("traces").expect("a reserved name"),
+            r#","signals":{"traces":{"rows":1,"raw_bytes":70,"series":[[0,5]]}}"#,
+            r#","signals":{"traces":{"rows":1,"raw_bytes":70,"series":5,"stored_bytes":50}}"#,
+        );
+    }
+}

@@ -1,0 +1,100 @@
+//! Stored credentials and groups. Times are Unix seconds.
+
+use crate::credentials::scope::{AccessScope, check_name};
+use crate::credentials::secret::SecretHash;
+use model::TenantId;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// A secret is accepted only where its kind belongs: in `Authorization`, in the cookie, or to start a session.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum CredentialKind {
+    Token,
+    Session,
+    Link,
+}
+
+impl fmt::Display for CredentialKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            CredentialKind::Token => "token",
+            CredentialKind::Session => "session",
+            CredentialKind::Link => "sign-in link",
+        })
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CredentialRecord {
+    pub kind: CredentialKind,
+    pub id: String,
+    pub hash: SecretHash,
+    /// The purpose of a token, or the person of a session.
+    pub name: String,
+    pub scope: AccessScope,
+    /// The person's groups at sign-in. They add the rights that these groups have now.
+    pub groups: Vec<String>,
+    /// For a session, the unique id that the identity provider has for the person.
+    pub created_by: String,
+    pub created: u64,
+    pub expires: Option<u64>,
+    pub last_used: Option<u64>,
+}
+
+impl fmt::Display for CredentialRecord {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {} ({})", self.kind, self.name, self.id)
+    }
+}
+
+/// The rights of a group's members.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct GroupMapping {
+    #[serde(flatten)]
+    pub scope: AccessScope,
+    /// The entry of `limit_templates` for the group's tenants.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub template: Option<String>,
+}
+
+impl GroupMapping {
+    /// Each tenant with the name of the template, if the group has one.
+    pub fn assignments(&self) -> impl Iterator<Item = (TenantId, String)> {
+        self.scope.tenants.iter().filter_map(|tenant| Some((tenant.clone(), self.template.clone()?)))
+    }
+
+    /// Checks the mapping of the group `name`, and that none of `groups` gives one of its tenants another template.
+    pub fn check(
+        &self,
+        name: &str,
+        groups: &BTreeMap<String, GroupMapping>,
+        has_template: &dyn Fn(&str) -> bool,
+    ) -> Result<(), String> {
+        check_name(name).and(self.scope.check())?;
+        let Some(template) = &self.template else { return Ok(()) };
+        if !has_template(template) {
+            return Err(format!("limit_templates has no entry {template:?}"));
+        }
+        if self.scope.tenants.is_empty() {
+            return Err("a template applies only to a list of tenants".into());
+        }
+        for (other_name, other) in groups.iter().filter(|(other, _)| *other != name) {
+            if let Some(theirs) = other.template.as_ref().filter(|theirs| *theirs != template)
+                && let Some(tenant) = other.scope.tenants.intersection(&self.scope.tenants).next()
+            {
+                return Err(format!("tenant {tenant} has the template {theirs} from group {other_name}"));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Display for GroupMapping {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.scope.fmt(f)?;
+        self.template.iter().try_for_each(|template| write!(f, ", with the limits of template {template}"))
+    }
+}

@@ -1,0 +1,92 @@
+//! Repeated commands, single use, and limits.
+
+use super::*;
+use crate::credentials::AccessScope;
+use CredentialKind::{Session, Token};
+
+/// A record that expires 1,000 seconds after `created`, which is also its id.
+fn record(kind: CredentialKind, owner: &str, created: u64) -> Box<CredentialRecord> {
+    let tenants = TenantId::new(owner).into_iter().filter(|_| kind == Token).collect();
+    Box::new(CredentialRecord {
+        kind,
+        id: created.to_string(),
+        hash: SecretHash::of(&created.to_string()),
+        name: "name".into(),
+        scope: AccessScope { tenants, ..AccessScope::default() },
+        groups: Vec::new(),
+        created_by: owner.into(),
+        created,
+        expires: Some(created + 1000),
+        last_used: None,
+    })
+}
+
+fn apply(state: &mut CredentialState, command: CredentialCommand) -> CredentialReply {
+    serde_json::from_slice(&state.apply_command(&command.encode(), FeatureVersion::SUPPORTED)).expect("a reply")
+}
+
+fn create(state: &mut CredentialState, kind: CredentialKind, owner: &str, now: u64) -> CredentialReply {
+    apply(state, CredentialCommand::Create { record: record(kind, owner, now), proof: None })
+}
+
+#[test]
+fn a_proof_starts_one_session_even_across_a_snapshot() {
+    let proof = Some(SingleUseProof { hash: SecretHash::of("link"), expires: 100 });
+    let sign_in = |now| CredentialCommand::Create { record: record(Session, "ada", now), proof };
+    let mut state = CredentialState::default();
+    assert_eq!(apply(&mut state, sign_in(1)), Ok(()));
+    let mut state: CredentialState = serde_json::from_slice(&state.encode()).expect("a snapshot");
+    assert_eq!(apply(&mut state, sign_in(1)), Ok(()), "the same command again");
+    assert_eq!(apply(&mut state, sign_in(2)), Err(CredentialError::AlreadyUsed));
+    assert_eq!(state.records.len(), 1);
+}
+
+#[test]
+fn a_late_report_of_use_does_not_restore_a_revoked_token() {
+    let mut state = CredentialState::default();
+    (1..=2).for_each(|now| create(&mut state, Token, "a", now).expect("created"));
+    apply(&mut state, CredentialCommand::Revoke { id: "1".into() }).expect("revoked");
+    apply(&mut state, CredentialCommand::RecordUse { ids: vec!["1".into(), "2".into()], now: 9 }).expect("recorded");
+    let left: Vec<_> = state.records.values().map(|record| (record.id.as_str(), record.last_used)).collect();
+    assert_eq!(left, [("2", Some(9))]);
+}
+
+#[test]
+fn one_tenant_or_person_cannot_fill_the_state() {
+    let mut state = CredentialState::default();
+    (0..100).for_each(|now| create(&mut state, Token, "a", now).expect("created"));
+    assert!(matches!(create(&mut state, Token, "a", 100), Err(CredentialError::TenantFull(_))));
+    assert_eq!(create(&mut state, Token, "b", 101), Ok(()));
+    create(&mut state, Session, "bob", 200).expect("created");
+    (201..=251).for_each(|now| create(&mut state, Session, "ada", now).expect("created"));
+    assert_eq!(["200", "201", "202"].map(|id| state.records.contains_key(id)), [true, false, true]);
+    assert_eq!(create(&mut state, Token, "a", 1001), Ok(()), "an expired token makes room");
+}
+
+#[test]
+fn a_clock_that_is_ahead_removes_no_token() {
+    let mut state = CredentialState::default();
+    for (kind, now) in [(Token, 1), (Session, 2), (Session, 40_000_000)] {
+        create(&mut state, kind, "a", now).expect("created");
+    }
+    assert_eq!(Vec::from_iter(state.records.keys()), ["1", "40000000"]);
+}
+
+#[test]
+fn beside_older_replicas_expired_records_are_removed_as_they_do() {
+    let mut state = CredentialState::default();
+    for (kind, now, left) in
+        [(Token, 1, 1), (Session, 2, 2), (Session, 2000, 2), (Token, 2000 + EXPIRED_TOKEN_SECONDS, 1)]
+    {
+        let command = CredentialCommand::Create { record: record(kind, "a", now), proof: None };
+        state.apply(command, FeatureVersion::TRACES).expect("created");
+        assert_eq!(state.records.len(), left, "at {now}");
+    }
+}
+
+#[test]
+fn an_unknown_command_changes_nothing() {
+    let mut state = CredentialState::default();
+    assert_eq!(state.apply_command(br#"{"rotate":{}}"#, FeatureVersion::SUPPORTED), br#"{"Err":"unknown_command"}"#);
+    assert_eq!(state, CredentialState::default());
+}

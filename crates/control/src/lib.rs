@@ -1,0 +1,18 @@
+//! What the control group replicates: state machines without I/O.
+//!
+//! - [`state`] holds the parts together, and says what a part implements.
+//! - [`placement`] decides which ingesters hold which shard, by the consistent hashing of [`ring`].
+//! - [`catalog`] lists the stored objects, and [`deletes`] the rows that tenants want removed.
+//! - [`alerting_store`] has what tenants save for the ruler, and [`rule_leases`] which ruler evaluates it.
+//! - [`ha_tracker`] elects one of several equal Prometheus servers.
+//! - [`credentials`] has tokens, sessions and groups.
+
+pub mod alerting_store;
+pub mod catalog;
+pub mod credentials;
+pub mod deletes;
+pub mod ha_tracker;
+pub mod placement;
+pub mod ring;
+pub mod rule_leases;
+pub mod state;

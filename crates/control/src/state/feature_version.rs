@@ -1,0 +1,86 @@
+//! Which commands and stored formats all members of a cluster know.
+
+use crate::state::error::ControlStateError;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// Separates the release from the feature version in what a member announces.
+const ANNOUNCEMENT_SEPARATOR: &str = "+features.";
+
+/// The control group commits its version like any other change, once every member supports it. It never falls.
+///
+/// A replica refuses what is newer than the committed version, exactly as an older release does. A new command, or a
+/// new outcome of an old one, therefore needs a new version.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct FeatureVersion(pub u32);
+
+impl FeatureVersion {
+    /// That of releases which report none.
+    pub const INITIAL: FeatureVersion = FeatureVersion(0);
+    /// Tenants can be removed from all parts, and no limit stops the request to delete a whole tenant.
+    pub const TENANT_REMOVAL: FeatureVersion = FeatureVersion(1);
+    /// A restore is logged in pages, large snapshots are compressed, and the copy of saved rules has increments.
+    pub const PAGED_RESTORE: FeatureVersion = FeatureVersion(2);
+    /// Rulers know encrypted notification configurations. An older one would use the operator's receivers instead.
+    pub const ENCRYPTED_CONFIGS: FeatureVersion = FeatureVersion(3);
+    /// Rulers spread groups over their interval.
+    pub const SPREAD_RULE_GROUPS: FeatureVersion = FeatureVersion(3);
+    /// Ingesters hold shards of traces.
+    pub const TRACES: FeatureVersion = FeatureVersion(4);
+    /// Expired tokens stay until their room is needed.
+    pub const KEPT_TOKENS: FeatureVersion = FeatureVersion(5);
+    /// The highest one of this program.
+    pub const SUPPORTED: FeatureVersion = FeatureVersion::KEPT_TOKENS;
+
+    /// Returns the text by which a member tells others its release and what it supports, such as `0.1.0+features.2`.
+    /// Gossip has no other field that older releases pass on.
+    pub fn announce(release: &str) -> String {
+        format!("{release}{ANNOUNCEMENT_SEPARATOR}{}", FeatureVersion::SUPPORTED)
+    }
+
+    /// Returns the highest version that the member with this announcement supports.
+    pub fn from_announcement(text: &str) -> FeatureVersion {
+        let number = text.split_once(ANNOUNCEMENT_SEPARATOR).and_then(|(_, number)| number.parse().ok());
+        number.map_or(FeatureVersion::INITIAL, FeatureVersion)
+    }
+
+    /// Returns the highest version that all members support, by their announcements. `None` stands for one that is
+    /// down, which may return with any release.
+    pub fn supported_by_all<'a>(members: impl IntoIterator<Item = Option<&'a str>>) -> FeatureVersion {
+        let supported = members.into_iter().map(|member| member.map(FeatureVersion::from_announcement));
+        supported.min().flatten().unwrap_or(FeatureVersion::INITIAL)
+    }
+
+    pub(crate) fn check_supported(self) -> Result<FeatureVersion, ControlStateError> {
+        if self > FeatureVersion::SUPPORTED {
+            return Err(ControlStateError::UnsupportedVersion { version: self.0, supported: Self::SUPPORTED.0 });
+        }
+        Ok(self)
+    }
+}
+
+impl fmt::Display for FeatureVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_old_or_absent_member_holds_the_version_back() {
+        let own = FeatureVersion::announce("0.1.0");
+        for (members, expected) in [
+            (&[Some("1.0+features.2"), Some("0.9+features.1"), Some("1.1+features.10")][..], 1),
+            (&[Some(own.as_str()), Some("9.0+features.99")], FeatureVersion::SUPPORTED.0),
+            (&[Some(own.as_str()), Some("0.1.0")], 0),
+            (&[Some(own.as_str()), None], 0),
+            (&[], 0),
+        ] {
+            assert_eq!(FeatureVersion::supported_by_all(members.iter().copied()).0, expected, "{members:?}");
+        }
+    }
+}

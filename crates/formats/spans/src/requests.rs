@@ -1,0 +1,23 @@
+//! Prepares pushes of spans for the log of a shard, which has them as OTLP's `ExportTraceServiceRequest`.
+//!
+//! - [`zipkin`] translates Zipkin's JSON to such a request.
+//! - [`check_request`] removes the spans that cannot be stored, and repairs texts. `crate::SpanBatch` accepts its result,
+//!   and takes a bounded multiple of its size.
+//! - [`remove_hidden`] removes the spans that a filter selects, such as that of a shorter retention.
+//! - [`split_request`] divides the result by trace.
+
+mod check;
+mod copy;
+mod head;
+mod hidden;
+mod inspect;
+mod refusal;
+mod repair;
+mod schema;
+mod split;
+pub mod zipkin;
+
+pub use check::{CheckedSpans, check_request};
+pub use hidden::{RemainingSpans, remove_hidden};
+pub use refusal::{RefusedSpan, SpanDefect};
+pub use split::{SpanRequestPart, split_request};

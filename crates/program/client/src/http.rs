@@ -1,0 +1,216 @@
+//! HTTP client for a running Ouro. Errors name the server and its response.
+
+use crate::connection::ConnectionArgs;
+use crate::tls::{build_tls_config, explain_tls_failure};
+use anyhow::{Context, anyhow};
+use bytes::Bytes;
+use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue};
+use reqwest::{Identity, Method};
+use std::time::Duration;
+
+/// Maximum duration of a request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(150);
+/// Maximum time for a new connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// A connection is closed after four of these intervals without a sign of the server.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
+
+pub struct ApiClient {
+    http: reqwest::Client,
+    address: String,
+    tenant: String,
+}
+
+/// Why a request failed.
+pub struct RequestError {
+    pub source: anyhow::Error,
+    /// Whether a retry may succeed.
+    pub is_retryable: bool,
+    /// Whether a smaller request may succeed: a limit was exceeded, or the time was too short.
+    pub is_too_large: bool,
+}
+
+impl RequestError {
+    /// A failure that a retry cannot help.
+    pub fn permanent(source: anyhow::Error) -> RequestError {
+        RequestError { source, is_retryable: false, is_too_large: false }
+    }
+
+    /// An interrupted response.
+    pub fn interrupted(source: anyhow::Error) -> RequestError {
+        RequestError { source, is_retryable: true, is_too_large: true }
+    }
+}
+
+/// Normalizes an address to the start of URLs. The default scheme is HTTP.
+pub fn normalize_address(address: &str) -> anyhow::Result<String> {
+    let address = address.trim().trim_end_matches('/');
+    let url = if address.contains("://") { address.to_owned() } else { format!("http://{address}") };
+    match reqwest::Url::parse(&url) {
+        Ok(parsed) if matches!(parsed.scheme(), "http" | "https") && parsed.has_host() => Ok(url),
+        _ => Err(anyhow!("invalid --address {address:?}; expected a URL such as http://127.0.0.1:3100")),
+    }
+}
+
+/// Returns a client builder for this URL. Minimal systems have no CA certificates, and plain HTTP needs none.
+pub fn http_client_builder(url: &str) -> reqwest::ClientBuilder {
+    outbound::install();
+    let builder = reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT);
+    if url.starts_with("https:") { builder } else { builder.tls_certs_only([]) }
+}
+
+/// Returns a client builder that sends the tenant, the token and the client certificate with every request.
+pub fn api_client_builder(server: &ConnectionArgs, url: &str) -> anyhow::Result<reqwest::ClientBuilder> {
+    let mut builder = http_client_builder(url);
+    let mut headers = HeaderMap::new();
+    if let Some(tenant) = server.tenant_name() {
+        headers.insert(tenancy::TENANT_HEADER, tenant.parse().context("invalid --tenant")?);
+    }
+    if let Some(token) = server.read_token()? {
+        let mut value = HeaderValue::try_from(format!("Bearer {token}")).context("the token must be a single line")?;
+        value.set_sensitive(true);
+        headers.insert(AUTHORIZATION, value);
+    }
+    if let Some(file) = &server.ca_file {
+        builder = builder.tls_backend_preconfigured(build_tls_config(file, server.cert_file.as_deref())?);
+    } else if let Some(file) = &server.cert_file {
+        let pem = std::fs::read(file).context("cannot read --cert-file")?;
+        builder = builder.identity(Identity::from_pem(&pem).context("--cert-file needs a certificate and its key")?);
+    }
+    Ok(builder.default_headers(headers))
+}
+
+/// Returns the error message in a response. Prometheus' API wraps it in JSON, Loki's does not.
+fn error_text(body: &str) -> String {
+    let json: Option<serde_json::Value> = serde_json::from_str(body).ok();
+    let text = json.as_ref().and_then(|json| json.get("error")?.as_str()).unwrap_or(body);
+    text.trim().to_owned()
+}
+
+impl ApiClient {
+    pub fn new(server: &ConnectionArgs) -> anyhow::Result<ApiClient> {
+        let address = normalize_address(&server.address)?;
+        let http = api_client_builder(server, &address)?
+            .tcp_keepalive(KEEPALIVE_INTERVAL)
+            .tcp_keepalive_interval(KEEPALIVE_INTERVAL)
+            .tcp_keepalive_retries(3)
+            .build()?;
+        Ok(ApiClient { http, address, tenant: server.describe_tenant() })
+    }
+
+    pub fn describe_tenant(&self) -> &str {
+        &self.tenant
+    }
+
+    pub async fn get(&self, path: &str, params: &[(&str, String)]) -> anyhow::Result<String> {
+        let request = self.request(path, params).map_err(|error| error.source)?;
+        Ok(self.send(request.timeout(REQUEST_TIMEOUT)).await.map_err(|error| error.source)?.text().await?)
+    }
+
+    /// Sends a request that changes something, and returns the text of the response.
+    pub async fn change(&self, method: Method, path: &str, body: String) -> anyhow::Result<String> {
+        let request = self.http.request(method, format!("{}{path}", self.address)).body(body);
+        Ok(self.send(request.timeout(REQUEST_TIMEOUT)).await.map_err(|error| error.source)?.text().await?)
+    }
+
+    /// Sends a GET request with a header. The error tells whether to retry.
+    pub async fn get_bytes(
+        &self,
+        path: &str,
+        params: &[(&str, String)],
+        (name, value): (&str, &str),
+    ) -> Result<Bytes, RequestError> {
+        let request = self.request(path, params)?.header(name, value).timeout(REQUEST_TIMEOUT);
+        self.send(request).await?.bytes().await.map_err(|error| RequestError::interrupted(error.into()))
+    }
+
+    /// Sends a POST request. The response is read in chunks.
+    pub async fn post(
+        &self,
+        path: &str,
+        headers: &[(&str, &str)],
+        body: Vec<u8>,
+    ) -> Result<reqwest::Response, RequestError> {
+        let url = format!("{}{path}", self.address);
+        let request = self.http.post(url).body(body);
+        self.send(headers.iter().fold(request, |request, (name, value)| request.header(*name, *value))).await
+    }
+
+    /// Sends a GET request whose response may be endless. It is read in chunks.
+    pub async fn open_stream(
+        &self,
+        path: &str,
+        params: &[(&str, String)],
+        accept: &str,
+    ) -> Result<reqwest::Response, RequestError> {
+        self.send(self.request(path, params)?.header("Accept", accept)).await
+    }
+
+    fn request(&self, path: &str, params: &[(&str, String)]) -> Result<reqwest::RequestBuilder, RequestError> {
+        let url = reqwest::Url::parse_with_params(&format!("{}{path}", self.address), params)
+            .with_context(|| format!("--address {} is not a URL", self.address))
+            .map_err(RequestError::permanent)?;
+        Ok(self.http.get(url))
+    }
+
+    async fn send(&self, request: reqwest::RequestBuilder) -> Result<reqwest::Response, RequestError> {
+        let response = request.send().await.map_err(|error| {
+            if let Some(text) = explain_tls_failure(&error, &self.address) {
+                return RequestError::permanent(anyhow!(text));
+            }
+            let is_too_large = error.is_timeout() && !error.is_connect();
+            RequestError {
+                source: anyhow::Error::from(error).context(self.unreachable_message()),
+                is_retryable: true,
+                is_too_large,
+            }
+        })?;
+        let status = response.status();
+        if status.is_success() {
+            return Ok(response);
+        }
+        let text = response.text().await.unwrap_or_default();
+        let advice = match status.as_u16() {
+            401 => " (commands take the token from OURO_TOKEN or --token-file)",
+            403 if text.contains("X-Scope-OrgID") => " (commands name the tenant with --tenant)",
+            // Older releases do not explain an unknown route.
+            404 if text.is_empty() => "this service or its version does not have the route; check --address",
+            _ => "",
+        };
+        let source = anyhow!("{} answered {}: {}{advice}", self.address, status.as_u16(), error_text(&text));
+        // Ouro's errors name the exceeded limit.
+        let is_too_large = status.as_u16() == 504 || text.contains("limits.");
+        Err(RequestError { source, is_retryable: status.is_server_error() || status.as_u16() == 429, is_too_large })
+    }
+
+    fn unreachable_message(&self) -> String {
+        format!("cannot connect to {}; check that Ouro runs there, or set --address", self.address)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_need_no_scheme() {
+        for (address, want) in [
+            ("http://127.0.0.1:3100/", Some("http://127.0.0.1:3100")),
+            ("127.0.0.1:3100", Some("http://127.0.0.1:3100")),
+            (" localhost:3100 ", Some("http://localhost:3100")),
+            ("[::1]:3100", Some("http://[::1]:3100")),
+            ("https://logs.example.org/ouro", Some("https://logs.example.org/ouro")),
+            ("ftp://x", None),
+            ("", None),
+            ("a b", None),
+        ] {
+            assert_eq!(normalize_address(address).ok().as_deref(), want, "{address:?}");
+        }
+    }
+
+    #[test]
+    fn error_messages_are_extracted() {
+        assert_eq!(error_text("{\"status\":\"error\",\"error\":\"1:6: parse error\"}"), "1:6: parse error");
+        assert_eq!(error_text("too many\n"), "too many");
+    }
+}

@@ -1,0 +1,224 @@
+//! Builds push requests from lines. A retry sends the same body, so that the server recognizes it.
+
+use encoding::snappy;
+use model::clock::unix_nanos;
+use model::labels::batch_id;
+use wire::lines::{EntryBatch, LineDecoder, LineEntry, LineNotices, RepeatWindow};
+use wire::loki::{LokiPushBuilder, PushEntry, streams};
+
+/// Approximate size of the lines in a batch, in bytes.
+const BATCH_BYTES: usize = 512 << 10;
+
+/// Lines that are sent in one request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PushBatch {
+    /// A compressed Loki push request.
+    pub body: Vec<u8>,
+    pub entries: u64,
+    /// Number of lines that continue an entry, as in a stack trace.
+    pub joined: u64,
+    /// First and last line number.
+    pub lines: (u64, u64),
+    /// Position in the input after the last line.
+    pub end: u64,
+    /// First and last time, in Unix nanoseconds.
+    pub times: (i64, i64),
+    /// Number of entries that got their arrival time.
+    pub undated: u64,
+    /// Input for building the same batch again.
+    pub seed: BatchSeed,
+}
+
+impl PushBatch {
+    /// Splits the batch in two, for a server that rejects larger ones. Returns `None` for a single entry.
+    pub fn split_in_half(&self) -> Option<[PushBatch; 2]> {
+        let body = snappy::decompress(&self.body, usize::MAX).ok()?;
+        let stream = streams(&body).next()?.ok()?;
+        let entries = stream.entries().collect::<Result<Vec<_>, _>>().ok()?;
+        let (first, second) = entries.split_at(entries.len() / 2);
+        let half = |entries: &[PushEntry<'_>]| {
+            let mut builder = LokiPushBuilder::new();
+            builder.begin_stream(stream.labels);
+            for entry in entries {
+                builder.copy_entry(entry);
+            }
+            let joined = count_joined(entries.iter().map(|entry| entry.line));
+            PushBatch {
+                body: snappy::compress(&builder.finish()),
+                entries: entries.len() as u64,
+                joined,
+                ..self.clone()
+            }
+        };
+        (!first.is_empty()).then(|| [half(first), half(second)])
+    }
+}
+
+/// What the body of a batch depends on, in addition to its lines.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct BatchSeed {
+    /// Time for lines without one, in Unix nanoseconds.
+    pub now: i64,
+    /// The last time that a previous line contained.
+    pub previous: Option<i64>,
+}
+
+/// Splits input into batches.
+pub struct BatchReader {
+    decoder: LineDecoder,
+    pending: Vec<LineEntry>,
+    labels: String,
+    /// Identifies the input, so that shards do not take a batch for the retry of another one.
+    input: u64,
+    /// Position in the input after the last batch.
+    end: u64,
+    seed: BatchSeed,
+    /// The most recent lines of the batches so far.
+    pub window: RepeatWindow,
+}
+
+impl BatchReader {
+    pub fn new(decoder: LineDecoder, labels: &str, input: u64) -> BatchReader {
+        let seed = BatchSeed::default();
+        let window = RepeatWindow::default();
+        BatchReader { decoder, pending: Vec::new(), labels: labels.to_owned(), input, end: 0, seed, window }
+    }
+
+    /// Continues with another file of the same log, which `decoder` reads from position `start`. Returns the
+    /// decoder of the previous file.
+    pub fn switch_file(&mut self, decoder: LineDecoder, start: u64) -> LineDecoder {
+        self.pending.clear();
+        self.end = start;
+        self.seed.previous = None;
+        std::mem::replace(&mut self.decoder, decoder)
+    }
+
+    pub fn feed(&mut self, bytes: &[u8]) {
+        self.decoder.set_now(unix_nanos());
+        self.decoder.feed(bytes, &mut self.pending);
+    }
+
+    /// Returns the next full batch.
+    pub fn next_full(&mut self) -> Option<PushBatch> {
+        self.take_batch(false, None)
+    }
+
+    /// Returns all complete lines. Called after a pause in the input: the next line without a time gets its arrival
+    /// time, and not that of the line before.
+    pub fn next_complete(&mut self) -> Option<PushBatch> {
+        self.decoder.flush(&mut self.pending);
+        let batch = self.take_batch(true, None);
+        if self.pending.is_empty() {
+            self.seed.previous = None;
+        }
+        batch
+    }
+
+    /// Builds a batch again that was built from the same lines before.
+    pub fn next_repeated(&mut self, seed: BatchSeed) -> Option<PushBatch> {
+        self.decoder.flush(&mut self.pending);
+        self.take_batch(true, Some(seed))
+    }
+
+    /// Returns the remaining batches after the end of the input.
+    pub fn next_last(&mut self) -> Option<PushBatch> {
+        self.decoder.finish(&mut self.pending);
+        self.take_batch(true, None)
+    }
+
+    pub fn take_notices(&mut self) -> LineNotices {
+        self.decoder.take_notices()
+    }
+
+    fn take_batch(&mut self, complete: bool, seed: Option<BatchSeed>) -> Option<PushBatch> {
+        let mut batch = EntryBatch::take(&mut self.pending, BATCH_BYTES, complete)?;
+        let now = unix_nanos().max(self.seed.now + 1);
+        let seed = seed.unwrap_or(BatchSeed { now, ..self.seed });
+        let mut previous = seed.previous;
+        let undated = batch.assign_times(&mut previous, seed.now, &mut self.window);
+        let id = batch_id(&self.end.to_string(), &self.input.to_le_bytes()).0 as u64;
+        let times = batch.entries.iter().filter_map(|entry| entry.time);
+        let times = times.fold((i64::MAX, i64::MIN), |(first, last), time| (first.min(time), last.max(time)));
+        let first = batch.entries.first()?;
+        let last = batch.entries.last()?;
+        self.end = last.end_offset;
+        // Times of undated lines must keep increasing in the next batch.
+        self.seed = BatchSeed { now: seed.now + undated as i64, previous };
+        Some(PushBatch {
+            body: snappy::compress(&batch.encode_push(&self.labels, Some(id))),
+            entries: batch.entries.len() as u64,
+            joined: count_joined(batch.entries.iter().map(|entry| entry.line.as_str())),
+            lines: (first.line_number, last.line_number),
+            end: last.end_offset,
+            times,
+            undated,
+            seed,
+        })
+    }
+}
+
+fn count_joined<'a>(entries: impl Iterator<Item = &'a str>) -> u64 {
+    entries.map(|text| text.matches('\n').count() as u64).sum()
+}
+
+/// Identifies a file by its name.
+pub fn input_id(name: &[u8]) -> u64 {
+    batch_id("", name).0 as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use wire::lines::LineOptions;
+
+    fn reader(input: u64, at: u64) -> BatchReader {
+        let decoder = |at| LineDecoder::resume(LineOptions::default(), unix_nanos(), b"one\n", at);
+        let mut reader = BatchReader::new(decoder(0), "{a=\"b\"}", input);
+        reader.switch_file(decoder(at), at);
+        reader
+    }
+
+    #[test]
+    fn a_batch_can_be_built_again() {
+        let mut first = reader(1, 4);
+        let mut again = reader(1, 4);
+        first.feed(b"two\nTraceback (most recent call last):\n  x\nthr");
+        let batch = first.next_complete().expect("two entries");
+        assert_eq!((batch.entries, batch.lines, batch.end, batch.undated, batch.joined), (2, (1, 2), 47, 2, 1));
+        again.feed(&b"two\nTraceback (most recent call last):\n  x\nthr"[..43]);
+        assert_eq!(again.next_repeated(batch.seed), Some(batch.clone()));
+        first.feed(b"ee\n");
+        let next = first.next_complete().expect("an entry");
+        assert!(next.times.0 > batch.times.1 && next.end == 53, "{next:?}");
+    }
+
+    #[test]
+    fn a_batch_can_be_split() {
+        let mut reader = reader(1, 4);
+        reader.feed(b"one\ntwo\nthree\n");
+        let halves = reader.next_complete().and_then(|batch| batch.split_in_half()).expect("several entries");
+        let lines = halves.each_ref().map(|half| {
+            let body = snappy::decompress(&half.body, 1000).expect("snappy");
+            let stream = streams(&body).next().expect("a stream").expect("reads");
+            (half.entries, stream.entries().map(|entry| entry.expect("reads").line.to_owned()).collect::<String>())
+        });
+        assert_eq!(lines, [(1, "one".to_owned()), (2, "twothree".to_owned())]);
+        assert_eq!(halves[0].split_in_half(), None);
+    }
+
+    #[test]
+    fn equal_lines_have_different_bodies() {
+        let line = b"2026-12-20 08:54:04 tick\n";
+        let mut bodies: Vec<Vec<u8>> = Vec::new();
+        for input in [1, 2] {
+            let mut reader = reader(input, 0);
+            for _ in 0..2 {
+                reader.feed(line);
+                bodies.push(reader.next_complete().expect("an entry").body);
+            }
+        }
+        bodies.sort();
+        bodies.dedup();
+        assert_eq!(bodies.len(), 4);
+    }
+}

@@ -1,0 +1,302 @@
+//! Runs one service as a member of a cluster. On the port for members, certificates take the place of the access gate.
+
+use crate::api_port::{ApiPort, start_gate, start_usage_recorder, web_router};
+use crate::doctor_report::start_reporter;
+use crate::observe::{self, ObservedProcess};
+use crate::readiness::{open_watched_store, readiness_page};
+use crate::settings::OuroSettings;
+use crate::{banner, fallback, operator_routes};
+use access::gate::{AccessGate, trust_callers};
+use axum::Router;
+use compactor::Compactor;
+use control::placement::PlacementTable;
+use distributor::{Distributor, LeaderAppender};
+use ingester::{BucketGuard, ClusterJoinOptions, Ingester};
+use mesh::{JoiningMember, Mesh, OfferedLimits, ShardDirectory, StatusPages};
+use model::Role;
+use node::ProcessNode;
+use objects::ObjectStorage;
+use querier::Querier;
+use ruler::{Ruler, RulerBackend};
+use std::sync::Arc;
+use telemetry::{CapturedLog, Exposition};
+use tenancy::LimitTable;
+use tokio::sync::watch;
+use tonic::service::Routes;
+
+pub struct MemberServer {
+    pub role: Role,
+    pub settings: OuroSettings,
+    pub node: ProcessNode,
+    /// For members that start with invalid limits.
+    pub offered_limits: Option<OfferedLimits>,
+}
+
+type MetricsWriter = Box<dyn Fn(&mut Exposition) + Send + Sync>;
+
+/// A member that has joined its cluster, and does not serve its HTTP API yet.
+struct StartedMember {
+    mesh: Mesh,
+    table: watch::Receiver<Arc<PlacementTable>>,
+    gate: Arc<AccessGate>,
+    routes: Router,
+    write_metrics: MetricsWriter,
+    handover: ShutdownHandover,
+    /// A querier also collects the facts for `ouro doctor`.
+    querier: Option<Querier>,
+}
+
+/// What a member hands over to others before it leaves.
+enum ShutdownHandover {
+    Nothing,
+    Leadership(Ingester),
+    RuleLeases(Ruler),
+}
+
+impl ShutdownHandover {
+    async fn leave_cluster(self, mesh: &Mesh) {
+        match self {
+            Self::Nothing => mesh.leave().await,
+            Self::Leadership(ingester) => {
+                ingester.leave(mesh).await;
+                ingester.shutdown().await;
+            }
+            Self::RuleLeases(ruler) => {
+                ruler.wait_until_left().await;
+                mesh.leave().await;
+            }
+        }
+    }
+}
+
+impl MemberServer {
+    /// Joins the cluster and serves until the stop signal.
+    pub async fn serve(self, captured: CapturedLog) -> anyhow::Result<()> {
+        let port = ApiPort::bind(&self.settings).await?;
+        match port.answer_while_starting(&self.settings, &self.node, self.start()).await? {
+            Some(member) => self.serve_api(port, member, captured).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn start(&self) -> anyhow::Result<StartedMember> {
+        match self.role {
+            Role::Distributor => self.start_distributor().await,
+            Role::Ingester => self.start_ingester().await,
+            Role::Querier => self.start_querier().await,
+            Role::Compactor => self.start_compactor().await,
+            Role::Ruler => self.start_ruler().await,
+        }
+    }
+
+    async fn start_distributor(&self) -> anyhow::Result<StartedMember> {
+        let MemberServer { settings, node, .. } = self;
+        let (joining, directory) = self.join().await?;
+        let limits = self.watch_limits()?;
+        let leaders = Arc::new(LeaderAppender::new(directory.clone()));
+        let distributor =
+            Arc::new(Distributor::new(settings.distributor.clone(), limits.clone(), leaders, directory.control_link()));
+        let gate = start_gate(settings, &directory, limits, distributor.refusals().clone(), node)?;
+        let mut stopping = node.stop_signal();
+        node.spawn("elections", distributor.clone().follow_elections(async move { stopping.wait().await }));
+        let routes = distributor::router(distributor.clone());
+        let for_members = routes
+            .clone()
+            .merge(access::accounts::refusal_router(gate.clone(), None))
+            .merge(distributor::peer_router(distributor.clone()));
+        let mesh = joining.serve(Routes::default(), trust_callers(for_members), node);
+        node.spawn_until_stop("ingestion rates", distributor::share_rates(distributor.clone(), mesh.clone()));
+        let write_metrics = Box::new(move |out: &mut _| distributor.write_metrics(out));
+        Ok(StartedMember {
+            mesh,
+            table: directory.watch(),
+            gate,
+            routes,
+            write_metrics,
+            handover: ShutdownHandover::Nothing,
+            querier: None,
+        })
+    }
+
+    async fn start_ingester(&self) -> anyhow::Result<StartedMember> {
+        let MemberServer { settings, node, .. } = self;
+        let store = open_watched_store(settings, node)?;
+        let limits = self.watch_limits()?;
+        let options = ClusterJoinOptions {
+            data: &settings.data,
+            settings: &settings.ingester,
+            signals: settings.ingester_signals(),
+            shards: settings.shards,
+            cluster: &settings.cluster,
+            tls: &settings.tls,
+        };
+        let (ingester, mesh) = Ingester::join(options, limits.clone(), store.clone(), node).await?;
+        let directory = self.follow_placement(&mesh);
+        let gate = start_gate(settings, &directory, limits, Arc::default(), node)?;
+        let routes = ingester::flush_router(directory.clone())
+            .merge(ingester.control().snapshot_router())
+            .merge(ingester.bucket_claims().router())
+            .merge(ingester::drain_router(mesh.clone(), directory.clone()))
+            .merge(ingester::recovery_router(mesh.clone(), directory.clone()))
+            .merge(access::accounts::router(gate.clone()));
+        let table = ingester.control().table();
+        let measured = ingester.clone();
+        let write_metrics = with_store_metrics(store, move |out| measured.write_metrics(out));
+        Ok(StartedMember {
+            mesh,
+            table,
+            gate,
+            routes,
+            write_metrics,
+            handover: ShutdownHandover::Leadership(ingester),
+            querier: None,
+        })
+    }
+
+    async fn start_querier(&self) -> anyhow::Result<StartedMember> {
+        let MemberServer { settings, node, .. } = self;
+        let store = open_watched_store(settings, node)?;
+        let (joining, directory) = self.join().await?;
+        let store = BucketGuard::for_member(store, joining.mesh(), node).store();
+        let limits = self.watch_limits()?;
+        let gate = start_gate(settings, &directory, limits.clone(), Arc::default(), node)?;
+        let own = settings.querier.clone().with_data_folder(&settings.data);
+        let querier = Querier::new(directory.clone(), Some(joining.mesh().clone()), store.clone(), limits, &own, node);
+        start_usage_recorder(settings, &querier, &store, &gate, node);
+        let for_rulers = gate.protect_internal(querier::ruler_router(querier.clone()));
+        let mesh = joining.serve(querier.peer_services(), for_rulers, node);
+        node.spawn_until_stop("access: invitations", access::accounts::watch_invitations(gate.clone()));
+        let for_operators = operator_routes::proxy_router(mesh.clone())
+            .merge(ingester::recovery_router(mesh.clone(), directory.clone()))
+            .merge(ingester::flush_router(directory.clone()));
+        let routes = querier::router(querier.clone())
+            .merge(web_router(settings, &querier, &store, &gate))
+            .merge(ingester::drain_router(mesh.clone(), directory.clone()))
+            .merge(operator_routes::refuse_tenants(for_operators, settings.access.mode))
+            .merge(ruler::proxy_router(mesh.clone()))
+            .merge(access::accounts::router(gate.clone()))
+            .merge(access::accounts::refusal_router(gate.clone(), Some(mesh.clone())));
+        let measured = querier.clone();
+        let write_metrics = with_store_metrics(store, move |out| measured.write_metrics(out));
+        Ok(StartedMember {
+            mesh,
+            table: directory.watch(),
+            gate,
+            routes,
+            write_metrics,
+            handover: ShutdownHandover::Nothing,
+            querier: Some(querier),
+        })
+    }
+
+    async fn start_compactor(&self) -> anyhow::Result<StartedMember> {
+        let MemberServer { settings, node, .. } = self;
+        let store = open_watched_store(settings, node)?;
+        let (joining, directory) = self.join().await?;
+        let store = BucketGuard::for_member(store, joining.mesh(), node).store();
+        let limits = self.watch_limits()?;
+        let gate = start_gate(settings, &directory, limits.clone(), Arc::default(), node)?;
+        let compute = node.compute().clone();
+        let scratch = (store.clone(), settings.data.join("scratch"));
+        let signals = settings.compactor_signals();
+        let compactor =
+            Compactor::new(settings.compactor.clone(), signals, directory.clone(), scratch, limits, compute);
+        let routes = compactor::router(compactor.clone());
+        let mesh = joining.serve(Routes::default(), operator_routes::accept_forwarded(routes.clone()), node);
+        fallback::spawn_compactor(compactor.clone(), node);
+        let write_metrics = with_store_metrics(store, move |out| compactor.write_metrics(out));
+        Ok(StartedMember {
+            mesh,
+            table: directory.watch(),
+            gate,
+            routes,
+            write_metrics,
+            handover: ShutdownHandover::Nothing,
+            querier: None,
+        })
+    }
+
+    async fn start_ruler(&self) -> anyhow::Result<StartedMember> {
+        let MemberServer { settings, node, .. } = self;
+        let (joining, directory) = self.join().await?;
+        let backend = RulerBackend::Cluster(joining.mesh().clone());
+        let limits = self.watch_limits()?;
+        let gate = start_gate(settings, &directory, limits.clone(), Arc::default(), node)?;
+        let ruler = Ruler::open(&settings.ruler, backend, directory.control_link(), limits, node)?;
+        let routes = ruler::router(ruler.clone());
+        let measured = ruler.clone();
+        let for_members = gate.protect_internal(ruler::peer_router(ruler.clone()));
+        let mesh = joining.serve(Routes::default(), for_members, node);
+        let write_metrics = Box::new(move |out: &mut _| measured.write_metrics(out));
+        let handover = ShutdownHandover::RuleLeases(ruler);
+        Ok(StartedMember { mesh, table: directory.watch(), gate, routes, write_metrics, handover, querier: None })
+    }
+
+    fn watch_limits(&self) -> anyhow::Result<Arc<LimitTable>> {
+        let MemberServer { role, settings, node, .. } = self;
+        settings.watch_limits(node, fallback::file_check(settings, Some(*role), node))
+    }
+
+    /// Binds the port for members, with a new random id.
+    async fn join(&self) -> anyhow::Result<(JoiningMember, ShardDirectory)> {
+        let joining = Mesh::open(&self.settings.cluster, &self.settings.tls, self.role, mesh::random_id()).await?;
+        let directory = self.follow_placement(joining.mesh());
+        Ok((joining, directory))
+    }
+
+    fn follow_placement(&self, mesh: &Mesh) -> ShardDirectory {
+        let directory = ShardDirectory::for_cluster(mesh.clone());
+        let mut stopping = self.node.stop_signal();
+        self.node.spawn("placement", directory.clone().follow_placement(async move { stopping.wait().await }));
+        directory
+    }
+
+    /// Serves the member's routes and the status pages until the stop signal, then leaves the cluster.
+    async fn serve_api(&self, port: ApiPort, member: StartedMember, captured: CapturedLog) -> anyhow::Result<()> {
+        let MemberServer { role, settings, node, offered_limits } = self;
+        let StartedMember { mesh, table, gate, routes, write_metrics: write_service_metrics, handover, querier } =
+            member;
+        if let Some(limits) = offered_limits {
+            mesh.serve_limits(limits.clone());
+        }
+        if *role == Role::Ingester {
+            port.accept_local_logins(&gate, &settings.data, node);
+        }
+        let write_port_metrics = port.metrics_writer(gate.clone());
+        let measured = node.clone();
+        let write_metrics = Arc::new(move |out: &mut Exposition| {
+            observe::write_process_metrics(&measured, out);
+            write_port_metrics(out);
+            write_service_metrics(out);
+        });
+        let config = settings.render().into();
+        let readiness = readiness_page(settings, node);
+        let pages = StatusPages { mesh: mesh.clone(), table, config, readiness, write_metrics };
+        let routes = routes.merge(mesh::router(pages.clone()));
+        let measured = pages.clone();
+        let exposition = Box::new(move || measured.exposition());
+        let reporter = start_reporter(settings, node, &gate, Some(pages), exposition.clone());
+        let report_encoder = reporter.encoder();
+        mesh.serve_report(&report_encoder);
+        let facts = querier.map(|querier| {
+            operator_routes::page_router(&reporter, &querier, &gate).merge(doctor::fact_router(reporter, querier))
+        });
+        let facts = facts.map(|facts| operator_routes::refuse_tenants(facts, settings.access.mode));
+        let routes = routes.merge(facts.unwrap_or_default());
+        observe::start(settings, node, ObservedProcess { role: Some(*role), captured, exposition, distributor: None })?;
+        banner::announce_member(mesh.me(), &port.url, routes.clone(), node);
+        port.serve(routes, Some(*role), &gate, node).await;
+        handover.leave_cluster(&mesh).await;
+        Ok(())
+    }
+}
+
+fn with_store_metrics(
+    store: ObjectStorage,
+    write_metrics: impl Fn(&mut Exposition) + Send + Sync + 'static,
+) -> MetricsWriter {
+    Box::new(move |out| {
+        write_metrics(out);
+        store.write_metrics(out);
+    })
+}

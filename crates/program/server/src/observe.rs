@@ -1,0 +1,159 @@
+//! What a process reports about itself: `own_rows` stores its logs and metrics, `span_export` exports its traces, and
+//! `own_spans` stores them.
+
+mod destination;
+mod own_rows;
+mod own_spans;
+mod span_export;
+
+use crate::settings::OuroSettings;
+use access::gate::{AccessPolicy, RoutePolicy};
+use axum::Router;
+use destination::{PushDestination, PushTransport};
+use http::HeaderMap;
+use http_server::RouteClass;
+use model::Role;
+use node::ProcessNode;
+use own_spans::OwnSpanWriter;
+use span_export::SpanExporter;
+use telemetry::traces::{self, TraceSampler};
+use telemetry::{CapturedLog, Exposition};
+use tenancy::TenantRight;
+use tokio::sync::mpsc;
+
+pub struct ObservedProcess {
+    /// `None` for a single process.
+    pub role: Option<Role>,
+    pub captured: CapturedLog,
+    pub exposition: Box<dyn Fn() -> Exposition + Send + Sync>,
+    /// The push routes of a single process.
+    pub distributor: Option<Router>,
+}
+
+/// Starts the tasks that the settings `observe` and `traces` ask for.
+pub fn start(settings: &OuroSettings, node: &ProcessNode, process: ObservedProcess) -> anyhow::Result<()> {
+    let ObservedProcess { role, captured, exposition, distributor } = process;
+    let own_tenant = OwnTenant::find(settings, distributor)?;
+    let span_destination = own_tenant.as_ref().filter(|_| settings.observe.traces);
+    let span_destination = span_destination.map(|tenant| tenant.destination("observe.traces"));
+    if settings.traces.log || !settings.traces.url.is_empty() || span_destination.is_some() {
+        start_span_export(settings, node, role, span_destination)?;
+    }
+    if let Some(tenant) = own_tenant {
+        let setting = if tenant.instance.is_some() { "observe.push_url" } else { "observe.enabled" };
+        let destination = tenant.destination(setting);
+        let interval = settings.observe.interval;
+        let observer =
+            own_rows::SelfObserver { exposition, captured, destination, instance: tenant.instance, interval };
+        node.spawn_until_stop("observer", observer.run());
+    }
+    Ok(())
+}
+
+/// The way to the tenant `ouro`.
+struct OwnTenant {
+    transport: PushTransport,
+    headers: HeaderMap,
+    /// The name of this member, if other processes may push there too.
+    instance: Option<String>,
+}
+
+impl OwnTenant {
+    /// `None` if this process stores nothing about itself.
+    fn find(settings: &OuroSettings, distributor: Option<Router>) -> anyhow::Result<Option<OwnTenant>> {
+        let (transport, instance) = match (settings.observe.push_url.as_str(), distributor) {
+            _ if !settings.observe.enabled => return Ok(None),
+            ("", None) => return Ok(None),
+            ("", Some(routes)) => (PushTransport::InProcess(routes), None),
+            (url, _) => (PushTransport::remote(url)?, Some(settings.cluster.member_name()?)),
+        };
+        let mut headers = own_rows::push_headers();
+        headers.extend(settings.observe.header_map().map_err(anyhow::Error::msg)?);
+        Ok(Some(OwnTenant { transport, headers, instance }))
+    }
+
+    fn destination(&self, setting: &'static str) -> PushDestination {
+        PushDestination::new(self.transport.clone(), self.headers.clone(), setting)
+    }
+}
+
+fn start_span_export(
+    settings: &OuroSettings,
+    node: &ProcessNode,
+    role: Option<Role>,
+    own_tenant: Option<PushDestination>,
+) -> anyhow::Result<()> {
+    let own = &settings.traces;
+    let headers = own.header_map().map_err(anyhow::Error::msg)?;
+    let collector = match own.url.trim_end_matches("/v1/traces") {
+        "" => None,
+        url => Some(PushDestination::new(PushTransport::remote(url)?, headers, "traces.url")),
+    };
+    let resource = describe_process(settings, role);
+    let spans = traces::start_tracing(TraceSampler { ratio: own.sample_ratio, follows_clients: own.follow_clients });
+    let own_spans = own_tenant.map(|destination| {
+        let (sender, waiting) = mpsc::channel(own_spans::MAX_WAITING_SPANS);
+        let interval = settings.observe.interval;
+        let writer = OwnSpanWriter { waiting, counters: spans, destination, resource: resource.clone(), interval };
+        node.spawn_until_stop("own spans", writer.run());
+        sender
+    });
+    let exporter = SpanExporter { spans, collector, own_spans, logs_spans: own.log, resource };
+    node.spawn("traces", exporter.run(node.stop_signal()));
+    Ok(())
+}
+
+fn describe_process(settings: &OuroSettings, role: Option<Role>) -> Vec<(&'static str, String)> {
+    vec![
+        ("service.name", role.map_or("ouro".to_owned(), |role| format!("ouro-{role}"))),
+        ("service.namespace", settings.cluster.name.clone()),
+        ("service.instance.id", settings.cluster.member_name().unwrap_or_default()),
+        ("service.version", env!("CARGO_PKG_VERSION").to_owned()),
+    ]
+}
+
+/// Writes the metrics that every process has.
+pub fn write_process_metrics(node: &ProcessNode, out: &mut Exposition) {
+    telemetry::write_process_metrics(out);
+    node.compute().write_metrics(out);
+    traces::captured_spans().into_iter().for_each(|spans| spans.write_metrics(out));
+}
+
+/// Routes that need the right to write are pushes, and those that need the right to read are queries.
+pub fn classify_route(route: &str) -> RouteClass {
+    let kind = match RoutePolicy::for_route(route, &http::Method::GET).access {
+        AccessPolicy::Tenant(TenantRight::Write) => "push",
+        AccessPolicy::Tenant(TenantRight::Read) => "query",
+        _ => return RouteClass::OTHER,
+    };
+    let signal = route.split(['/', '.']).find_map(|word| match word {
+        "loki" | "prom" | "logs" | "lines" => Some("logs"),
+        "tempo" | "tempopb" | "jaeger" | "traces" | "trace" | "spans" => Some("traces"),
+        "ouro" | "tenant" => Some("none"),
+        _ => None,
+    });
+    RouteClass { kind, signal: signal.unwrap_or("metrics") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn routes_have_a_kind_and_a_signal() {
+        for (route, kind, signal) in [
+            ("/api/prom/push", "push", "logs"),
+            ("/opentelemetry.proto.collector.logs.v1.LogsService/Export", "push", "logs"),
+            ("/opentelemetry.proto.collector.trace.v1.TraceService/Export", "push", "traces"),
+            ("/api/v2/spans", "push", "traces"),
+            ("/jaeger/api/services", "query", "traces"),
+            ("/api/v1/write", "push", "metrics"),
+            ("/loki/api/v1/label/{name}/values", "query", "logs"),
+            ("/prometheus/api/v1/query", "query", "metrics"),
+            ("/api/v1/ouro/overview", "query", "none"),
+            ("/metrics", "other", "none"),
+        ] {
+            assert_eq!(classify_route(route), RouteClass { kind, signal }, "{route}");
+        }
+    }
+}

@@ -1,0 +1,297 @@
+//! The settings of a server. One file can configure all members of a cluster. Each section is defined in the crate
+//! that uses it.
+
+mod own_telemetry;
+mod short_retentions;
+mod zero_limits;
+
+use ::settings::{SettingsError, SettingsSources};
+use access::gate::AccessMode;
+use model::{Role, ShardCounts, TenantId};
+use node::{FileCheck, ProcessNode};
+use objects::{ObjectStorage, ObjectStorageError};
+use own_telemetry::{ObserveSettings, TraceSettings};
+use serde::{Deserialize, Serialize, Serializer};
+use serde_json::{Map, Value};
+use signals::SignalRegistry;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use tenancy::{LimitOverrides, LimitTable, TenantLimits};
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct OuroSettings {
+    /// Data folder. Contains the journal and, unless `objects.url` is set, the object store. With a bucket, compactors
+    /// also need space here for copies of the objects that they merge.
+    pub data: PathBuf,
+    /// Address and port of the HTTP API. The default accepts only local connections; use `0.0.0.0:3100` to accept
+    /// others, or `[::]:3100` for IPv6 too.
+    /// Members of a cluster have the default ports 3101 (distributor), 3102 (querier), 3103 (ingester), 3104
+    /// (compactor) and 3105 (ruler).
+    pub listen: SocketAddr,
+    /// Limits and timeouts of the HTTP server.
+    pub http: http_server::HttpSettings,
+    /// Who may read and write which tenants. See [Access](access.md).
+    pub access: access::gate::AccessSettings,
+    /// Membership in a cluster. A single process ignores it.
+    pub cluster: cluster::ClusterSettings,
+    /// The certificate for connections between members.
+    pub tls: identity::TlsSettings,
+    /// Ouro's own log.
+    pub log: telemetry::LogSettings,
+    /// Memory limit of the process.
+    pub memory: settings::MemorySettings,
+    /// Number of shards for each signal. In a cluster this is the minimum, and the same in every ingester. It can be
+    /// raised, but not lowered. With 0, traces get no shards.
+    #[serde(serialize_with = "write_shard_counts")]
+    pub shards: ShardCounts,
+    /// Limits for all tenants. `limits` and `tenants` are reloaded when the settings file changes.
+    pub limits: TenantLimits,
+    /// Limits for single tenants, by tenant name. They override `limits`.
+    pub tenants: BTreeMap<TenantId, Map<String, Value>>,
+    /// Named sets of limits, which `access.groups` and `ouro groups` give to tenants. They override `limits`, and
+    /// `tenants` overrides them. Reloaded when the settings file changes.
+    pub limit_templates: BTreeMap<String, Map<String, Value>>,
+    /// The object store for segments and blocks.
+    pub objects: objects::ObjectStorageSettings,
+    /// Receives pushes.
+    pub distributor: distributor::DistributorSettings,
+    /// Stores recent rows, and writes them to the object store.
+    pub ingester: ingester::IngesterSettings,
+    /// Evaluates queries.
+    pub querier: querier::QuerierSettings,
+    /// Merges objects, and applies retention and delete requests.
+    pub compactor: compactor::CompactorSettings,
+    /// Evaluates rules and sends alerts.
+    pub ruler: ruler::RulerSettings,
+    /// The [web interface](web.md), which queriers serve.
+    pub web: web::api::WebSettings,
+    /// Ouro's own logs and metrics. See [Monitor](monitoring.md).
+    pub observe: ObserveSettings,
+    /// [Traces](monitoring.md#traces) of pushes and queries.
+    pub traces: TraceSettings,
+}
+
+impl Default for OuroSettings {
+    fn default() -> OuroSettings {
+        OuroSettings {
+            data: "data".into(),
+            listen: SocketAddr::from(([127, 0, 0, 1], 3100)),
+            http: Default::default(),
+            access: Default::default(),
+            cluster: Default::default(),
+            tls: Default::default(),
+            log: Default::default(),
+            memory: Default::default(),
+            // More would cost Raft groups in every installation that has no traces.
+            shards: ShardCounts::default().with_count(model::Signal::Traces, 1),
+            limits: TenantLimits::default(),
+            tenants: BTreeMap::new(),
+            limit_templates: BTreeMap::new(),
+            objects: Default::default(),
+            distributor: Default::default(),
+            ingester: Default::default(),
+            querier: Default::default(),
+            compactor: Default::default(),
+            ruler: Default::default(),
+            web: Default::default(),
+            observe: ObserveSettings::default(),
+            traces: TraceSettings::default(),
+        }
+    }
+}
+
+impl OuroSettings {
+    /// Returns each section with limits, and its key. They are read over the built-in defaults, so that a warning is
+    /// not repeated where a value is inherited.
+    fn limits_as_written(&self) -> impl Iterator<Item = (String, TenantLimits)> {
+        let templates = self.limit_templates.iter().map(|(name, own)| (format!("limit_templates.{name}"), own));
+        let tenants = self.tenants.iter().map(|(name, own)| (format!("tenants.{name}"), own));
+        let overrides = templates
+            .chain(tenants)
+            .filter_map(|(section, own)| Some((section, serde_json::from_value(own.clone().into()).ok()?)));
+        std::iter::once(("limits".to_owned(), self.limits.clone())).chain(overrides)
+    }
+
+    /// Loads and checks the settings of a member with one role, or of a single process.
+    pub fn load(sources: &SettingsSources, role: Option<Role>) -> Result<OuroSettings, SettingsError> {
+        let mut defaults = OuroSettings::default();
+        defaults.listen.set_port(role.map_or(3100, default_port));
+        let settings = sources.load_over(&defaults)?;
+        settings.check(role).map_err(|why| SettingsError::Invalid { why })?;
+        Ok(settings)
+    }
+
+    /// Checks the values. Returns a message for the first invalid one.
+    fn check(&self, role: Option<Role>) -> Result<(), String> {
+        if role.is_some() {
+            self.cluster.check().map_err(|e| e.to_string())?;
+        }
+        if role == Some(Role::Ingester) {
+            self.ingester.placement.check()?;
+        }
+        builtin_signals::default_registry().check_shards(self.shards)?;
+        for (signal, count) in self.shards.by_signal.iter() {
+            let min = u32::from(signal.is_initial());
+            if !(min..=1024).contains(count) {
+                return Err(format!("shards.{signal} is {count}, it must be {min} to 1024"));
+            }
+        }
+        self.http.check()?;
+        self.objects.check()?;
+        self.access.check(&|name| self.limit_templates.contains_key(name))?;
+        self.log.check().map_err(|e| e.to_string())?;
+        self.ingester.consensus.check().map_err(|e| format!("ingester.{e}"))?;
+        self.distributor.check()?;
+        self.compactor.check()?;
+        self.ruler.check()?;
+        self.web.check()?;
+        self.observe.check()?;
+        self.traces.check()?;
+        self.overrides()?.check(builtin_signals::check_limits)
+    }
+
+    /// The top-level keys of a settings file.
+    pub fn section_names() -> Vec<String> {
+        match serde_json::to_value(OuroSettings::default()) {
+            Ok(Value::Object(sections)) => sections.keys().cloned().collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    pub fn cluster_identity(&self) -> ingester::ClusterIdentity {
+        ingester::ClusterIdentity::new(&self.cluster, &self.ingester.placement)
+    }
+
+    fn overrides(&self) -> Result<LimitOverrides, String> {
+        LimitOverrides::from_settings(self.limits.clone(), self.tenants.clone())?.with_templates(
+            self.limit_templates.clone(),
+            self.access.groups.values().flat_map(|group| group.assignments()).collect(),
+        )
+    }
+
+    /// The signals with the encoding of segments.
+    pub fn ingester_signals(&self) -> SignalRegistry {
+        builtin_signals::registry(&self.ingester.logs, &self.ingester.metrics, &self.ingester.traces)
+    }
+
+    /// The signals with the encoding of blocks.
+    pub fn compactor_signals(&self) -> SignalRegistry {
+        builtin_signals::registry(&self.compactor.logs, &self.compactor.metrics, &self.compactor.traces)
+    }
+
+    /// Whether other machines can act as any tenant.
+    pub fn is_open_to_network(&self) -> bool {
+        self.access.mode == AccessMode::Open && !self.listen.ip().to_canonical().is_loopback()
+    }
+
+    /// A line for the start and for `/ready?verbose`.
+    pub fn describe_access(&self) -> &'static str {
+        match self.access.mode {
+            AccessMode::Tokens => "Access needs a token or a sign-in\n",
+            AccessMode::Open if self.is_open_to_network() => {
+                "Access is open to the network: whoever reaches this port can read and write every tenant; set access.mode to tokens\n"
+            }
+            AccessMode::Open => "Access is open to this machine; before you share it, start with --access tokens\n",
+        }
+    }
+
+    /// Returns the limits of all tenants. They follow the settings file.
+    pub fn watch_limits(&self, node: &ProcessNode, file_check: Option<FileCheck>) -> anyhow::Result<Arc<LimitTable>> {
+        let overrides = self.overrides().map_err(anyhow::Error::msg)?;
+        Ok(node.watch_limits(overrides, builtin_signals::check_limits, file_check))
+    }
+
+    /// Opens the object store: `objects.url`, or a folder within the data folder.
+    pub fn open_store(&self) -> Result<ObjectStorage, ObjectStorageError> {
+        ObjectStorage::open(&self.objects, &self.data.join("objects"))
+    }
+
+    /// Formats the settings as TOML, without secrets.
+    pub fn render(&self) -> String {
+        ::settings::render_toml(self)
+    }
+}
+
+/// Unlike the placement, settings also list a count of 0, since it differs from the default.
+fn write_shard_counts<S: Serializer>(shards: &ShardCounts, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(shards.by_signal.iter().map(|(signal, count)| (signal.name(), count)))
+}
+
+/// The default port of a member's HTTP API.
+fn default_port(role: Role) -> u16 {
+    match role {
+        Role::Distributor => 3101,
+        Role::Querier => 3102,
+        Role::Ingester => 3103,
+        Role::Compactor => 3104,
+        Role::Ruler => 3105,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ROLES: [Role; 5] = [Role::Distributor, Role::Querier, Role::Ingester, Role::Compactor, Role::Ruler];
+
+    fn load(text: &str, role: Option<Role>) -> Result<OuroSettings, String> {
+        let dir = tempfile::tempdir().expect("a folder");
+        let path = dir.path().join("s.toml");
+        std::fs::write(&path, text).expect("written");
+        OuroSettings::load(&SettingsSources::default().with_file(Some(&path)), role).map_err(|e| e.to_string())
+    }
+
+    #[test]
+    fn one_file_configures_all_members() {
+        let text = "data = '/srv'\n[objects]\nurl = 's3://bucket'\n[cluster]\nzone = 'b'\nadvertise = 'a:1'\n[ruler]\ninterval = '30s'\n\
+            [ingester.placement]\ncontrol = ['a']\n";
+        let mut ports = Vec::new();
+        for role in ROLES.map(Some).into_iter().chain([None]) {
+            let settings = load(text, role).expect("valid");
+            assert_eq!((settings.cluster.zone.as_str(), settings.ruler.interval.as_secs()), ("b", 30));
+            assert_eq!(load(&settings.render(), role).expect("can be loaded again"), settings);
+            ports.push(settings.listen.port());
+        }
+        assert_eq!(ports, [3101, 3102, 3103, 3104, 3105, 3100]);
+        assert_eq!(load("listen = '[::1]:9'", None).expect("valid").listen.port(), 9);
+    }
+
+    #[test]
+    fn only_traces_can_be_without_shards() {
+        let settings = load("[shards]\ntraces = 0\n", None).expect("valid");
+        assert_eq!(settings.shards, ShardCounts::default());
+        assert_eq!(load(&settings.render(), None).expect("can be loaded again"), settings);
+        assert!(load("[shards]\nlogs = 0\n", None).expect_err("invalid").contains("1 to 1024"));
+    }
+
+    #[test]
+    fn a_reload_does_not_take_a_misspelled_section_for_absent() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("s.toml");
+        let sources =
+            SettingsSources::default().with_file(Some(&path)).with_known_sections(OuroSettings::section_names());
+        let reload = |text: &str| {
+            std::fs::write(&path, text).expect("written");
+            sources.load::<Map<String, Value>>().map(drop).map_err(|error| error.to_string())
+        };
+        assert_eq!(reload(&OuroSettings::default().render()), Ok(()));
+        assert!(reload("[tenant.a]\n").expect_err("refused").ends_with("did you mean `tenants`?"));
+    }
+
+    #[test]
+    fn errors_name_the_key_and_the_file() {
+        for (text, words) in [
+            ("rule = 1\n", &["unknown field", "did you mean `ruler`", "s.toml"][..]),
+            ("[cluster]\nzones = 1\n", &["zones", "zone", "s.toml"]),
+            ("[traces]\nsample_ratio = 2\n[cluster]\nadvertise = 'a:1'\n", &["traces.sample_ratio", "0 to 1"]),
+            ("[log]\nformat = 'song'\n", &["log.format", "song", "s.toml"]),
+            ("[cluster]\nadvertise = 'a:1'\n[compactor]\nfan_in = 1\n", &["compactor.fan_in", "at least 2"]),
+        ] {
+            let error = load(text, Some(Role::Ruler)).expect_err("invalid");
+            assert!(words.iter().all(|word| error.contains(word)), "{text}: {error}");
+        }
+    }
+}

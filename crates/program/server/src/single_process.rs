@@ -1,0 +1,47 @@
+//! Runs all services in one process, and serves their APIs.
+
+use crate::api_port::ApiPort;
+use crate::banner;
+use crate::doctor_report::start_reporter;
+use crate::observe::{self, ObservedProcess};
+use crate::operator_routes;
+use crate::services::ServiceRoles;
+use crate::settings::OuroSettings;
+use crate::status::{self, ProcessStatus};
+use access::gate::trust_callers;
+use node::ProcessNode;
+use std::sync::Arc;
+use std::time::Instant;
+use telemetry::CapturedLog;
+
+/// Runs the server until Ctrl-C or SIGTERM.
+pub async fn serve(settings: OuroSettings, node: ProcessNode, captured: CapturedLog) -> anyhow::Result<()> {
+    let start = Instant::now();
+    let port = ApiPort::bind(&settings).await?;
+    let opening = ServiceRoles::open(&settings, &node);
+    let Some(roles) = port.answer_while_starting(&settings, &node, opening).await? else { return Ok(()) };
+    port.accept_local_logins(&roles.gate, &settings.data, &node);
+    let write_port_metrics = port.metrics_writer(roles.gate.clone());
+    let process = ProcessStatus {
+        roles: roles.clone(),
+        node: node.clone(),
+        settings: Arc::new(settings.clone()),
+        write_port_metrics,
+    };
+    let app = roles.router(&settings).merge(status::router(process.clone()));
+    let distributor = Some(trust_callers(distributor::router(roles.distributor.clone())));
+    let exposition = Box::new(move || process.exposition());
+    let reporter = start_reporter(&settings, &node, &roles.gate, None, exposition.clone());
+    let operator_pages = operator_routes::page_router(&reporter, &roles.querier, &roles.gate);
+    let app = app.merge(operator_routes::refuse_tenants(operator_pages, settings.access.mode));
+    let app = app.merge(doctor::fact_router(reporter, roles.querier.clone()));
+    observe::start(&settings, &node, ObservedProcess { role: None, captured, exposition, distributor })?;
+    tracing::info!(version = env!("CARGO_PKG_VERSION"), listen = %port.url, data = %settings.data.display(), "ready");
+    banner::print_banner(&settings, &port.local_url(), &roles.gate, start.elapsed()).await;
+    port.serve(app, None, &roles.gate, &node).await;
+    tracing::info!("stopping");
+    roles.ruler.wait_until_left().await;
+    roles.ingester.shutdown().await;
+    tracing::info!("stopped");
+    Ok(())
+}

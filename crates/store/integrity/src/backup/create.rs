@@ -1,0 +1,78 @@
+//! Copies the objects of a snapshot into the repository.
+
+use crate::backup::error::BackupError;
+use crate::backup::manifest::{BackupManifest, ControlSnapshot, ObjectCopy};
+use crate::backup::repository::{BackupRepository, COPY_FOLDER, MANIFEST_FOLDER};
+use crate::backup::{MAX_CONCURRENT_COPIES, TransferProgress};
+use crate::catalog_copies::COPIES_FOLDER;
+use control::catalog::object_name::OBJECT_FOLDERS;
+use futures::{StreamExt, stream};
+use objects::{ObjectStorage, ObjectStorageError};
+use std::collections::HashMap;
+use tokio::sync::Semaphore;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// A backup may run in the container of an ingester. A larger object is copied alone.
+const MAX_BYTES_IN_FLIGHT: u64 = 128 << 20;
+
+/// Copies the segments and blocks of the snapshot's catalog, and all documents, unless the repository has them.
+///
+/// The compactor may delete objects meanwhile. The manifest lists them as missing, and a newer snapshot no longer has
+/// them. The backup exists only once the caller has written the manifest.
+pub async fn copy_snapshot(
+    snapshot: ControlSnapshot,
+    source: &ObjectStorage,
+    repository: &BackupRepository,
+    progress: TransferProgress<'_>,
+) -> Result<BackupManifest, BackupError> {
+    let id = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%S%.3fZ").to_string();
+    let catalog = snapshot.catalog()?;
+    let stored = repository.list_copies().await?;
+    let listed = source.list("").await?;
+    let mut manifest = BackupManifest { id, snapshot, objects: Vec::new(), missing: Vec::new() };
+
+    // Documents change under the same name, so they are always read, and first, to be close to the snapshot.
+    let documents = listed.iter().filter(|object| is_document(&object.name));
+    let mut to_read: Vec<_> = documents.map(|object| (&object.name, 0, object.bytes)).collect();
+    let by_entry: HashMap<_, _> = stored.iter().map(|copy| ((&copy.name, copy.created, copy.bytes), copy)).collect();
+    let segments = catalog.segments().map(|segment| (&segment.name, segment.created, segment.bytes));
+    for (name, created, bytes) in
+        segments.chain(catalog.blocks().map(|block| (&block.name, block.created, block.bytes)))
+    {
+        match by_entry.get(&(name, created, bytes)) {
+            Some(&copy) => manifest.objects.push(copy.clone()),
+            None => to_read.push((name, created, bytes)),
+        }
+    }
+
+    let memory = Semaphore::new(MAX_BYTES_IN_FLIGHT as usize);
+    let copy_object = async |(name, created, bytes): (&String, i64, u64)| {
+        let _permit = memory.acquire_many(bytes.min(MAX_BYTES_IN_FLIGHT) as u32).await;
+        let data = source.get(name).await?;
+        let copy = ObjectCopy { name: name.clone(), created, bytes: data.len() as u64, checksum: xxh3_64(&data) };
+        if !stored.contains(&copy) {
+            repository.write_copy(&copy, data).await?;
+            progress(copy.bytes);
+        }
+        Ok::<_, BackupError>(copy)
+    };
+    let mut copies = stream::iter(to_read).map(copy_object).buffer_unordered(MAX_CONCURRENT_COPIES);
+    while let Some(result) = copies.next().await {
+        match result {
+            // Tenants delete documents at any time, and nothing refers to them.
+            Err(BackupError::Store(ObjectStorageError::NotFound { name })) if is_document(&name) => {}
+            Err(BackupError::Store(ObjectStorageError::NotFound { name })) => manifest.missing.push(name),
+            result => manifest.objects.push(result?),
+        }
+    }
+    Ok(manifest)
+}
+
+/// Everything is a document, such as a dashboard, except what the snapshot replaces, the records of this cluster's
+/// ingesters and of the bucket's owner, and a repository inside of the store.
+fn is_document(name: &str) -> bool {
+    let folder = name.split('/').next().unwrap_or_default();
+    !OBJECT_FOLDERS.contains(&folder)
+        && ![COPIES_FOLDER, "control"].contains(&folder)
+        && !name.split('/').any(|part| [COPY_FOLDER, MANIFEST_FOLDER].contains(&part))
+}

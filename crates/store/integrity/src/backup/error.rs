@@ -1,0 +1,23 @@
+//! The errors of backups and restores.
+
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    #[error(transparent)]
+    Store(#[from] objects::ObjectStorageError),
+    #[error(transparent)]
+    Catalog(#[from] control::catalog::CatalogError),
+    #[error(transparent)]
+    ControlState(#[from] control::state::ControlStateError),
+    #[error(transparent)]
+    CatalogCopy(#[from] crate::IntegrityError),
+    #[error("cannot compress the manifest: {0}")]
+    Compress(#[from] std::io::Error),
+    #[error("the backup has an unknown format")]
+    BackupFormat(#[from] serde_json::Error),
+    #[error("{name} in the repository is damaged or missing")]
+    DamagedBackup { name: String },
+    #[error("{store} is not empty, it has {name}; restore to a new bucket, prefix or folder")]
+    NotEmpty { store: String, name: String },
+    #[error("the restore of backup {id} is unfinished; continue it with `ouro restore --id {id}`")]
+    UnfinishedRestore { id: String },
+}

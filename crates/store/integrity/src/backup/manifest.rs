@@ -1,0 +1,71 @@
+//! The contents of one backup.
+
+use crate::backup::error::BackupError;
+use control::catalog::Catalog;
+use control::state::{ControlPart, ControlState};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
+
+/// The parts of the control group's state that a new cluster takes over, by name. Only ingesters interpret other parts
+/// than the catalog.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct ControlSnapshot(BTreeMap<String, Box<RawValue>>);
+
+impl ControlSnapshot {
+    pub fn new(state: &ControlState) -> Result<ControlSnapshot, BackupError> {
+        let mut parts = BTreeMap::new();
+        for part in state.active_parts().filter(|part| part.info.is_backed_up) {
+            parts.insert(part.info.name.to_owned(), part.encode_backup()?);
+        }
+        Ok(ControlSnapshot(parts))
+    }
+
+    pub fn catalog(&self) -> Result<Catalog, BackupError> {
+        Ok(Catalog::decode(self.0.get(Catalog::NAME).map_or("", |json| json.get()).as_bytes())?)
+    }
+
+    pub fn without_catalog(mut self) -> ControlSnapshot {
+        self.0.remove(Catalog::NAME);
+        self
+    }
+
+    /// The name and JSON of all parts but the catalog.
+    pub(crate) fn other_parts(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().filter(|(name, _)| *name != Catalog::NAME).map(|(name, json)| (name.as_str(), json.get()))
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct BackupManifest {
+    /// The time of the snapshot in UTC. Ids sort by time.
+    pub id: String,
+    pub(crate) snapshot: ControlSnapshot,
+    pub(crate) objects: Vec<ObjectCopy>,
+    /// Objects that were not in the store when they were to be copied.
+    pub missing: Vec<String>,
+}
+
+impl BackupManifest {
+    pub fn object_count(&self) -> usize {
+        self.objects.len()
+    }
+
+    pub fn total_bytes(&self) -> u64 {
+        self.objects.iter().map(|copy| copy.bytes).sum()
+    }
+}
+
+/// The copy of an object in the repository.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct ObjectCopy {
+    /// The name in the cluster's store.
+    pub name: String,
+    /// From the catalog; 0 for objects that it does not list. A cluster that was restored to an earlier state uses names
+    /// again, but not with the same time.
+    pub created: i64,
+    pub bytes: u64,
+    /// XXH3 of the contents.
+    pub checksum: u64,
+}

@@ -1,0 +1,68 @@
+//! Mutual exclusion between queriers, on a store without conditional writes.
+//!
+//! A querier writes a claim with a unique name, and then lists the claims. It holds the lease if it sees no other one.
+//! Listings include all finished writes, so of two queriers at least one sees the other. It withdraws its claim and
+//! tries again after a random pause.
+
+use crate::api::error::WebError;
+use axum::body::Bytes;
+use objects::ObjectStorage;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout_at};
+
+/// A holder stops working this long after it began to write its claim.
+const LEASE_DURATION: Duration = Duration::from_secs(30);
+/// An older claim is that of a querier that crashed. The margin is for its writes that were still on their way.
+pub const CLAIM_EXPIRY: Duration = Duration::from_secs(45);
+const MAX_WAIT: Duration = Duration::from_secs(20);
+const MAX_PAUSE: Duration = Duration::from_millis(300);
+
+/// Runs `work` while no other caller with the same `folder` does. Must not be cancelled, or its claim has to expire.
+pub async fn with_lease<T>(
+    store: &ObjectStorage,
+    folder: &str,
+    work: impl Future<Output = Result<T, WebError>>,
+) -> Result<T, WebError> {
+    let (claim, deadline) = acquire(store, folder).await?;
+    // After a timeout the claim stays, because a write may still arrive.
+    let result = timeout_at(deadline, work).await.map_err(|_| WebError::Busy)?;
+    withdraw(store, &claim).await;
+    result
+}
+
+/// Returns the name of the claim and the end of the lease.
+async fn acquire(store: &ObjectStorage, folder: &str) -> Result<(String, Instant), WebError> {
+    let start = Instant::now();
+    while start.elapsed() < MAX_WAIT {
+        let claim = format!("{folder}/{:032x}", rand::random::<u128>());
+        let deadline = Instant::now() + LEASE_DURATION;
+        let is_granted = try_claim(store, folder, &claim).await;
+        if matches!(is_granted, Ok(true)) {
+            return Ok((claim, deadline));
+        }
+        withdraw(store, &claim).await;
+        is_granted?;
+        sleep(MAX_PAUSE.mul_f64(rand::random())).await;
+    }
+    Err(WebError::Busy)
+}
+
+async fn try_claim(store: &ObjectStorage, folder: &str, name: &str) -> Result<bool, WebError> {
+    store.put(name, Bytes::from_static(b"claim")).await?;
+    let claims = store.list(folder).await?;
+    let Some(own) = claims.iter().find(|claim| claim.name == name) else { return Ok(false) };
+    for other in claims.iter().filter(|claim| claim.name != name) {
+        // Both times are the store's, so the clocks of the queriers do not matter.
+        if other.modified + CLAIM_EXPIRY > own.modified {
+            return Ok(false);
+        }
+        store.delete(&other.name).await?;
+    }
+    Ok(true)
+}
+
+async fn withdraw(store: &ObjectStorage, claim: &str) {
+    if let Err(error) = store.delete(claim).await {
+        tracing::warn!(%error, "cannot withdraw a claim on dashboards; saves wait until it expires");
+    }
+}

@@ -1,0 +1,57 @@
+//! `GET /tenants`: all tenants with their limits, for the administrator.
+
+use access::gate::AccessGate;
+use axum::extract::State;
+use axum::routing::get;
+use axum::{Json, Router};
+use control::credentials::CredentialKind;
+use model::TenantId;
+use querier::Querier;
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tenancy::LimitOverrides;
+
+#[derive(Serialize)]
+struct TenantListing {
+    /// As they are written, so that the reader sees where each limit comes from.
+    limits: LimitOverrides,
+    tenants: BTreeMap<TenantId, ListedTenant>,
+}
+
+#[derive(Default, Serialize)]
+struct ListedTenant {
+    /// Bytes per second. `None` is unlimited.
+    ingestion_rate: Option<u64>,
+    max_series: Option<u64>,
+    /// The groups that name it.
+    groups: Vec<String>,
+    /// The number of tokens that name it.
+    tokens: usize,
+}
+
+pub fn tenant_router(querier: Querier, gate: Arc<AccessGate>) -> Router {
+    Router::new().route("/api/v1/ouro/tenants", get(list_tenants)).with_state((querier, gate))
+}
+
+/// A tenant exists if it has rows, limits, refusals, a group or a token.
+async fn list_tenants(State((querier, gate)): State<(Querier, Arc<AccessGate>)>) -> Json<TenantListing> {
+    let limits = gate.store.limits();
+    let names = querier.list_tenants().await.into_iter().chain(limits.named_tenants()).chain(gate.refusals.tenants());
+    let mut tenants: BTreeMap<_, _> = names.map(|tenant| (tenant, ListedTenant::default())).collect();
+    let credentials = gate.store.table();
+    for (name, group) in credentials.groups() {
+        for tenant in &group.scope.tenants {
+            tenants.entry(tenant.clone()).or_default().groups.push(name.clone());
+        }
+    }
+    for tenant in credentials.credentials(CredentialKind::Token).flat_map(|token| &token.record.scope.tenants) {
+        tenants.entry(tenant.clone()).or_default().tokens += 1;
+    }
+    for (tenant, listed) in &mut tenants {
+        let own = limits.tenant_limits(tenant);
+        listed.ingestion_rate = own.ingestion_rate.map(|rate| rate.0);
+        listed.max_series = own.max_series;
+    }
+    Json(TenantListing { limits: limits.overrides(), tenants })
+}

@@ -1,0 +1,66 @@
+//! What the handlers take from a request.
+
+use crate::api::documents::{TenantDocuments, WriteLocks};
+use crate::api::error::WebError;
+use crate::api::settings::WebSettings;
+use access::gate::AccessGate;
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+use model::{MemoryPool, QueryMemory, TenantId};
+use objects::ObjectStorage;
+use querier::Querier;
+use std::sync::Arc;
+use tenancy::{AccessGrants, RequestCaller, TenantRight};
+
+pub struct WebBackends {
+    pub settings: WebSettings,
+    pub querier: Querier,
+    pub store: ObjectStorage,
+    pub gate: Arc<AccessGate>,
+    /// Whether other machines can act as any tenant.
+    pub is_exposed: bool,
+    pub write_locks: WriteLocks,
+}
+
+pub struct WebRequest {
+    pub backends: Arc<WebBackends>,
+    pub caller: RequestCaller,
+    pub memory: Arc<QueryMemory>,
+}
+
+impl FromRequestParts<Arc<WebBackends>> for WebRequest {
+    type Rejection = WebError;
+
+    async fn from_request_parts(parts: &mut Parts, backends: &Arc<WebBackends>) -> Result<WebRequest, WebError> {
+        let caller = RequestCaller::take_from(&mut parts.extensions)?;
+        let memory = parts.extensions.remove().unwrap_or_else(|| MemoryPool::unlimited().new_query());
+        Ok(WebRequest { backends: backends.clone(), caller, memory })
+    }
+}
+
+impl WebRequest {
+    /// The caller's rights, for answers that cover several tenants. With open access, a request that names tenants may
+    /// come through a proxy that keeps them apart, so it has rights only for these.
+    pub fn grants(&self) -> Result<AccessGrants, WebError> {
+        if let Some(credential) = self.caller.credential() {
+            return Ok(credential.grants.clone());
+        }
+        let named = self.caller.requested_tenants(TenantRight::Read)?;
+        let admin = named == [TenantId::anonymous()];
+        let rights = [TenantRight::Read, TenantRight::Write, TenantRight::Manage];
+        let tenants = named.into_iter().map(|tenant| (tenant, rights.into())).collect();
+        Ok(AccessGrants { admin, tenants, ..AccessGrants::default() })
+    }
+
+    pub fn readable_documents(&self, folder: &'static str) -> Result<TenantDocuments, WebError> {
+        match &*tenancy::admit_reads(self.backends.gate.store.limits(), &self.caller)? {
+            [only] => Ok(TenantDocuments::new(&self.backends.store, folder, only.tenant())),
+            _ => Err(WebError::Invalid(format!("{folder} belong to one tenant, so X-Scope-OrgID must name one"))),
+        }
+    }
+
+    pub fn managed_documents(&self, folder: &'static str) -> Result<TenantDocuments, WebError> {
+        let admitted = tenancy::admit_manage(self.backends.gate.store.limits(), &self.caller)?;
+        Ok(TenantDocuments::new(&self.backends.store, folder, admitted.tenant()))
+    }
+}

@@ -1,0 +1,104 @@
+//! `GET /usage/applications`: the usage of one tenant on each day, divided among its applications.
+
+use super::meter::ApplicationMeter;
+use super::shares::{DAY_SECONDS, DayShares, TenantShares};
+use super::{
+    MAX_CONCURRENT_READS, UsageParams, UsageRow, csv_response, csv_text, daily_cost, format_counts, format_spans,
+    read_rows,
+};
+use crate::api::error::WebError;
+use crate::api::request::WebRequest;
+use crate::api::settings::UsagePrices;
+use axum::extract::Query;
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
+use control::catalog::usage::TenantUsage;
+use futures::{StreamExt, TryStreamExt, stream};
+use integrity::usage_reports::parse_day;
+use model::TenantId;
+use model::clock::unix_millis;
+use serde::Serialize;
+
+const CSV_HEADER: &str = "day,tenant,application,log_lines,log_bytes,samples,series,stored_log_bytes,\
+    stored_metric_bytes,cost,currency,spans,span_bytes,stored_trace_bytes\n";
+
+/// What an application takes for each day: its share, its row, and its text in the answer.
+const ROW_BYTES: u64 = 1024;
+
+#[derive(Serialize)]
+struct ApplicationUsageResponse<'a> {
+    prices: &'a UsagePrices,
+    rows: Vec<ApplicationRow>,
+    warnings: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct ApplicationRow {
+    day: String,
+    tenant: TenantId,
+    /// `None` for the remainder.
+    application: Option<String>,
+    #[serde(flatten)]
+    usage: TenantUsage,
+    cost: f64,
+}
+
+pub async fn report_applications(
+    request: WebRequest,
+    Extension(meter): Extension<ApplicationMeter>,
+    Query(params): Query<UsageParams>,
+) -> Result<Response, WebError> {
+    let backends = &request.backends;
+    let prices = &backends.settings.prices;
+    let tenant = &only_tenant(&request)?;
+    let totals = read_rows(backends, params.days()?, |other| other == tenant).await?;
+    let memory = &request.memory;
+    let load_shares = |total: UsageRow| async move {
+        let day = parse_day(&total.day).unwrap_or_default();
+        let shares: TenantShares =
+            DayShares::load(&backends.store, day).await?.tenants.remove(tenant).unwrap_or_default();
+        memory.charge(shares.applications.len() as u64 * ROW_BYTES)?;
+        Ok::<_, WebError>((day, total, shares))
+    };
+    // All reads end before the first query begins, which would stall them.
+    let days: Vec<_> = stream::iter(totals).map(load_shares).buffered(MAX_CONCURRENT_READS).try_collect().await?;
+    let now = unix_millis() / 1000 + 1;
+    let mut rows = Vec::new();
+    let mut warnings = Vec::new();
+    for (day, total, mut shares) in days {
+        let elapsed_seconds = (now - day * DAY_SECONDS).min(DAY_SECONDS);
+        // The recorder is up to an hour and a half behind, so the end of today and of yesterday can be missing.
+        if backends.settings.usage_by_application && day >= now / DAY_SECONDS - 1 {
+            shares.failures = 0;
+            let measured = meter.advance(&mut shares, tenant, backends.gate.store.limits(), day, elapsed_seconds).await;
+            warnings.extend(measured.err().map(|error| format!("{} is not fully attributed: {error}", total.day)));
+        }
+        rows.extend(shares.divide(&total.usage, elapsed_seconds).into_iter().map(|(application, usage)| {
+            let cost = daily_cost(&usage, prices);
+            ApplicationRow { day: total.day.clone(), tenant: tenant.clone(), application, usage, cost }
+        }));
+    }
+    if !backends.settings.usage_by_application {
+        warnings.push("applications are not measured (web.usage_by_application)".into());
+    }
+    Ok(match params.is_csv() {
+        true => csv_response(CSV_HEADER, rows.iter().map(|row| row.format_csv(&prices.currency))),
+        false => Json(ApplicationUsageResponse { prices, rows, warnings }).into_response(),
+    })
+}
+
+fn only_tenant(request: &WebRequest) -> Result<TenantId, WebError> {
+    match &*tenancy::admit_reads(request.backends.gate.store.limits(), &request.caller)? {
+        [only] => Ok(only.tenant().clone()),
+        _ => Err(WebError::Invalid("applications belong to one tenant, so X-Scope-OrgID must name one".into())),
+    }
+}
+
+impl ApplicationRow {
+    fn format_csv(&self, currency: &str) -> String {
+        let ApplicationRow { day, tenant, application, usage, cost } = self;
+        let tenant = csv_text(tenant.as_str());
+        let application = csv_text(application.as_deref().unwrap_or_default());
+        format!("{day},{tenant},{application},{},{cost:.6},{currency},{}\n", format_counts(usage), format_spans(usage))
+    }
+}

@@ -1,0 +1,200 @@
+//! What the applications of each tenant were measured to send on one day, and how that divides the tenant's usage.
+//!
+//! Measurements are only weights. The tenant's totals come from the catalog, so the parts always add up to them.
+
+use control::catalog::usage::TenantUsage;
+use integrity::usage_reports::format_day;
+use model::TenantId;
+use objects::{ObjectStorage, ObjectStorageError};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+pub const DAY_SECONDS: i64 = 86_400;
+/// For one tenant and day. The smallest applications lose their names.
+const MAX_APPLICATIONS: usize = 100;
+/// The name of what belongs to no listed application.
+pub const UNNAMED: &str = "";
+
+/// The object `usage/applications/DAY.json`.
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DayShares {
+    /// Unix seconds until which a querier is measuring this day.
+    pub claimed_until: i64,
+    pub tenants: BTreeMap<TenantId, TenantShares>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TenantShares {
+    /// The seconds from the start of the day that were measured, or given up.
+    pub done_seconds: i64,
+    /// The part of `done_seconds` for which series were counted.
+    pub series_known_seconds: i64,
+    /// Failed attempts to measure the next interval.
+    pub failures: u32,
+    pub applications: BTreeMap<String, ApplicationWeights>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ApplicationWeights {
+    pub lines: u64,
+    pub bytes: u64,
+    /// The series of each interval times its length.
+    pub series_seconds: u64,
+}
+
+fn object_name(day: i64) -> String {
+    format!("usage/applications/{}.json", format_day(day))
+}
+
+impl DayShares {
+    /// A day without a readable object is empty, so it is measured again.
+    pub async fn load(store: &ObjectStorage, day: i64) -> Result<DayShares, ObjectStorageError> {
+        match store.get(&object_name(day)).await {
+            Ok(json) => Ok(serde_json::from_slice(&json).unwrap_or_default()),
+            Err(ObjectStorageError::NotFound { .. }) => Ok(DayShares::default()),
+            Err(error) => Err(error),
+        }
+    }
+
+    pub async fn save(&self, store: &ObjectStorage, day: i64) -> Result<(), ObjectStorageError> {
+        store.put(&object_name(day), serde_json::to_vec(self).unwrap_or_default().into()).await
+    }
+}
+
+impl ApplicationWeights {
+    pub fn add(&mut self, other: ApplicationWeights) {
+        self.lines = self.lines.saturating_add(other.lines);
+        self.bytes = self.bytes.saturating_add(other.bytes);
+        self.series_seconds = self.series_seconds.saturating_add(other.series_seconds);
+    }
+}
+
+impl TenantShares {
+    pub fn add(&mut self, measured: BTreeMap<String, ApplicationWeights>) {
+        for (name, weights) in measured {
+            self.applications.entry(name).or_default().add(weights);
+        }
+        let total = self.total();
+        let size = |own: &ApplicationWeights| {
+            ratio(own.bytes, total.bytes).max(ratio(own.series_seconds, total.series_seconds))
+        };
+        let named = self.applications.iter().filter(|(name, _)| *name != UNNAMED);
+        let mut sizes: Vec<(f64, String)> = named.map(|(name, own)| (size(own), name.clone())).collect();
+        sizes.sort_by(|a, b| b.0.total_cmp(&a.0));
+        for (_, name) in sizes.into_iter().skip(MAX_APPLICATIONS) {
+            let weights = self.applications.remove(&name).unwrap_or_default();
+            self.applications.entry(UNNAMED.into()).or_default().add(weights);
+        }
+    }
+
+    fn total(&self) -> ApplicationWeights {
+        let mut total = ApplicationWeights::default();
+        self.applications.values().for_each(|weights| total.add(*weights));
+        total
+    }
+
+    /// Returns the part of each application, and last the remainder, which has no name. `elapsed_seconds` is the part
+    /// of the day that `usage` covers. Empty parts are left out.
+    pub fn divide(&self, usage: &TenantUsage, elapsed_seconds: i64) -> Vec<(Option<String>, TenantUsage)> {
+        let total = self.total();
+        let logs_known = ratio(total.lines, usage.log_lines.max(total.lines));
+        let metrics_known = (self.series_known_seconds as f64 / elapsed_seconds.max(1) as f64).min(1.0);
+        // Rounds running sums and not single parts, so that no rounding error reaches the remainder.
+        let part_of = |sum: ApplicationWeights| {
+            let lines = ratio(sum.lines, total.lines) * logs_known;
+            let bytes = ratio(sum.bytes, total.bytes) * logs_known;
+            let series = ratio(sum.series_seconds, total.series_seconds) * metrics_known;
+            scale(usage, lines, bytes, series)
+        };
+        let mut parts = Vec::new();
+        let mut sum = ApplicationWeights::default();
+        for (name, weights) in self.applications.iter().filter(|(name, _)| *name != UNNAMED) {
+            let before = part_of(sum);
+            sum.add(*weights);
+            parts.push((Some(name.clone()), subtract(&part_of(sum), &before)));
+        }
+        parts.push((None, subtract(usage, &part_of(sum))));
+        parts.retain(|(_, part)| *part != TenantUsage::default());
+        parts
+    }
+}
+
+fn ratio(part: u64, whole: u64) -> f64 {
+    part as f64 / whole.max(1) as f64
+}
+
+fn scale(usage: &TenantUsage, lines: f64, bytes: f64, series: f64) -> TenantUsage {
+    let share = |total: u64, fraction: f64| ((total as f64 * fraction).round() as u64).min(total);
+    TenantUsage {
+        log_lines: share(usage.log_lines, lines),
+        log_bytes: share(usage.log_bytes, bytes),
+        samples: share(usage.samples, series),
+        series: share(usage.series, series),
+        stored_log_bytes: share(usage.stored_log_bytes, bytes),
+        stored_metric_bytes: share(usage.stored_metric_bytes, series),
+        later_signals: BTreeMap::new(),
+    }
+}
+
+/// Later signals are not divided, so `whole` keeps them.
+fn subtract(whole: &TenantUsage, part: &TenantUsage) -> TenantUsage {
+    TenantUsage {
+        log_lines: whole.log_lines.saturating_sub(part.log_lines),
+        log_bytes: whole.log_bytes.saturating_sub(part.log_bytes),
+        samples: whole.samples.saturating_sub(part.samples),
+        series: whole.series.saturating_sub(part.series),
+        stored_log_bytes: whole.stored_log_bytes.saturating_sub(part.stored_log_bytes),
+        stored_metric_bytes: whole.stored_metric_bytes.saturating_sub(part.stored_metric_bytes),
+        later_signals: whole.later_signals.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn shares_of(weights: impl IntoIterator<Item = (String, [u64; 3])>, series_known_seconds: i64) -> TenantShares {
+        let mut shares = TenantShares { series_known_seconds, ..TenantShares::default() };
+        let convert = |(name, [lines, bytes, series_seconds]): (String, [u64; 3])| {
+            (name, ApplicationWeights { lines, bytes, series_seconds })
+        };
+        shares.add(weights.into_iter().map(convert).collect());
+        shares
+    }
+
+    /// Divides 100 lines with 1,000 bytes, and 10 series. A part is `name:lines/bytes/series`.
+    fn check(weights: &[(&str, [u64; 3])], series_known_seconds: i64, expected: &str) {
+        let shares = shares_of(weights.iter().map(|(name, own)| (name.to_string(), *own)), series_known_seconds);
+        let usage = TenantUsage { log_lines: 100, log_bytes: 1000, series: 10, ..TenantUsage::default() };
+        let describe = |(name, part): (Option<String>, TenantUsage)| {
+            format!("{}:{}/{}/{}", name.unwrap_or_default(), part.log_lines, part.log_bytes, part.series)
+        };
+        let parts: Vec<String> = shares.divide(&usage, DAY_SECONDS).into_iter().map(describe).collect();
+        assert_eq!(parts.join(" "), expected);
+    }
+
+    #[test]
+    fn parts_add_up_and_what_was_not_measured_remains() {
+        check(&[], 0, ":100/1000/10");
+        check(&[("a", [50, 100, 0]), ("b", [50, 300, 7])], DAY_SECONDS, "a:50/250/0 b:50/750/10");
+        // Thirds leave no remainder, and neither do lines that are not flushed yet.
+        let third = [70, 1, 1];
+        check(&[("a", third), ("b", third), ("c", third)], DAY_SECONDS, "a:33/333/3 b:34/334/4 c:33/333/3");
+        // Most of the day had expired.
+        check(&[("a", [25, 9, 9])], DAY_SECONDS / 2, "a:25/250/5 :75/750/5");
+        check(&[("a", [100, 9, 1]), (UNNAMED, [0, 0, 4])], DAY_SECONDS, "a:100/1000/2 :0/0/8");
+        check(&[("a", [u64::MAX; 3]), ("b", [u64::MAX; 3])], i64::MAX, "a:100/1000/10");
+    }
+
+    #[test]
+    fn the_smallest_applications_lose_their_names() {
+        let logs = (1..=1000).map(|size| (format!("log-{size}"), [1, size, 0]));
+        let shares = shares_of(logs.chain([("metrics".into(), [0, 0, 1])]), 0);
+        assert_eq!(shares.applications.len(), MAX_APPLICATIONS + 1);
+        assert!(["log-1000", "metrics"].iter().all(|name| shares.applications.contains_key(*name)));
+        assert_eq!(shares.total().lines, 1000);
+    }
+}
