@@ -6,6 +6,7 @@ mod healthy_days;
 mod memory;
 mod planted_faults;
 mod stories;
+mod traces;
 mod usual_day;
 
 use eval::source::RowBatch;

@@ -1,18 +1,12 @@
 //! What the parser and the evaluator promise.
 
-#[path = "contract/agreement.rs"]
 mod agreement;
-#[path = "contract/cost.rs"]
+mod conformance;
 mod cost;
-#[path = "contract/generator.rs"]
 mod generator;
-#[path = "contract/parser.rs"]
 mod parser;
-#[path = "contract/plain.rs"]
 mod plain;
-#[path = "contract/results.rs"]
 mod results;
-#[path = "contract/watched_table.rs"]
 mod watched_table;
 
 use eval::budget::EvalBudget;

@@ -1,6 +1,6 @@
 //! Compares `docs/settings-reference.md` with what the program prints and accepts.
 
-use crate::{check, run};
+use crate::settings::{check, run};
 use std::collections::BTreeMap;
 use std::path::Path;
 use tempfile::TempDir;
@@ -56,7 +56,8 @@ fn create_folder() -> TempDir {
     let folder = tempfile::tempdir().expect("a folder");
     check(folder.path(), &["certs", "init"], &[], 0, &[]);
     check(folder.path(), &["certs", "issue", "querier", "web", "--host", "127.0.0.1"], &[], 0, &[]);
-    let token = crate::ouro(folder.path(), &["tokens", "generate"], &[]).output().expect("the program runs").stdout;
+    let token =
+        crate::settings::ouro(folder.path(), &["tokens", "generate"], &[]).output().expect("the program runs").stdout;
     std::fs::write(folder.path().join("secret"), token).expect("written");
     folder
 }

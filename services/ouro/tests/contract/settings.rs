@@ -1,10 +1,7 @@
 //! The settings of the built program: checks, error messages, and that messages and docs name existing keys.
 
-#[path = "settings/lost_output.rs"]
 mod lost_output;
-#[path = "settings/named_keys.rs"]
 mod named_keys;
-#[path = "settings/reference_page.rs"]
 mod reference_page;
 
 use std::collections::BTreeMap;

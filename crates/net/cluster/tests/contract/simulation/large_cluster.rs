@@ -1,6 +1,6 @@
 //! A thousand members.
 
-use crate::simulator::{GossipNetwork, GossipSimulator};
+use crate::simulation::simulator::{GossipNetwork, GossipSimulator};
 use ouro_cluster::ClusterSettings;
 use std::time::{Duration, Instant};
 

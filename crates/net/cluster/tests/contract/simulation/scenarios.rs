@@ -1,7 +1,7 @@
 //! Scenarios with a single failure.
 
-use crate::simulator::{GossipNetwork, GossipSimulator};
-use crate::summary;
+use crate::simulation::simulator::{GossipNetwork, GossipSimulator};
+use crate::simulation::summary;
 use ouro_cluster::{ClusterMember, ClusterSettings};
 use std::collections::HashSet;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! `ouro push` with the output of a program, and with files.
 
-use crate::program::{PushProcess, wait_for};
-use crate::server::{FakePushServer, free_port};
+use crate::push::program::{PushProcess, wait_for};
+use crate::push::server::{FakePushServer, free_port};
 use std::collections::HashSet;
 
 fn lines(count: usize) -> Vec<String> {

@@ -1,7 +1,7 @@
 //! Random scenarios: two minutes of failures, after which the network heals and all members must agree.
 
-use crate::simulator::{GossipNetwork, GossipSimulator};
-use crate::summary;
+use crate::simulation::simulator::{GossipNetwork, GossipSimulator};
+use crate::simulation::summary;
 use ouro_cluster::ClusterSettings;
 use rand::RngExt;
 use rand::seq::SliceRandom;

@@ -1,7 +1,7 @@
 //! `ouro push --follow`: a log grows and is rotated, and the process is restarted.
 
-use crate::program::{PushProcess, wait_for};
-use crate::server::{FakePushServer, free_port};
+use crate::push::program::{PushProcess, wait_for};
+use crate::push::server::{FakePushServer, free_port};
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};

@@ -1,5 +1,10 @@
 //! Spans come out as they went in, in an order that depends only on them.
 
+mod check;
+mod json;
+mod requests;
+mod responses;
+
 use encoding::protobuf::{for_each_field, put_bytes, varint_len};
 use ouro_spans::fixture::{PlainAttributes, PlainSpan, PlainValue, encode_request, table_of};
 use ouro_spans::{

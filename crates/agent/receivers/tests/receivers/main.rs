@@ -1,8 +1,6 @@
 //! The receivers on real sockets, with a real queue. Addresses of the loopback network stand for pods.
 
-#[path = "receivers/otlp.rs"]
 mod otlp;
-#[path = "receivers/statsd.rs"]
 mod statsd;
 
 use agent_core::config::{ConfigFile, ConfigValue};

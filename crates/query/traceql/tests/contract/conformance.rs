@@ -2,7 +2,6 @@
 //!
 //! `OURO_CONFORMANCE` names the folder with `parse.json`, `names.json`, `typed.json` and `search.json`.
 
-#[path = "conformance/datasets.rs"]
 mod datasets;
 
 use datasets::{items, members, parse_id, read_table, text};

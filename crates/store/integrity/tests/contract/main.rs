@@ -1,0 +1,4 @@
+//! The tests of what this crate offers to others, in one program.
+
+mod bit_flips;
+mod older;

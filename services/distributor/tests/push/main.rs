@@ -1,0 +1,17 @@
+//! Tests the responses to agents and the batches that reach the shards, with requests to the router and shards that
+//! record.
+
+mod agent;
+mod compression;
+mod equal_lines;
+mod gather;
+mod lines;
+mod logs;
+mod metrics;
+mod otlp;
+mod parts;
+mod relabel;
+mod retention;
+mod shards;
+mod times;
+mod traces;

@@ -1,0 +1,77 @@
+//! Tests of real processes and clusters. Most inject a fault, such as a crash, a full disk or a lost object store, and
+//! check that each acked row can still be read exactly once.
+
+mod access_routes;
+mod access_tokens;
+mod alerting_costs;
+mod api;
+mod backup;
+mod bucket_owner;
+mod catalog_rebuild;
+mod certificates;
+mod compaction;
+mod crashes;
+mod delete_requests;
+mod disk_cache;
+mod distributor_querier_crash;
+mod drain;
+mod export;
+mod fault_reports;
+mod grafana_explore;
+mod head_parts;
+mod ingester_failures;
+mod journal_faults;
+mod long;
+mod noisy_neighbours;
+mod object_tools;
+mod overload;
+mod own_telemetry;
+mod partial_answers;
+mod peer_cache;
+mod plain_lines;
+mod process_lifecycle;
+mod prometheus_replicas;
+mod push;
+mod pushdown;
+mod read_history;
+mod recovery;
+mod result_cache;
+mod rolling_restart;
+mod row_kinds;
+mod rule_config;
+mod rule_evaluation;
+mod ruler_and_compactor;
+mod ruler_failover;
+mod shard_replicas;
+mod span_lifecycle;
+mod span_metrics;
+mod stop_guard;
+mod store_faults_under_load;
+mod store_outage;
+mod tail;
+mod tenant_federation;
+mod tenant_isolation;
+mod tenant_removal;
+mod web_documents;
+mod web_insights;
+mod web_usage;
+mod zone_outage;
+
+use ouro_tests::process::ProgramHome;
+use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster};
+
+/// The program under test, which can run every role.
+const PROGRAM: &str = env!("CARGO_BIN_EXE_ouro-under-test");
+/// The folder for the reports on recovery times.
+const REPORT_FOLDER: &str = env!("CARGO_TARGET_TMPDIR");
+
+/// Creates the data folder and settings of a single process with all roles. `settings` are added to those that all
+/// tests share.
+fn new_home(settings: &str) -> ProgramHome {
+    ProgramHome::with_settings(PROGRAM, settings)
+}
+
+/// Creates a cluster without starting it.
+fn new_cluster(shape: ClusterSpec<'_>) -> ProcessCluster {
+    ProcessCluster::new(PROGRAM, shape)
+}
