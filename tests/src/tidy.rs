@@ -29,23 +29,11 @@ impl fmt::Display for RuleViolation {
 const MAX_FILE_LINES: usize = 800;
 const VAGUE_WORDS: [&str; 8] = ["util", "utils", "common", "helper", "helpers", "misc", "manager", "managers"];
 /// Crates without I/O, which may not depend on tokio.
-pub const PURE_CRATES: [&str; 11] = [
-    "model",
-    "control_state",
-    "block",
-    "logs",
-    "metrics",
-    "catalog",
-    "rule_leases",
-    "credentials",
-    "eval",
-    "promql",
-    "logql",
-];
-const SIGNAL_NEUTRAL_FOLDERS: [&str; 6] = [
+pub const PURE_CRATES: [&str; 9] =
+    ["model", "encoding", "control", "block", "logs", "metrics", "eval", "promql", "logql"];
+const SIGNAL_NEUTRAL_FOLDERS: [&str; 5] = [
     "crates/store/signals/src",
     "crates/store/integrity/src",
-    "crates/store/integrity/src/backup",
     "services/distributor/src",
     "services/ingester/src",
     "services/compactor/src",
@@ -249,14 +237,17 @@ pub fn check_crate_order(members: &[WorkspaceMember]) -> Vec<RuleViolation> {
     found
 }
 
-/// Checks that the modules of a crate use only modules that the `//!` lines of its `lib.rs` mention later.
+/// Checks that the modules under a `lib.rs`, or a file beside it, use only modules that its `//!` lines mention later.
 pub fn check_module_layers(lib: &SourceFile, sources: &[SourceFile]) -> Vec<RuleViolation> {
-    let folder = lib.path.trim_end_matches("lib.rs");
+    let (folder, prefix) = match lib.name().trim_end_matches(".rs") {
+        "lib" => (lib.path.replace("lib.rs", ""), "crate::".to_owned()),
+        module => (lib.path.replace(".rs", "/"), format!("crate::{module}::")),
+    };
     let introduction = lib.text.lines().take_while(|line| line.starts_with("//!"));
     let layers: Vec<&str> = introduction.flat_map(|line| line.split('`').skip(1).step_by(2)).collect();
     let mut found = Vec::new();
     for file in sources.iter().filter(|file| file.path != lib.path) {
-        let Some(path) = file.path.strip_prefix(folder) else { continue };
+        let Some(path) = file.path.strip_prefix(&folder) else { continue };
         if path.split(['/', '.']).any(|part| part == "tests") {
             continue;
         }
@@ -267,7 +258,7 @@ pub fn check_module_layers(lib: &SourceFile, sources: &[SourceFile]) -> Vec<Rule
         };
         for (number, line) in file.lines() {
             let code = line.split("//").next().unwrap_or_default();
-            for used in code.split("crate::").skip(1).filter_map(|path| path.split([':', ';']).next()) {
+            for used in code.split(&prefix).skip(1).filter_map(|path| path.split([':', ';']).next()) {
                 if !layers[layer..].contains(&used) {
                     found.push(file.violation(number, format!("{used} is not listed below {module} in {}", lib.path)));
                 }

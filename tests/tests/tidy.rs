@@ -88,7 +88,13 @@ fn crates_use_only_crates_listed_above() {
 #[test]
 fn modules_use_only_modules_listed_below() {
     let sources = read_sources();
-    for lib in ["services/querier/src/lib.rs", "crates/alerting/src/notifications/lib.rs"] {
+    for lib in [
+        "crates/access/src/lib.rs",
+        "crates/agent/agent_core/src/lib.rs",
+        "crates/alerting/src/notifications.rs",
+        "crates/control/src/lib.rs",
+        "services/querier/src/lib.rs",
+    ] {
         assert_no_violations(tidy::check_module_layers(&read_file(lib), &sources));
     }
 }

@@ -1,4 +1,4 @@
-//! The routes by which people sign in and look after their tenants. The crate `gate` decides who may call them.
+//! The routes by which people sign in and look after their tenants. `gate` decides who may call them.
 //!
 //! - `issuing` creates and revokes credentials, each time with an audit line.
 //! - `delegation` bounds how long they last. `creator` records who made them, and `departure` finds them by that.

@@ -1,11 +1,11 @@
-//! What the control group replicates: state machines without I/O.
+//! What the control group replicates: state machines without I/O. A module uses only those listed below it.
 //!
-//! - [`state`] holds the parts together, and says what a part implements.
 //! - [`placement`] decides which ingesters hold which shard, by the consistent hashing of [`ring`].
 //! - [`catalog`] lists the stored objects, and [`deletes`] the rows that tenants want removed.
 //! - [`alerting_store`] has what tenants save for the ruler, and [`rule_leases`] which ruler evaluates it.
 //! - [`ha_tracker`] elects one of several equal Prometheus servers.
 //! - [`credentials`] has tokens, sessions and groups.
+//! - [`state`] holds the parts together, and says what a part implements.
 
 pub mod alerting_store;
 pub mod catalog;

@@ -1,8 +1,8 @@
-//! What all sources of the agent stand on.
+//! What all sources of the agent stand on. A module uses only those listed below it.
 //!
-//! - [`config`] reads their jobs from files.
 //! - [`context`] is what a running source is given.
 //! - [`outbox`] queues their rows on disk and delivers them.
+//! - [`config`] reads their jobs from files.
 //! - [`status`] has the state of each source.
 
 pub mod config;

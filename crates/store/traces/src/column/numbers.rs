@@ -11,7 +11,7 @@ use hashbrown::HashMap;
 const LAYOUT_PAGE: u8 = 0;
 /// Whole bytes, compressed. Unlike pco, zstd finds the sequences that repeat from trace to trace.
 const LAYOUT_BYTES: u8 = 1;
-/// A column of the crate `codecs`, usually pco.
+/// A column of `block::codecs`, usually pco.
 const LAYOUT_INTS: u8 = 2;
 /// The distinct numbers, and the position of each number among them.
 const LAYOUT_FEW: u8 = 3;
