@@ -1,7 +1,0 @@
-//! Reads arbitrary bytes as delimited protobuf.
-#![no_main]
-
-use exposition::ExpositionFormat;
-use libfuzzer_sys::fuzz_target;
-
-fuzz_target!(|input: &[u8]| ouro_exposition_fuzz::check_format(ExpositionFormat::Protobuf, input));

@@ -1,0 +1,35 @@
+//! What the agent reads from files, sockets and other programs.
+
+mod container_log;
+mod dns_response;
+mod exposition;
+mod grpc_message;
+mod journal_file;
+mod line_splitter;
+mod log_stages;
+mod monitors;
+mod path_glob;
+mod statsd_datagram;
+mod syslog_framing;
+mod syslog_message;
+mod target_groups;
+mod watch_stream;
+
+use crate::target::{FuzzTarget, targets};
+
+pub const TARGETS: &[FuzzTarget] = targets![
+    container_log,
+    dns_response,
+    exposition,
+    grpc_message,
+    journal_file,
+    line_splitter,
+    log_stages,
+    monitors,
+    path_glob,
+    statsd_datagram,
+    syslog_framing,
+    syslog_message,
+    target_groups,
+    watch_stream
+];

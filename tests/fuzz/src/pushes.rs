@@ -1,0 +1,16 @@
+//! The bodies of pushes.
+
+mod inflate;
+mod lines;
+mod loki_json;
+mod loki_push;
+mod otlp;
+mod remote_write;
+mod span_check;
+mod stream_labels;
+mod zipkin;
+
+use crate::target::{FuzzTarget, targets};
+
+pub const TARGETS: &[FuzzTarget] =
+    targets![inflate, lines, loki_json, loki_push, otlp, remote_write, span_check, stream_labels, zipkin];

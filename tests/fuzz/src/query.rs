@@ -1,0 +1,12 @@
+//! Queries, and the lines that they read.
+
+mod line_patterns;
+mod logql;
+mod logql_stages;
+mod logql_template;
+mod promql;
+mod traceql;
+
+use crate::target::{FuzzTarget, targets};
+
+pub const TARGETS: &[FuzzTarget] = targets![line_patterns, logql, logql_stages, logql_template, promql, traceql];

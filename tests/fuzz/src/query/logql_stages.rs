@@ -1,0 +1,40 @@
+//! No stage panics on any line. The first byte selects the stage, the rest is the line.
+
+use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SourceError};
+use logql::{LogqlOptions, parse, select_entries};
+use model::{Labels, LogPage};
+
+pub const SEEDS: &[&[u8]] = &[b"\0{\"a\":{\"b\":[1]}}", b"\x02a=1 b=\"c d\""];
+
+const STAGES: [&str; 12] = [
+    "| json",
+    "| json x=\"a.b[0]\", y=\"a\"",
+    "| logfmt",
+    "| logfmt --strict --keep-empty",
+    "| unpack",
+    r"| regexp `(?P<a>\w+.)\b(?:é|.*?=)+(?P<b>[^ä]{1,3})?`",
+    "| decolorize",
+    "| classify",
+    "| search \"ä<_>a\" -\"null\"",
+    "| pattern \"<a> <_>b<c>\"",
+    "|= ip(\"10.0.0.0/8\")",
+    "| logfmt | json | line_format \"{{__line__ | fromJson}}\"",
+];
+
+pub struct SinglePage(pub LogPage);
+
+impl LogSource for SinglePage {
+    fn select(&self, _: &LogSelection) -> Result<PageIter<'_>, SourceError> {
+        Ok(Box::new(std::iter::once(Ok(self.0.clone()))))
+    }
+}
+
+pub fn run(data: &[u8]) {
+    let [stage, line @ ..] = data else { return };
+    let stage = STAGES[usize::from(*stage) % STAGES.len()];
+    let mut page = LogPage::new(Labels::from_pairs([("app", "x")]));
+    page.push(1, &String::from_utf8_lossy(line), Labels::empty());
+    let expr = parse(&format!("{{app=\"x\"}} {stage}")).expect("a good query");
+    select_entries(&SinglePage(page), &expr, 0, 10, 10, LogDirection::Forward, &LogqlOptions::default())
+        .expect("an answer");
+}

@@ -1,0 +1,9 @@
+//! The headers and parameters of requests.
+
+mod headers;
+mod request_target;
+mod trace_api;
+
+use crate::target::{FuzzTarget, targets};
+
+pub const TARGETS: &[FuzzTarget] = targets![headers, request_target, trace_api];

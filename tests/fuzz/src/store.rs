@@ -1,0 +1,14 @@
+//! The stored formats.
+
+mod batch_entry;
+mod log_filters;
+mod log_lines;
+mod log_part;
+mod log_reader;
+mod metric_reader;
+mod span_reader;
+
+use crate::target::{FuzzTarget, targets};
+
+pub const TARGETS: &[FuzzTarget] =
+    targets![batch_entry, log_filters, log_lines, log_reader, metric_reader, span_reader];
