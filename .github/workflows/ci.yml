@@ -27,7 +27,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: deploy/package
-      - run: sudo tests/real/packages.py --ouro target/*/dist/ouro
+      - run: sudo tests/real/operations/packages.py --ouro target/*/dist/ouro
       - run: gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file CHANGELOG.md
         env:
           GH_TOKEN: ${{ github.token }}

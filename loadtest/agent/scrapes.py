@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the CPU time and memory for scraping 100,000 series, beside Prometheus in agent mode and vmagent.
 
-    loadtest/agent_metrics.py --bin target/release/ouro [--series 100000] [--targets 100] [--seconds 60]
+    loadtest/agent/scrapes.py --bin target/release/ouro [--series 100000] [--targets 100] [--seconds 60]
 
 All three run at the same time with the same jobs, and write to one Ouro server. The targets serve gzipped text with
 names and labels like those of a node exporter, and with values that change. It needs Debian's packages `prometheus` and
@@ -16,12 +16,15 @@ import gzip
 import json
 import random
 import shutil
+import sys
 import tempfile
 import threading
 import time
 import urllib.parse
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from ouro import Ouro
 from server import LoadtestError, Server, free_port

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the evaluation of many tenants' rules by Ouro and by Prometheus, at the same time and on one core each.
 
-    loadtest/rules.py [--ouro target/release/ouro] [--tenants 1000] [--interval 60] [--rounds 2] [--saved]
+    loadtest/alerting/rules.py [--ouro target/release/ouro] [--tenants 1000] [--interval 60] [--rounds 2] [--saved]
 
 A tenant has 20 counters and one group of 10 recording and 10 alerting rules, of which one fires. Prometheus tells tenants
 apart by a label. All samples are pushed in advance, so CPU time is that of rules alone. One interval is for warming up.
@@ -27,10 +27,12 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from server import LoadtestError, Server, free_port
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/real"))
-from pushes import encode_series, push_series  # noqa: E402
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/real"))
+from senders.pushes import encode_series, push_series  # noqa: E402
 
 SERVICES = 5
 SCRAPE_SECONDS = 15

@@ -1,4 +1,4 @@
-"""Counts and compares the responses of the APIs that benchmark.py queries."""
+"""Counts and compares the responses of the APIs that compare.py queries."""
 
 import json
 import math

@@ -12,7 +12,7 @@ from typing import Any
 
 from server import LoadtestError
 
-QUERIES = Path(__file__).parent / "benchmark" / "queries.json"
+QUERIES = Path(__file__).parent / "queries.json"
 # The options of `loadtest corpus push --kind`.
 PUSH_APIS = {"logs": "loki", "metrics": "prometheus"}
 

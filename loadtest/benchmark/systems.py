@@ -1,4 +1,4 @@
-"""The systems that benchmark.py measures, as listed in benchmark/systems.toml."""
+"""The systems that compare.py measures, as listed in benchmark/systems.toml."""
 
 import dataclasses
 import shutil
@@ -8,7 +8,7 @@ from string import Template
 
 from server import Server, free_port
 
-SYSTEMS = Path(__file__).parent / "benchmark" / "systems.toml"
+SYSTEMS = Path(__file__).parent / "systems.toml"
 # Skips caches of results.
 HEADERS = {"Cache-Control": "no-store"}
 

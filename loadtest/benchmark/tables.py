@@ -1,8 +1,8 @@
-"""Formats the measurements of benchmark.py as Markdown."""
+"""Formats the measurements of compare.py as Markdown."""
 
 from typing import Any
 
-from measurement import Measurement, QueryCost
+from benchmark.measurement import Measurement, QueryCost
 
 MISSING = "–"
 

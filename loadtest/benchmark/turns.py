@@ -2,19 +2,23 @@
 """Compares the CPU time of queries between two builds, which run them in turn so that other load affects both
 equally.
 
-    loadtest/turns.py BEFORE AFTER [--corpus target/benchmark] [--runs 20] [--kinds logs metrics]
+    loadtest/benchmark/turns.py BEFORE AFTER [--corpus target/benchmark] [--runs 20] [--kinds logs metrics]
 
 BEFORE and AFTER are executables. --corpus has the files of `loadtest corpus logs` and `metrics`. The queries are those of
-benchmark.py. Each build flushes its own data, and both run on the same core. Prints the mean CPU ms of the server
+compare.py. Each build flushes its own data, and both run on the same core. Prints the mean CPU ms of the server
 without the first run.
 """
 import argparse
 import os
 import pathlib
 import statistics
+import sys
 import tempfile
+from pathlib import Path
 
-from corpus import QUERIES, Corpus
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from benchmark.corpus import QUERIES, Corpus
 from ouro import Ouro
 
 # The API of the queries, the path for pushes, and the path before that of each query.

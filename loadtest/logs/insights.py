@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the home page and "What changed?" over a day of one tenant, with and without lines that wait for a flush.
 
-    loadtest/insights.py [--gb 10] [--programs target/release]
+    loadtest/logs/insights.py [--gb 10] [--programs target/release]
 
 Nothing changes in that day, so every change found is false. Then it plants new errors and counts how often they come first.
 For comparison, it also times the LogQL and the patterns API that give similar answers. Last, it adds HTTP metrics.
@@ -14,6 +14,7 @@ import json
 import random
 import statistics
 import subprocess
+import sys
 import tempfile
 import time
 import urllib.error
@@ -21,7 +22,9 @@ import urllib.parse
 from collections.abc import Callable
 from pathlib import Path
 
-from corpus import Corpus
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from benchmark.corpus import Corpus
 from ouro import Ouro
 
 HOUR = 3600

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures queries over logfmt lines in a segment: counts, rates and quantiles of their fields, and patterns.
 
-    loadtest/logfmt.py --bin target/release [--lines 1000000]
+    loadtest/logs/logfmt.py --bin target/release [--lines 1000000]
 
 Each query runs three times, and the fastest run is printed. Exits with 1 if a line is missing.
 """
@@ -13,6 +13,9 @@ import random
 import sys
 import tempfile
 import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from ouro import Ouro
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures what several shapes of logs cost Ouro, and optionally VictoriaLogs beside it.
 
-    loadtest/log_shapes.py --ouro target/release/ouro [--peer victoria-logs] [--mb 100] [--shape logfmt] [--file PATH]
+    loadtest/logs/shapes.py --ouro target/release/ouro [--peer victoria-logs] [--mb 100] [--shape logfmt] [--file PATH]
 
 Each shape goes to new processes and is flushed. The lines are seeded, or come from a file. The counts of every answer
 are compared with those of the pushed lines. Exits with 1 if a query fails or an answer differs.
@@ -21,10 +21,12 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from answers import parse_rows
-from measurement import folder_bytes, query_cost, run_queries
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from benchmark.answers import parse_rows
+from benchmark.measurement import folder_bytes, query_cost, run_queries
+from benchmark.systems import System, read_systems
 from server import LoadtestError
-from systems import System, read_systems
 
 SELECTOR = '{job="shapes"}'
 RANGE_SECONDS = 3000

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """Measures queries by new processes with empty caches, over a local folder and over a distant object store.
 
-    loadtest/cold.py --bin target/release --data DIR [--sets day hour month logs] [--latency 20] [--runs 3]
+    loadtest/metrics/cold.py --bin target/release --data DIR [--sets day hour month logs] [--latency 20] [--runs 3]
                      [--corpus target/benchmark]
 
 The sets are those of dashboards.py, whose folder can be reused (`--data`), and `logs`: the files of `loadtest corpus
-logs` in --corpus, with the queries of benchmark.py. Each set is loaded once. For each query, two processes start half a
+logs` in --corpus, with the queries of benchmark/compare.py. Each set is loaded once. For each query, two processes start half a
 second earlier over the same objects; in that time they read the ends of the objects. One reads the objects as files from
 the kernel's page cache. The other reads them from an S3 server that delays each response (`s3-far-away` of the package
 ouro-tests). Prints the median times, their ratio, and the requests and bytes read from the distant store. `waits` is the
@@ -21,9 +21,12 @@ import sys
 import time
 import urllib.parse
 import urllib.request
+from pathlib import Path
 
-import dashboards
-from corpus import QUERIES, Corpus
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from benchmark.corpus import QUERIES, Corpus
+from metrics import dashboards
 
 SETTINGS = """log: {level: warn}
 limits: {reject_old: unlimited, creation_grace: unlimited, ingestion_rate: unlimited,

@@ -2,7 +2,7 @@
 """Measures how tenants affect each other: a cheap query beside ten expensive ones, and the memory of four large
 results.
 
-    loadtest/neighbours.py --bin target/release/ouro [--memory 1GiB] [--cores 2] [--series 20000]
+    loadtest/tenants/neighbours.py --bin target/release/ouro [--memory 1GiB] [--cores 2] [--series 20000]
 
 The process is new, with `memory.limit` set to --memory, and limited to --cores cores. Exits with 1 if a cheap query
 takes a second, if the process ends, or if it exceeds its memory limit.
@@ -22,6 +22,9 @@ import urllib.error
 import urllib.parse
 import urllib.request
 from collections.abc import Callable
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from ouro import Ouro
 

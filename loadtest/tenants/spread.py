@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures how evenly a cluster of real processes spreads tenants over its ingesters.
 
-    loadtest/spread.py [--ouro target/release/ouro] [--ingesters 12] [--first 3] [--tenants 500] [--max-ratio 1.5]
+    loadtest/tenants/spread.py [--ouro target/release/ouro] [--ingesters 12] [--first 3] [--tenants 500] [--max-ratio 1.5]
 
 It starts `--first` ingesters in three zones, with the default settings, and then the others. Tenants push logs and
 metrics until the placement has settled. After a flush, every tenant pushes the same amount once more, and each ingester
@@ -26,6 +26,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from server import LoadtestError, free_port
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures what spans cost to take in, to store and to query.
 
-    loadtest/traces.py FOLDER [--bin target/release] [--parts store far large] [--copies 1 56] [--far-objects 30 300]
+    loadtest/traces/costs.py FOLDER [--bin target/release] [--parts store far large] [--copies 1 56] [--far-objects 30 300]
                        [--victoria-traces PROGRAM]
 
 FOLDER has files of OTLP requests in protobuf, in the order of their names. The parts are:
@@ -21,6 +21,7 @@ import json
 import math
 import statistics
 import subprocess
+import sys
 import tempfile
 import time
 import urllib.parse
@@ -30,9 +31,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from benchmark.tables import format_number, markdown_table
 from server import LoadtestError, Server, free_port
-from span_files import bare_traces, copied_id, read_request
-from tables import format_number, markdown_table
+from traces.span_files import bare_traces, copied_id, read_request
 
 RUNS = 7
 FAR_RANGE_NS = 30 * 86_400 * 10**9

@@ -1,4 +1,4 @@
-"""The checks of agent.py. The argument is a folder with dashboard.json."""
+"""The checks of agents.py. The argument is a folder with dashboard.json."""
 
 import json
 import re

@@ -16,7 +16,7 @@ import cluster  # noqa: E402
 from commands import run  # noqa: E402
 from discovery_story import install_prometheus  # noqa: E402
 from harness import TARGET, Story, install  # noqa: E402
-from node_packages import WEB_INTERFACE, install_node_packages  # noqa: E402
+from web.node_packages import WEB_INTERFACE, install_node_packages  # noqa: E402
 
 # Prints the dashboard as the web interface builds it.
 PRINT_DASHBOARD = """

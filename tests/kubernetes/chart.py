@@ -21,7 +21,7 @@ import cluster  # noqa: E402
 from chart_story import QUICK_SCENES, SCENES  # noqa: E402
 from harness import TARGET, Failed, install  # noqa: E402
 from images import package_image  # noqa: E402
-from minio import install_minio  # noqa: E402
+from stores.minio import install_minio  # noqa: E402
 
 
 def parse_arguments() -> argparse.Namespace:

@@ -9,9 +9,9 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1] / "real"))
 
-from agent_process import Agent  # noqa: E402
+from agent.discovered_targets import Json, TargetRecorder  # noqa: E402
+from agent.process import Agent  # noqa: E402
 from commands import run  # noqa: E402
-from discovered_targets import Json, TargetRecorder  # noqa: E402
 from harness import TARGET, Story, wait_for  # noqa: E402
 from release import kubectl  # noqa: E402
 

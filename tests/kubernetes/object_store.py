@@ -4,8 +4,8 @@ from pathlib import Path
 
 from addresses import url_host
 from harness import Failed, Story
-from minio import S3_PASSWORD, S3_USER, Minio, install_minio
 from release import Json
+from stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
 
 BUCKET = "ouro"
 KEYS = {"access_key_id": S3_USER, "secret_access_key": S3_PASSWORD}

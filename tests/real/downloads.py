@@ -6,17 +6,14 @@ Each test still installs what it lacks.
 
 import sys
 
-import agent_applications
-import agent_scrape
-import fastapi
-import nginx
-import otlp
-import ruler
-import sign_in
-import web
-from azurite import install_azurite
+from access import sign_in
+from agent import applications, scrape
+from alerting import ruler
 from harness import ROOT, install, virtual_environment
-from minio import install_minio
+from senders import fastapi, nginx, otlp
+from stores.azurite import install_azurite
+from stores.minio import install_minio
+from web import pages
 
 sys.path.append(str(ROOT / "tests/kubernetes"))
 
@@ -26,12 +23,12 @@ from discovery_story import install_prometheus  # noqa: E402
 
 
 def main() -> None:
-    install(web.DEBIAN_PACKAGES | nginx.DEBIAN_PACKAGES | ruler.DEBIAN_PACKAGES | agent_scrape.DEBIAN_PACKAGES)
-    for requirements in (web.DEMO_REQUIREMENTS, web.SITES_REQUIREMENTS, otlp.REQUIREMENTS, fastapi.REQUIREMENTS, sign_in.REQUIREMENTS):
+    install(pages.DEBIAN_PACKAGES | nginx.DEBIAN_PACKAGES | ruler.DEBIAN_PACKAGES | scrape.DEBIAN_PACKAGES)
+    for requirements in (pages.DEMO_REQUIREMENTS, pages.SITES_REQUIREMENTS, otlp.REQUIREMENTS, fastapi.REQUIREMENTS, sign_in.REQUIREMENTS):
         virtual_environment(*requirements)
     install_azurite()
     install_minio()
-    agent_applications.install_traefik()
+    applications.install_traefik()
     if not cluster.missing_requirement():
         cluster.install_tools()
         install(images.DEBIAN_PACKAGES)

@@ -10,13 +10,17 @@ import http.server
 import json
 import os
 import subprocess
+import sys
 import threading
 import time
 import urllib.parse
+from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from access.tokens import run
 from harness import Story, free_ports, install, request, wait_for
-from tokens import run
 
 API = "/api/v1/ouro/"
 MANAGER = {"tenants": ["a"], "rights": ["read", "manage"]}

@@ -6,12 +6,16 @@ The first provider is strict about PKCE. The second one sends `aud` as a list, a
 
 import json
 import shutil
+import sys
 import urllib.error
 import urllib.request
+from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from harness import Story, free_ports, install, request, virtual_environment
-from node_packages import install_node_packages
+from web.node_packages import install_node_packages
 
 # The mock uses attributes that later versions of Authlib lack.
 REQUIREMENTS = ("oidc-provider-mock==0.3.4", "authlib==1.6.*")

@@ -10,10 +10,13 @@ import pty
 import re
 import ssl
 import subprocess
+import sys
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from harness import Story, ask, free_ports, install, request, virtual_environment, wait_for
-from otlp import REQUIREMENTS
+from senders.otlp import REQUIREMENTS
 
 
 def run(story: Story, command: str, token: str = "", text: str = "") -> str:
@@ -79,7 +82,7 @@ def opentelemetry(story: Story, python: Path, url: str, agent: str, reader: str,
         # Over HTTP, an inherited REQUESTS_CA_BUNDLE would override the SDK's own variable.
         authority = dict.fromkeys(["OTEL_EXPORTER_OTLP_CERTIFICATE", "REQUESTS_CA_BUNDLE"], os.environ["OURO_CA_FILE"])
         env = os.environ | authority | {"OURO_TOKEN": token}
-        command = [str(python), "-B", str(Path(__file__).parent / "service/otlp_sender.py"), protocol, url, protocol]
+        command = [str(python), "-B", str(Path(__file__).parents[1] / "service/otlp_sender.py"), protocol, url, protocol]
         return subprocess.run(command, env=env, capture_output=True, text=True, timeout=60).stderr
 
     for protocol, refusal in [("http", "403"), ("grpc", "PERMISSION_DENIED")]:

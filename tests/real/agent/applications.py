@@ -7,16 +7,19 @@ Traefik comes from conda-forge. Without micromamba, that part is skipped.
 import re
 import shutil
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from agent_process import Agent
-from harness import TARGET, Ouro, Story, ask, exclusive, free_ports, install, near, request, virtual_environment, wait_for
-from otlp import REQUIREMENTS, SPAN_PROTOCOLS, check_answers, check_spans, send_spans
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-SERVICE = Path(__file__).parent / "service"
+from agent.process import Agent
+from harness import TARGET, Ouro, Story, ask, exclusive, free_ports, install, near, request, virtual_environment, wait_for
+from senders.otlp import REQUIREMENTS, SPAN_PROTOCOLS, check_answers, check_spans, send_spans
+
+SERVICE = Path(__file__).parents[1] / "service"
 TENANT = "applications"
 SETTINGS = """
 address: {address}

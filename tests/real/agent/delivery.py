@@ -8,11 +8,14 @@ import itertools
 import os
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from agent_process import Agent
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from agent.process import Agent
 from harness import Ouro, Story, ask, free_ports, repeating, request, wait_for
 
 OUTAGE_SECONDS = int(os.environ.get("OUTAGE_SECONDS", "4"))

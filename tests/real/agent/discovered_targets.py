@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
-from agent_process import Agent
+from agent.process import Agent
 from harness import Failed, Story, wait_for
 
 Json = dict[str, Any]

@@ -14,7 +14,9 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 
-from discovered_targets import Json, TargetRecorder  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from agent.discovered_targets import Json, TargetRecorder  # noqa: E402
 from harness import Story, install  # noqa: E402
 
 ISOLATED = "OURO_TEST_IS_ISOLATED"

@@ -15,7 +15,9 @@ import time
 from pathlib import Path
 from typing import Any
 
-from agent_process import Agent
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from agent.process import Agent
 from harness import Ouro, Story, ask, install, wait_for
 
 TENANT = "real-docker"

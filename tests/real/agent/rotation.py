@@ -10,11 +10,14 @@ import contextlib
 import random
 import signal
 import subprocess
+import sys
 import time
 from pathlib import Path
 from typing import IO
 
-from agent_process import Agent
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from agent.process import Agent
 from harness import Failed, Ouro, Story, ask, install, wait_for
 
 TENANT = "real-rotation"

@@ -10,12 +10,15 @@ import json
 import os
 import signal
 import struct
+import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from agent_process import Agent
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from agent.process import Agent
 from harness import Failed, Ouro, Story, ask, free_ports, install, request, virtual_environment, wait_for
 
 DEBIAN_PACKAGES = {name: name for name in ("prometheus", "prometheus-node-exporter", "prometheus-pushgateway")}
@@ -160,7 +163,7 @@ def main() -> None:
         *numbers, second_prometheus = free_ports(5)
         ports = dict(zip(("node", "app", "gateway", "prometheus"), numbers))
         story.start("node", "prometheus-node-exporter", f"--web.listen-address=127.0.0.1:{ports['node']}")
-        app = story.start("app", python, Path(__file__).parent / "service/instrumented_app.py", ports["app"])
+        app = story.start("app", python, Path(__file__).parents[1] / "service/instrumented_app.py", ports["app"])
         gateway = story.start("gateway", "prometheus-pushgateway", f"--web.listen-address=127.0.0.1:{ports['gateway']}",
                               "--persistence.file=")
         group = f"http://127.0.0.1:{ports['gateway']}/metrics/job/batch"

@@ -15,15 +15,18 @@ import socket
 import ssl
 import struct
 import subprocess
+import sys
 import time
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from agent_process import Agent
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from agent.process import Agent
 from harness import Ouro, Story, ask, free_ports, install, wait_for
-from minio import S3_PASSWORD, S3_USER, Minio, install_minio
+from stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
 
 TENANT = "sources"
 JOURNAL_REMOTE = "/lib/systemd/systemd-journal-remote"

@@ -12,7 +12,7 @@ from typing import Any
 
 from harness import Failed, Story, free_ports, request
 
-FIXTURES = Path(__file__).resolve().parent / "alerting"
+FIXTURES = Path(__file__).resolve().parent / "fixtures"
 TENANT = "team"
 
 

@@ -4,7 +4,7 @@
 No mail may be missed or doubled, no alert may start again, and recorded series must have no gaps. SMTP cannot deliver
 exactly once: a fault just after a delivery repeats the mail with the same Message-ID. Such repeats are listed.
 
-    tests/real/failover.py --faults 10 --every 30
+    tests/real/alerting/failover.py --faults 10 --every 30
 """
 
 import argparse
@@ -14,10 +14,13 @@ import signal
 import sys
 import time
 from collections import Counter, defaultdict
+from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from alerting.ruler_cluster import RULERS, TENANTS, Mail, RulerCluster
 from harness import Failed, Story, repeating, request, wait_for
-from pushes import encode_series, push_line, push_series
-from ruler_cluster import RULERS, TENANTS, Mail, RulerCluster
+from senders.pushes import encode_series, push_line, push_series
 
 FAULTS = [signal.SIGKILL, signal.SIGTERM, signal.SIGSTOP]
 ALERTS = ["Metrics", "Logs"]

@@ -7,15 +7,19 @@ Each step changes at most one alert of a group and waits for its notifications, 
 
 import json
 import math
+import sys
 import time
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from datetime import datetime
+from pathlib import Path
 from typing import Any
 
-from alert_systems import TENANT, AlertSystem, start_ouro, start_reference
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from alerting.alert_systems import TENANT, AlertSystem, start_ouro, start_reference
 from harness import Failed, Story, ask, install, request, wait_for
-from pushes import encode_series, push_series
+from senders.pushes import encode_series, push_series
 
 # `for` and `keep_firing_for` make a result depend on this many earlier evaluations.
 HISTORY_SECONDS = 3

@@ -8,12 +8,16 @@ survive a restart of Ouro. Both Alertmanagers must deliver the same notification
 import json
 import os
 import subprocess
+import sys
 import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from harness import ROOT, Failed, Story, ask, difference, free_ports, install, request, wait_for
-from scraper import Scraper
+from senders.scraper import Scraper
 
 DEBIAN_PACKAGES = {"prometheus": "prometheus", "prometheus-alertmanager": "prometheus-alertmanager"}
 TENANT = "real-ruler"

@@ -9,7 +9,7 @@ from pathlib import Path
 from string import Template
 from typing import Any
 
-from alert_systems import FIXTURES
+from alerting.alert_systems import FIXTURES
 from harness import Child, Story, free_ports, meter, request, virtual_environment, wait_for
 
 RULERS = ["ruler-0", "ruler-1"]
@@ -45,7 +45,7 @@ class RulerCluster:
 
     def start_mail_server(self) -> Child:
         self.run_certs("issue", "querier", "mail", "--host", "127.0.0.1")
-        script, password = Path(__file__).resolve().parent / "service/mail_server.py", self.story.write("password", "secret\n")
+        script, password = Path(__file__).resolve().parents[1] / "service/mail_server.py", self.story.write("password", "secret\n")
         child = self.story.start("mail", virtual_environment("aiosmtpd==1.4.*"), script, "certs/mail.crt", "certs/mail.key", password)
         port = self.story.ready(child, "the mail server", lambda: re.search(r"port (\d+)\n", child.output()))[1]
         config = Template((FIXTURES / "failover-alertmanager.yml").read_text())

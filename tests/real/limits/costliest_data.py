@@ -10,9 +10,9 @@ import time
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from streamed import field as proto
-from streamed import snappy
-from worst_requests import GRPC, JSON, MIB, PROTOBUF, WorstRequest, attribute, fill, label, under
+from limits.worst_requests import GRPC, JSON, MIB, PROTOBUF, WorstRequest, attribute, fill, label, under
+from queries.streamed import field as proto
+from queries.streamed import snappy
 
 OURO = "/api/v1/ouro/"
 LINE_BYTES = 256 << 10

@@ -23,10 +23,11 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-import costliest_data
-import worst_requests
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from harness import Failed, Story
-from worst_requests import JSON, MIB, WorstRequest
+from limits import costliest_data, worst_requests
+from limits.worst_requests import JSON, MIB, WorstRequest
 
 MEMORY_LIMIT = 1024 * MIB
 

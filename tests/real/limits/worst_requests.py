@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from streamed import field as proto
-from streamed import snappy, varint
+from queries.streamed import field as proto
+from queries.streamed import snappy, varint
 
 MIB = 1 << 20
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
@@ -19,7 +19,7 @@ JSON = {"Content-Type": "application/json"}
 PROTOBUF = {"Content-Type": "application/x-protobuf"}
 GRPC = {"Content-Type": "application/grpc"}
 GZIP = {"Content-Encoding": "gzip"}
-ROUTE_TABLE = Path(__file__).parents[1] / "tests/cluster/access_routes.rs"
+ROUTE_TABLE = Path(__file__).parents[2] / "tests/cluster/access_routes.rs"
 
 
 @dataclass

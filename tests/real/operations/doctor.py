@@ -5,12 +5,16 @@ import json
 import os
 import signal
 import subprocess
+import sys
 import time
 import urllib.error
+from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from harness import Cluster, Failed, Story, free_ports, wait_for
-from pushes import encode_series, push_series
+from senders.pushes import encode_series, push_series
 
 HOSTILE_NAME = "\x1b[2J\nok  shards" + "x" * 1000
 

@@ -3,9 +3,13 @@
 
 import json
 import signal
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from harness import Story, meter, request, wait_for
-from ipv6_cluster import INGESTERS, MEMBERS, Ipv6Cluster, address_of, enter_namespaces, http_port, member_port, run_ip, url_of
+from operations.ipv6_cluster import INGESTERS, MEMBERS, Ipv6Cluster, address_of, enter_namespaces, http_port, member_port, run_ip, url_of
 
 QUERIER = "querier-0"
 

@@ -10,12 +10,15 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import tarfile
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from harness import Failed, Story, ask, install, request
 
-REPOSITORY = Path(__file__).resolve().parents[2]
+REPOSITORY = Path(__file__).resolve().parents[3]
 PACKAGES = Path(os.environ.get("CARGO_TARGET_DIR", REPOSITORY / "target")) / "packages"
 IN_ROOT = ["chroot"] if os.geteuid() == 0 else ["unshare", "--map-root-user", "--root"]
 UNITS = ["ouro.service", "ouro-agent.service"]

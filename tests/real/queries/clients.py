@@ -10,11 +10,15 @@ segments after a flush.
 import datetime
 import json
 import subprocess
+import sys
 import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from harness import Failed, Story, ask, difference, free_ports, request, virtual_environment, wait_for
-from scraper import Scraper
-from streamed import remote_read
+from queries.streamed import remote_read
+from senders.scraper import Scraper
 
 # promtool sends no tenant header, and this is the tenant of such requests.
 TENANT = "anonymous"

@@ -6,10 +6,14 @@ segments after a flush, and after a restart. The exporter is down for a moment, 
 """
 
 import json
+import sys
 import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from harness import Story, ask, difference, free_ports, install, request, wait_for
-from scraper import Scraper
+from senders.scraper import Scraper
 
 TENANT = "real-prometheus"
 HEADERS = {"X-Scope-OrgID": TENANT}

@@ -3,17 +3,20 @@
 
 The same seed gives the same cases. To look for new differences:
 
-    tests/real/promql.py --seed 7 --queries 10000
+    tests/real/queries/promql.py --seed 7 --queries 10000
 """
 
 import argparse
 import json
 import sys
+from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from harness import Story, difference, free_ports, install, request
-from promql_cases import CaseGenerator
-from pushes import encode_series, push_series
+from queries.promql_cases import CaseGenerator
+from senders.pushes import encode_series, push_series
 
 
 def start_prometheus(story: Story) -> str:

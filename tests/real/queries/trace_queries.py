@@ -3,15 +3,18 @@
 
 import json
 import subprocess
+import sys
 import time
 import urllib.parse
 import urllib.request
 from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from harness import Failed, Ouro, Story, ask, request, virtual_environment
-from otlp import REQUIREMENTS
-from streamed import field as proto
+from queries.streamed import field as proto
+from senders.otlp import REQUIREMENTS
 
 TENANT = "shop"
 # The first is also the name of a metric in PromQL.
@@ -89,7 +92,7 @@ def check_streaming(story: Story, ouro: Ouro, python: Path) -> None:
         ("MetricsQueryInstant", TENANT, count, (1, 1, 2, 1), services),
     ]
     calls = json.dumps([(f"/tempopb.StreamingQuerier/{method}", tenant, message.hex()) for method, tenant, message, _, _ in cases])
-    command = [python, Path(__file__).parent / "service/grpc_calls.py", ouro.listen]
+    command = [python, Path(__file__).parents[1] / "service/grpc_calls.py", ouro.listen]
     answers = json.loads(subprocess.run(command, input=calls, stdout=subprocess.PIPE, text=True, check=True).stdout)
     for (method, tenant, _, path, want), (status, responses) in zip(cases, answers):
         got = select(bytes.fromhex("".join(responses)), *path) if status == "OK" else status

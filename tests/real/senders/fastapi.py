@@ -5,11 +5,14 @@ Runs the queries that an operator starts with, through the API and with `ouro qu
 """
 
 import re
+import sys
 import time
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from harness import Failed, Story, ask, free_ports, request, virtual_environment, wait_for
-from scraper import Scraper
+from senders.scraper import Scraper
 
 TENANT = "real-fastapi"
 HEADERS = {"X-Scope-OrgID": TENANT}
@@ -78,7 +81,7 @@ def main():
         url, log = f"http://127.0.0.1:{app_port}", story.write("app.log", "")
         # The service is in its own folder. Next to this script, Python would import the script as the package
         # `fastapi`.
-        app = story.start("service", python, "-B", "-m", "uvicorn", "--app-dir", Path(__file__).parent / "service",
+        app = story.start("service", python, "-B", "-m", "uvicorn", "--app-dir", Path(__file__).parents[1] / "service",
                           "app:app", "--host", "127.0.0.1", "--port", app_port)
         story.ready(app, "the service", lambda: request(f"{url}/metrics")[0] == 200)
         Scraper(story, ouro, TENANT, {"fastapi": (app_port, "{app: fastapi}")})

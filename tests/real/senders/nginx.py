@@ -9,7 +9,11 @@ after a restart.
 import re
 import signal
 import subprocess
+import sys
 import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from harness import Story, ask, free_ports, install, near, request
 

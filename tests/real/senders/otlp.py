@@ -2,14 +2,17 @@
 """OpenTelemetry's SDK for Python sends metrics, logs and spans over HTTP and gRPC, and queries must return them.
 
 Metrics are sent once as cumulative values, and once as deltas for a tenant that stores deltas. Spans are also sent by
-the exporter for Zipkin. agent_applications.py sends the same through the agent.
+the exporter for Zipkin. agent/applications.py sends the same through the agent.
 """
 
 import json
 import os
+import sys
 import time
 import urllib.parse
 from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from harness import Failed, Story, ask, request, virtual_environment, wait_for
 
@@ -90,7 +93,7 @@ def ask_tempo(ouro, path, tenant):
 
 def send_spans(story, python, protocol, url, tenant):
     sender = story.start(f"spans-{protocol}", python, "-B", "-W", "ignore::DeprecationWarning",
-                         Path(__file__).parent / "service/span_sender.py", protocol, url, tenant)
+                         Path(__file__).parents[1] / "service/span_sender.py", protocol, url, tenant)
     code = sender.process.wait(60)
     story.check(f"the SDK sends spans by {protocol} without errors", code == 0 and not sender.output().strip(), sender.output())
 
@@ -123,7 +126,7 @@ def main():
             preference = "delta" if name == "delta" else "cumulative"
             env = {**os.environ, "OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE": preference}
             sender = story.start(f"sender-{name}", python, "-B", "-W", "ignore::DeprecationWarning",
-                                 Path(__file__).parent / "service/otlp_sender.py",
+                                 Path(__file__).parents[1] / "service/otlp_sender.py",
                                  "grpc" if name == "grpc" else "http", ouro.url, f"real-otlp-{name}", env=env)
             code = sender.process.wait(60)
             text = sender.output()

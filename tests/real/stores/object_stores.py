@@ -14,6 +14,7 @@ import json
 import os
 import re
 import subprocess
+import sys
 import threading
 import time
 from collections.abc import Iterator
@@ -21,10 +22,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from azurite import ACCOUNT, ACCOUNT_KEY, Azurite, install_azurite
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from harness import ROOT, Story, ask, free_ports, install, request, wait_for
-from minio import S3_PASSWORD, S3_USER, Minio, install_minio
-from pushes import encode_series, post, push_line, push_series
+from senders.pushes import encode_series, post, push_line, push_series
+from stores.azurite import ACCOUNT, ACCOUNT_KEY, Azurite, install_azurite
+from stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
 
 Options = dict[str, str]
 TENANT = {"X-Scope-OrgID": "team"}

@@ -11,7 +11,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
 from harness import Failed, request, wait_for
-from upgrade_cluster import DISTRIBUTORS, QUERIERS, RULERS, MixedCluster, bearer
+from upgrade.cluster import DISTRIBUTORS, QUERIERS, RULERS, MixedCluster, bearer
 
 # The members that serve rules and silences.
 EDITORS = [*QUERIERS, *RULERS]

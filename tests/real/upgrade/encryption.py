@@ -15,9 +15,11 @@ import time
 from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from harness import Child, Story, free_ports, meter, request, wait_for
-from upgrade_cluster import INGESTERS, MEMBERS, QUERIERS, RULERS, MixedCluster, role_of
-from upgrade_documents import MockWebhook
+from upgrade.cluster import INGESTERS, MEMBERS, QUERIERS, RULERS, MixedCluster, role_of
+from upgrade.documents import MockWebhook
 
 SECRET = "planted-4f9c2e71d08b"
 CONFIG = "/api/v1/alerts"

@@ -10,8 +10,8 @@ from collections.abc import Callable
 from typing import Any
 
 from harness import Failed, request, wait_for
-from pushes import encode_series, post, push_series
-from upgrade_cluster import DISTRIBUTORS, QUERIERS, RETRYABLE, MixedCluster, bearer
+from senders.pushes import encode_series, post, push_series
+from upgrade.cluster import DISTRIBUTORS, QUERIERS, RETRYABLE, MixedCluster, bearer
 
 # A batch has one line in each of this many streams, and one sample in as many series.
 STREAMS = 4

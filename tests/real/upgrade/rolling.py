@@ -12,10 +12,12 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from harness import Failed, Story, meter, repeating, wait_for
-from upgrade_cluster import COMPACTOR, DISTRIBUTORS, INGESTERS, QUERIERS, RULERS, MixedCluster
-from upgrade_documents import Documents, MockWebhook
-from upgrade_load import STREAMS, TenantLoad
+from upgrade.cluster import COMPACTOR, DISTRIBUTORS, INGESTERS, QUERIERS, RULERS, MixedCluster
+from upgrade.documents import Documents, MockWebhook
+from upgrade.load import STREAMS, TenantLoad
 
 # Members without state. While only the first ones are upgraded, both programs serve each API side by side.
 FIRST_STATELESS = [DISTRIBUTORS[0], QUERIERS[0], RULERS[0], COMPACTOR]

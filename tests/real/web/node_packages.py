@@ -2,7 +2,10 @@
 """Installs npm packages. As a program, also checks all JavaScript and TypeScript, and runs the unit tests of the web interface."""
 
 import subprocess
+import sys
 from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from harness import ROOT, exclusive, install
 

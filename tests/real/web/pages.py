@@ -9,9 +9,11 @@ import os
 import sys
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from harness import ROOT, Story, install, virtual_environment
-from node_packages import WEB_INTERFACE, install_node_packages, run_script
-from site_programs import LIBFAKETIME
+from web.node_packages import WEB_INTERFACE, install_node_packages, run_script
+from web.site_programs import LIBFAKETIME
 
 DEBIAN_PACKAGES = {name: name for name in ("chromium", "curl", "prometheus", "redis-server")}
 DEBIAN_PACKAGES |= {"nginx": "nginx-light", LIBFAKETIME: "libfaketime"}

@@ -20,7 +20,7 @@ from pathlib import Path
 from harness import free_ports, wait_for
 
 HOST = "meetup.example"
-SOURCES = Path(__file__).resolve().parent / "service/django_site"
+SOURCES = Path(__file__).resolve().parents[1] / "service/django_site"
 LIBFAKETIME = "/usr/lib/*/faketime/libfaketime.so.1"
 
 # What a deployment changes in the file of `django-admin startproject`. The logging stays as it is.

@@ -1,6 +1,6 @@
 // Real Django sites under gunicorn, a Celery worker and nginx get eight faults, and each is named within three clicks.
 //
-// The programs keep their default logging, and are started with the recipes of "Send data". tests/real/site_faults.py
+// The programs keep their default logging, and are started with the recipes of "Send data". tests/real/web/site_faults.py
 // runs them. Silence and slowness need history, so the programs' wall clock starts 51 minutes ago and jumps a minute
 // after each round of requests; OpenTelemetry exports more often to keep up. Lines, metrics and durations are not edited.
 

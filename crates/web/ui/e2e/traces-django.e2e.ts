@@ -1,5 +1,5 @@
 // A real Django site with Celery and OpenTelemetry's SDK is deployed with an N+1 query, which is found from Home.
-// tests/real/repeated_queries.py runs it with the recipes of "Send data".
+// tests/real/web/repeated_queries.py runs it with the recipes of "Send data".
 
 import { beforeAll, expect, test } from "vitest";
 import { nowSeconds, openPage, savePicture, startOuro, TIMEOUT_MS } from "./harness";

@@ -9,7 +9,7 @@ fn read_one(text: &str) -> Result<Vec<Arc<RuleGroup>>, Vec<RulerError>> {
     parse_groups(&name, text, Duration::from_secs(60))
 }
 
-/// `tests/real/ruler.py` checks the fixture with promtool.
+/// `tests/real/alerting/ruler.py` checks the fixture with promtool.
 const FIXTURE: &str = include_str!("../../tests/fixtures/rules.yaml");
 
 #[test]

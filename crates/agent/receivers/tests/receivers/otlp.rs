@@ -1,4 +1,4 @@
-//! OTLP. tests/real/agent_applications.py has gRPC over HTTP/2, with the real SDK.
+//! OTLP. tests/real/agent/applications.py has gRPC over HTTP/2, with the real SDK.
 
 use crate::{bound_address, pod_index, problem_of, read_section};
 use discovery::PodIndex;

@@ -9,7 +9,7 @@ import { type OuroServer, PROGRAM, ROOT } from "../harness";
 /** The recipes install packages. */
 export const STORY_TIMEOUT_MS = 1_200_000;
 
-/** Returns its Python. tests/real/web.py creates it. */
+/** Returns its Python. tests/real/web/pages.py creates it. */
 export function sitesPython(): string {
   const python = process.env.SITES_PYTHON;
   if (!python)
@@ -17,11 +17,11 @@ export function sitesPython(): string {
   return python;
 }
 
-/** Runs a script of tests/real, and gives it the recipes for this server. */
+/** Runs a script of tests/real/web, and gives it the recipes for this server. */
 export async function runStory(script: string, ouro: OuroServer, tenant: string): Promise<void> {
   const target = { url: ouro.url, tenant, needsToken: false };
   const recipes = Object.entries(RECIPES).map(([name, { steps }]) => [name, steps(target).map(({ text }) => text)]);
-  const args = [join(ROOT, "tests/real", script), "--ouro", PROGRAM, "--address", ouro.url, "--tenant", tenant];
+  const args = [join(ROOT, "tests/real/web", script), "--ouro", PROGRAM, "--address", ouro.url, "--tenant", tenant];
   const running = promisify(execFile)(sitesPython(), args, { timeout: STORY_TIMEOUT_MS });
   running.child.stdin!.end(JSON.stringify(Object.fromEntries(recipes)));
   await running;

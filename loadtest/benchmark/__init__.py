@@ -1,0 +1,1 @@
+"""Compares systems and builds on one corpus of logs and metrics."""

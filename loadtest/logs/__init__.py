@@ -1,0 +1,1 @@
+"""Measures storing and querying logs."""

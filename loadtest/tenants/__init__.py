@@ -1,0 +1,1 @@
+"""Measures what tenants cost each other and the cluster."""

@@ -1,0 +1,1 @@
+"""Tokens, invitations and signing in."""

@@ -1,0 +1,1 @@
+"""The agent beside real sources of logs and metrics."""

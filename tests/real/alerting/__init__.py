@@ -1,0 +1,1 @@
+"""Rules and notifications, compared with Prometheus and Alertmanager."""

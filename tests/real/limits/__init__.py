@@ -1,0 +1,1 @@
+"""The costliest data and requests that a tenant can send."""

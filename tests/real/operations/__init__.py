@@ -1,0 +1,1 @@
+"""The commands and packages that operators use."""

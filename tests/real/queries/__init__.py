@@ -1,0 +1,1 @@
+"""Answers to real clients, compared with those of Prometheus."""

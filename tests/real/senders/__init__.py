@@ -1,0 +1,1 @@
+"""Real programs that send logs, metrics and spans."""

@@ -1,0 +1,1 @@
+"""The web interface in Chromium, and the real sites that it shows."""
