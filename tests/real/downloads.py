@@ -13,7 +13,7 @@ from harness import ROOT, install, virtual_environment
 from senders import fastapi, nginx, otlp
 from stores.azurite import install_azurite
 from stores.minio import install_minio
-from web import pages
+from web import node_packages, pages
 
 sys.path.append(str(ROOT / "tests/kubernetes"))
 
@@ -26,6 +26,7 @@ def main() -> None:
     install(pages.DEBIAN_PACKAGES | nginx.DEBIAN_PACKAGES | ruler.DEBIAN_PACKAGES | scrape.DEBIAN_PACKAGES)
     for requirements in (pages.DEMO_REQUIREMENTS, pages.SITES_REQUIREMENTS, otlp.REQUIREMENTS, fastapi.REQUIREMENTS, sign_in.REQUIREMENTS):
         virtual_environment(*requirements)
+    node_packages.install_chromium()
     install_azurite()
     install_minio()
     applications.install_traefik()

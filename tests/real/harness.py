@@ -78,9 +78,10 @@ def virtual_environment(*requirements):
     name = f"venv-{hashlib.sha256(repr(requirements).encode()).hexdigest()[:8]}"
     python = TARGET / name / "bin/python"
     with exclusive(name):
-        if not python.exists():
+        if not (TARGET / name / "installed").exists():
             subprocess.run([sys.executable, "-m", "venv", TARGET / name], check=True)
-        subprocess.run([python, "-m", "pip", "install", "-q", "--disable-pip-version-check", *requirements], check=True)
+            subprocess.run([python, "-m", "pip", "install", "-q", "--disable-pip-version-check", *requirements], check=True)
+            (TARGET / name / "installed").touch()
     return python
 
 

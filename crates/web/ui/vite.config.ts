@@ -3,6 +3,7 @@
 import { defineConfig } from "vitest/config";
 
 const server = process.env.OURO_URL ?? "http://127.0.0.1:3100";
+const setupFiles = ["e2e/harness/setup.ts"];
 
 export default defineConfig(({ command }) => ({
   base: command === "build" ? "./" : "/ui/",
@@ -26,12 +27,15 @@ export default defineConfig(({ command }) => ({
           name: "e2e",
           include: ["e2e/*.e2e.ts"],
           fileParallelism: false,
+          // Loading Playwright again for each file would take seconds.
+          isolate: false,
+          setupFiles,
           testTimeout: 180_000,
           hookTimeout: 180_000,
           expect: { poll: { timeout: 60_000 } },
         },
       },
-      { test: { name: "benchmark", include: ["e2e/benchmark.ts"], testTimeout: 180_000 } },
+      { test: { name: "benchmark", include: ["e2e/benchmark.ts"], setupFiles, testTimeout: 180_000 } },
     ],
   },
 }));

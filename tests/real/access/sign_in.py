@@ -5,7 +5,6 @@ The first provider is strict about PKCE. The second one sends `aud` as a list, a
 """
 
 import json
-import shutil
 import sys
 import urllib.error
 import urllib.request
@@ -14,8 +13,8 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from harness import Story, free_ports, install, request, virtual_environment
-from web.node_packages import install_node_packages
+from harness import Story, free_ports, request, virtual_environment
+from web.node_packages import install_chromium, install_node_packages
 
 # The mock uses attributes that later versions of Authlib lack.
 REQUIREMENTS = ("oidc-provider-mock==0.3.4", "authlib==1.6.*")
@@ -34,14 +33,14 @@ def start_ouro(story: Story, port: int, settings: dict[str, Any]) -> str:
 
 
 def in_a_browser(story: Story) -> None:
-    install({"chromium": "chromium"})
+    chromium = install_chromium()
     scripts = install_node_packages()
     port, *others = free_ports(3)
     # To a browser, these are other sites than 127.0.0.1, so `SameSite` applies.
     provider, platform = (f"http://localhost:{other}" for other in others)
     access = {"oidc": {"issuer": provider, "audiences": ["grafana"]}, "platform": {"issuer": platform, "jwks_url": f"{platform}/keys"}}
     url = start_ouro(story, port, {"access": access, "http": {"allowed_origins": [platform]}})
-    browser = story.start("browser", "node", scripts / "sign_in.js", shutil.which("chromium"), story.ouro_path, url, provider, platform)
+    browser = story.start("browser", "node", scripts / "sign_in.js", chromium, story.ouro_path, url, provider, platform)
     story.check("all steps in the browser", browser.process.wait(600) == 0, browser.output())
     ouro = story.children[0]
     story.check("the output has no link and no token", not any(mark in ouro.output() for mark in ("/auth#", "ouro_", "eyJ")))

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Installs npm packages. As a program, also checks all JavaScript and TypeScript, and runs the unit tests of the web interface."""
 
+import platform
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -13,11 +15,22 @@ BROWSER_SCRIPTS: Path = ROOT / "tests/real/browser"
 WEB_INTERFACE: Path = ROOT / "crates/web/ui"
 
 
+def install_chromium() -> str:
+    """Returns its path. Debian has a build without windows, which needs less CPU time."""
+    name = "chromium-headless-shell" if platform.freedesktop_os_release()["ID"] == "debian" else "chromium"
+    install({name: name})
+    return shutil.which(name) or name
+
+
 def install_node_packages(folder: Path = BROWSER_SCRIPTS) -> Path:
     """Returns the folder."""
     install({"npm": "npm"})
+    wanted = (folder / "package.json").read_bytes() + (folder / "package-lock.json").read_bytes()
+    installed = folder / "node_modules/.installed"
     with exclusive("npm"):
-        subprocess.run(["npm", "install", "--no-save", "--ignore-scripts", "--no-audit", "--loglevel=error"], cwd=folder, check=True)
+        if not installed.exists() or installed.read_bytes() != wanted:
+            subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--loglevel=error"], cwd=folder, check=True)
+            installed.write_bytes(wanted)
     return folder
 
 

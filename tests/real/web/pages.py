@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Builds the web interface from its sources, and tests that build in Chromium against the real server.
+"""Tests the web interface that the program embeds in Chromium. It must equal a fresh build of its sources.
 
 `--full` adds the files in `WEEKLY_TESTS`. With UPDATE=1, the tests also write the pictures in docs/images.
 """
@@ -12,10 +12,10 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from harness import ROOT, Story, install, virtual_environment
-from web.node_packages import WEB_INTERFACE, install_node_packages, run_script
+from web.node_packages import WEB_INTERFACE, install_chromium, install_node_packages, run_script
 from web.site_programs import LIBFAKETIME
 
-DEBIAN_PACKAGES = {name: name for name in ("chromium", "curl", "prometheus", "redis-server")}
+DEBIAN_PACKAGES = {name: name for name in ("curl", "prometheus", "redis-server")}
 DEBIAN_PACKAGES |= {"nginx": "nginx-light", LIBFAKETIME: "libfaketime"}
 DEMO_REQUIREMENTS = (ROOT / "deploy/demo/requirements.txt").read_text().split()
 # The tests add OpenTelemetry to these, with the commands of the recipes.
@@ -45,11 +45,10 @@ def main() -> None:
         dist = story.folder.resolve() / "dist"
         run_script(install_node_packages(WEB_INTERFACE), "build", "--outDir", dist, "--logLevel", "warn")
 
-        # A difference is no failure: if every change had to commit its build, any two changes would conflict.
         is_current = read_files(dist) == read_files(ROOT / "crates/web/dist")
-        print("crates/web/dist", "is up to date" if is_current else "differs from this build; `npm run build` updates it", flush=True)
+        story.check("crates/web/dist is up to date", is_current, "it is not; run `npm run build` in crates/web/ui, and commit the result")
 
-        os.environ.update(OURO=str(story.ouro_path), OURO_WEB_DIST=str(dist))
+        os.environ.update(OURO=str(story.ouro_path), OURO_WEB_DIST="", CHROMIUM=os.environ.get("CHROMIUM") or install_chromium())
         os.environ.update(DEMO_PYTHON=str(python.absolute()), SITES_PYTHON=str(sites_python.absolute()))
         run_script(WEB_INTERFACE, "e2e", *list_test_files(options.full))
 

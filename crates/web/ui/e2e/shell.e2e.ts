@@ -1,10 +1,10 @@
 // The frame around the pages: time range, history and failures.
 
 import { expect, test } from "vitest";
-import { checkAccessibility, openPage, startOuro, waitUntilLoaded } from "./harness";
+import { checkAccessibility, DIST, openPage, startOuro, waitUntilLoaded } from "./harness";
 
 const ouro = await startOuro();
-const embedded = await startOuro({ web: { folder: "" } });
+const withFolder = await startOuro({ web: { folder: DIST } });
 const tenant = "shell";
 
 test("a range is typed in the reader's zone, stays across pages, and is undone by going back", async () => {
@@ -47,7 +47,10 @@ test("a missing script reloads the page once, and is then reported", async () =>
   expect(loads).toBe(1);
 });
 
-test("the program has an interface of its own, in which a missing script is not a page", async () => {
-  await (await openPage(embedded.url)).getByRole("article", { name: "ouro" }).waitFor();
-  expect((await fetch(`${embedded.url}/ui/assets/missing.js`)).status).toBe(404);
+test("the program embeds the built folder and can also serve it, and a missing script is not a page", async () => {
+  await (await openPage(withFolder.url)).getByRole("article", { name: "ouro" }).waitFor();
+  // The page names its scripts by their hashes.
+  const readPage = async (url: string) => (await fetch(`${url}/ui/`)).text();
+  expect(await readPage(ouro.url), "the program is older than dist").toBe(await readPage(withFolder.url));
+  for (const { url } of [ouro, withFolder]) expect((await fetch(`${url}/ui/assets/missing.js`)).status).toBe(404);
 });

@@ -1,16 +1,22 @@
 // Opens pages in Chromium, and checks what must hold on all of them.
 
 import { execSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import axe from "axe-core";
+import type axe from "axe-core";
 import { type Browser, type BrowserContextOptions, chromium, type Locator, type Page } from "playwright-core";
-import { afterAll, expect, onTestFinished } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import { ROOT, TIMEOUT_MS } from "./server";
 
 const PHONE = { width: 390, height: 800 };
+const AXE_SOURCE = readFileSync(join(ROOT, "crates/web/ui/node_modules/axe-core/axe.min.js"), "utf8");
 
 let browser: Browser | undefined;
-afterAll(() => browser?.close());
+
+export async function closeBrowser(): Promise<void> {
+  await browser?.close();
+  browser = undefined;
+}
 
 interface PageOptions extends BrowserContextOptions {
   /** Console errors that the test provokes, such as `/status of 400/`. */
@@ -51,7 +57,7 @@ export async function waitUntilLoaded(page: Page): Promise<void> {
 /** Fails if axe-core finds a serious or critical problem. */
 export async function checkAccessibility(page: Page): Promise<void> {
   await waitUntilLoaded(page);
-  await page.evaluate(axe.source);
+  if (await page.evaluate("!window.axe")) await page.evaluate(AXE_SOURCE);
   const { violations } = await page.evaluate<axe.AxeResults>(
     "axe.run({ resultTypes: ['violations'], preload: false })",
   );

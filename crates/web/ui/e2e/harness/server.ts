@@ -1,4 +1,4 @@
-// Runs the real server, $OURO, with the interface that was built into $OURO_WEB_DIST.
+// Runs the real server, $OURO, with its embedded interface, or with the one in $OURO_WEB_DIST.
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -10,7 +10,9 @@ import { type Params, withParams } from "../../src/api/params";
 
 export const ROOT = resolve(import.meta.dirname, "../../../../..");
 export const PROGRAM = resolve(process.env.OURO ?? join(ROOT, "target/debug/ouro"));
-export const DIST = resolve(process.env.OURO_WEB_DIST ?? join(ROOT, "crates/web/dist"));
+/** The setting `web.folder`. */
+export const WEB_FOLDER = process.env.OURO_WEB_DIST ? resolve(process.env.OURO_WEB_DIST) : "";
+export const DIST = WEB_FOLDER || join(ROOT, "crates/web/dist");
 export const TIMEOUT_MS = 60_000;
 
 export interface OuroServer {
@@ -30,7 +32,7 @@ type Settings = Record<string, unknown> & { web?: object };
 /** Call it at the top of a test file; the server ends with the file. `files` are written to its working folder. */
 export async function startOuro(settings: Settings = {}, files: Record<string, string> = {}): Promise<OuroServer> {
   const cwd = mkdtempSync(join(tmpdir(), "ouro-web-"));
-  const config = JSON.stringify({ ...settings, listen: "127.0.0.1:0", web: { folder: DIST, ...settings.web } });
+  const config = JSON.stringify({ ...settings, listen: "127.0.0.1:0", web: { folder: WEB_FOLDER, ...settings.web } });
   for (const [name, text] of Object.entries({ ...files, "ouro.yaml": config })) {
     mkdirSync(dirname(join(cwd, name)), { recursive: true });
     writeFileSync(join(cwd, name), text);

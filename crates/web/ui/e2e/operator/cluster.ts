@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { onTestFinished } from "vitest";
-import { DIST, PROGRAM } from "../harness/server";
+import { PROGRAM, WEB_FOLDER } from "../harness/server";
 
 export interface DevCluster {
   push: string;
@@ -19,10 +19,10 @@ export interface DevCluster {
 /** The cluster ends with the test. */
 export async function startCluster(): Promise<DevCluster> {
   const data = mkdtempSync(join(tmpdir(), "ouro-web-"));
-  // Below the ports that the system hands out.
-  const basePort = 10_000 + (process.pid % 100) * 200;
+  // Below the ports that the system hands out, and those of the clusters of tests/real.
+  const basePort = 10_000 + (process.pid % 50) * 200;
   const child = spawn(PROGRAM, ["dev", "--json", "--data", data, "--base-port", String(basePort)], {
-    env: { ...process.env, OURO_WEB__FOLDER: DIST },
+    env: { ...process.env, OURO_WEB__FOLDER: WEB_FOLDER || undefined },
   });
   let errors = "";
   child.stderr.on("data", (chunk) => (errors += chunk));
