@@ -12,7 +12,7 @@ from typing import Any
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1] / "real"))
 
-from cgroups import CONTROLLERS, create_cgroups, has_all_controllers, remove_cgroup  # noqa: E402
+from cgroups import create_cgroups, create_leaves, missing_cgroups, multiply_cpu_weight, remove_cgroup  # noqa: E402
 from commands import UNSHARE, run, start, wait_for, write  # noqa: E402
 from control_node import VERSION, run_cluster  # noqa: E402
 from harness import TARGET, Failed, exclusive, install  # noqa: E402
@@ -36,8 +36,8 @@ def missing_requirement() -> str | None:
     """Says why this machine cannot run a cluster."""
     if os.geteuid() != 0:
         return "it needs root"
-    if not has_all_controllers():
-        return f"it needs cgroup v1, with one hierarchy for each of {', '.join(CONTROLLERS)}"
+    if reason := missing_cgroups():
+        return reason
     if not (TOOLS / "bin/coredns").exists() and not shutil.which("micromamba"):
         return "it needs micromamba to install Kubernetes"
     return None
@@ -85,9 +85,9 @@ def up(folder: Path, nodes: int, ipv6: bool = False) -> None:
     cgroups = create_cgroups(f"kubernetes-{os.getpid()}")
     write(folder / "cgroups", "\n".join(map(str, cgroups)))
     # By default all of the cluster's processes together would get as much CPU time as one busy process beside it.
-    write(cgroups[CONTROLLERS.index("cpu")] / "cpu.shares", "8192")
+    multiply_cpu_weight(cgroups, 8)
     command = [*environment(folder), *UNSHARE, "--net", *SELF, "run-cluster", str(folder), str(nodes)]
-    pid = start(folder / "cluster.log", *command, cgroups=cgroups)
+    pid = start(folder / "cluster.log", *command, cgroups=create_leaves(cgroups))
     write(folder / "pid", str(pid))
     wait_for("the cluster", lambda: (folder / "ready").exists() or os.waitpid(pid, os.WNOHANG)[0] != 0)
     if not (folder / "ready").exists():

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from addresses import BRIDGE, address_plan
-from cgroups import create_cgroups
+from cgroups import create_cgroups, enter_command
 from commands import UNSHARE, reap_children, run, start, succeeds, wait_for, write
 
 VERSION = "1.34.3"
@@ -93,8 +93,8 @@ def run_cluster(folder: Path, nodes: int, node_command: list[str]) -> NoReturn:
     start_api_server(folder)
     start_controllers(folder)
     for number in range(1, nodes + 1):
-        command = [*UNSHARE, "--cgroup", *node_command, str(number)]
-        start(folder / f"node-{number}.log", *command, cgroups=create_cgroups(f"node-{number}"))
+        command = [*UNSHARE, *enter_command(create_cgroups(f"node-{number}")), *node_command, str(number)]
+        start(folder / f"node-{number}.log", *command)
     create_volumes(folder, nodes)
     wait_for("the nodes", lambda: run("kubectl", "get", "nodes").count(" Ready ") == nodes)
     wait_for("the controllers", lambda: succeeds("kubectl", "get", "serviceaccount", "default"))

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import NoReturn
 
 from addresses import BRIDGE, address_plan
-from cgroups import CONTROLLERS
+from cgroups import mount_node_cgroups
 from commands import reap_children, run, start, wait_for, write
 from images import build_image, import_image
 
@@ -18,11 +18,8 @@ KERNEL_SETTINGS = [
 
 def mount_file_systems(node: Path) -> None:
     """The node's /var/lib and /var/log are in its folder."""
-    run("umount", "--recursive", "/sys/fs/cgroup")
-    for path in ("/run", "/sys/fs/cgroup"):
-        run("mount", "-t", "tmpfs", "tmpfs", path)
-    for controller in CONTROLLERS:
-        run("mount", "--mkdir", "-t", "cgroup", "-o", controller, "cgroup", f"/sys/fs/cgroup/{controller}")
+    mount_node_cgroups()
+    run("mount", "-t", "tmpfs", "tmpfs", "/run")
     for name in ("lib", "log"):
         (node / name).mkdir(parents=True)
         run("mount", "--bind", node / name, f"/var/{name}")
