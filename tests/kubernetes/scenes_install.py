@@ -1,6 +1,5 @@
 """Scenes that install or uninstall a release."""
 
-import re
 
 from cluster_release import ClusterRelease
 from commands import run, wait_for
@@ -115,7 +114,7 @@ def zones(stage: Stage) -> None:
 
 
 def install_previous_release(release: ClusterRelease, commit: str) -> None:
-    """That chart needs cert-manager or given certificates."""
+    """Early charts need cert-manager or given certificates."""
     archive = release.folder / "chart.tar"
     # The chart has links to files in deploy.
     run("git", "-C", ROOT, "archive", f"--output={archive}", commit, "helm/ouro", "deploy")
@@ -136,7 +135,7 @@ def install_previous_release(release: ClusterRelease, commit: str) -> None:
 def previous_release(stage: Stage) -> None:
     """An upgrade from the chart and the program of the previous release, and then scaling up and down."""
     release = stage.new_release()
-    [commit] = re.findall(r"(?m)^commit=(\w+)$", (ROOT / ".ci/previous-release").read_text())
+    commit = run(ROOT / ".ci/previous-release", "--print-commit").strip()
     install_previous_release(release, commit)
     release.start_writer()
     pods = release.pod_ids()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Encrypts the notification configurations that the previous release, $OURO_PREVIOUS, has stored.
+"""Encrypts the notification configurations that a release without encryption, $OURO_PREVIOUS, has stored.
 
 It searches every file for a tenant's secret, loses and rotates the key, and restores a backup. It then
 upgrades a cluster whose rulers get their keys one by one.
@@ -176,7 +176,7 @@ def main() -> None:
     story = Story("upgrade_encryption", __doc__)
     previous = Path(os.environ.get("OURO_PREVIOUS", "")).resolve()
     if not previous.is_file():
-        sys.exit("set OURO_PREVIOUS to the program of the previous release; .ci/previous-release builds it")
+        sys.exit("set OURO_PREVIOUS to the program of a release without encryption; `.ci/run upgrade_encryption` builds it")
     with story:
         check_single_process(story, previous)
         check_cluster(story, previous)
