@@ -13,8 +13,11 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
-      - run: rustup component add clippy rustfmt
+      - uses: ./.github/actions/setup
       - run: .ci/run
+      - name: The steps that need root
+        run: .github/as-root .ci/run kubernetes kubernetes_chart full_disks
+      - run: .ci/run advisories
   packages:
     if: startsWith(github.ref, 'refs/tags/v')
     needs: check

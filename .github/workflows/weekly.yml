@@ -11,13 +11,18 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [long_tests, more_real, hostile_tenant_full, fuzz, upgrade, kubernetes_mistakes]
+        step: [long_tests, more_real, hostile_tenant_full, fuzz, upgrade, upgrade_encryption, advisories]
+        include:
+          - step: kubernetes_mistakes
+            wrapper: .github/as-root
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
       - uses: actions/checkout@v4
         with:
-          # The steps `upgrade` and `kubernetes_mistakes` build the previous release from the history.
+          # The tests of upgrades build earlier releases from the history.
           fetch-depth: 0
-      - run: rustup component add clippy
-      - run: .ci/run ${{ matrix.step }}
+      - uses: ./.github/actions/setup
+        with:
+          key: ${{ matrix.step }}
+      - run: ${{ matrix.wrapper }} .ci/run ${{ matrix.step }}

@@ -96,10 +96,10 @@ def check_statsd(story: Story, ouro: Ouro, agent: Agent, python: Path, port: int
 
 
 def install_traefik() -> Path | None:
-    program = TARGET / "traefik/bin/traefik"
+    program: Path = TARGET / "traefik/bin/traefik"
     with exclusive("traefik"):
         if not program.exists() and shutil.which("micromamba"):
-            command = ["micromamba", "create", "--yes", "--quiet", "--prefix", program.parents[1], "--channel", "conda-forge", "traefik"]
+            command = ["micromamba", "create", "--yes", "--quiet", f"--prefix={program.parents[1]}", "--channel=conda-forge", "traefik"]
             subprocess.run(command, check=True)
     return program if program.exists() else None
 
