@@ -82,6 +82,14 @@ fn text_has_escapes_and_quoted_names() {
 }
 
 #[test]
+fn labels_may_have_line_breaks_and_lack_commas() {
+    check(Text, "a{b=\"1\" c=\"2\"d=\"\"} 1\n", &["a|b=1|c=2|d= 1"]);
+    let body = "# a \"\na{b=\"} 1\n\n# \\\"\n\",c=\"\nx\"} 2\nb";
+    check(Text, body, &["a|b=} 1\n\n# \"\n|c=\nx 2", "line 7: expected a series and a number"]);
+    check(OpenMetrics, "a{b=\"\n\"} 1\n", &["line 1: expected a series and a number"]);
+}
+
+#[test]
 fn invalid_text_is_refused_with_its_line() {
     for (line, why) in [
         (&b"<html> 1"[..], "expected the name of a metric"),
@@ -91,7 +99,9 @@ fn invalid_text_is_refused_with_its_line() {
         (b"a{b=1} 1", "expected a value in quotes"),
         (b"a{b} 1", "expected = after the name of a label"),
         (b"a{b=\"\\\"} 1", "a quote is not closed"),
-        (b"a{b=\"1\"c=\"2\"} 1", "expected , or } after a label"),
+        (b"a{b=\"1\";c=\"2\"} 1", "expected the name of a label"),
+        (b"a{b=\"1} 1\nc{} 2\n", "a quote is not closed"),
+        (&[&b"a{b=\""[..], &[b'\n'; 400]].concat(), "it is too large"),
         (b"a{b=\"1\",b=\"2\"} 1", "a label occurs twice"),
         (b"a{\"\"=\"1\"} 1", "a label has no name"),
         (b"a{b=\"\xff\"} 1", "a label is not UTF-8"),

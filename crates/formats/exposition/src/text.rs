@@ -1,7 +1,8 @@
 //! The text format and OpenMetrics. They differ in the unit of times, in exemplars, and in `# EOF`.
 //!
 //! The parser is more lenient than the specifications where the meaning is clear: it accepts empty lines, further
-//! blanks, carriage returns and unknown types.
+//! blanks, carriage returns and unknown types. Like Prometheus, it accepts labels without commas between them, and in
+//! the text format, line breaks within quotes.
 
 mod comment;
 mod labels;
@@ -14,6 +15,7 @@ use crate::item::{ExemplarList, ExposedValue, ExpositionItem, MetricFamily, Serv
 use crate::parser::ParserOptions;
 use crate::series::{ExposedSeries, ServedSeries};
 use comment::FamilyComment;
+use labels::ends_in_quotes;
 use sample_line::SampleLine;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -26,6 +28,8 @@ pub(crate) struct TextParser {
     pub line_number: u64,
     /// Its bytes from earlier pieces.
     partial_line: Vec<u8>,
+    /// The length of `partial_line` up to its last line break, which is within quotes.
+    continued_bytes: usize,
     /// Has no name between families.
     family: MetricFamily,
     exemplars: ExemplarList,
@@ -39,6 +43,7 @@ impl TextParser {
             options,
             line_number: 1,
             partial_line: Vec::new(),
+            continued_bytes: 0,
             family: MetricFamily::default(),
             exemplars: ExemplarList::default(),
             has_ended: false,
@@ -54,13 +59,13 @@ impl TextParser {
         for end in memchr::memchr_iter(b'\n', bytes) {
             let line = &bytes[start..end];
             self.check_length(line)?;
-            if self.partial_line.is_empty() {
+            if self.partial_line.is_empty() && !self.continues(line) {
                 self.read_line(line, each)?;
+                self.line_number += 1;
             } else {
                 self.partial_line.extend_from_slice(line);
-                self.read_partial_line(each)?;
+                self.end_partial_line(each)?;
             }
-            self.line_number += 1;
             start = end + 1;
         }
         self.check_length(&bytes[start..])?;
@@ -84,12 +89,35 @@ impl TextParser {
         if is_too_long { Err(ExpositionFault::TooLarge) } else { Ok(()) }
     }
 
+    /// Whether the line break after `line` is part of a label.
+    #[inline]
+    fn continues(&self, line: &[u8]) -> bool {
+        !self.is_open_metrics
+            && ends_in_quotes(line, self.continued_bytes > 0)
+            && (self.continued_bytes > 0 || !line.trim_ascii_start().starts_with(b"#"))
+    }
+
+    fn end_partial_line<E>(
+        &mut self,
+        each: &mut impl FnMut(ExpositionItem<'_>) -> Result<(), E>,
+    ) -> Result<(), ParseStop<E>> {
+        let continues = self.continues(&self.partial_line[self.continued_bytes..]);
+        self.partial_line.push(b'\n');
+        if continues {
+            self.continued_bytes = self.partial_line.len();
+            return Ok(());
+        }
+        self.read_partial_line(each)
+    }
+
     fn read_partial_line<E>(
         &mut self,
         each: &mut impl FnMut(ExpositionItem<'_>) -> Result<(), E>,
     ) -> Result<(), ParseStop<E>> {
         let mut line = std::mem::take(&mut self.partial_line);
         self.read_line(&line, each)?;
+        self.line_number += memchr::memchr_iter(b'\n', &line).count() as u64;
+        self.continued_bytes = 0;
         line.clear();
         self.partial_line = line;
         Ok(())

@@ -21,9 +21,7 @@ pub fn read_series(series: &[u8], labels: &mut LabelBuffer) -> Result<(), Exposi
             return Ok(());
         }
         rest = read_label(rest, labels)?.trim_ascii_start();
-        if rest != "}" {
-            rest = rest.strip_prefix(',').ok_or(Invalid("expected , or } after a label"))?;
-        }
+        rest = rest.strip_prefix(',').unwrap_or(rest);
     }
 }
 
@@ -68,6 +66,23 @@ pub fn closing_quote(text: &[u8]) -> Option<usize> {
         }
         at += 2;
     }
+}
+
+/// Whether a line of a series ends within quotes.
+#[inline]
+pub fn ends_in_quotes(mut line: &[u8], begins_in_quotes: bool) -> bool {
+    // Nearly all lines are decided by their last quote: after a letter or digit, it can only close.
+    let Some(last) = memchr::memrchr(b'"', line) else { return begins_in_quotes };
+    if line[..last].last().is_some_and(u8::is_ascii_alphanumeric) {
+        return false;
+    }
+
+    let mut is_in_quotes = begins_in_quotes;
+    while let Some(at) = closing_quote(line) {
+        is_in_quotes = !is_in_quotes;
+        line = &line[at + 1..];
+    }
+    is_in_quotes
 }
 
 /// As in Prometheus, an unknown escape stays as it is.
