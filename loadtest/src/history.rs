@@ -33,8 +33,7 @@ pub async fn push_history(command: &HistoryCommand) -> anyhow::Result<ExitCode> 
     let metrics = Arc::new(MetricGenerator::with_targets(command.seed, command.series, command.targets, 0.0, false));
     let templates: Vec<_> = (0..metrics.lanes()).map(|lane| metrics.history_template(lane, scrapes)).collect();
     let templates = Arc::new(templates);
-    outbound::install();
-    let client = Client::builder().build()?;
+    let client = outbound::client_builder().build()?;
     let started = Instant::now();
     let mut said = Instant::now();
     let mut rows = 0u64;

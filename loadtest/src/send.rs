@@ -6,6 +6,7 @@ use crate::counters::LoadCounters;
 use crate::state::BodyOutcome;
 use crate::urls::TargetUrls;
 use anyhow::Context;
+use outbound::backoff::{RetryBackoff, retry_after};
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Client, Response, StatusCode};
 use spans::otlp::repeated;
@@ -19,8 +20,7 @@ use tokio::time::Instant;
 pub const TENANT_HEADER: &str = "x-scope-orgid";
 
 pub const MIN_RETRY_PAUSE: Duration = Duration::from_millis(10);
-const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
-pub const MAX_BACKOFF: Duration = Duration::from_secs(5);
+pub const RETRY_BACKOFF: RetryBackoff = RetryBackoff::new(Duration::from_millis(100), Duration::from_secs(5));
 pub const MAX_RETRY_AFTER: Duration = Duration::from_secs(30);
 
 /// Pushes bodies to the target.
@@ -71,7 +71,7 @@ impl PushSender {
     /// Sends a body, and retries with the same bytes while the target is unavailable or refuses it temporarily.
     pub async fn send(&self, tenant: &HeaderValue, body: &PushBody) -> BodyOutcome {
         let mut first_failure = None;
-        let mut pause = INITIAL_BACKOFF;
+        let mut backoff = RETRY_BACKOFF;
         let mut all_certain = true;
         let outcome = loop {
             let (asked, certain) = match self.attempt(tenant, body).await {
@@ -83,13 +83,12 @@ impl PushSender {
             }
             all_certain &= certain;
             let since = first_failure.get_or_insert_with(Instant::now).elapsed();
-            let next = asked.unwrap_or(pause).clamp(MIN_RETRY_PAUSE, MAX_RETRY_AFTER);
+            let next = asked.unwrap_or(backoff.next_pause()).clamp(MIN_RETRY_PAUSE, MAX_RETRY_AFTER);
             if since + next > self.give_up {
                 self.counters.count_error("given up", &format!("after {} s", since.as_secs()));
                 break if all_certain { BodyOutcome::Refused } else { BodyOutcome::Maybe };
             }
             tokio::time::sleep(next).await;
-            pause = (pause * 2).min(MAX_BACKOFF);
         };
         if first_failure.is_some() {
             self.counters.retrying_lanes.fetch_sub(1, Relaxed);
@@ -164,11 +163,6 @@ fn find_partial_success(answer: &[u8]) -> Option<&[u8]> {
     repeated(repeated(answer, 1).next()?.ok()?, 2).next()?.ok()
 }
 
-/// Reads the pause that the target requests, in whole seconds.
-pub fn retry_after(headers: &HeaderMap) -> Option<Duration> {
-    headers.get("retry-after")?.to_str().ok()?.trim().parse().ok().map(Duration::from_secs)
-}
-
 /// Creates a client with the certificates and headers of the command line.
 pub fn build_client(reading: &TargetArgs, timeout: Duration) -> anyhow::Result<Client> {
     let mut headers = HeaderMap::new();
@@ -176,8 +170,7 @@ pub fn build_client(reading: &TargetArgs, timeout: Duration) -> anyhow::Result<C
         let (name, value) = header.split_once(':').with_context(|| format!("header {header:?} has no colon"))?;
         headers.append(name.trim().parse::<HeaderName>()?, value.trim().parse()?);
     }
-    outbound::install();
-    let mut builder = Client::builder().default_headers(headers).timeout(timeout).connect_timeout(timeout);
+    let mut builder = outbound::client_builder().default_headers(headers).timeout(timeout).connect_timeout(timeout);
     if let Some(path) = &reading.ca {
         let pem = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
         builder = builder.tls_certs_merge(reqwest::Certificate::from_pem_bundle(&pem)?);

@@ -33,13 +33,13 @@ impl TestClient {
 
     /// Creates a client that waits at most `timeout` for each response.
     pub fn with_timeout(url: &str, timeout: Duration) -> TestClient {
-        TestClient::from_builder(url, reqwest::Client::builder().timeout(timeout))
+        TestClient::from_builder(url, outbound::client_builder().timeout(timeout))
     }
 
     /// Returns a client of the same server that sends a bearer token with every request.
     pub fn with_token(&self, token: &str) -> TestClient {
         let header = (reqwest::header::AUTHORIZATION, format!("Bearer {token}").parse().expect("a header value"));
-        let builder = reqwest::Client::builder().default_headers([header].into_iter().collect());
+        let builder = outbound::client_builder().default_headers([header].into_iter().collect());
         TestClient::from_builder(&self.url, builder.timeout(REQUEST_TIMEOUT))
     }
 
@@ -49,8 +49,6 @@ impl TestClient {
     }
 
     fn from_builder(url: &str, builder: reqwest::ClientBuilder) -> TestClient {
-        // The tests use plain HTTP. Loading the system's certificate authorities for each client would be slow.
-        outbound::install();
         let builder = builder.tls_certs_only([]).redirect(reqwest::redirect::Policy::none());
         let http = builder.build().expect("a client can be built");
         TestClient { http, url: url.to_owned() }

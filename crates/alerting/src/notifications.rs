@@ -12,8 +12,6 @@
 //! - `integration` has the clients for webhooks, mail, chats and pagers.
 //! - `message` renders a `planned` notification.
 //! - `shared_fields` has the parts of a configuration that all integrations use.
-//! - `http_config` has the settings of HTTP clients and of TLS.
-//! - `network` decides which addresses receivers may have.
 //! - `route`, `inhibition` and `silence` decide who is notified of an alert.
 //! - `time_interval` decides when a route is muted.
 //! - `matchers`, `alert` and `error` are used by all.
@@ -24,13 +22,11 @@ mod config_check;
 mod delivery;
 mod dispatch;
 mod error;
-mod http_config;
 mod inhibition;
 mod integration;
 mod match_cost;
 mod matchers;
 mod message;
-mod network;
 mod planned;
 mod route;
 mod shared_fields;

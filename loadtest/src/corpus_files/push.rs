@@ -7,7 +7,6 @@ use crate::report::RunReport;
 use crate::send::PushSender;
 use crate::state::BodyOutcome;
 use crate::urls::TargetUrls;
-use reqwest::Client;
 use reqwest::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderValue};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -25,9 +24,8 @@ const PUSH_TIMEOUT: Duration = Duration::from_secs(120);
 /// if a body was not acknowledged.
 pub async fn push_corpus_files(args: &CorpusPushArgs) -> anyhow::Result<ExitCode> {
     let counters = Arc::new(LoadCounters::default());
-    outbound::install();
     let sender = Arc::new(PushSender {
-        client: Client::builder().timeout(PUSH_TIMEOUT).build()?,
+        client: outbound::client_builder().timeout(PUSH_TIMEOUT).build()?,
         urls: TargetUrls::new(std::slice::from_ref(&args.url), None, "--url")?,
         path: "",
         headers: push_headers(args.kind),

@@ -46,8 +46,7 @@ impl LocalCluster {
         variables: Vec<(&'static str, String)>,
     ) -> anyhow::Result<LocalCluster> {
         TcpListener::bind(("127.0.0.1", base_port)).with_context(|| format!("cannot use --base-port {base_port}"))?;
-        outbound::install();
-        let client = reqwest::Client::builder().no_proxy().timeout(READY_TIMEOUT).build()?;
+        let client = outbound::client_builder().no_proxy().timeout(READY_TIMEOUT).build()?;
         let mut cluster =
             LocalCluster { members: Vec::new(), children: Vec::new(), variables, client, folder: tempfile::tempdir()? };
         let mut command = Command::new(program);

@@ -1,7 +1,6 @@
 //! The errors of rule files, requests and evaluations.
 
 use model::{Reason, TenantId};
-use std::path::PathBuf;
 
 #[derive(Debug, thiserror::Error)]
 pub enum RulerError {
@@ -58,8 +57,6 @@ pub enum RulerError {
     ControlGroup(String),
     #[error("ruler.alertmanagers, {url}: {why}")]
     Alertmanager { url: String, why: String },
-    #[error("{}: {error}", path.display())]
-    UnreadableFile { path: PathBuf, error: std::io::Error },
 }
 
 impl From<Vec<RulerError>> for RulerError {
@@ -88,8 +85,7 @@ impl RulerError {
             RulerError::File { .. }
             | RulerError::Invalid(_)
             | RulerError::Rule { .. }
-            | RulerError::Alertmanager { .. }
-            | RulerError::UnreadableFile { .. } => Reason::BadInput,
+            | RulerError::Alertmanager { .. } => Reason::BadInput,
             RulerError::BadStatus { .. }
             | RulerError::Unreachable { .. }
             | RulerError::LeaseLost

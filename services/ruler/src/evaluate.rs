@@ -410,7 +410,7 @@ fn outgoing_labels(settings: &RulerSettings, tenant: &TenantId, labels: &Labels)
 
 /// Links to the expression in the web interface. For metrics, the address is the one that Prometheus has.
 fn graph_link(settings: &RulerSettings, tenant: &TenantId, rule: &RuleSpec) -> String {
-    let expr: String = url::form_urlencoded::byte_serialize(rule.expr.as_bytes()).collect();
+    let expr = model::percent::encode_query(&rule.expr);
     let base = settings.external_url.trim_end_matches('/');
     let is_named = !settings.tenant_label.is_empty() && *tenant != TenantId::anonymous();
     let tenant = if is_named { format!("&tenant={tenant}") } else { String::new() };

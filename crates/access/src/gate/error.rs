@@ -17,7 +17,10 @@ pub(crate) enum ErrorFormat {
 
 impl ErrorFormat {
     pub fn for_request(request: &request::Parts) -> ErrorFormat {
-        if header_begins(request, header::CONTENT_TYPE, "application/grpc") {
+        if http_server::otlp::is_otlp_path(request.uri.path()) {
+            // The server turns it into OTLP's form.
+            ErrorFormat::Text
+        } else if http_server::grpc::is_call(&request.headers) {
             ErrorFormat::Grpc
         } else if request.uri.path().starts_with("/prometheus/") {
             ErrorFormat::Prometheus
@@ -117,7 +120,7 @@ impl AccessError {
             && header_begins(request, header::ACCEPT, "text/html")
         {
             let target = request.uri.path_and_query().map_or("/", |target| target.as_str());
-            let next: String = url::form_urlencoded::byte_serialize(target.as_bytes()).collect();
+            let next = model::percent::encode_query(target);
             return Redirect::to(&format!("/auth?next={next}")).into_response();
         }
         let (content_type, body) = format.write_body(self.reason(), &self.to_string());

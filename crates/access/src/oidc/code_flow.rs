@@ -5,6 +5,7 @@ use crate::oidc::issuer::{TokenIssuer, fetch_json, find_endpoint};
 use crate::oidc::signed_token::TokenClaims;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use model::percent::encode_query;
 use reqwest::RequestBuilder;
 use ring_crypto::digest::{SHA256, digest};
 use serde_json::Value;
@@ -110,8 +111,7 @@ impl OidcClient<'_> {
         match secret {
             Some(secret) if methods.is_none_or(|methods| methods.contains(&"client_secret_basic".into())) => {
                 // RFC 6749, section 2.3.1.
-                let encode = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
-                request = request.basic_auth(encode(self.id), Some(encode(secret)));
+                request = request.basic_auth(encode_query(self.id), Some(encode_query(secret)));
             }
             Some(secret) => form.extend([("client_id", self.id), ("client_secret", secret)]),
             None => form.push(("client_id", self.id)),

@@ -2,7 +2,8 @@
 
 use crate::oidc::error::OidcError;
 use crate::oidc::signed_token::{SigningKeys, TokenClaims};
-use reqwest::{Certificate, Client, RequestBuilder, Response, redirect};
+use outbound::{SecretSource, TlsClientConfig, describe_request_error};
+use reqwest::{Client, RequestBuilder, Response, redirect};
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,7 +38,7 @@ pub(crate) struct IssuerMetadata {
 
 impl TokenIssuer {
     /// `url` is the value of `iss`. `authorities` is PEM that replaces the system's certificate authorities.
-    pub fn new(url: &str, keys_url: Option<&str>, authorities: Option<&[u8]>) -> Result<TokenIssuer, String> {
+    pub(crate) fn new(url: &str, keys_url: Option<&str>, authorities: Option<&[u8]>) -> Result<TokenIssuer, String> {
         let first_url = parse_provider_url(keys_url.unwrap_or(url))?;
         let http = build_http_client(&first_url, authorities)?;
         Ok(TokenIssuer {
@@ -108,7 +109,7 @@ impl TokenIssuer {
 }
 
 /// Parses a URL that keys or secrets may pass through: HTTPS, or HTTP on this machine.
-pub fn parse_provider_url(text: &str) -> Result<Url, String> {
+pub(crate) fn parse_provider_url(text: &str) -> Result<Url, String> {
     let url = Url::parse(text).map_err(|why| format!("{text:?} is not a URL: {why}"))?;
     let is_local = url.host().is_some_and(|host| match host {
         Host::Domain(name) => name == "localhost",
@@ -129,14 +130,13 @@ pub(crate) fn find_endpoint(discovery: &Value, name: &str) -> Result<Url, OidcEr
 
 /// Returns a client for the provider at `url`. It follows no redirects.
 pub(crate) fn build_http_client(url: &Url, authorities: Option<&[u8]>) -> Result<Client, String> {
-    outbound::install();
-    let mut builder =
-        Client::builder().timeout(REQUEST_TIMEOUT).redirect(redirect::Policy::none()).user_agent(USER_AGENT);
-    if authorities.is_some() || url.scheme() == "http" {
-        let certificates = Certificate::from_pem_bundle(authorities.unwrap_or_default());
-        builder = builder.tls_certs_only(certificates.map_err(|error| root_cause(&error))?);
-    }
-    builder.build().map_err(|error| root_cause(&error))
+    let ca = authorities
+        .filter(|pem| !pem.is_empty() || url.scheme() == "https")
+        .map(|pem| SecretSource::Text(String::from_utf8_lossy(pem).into_owned()));
+    let builder = outbound::client_builder_with(&TlsClientConfig { ca, ..TlsClientConfig::default() });
+    let builder = builder.map_err(|error| error.to_string())?;
+    let builder = builder.timeout(REQUEST_TIMEOUT).redirect(redirect::Policy::none()).user_agent(USER_AGENT);
+    builder.build().map_err(|error| describe_request_error(&error))
 }
 
 pub(crate) async fn fetch_json(request: RequestBuilder) -> Result<Value, OidcError> {
@@ -153,7 +153,8 @@ pub(crate) async fn fetch_json(request: RequestBuilder) -> Result<Value, OidcErr
 
 /// Returns the response and its body, which is `null` if it is not JSON or too large.
 pub(crate) async fn send_request(request: RequestBuilder) -> Result<(Response, Value), OidcError> {
-    let unavailable = |error: reqwest::Error| OidcError::Unavailable(format!("{error}: {}", root_cause(&error)));
+    let unavailable =
+        |error: reqwest::Error| OidcError::Unavailable(format!("{error}: {}", describe_request_error(&error)));
     let mut response = request.send().await.map_err(unavailable)?;
     let mut body = Vec::new();
     while body.len() <= MAX_RESPONSE_BYTES
@@ -162,8 +163,4 @@ pub(crate) async fn send_request(request: RequestBuilder) -> Result<(Response, V
         body.extend_from_slice(&chunk);
     }
     Ok((response, serde_json::from_slice(&body).unwrap_or_default()))
-}
-
-fn root_cause(error: &dyn std::error::Error) -> String {
-    error.source().map_or_else(|| error.to_string(), root_cause)
 }

@@ -9,14 +9,15 @@ mod log_stream;
 pub use client::{ContainerDetails, DEFAULT_DOCKER_HOST, DockerClient};
 pub use log_stream::{ContainerLogMessage, ContainerLogStream, LogStreamDecoder};
 
-use crate::backoff::{RetryBackoff, read_refresh_interval};
-use crate::error::DiscoveryError;
+use crate::polling::read_refresh_interval;
 use crate::target_set::{TargetPublisher, TargetPurpose};
 use crate::timing::DiscoveryTiming;
-use agent_core::config::{ConfigValue, ConnectionConfig};
+use agent_core::config::ConfigValue;
 use containers::AddressRules;
 use futures::FutureExt;
 use model::Labels;
+use outbound::ConnectionConfig;
+use outbound::json_api::JsonApiError;
 use reqwest::Response;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -42,7 +43,7 @@ pub struct DockerDiscovery {
 
 impl DockerDiscovery {
     pub fn read(section: &ConfigValue<'_>) -> Option<DockerDiscovery> {
-        let config = ConnectionConfig::read(section);
+        let config = section.connection();
         let filters = read_filters(&section.get("filters"));
         let addresses = AddressRules::read(section);
         let refresh_interval = read_refresh_interval(section);
@@ -95,7 +96,7 @@ impl DockerDiscovery {
     /// Returns when an optional socket has gone.
     async fn follow_daemon(&self, publisher: &TargetPublisher, purpose: TargetPurpose, timing: DiscoveryTiming) {
         let status = publisher.register_status(self.client.host());
-        let mut backoff = RetryBackoff::new(timing);
+        let mut backoff = timing.backoff();
         let mut events = None;
         let mut had_event = false;
         loop {
@@ -145,7 +146,7 @@ impl DockerDiscovery {
         false
     }
 
-    async fn fetch_targets(&self, purpose: TargetPurpose) -> Result<Vec<Labels>, DiscoveryError> {
+    async fn fetch_targets(&self, purpose: TargetPurpose) -> Result<Vec<Labels>, JsonApiError> {
         let containers = self.client.list_containers(&self.filters, purpose == TargetPurpose::Logs).await?;
         let networks = match self.client.list_networks().await {
             // A proxy in front of the daemon often allows only the containers.

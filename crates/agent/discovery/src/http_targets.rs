@@ -1,13 +1,14 @@
 //! `http_sd_configs`: targets from a URL.
 
-use crate::backoff::{poll_targets, read_refresh_interval};
-use crate::error::DiscoveryError;
-use crate::response::{REQUEST_TIMEOUT, check_http_url, read_body, send_request, without_credentials};
+use crate::polling::{poll_targets, read_refresh_interval};
 use crate::target_groups::{parse_target_groups, targets_with_origin};
 use crate::target_set::{TargetPublisher, TargetPurpose};
 use crate::timing::DiscoveryTiming;
-use agent_core::config::{ConfigValue, ConnectionConfig, HttpClient};
+use crate::urls::{check_http_url, without_credentials};
+use agent_core::config::ConfigValue;
 use model::Labels;
+use outbound::json_api::{JsonApiError, REQUEST_TIMEOUT, read_body, send_request};
+use outbound::{ConnectionConfig, HttpClient};
 use reqwest::Method;
 use reqwest::header::ACCEPT;
 use std::time::Duration;
@@ -23,7 +24,7 @@ pub struct HttpDiscovery {
 
 impl HttpDiscovery {
     pub fn read(section: &ConfigValue<'_>) -> Option<HttpDiscovery> {
-        let client = ConnectionConfig::read(section);
+        let client = section.connection();
         let refresh_interval = read_refresh_interval(section).unwrap_or(DEFAULT_REFRESH_INTERVAL);
         let url = section.get("url");
         url.required_text()?;
@@ -36,12 +37,12 @@ impl HttpDiscovery {
         poll_targets(publisher, &name, self.refresh_interval, timing, || self.fetch_targets(&client)).await;
     }
 
-    async fn fetch_targets(&self, client: &HttpClient) -> Result<Vec<Labels>, DiscoveryError> {
+    async fn fetch_targets(&self, client: &HttpClient) -> Result<Vec<Labels>, JsonApiError> {
         let request = client.request(Method::GET, &self.url)?.header(ACCEPT, "application/json");
         let interval = self.refresh_interval.as_secs_f64().to_string();
         let request = request.header("X-Prometheus-Refresh-Interval-Seconds", interval);
         let body = read_body(send_request(request, REQUEST_TIMEOUT).await?).await?;
-        let groups = parse_target_groups(&body, true).map_err(DiscoveryError::InvalidResponse)?;
+        let groups = parse_target_groups(&body, true).map_err(|why| JsonApiError::InvalidResponse(why.to_string()))?;
         Ok(targets_with_origin(groups, TargetPurpose::Scraping, "__meta_url", &without_credentials(&self.url)))
     }
 }

@@ -4,13 +4,13 @@ mod recorder;
 
 pub use recorder::{PushRecorder, RecordedLine, RecordedPush, RecordedSample};
 
-use agent_core::config::ConnectionConfig;
 use agent_core::context::{OutputRoute, SampleWriter, SourceContext, TenantPolicy};
 use agent_core::outbox::{Destination, DestinationUrl, MIN_MAX_SIZE, Outbox};
 use agent_core::status::StatusBoard;
 use journal::faults::DiskFaults;
 use model::Labels;
 use node::ProcessNode;
+use outbound::ConnectionConfig;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,12 +3,13 @@
 //! Alertmanager notices these only when it sends. The check walks the YAML, so it reaches every kind of integration.
 
 use crate::notifications::alert::LabelMap;
-use crate::notifications::config::NotificationConfig;
-use crate::notifications::config::yaml::{self, YamlNode};
+use crate::notifications::config::{NotificationConfig, parse_config_tree};
 use crate::notifications::delivery::plan_test_notifications;
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::planned::PlannedNotification;
-use crate::notifications::shared_fields::{HIDDEN_SECRET, TemplateField, has_invalid_host};
+use crate::notifications::shared_fields::{TemplateField, has_invalid_host};
+use outbound::HIDDEN_SECRET;
+use settings::yaml::YamlNode;
 use std::fmt;
 use std::time::{Duration, Instant};
 
@@ -38,7 +39,7 @@ impl fmt::Display for ConfigWarning {
 /// Tries the templates of `config`, which was parsed from `text`, on a firing and a resolved alert. Sends nothing.
 /// After `time_limit` it only checks their syntax. Syntax errors come first.
 pub fn find_config_warnings(config: &NotificationConfig, text: &str, time_limit: Duration) -> Vec<ConfigWarning> {
-    let Ok(root) = yaml::parse_tree(text) else { return Vec::new() };
+    let Ok(root) = parse_config_tree(text) else { return Vec::new() };
     let mut check = ConfigCheck { config, deadline: Instant::now() + time_limit, is_late: false, warnings: Vec::new() };
     if let Some(global) = root.get("global") {
         check.check_node(global, "global", None);
@@ -148,7 +149,7 @@ mod tests {
     fn find_warnings(fields: &str, time_limit: Duration) -> Vec<ConfigWarning> {
         let text = format!(
             "global: {{slack_api_url: 'http://h', smtp_from: a@example.org, smtp_smarthost: 'h:25'}}\n\
-             route: {{receiver: r}}\nreceivers: [{{name: other}}, {{name: r, {fields}}}]"
+             route: {{receiver: 'null'}}\nreceivers: [{{name: null}}, {{name: r, {fields}}}]"
         );
         let config = NotificationConfig::parse(&text, ConfigSource::Operator { folder: "unused".as_ref() });
         find_config_warnings(&config.expect(fields), &text, time_limit)

@@ -4,9 +4,9 @@ use crate::notifications::alert::{LabelMap, PostedAlert, TrackedAlert};
 use crate::notifications::config::NotificationConfig;
 use crate::notifications::error::NotificationError;
 use crate::notifications::message::NotificationMessage;
-use crate::notifications::network::AddressPolicy;
 use crate::notifications::planned::PlannedNotification;
 use ipnet::IpNet;
+use outbound::AddressPolicy;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,7 +32,6 @@ pub async fn send_notification(
     planned: &PlannedNotification,
     options: SendOptions<'_>,
 ) -> Result<(), NotificationError> {
-    outbound::install();
     let SendOptions { tenant, external_url, allowed_networks, timeout } = options;
     let policy = if config.is_from_operator { AddressPolicy::Any } else { AddressPolicy::PublicAnd(allowed_networks) };
     let message = NotificationMessage::new(planned, &config.templates, tenant, external_url.trim_end_matches('/'));

@@ -9,14 +9,14 @@ mod mattermost;
 mod opsgenie;
 mod pagerduty;
 mod pushover;
-mod redaction;
 mod rocketchat;
 mod service_api;
 mod slack;
 mod teams;
 mod telegram;
+#[cfg(test)]
+mod test_certificates;
 mod text;
-mod tls;
 mod victorops;
 mod webex;
 mod webhook;
@@ -25,9 +25,9 @@ mod wechat;
 use crate::notifications::alert::LabelMap;
 use crate::notifications::error::{NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
-use crate::notifications::network::AddressPolicy;
 use crate::notifications::shared_fields::ConfigContext;
 use destination::DestinationFields;
+use outbound::AddressPolicy;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 

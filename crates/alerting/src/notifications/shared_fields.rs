@@ -1,16 +1,14 @@
 //! The parts of a configuration that all integrations share: global defaults, secrets and templates.
 
 use crate::notifications::error::{NotificationError, invalid};
-use crate::notifications::http_config::{HttpClientConfig, ReceiverTlsConfig};
 use crate::notifications::route::ConfigDuration;
 use crate::templates::NotificationTemplate;
 use model::ByteSize;
+use outbound::{ConfigOrigin, HttpClientConfig, SecretSource, TlsConfigKeys};
 use serde::{Deserialize, Deserializer};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// What Alertmanager prints in place of a secret, and reads again.
-pub const HIDDEN_SECRET: &str = "<secret>";
 /// Parsing a byte of an address or a template costs about as much as copying this many.
 const PARSED_BYTE_WEIGHT: usize = 64;
 
@@ -49,7 +47,7 @@ pub struct GlobalConfig {
     pub smtp_auth_secret_file: Option<PathBuf>,
     pub smtp_require_tls: Option<bool>,
     pub smtp_force_implicit_tls: Option<bool>,
-    pub smtp_tls_config: ReceiverTlsConfig,
+    pub smtp_tls_config: TlsConfigKeys,
     pub slack_api_url: Option<String>,
     pub slack_api_url_file: Option<PathBuf>,
     pub pagerduty_url: Option<String>,
@@ -119,7 +117,7 @@ impl TemplateField {
     }
 
     /// Fails with the syntax error.
-    pub fn template(&self) -> Result<&NotificationTemplate, &str> {
+    pub(crate) fn template(&self) -> Result<&NotificationTemplate, &str> {
         self.0.as_ref().map_err(String::as_str)
     }
 }
@@ -139,30 +137,6 @@ impl TryFrom<String> for TemplateField {
     }
 }
 
-/// The value of a field `NAME`, or the file that `NAME_file` names.
-pub enum SecretField {
-    Text(String),
-    File(PathBuf),
-    /// The configuration has [`HIDDEN_SECRET`] for the key with this name.
-    Hidden(String),
-}
-
-impl SecretField {
-    /// Reads the file for each notification, since secrets are rotated.
-    pub async fn read(&self) -> Result<String, NotificationError> {
-        match self {
-            SecretField::Text(text) => Ok(text.clone()),
-            SecretField::Hidden(name) => {
-                Err(NotificationError::Refused(format!("{name} is {HIDDEN_SECRET}; set the real value")))
-            }
-            SecretField::File(path) => match tokio::fs::read_to_string(path).await {
-                Ok(text) => Ok(text.trim().to_owned()),
-                Err(error) => Err(NotificationError::Undelivered(format!("cannot read {}: {error}", path.display()))),
-            },
-        }
-    }
-}
-
 /// What an integration needs to validate its fields.
 pub struct ConfigContext<'a> {
     pub global: &'a GlobalConfig,
@@ -170,25 +144,21 @@ pub struct ConfigContext<'a> {
 }
 
 impl ConfigContext<'_> {
-    /// This is the only way from a path in a configuration to a file.
+    pub fn origin(&self) -> ConfigOrigin<'_> {
+        match self.source {
+            ConfigSource::Operator { folder } => ConfigOrigin::OperatorReceivers { folder },
+            ConfigSource::Tenant { .. } => ConfigOrigin::TenantReceivers,
+        }
+    }
+
+    /// Reads `NAME` or `NAME_file`.
     pub fn secret(
         &self,
         name: &str,
         text: &Option<String>,
         file: &Option<PathBuf>,
-    ) -> Result<Option<SecretField>, NotificationError> {
-        // For Alertmanager, an empty value is not set.
-        let file = file.as_ref().filter(|file| !file.as_os_str().is_empty());
-        let text = text.as_deref().filter(|text| !text.is_empty() || file.is_none());
-        match (text, file, self.source) {
-            (Some(HIDDEN_SECRET), None, _) => Ok(Some(SecretField::Hidden(name.into()))),
-            (_, None, _) => Ok(text.map(|text| SecretField::Text(text.into()))),
-            (None, Some(file), ConfigSource::Operator { folder }) => Ok(Some(SecretField::File(folder.join(file)))),
-            (None, Some(_), _) => {
-                invalid(format!("{name}_file: only the operator's configuration can name files; set {name}"))
-            }
-            (Some(_), Some(_), _) => invalid(format!("set only one of {name} and {name}_file")),
-        }
+    ) -> Result<Option<SecretSource>, NotificationError> {
+        Ok(self.origin().secret(name, text, file)?)
     }
 }
 

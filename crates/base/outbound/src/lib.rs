@@ -1,27 +1,31 @@
-//! The cryptography provider for all TLS connections, and what TLS clients share: the verification of servers against
-//! an operator's certificates, and advice when a handshake fails.
+//! Connections to other programs: targets, receivers, APIs and stores.
+//!
+//! - [`HttpClientConfig`] has the keys of Prometheus's `http_config`. They become a [`ConnectionConfig`].
+//! - [`HttpClient`] sends requests as a `ConnectionConfig` says: with credentials, through a proxy, and within an
+//!   [`AddressPolicy`]. It follows changes of the files with secrets and certificates.
+//! - [`client_builder`] is the layer below it, for connections whose settings never change.
+//! - [`kubernetes`] is the client of that API. [`json_api`] reads its responses, and those of similar APIs.
+//! - [`backoff`] has the pauses of every retry loop.
+//! - [`provider`] is the cryptography of all TLS connections, also those that Ouro accepts.
 
-mod advice;
-mod trusted_certificates;
+pub mod backoff;
+mod client;
+mod config;
+mod error;
+pub mod json_api;
+pub mod kubernetes;
+mod network;
+mod proxy;
+mod redaction;
+mod response;
+mod secret;
+mod tls;
 
-pub use advice::explain_handshake_failure;
-pub use trusted_certificates::TrustedCertificates;
-
-use rustls::crypto::{CryptoProvider, ring};
-use std::sync::{Arc, LazyLock};
-
-static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
-    // Fails only if another provider was installed before, which then stays in use.
-    let _ = ring::default_provider().install_default();
-    CryptoProvider::get_default().cloned().unwrap_or_else(|| Arc::new(ring::default_provider()))
-});
-
-/// The provider to use in TLS configurations.
-pub fn provider() -> Arc<CryptoProvider> {
-    PROVIDER.clone()
-}
-
-/// Installs the provider as the default of this process. Call this before HTTP clients are built.
-pub fn install() {
-    LazyLock::force(&PROVIDER);
-}
+pub use client::{HttpClient, OutboundRequest, client_builder, client_builder_with, encode_form, parse_http_url};
+pub use config::{ConfigOrigin, ConnectionConfig, HttpAuthorization, HttpClientConfig, TlsConfigKeys, non_empty};
+pub use error::{OutboundError, describe_request_error, explain_handshake_failure, root_cause};
+pub use network::AddressPolicy;
+pub use redaction::SentSecrets;
+pub use response::EndpointResponse;
+pub use secret::{HIDDEN_SECRET, SecretSource};
+pub use tls::{LoadedTls, TlsClientConfig, TlsVersions, has_environment_certificates, install, provider};

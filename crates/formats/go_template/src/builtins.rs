@@ -1,11 +1,11 @@
 //! The predefined functions of Go's templates.
 
 use crate::bounded_text::{BoundedText, bounded_text};
+use crate::error::ValueError;
 use crate::printf;
 use crate::tree::{FunctionSignature, UNBOUNDED};
 use crate::value::{Strictness, TemplateValue};
 use std::cmp::Ordering;
-use std::fmt::Write;
 
 /// `execute` evaluates `and` and `or`, since they short-circuit.
 pub(crate) static BUILTINS: [FunctionSignature; 19] = [
@@ -39,7 +39,7 @@ pub(crate) fn call<'a>(
     name: &str,
     args: &[TemplateValue<'a>],
     strictness: Strictness,
-) -> Result<TemplateValue<'a>, String> {
+) -> Result<TemplateValue<'a>, ValueError> {
     let printed = || print(args, strictness);
     match name {
         "eq" => {
@@ -65,9 +65,9 @@ pub(crate) fn call<'a>(
         .map(TemplateValue::text),
         "html" => html_escape(&printed()?).map(TemplateValue::text),
         "js" => escape_chars(&printed()?, escape_js).map(TemplateValue::text),
-        "urlquery" => Ok(TemplateValue::text(query_escape(&printed()?))),
+        "urlquery" => Ok(TemplateValue::text(model::percent::encode_query(&printed()?))),
         // No value is a function, so `call` always fails.
-        _ => Err(format!("non-function of type {}", args[0].type_name())),
+        _ => Err(format!("non-function of type {}", args[0].type_name()).into()),
     }
 }
 
@@ -75,23 +75,23 @@ fn compare(
     args: &[TemplateValue<'_>],
     strictness: Strictness,
     holds: fn(Ordering) -> bool,
-) -> Result<TemplateValue<'static>, String> {
+) -> Result<TemplateValue<'static>, ValueError> {
     let order_of_nan = (strictness == Strictness::Lenient).then_some(Ordering::Greater);
     Ok(TemplateValue::Bool(args[0].compare(&args[1])?.or(order_of_nan).is_some_and(holds)))
 }
 
-fn length(value: &TemplateValue<'_>) -> Result<usize, String> {
+fn length(value: &TemplateValue<'_>) -> Result<usize, ValueError> {
     match value {
         TemplateValue::Text(text) => Ok(text.len()),
         TemplateValue::Trusted(_, text) => Ok(text.len()),
         TemplateValue::List(list) => Ok(list.len()),
         TemplateValue::Labels(labels) => Ok(labels.len()),
         TemplateValue::Map(map) => Ok(map.entries().len()),
-        other => Err(format!("len of type {}", other.type_name())),
+        other => Err(format!("len of type {}", other.type_name()).into()),
     }
 }
 
-fn index<'a>(value: &TemplateValue<'a>, key: &TemplateValue<'_>) -> Result<TemplateValue<'a>, String> {
+fn index<'a>(value: &TemplateValue<'a>, key: &TemplateValue<'_>) -> Result<TemplateValue<'a>, ValueError> {
     let at = |length: usize| match key {
         TemplateValue::Int(at) => match usize::try_from(*at) {
             Ok(at) if at < length => Ok(at),
@@ -106,14 +106,14 @@ fn index<'a>(value: &TemplateValue<'a>, key: &TemplateValue<'_>) -> Result<Templ
         (TemplateValue::List(list), _) => Ok(list[at(list.len())?].clone()),
         (TemplateValue::Text(text), _) => Ok(TemplateValue::Int(text.as_bytes()[at(text.len())?].into())),
         (TemplateValue::Labels(_) | TemplateValue::Map(_), key) => {
-            Err(format!("value has type {}; should be string", key.type_name()))
+            Err(format!("value has type {}; should be string", key.type_name()).into())
         }
         (TemplateValue::Nil, _) => Err("index of untyped nil".into()),
-        (other, _) => Err(format!("can't index item of type {}", other.type_name())),
+        (other, _) => Err(format!("can't index item of type {}", other.type_name()).into()),
     }
 }
 
-fn slice<'a>(args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, String> {
+fn slice<'a>(args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, ValueError> {
     let length = length(&args[0])?;
     let bound = |at: usize, default: usize| match args.get(at) {
         None => Ok(default),
@@ -126,7 +126,7 @@ fn slice<'a>(args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, String> {
     let from = bound(1, 0)?;
     let to = bound(2, length)?;
     if from > to {
-        return Err(format!("invalid slice index: {from} > {to}"));
+        return Err(format!("invalid slice index: {from} > {to}").into());
     }
     match &args[0] {
         TemplateValue::Text(text) => Ok(TemplateValue::text(String::from_utf8_lossy(&text.as_bytes()[from..to]))),
@@ -134,12 +134,12 @@ fn slice<'a>(args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, String> {
             Ok(TemplateValue::Trusted(*content, String::from_utf8_lossy(&text.as_bytes()[from..to]).into()))
         }
         TemplateValue::List(list) => Ok(TemplateValue::List(list[from..to].into())),
-        other => Err(format!("can't slice item of type {}", other.type_name())),
+        other => Err(format!("can't slice item of type {}", other.type_name()).into()),
     }
 }
 
 /// Go's `Sprint`: adds blanks between operands when neither is a string.
-fn print(args: &[TemplateValue<'_>], strictness: Strictness) -> Result<String, String> {
+fn print(args: &[TemplateValue<'_>], strictness: Strictness) -> Result<String, ValueError> {
     let mut out = BoundedText::default();
     let is_text = |value: &TemplateValue<'_>| value.as_text().is_some();
     for (n, arg) in args.iter().enumerate() {
@@ -151,7 +151,7 @@ fn print(args: &[TemplateValue<'_>], strictness: Strictness) -> Result<String, S
     Ok(out.into_string())
 }
 
-fn print_line(args: &[TemplateValue<'_>], strictness: Strictness) -> Result<String, String> {
+fn print_line(args: &[TemplateValue<'_>], strictness: Strictness) -> Result<String, ValueError> {
     let mut out = BoundedText::default();
     for (n, arg) in args.iter().enumerate() {
         out.add_str(if n > 0 { " " } else { "" })?;
@@ -161,7 +161,7 @@ fn print_line(args: &[TemplateValue<'_>], strictness: Strictness) -> Result<Stri
     Ok(out.into_string())
 }
 
-fn escape_chars(from: &str, escaped: fn(char) -> Option<String>) -> Result<String, String> {
+fn escape_chars(from: &str, escaped: fn(char) -> Option<String>) -> Result<String, ValueError> {
     let mut out = String::with_capacity(from.len());
     for c in from.chars() {
         match escaped(c) {
@@ -173,7 +173,7 @@ fn escape_chars(from: &str, escaped: fn(char) -> Option<String>) -> Result<Strin
 }
 
 /// Go's `template.HTMLEscapeString`. Fails if the result is too long.
-pub fn html_escape(text: &str) -> Result<String, String> {
+pub fn html_escape(text: &str) -> Result<String, ValueError> {
     escape_chars(text, escape_html)
 }
 
@@ -197,19 +197,4 @@ fn escape_js(c: char) -> Option<String> {
         c if c < ' ' => Some(format!("\\u{:04X}", u32::from(c))),
         _ => None,
     }
-}
-
-/// Go's `url.QueryEscape`.
-pub fn query_escape(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        match byte {
-            b' ' => out.push('+'),
-            b'-' | b'_' | b'.' | b'~' => out.push(char::from(byte)),
-            byte if byte.is_ascii_alphanumeric() => out.push(char::from(byte)),
-            // Writing to a `String` cannot fail.
-            byte => drop(write!(out, "%{byte:02X}")),
-        }
-    }
-    out
 }

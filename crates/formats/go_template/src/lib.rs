@@ -5,9 +5,8 @@
 //! - [`GoTemplate::execute`] runs it. A [`TemplateDialect`] supplies the data, implements these functions, and limits the
 //!   cost, since tenants write templates. [`TemplateValue`]s borrow their texts where they can.
 //! - `builtins` and `printf` are Go's predefined functions, and `time_methods` the methods of times and durations.
-//! - [`quote`], [`number`] and [`time_layout`] read and write strings, floats and times as Go does.
+//! - [`quote`] and [`time_layout`] read and write strings and times as Go does.
 
-pub mod number;
 pub mod quote;
 pub mod time_layout;
 
@@ -25,9 +24,9 @@ mod tree;
 mod value;
 
 pub use bounded_text::{BoundedText, MAX_TEXT_BYTES, bounded_text};
-pub use builtins::{html_escape, query_escape};
+pub use builtins::html_escape;
 pub use dialect::TemplateDialect;
-pub use error::{FailedPart, TemplateRunError, TemplateSyntaxError, TextPosition};
+pub use error::{FailedPart, TemplateRunError, TemplateSyntaxError, TextPosition, ValueError};
 pub use inspect::PlainPart;
 pub use parser::TemplateSyntax;
 pub use tree::{DefinedTemplates, FunctionSignature, GoTemplate, UNBOUNDED};

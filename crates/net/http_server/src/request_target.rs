@@ -219,9 +219,8 @@ fn must_be_encoded(byte: u8) -> bool {
 
 /// Appends `bytes` to `out` and percent-encodes the first byte and all others that `scanner` reports.
 pub fn encode_from(scanner: &mut TargetScanner, mut bytes: &[u8], out: &mut Vec<u8>) {
-    const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
     while let Some((first, rest)) = bytes.split_first() {
-        out.extend([b'%', DIGITS[usize::from(first >> 4)], DIGITS[usize::from(first & 15)]]);
+        out.extend(model::percent::encode_byte(*first).bytes());
         let next = scanner.next_to_encode(rest).unwrap_or(rest.len());
         out.extend_from_slice(&rest[..next]);
         bytes = &rest[next..];

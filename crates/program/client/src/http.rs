@@ -1,19 +1,15 @@
 //! HTTP client for a running Ouro. Errors name the server and its response.
 
 use crate::connection::ConnectionArgs;
-use crate::tls::{build_tls_config, explain_tls_failure};
+use crate::tls::explain_tls_failure;
 use anyhow::{Context, anyhow};
 use bytes::Bytes;
+use reqwest::Method;
 use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue};
-use reqwest::{Identity, Method};
 use std::time::Duration;
 
 /// Maximum duration of a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(150);
-/// Maximum time for a new connection.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// A connection is closed after four of these intervals without a sign of the server.
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 
 pub struct ApiClient {
     http: reqwest::Client,
@@ -52,16 +48,9 @@ pub fn normalize_address(address: &str) -> anyhow::Result<String> {
     }
 }
 
-/// Returns a client builder for this URL. Minimal systems have no CA certificates, and plain HTTP needs none.
-pub fn http_client_builder(url: &str) -> reqwest::ClientBuilder {
-    outbound::install();
-    let builder = reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT);
-    if url.starts_with("https:") { builder } else { builder.tls_certs_only([]) }
-}
-
 /// Returns a client builder that sends the tenant, the token and the client certificate with every request.
-pub fn api_client_builder(server: &ConnectionArgs, url: &str) -> anyhow::Result<reqwest::ClientBuilder> {
-    let mut builder = http_client_builder(url);
+pub fn api_client_builder(server: &ConnectionArgs) -> anyhow::Result<reqwest::ClientBuilder> {
+    let builder = outbound::client_builder_with(&server.tls_config()).context("cannot use --ca-file or --cert-file")?;
     let mut headers = HeaderMap::new();
     if let Some(tenant) = server.tenant_name() {
         headers.insert(tenancy::TENANT_HEADER, tenant.parse().context("invalid --tenant")?);
@@ -70,12 +59,6 @@ pub fn api_client_builder(server: &ConnectionArgs, url: &str) -> anyhow::Result<
         let mut value = HeaderValue::try_from(format!("Bearer {token}")).context("the token must be a single line")?;
         value.set_sensitive(true);
         headers.insert(AUTHORIZATION, value);
-    }
-    if let Some(file) = &server.ca_file {
-        builder = builder.tls_backend_preconfigured(build_tls_config(file, server.cert_file.as_deref())?);
-    } else if let Some(file) = &server.cert_file {
-        let pem = std::fs::read(file).context("cannot read --cert-file")?;
-        builder = builder.identity(Identity::from_pem(&pem).context("--cert-file needs a certificate and its key")?);
     }
     Ok(builder.default_headers(headers))
 }
@@ -90,11 +73,7 @@ fn error_text(body: &str) -> String {
 impl ApiClient {
     pub fn new(server: &ConnectionArgs) -> anyhow::Result<ApiClient> {
         let address = normalize_address(&server.address)?;
-        let http = api_client_builder(server, &address)?
-            .tcp_keepalive(KEEPALIVE_INTERVAL)
-            .tcp_keepalive_interval(KEEPALIVE_INTERVAL)
-            .tcp_keepalive_retries(3)
-            .build()?;
+        let http = api_client_builder(server)?.build()?;
         Ok(ApiClient { http, address, tenant: server.describe_tenant() })
     }
 

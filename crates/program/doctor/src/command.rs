@@ -63,7 +63,7 @@ pub async fn run_doctor(mut args: DoctorArgs) -> anyhow::Result<ExitCode> {
 impl PageClient {
     fn new(server: &ConnectionArgs) -> anyhow::Result<PageClient> {
         let address = normalize_address(&server.address)?;
-        Ok(PageClient { http: api_client_builder(server, &address)?.build()?, address })
+        Ok(PageClient { http: api_client_builder(server)?.build()?, address })
     }
 
     async fn diagnose(&self, tenant: Option<&str>) -> anyhow::Result<Vec<AreaDiagnosis>> {

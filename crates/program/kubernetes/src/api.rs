@@ -1,16 +1,14 @@
-//! A client of the Kubernetes API for one namespace.
+//! The objects of one namespace.
 
 use crate::object::name_of;
-use anyhow::{Context, bail};
+use anyhow::Context;
 use client::ConnectionArgs;
-use client::http::{api_client_builder, normalize_address};
-use reqwest::{Method, RequestBuilder, StatusCode};
+use client::http::normalize_address;
+use outbound::kubernetes::{ApiEndpoint, KubernetesClient, call};
+use outbound::{ConnectionConfig, HttpAuthorization, OutboundRequest, SecretSource};
+use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
-use std::time::Duration;
 
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-const MAX_ATTEMPTS: u32 = 5;
-const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// The owner of the fields that hooks write.
 const FIELD_OWNER: &str = "ouro";
 
@@ -45,6 +43,8 @@ pub struct NamespaceApi {
     pub namespace: String,
     #[command(flatten)]
     connection: ConnectionArgs,
+    #[arg(skip)]
+    client: Box<KubernetesClient>,
 }
 
 impl NamespaceApi {
@@ -88,36 +88,20 @@ impl NamespaceApi {
     }
 
     /// Reads the token each time, because Kubernetes rotates it. `name` is empty for all objects.
-    fn request(&self, method: Method, kind: ObjectKind, name: &str) -> anyhow::Result<RequestBuilder> {
+    fn request(&self, method: Method, kind: ObjectKind, name: &str) -> anyhow::Result<OutboundRequest> {
         let [group, resource] = kind.group_and_resource();
-        let address = normalize_address(&self.connection.address)?;
-        let url = format!("{address}/{group}/namespaces/{}/{resource}/{name}", self.namespace);
-        let client = api_client_builder(&self.connection, &url)?.timeout(REQUEST_TIMEOUT).build()?;
-        Ok(client.request(method, url.trim_end_matches('/')))
+        let path = format!("/{group}/namespaces/{}/{resource}/{name}", self.namespace);
+        let client = ConnectionConfig {
+            authorization: self.connection.read_token()?.map(SecretSource::Text).map(HttpAuthorization::bearer),
+            tls: self.connection.tls_config(),
+            proxy_from_environment: true,
+            ..ConnectionConfig::default()
+        };
+        let endpoint = ApiEndpoint { url: normalize_address(&self.connection.address)?, client };
+        Ok(self.client.request(endpoint, method, path.trim_end_matches('/'))?)
     }
 }
 
-/// Returns `None` for a tolerated status.
-async fn send(request: RequestBuilder, tolerated: &[StatusCode]) -> anyhow::Result<Option<Value>> {
-    let response = send_with_retries(request).await.context("cannot reach the Kubernetes API")?;
-    let status = response.status();
-    let body: Value = serde_json::from_str(&response.text().await?).unwrap_or_default();
-    if tolerated.contains(&status) {
-        return Ok(None);
-    }
-    if !status.is_success() {
-        bail!("Kubernetes answers {status}: {}", body["message"].as_str().unwrap_or_default());
-    }
-    Ok(Some(body))
-}
-
-/// The Jobs of hooks run only once, so they must outlast a restart of an API server.
-async fn send_with_retries(request: RequestBuilder) -> reqwest::Result<reqwest::Response> {
-    for attempt in (1..MAX_ATTEMPTS).filter_map(|_| request.try_clone()) {
-        match attempt.send().await {
-            Ok(response) if !response.status().is_server_error() => return Ok(response),
-            _ => tokio::time::sleep(RETRY_DELAY).await,
-        }
-    }
-    request.send().await
+async fn send(request: OutboundRequest, tolerated: &[StatusCode]) -> anyhow::Result<Option<Value>> {
+    call(request, tolerated).await.context("a request to the Kubernetes API failed")
 }

@@ -3,12 +3,9 @@
 use crate::api::ObjectKind::Secret;
 use crate::object::{FileObjects, items_at, name_of, projected_sources, source_of_file};
 use anyhow::{Context, bail};
-use client::http::http_client_builder;
-use outbound::TrustedCertificates;
+use outbound::{SecretSource, TlsClientConfig};
 use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use reqwest::{ClientBuilder, RequestBuilder};
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
 use serde::Deserialize;
 use serde_json::Value;
 use std::str::FromStr;
@@ -77,12 +74,10 @@ impl ServerAccess {
             value.set_sensitive(true);
             headers.insert(AUTHORIZATION, value);
         }
-        let builder = http_client_builder("").default_headers(headers).no_proxy();
-        let Some(pem) = &self.authorities else { return Ok(builder) };
-        let certificates = CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<Vec<_>, _>>();
-        let trusted = certificates.ok().and_then(TrustedCertificates::new);
-        let trusted = trusted.context("http.tlsSecret has no certificate in PEM format")?;
-        Ok(builder.tls_backend_preconfigured(trusted.into_client_config()?.with_no_client_auth()))
+        let tls =
+            TlsClientConfig { ca: self.authorities.clone().map(SecretSource::Text), ..TlsClientConfig::default() };
+        let builder = outbound::client_builder_with(&tls).context("http.tlsSecret has no certificate in PEM format")?;
+        Ok(builder.default_headers(headers).no_proxy())
     }
 }
 

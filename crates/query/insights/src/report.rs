@@ -176,9 +176,7 @@ pub(crate) fn expand_url(template: &str, stream: &Labels) -> Option<String> {
     for part in parts {
         let (name, rest) = part.split_once('}')?;
         let value = stream.get(name).filter(|value| !matches!(*value, "." | ".."))?;
-        url.extend(
-            url::form_urlencoded::byte_serialize(value.as_bytes()).map(|part| if part == "+" { "%20" } else { part }),
-        );
+        url.push_str(&model::percent::encode(value));
         url.push_str(rest);
     }
     Some(url)

@@ -27,10 +27,7 @@ pub fn unescape_key(name: &str) -> Vec<u8> {
 
 /// Restores the keys in a URL, in the percent-encoding that signatures require.
 pub fn unescape_url(url: &str) -> Vec<u8> {
-    unescape_with(url, |out, byte| match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-        true => out.push(byte),
-        false => out.extend(format!("%{byte:02X}").bytes()),
-    })
+    unescape_with(url, |out, byte| out.extend(model::percent::encode([byte]).bytes()))
 }
 
 fn unescape_with(text: &str, push: fn(&mut Vec<u8>, u8)) -> Vec<u8> {

@@ -1,9 +1,10 @@
 //! The servers that rows go to: the main one, and the endpoints that Promtail's and Prometheus's files name.
 
 use crate::args::{AgentArgs, VariableLookup};
-use agent_core::config::{ConfigValue, ConnectionConfig, HttpAuthorization, SecretSource, TlsClientConfig};
+use agent_core::config::ConfigValue;
 use agent_core::outbox::{Destination, DestinationUrl};
 use model::TenantId;
+use outbound::{ConnectionConfig, HttpAuthorization, SecretSource, TlsClientConfig};
 use reqwest::Url;
 use reqwest::header::HeaderName;
 
@@ -97,7 +98,7 @@ impl MainServer {
 
     fn read_endpoint<'f>(&self, name: &str, section: ConfigValue<'f>, tenant_key: Option<&str>) -> FileEndpoint<'f> {
         section.get("name").text();
-        let mut http = ConnectionConfig::read(&section);
+        let mut http = section.connection();
         let in_header = read_headers(&section.get("headers"), &mut http);
         let tenant = tenant_key.and_then(|key| section.get(key).tenant()).or(in_header);
         let names_tenant = tenant.is_some();

@@ -205,7 +205,7 @@ fn no_store_skips_the_cache() {
     let _within = RUNTIME.enter();
     let routes = crate::router(world.querier(Arc::new(LimitTable::new(&LimitOverrides::default()))));
     let read = |path: &str, cache_control: &str| {
-        let query: String = url::form_urlencoded::byte_serialize(br#"count_over_time({app="api"}[300s])"#).collect();
+        let query = model::percent::encode_query(r#"count_over_time({app="api"}[300s])"#);
         let request = Request::get(format!("/loki/api/v1/{path}&query={query}"))
             .header(CACHE_CONTROL, cache_control)
             .extension(RequestCaller::trusted_for("acme"));
@@ -226,7 +226,7 @@ fn explained_queries_count_all_rows_despite_cached_results() {
     let _within = RUNTIME.enter();
     let routes = crate::router(world.querier(Arc::new(LimitTable::new(&LimitOverrides::default()))));
     let fetch_data = |path: &str, query: &str, explain: &str| {
-        let query: String = url::form_urlencoded::byte_serialize(query.as_bytes()).collect();
+        let query = model::percent::encode_query(query);
         let request = Request::get(format!("/loki/api/v1/{path}&query={query}&explain={explain}"))
             .extension(RequestCaller::trusted_for("acme"));
         let response = RUNTIME.block_on(routes.clone().oneshot(request.body(Body::empty()).expect("a request")));

@@ -5,18 +5,20 @@
 use crate::error::RulerError;
 use crate::settings::AlertmanagerSettings;
 use alerting::notifications::PostedAlert;
-use http::{HeaderMap, HeaderValue};
+use http::Method;
 use model::TenantId;
 use node::StopSignal;
-use reqwest::{Certificate, Client, Url};
+use outbound::{
+    ConnectionConfig, EndpointResponse, HttpAuthorization, HttpClient, OutboundError, SecretSource, TlsClientConfig,
+};
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 use telemetry::Exposition;
 use tenancy::RelabelRules;
 use tokio::sync::Notify;
+use url::Url;
 
 /// Alerts per request.
 const MAX_BATCH: usize = 64;
@@ -24,7 +26,6 @@ const MAX_BATCH: usize = 64;
 const MAX_REQUESTS: usize = 8;
 /// The waiting alerts of one tenant. Twice what its saved rules can have at a time.
 const MAX_TENANT_BYTES: usize = 64 << 20;
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const PATH: &str = "/api/v2/alerts";
 const TENANT_HEADER: &str = "x-scope-orgid";
 
@@ -41,8 +42,7 @@ pub(super) struct AlertmanagerClient {
     url: Url,
     /// The URL without its secrets, for logs and metrics.
     name: String,
-    headers: HeaderMap,
-    client: Client,
+    client: HttpClient,
     queue: Mutex<VecDeque<QueuedAlert>>,
     filled: Notify,
     sent: AtomicU64,
@@ -60,33 +60,14 @@ impl AlertmanagerClient {
         // Fails for URLs that cannot have a password.
         let _ = if url.password().is_some() { shown.set_password(None) } else { shown.set_username("") };
         shown.set_query(None);
-        let headers = settings.header_map().map_err(bad)?;
-        outbound::install();
-        let mut builder = Client::builder().connect_timeout(CONNECT_TIMEOUT).timeout(settings.timeout);
-        if !settings.ca.as_os_str().is_empty() {
-            let unread = |error| RulerError::UnreadableFile { path: settings.ca.clone(), error };
-            let pem = std::fs::read(&settings.ca).map_err(unread)?;
-            let authorities = Certificate::from_pem_bundle(&pem).map_err(|e| bad(e.to_string()))?;
-            builder = builder.tls_certs_only(authorities);
-        } else if url.scheme() == "http" {
-            // Minimal images have no system certificates, and plain HTTP needs none.
-            builder = builder.tls_certs_only([]);
-        }
-        let client = builder.build().map_err(|e| bad(error_chain(&e)))?;
+
+        let config = connection_config(&settings);
+        config.tls.load_blocking().map_err(|error| bad(error.to_string()))?;
+        let client = HttpClient::for_receiver(config);
+
         let (queue, filled) = Default::default();
         let (sent, failed, dropped) = Default::default();
-        Ok(AlertmanagerClient {
-            settings,
-            url,
-            name: shown.into(),
-            headers,
-            client,
-            queue,
-            filled,
-            sent,
-            failed,
-            dropped,
-        })
+        Ok(AlertmanagerClient { settings, url, name: shown.into(), client, queue, filled, sent, failed, dropped })
     }
 
     pub fn name(&self) -> &str {
@@ -160,26 +141,15 @@ impl AlertmanagerClient {
 
     async fn send(&self, tenant: &TenantId, alerts: &[PostedAlert]) -> Result<(), String> {
         let body = serde_json::to_vec(alerts).map_err(|e| e.to_string())?;
-        let mut headers = self.headers.clone();
-        if !headers.contains_key(TENANT_HEADER) {
-            headers.insert(TENANT_HEADER, HeaderValue::from_str(tenant.as_str()).map_err(|e| e.to_string())?);
+        let request = self.client.request(Method::POST, self.url.as_str()).map_err(describe_failure)?;
+        let mut request = request.timeout(self.settings.timeout).header(TENANT_HEADER, tenant.as_str());
+        for (name, value) in &self.settings.headers.0 {
+            request = request.header(name, value);
         }
-        headers.insert("content-type", HeaderValue::from_static("application/json"));
-        let mut request = self.client.post(self.url.clone()).headers(headers).body(body);
-        let AlertmanagerSettings { user, password_file, bearer_token_file, .. } = &self.settings;
-        if !user.is_empty() {
-            request = request.basic_auth(user, Some(read_secret(password_file).await?));
-        }
-        if !bearer_token_file.as_os_str().is_empty() {
-            request = request.bearer_auth(read_secret(bearer_token_file).await?);
-        }
-        let answer = request.send().await.map_err(|e| error_chain(&e.without_url()))?;
-        let status = answer.status();
-        if status.is_success() {
-            return Ok(());
-        }
-        let text = answer.text().await.unwrap_or_default();
-        Err(format!("status {status}: {}", text.chars().take(300).collect::<String>()))
+
+        let response = request.header("content-type", "application/json").body(body).send().await;
+        let response = EndpointResponse::read(response.map_err(describe_failure)?).await;
+        response.into_result().map(drop).map_err(describe_failure)
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {
@@ -218,16 +188,23 @@ fn limit_count(queue: &mut VecDeque<QueuedAlert>, max_count: usize) {
     queue.retain(|_| ranks.pop().is_some_and(|rank| rank < first_dropped));
 }
 
-/// Reads a secret for each request, since it can change.
-async fn read_secret(path: &Path) -> Result<String, String> {
-    let text = tokio::fs::read_to_string(path).await.map_err(|e| format!("{}: {e}", path.display()))?;
-    Ok(text.trim_end().to_owned())
+fn connection_config(settings: &AlertmanagerSettings) -> ConnectionConfig {
+    let file = |path: &Path| (!path.as_os_str().is_empty()).then(|| SecretSource::File(path.to_owned()));
+    let basic = (!settings.user.is_empty()).then(|| HttpAuthorization::Basic {
+        username: SecretSource::Text(settings.user.clone()),
+        password: file(&settings.password_file).unwrap_or_default(),
+    });
+    ConnectionConfig {
+        authorization: basic.or(file(&settings.bearer_token_file).map(HttpAuthorization::bearer)),
+        tls: TlsClientConfig { ca: file(&settings.ca), ..TlsClientConfig::default() },
+        proxy_from_environment: true,
+        follow_redirects: true,
+        ..ConnectionConfig::default()
+    }
 }
 
-/// The error with its sources: reqwest's own text says only that a request failed.
-fn error_chain(error: &dyn std::error::Error) -> String {
-    match error.source() {
-        Some(source) => format!("{error}: {}", error_chain(source)),
-        None => error.to_string(),
-    }
+fn describe_failure(error: OutboundError) -> String {
+    let OutboundError::Request(cause) = &error else { return error.to_string() };
+    let advice = outbound::explain_handshake_failure(cause, "ruler.alertmanagers[].ca", "write http, and not https");
+    advice.unwrap_or_else(|| error.to_string())
 }

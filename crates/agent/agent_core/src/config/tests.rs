@@ -2,9 +2,9 @@
 
 use super::*;
 use model::Labels;
+use outbound::{HttpAuthorization, SecretSource, TlsVersions};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
-use reqwest::Method;
 
 /// Reads a file with jobs, and returns the findings.
 fn check(text: &str) -> Vec<String> {
@@ -14,7 +14,7 @@ fn check(text: &str) -> Vec<String> {
         job.get("name").required_text();
         job.get("interval").duration();
         job.get("relabel_configs").relabel_rules();
-        ConnectionConfig::read(&job);
+        job.connection();
     }
     file.finish().iter().map(ToString::to_string).collect()
 }
@@ -45,11 +45,11 @@ fn invalid_yaml_is_one_error() {
     let doubled = (0..40).map(|n| format!("k{}: &a{} [*a{n}, *a{n}]\n", n + 1, n + 1)).collect::<String>();
     for (text, expected) in [
         ("jobs: [".to_owned(), "invalid YAML"),
-        ("jobs: []\njobs: []".to_owned(), "a.yml:2: error: invalid YAML: `jobs` is also in line 1"),
+        ("jobs: []\njobs: []".to_owned(), "a.yml:2: error: invalid YAML: `jobs` is in line 1 and again"),
         ("jobs: []\n---\njobs: []".to_owned(), "a.yml:3: error: invalid YAML: a second document"),
         ("jobs: {{ jobs }}".to_owned(), "is this a template"),
-        ("- ".repeat(200), "nested more than 64 deep"),
-        (format!("k0: &a0 x\n{doubled}"), "aliases expand to more than 64 MiB"),
+        ("- ".repeat(200), "nests deeper than 128"),
+        (format!("k0: &a0 x\n{doubled}"), "with its aliases expanded"),
     ] {
         let found = check(&text);
         assert!(found.len() == 1 && found[0].contains(expected), "{text}: {found:?}");
@@ -98,14 +98,27 @@ fn variables_are_expanded_and_groups_are_not() {
 }
 
 #[test]
-fn a_token_is_read_from_the_folder_of_the_file_once_it_exists() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = ConfigFile::parse(folder.path().join("a.yml"), "bearer_token_file: token");
-    let client = HttpClient::new(ConnectionConfig::read(&file.root()));
-    let request = || client.request(Method::GET, "http://127.0.0.1/");
-    assert!(request().unwrap_err().to_string().contains("cannot read"));
-    std::fs::write(folder.path().join("token"), "secret\n").unwrap();
-    assert_eq!(request().unwrap().build().unwrap().headers()["authorization"], "Bearer secret");
+fn a_connection_has_its_files_in_the_folder_of_the_file() {
+    let file = ConfigFile::parse("etc/a.yml", "bearer_token_file: token\ntls_config: {max_version: TLS12, ca_ref: ''}");
+    let config = file.root().connection();
+    assert_eq!(config.authorization, Some(HttpAuthorization::bearer(SecretSource::File("etc/token".into()))));
+    assert_eq!(config.tls.versions, TlsVersions::Only12);
+    assert_eq!(file.finish(), []);
+}
+
+#[test]
+fn mistakes_in_a_connection_are_named() {
+    for (keys, want) in [
+        ("oauth2: {client_id: 1}", "3: error: jobs[0].oauth2: token_url is missing"),
+        ("tls_config: {ca_fiel: a}", "did you mean `ca_file`?"),
+        ("tls_config: {ca_ref: a}", "3: error: jobs[0].tls_config.ca_ref: this key is not supported"),
+        ("proxy_connect_header: {A: b}", "proxy_connect_header.A: expected a list"),
+        ("proxy_url: 'http://a:hush@'", "3: error: jobs[0].proxy_url: the URL is not valid"),
+        ("proxy_url: 'socks5://a:hush@h'", "warning: jobs[0]: proxy_url: SOCKS"),
+    ] {
+        let found = check(&format!("jobs:\n- name: a\n  {keys}"));
+        assert!(found.len() == 1 && found[0].contains(want) && !found[0].contains("hush"), "{keys}: {found:?}");
+    }
 }
 
 proptest! {

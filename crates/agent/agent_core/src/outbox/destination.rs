@@ -1,10 +1,10 @@
 //! A server that bodies are sent to.
 
-use crate::config::{ConnectionConfig, HttpClient, HttpClientError};
 use crate::outbox::body::{BodyFormat, RequestEncoding};
 use model::TenantId;
+use outbound::{ConnectionConfig, HttpClient, OutboundError, OutboundRequest};
+use reqwest::Method;
 use reqwest::header::{CONTENT_ENCODING, CONTENT_TYPE};
-use reqwest::{Method, RequestBuilder};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ impl Destination {
         tenant: Option<&TenantId>,
         format: BodyFormat,
         encoding: RequestEncoding,
-    ) -> Result<RequestBuilder, HttpClientError> {
+    ) -> Result<OutboundRequest, OutboundError> {
         let mut request = client.request(method, &self.url.for_format(format))?.timeout(REQUEST_TIMEOUT);
         if let Some(tenant) = tenant.or(self.tenant.as_ref()) {
             request = request.header(tenancy::TENANT_HEADER, tenant.as_str());

@@ -3,11 +3,12 @@
 //! Some answers, such as a bare 200, may come from a store or from a proxy's default route. A default route answers
 //! all requests alike. So the client then sends a probe: a request without rows that a store answers differently.
 
-use crate::config::{HttpClient, describe_request_error};
 use crate::outbox::body::{BodyFormat, QueueKey, RequestEncoding};
 use crate::outbox::destination::{Destination, DestinationUrl};
 use crate::outbox::reply::{PushReply, ReplyHead, ReplyOrigin, ReplyOutcome};
 use bytes::Bytes;
+use outbound::backoff::retry_after;
+use outbound::{HttpClient, OutboundError};
 use reqwest::{Method, StatusCode};
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -152,17 +153,17 @@ impl StoreClient {
         encoding: RequestEncoding,
         body: Bytes,
     ) -> Result<PushReply, String> {
-        let describe = |error| format!("{}: {}", self.destination.url.redacted(), describe_request_error(&error));
+        let describe = |error: OutboundError| format!("{}: {error}", self.destination.url.redacted());
         let request =
             self.destination.begin_request(&self.client, method, queue.tenant.as_ref(), queue.format, encoding);
-        let mut response = request.map_err(|error| error.to_string())?.body(body).send().await.map_err(describe)?;
+        let mut response = request.map_err(describe)?.body(body).send().await.map_err(describe)?;
 
         let mut body = Vec::new();
         while body.len() < MAX_REPLY_BYTES {
             match response.chunk().await {
                 Ok(Some(chunk)) => body.extend_from_slice(&chunk),
                 // A server may reset the connection after it has refused a request unread.
-                Err(error) if response.status().is_success() => return Err(describe(error)),
+                Err(error) if response.status().is_success() => return Err(describe(error.into())),
                 Ok(None) | Err(_) => break,
             }
         }
@@ -175,7 +176,7 @@ impl StoreClient {
             server: header("server").to_owned(),
             has_request_id: id.len() == REQUEST_ID_DIGITS && id.bytes().all(|byte| byte.is_ascii_hexdigit()),
         };
-        Ok(PushReply { head, retry_after: header("retry-after").parse().ok().map(Duration::from_secs), body })
+        Ok(PushReply { head, retry_after: retry_after(response.headers()), body })
     }
 
     fn last_probes(&self) -> MutexGuard<'_, HashMap<BodyFormat, ProbeResult>> {

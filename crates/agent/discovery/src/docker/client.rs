@@ -2,9 +2,9 @@
 
 use super::containers::{ContainerSummary, NetworkSummary};
 use super::log_stream::ContainerLogStream;
-use crate::error::DiscoveryError;
-use crate::response::{REQUEST_TIMEOUT, read_body, send_request, without_credentials};
-use agent_core::config::{ConnectionConfig, HttpClient};
+use crate::urls::without_credentials;
+use outbound::json_api::{JsonApiError, REQUEST_TIMEOUT, read_body, send_request};
+use outbound::{ConnectionConfig, HttpClient};
 use reqwest::{Method, Response};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -88,7 +88,7 @@ impl DockerClient {
     }
 
     /// For `ConfigValue::convert`.
-    pub fn check_host(host: &str) -> Result<&str, &'static str> {
+    pub(crate) fn check_host(host: &str) -> Result<&str, &'static str> {
         match host.split_once("://") {
             Some(("unix" | "tcp" | "http" | "https", rest)) if !rest.is_empty() => Ok(host),
             _ => Err("expected unix:///PATH, tcp://HOST:PORT, or an http or https URL"),
@@ -106,7 +106,7 @@ impl DockerClient {
     }
 
     /// Returns `None` if the container has been removed.
-    pub async fn inspect_container(&self, id: &str) -> Result<Option<ContainerDetails>, DiscoveryError> {
+    pub async fn inspect_container(&self, id: &str) -> Result<Option<ContainerDetails>, JsonApiError> {
         let container: InspectedContainer = match self.get_json(&container_path(id, "json")?, &[]).await {
             Err(error) if error.status_code() == Some(404) => return Ok(None),
             result => result?,
@@ -126,7 +126,7 @@ impl DockerClient {
         id: &str,
         has_tty: bool,
         since_nanos: i64,
-    ) -> Result<ContainerLogStream, DiscoveryError> {
+    ) -> Result<ContainerLogStream, JsonApiError> {
         let since_nanos = since_nanos.max(0);
         let since = format!("{}.{:09}", since_nanos / NANOS_PER_SECOND, since_nanos % NANOS_PER_SECOND);
         let query = [("follow", "1"), ("stdout", "1"), ("stderr", "1"), ("timestamps", "1"), ("since", &since)];
@@ -137,25 +137,25 @@ impl DockerClient {
         &self,
         filters: &str,
         includes_stopped: bool,
-    ) -> Result<Vec<ContainerSummary>, DiscoveryError> {
+    ) -> Result<Vec<ContainerSummary>, JsonApiError> {
         self.get_json("/containers/json", &[("all", if includes_stopped { "1" } else { "0" }), ("filters", filters)])
             .await
     }
 
-    pub(super) async fn list_networks(&self) -> Result<Vec<NetworkSummary>, DiscoveryError> {
+    pub(super) async fn list_networks(&self) -> Result<Vec<NetworkSummary>, JsonApiError> {
         self.get_json("/networks", &[]).await
     }
 
     /// The body grows whenever a container starts, stops or changes.
-    pub(super) async fn follow_events(&self) -> Result<Response, DiscoveryError> {
+    pub(super) async fn follow_events(&self) -> Result<Response, JsonApiError> {
         self.get("/events", &[("filters", EVENT_FILTERS)]).await
     }
 
-    async fn get_json<T: DeserializeOwned>(&self, path: &str, query: &[(&str, &str)]) -> Result<T, DiscoveryError> {
+    async fn get_json<T: DeserializeOwned>(&self, path: &str, query: &[(&str, &str)]) -> Result<T, JsonApiError> {
         Ok(serde_json::from_slice(&read_body(self.get(path, query).await?).await?)?)
     }
 
-    async fn get(&self, path: &str, query: &[(&str, &str)]) -> Result<Response, DiscoveryError> {
+    async fn get(&self, path: &str, query: &[(&str, &str)]) -> Result<Response, JsonApiError> {
         let request = self.http.request(Method::GET, &format!("{}{path}", self.base_url))?;
         send_request(request.query(query), REQUEST_TIMEOUT).await
     }
@@ -167,11 +167,11 @@ impl fmt::Debug for DockerClient {
     }
 }
 
-fn container_path(id: &str, resource: &str) -> Result<String, DiscoveryError> {
+fn container_path(id: &str, resource: &str) -> Result<String, JsonApiError> {
     let is_valid = id.starts_with(|c: char| c.is_ascii_alphanumeric())
         && id.chars().all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c));
     match is_valid {
         true => Ok(format!("/containers/{id}/{resource}")),
-        false => Err(DiscoveryError::Access(format!("{id:?} is not the id of a container"))),
+        false => Err(JsonApiError::Access(format!("{id:?} is not the id of a container"))),
     }
 }

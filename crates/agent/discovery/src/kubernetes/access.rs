@@ -1,13 +1,11 @@
 //! Which API server the agent uses, and for which node.
 
 use super::kubeconfig::read_kubeconfig;
-use crate::meta_labels::join_host_port;
-use crate::response::check_http_url;
-use agent_core::config::{ConfigValue, ConnectionConfig, HttpAuthorization, SecretSource, TlsClientConfig};
-use std::path::{Path, PathBuf};
-
-/// Where Kubernetes mounts the credentials of a pod.
-const SERVICE_ACCOUNT_FOLDER: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+use crate::urls::check_http_url;
+use agent_core::config::ConfigValue;
+use outbound::kubernetes::ApiEndpoint;
+use outbound::{ConnectionConfig, TlsClientConfig};
+use std::path::PathBuf;
 
 /// The default is the cluster in which the agent runs, without a node name.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -22,12 +20,6 @@ pub enum ApiLocation {
     InCluster,
     Server(Box<ApiEndpoint>),
     Kubeconfig(PathBuf),
-}
-
-#[derive(Debug, Clone, PartialEq)]
-pub struct ApiEndpoint {
-    pub url: String,
-    pub client: ConnectionConfig,
 }
 
 impl KubernetesAccess {
@@ -58,7 +50,7 @@ impl KubernetesAccess {
 impl ApiLocation {
     /// Returns `None` if the section names no server.
     pub fn read(section: &ConfigValue<'_>) -> Option<ApiLocation> {
-        let client = ConnectionConfig::read(section);
+        let client = section.connection();
         let server = section.get("api_server");
         let kubeconfig = section.get("kubeconfig_file").path();
         if server.non_empty_text().is_none() {
@@ -79,9 +71,9 @@ impl ApiLocation {
     }
 
     /// Reads the environment or the kubeconfig file.
-    pub fn resolve(&self) -> Result<ApiEndpoint, String> {
+    pub(crate) fn resolve(&self) -> Result<ApiEndpoint, String> {
         match self {
-            ApiLocation::InCluster => in_cluster_endpoint().ok_or_else(|| {
+            ApiLocation::InCluster => ApiEndpoint::in_cluster().ok_or_else(|| {
                 "the agent does not run in a pod (KUBERNETES_SERVICE_HOST is not set); set api_server or kubeconfig_file"
                     .to_owned()
             }),
@@ -91,23 +83,4 @@ impl ApiLocation {
             }
         }
     }
-}
-
-fn in_cluster_endpoint() -> Option<ApiEndpoint> {
-    let host = std::env::var("KUBERNETES_SERVICE_HOST").ok()?;
-    let port = std::env::var("KUBERNETES_SERVICE_PORT").ok().and_then(|port| port.parse().ok()).unwrap_or(443);
-    let file = |name| SecretSource::File(Path::new(SERVICE_ACCOUNT_FOLDER).join(name));
-    let client = ConnectionConfig {
-        authorization: Some(HttpAuthorization::bearer(file("token"))),
-        tls: TlsClientConfig { ca: Some(file("ca.crt")), ..TlsClientConfig::default() },
-        ..ConnectionConfig::default()
-    };
-    Some(ApiEndpoint { url: format!("https://{}", join_host_port(&host, port)), client })
-}
-
-/// The namespace of the agent's pod.
-pub fn read_own_namespace() -> Result<String, String> {
-    let path = Path::new(SERVICE_ACCOUNT_FOLDER).join("namespace");
-    let text = std::fs::read_to_string(&path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-    Ok(text.trim().to_owned())
 }

@@ -1,23 +1,20 @@
 //! The connections to one API server.
 
-use super::access::{ApiEndpoint, ApiLocation};
+use super::access::ApiLocation;
 use super::object_query::ObjectQuery;
-use crate::error::DiscoveryError;
-use crate::response::send_request;
-use agent_core::config::HttpClient;
-use reqwest::header::ACCEPT;
-use reqwest::{Method, RequestBuilder, Response};
-use std::sync::{Mutex, PoisonError};
+use outbound::json_api::{JsonApiError, send_request};
+use outbound::kubernetes::KubernetesClient;
+use reqwest::{Method, Response};
 use std::time::Duration;
 
 pub struct ApiServer {
     pub location: ApiLocation,
-    client: Mutex<Option<(ApiEndpoint, HttpClient)>>,
+    client: KubernetesClient,
 }
 
 impl ApiServer {
     pub fn new(location: ApiLocation) -> ApiServer {
-        ApiServer { location, client: Mutex::default() }
+        ApiServer { location, client: KubernetesClient::default() }
     }
 
     /// Returns when the head of a successful response has arrived.
@@ -26,18 +23,10 @@ impl ApiServer {
         query: &ObjectQuery,
         parameters: &[(&str, &str)],
         limit: Duration,
-    ) -> Result<Response, DiscoveryError> {
-        let request = self.begin_request(&query.path)?.header(ACCEPT, "application/json");
+    ) -> Result<Response, JsonApiError> {
+        // Requests are rare, so each reads the kubeconfig file again.
+        let endpoint = self.location.resolve().map_err(JsonApiError::Access)?;
+        let request = self.client.request(endpoint, Method::GET, &query.path)?;
         send_request(request.query(&query.selectors()).query(parameters), limit).await
-    }
-
-    /// Requests are rare, so each reads the kubeconfig file again.
-    fn begin_request(&self, path: &str) -> Result<RequestBuilder, DiscoveryError> {
-        let endpoint = self.location.resolve().map_err(DiscoveryError::Access)?;
-        let url = format!("{}{path}", endpoint.url.trim_end_matches('/'));
-        let mut slot = self.client.lock().unwrap_or_else(PoisonError::into_inner);
-        slot.take_if(|(known, _)| *known != endpoint);
-        let (_, client) = slot.get_or_insert_with(|| (endpoint.clone(), HttpClient::new(endpoint.client)));
-        Ok(client.request(Method::GET, &url)?)
     }
 }

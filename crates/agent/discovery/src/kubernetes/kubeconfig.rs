@@ -1,16 +1,17 @@
 //! Reads the server and the credentials of the current context of a kubeconfig file.
 
-use super::access::ApiEndpoint;
-use crate::response::check_http_url;
-use agent_core::config::{ConfigFile, ConfigValue, ConnectionConfig, HttpAuthorization, SecretSource, TlsClientConfig};
+use crate::urls::check_http_url;
+use agent_core::config::{ConfigFile, ConfigValue};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use outbound::kubernetes::ApiEndpoint;
+use outbound::{ConnectionConfig, HttpAuthorization, SecretSource, TlsClientConfig};
 use std::path::Path;
 
 /// The agent runs no programs, and does not act as another user.
 const UNSUPPORTED_USER_KEYS: [&str; 4] = ["exec", "auth-provider", "username", "as"];
 
-pub fn read_kubeconfig(path: &Path) -> Result<ApiEndpoint, String> {
+pub(crate) fn read_kubeconfig(path: &Path) -> Result<ApiEndpoint, String> {
     let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
     let file = ConfigFile::parse(path, &text);
     let endpoint = read_current_context(&file.root());

@@ -1,8 +1,8 @@
 //! Why a scrape fails. The target's tenant reads these texts, so they have no URL and no line of the response.
 
-use agent_core::config::HttpClientError;
 use exposition::{ExpositionError, ExpositionFault};
 use model::ByteSize;
+use outbound::OutboundError;
 use reqwest::StatusCode;
 use std::time::Duration;
 
@@ -11,8 +11,8 @@ pub(crate) enum ScrapeError {
     #[error("{0}")]
     Refused(String),
     #[error(transparent)]
-    Client(#[from] HttpClientError),
-    #[error("{}", agent_core::config::describe_request_error(.0))]
+    Client(#[from] OutboundError),
+    #[error("{}", outbound::describe_request_error(.0))]
     Request(#[from] reqwest::Error),
     #[error("the target answered with status {0}")]
     Status(StatusCode),

@@ -5,9 +5,9 @@ use crate::scraper::error::ScrapeError;
 use crate::scraper::inflate::GzipInflater;
 use crate::scraper::schedule::ParsingSlice;
 use crate::scraper::series::ScrapedSeries;
-use agent_core::config::HttpClient;
 use exposition::{ExpositionParser, ParserOptions};
 use model::ByteSize;
+use outbound::{HttpClient, parse_http_url};
 use reqwest::header::{ACCEPT, ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_TYPE, HeaderName, LOCATION};
 use reqwest::{Method, Response, StatusCode};
 use std::hash::{BuildHasher, RandomState};
@@ -49,13 +49,14 @@ impl TargetFetcher {
 
     async fn request(&self) -> Result<Response, ScrapeError> {
         let mut response = self.send(&self.url).await?;
+        let mut url = parse_http_url(&self.url)?;
         let mut redirects = 0;
         while response.status().is_redirection() {
-            let location = response.url().join(header(&response, LOCATION)).ok();
-            let location = location.filter(|location| location.origin() == response.url().origin());
+            let location = url.join(header(&response, LOCATION)).ok();
+            let location = location.filter(|location| location.origin() == url.origin());
             let may_follow = self.settings.follows_local_redirects && redirects < MAX_LOCAL_REDIRECTS;
-            let location = location.filter(|_| may_follow).ok_or(ScrapeError::Redirect)?;
-            response = self.send(location.as_str()).await?;
+            url = location.filter(|_| may_follow).ok_or(ScrapeError::Redirect)?;
+            response = self.send(url.as_str()).await?;
             redirects += 1;
         }
         if response.status() == StatusCode::OK { Ok(response) } else { Err(ScrapeError::Status(response.status())) }

@@ -3,9 +3,9 @@
 use crate::scraper::config::ScrapeDefaults;
 use crate::scraper::scrape_loop::ScrapeLoop;
 use crate::scraper::target::ScrapeTarget;
-use agent_core::config::{ConnectionConfig, HttpClient};
 use agent_core::context::SourceContext;
 use model::{Labels, TenantId};
+use outbound::{ConnectionConfig, HttpClient};
 use std::collections::HashMap;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;

@@ -2,14 +2,15 @@
 
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::planned::DestinationHash;
-use crate::notifications::shared_fields::{SecretField, TemplateField};
+use crate::notifications::shared_fields::TemplateField;
+use outbound::SecretSource;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The fields of an integration that can be templates, and decide where a message goes.
 #[derive(Default)]
 pub struct DestinationFields<'a> {
     templates: Vec<&'a TemplateField>,
-    secrets: Vec<&'a SecretField>,
+    secrets: Vec<&'a SecretSource>,
 }
 
 impl<'a> DestinationFields<'a> {
@@ -18,7 +19,7 @@ impl<'a> DestinationFields<'a> {
         self
     }
 
-    pub fn with_secrets(mut self, fields: impl IntoIterator<Item = &'a SecretField>) -> Self {
+    pub fn with_secrets(mut self, fields: impl IntoIterator<Item = &'a SecretSource>) -> Self {
         self.secrets.extend(fields);
         self
     }
@@ -38,11 +39,11 @@ impl<'a> DestinationFields<'a> {
     }
 }
 
-fn find_template(secret: &SecretField) -> Option<TemplateField> {
+fn find_template(secret: &SecretSource) -> Option<TemplateField> {
     let parse = |text: &str| text.contains("{{").then(|| TemplateField::parse(text));
     match secret {
-        SecretField::Text(text) => parse(text),
-        SecretField::File(path) => parse(&std::fs::read_to_string(path).ok()?),
-        SecretField::Hidden(_) => None,
+        SecretSource::Text(text) => parse(text),
+        SecretSource::File(path) => parse(&std::fs::read_to_string(path).ok()?),
+        SecretSource::Hidden(_) => None,
     }
 }

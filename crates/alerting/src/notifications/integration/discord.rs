@@ -2,14 +2,13 @@
 
 use super::IntegrationKind;
 use super::destination::DestinationFields;
-use super::http_endpoint::{EndpointRequest, HttpEndpoint, parse_url, without_empty};
+use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
 use super::service_api::{is_firing, json_body, required_secret, throttled};
 use super::text::{FieldExpander, TextLimit, TextMarkup};
 use crate::notifications::error::NotificationError;
-use crate::notifications::http_config::HttpClientConfig;
 use crate::notifications::message::NotificationMessage;
-use crate::notifications::network::AddressPolicy;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField};
+use outbound::{AddressPolicy, HttpClientConfig, parse_http_url};
 use reqwest::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -69,13 +68,13 @@ impl IntegrationKind for DiscordIntegration {
         if response.status == StatusCode::TOO_MANY_REQUESTS {
             return Err(throttled(&response, &json_body(&response)["retry_after"]));
         }
-        response.into_result().map(drop)
+        response.into_result().map(drop).map_err(Into::into)
     }
 }
 
 /// Without `wait=true`, Discord reports success also for a message that it does not save.
 fn with_confirmation(webhook_url: &str) -> Result<String, NotificationError> {
-    let mut url = parse_url(webhook_url)?;
+    let mut url = parse_http_url(webhook_url)?;
     let others = Vec::from_iter(url.query_pairs().into_owned().filter(|(name, _)| name != "wait"));
     url.query_pairs_mut().clear().extend_pairs(others).append_pair("wait", "true");
     Ok(url.into())

@@ -6,17 +6,15 @@ mod login;
 mod server;
 mod session;
 
-use super::tls::ReceiverTls;
 use crate::notifications::error::{NotificationError, invalid};
-use crate::notifications::http_config::{ReceiverTlsConfig, non_empty};
 use crate::notifications::message::{NotificationMessage, truncate};
-use crate::notifications::network::AddressPolicy;
 use crate::notifications::shared_fields::{ConfigContext, ConfigSource, TemplateField, required};
 use addresses::parse_address_list;
 use content::{MailContent, mail_header_name};
 use jiff::Timestamp;
 use lettre::Address;
 use login::SmtpLogin;
+use outbound::{AddressPolicy, TlsConfigKeys, non_empty};
 use serde::Deserialize;
 use server::{OutgoingMail, SmtpEncryption, SmtpServer};
 use std::collections::BTreeMap;
@@ -49,7 +47,7 @@ pub struct EmailConfig {
     auth_secret_file: Option<PathBuf>,
     require_tls: Option<bool>,
     force_implicit_tls: Option<bool>,
-    tls_config: Option<ReceiverTlsConfig>,
+    tls_config: Option<TlsConfigKeys>,
     headers: BTreeMap<String, TemplateField>,
     text: Option<TemplateField>,
     html: Option<TemplateField>,
@@ -118,7 +116,7 @@ impl EmailConfig {
             hello,
             login: self.login(context)?,
             encryption,
-            tls: ReceiverTls::new(self.tls_config.as_ref().unwrap_or(&global.smtp_tls_config), context)?,
+            tls: context.origin().tls(self.tls_config.as_ref().unwrap_or(&global.smtp_tls_config))?,
         })
     }
 

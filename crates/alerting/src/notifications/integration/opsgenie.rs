@@ -7,10 +7,9 @@ use super::service_api::{api_endpoint, api_url, expand_secret, incident_key, is_
 use super::text::{FieldExpander, TextLimit, TextMarkup, shrink_json};
 use crate::notifications::alert::LabelMap;
 use crate::notifications::error::{NotificationError, invalid};
-use crate::notifications::http_config::HttpClientConfig;
 use crate::notifications::message::NotificationMessage;
-use crate::notifications::network::AddressPolicy;
-use crate::notifications::shared_fields::{ConfigContext, SecretField, TemplateField};
+use crate::notifications::shared_fields::{ConfigContext, TemplateField};
+use outbound::{AddressPolicy, HttpClientConfig, SecretSource};
 use reqwest::Method;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -65,7 +64,7 @@ struct OpsgenieResponder {
 
 pub struct OpsgenieIntegration {
     config: OpsgenieConfig,
-    api_key: SecretField,
+    api_key: SecretSource,
     endpoint: HttpEndpoint,
 }
 

@@ -7,11 +7,10 @@ use super::service_api::{expand_secret, find_secret, incident_key, is_firing, po
 use super::text::{FieldExpander, LeafTyping, TemplateTree, TextLimit, TextMarkup, shrink_json};
 use crate::notifications::alert::LabelMap;
 use crate::notifications::error::NotificationError;
-use crate::notifications::http_config::HttpClientConfig;
 use crate::notifications::message::NotificationMessage;
-use crate::notifications::network::AddressPolicy;
 use crate::notifications::route::ConfigDuration;
-use crate::notifications::shared_fields::{ConfigContext, SecretField, TemplateField, required};
+use crate::notifications::shared_fields::{ConfigContext, TemplateField, required};
+use outbound::{AddressPolicy, HttpClientConfig, SecretSource};
 use reqwest::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -59,7 +58,7 @@ pub struct PagerDutyConfig {
 
 pub struct PagerDutyIntegration {
     config: PagerDutyConfig,
-    key: SecretField,
+    key: SecretSource,
     uses_v1: bool,
     endpoint: HttpEndpoint,
 }
@@ -80,7 +79,7 @@ impl IntegrationKind for PagerDutyIntegration {
         Ok(PagerDutyIntegration {
             key: required("routing_key", service_key.or(routing_key))?,
             uses_v1,
-            endpoint: HttpEndpoint::new(SecretField::Text(url), &config.http_config, context)?,
+            endpoint: HttpEndpoint::new(SecretSource::Text(url), &config.http_config, context)?,
             config,
         })
     }
@@ -109,7 +108,7 @@ impl IntegrationKind for PagerDutyIntegration {
         if self.uses_v1 && response.status == StatusCode::FORBIDDEN {
             return Err(throttled(&response, &Value::Null));
         }
-        response.into_result().map(drop)
+        response.into_result().map(drop).map_err(Into::into)
     }
 }
 

@@ -6,11 +6,10 @@ use super::http_endpoint::{EndpointRequest, HttpEndpoint};
 use super::service_api::{api_endpoint, check_answer, expand_secret, is_firing, positive_duration, required_secret};
 use super::text::{FieldExpander, NestedSyntax, TextLimit, TextMarkup, cut_balanced};
 use crate::notifications::error::{NotificationError, invalid};
-use crate::notifications::http_config::HttpClientConfig;
 use crate::notifications::message::NotificationMessage;
-use crate::notifications::network::AddressPolicy;
 use crate::notifications::route::ConfigDuration;
-use crate::notifications::shared_fields::{ConfigContext, SecretField, TemplateField};
+use crate::notifications::shared_fields::{ConfigContext, TemplateField};
+use outbound::{AddressPolicy, HttpClientConfig, SecretSource};
 use serde::Deserialize;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -56,8 +55,8 @@ pub struct PushoverConfig {
 
 pub struct PushoverIntegration {
     config: PushoverConfig,
-    user_key: SecretField,
-    token: SecretField,
+    user_key: SecretSource,
+    token: SecretSource,
     endpoint: HttpEndpoint,
 }
 

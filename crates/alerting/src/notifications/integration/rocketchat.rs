@@ -7,10 +7,9 @@ use super::service_api::{api_endpoint, api_url, check_answer, required_secret};
 use super::slack::AttachmentField;
 use super::text::{FieldExpander, TextLimit, TextMarkup};
 use crate::notifications::error::NotificationError;
-use crate::notifications::http_config::HttpClientConfig;
 use crate::notifications::message::NotificationMessage;
-use crate::notifications::network::AddressPolicy;
-use crate::notifications::shared_fields::{ConfigContext, SecretField, TemplateField};
+use crate::notifications::shared_fields::{ConfigContext, TemplateField};
+use outbound::{AddressPolicy, HttpClientConfig, SecretSource};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -60,8 +59,8 @@ struct RocketChatButton {
 
 pub struct RocketChatIntegration {
     config: RocketChatConfig,
-    token: SecretField,
-    token_id: SecretField,
+    token: SecretSource,
+    token_id: SecretSource,
     endpoint: HttpEndpoint,
 }
 

@@ -1,11 +1,11 @@
 //! What the clients of HTTP services share: their addresses, keys and answers.
 
-use super::http_endpoint::{EndpointResponse, HttpEndpoint};
+use super::http_endpoint::HttpEndpoint;
 use crate::notifications::error::{NotificationError, invalid};
-use crate::notifications::http_config::HttpClientConfig;
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::route::ConfigDuration;
-use crate::notifications::shared_fields::{ConfigContext, SecretField, TemplateField, required};
+use crate::notifications::shared_fields::{ConfigContext, TemplateField, required};
+use outbound::{EndpointResponse, HttpClientConfig, SecretSource};
 use reqwest::Url;
 use serde_json::Value;
 use std::path::PathBuf;
@@ -21,7 +21,7 @@ pub type SecretKeys<'a> = (&'a str, &'a Option<String>, &'a Option<PathBuf>);
 pub fn find_secret(
     context: &ConfigContext<'_>,
     candidates: &[SecretKeys<'_>],
-) -> Result<Option<SecretField>, NotificationError> {
+) -> Result<Option<SecretSource>, NotificationError> {
     for (name, text, file) in candidates {
         let text = Option::clone(text).filter(|text| !text.is_empty());
         if let Some(secret) = context.secret(name, &text, file)? {
@@ -35,7 +35,7 @@ pub fn find_secret(
 pub fn required_secret(
     context: &ConfigContext<'_>,
     candidates: &[SecretKeys<'_>],
-) -> Result<SecretField, NotificationError> {
+) -> Result<SecretSource, NotificationError> {
     required(candidates.first().map_or("", |(name, ..)| name), find_secret(context, candidates)?)
 }
 
@@ -47,7 +47,7 @@ pub fn api_endpoint(
     context: &ConfigContext<'_>,
 ) -> Result<HttpEndpoint, NotificationError> {
     let url = urls.iter().find_map(|url| url.as_deref().filter(|url| !url.is_empty())).unwrap_or(default_url);
-    HttpEndpoint::new(SecretField::Text(url.into()), http_config, context)
+    HttpEndpoint::new(SecretSource::Text(url.into()), http_config, context)
 }
 
 /// Appends to the URL of an endpoint. All parts are encoded, so labels in them cannot choose another path.
@@ -69,7 +69,7 @@ pub async fn api_url(
 /// Reads a secret that can be a template. Errors have only its name, since those of templates quote their source.
 pub async fn expand_secret(
     name: &str,
-    secret: &SecretField,
+    secret: &SecretSource,
     message: &NotificationMessage<'_>,
 ) -> Result<String, NotificationError> {
     let mut text = secret.read().await?;
@@ -113,5 +113,5 @@ pub fn check_answer(response: EndpointResponse, has_failed: fn(&Value) -> bool) 
     if response.status.is_success() && has_failed(&json_body(&response)) {
         return Err(NotificationError::Refused(response.reason()));
     }
-    response.into_result().map(drop)
+    response.into_result().map(drop).map_err(Into::into)
 }

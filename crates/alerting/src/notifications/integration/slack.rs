@@ -2,15 +2,14 @@
 
 use super::IntegrationKind;
 use super::destination::DestinationFields;
-use super::http_endpoint::{EndpointRequest, EndpointResponse, HttpEndpoint, without_empty};
+use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
 use super::service_api::{api_endpoint, find_secret, json_body, positive_duration, required_secret, throttled};
 use super::text::{FieldExpander, LeafTyping, TemplateTree, TextLimit, TextMarkup};
 use crate::notifications::error::{NotificationError, invalid};
-use crate::notifications::http_config::HttpClientConfig;
 use crate::notifications::message::NotificationMessage;
-use crate::notifications::network::AddressPolicy;
 use crate::notifications::route::ConfigDuration;
-use crate::notifications::shared_fields::{ConfigContext, SecretField, TemplateField};
+use crate::notifications::shared_fields::{ConfigContext, TemplateField};
+use outbound::{AddressPolicy, EndpointResponse, HttpClientConfig, SecretSource};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -75,7 +74,7 @@ pub struct AttachmentField {
 
 pub struct SlackIntegration {
     config: SlackConfig,
-    app_token: Option<SecretField>,
+    app_token: Option<SecretSource>,
     endpoint: HttpEndpoint,
 }
 
@@ -129,7 +128,7 @@ impl IntegrationKind for SlackIntegration {
 
 impl SlackConfig {
     /// The global token is for integrations with neither a URL nor credentials of their own.
-    fn find_app_token(&self, context: &ConfigContext<'_>) -> Result<Option<SecretField>, NotificationError> {
+    fn find_app_token(&self, context: &ConfigContext<'_>) -> Result<Option<SecretSource>, NotificationError> {
         let global = context.global;
         let has_url = find_secret(context, &[("api_url", &self.api_url, &self.api_url_file)])?.is_some();
         let has_credentials = self.http_config.as_ref().is_some_and(HttpClientConfig::has_credentials);
@@ -197,7 +196,7 @@ fn classify(response: EndpointResponse) -> Result<(), NotificationError> {
     let is_error_name = body.contains('_') && body.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
     let has_error = answer["ok"] == false || answer["success"] == false || is_error_name;
     if !response.status.is_success() || !has_error {
-        return response.into_result().map(drop);
+        return response.into_result().map(drop).map_err(Into::into);
     }
     Err(match answer["error"].as_str().unwrap_or(body) {
         error if RATE_LIMIT_ERRORS.contains(&error) => throttled(&response, &answer["retry_after"]),

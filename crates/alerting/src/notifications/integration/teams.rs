@@ -6,10 +6,9 @@ use super::http_endpoint::{EndpointRequest, HttpEndpoint};
 use super::service_api::{is_firing, required_secret};
 use super::text::{FieldExpander, TextMarkup, shrink_json};
 use crate::notifications::error::NotificationError;
-use crate::notifications::http_config::HttpClientConfig;
 use crate::notifications::message::NotificationMessage;
-use crate::notifications::network::AddressPolicy;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField};
+use outbound::{AddressPolicy, HttpClientConfig};
 use reqwest::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -151,7 +150,7 @@ async fn post_card(
     if response.status.is_success() && response.text.contains(FORWARDED_FAILURE) {
         return Err(NotificationError::Undelivered(response.reason()));
     }
-    response.into_result().map(drop)
+    response.into_result().map(drop).map_err(Into::into)
 }
 
 fn forwarded_status(body: &str) -> Option<StatusCode> {

@@ -2,14 +2,13 @@
 
 use super::IntegrationKind;
 use super::destination::DestinationFields;
-use super::http_endpoint::{EndpointRequest, EndpointResponse, HttpEndpoint, without_empty};
+use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
 use super::service_api::{api_endpoint, api_url, check_answer, json_body, required_secret, throttled};
 use super::text::{FieldExpander, NestedSyntax, TextLimit, TextMarkup, cut_balanced, html_to_text};
 use crate::notifications::error::{NotificationError, invalid};
-use crate::notifications::http_config::HttpClientConfig;
 use crate::notifications::message::NotificationMessage;
-use crate::notifications::network::AddressPolicy;
-use crate::notifications::shared_fields::{ConfigContext, SecretField, TemplateField};
+use crate::notifications::shared_fields::{ConfigContext, TemplateField};
+use outbound::{AddressPolicy, EndpointResponse, HttpClientConfig, SecretSource};
 use reqwest::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -40,8 +39,8 @@ pub struct TelegramConfig {
 
 pub struct TelegramIntegration {
     config: TelegramConfig,
-    bot_token: SecretField,
-    chat_id: SecretField,
+    bot_token: SecretSource,
+    chat_id: SecretSource,
     markup: TextMarkup,
     /// `None` for plain text.
     syntax: Option<NestedSyntax>,

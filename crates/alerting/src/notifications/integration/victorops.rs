@@ -6,10 +6,9 @@ use super::http_endpoint::{EndpointRequest, HttpEndpoint};
 use super::service_api::{api_endpoint, api_url, check_answer, incident_key, is_firing, required_secret};
 use super::text::TextLimit;
 use crate::notifications::error::{NotificationError, invalid};
-use crate::notifications::http_config::HttpClientConfig;
 use crate::notifications::message::NotificationMessage;
-use crate::notifications::network::AddressPolicy;
-use crate::notifications::shared_fields::{ConfigContext, SecretField, TemplateField, required};
+use crate::notifications::shared_fields::{ConfigContext, TemplateField, required};
+use outbound::{AddressPolicy, HttpClientConfig, SecretSource};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -46,7 +45,7 @@ pub struct VictorOpsConfig {
 
 pub struct VictorOpsIntegration {
     config: VictorOpsConfig,
-    api_key: SecretField,
+    api_key: SecretSource,
     routing_key: TemplateField,
     endpoint: HttpEndpoint,
 }

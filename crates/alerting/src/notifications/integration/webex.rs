@@ -6,10 +6,9 @@ use super::http_endpoint::HttpEndpoint;
 use super::service_api::api_endpoint;
 use super::text::{FieldExpander, TextLimit, TextMarkup};
 use crate::notifications::error::{NotificationError, invalid};
-use crate::notifications::http_config::HttpClientConfig;
 use crate::notifications::message::NotificationMessage;
-use crate::notifications::network::AddressPolicy;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField, required};
+use outbound::{AddressPolicy, HttpClientConfig};
 use serde::Deserialize;
 use serde_json::json;
 

@@ -6,11 +6,10 @@ use super::http_endpoint::{EndpointRequest, HttpEndpoint};
 use super::service_api::{expand_secret, positive_duration};
 use super::text::{LeafTyping, TemplateTree};
 use crate::notifications::error::NotificationError;
-use crate::notifications::http_config::HttpClientConfig;
 use crate::notifications::message::NotificationMessage;
-use crate::notifications::network::AddressPolicy;
 use crate::notifications::route::ConfigDuration;
-use crate::notifications::shared_fields::{ConfigContext, SecretField, TemplateField, required};
+use crate::notifications::shared_fields::{ConfigContext, TemplateField, required};
+use outbound::{AddressPolicy, HttpClientConfig, SecretSource};
 use serde::Deserialize;
 use std::path::PathBuf;
 
@@ -32,7 +31,7 @@ pub struct WebhookConfig {
 pub struct WebhookIntegration {
     config: WebhookConfig,
     /// The URL, if it is a template or comes from a file, which can have one.
-    url_template: Option<SecretField>,
+    url_template: Option<SecretSource>,
     endpoint: HttpEndpoint,
 }
 
@@ -43,11 +42,11 @@ impl IntegrationKind for WebhookIntegration {
         let url = required("url", context.secret("url", &config.url, &config.url_file)?)?;
         let is_template = match &url {
             // Earlier releases accepted any URL with braces, so one that is no valid template is taken as it is.
-            SecretField::Text(url) => url.contains("{{") && TemplateField::try_from(url.clone()).is_ok(),
+            SecretSource::Text(url) => url.contains("{{") && TemplateField::try_from(url.clone()).is_ok(),
             _ => true,
         };
         let (endpoint_url, url_template) =
-            if is_template { (SecretField::Text(PLACEHOLDER_URL.into()), Some(url)) } else { (url, None) };
+            if is_template { (SecretSource::Text(PLACEHOLDER_URL.into()), Some(url)) } else { (url, None) };
         let endpoint = HttpEndpoint::new(endpoint_url, &config.http_config, context)?;
         Ok(WebhookIntegration { config, url_template, endpoint })
     }
@@ -77,6 +76,6 @@ impl IntegrationKind for WebhookIntegration {
         if let Some(template) = &self.url_template {
             request.url = Some(expand_secret("url", template, message).await?);
         }
-        self.endpoint.send(request, policy).await?.into_result().map(drop)
+        self.endpoint.send(request, policy).await?.into_result().map(drop).map_err(Into::into)
     }
 }

@@ -2,14 +2,13 @@
 
 use super::IntegrationKind;
 use super::destination::DestinationFields;
-use super::http_endpoint::{EndpointRequest, EndpointResponse, HttpEndpoint, without_empty};
+use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
 use super::service_api::{api_endpoint, api_url, expand_secret, json_body, required_secret, throttled};
 use super::text::{FieldExpander, TextLimit, TextMarkup};
 use crate::notifications::error::{NotificationError, invalid};
-use crate::notifications::http_config::HttpClientConfig;
 use crate::notifications::message::NotificationMessage;
-use crate::notifications::network::AddressPolicy;
-use crate::notifications::shared_fields::{ConfigContext, SecretField, TemplateField};
+use crate::notifications::shared_fields::{ConfigContext, TemplateField};
+use outbound::{AddressPolicy, EndpointResponse, HttpClientConfig, SecretSource};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -48,8 +47,8 @@ struct WeChatSession {
 
 pub struct WeChatIntegration {
     config: WeChatConfig,
-    corp_id: SecretField,
-    api_secret: SecretField,
+    corp_id: SecretSource,
+    api_secret: SecretSource,
     /// WeChat limits the requests for tokens, so one is used until it is refused.
     session: Mutex<Option<WeChatSession>>,
     endpoint: HttpEndpoint,
@@ -170,7 +169,7 @@ fn classify(response: EndpointResponse) -> Result<(), NotificationError> {
         0 if response.status.is_success() && !json_body(&response).is_object() => {
             Err(NotificationError::Undelivered(format!("the answer is not WeChat's: {}", response.reason())))
         }
-        0 => response.into_result().map(drop),
+        0 => response.into_result().map(drop).map_err(Into::into),
         code if RATE_LIMIT_CODES.contains(&code) => Err(throttled(&response, &Value::Null)),
         code if code == BUSY_CODE || STALE_TOKEN_CODES.contains(&code) => {
             Err(NotificationError::Undelivered(response.reason()))

@@ -2,7 +2,6 @@
 
 use super::{PrintedValue, REJECTED, split_while};
 use go_template::TrustedContent;
-use std::fmt::Write;
 
 /// The schemes that a value may have without `safeUrl`.
 const SAFE_SCHEMES: [&str; 3] = ["http", "https", "mailto"];
@@ -102,8 +101,7 @@ fn percent_encode(text: &str, is_url: bool) -> String {
         if is_unreserved || is_url && (DELIMITERS.contains(byte) || is_encoded(at)) {
             out.push(char::from(*byte));
         } else {
-            // Writing to a string cannot fail.
-            let _ = write!(out, "%{byte:02x}");
+            out.extend(model::percent::encode_byte(*byte).chars().map(|digit| digit.to_ascii_lowercase()));
         }
     }
     out

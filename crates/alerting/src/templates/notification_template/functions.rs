@@ -9,7 +9,7 @@ use crate::templates::step_counter::BYTES_PER_STEP;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE;
 use go_template::time_layout::{ZERO_TIME, format_time, parse_time};
-use go_template::{BoundedText, FunctionSignature, TemplateValue, TrustedContent, UNBOUNDED, bounded_text};
+use go_template::{BoundedText, FunctionSignature, TemplateValue, TrustedContent, UNBOUNDED, ValueError, bounded_text};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use std::collections::BTreeMap;
@@ -44,7 +44,7 @@ pub(super) const NOTIFICATION_FUNCTIONS: &[FunctionSignature] = &[
     ("urlUnescape", 1, 1),
 ];
 
-pub(super) fn call<'a>(name: &str, args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, String> {
+pub(super) fn call<'a>(name: &str, args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, ValueError> {
     Ok(match name {
         "list" => TemplateValue::List(check_depth(args)?.into()),
         "append" => TemplateValue::List([list(&args[0], "[]interface {}")?, check_depth(&args[1..])?].concat().into()),
@@ -62,7 +62,7 @@ pub(super) fn call<'a>(name: &str, args: &[TemplateValue<'a>]) -> Result<Templat
     })
 }
 
-fn call_time_function(name: &str, args: &[TemplateValue<'_>]) -> Result<TemplateValue<'static>, String> {
+fn call_time_function(name: &str, args: &[TemplateValue<'_>]) -> Result<TemplateValue<'static>, ValueError> {
     let layout = || if is_long_layout(&args[0]) { Err("the layout is too long".into()) } else { string(&args[0]) };
     Ok(match name {
         "now" => TemplateValue::zoned(Timestamp::now().to_zoned(local_zone())),
@@ -78,20 +78,20 @@ fn call_time_function(name: &str, args: &[TemplateValue<'_>]) -> Result<Template
             match parse_time(&layout, &text, &TimeZone::UTC) {
                 Some(time) => TemplateValue::zoned(time),
                 None if name == "toDate" => TemplateValue::zoned(ZERO_TIME.to_zoned(TimeZone::UTC)),
-                None => return Err(format!("cannot parse {text:?} as {layout:?}")),
+                None => return Err(format!("cannot parse {text:?} as {layout:?}").into()),
             }
         }
     })
 }
 
-fn call_text_function(name: &str, text: &str) -> Result<String, String> {
+fn call_text_function(name: &str, text: &str) -> Result<String, ValueError> {
     Ok(match name {
         "base64encode" => URL_SAFE.encode(text),
         "base64decode" => String::from_utf8_lossy(&URL_SAFE.decode(text).map_err(|error| error.to_string())?).into(),
         "title" => title(text),
         "toLower" => text.chars().map(|c| c.to_lowercase().next().unwrap_or(c)).collect(),
         "toUpper" => text.chars().map(|c| one_char(c.to_uppercase()).unwrap_or(c)).collect(),
-        "urlUnescape" => url_unescape(text)?,
+        "urlUnescape" => model::percent::decode_query(text).map_err(|error| error.to_string())?,
         _ => text.trim().to_owned(),
     })
 }
@@ -123,21 +123,7 @@ fn title(text: &str) -> String {
     out
 }
 
-/// Go's `url.QueryUnescape`.
-fn url_unescape(text: &str) -> Result<String, String> {
-    let text = text.replace('+', " ");
-    let mut pieces = text.split('%');
-    let mut bytes = Vec::from(pieces.next().unwrap_or_default());
-    for piece in pieces {
-        let digits = piece.get(..2).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
-        let byte = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        bytes.push(byte.ok_or_else(|| format!("invalid URL escape \"%{piece:.2}\""))?);
-        bytes.extend(&piece.as_bytes()[2..]);
-    }
-    Ok(String::from_utf8_lossy(&bytes).into())
-}
-
-pub(super) fn join(separator: &str, items: &[TemplateValue<'_>]) -> Result<TemplateValue<'static>, String> {
+pub(super) fn join(separator: &str, items: &[TemplateValue<'_>]) -> Result<TemplateValue<'static>, ValueError> {
     let mut out = BoundedText::default();
     for (n, item) in items.iter().enumerate() {
         out.add(format_args!("{}{item}", if n > 0 { separator } else { "" }))?;
@@ -145,7 +131,7 @@ pub(super) fn join(separator: &str, items: &[TemplateValue<'_>]) -> Result<Templ
     Ok(TemplateValue::text(out.into_string()))
 }
 
-fn dict<'a>(args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, String> {
+fn dict<'a>(args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, ValueError> {
     let (pairs, []) = args.as_chunks::<2>() else { return Err("it needs an even number of arguments".into()) };
     let mut entries = BTreeMap::new();
     for [key, value] in pairs {
@@ -156,10 +142,10 @@ fn dict<'a>(args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, String> {
 }
 
 /// Returns the values if a new list or map may hold them. The engine has counted the steps of walking them.
-fn check_depth<'v, 'a>(values: &'v [TemplateValue<'a>]) -> Result<&'v [TemplateValue<'a>], String> {
+fn check_depth<'v, 'a>(values: &'v [TemplateValue<'a>]) -> Result<&'v [TemplateValue<'a>], ValueError> {
     match values.iter().all(|value| depth(value) < MAX_DEPTH) {
         true => Ok(values),
-        false => Err(format!("lists and maps nest deeper than {MAX_DEPTH}")),
+        false => Err(format!("lists and maps nest deeper than {MAX_DEPTH}").into()),
     }
 }
 

@@ -6,7 +6,7 @@ use crate::templates::humanize;
 use crate::templates::inputs::{AlertData, ExpandError, MAX_LINES, QueryAnswers};
 use crate::templates::regex_functions::RegexFunctions;
 use crate::templates::step_counter::StepCounter;
-use go_template::{FunctionSignature, TemplateValue, UNBOUNDED, query_escape};
+use go_template::{FunctionSignature, TemplateValue, UNBOUNDED, ValueError};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
@@ -98,7 +98,7 @@ pub(super) fn call<'a>(
         "match" | "reReplaceAll" => state.regexes.call(name, args, &mut state.steps)?,
         "parseDuration" => {
             let written = string(&args[0])?;
-            TemplateValue::Float(parse_duration(&written).map_err(ExpandError::Failed)?.as_secs_f64())
+            TemplateValue::Float(parse_duration(&written)?.as_secs_f64())
         }
         _ if name.starts_with("humanize") || matches!(name, "toTime" | "toDuration") => humanize::call(name, &args[0])?,
         _ => TemplateValue::text(text_function(name, &string(&args[0])?)),
@@ -141,9 +141,9 @@ fn text_function(name: &str, text: &str) -> String {
         "title" => title(text),
         "toUpper" => text.to_uppercase(),
         "toLower" => text.to_lowercase(),
-        "graphLink" => format!("/graph?g0.expr={}&g0.tab=0", query_escape(text)),
-        "tableLink" => format!("/graph?g0.expr={}&g0.tab=1", query_escape(text)),
-        "urlQueryEscape" => query_escape(text),
+        "graphLink" => format!("/graph?g0.expr={}&g0.tab=0", model::percent::encode_query(text)),
+        "tableLink" => format!("/graph?g0.expr={}&g0.tab=1", model::percent::encode_query(text)),
+        "urlQueryEscape" => model::percent::encode_query(text),
         "stripPort" => split_port(text).map_or(text, |(host, _)| host).to_owned(),
         "stripDomain" => strip_domain(text),
         // `safeHtml` has no effect in plain text.
@@ -155,7 +155,7 @@ fn text_function(name: &str, text: &str) -> String {
 fn sample<'a>(value: &TemplateValue<'a>) -> Result<(TemplateValue<'a>, TemplateValue<'a>), ExpandError> {
     match value {
         TemplateValue::Record(fields) if fields.len() == 2 => Ok((fields[0].1.clone(), fields[1].1.clone())),
-        other => Err(format!("wrong type for value; expected sample; got {}", other.type_name()).into()),
+        other => Err(other.wrong_type("sample").into()),
     }
 }
 
@@ -199,12 +199,7 @@ fn strip_domain(text: &str) -> String {
 }
 
 /// Parses a duration in Prometheus's format (`1y2w3d4h5m6s7ms`) or in that of Ouro's settings (`1.5h`).
-pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    if let Some(seconds) = promql::lexer::parse_duration_seconds(text) {
-        return Ok(Duration::from_millis((seconds * 1000.0).round() as u64));
-    }
-    let error = || format!("not a valid duration string: {text:?}; write 30s, 5m, 1h30m, 1d or 1y");
-    // Longer durations overflow time arithmetic.
-    let duration = settings::duration::parse(text).map_err(|_| error())?;
-    (duration < Duration::from_secs(1000 * 366 * 86_400)).then_some(duration).ok_or_else(error)
+pub fn parse_duration(text: &str) -> Result<Duration, ValueError> {
+    settings::duration::parse(text)
+        .map_err(|_| format!("not a valid duration string: {text:?}; write 30s, 5m, 1h30m, 1d or 1y").into())
 }

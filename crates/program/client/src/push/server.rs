@@ -4,6 +4,7 @@ use super::batch::PushBatch;
 use crate::connection::ConnectionArgs;
 use crate::http::{api_client_builder, normalize_address};
 use crate::tls::explain_tls_failure;
+use outbound::backoff::retry_after;
 use std::time::Duration;
 use wire::push_reply::{first_line, refused_rows};
 
@@ -48,13 +49,12 @@ pub struct PushServer {
 impl PushServer {
     pub fn new(server: &ConnectionArgs) -> anyhow::Result<PushServer> {
         let address = normalize_address(&server.address)?;
-        let http =
-            api_client_builder(server, &address)?.connect_timeout(CONNECT_TIMEOUT).timeout(ANSWER_TIMEOUT).build()?;
+        let http = api_client_builder(server)?.connect_timeout(CONNECT_TIMEOUT).timeout(ANSWER_TIMEOUT).build()?;
         Ok(PushServer { http, address })
     }
 
     /// Checks whether the server responds.
-    pub async fn probe(&self) -> Result<(), String> {
+    pub(crate) async fn probe(&self) -> Result<(), String> {
         let asked = self.http.get(format!("{}/ready", self.address)).timeout(CONNECT_TIMEOUT).send().await;
         asked.map(drop).map_err(|error| self.unreachable_message(&error))
     }
@@ -73,7 +73,7 @@ impl PushServer {
         };
         let status = response.status().as_u16();
         let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or("");
-        let wait = header("retry-after").parse().map_or(DEFAULT_RETRY_PAUSE, Duration::from_secs);
+        let wait = retry_after(response.headers()).unwrap_or(DEFAULT_RETRY_PAUSE);
         let is_page = header("content-type").starts_with("text/html");
         let text = response.text().await.unwrap_or_default();
         classify_answer(&self.address, status, is_page, wait.min(MAX_RETRY_PAUSE), text.trim(), batch.entries)
@@ -83,10 +83,7 @@ impl PushServer {
         if let Some(text) = explain_tls_failure(error, &self.address) {
             return text;
         }
-        let mut source: &dyn std::error::Error = error;
-        while let Some(next) = source.source() {
-            source = next;
-        }
+        let source = outbound::root_cause(error);
         match error.is_connect() {
             true => {
                 format!("cannot connect to {} ({source}); set the server with --address or OURO_ADDRESS", self.address)

@@ -122,7 +122,7 @@ impl AgentSearch {
     /// A partial answer is used, and its warning becomes the tenant's error.
     async fn query(&mut self, query: &str) -> anyhow::Result<Vec<AgentSample>> {
         let query = query.replace('$', AGENT_MATCHERS);
-        let encoded: String = url::form_urlencoded::byte_serialize(query.as_bytes()).collect();
+        let encoded = model::percent::encode_query(&query);
         let request = http::Request::get(format!("/prometheus/api/v1/query?query={encoded}"))
             .header(tenancy::TENANT_HEADER, &self.found.tenant)
             .body(Body::empty())?;

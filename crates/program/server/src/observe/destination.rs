@@ -33,7 +33,7 @@ pub struct SendFailure {
 impl PushTransport {
     /// Follows no redirects, which would take the credentials in headers to another server.
     pub fn remote(url: &str) -> anyhow::Result<PushTransport> {
-        let builder = client::http::http_client_builder(url).redirect(reqwest::redirect::Policy::none());
+        let builder = outbound::client_builder().redirect(reqwest::redirect::Policy::none());
         Ok(PushTransport::Remote {
             client: builder.timeout(SEND_TIMEOUT).build()?,
             url: url.trim_end_matches('/').to_owned(),

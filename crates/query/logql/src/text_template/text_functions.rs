@@ -1,8 +1,9 @@
 //! Template functions for text.
 
 use super::arguments::{CallResult, to_text, too_long};
+use encoding::base64::encode_base64;
 use go_template::quote::quote;
-use go_template::{MAX_TEXT_BYTES, TemplateValue, query_escape};
+use go_template::{MAX_TEXT_BYTES, TemplateValue};
 use model::{RegexBudget, RegexReplacement};
 
 pub(super) fn call_text_function(name: &str, args: &[TemplateValue<'_>]) -> CallResult {
@@ -48,10 +49,10 @@ pub(super) fn call_text_function(name: &str, args: &[TemplateValue<'_>]) -> Call
             ok(unit.repeat(count))
         }
         "alignLeft" | "alignRight" => align(name, args[0].to_int(), &text(1)),
-        "urlencode" => ok(query_escape(&text(0))),
-        "urldecode" => url_decode(&text(0))
+        "urlencode" => ok(model::percent::encode_query(&text(0))),
+        "urldecode" => model::percent::decode_query(&text(0))
             .map(TemplateValue::text)
-            .ok_or_else(|| format!("invalid URL escape in {}", quote(&text(0)))),
+            .map_err(|_| format!("invalid URL escape in {}", quote(&text(0)))),
         "b64enc" => ok(encode_base64(text(0).as_bytes())),
         "b64dec" => ok(decode_base64(&text(0))
             .map_or_else(|| "illegal base64 data".to_owned(), |bytes| String::from_utf8_lossy(&bytes).into_owned())),
@@ -152,50 +153,9 @@ fn align(name: &str, width: i64, text: &str) -> CallResult {
     }))
 }
 
-fn url_decode(text: &str) -> Option<String> {
-    let mut out = Vec::with_capacity(text.len());
-    let mut bytes = text.bytes();
-    while let Some(b) = bytes.next() {
-        out.push(match b {
-            b'+' => b' ',
-            b'%' => {
-                let high = char::from(bytes.next()?).to_digit(16)?;
-                let low = char::from(bytes.next()?).to_digit(16)?;
-                u8::try_from(high * 16 + low).ok()?
-            }
-            b => b,
-        });
-    }
-    Some(String::from_utf8_lossy(&out).into_owned())
-}
-
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-fn encode_base64(bytes: &[u8]) -> String {
-    let mut out = String::with_capacity(bytes.len() * 4 / 3 + 4);
-    for chunk in bytes.chunks(3) {
-        let word = chunk.iter().fold(0u32, |word, b| word << 8 | u32::from(*b)) << (8 * (3 - chunk.len()));
-        for at in 0..4 {
-            let index = (word >> (18 - 6 * at)) & 63;
-            out.push(if at <= chunk.len() { char::from(ALPHABET[index as usize]) } else { '=' });
-        }
-    }
-    out
-}
-
 fn decode_base64(text: &str) -> Option<Vec<u8>> {
-    let text = text.trim_end_matches('=');
-    let mut word = 0u32;
-    let mut bits = 0;
-    let mut out = Vec::new();
-    for b in text.bytes().filter(|b| !matches!(b, b'\n' | b'\r')) {
-        let index = ALPHABET.iter().position(|a| *a == b)?;
-        word = (word << 6 | index as u32) & 0xffff;
-        bits += 6;
-        if bits >= 8 {
-            bits -= 8;
-            out.push((word >> bits) as u8);
-        }
-    }
-    Some(out)
+    let text = text.trim_end_matches('=').replace(['\n', '\r'], "");
+    // A text that was cut off may end in a digit that completes no byte.
+    let cut = text.strip_suffix(|c: char| text.len() % 4 == 1 && (c.is_ascii_alphanumeric() || "+/".contains(c)));
+    encoding::base64::decode_base64(cut.unwrap_or(&text))
 }

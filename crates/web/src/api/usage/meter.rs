@@ -113,7 +113,7 @@ impl ApplicationMeter {
         query: &str,
         time: i64,
     ) -> Result<Vec<(String, u64)>, BoxError> {
-        let query: String = url::form_urlencoded::byte_serialize(query.as_bytes()).collect();
+        let query = model::percent::encode_query(query);
         let request = Request::get(format!("/{api}/api/v1/query?time={time}&query={query}"))
             .header(TENANT_HEADER, tenant.as_str())
             .body(Body::empty())?;

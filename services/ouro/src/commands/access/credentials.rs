@@ -125,6 +125,5 @@ pub(super) async fn remove_item(server: &ConnectionArgs, list: &str, name: &str)
 
 /// Names of groups can contain slashes and spaces.
 pub(super) fn item_path(list: &str, name: &str) -> String {
-    let encoded: String = url::form_urlencoded::byte_serialize(name.as_bytes()).collect();
-    format!("{API_PATH}/{list}/{}", encoded.replace('+', "%20"))
+    format!("{API_PATH}/{list}/{}", model::percent::encode(name))
 }

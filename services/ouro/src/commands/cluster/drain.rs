@@ -106,7 +106,7 @@ impl DrainClient {
     }
 
     async fn send(&self, method: Method, member: &str) -> anyhow::Result<DrainProgress> {
-        let member: String = url::form_urlencoded::byte_serialize(member.as_bytes()).collect();
+        let member = model::percent::encode(member);
         let path = format!("/ring/drain/{member}?allow_absent={}", self.allows_absent);
         let text = self.api.change(method, &path, String::new()).await?;
         serde_json::from_str(&text).context("--address must be that of a querier or an ingester")

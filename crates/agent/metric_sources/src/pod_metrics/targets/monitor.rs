@@ -5,7 +5,7 @@ use super::objects::{EndpointSpec, MonitorObject, MonitorSpec, RelabelingSpec};
 use super::policy::TargetPolicy;
 use super::rule_budget::RuleBudget;
 use crate::scraper::ScrapeSettings;
-use agent_core::config::TlsClientConfig;
+use outbound::{TlsClientConfig, TlsVersions};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -44,7 +44,7 @@ impl MonitorKind {
 }
 
 impl Monitor {
-    pub fn compile(
+    pub(crate) fn compile(
         kind: MonitorKind,
         object: &Arc<MonitorObject>,
         policy: &TargetPolicy,
@@ -132,7 +132,7 @@ fn compile_endpoint(
     settings.http.tls = TlsClientConfig {
         insecure_skip_verify: spec.tls_config.insecure_skip_verify,
         server_name: Some(spec.tls_config.server_name.clone()).filter(|name| !name.is_empty()),
-        requires_tls_13: spec.tls_config.min_version == "TLS13",
+        versions: if spec.tls_config.min_version == "TLS13" { TlsVersions::Only13 } else { TlsVersions::Both },
         ..TlsClientConfig::default()
     };
     let mut compile_rules = |field: &str, rules: &[RelabelingSpec]| {

@@ -5,19 +5,17 @@ use super::container_series::USAGE_JOB;
 use super::volumes::start_volume_scrapes;
 use crate::pod_metrics::timing::changed;
 use crate::scraper::ScrapeDefaults;
-use agent_core::config::{
-    ConfigValue, ConnectionConfig, HttpAuthorization, HttpClient, HttpClientError, SecretSource, describe_request_error,
-};
+use agent_core::config::ConfigValue;
 use agent_core::context::SourceContext;
 use agent_core::status::SourceStatus;
 use discovery::{DiscoveryHub, Node, ObjectSet};
 use exposition::{ExpositionFormat, ExpositionParser, ParserOptions};
+use outbound::{ConnectionConfig, HttpClient, OutboundError, describe_request_error};
 use reqwest::{Method, StatusCode, Url};
 use std::collections::HashSet;
 use std::time::Duration;
 use tokio::sync::watch;
 
-const TOKEN_FILE: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 const CADVISOR_PATH: &str = "/metrics/cadvisor";
 const TIMEOUT: Duration = Duration::from_secs(10);
 pub const PARSER_OPTIONS: ParserOptions = ParserOptions {
@@ -46,7 +44,7 @@ enum KubeletError {
     #[error("the address of the node is not known; check kubernetes.node, or set kubernetes.cadvisor.url")]
     NoAddress,
     #[error(transparent)]
-    Client(#[from] HttpClientError),
+    Client(#[from] OutboundError),
     #[error("{}", describe_request_error(.0))]
     Request(#[from] reqwest::Error),
     #[error("no complete response within {}s", TIMEOUT.as_secs())]
@@ -62,9 +60,9 @@ enum KubeletError {
 impl KubeletConfig {
     /// Reads the section `cadvisor`.
     pub fn read(section: &ConfigValue<'_>) -> KubeletConfig {
-        let mut http = ConnectionConfig { follow_redirects: false, ..ConnectionConfig::read(section) };
+        let mut http = ConnectionConfig { follow_redirects: false, ..section.connection() };
         if http.authorization.is_none() && http.tls.cert.is_none() {
-            http.authorization = Some(HttpAuthorization::bearer(SecretSource::File(TOKEN_FILE.into())));
+            http.authorization = Some(outbound::kubernetes::own_authorization());
         }
         // Unless the cluster is set up otherwise, a kubelet signs its own certificate.
         let is_unchecked = http.tls.ca.is_none() && http.tls.server_name.is_none();

@@ -6,8 +6,8 @@ use super::container_series::{CPU_SERIES, MEMORY_SERIES};
 use super::*;
 use crate::pod_metrics::test_objects::{index_of, pod, read_settings, tenants_by_label};
 use crate::scraper::SeriesTenant;
-use agent_core::config::{HttpAuthorization, SecretSource};
 use exposition::{ExpositionFormat, ExpositionParser};
+use outbound::{HttpAuthorization, SecretSource};
 use serde_json::{Value, json};
 use source_fixture::AgentFixture;
 

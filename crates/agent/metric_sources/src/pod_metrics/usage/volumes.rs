@@ -2,10 +2,10 @@
 
 use crate::pod_metrics::timing::changed;
 use crate::scraper::{ScrapeDefaults, ScrapeSettings, ScrapeTarget, SeriesTenant, SeriesTenants};
-use agent_core::config::ConnectionConfig;
 use agent_core::context::{SourceContext, TenantPolicy};
 use discovery::{DiscoveryHub, PodIndex};
 use model::Labels;
+use outbound::ConnectionConfig;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;

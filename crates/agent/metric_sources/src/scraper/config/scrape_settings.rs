@@ -2,7 +2,8 @@
 
 use super::limits::ScrapeLimits;
 use super::protocol::{NameEscaping, ScrapeProtocol};
-use agent_core::config::{ConfigValue, ConnectionConfig};
+use agent_core::config::ConfigValue;
+use outbound::ConnectionConfig;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tenancy::RelabelRules;
@@ -100,7 +101,7 @@ impl ScrapeSettings {
 
     pub(crate) fn with_job_keys(self, job: &ConfigValue<'_>) -> ScrapeSettings {
         let mut settings = self.with_global_keys(job);
-        settings.http = ConnectionConfig::read(job);
+        settings.http = job.connection();
         settings.follows_local_redirects = settings.http.follow_redirects;
         read_flag(job, "enable_compression", &mut settings.enable_compression);
         read_flag(job, "honor_labels", &mut settings.honor_labels);

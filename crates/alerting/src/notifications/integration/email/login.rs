@@ -2,9 +2,9 @@
 
 use super::session::{SmtpReply, SmtpSession};
 use crate::notifications::error::NotificationError;
-use crate::notifications::shared_fields::SecretField;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use md5::{Digest, Md5};
+use outbound::SecretSource;
 
 const SUBJECT: &str = "the login";
 const CHALLENGE_CODE: u16 = 334;
@@ -14,9 +14,9 @@ pub struct SmtpLogin {
     pub user: String,
     /// The user to act as, for PLAIN.
     pub identity: String,
-    pub password: Option<SecretField>,
+    pub password: Option<SecretSource>,
     /// For CRAM-MD5.
-    pub secret: Option<SecretField>,
+    pub secret: Option<SecretSource>,
 }
 
 impl SmtpLogin {

@@ -3,9 +3,8 @@
 use super::login::SmtpLogin;
 use super::session::SmtpSession;
 use crate::notifications::error::{NotificationError, invalid};
-use crate::notifications::integration::tls::ReceiverTls;
-use crate::notifications::network::AddressPolicy;
 use lettre::Address;
+use outbound::{AddressPolicy, TlsClientConfig};
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -22,7 +21,7 @@ pub struct SmtpServer {
     pub hello: String,
     pub login: Option<SmtpLogin>,
     pub encryption: SmtpEncryption,
-    pub tls: ReceiverTls,
+    pub tls: TlsClientConfig,
 }
 
 #[derive(Clone, Copy, PartialEq)]

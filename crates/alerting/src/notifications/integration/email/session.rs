@@ -4,8 +4,7 @@
 //! buffers a line of any length from a server that a tenant has chosen.
 
 use crate::notifications::error::NotificationError;
-use crate::notifications::integration::redaction::SentSecrets;
-use crate::notifications::integration::tls::{LoadedTls, connection_error};
+use outbound::{LoadedTls, SentSecrets};
 use rustls::pki_types::ServerName;
 use std::sync::Arc;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
@@ -43,7 +42,9 @@ impl SmtpSession {
         let connector = TlsConnector::from(Arc::new(tls.client_config()?));
         let name = tls.server_name.map_or_else(|| ServerName::try_from(host.to_owned()), Ok);
         let connected = connector.connect(name.map_err(NotificationError::undelivered)?, self.stream.into_inner());
-        let stream = connected.await.map_err(|error| connection_error(error, "set force_implicit_tls to false"))?;
+        let stream = connected
+            .await
+            .map_err(|error| NotificationError::from_connection(error, "set force_implicit_tls to false"))?;
         let stream: Box<dyn MailStream> = Box::new(stream);
         Ok(SmtpSession { stream: BufReader::new(stream), extensions: Vec::new(), is_encrypted: true, ..self })
     }

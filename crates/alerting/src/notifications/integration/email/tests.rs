@@ -1,6 +1,6 @@
 //! Sends mail to a scripted server on a local port.
 
-use crate::notifications::integration::tls::tests::{acceptor, describe_handshake, pem_texts};
+use crate::notifications::integration::test_certificates::{acceptor, describe_handshake, pem_texts};
 use crate::notifications::{ConfigSource, NotificationConfig, SendOptions, plan_test_notifications, send_notification};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};

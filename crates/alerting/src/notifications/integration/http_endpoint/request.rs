@@ -1,5 +1,6 @@
 //! What an integration sends to its service.
 
+use outbound::encode_form;
 use reqwest::Method;
 use serde_json::Value;
 use std::time::Duration;
@@ -57,10 +58,4 @@ impl RequestBody {
             RequestBody::Form(pairs) => Some(encode_form(pairs.iter().map(|(name, value)| (*name, value.as_str())))),
         }
     }
-}
-
-/// Returns the content type and the content.
-pub(super) fn encode_form<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> (&'static str, String) {
-    let mut form = url::form_urlencoded::Serializer::new(String::new());
-    ("application/x-www-form-urlencoded", form.extend_pairs(pairs).finish())
 }

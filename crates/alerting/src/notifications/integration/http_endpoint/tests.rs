@@ -1,6 +1,6 @@
 //! Sends webhooks to a scripted server on a local port, which is also the proxy and the source of tokens.
 
-use crate::notifications::integration::tls::tests::{SERVER_NAME, acceptor, describe_handshake, pem_texts};
+use crate::notifications::integration::test_certificates::{SERVER_NAME, acceptor, describe_handshake, pem_texts};
 use crate::notifications::{ConfigSource, NotificationConfig, SendOptions, plan_test_notifications, send_notification};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -154,7 +154,7 @@ async fn redirects_keep_the_body_and_credentials_stay_with_their_server() {
     let answers = ["307 /b|", "308 http://localhost:PORT/c|", "307 http://127.0.0.1:PORT/d|"];
     let own: &[&str] = &["Bearer hush", "x-a: hush", "TestNotification"];
     check(url, login, &answers, "Ok", &[own, own, &["POST /c", "TestNotification", "!hush"], &["!hush"]]).await;
-    check(url, "", &["302 /hush|"], "would drop the notification", &[&[]]).await;
+    check(url, "", &["302 /hush|"], "would drop the body", &[&[]]).await;
     check(url, "follow_redirects: false", &["307 /b|"], "follow_redirects is false", &[&[]]).await;
     check(url, "", &["307 /a|"; 11], "more than 10 times", &[&[][..]; 11]).await;
     let url = "https://127.0.0.1:PORT/a";

@@ -2,7 +2,6 @@
 
 use crate::args::DevArgs;
 use anyhow::{Context, bail};
-use client::http::http_client_builder;
 use model::Role;
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -83,7 +82,7 @@ impl ClusterPlan {
 
     /// Returns whether the cluster accepts pushes and queries.
     pub async fn is_ready(&self) -> bool {
-        let Ok(http) = http_client_builder("http:").build() else { return false };
+        let Ok(http) = outbound::client_builder().build() else { return false };
         let doors = self.members_of_role(Role::Distributor).chain(self.members_of_role(Role::Querier));
         for door in doors {
             let answer = http.get(format!("{}/ready", door.url())).timeout(Duration::from_secs(1));

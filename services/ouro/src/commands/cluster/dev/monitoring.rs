@@ -14,7 +14,7 @@ pub fn member_settings(push_url: &str) -> String {
 /// Keeps an existing dashboard, which the user may have changed. The cluster also works without one.
 pub async fn save_dashboard(query_url: &str) {
     let saved = async {
-        let client = client::http::http_client_builder(query_url).timeout(SAVE_TIMEOUT).build()?;
+        let client = outbound::client_builder().timeout(SAVE_TIMEOUT).build()?;
         let url = format!("{query_url}/api/v1/ouro/dashboards/ouro-cluster");
         let request = |method| client.request(method, &url).header(tenancy::TENANT_HEADER, OURO_TENANT);
         if request(http::Method::GET).send().await?.status() == http::StatusCode::NOT_FOUND {

@@ -2,9 +2,9 @@
 
 use super::*;
 use crate::pod_metrics::test_objects::{POD_IP, tenants_by_label};
-use agent_core::config::{ConnectionConfig, HttpAuthorization, SecretSource};
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::get;
+use outbound::{ConnectionConfig, HttpAuthorization, SecretSource};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use source_fixture::{AgentFixture, wait_for};

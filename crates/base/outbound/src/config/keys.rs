@@ -21,7 +21,7 @@ pub struct HttpClientConfig {
     pub bearer_token_file: Option<PathBuf>,
     pub oauth2: Option<ClientCredentialsConfig>,
     pub http_headers: BTreeMap<String, HeaderValuesConfig>,
-    pub tls_config: ReceiverTlsConfig,
+    pub tls_config: TlsConfigKeys,
     pub follow_redirects: Option<bool>,
     #[serde(deserialize_with = "non_empty")]
     proxy_url: Option<String>,
@@ -75,7 +75,7 @@ pub struct ClientCredentialsConfig {
     pub grant_type: Option<String>,
     pub scopes: Vec<String>,
     pub endpoint_params: BTreeMap<String, String>,
-    pub tls_config: ReceiverTlsConfig,
+    pub tls_config: TlsConfigKeys,
     #[serde(deserialize_with = "non_empty")]
     proxy_url: Option<String>,
     no_proxy: Option<String>,
@@ -112,7 +112,7 @@ pub struct HeaderValuesConfig {
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct ReceiverTlsConfig {
+pub struct TlsConfigKeys {
     #[serde(deserialize_with = "non_empty")]
     pub ca: Option<String>,
     pub ca_file: Option<PathBuf>,
@@ -147,7 +147,7 @@ pub struct ProxyKeys<'a> {
 }
 
 impl HttpClientConfig {
-    pub fn proxy(&self) -> ProxyKeys<'_> {
+    pub(super) fn proxy(&self) -> ProxyKeys<'_> {
         ProxyKeys {
             url: &self.proxy_url,
             no_proxy: &self.no_proxy,
@@ -175,7 +175,7 @@ impl HttpClientConfig {
 }
 
 impl ClientCredentialsConfig {
-    pub fn proxy(&self) -> ProxyKeys<'_> {
+    pub(super) fn proxy(&self) -> ProxyKeys<'_> {
         ProxyKeys {
             url: &self.proxy_url,
             no_proxy: &self.no_proxy,
@@ -192,7 +192,7 @@ impl ClientCredentialsConfig {
     }
 }
 
-impl ReceiverTlsConfig {
+impl TlsConfigKeys {
     pub fn text_bytes(&self) -> usize {
         text_bytes(&[&self.ca, &self.cert, &self.key, &self.server_name])
     }

@@ -29,11 +29,15 @@ impl SentSecrets {
         let query = url.query().unwrap_or_default();
         for text in [url.username(), url.password().unwrap_or_default(), url.path(), query] {
             self.add(text);
-            self.add(&percent_decode(text));
+            self.add(&model::percent::decode(text));
         }
         for (_, value) in url.query_pairs().take(MAX_PARTS) {
             self.add(&value);
         }
+    }
+
+    pub(crate) fn append(&mut self, other: &mut SentSecrets) {
+        self.0.append(&mut other.0);
     }
 
     pub fn excerpt(&self, text: &str) -> String {
@@ -68,11 +72,6 @@ fn is_plain(part: &str) -> bool {
     let is_word = part.starts_with(char::is_alphabetic) && part.bytes().skip(1).all(|byte| byte.is_ascii_lowercase());
     let is_small_number = part.len() <= 4 && part.bytes().all(|byte| byte.is_ascii_digit());
     part.len() <= MAX_PLAIN_BYTES && (is_word || is_small_number)
-}
-
-fn percent_decode(text: &str) -> String {
-    let escaped = text.replace('+', "%2B").replace('&', "%26").replace('=', "%3D");
-    url::form_urlencoded::parse(escaped.as_bytes()).map(|(name, _)| name).collect()
 }
 
 #[cfg(test)]

@@ -1,20 +1,15 @@
-//! What a service has answered, and whether another attempt can succeed.
+//! What a service has answered, as a short text without secrets.
 
-use crate::notifications::error::NotificationError;
-use crate::notifications::integration::redaction::SentSecrets;
-use jiff::Timestamp;
-use jiff::civil::DateTime;
-use jiff::tz::Offset;
-use reqwest::header::{CONTENT_TYPE, DATE, HeaderMap, HeaderName, RETRY_AFTER};
+use crate::backoff::retry_after;
+use crate::error::OutboundError;
+use crate::redaction::SentSecrets;
+use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName};
 use reqwest::{Response, StatusCode};
 use std::time::Duration;
 
 const MAX_BODY_BYTES: usize = 64 << 10;
 /// The status decides. Waiting longer for the body would time the attempt out, and repeat what was accepted.
 const BODY_TIMEOUT: Duration = Duration::from_secs(2);
-const MAX_RETRY_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
-/// The three forms of RFC 9110, section 5.6.7, after the day of the week.
-const DATE_FORMATS: [&str; 3] = ["%d %b %Y %H:%M:%S GMT", "%d-%b-%y %H:%M:%S GMT", "%b %d %H:%M:%S %Y"];
 const HTML_ENTITIES: [(&str, &str); 7] =
     [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&#39;", "'"), ("&#x27;", "'"), ("&nbsp;", " "), ("&amp;", "&")];
 
@@ -27,7 +22,8 @@ pub struct EndpointResponse {
 }
 
 impl EndpointResponse {
-    pub(super) async fn read(mut response: Response, secrets: SentSecrets) -> EndpointResponse {
+    pub async fn read(mut response: Response) -> EndpointResponse {
+        let secrets = response.extensions_mut().remove::<SentSecrets>().unwrap_or_default();
         let mut body = Vec::new();
         let read_body = async {
             while body.len() < MAX_BODY_BYTES
@@ -42,24 +38,17 @@ impl EndpointResponse {
     }
 
     /// Returns the text of a successful response.
-    pub fn into_result(self) -> Result<String, NotificationError> {
+    pub fn into_result(self) -> Result<String, OutboundError> {
         if self.status.is_success() {
             return Ok(self.text);
         }
-        let reason = self.reason();
-        let retry_after = self.retry_after();
-        Err(if self.status == StatusCode::TOO_MANY_REQUESTS || retry_after.is_some() {
-            NotificationError::Throttled { reason, retry_after }
-        } else if self.status == StatusCode::REQUEST_TIMEOUT || self.status.is_server_error() {
-            NotificationError::Undelivered(reason)
-        } else {
-            NotificationError::Refused(reason)
-        })
+        Err(OutboundError::Status { status: self.status, reason: self.reason(), retry_after: self.retry_after() })
     }
 
     /// The status and the service's explanation, without secrets.
     pub fn reason(&self) -> String {
-        let is_html = self.header(CONTENT_TYPE).is_some_and(|kind| kind.contains("html")) && self.text.contains("</");
+        let is_html =
+            header(&self.headers, CONTENT_TYPE).is_some_and(|kind| kind.contains("html")) && self.text.contains("</");
         let explanation = if is_html || self.text.trim_start().starts_with('<') {
             self.secrets.excerpt(&visible_text(&self.text))
         } else {
@@ -70,27 +59,13 @@ impl EndpointResponse {
         if explanation.is_empty() { status.to_owned() } else { format!("{status}: {explanation}") }
     }
 
-    /// A date counts from the `Date` of the response, since the clocks can differ.
     pub fn retry_after(&self) -> Option<Duration> {
-        let text = self.header(RETRY_AFTER)?;
-        let seconds = text.parse::<f64>().ok().filter(|seconds| !seconds.is_nan()).or_else(|| {
-            let now = self.header(DATE).and_then(parse_date).unwrap_or_else(Timestamp::now);
-            Some(parse_date(text)?.duration_since(now).as_secs_f64())
-        })?;
-        Some(Duration::from_secs_f64(seconds.clamp(0.0, MAX_RETRY_AFTER.as_secs_f64())))
-    }
-
-    fn header(&self, name: HeaderName) -> Option<&str> {
-        Some(self.headers.get(name)?.to_str().ok()?.trim())
+        retry_after(&self.headers)
     }
 }
 
-fn parse_date(text: &str) -> Option<Timestamp> {
-    let (_, date) = text.split_once(' ')?;
-    match DATE_FORMATS.iter().find_map(|format| DateTime::strptime(format, date).ok()) {
-        Some(time) => Offset::UTC.to_timestamp(time).ok(),
-        None => jiff::fmt::rfc2822::parse(text).ok().map(|time| time.timestamp()),
-    }
+fn header(headers: &HeaderMap, name: HeaderName) -> Option<&str> {
+    Some(headers.get(name)?.to_str().ok()?.trim())
 }
 
 /// The text of a page without markup, scripts and styles. The title is left out if the body repeats it.
@@ -137,19 +112,18 @@ mod tests {
     }
 
     #[test]
-    fn statuses_are_classified_with_their_reason() {
+    fn statuses_have_their_reason() {
         check(202, &[("retry-after", "5")], "queued", r#"Ok("queued")"#);
-        check(404, &[], "no_channel\n", r#"Refused("status 404 Not Found: no_channel")"#);
-        check(408, &[], "", r#"Undelivered("status 408 Request Timeout")"#);
-        check(530, &[], "down", r#"Undelivered("status 530: down")"#);
-        check(429, &[], "slow", r#"Throttled { reason: "status 429 Too Many Requests: slow", retry_after: None"#);
+        check(404, &[], "no_channel\n", r#""status 404 Not Found: no_channel""#);
+        check(408, &[], "", r#""status 408 Request Timeout""#);
+        check(530, &[], "down", r#""status 530: down""#);
     }
 
     #[test]
     fn pages_lose_their_markup() {
         let page = "<!DOCTYPE html><head><title>Blocked</title><STYLE a=b>p>b{}</STYLE><script>if(a<b){c>d}</script>\
             </head>\n<h1>Blocked</h1><!-- pad --><p>by &quot;rule&quot; 7</p><a hr";
-        check(403, &[], page, r#"Forbidden: Blocked by \"rule\" 7")"#);
+        check(403, &[], page, r#"Forbidden: Blocked by \"rule\" 7""#);
         check(403, &[], "<title>Blocked</title>by a rule", "Forbidden: Blocked by a rule\"");
         check(400, &[("content-type", "text/html")], "a < b", "Request: a < b\"");
     }
@@ -166,8 +140,8 @@ mod tests {
             ("Sun Nov  6 08:49:37 1994", "Some(37s)"),
             ("Sun, 06 Nov 1994 09:49:37 +0100", "Some(37s)"),
             ("Sat, 05 Nov 1994 08:49:37 GMT", "Some(0ns)"),
-            ("NaN", "Undelivered"),
-            ("soon", "Undelivered"),
+            ("NaN", "retry_after: None"),
+            ("soon", "retry_after: None"),
         ] {
             check(503, &[("retry-after", value), ("date", "Sun, 06 Nov 1994 08:49:00 GMT")], "", want);
         }

@@ -1,72 +1,17 @@
 //! Chooses the proxy for a URL.
 
-use super::clients::ChosenProxy;
-use super::prepared::{configured_header, header_value};
-use crate::notifications::error::{NotificationError, invalid};
-use crate::notifications::http_config::ProxyKeys;
-use crate::notifications::shared_fields::ConfigSource;
+use crate::error::{OutboundError, invalid, under_key};
 use ipnet::IpNet;
-use reqwest::header::{HeaderName, HeaderValue};
 use std::net::IpAddr;
 use url::{Host, Url};
 
 /// The proxy of the environment is not used for this machine.
 const LOCAL_HOSTS: &str = "localhost,127.0.0.0/8,::1";
 
-pub struct ProxyChoice {
-    source: ProxySource,
-    headers: Vec<(HeaderName, HeaderValue)>,
-}
-
-enum ProxySource {
-    None,
-    Environment,
-    Configured { url: Url, no_proxy: String },
-}
-
-impl ProxyChoice {
-    pub fn new(keys: ProxyKeys<'_>, author: ConfigSource<'_>) -> Result<ProxyChoice, NotificationError> {
-        let is_from_operator = matches!(author, ConfigSource::Operator { .. });
-        let source = match (keys.url, keys.from_environment) {
-            (_, Some(true)) if !is_from_operator => {
-                return invalid("proxy_from_environment: only the operator's configuration can set it; set proxy_url");
-            }
-            (Some(_), Some(true)) => return invalid("set only one of proxy_url and proxy_from_environment"),
-            (Some(url), _) => ProxySource::Configured {
-                url: parse_proxy_url("proxy_url", url)?,
-                no_proxy: keys.no_proxy.clone().unwrap_or_default(),
-            },
-            // Alertmanager's default is false. Installations of earlier releases rely on true.
-            (None, Some(true) | None) if is_from_operator => ProxySource::Environment,
-            (None, _) => ProxySource::None,
-        };
-        let value_count = keys.connect_headers.values().map(Vec::len).sum();
-        let mut headers = Vec::new();
-        for (name, values) in keys.connect_headers {
-            let name = configured_header("proxy_connect_header", name, value_count)?;
-            for value in values {
-                headers.push((name.clone(), header_value(&name, value)?));
-            }
-        }
-        Ok(ProxyChoice { source, headers })
-    }
-
-    pub fn choose(&self, target: &Url) -> Result<Option<ChosenProxy>, NotificationError> {
-        let url = match &self.source {
-            ProxySource::None => None,
-            ProxySource::Environment => find_in_environment(target, |name| std::env::var(name).ok())?,
-            ProxySource::Configured { url, no_proxy } => Some(url.clone()).filter(|_| !is_excluded(target, no_proxy)),
-        };
-        // Plain HTTP has no CONNECT request, and the proxy would pass the headers on to the receiver.
-        let headers = if target.scheme() == "https" { self.headers.as_slice() } else { &[] };
-        Ok(url.map(|url| ChosenProxy { url, headers: headers.to_vec() }))
-    }
-}
-
-fn find_in_environment(
+pub fn find_in_environment(
     target: &Url,
     variable: impl Fn(&str) -> Option<String>,
-) -> Result<Option<Url>, NotificationError> {
+) -> Result<Option<Url>, OutboundError> {
     let read =
         |name: &str| [name, &name.to_lowercase()].into_iter().filter_map(&variable).find(|text| !text.is_empty());
     let name = if target.scheme() == "https" { "HTTPS_PROXY" } else { "HTTP_PROXY" };
@@ -77,18 +22,19 @@ fn find_in_environment(
     parse_proxy_url(name, &url).map(Some)
 }
 
-fn parse_proxy_url(key: &str, text: &str) -> Result<Url, NotificationError> {
+pub fn parse_proxy_url(key: &'static str, text: &str) -> Result<Url, OutboundError> {
     let url = if text.contains("://") { Url::parse(text) } else { Url::parse(&format!("http://{text}")) };
-    match url {
+    let url = match url {
         Ok(url) if matches!(url.scheme(), "http" | "https") => Ok(url),
-        Ok(url) if url.scheme().starts_with("socks") => invalid(format!("{key}: SOCKS is not supported")),
-        _ => invalid(format!("{key} is not valid; write http://host:port")),
-    }
+        Ok(url) if url.scheme().starts_with("socks") => invalid("SOCKS is not supported"),
+        _ => invalid("the URL is not valid; write http://host:port"),
+    };
+    url.map_err(under_key(key))
 }
 
 /// `no_proxy` lists networks, and addresses and domains with an optional port. `.example.org` and `*.example.org` are
 /// only the hosts below `example.org`.
-fn is_excluded(target: &Url, no_proxy: &str) -> bool {
+pub fn is_excluded(target: &Url, no_proxy: &str) -> bool {
     let address: Option<IpAddr> = match target.host() {
         Some(Host::Ipv4(address)) => Some(address.into()),
         Some(Host::Ipv6(address)) => Some(address.into()),

@@ -1,6 +1,6 @@
 //! Keeps the receivers of tenants from reaching the network in which Ouro runs.
 
-use crate::notifications::error::NotificationError;
+use crate::error::OutboundError;
 use ipnet::IpNet;
 use std::net::{IpAddr, SocketAddr};
 
@@ -13,9 +13,6 @@ const PRIVATE_NETWORKS: &str = "0.0.0.0/8 10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 1
 /// networks of IBM Cloud.
 const PLATFORM_NETWORKS: &str = "168.63.129.16/32 161.26.0.0/16 166.8.0.0/14";
 
-const PRIVATE_ADDRESS: &str =
-    "the address is private; the operator can allow it (ruler.notifications.allowed_networks)";
-
 #[derive(Clone, Copy)]
 pub enum AddressPolicy<'a> {
     Any,
@@ -25,17 +22,16 @@ pub enum AddressPolicy<'a> {
 
 impl AddressPolicy<'_> {
     /// Returns the allowed addresses of a host, at least one. Connect only to these: another lookup may differ.
-    pub async fn resolve(self, host: &str, port: u16) -> Result<Vec<SocketAddr>, NotificationError> {
-        let failed = |why: &dyn std::fmt::Display| NotificationError::Undelivered(format!("{host}: {why}"));
-        let found =
-            tokio::net::lookup_host((host.trim_matches(['[', ']']), port)).await.map_err(|error| failed(&error))?;
+    pub async fn resolve(self, host: &str, port: u16) -> Result<Vec<SocketAddr>, OutboundError> {
+        let found = tokio::net::lookup_host((host.trim_matches(['[', ']']), port)).await;
+        let found = found.map_err(|error| OutboundError::UnknownHost { host: host.to_owned(), error })?;
         let allowed: Vec<_> = found.filter(|address| self.allows(address.ip())).collect();
-        if allowed.is_empty() { Err(failed(&PRIVATE_ADDRESS)) } else { Ok(allowed) }
+        if allowed.is_empty() { Err(OutboundError::PrivateAddress(host.to_owned())) } else { Ok(allowed) }
     }
 
     /// Checks a host that a proxy will connect to, at any of its addresses. A name that is not known here passes: in
     /// many networks only the proxy can resolve public names.
-    pub async fn check_proxied(self, host: &str) -> Result<(), NotificationError> {
+    pub(crate) async fn check_proxied(self, host: &str) -> Result<(), OutboundError> {
         if matches!(self, AddressPolicy::Any) {
             return Ok(());
         }
@@ -43,7 +39,7 @@ impl AddressPolicy<'_> {
         if found.into_iter().flatten().all(|address| self.allows(address.ip())) {
             return Ok(());
         }
-        Err(NotificationError::Undelivered(format!("{host}: {PRIVATE_ADDRESS}")))
+        Err(OutboundError::PrivateAddress(host.to_owned()))
     }
 
     fn allows(self, address: IpAddr) -> bool {
