@@ -1,18 +1,22 @@
 //! Reads arbitrary bytes as the body of an OTLP call over gRPC.
 
-use agent_core::outbox::RequestEncoding;
-use receivers::parsers::{count_rows, split_grpc_message};
+use encoding::compression::BodyEncoding;
+use http_server::otlp::OtlpProtocol;
+use receivers::parsers::{RequestFormat, RouteContent, check_body};
 use wire::otlp::OtlpSignal;
 
 pub const SEEDS: &[&[u8]] = &[b"\0\0\0\0\x0e\n\x0c\x12\n\x12\x08*\x06\n\x04line"];
 
 pub fn run(body: &[u8]) {
-    let Ok((message, is_gzip)) = split_grpc_message(body, true) else { return };
-    assert_eq!(message, &body[5..]);
-    let encoding = if is_gzip { RequestEncoding::GzipProtobuf } else { RequestEncoding::Protobuf };
-    for signal in [OtlpSignal::Logs, OtlpSignal::Metrics, OtlpSignal::Traces] {
-        if let Ok(rows) = count_rows(message, signal, encoding) {
-            assert!(is_gzip || rows.valid <= message.len() as u64 / 2);
+    for encoding in BodyEncoding::NAMES.split(',').filter_map(BodyEncoding::from_name) {
+        for content in [OtlpSignal::Logs, OtlpSignal::Metrics, OtlpSignal::Traces].map(RouteContent::Otlp) {
+            let format = RequestFormat { content, protocol: OtlpProtocol::Grpc, encoding };
+            if let Ok(checked) = check_body(body.to_vec(), format)
+                && body[0] == 0
+            {
+                assert_eq!(checked.body, &body[5..]);
+                assert!(checked.rows.valid <= checked.body.len() as u64 / 2);
+            }
         }
     }
 }
