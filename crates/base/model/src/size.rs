@@ -7,17 +7,19 @@ use std::{fmt, str::FromStr};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default)]
 pub struct ByteSize(pub u64);
 
-const UNITS: [(&str, u64); 9] = [
-    ("KiB", 1 << 10),
-    ("MiB", 1 << 20),
-    ("GiB", 1 << 30),
-    ("TiB", 1 << 40),
-    ("kB", 1_000),
-    ("MB", 1_000_000),
-    ("GB", 1_000_000_000),
-    ("TB", 1_000_000_000_000),
-    ("B", 1),
-];
+const PRINTED_UNITS: [(&str, u64); 4] = [("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30), ("TiB", 1 << 40)];
+
+/// Returns the bytes in a decimal or binary unit, such as `kB` or `MiB`. Case does not matter, and `B` is optional.
+pub fn unit_bytes(unit: &str) -> Option<u64> {
+    let (prefix, base) = match unit.strip_suffix(['b', 'B']).unwrap_or(unit).as_bytes() {
+        [] => return Some(1),
+        [prefix] => (prefix, 1000u64),
+        [prefix, b'i' | b'I'] => (prefix, 1024),
+        _ => return None,
+    };
+    let position = b"kmgtpe".iter().position(|known| known.eq_ignore_ascii_case(prefix))?;
+    Some(base.pow(position as u32 + 1))
+}
 
 impl ByteSize {
     pub const fn mib(n: u64) -> ByteSize {
@@ -40,11 +42,11 @@ impl FromStr for ByteSize {
     fn from_str(text: &str) -> Result<ByteSize, SizeError> {
         let error = || SizeError { text: text.to_owned() };
         let trimmed = text.trim();
-        let found = UNITS.iter().find(|(unit, _)| trimmed.to_ascii_lowercase().ends_with(&unit.to_ascii_lowercase()));
-        let (number, unit) = match found {
-            Some((unit, factor)) => (&trimmed[..trimmed.len() - unit.len()], *factor),
-            None => (trimmed, 1),
-        };
+        let number = trimmed.trim_end_matches(|c: char| c.is_ascii_alphabetic());
+        let unit = &trimmed[number.len()..];
+        // `5m` is more likely a duration under the wrong key.
+        let is_complete = unit.is_empty() || unit.ends_with(['b', 'B']);
+        let unit = unit_bytes(unit).filter(|_| is_complete).ok_or_else(error)?;
         let number: f64 = number.trim().parse().map_err(|_| error())?;
         if !(0.0..=1e18).contains(&(number * unit as f64)) {
             return Err(error());
@@ -56,7 +58,7 @@ impl FromStr for ByteSize {
 /// Uses the largest binary unit in which the number is at least one, for example `64 MiB`.
 impl fmt::Display for ByteSize {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match UNITS[..4].iter().rev().find(|(_, factor)| self.0 >= *factor) {
+        match PRINTED_UNITS.iter().rev().find(|(_, factor)| self.0 >= *factor) {
             None => write!(f, "{} B", self.0),
             Some((unit, factor)) if self.0.is_multiple_of(*factor) => write!(f, "{} {unit}", self.0 / factor),
             Some((unit, factor)) => write!(f, "{:.1} {unit}", self.0 as f64 / *factor as f64),
@@ -67,7 +69,7 @@ impl fmt::Display for ByteSize {
 /// Uses the largest binary unit that is exact, so the text parses back to the same number.
 impl Serialize for ByteSize {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let unit = UNITS[..4].iter().rev().find(|(_, factor)| self.0 >= *factor && self.0.is_multiple_of(*factor));
+        let unit = PRINTED_UNITS.iter().rev().find(|(_, factor)| self.0 >= *factor && self.0.is_multiple_of(*factor));
         match unit {
             Some((unit, factor)) => serializer.serialize_str(&format!("{}{unit}", self.0 / factor)),
             None => serializer.serialize_str(&format!("{}B", self.0)),
@@ -99,7 +101,7 @@ mod tests {
         for (text, bytes) in [("64MiB", 64 << 20), ("1.5GB", 1_500_000_000), ("12", 12), ("7 kb", 7000), ("0B", 0)] {
             assert_eq!(text.parse::<ByteSize>().map(|s| s.0), Ok(bytes), "{text}");
         }
-        for bad in ["", "x", "-1MB", "1e30GB", "MiB"] {
+        for bad in ["", "x", "-1MB", "1e30GB", "5m", "1iB", "MiB"] {
             assert!(bad.parse::<ByteSize>().is_err(), "{bad}");
         }
         assert_eq!(ByteSize::mib(64).to_string(), "64 MiB");

@@ -1,132 +1,32 @@
 //! Parses and formats durations, byte sizes and numbers as Go and Prometheus do.
 
 use go_template::quote::quote;
+use model::duration::{self, DurationDialect, DurationParseError};
 
 /// Parses a duration as Go's `time.ParseDuration` does. Returns nanoseconds, or Go's error message.
 pub(crate) fn parse_go_duration(text: &str) -> Result<i64, String> {
-    let invalid = || format!("time: invalid duration {}", quote(text));
-    let (negative, mut rest) = match text.as_bytes().first() {
-        Some(b'-') => (true, &text[1..]),
-        Some(b'+') => (false, &text[1..]),
-        _ => (false, text),
-    };
-    if rest == "0" {
-        return Ok(0);
-    }
-    if rest.is_empty() {
-        return Err(invalid());
-    }
-    let mut total = 0i128;
-    while !rest.is_empty() {
-        let number = rest.bytes().take_while(|b| b.is_ascii_digit() || *b == b'.').count();
-        let (digits, tail) = rest.split_at(number);
-        let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-        if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') || digits.len() > 40 {
-            return Err(invalid());
+    DurationDialect::Go.parse_nanos(text).map_err(|error| match error {
+        DurationParseError::MissingUnit => format!("time: missing unit in duration {}", quote(text)),
+        DurationParseError::UnknownUnit(unit) => {
+            format!("time: unknown unit {} in duration {}", quote(unit), quote(text))
         }
-        let unit = tail.find(|c: char| c == '.' || c.is_ascii_digit()).unwrap_or(tail.len());
-        let (unit, tail) = tail.split_at(unit);
-        let scale: i128 = match unit {
-            "" => return Err(format!("time: missing unit in duration {}", quote(text))),
-            "ns" => 1,
-            "us" | "µs" | "μs" => 1_000,
-            "ms" => 1_000_000,
-            "s" => 1_000_000_000,
-            "m" => 60_000_000_000,
-            "h" => 3_600_000_000_000,
-            _ => return Err(format!("time: unknown unit {} in duration {}", quote(unit), quote(text))),
-        };
-        let whole: i128 = if whole.is_empty() { 0 } else { whole.parse().map_err(|_| invalid())? };
-        let mut value = whole.checked_mul(scale).ok_or_else(invalid)?;
-        if !fraction.is_empty() {
-            let part: f64 = format!("0.{fraction}").parse().map_err(|_| invalid())?;
-            value += (part * scale as f64) as i128;
-        }
-        total = total.checked_add(value).ok_or_else(invalid)?;
-        if total > i128::from(i64::MAX) {
-            return Err(invalid());
-        }
-        rest = tail;
-    }
-    let total = i64::try_from(total).map_err(|_| invalid())?;
-    Ok(if negative { -total } else { total })
+        _ => format!("time: invalid duration {}", quote(text)),
+    })
 }
 
-const DAY_NANOS: i64 = 86_400_000_000_000;
-
-/// Parses a duration of Prometheus (`1w2d3h`). Returns nanoseconds, or Prometheus' error message.
-pub(crate) fn parse_prometheus_duration(text: &str) -> Result<i64, String> {
-    const UNITS: [(&str, i64); 7] = [
-        ("y", 365 * DAY_NANOS),
-        ("w", 7 * DAY_NANOS),
-        ("d", DAY_NANOS),
-        ("h", 3_600_000_000_000),
-        ("m", 60_000_000_000),
-        ("s", 1_000_000_000),
-        ("ms", 1_000_000),
-    ];
-    if text == "0" {
-        return Ok(0);
-    }
-    if text.is_empty() {
-        return Err("empty duration string".into());
-    }
-    let mut rest = text;
-    let mut total = 0i64;
-    let mut next = 0;
-    while !rest.is_empty() {
-        let invalid = || format!("not a valid duration string: {}", quote(text));
-        let number = rest.bytes().take_while(u8::is_ascii_digit).count();
-        let (digits, tail) = rest.split_at(number);
-        let unit = tail.find(|c: char| c.is_ascii_digit()).unwrap_or(tail.len());
-        let (unit, tail) = tail.split_at(unit);
-        if digits.is_empty() || unit.is_empty() {
-            return Err(invalid());
-        }
-        let Some(at) = UNITS.iter().position(|(name, _)| *name == unit) else {
-            return Err(format!("unknown unit {} in duration {}", quote(unit), quote(text)));
-        };
-        if at < next {
-            return Err(invalid());
-        }
-        next = at + 1;
-        let value = digits.parse::<i64>().ok().and_then(|n| n.checked_mul(UNITS[at].1));
-        total = value.and_then(|v| total.checked_add(v)).ok_or("duration out of range")?;
-        rest = tail;
-    }
-    Ok(total)
-}
-
-/// Parses a LogQL duration: Go's notation, else Prometheus'.
+/// Parses a duration in a query. Returns nanoseconds, or Prometheus' error message.
 pub(crate) fn parse_duration(text: &str) -> Result<i64, String> {
-    parse_go_duration(text).or_else(|_| parse_prometheus_duration(text))
+    DurationDialect::LogQl.parse_nanos(text).map_err(|error| match error {
+        _ if text.is_empty() => "empty duration string".into(),
+        DurationParseError::OutOfRange => "duration out of range".into(),
+        DurationParseError::UnknownUnit(unit) => format!("unknown unit {} in duration {}", quote(unit), quote(text)),
+        _ => format!("not a valid duration string: {}", quote(text)),
+    })
 }
 
 /// Formats a duration as Prometheus' `Duration.String` does, in whole milliseconds.
 pub(crate) fn format_prometheus_duration(ns: i64) -> String {
-    let mut ms = ns.unsigned_abs() / 1_000_000;
-    if ms == 0 {
-        return "0s".into();
-    }
-    let mut out = String::new();
-    for (unit, size, exact) in [
-        ("y", 31_536_000_000u64, true),
-        ("w", 604_800_000, true),
-        ("d", 86_400_000, false),
-        ("h", 3_600_000, false),
-        ("m", 60_000, false),
-        ("s", 1_000, false),
-        ("ms", 1, false),
-    ] {
-        if exact && !ms.is_multiple_of(size) {
-            continue;
-        }
-        if ms / size > 0 {
-            out.push_str(&format!("{}{unit}", ms / size));
-            ms %= size;
-        }
-    }
-    out
+    duration::format_prometheus(ns.unsigned_abs() / 1_000_000)
 }
 
 /// Parses a byte size as `humanize.ParseBytes` does: decimal and binary units in any case, with optional spaces.
@@ -135,23 +35,8 @@ pub(crate) fn parse_bytes(text: &str) -> Result<u64, String> {
     let (digits, unit) = text.split_at(number);
     let digits = digits.replace(',', "");
     let value = parse_number(&digits)?;
-    let unit = unit.trim().to_lowercase();
-    let scale = match unit.as_str() {
-        "" | "b" => 1u64,
-        "k" | "kb" => 1_000,
-        "m" | "mb" => 1_000_000,
-        "g" | "gb" => 1_000_000_000,
-        "t" | "tb" => 1_000_000_000_000,
-        "p" | "pb" => 1_000_000_000_000_000,
-        "e" | "eb" => 1_000_000_000_000_000_000,
-        "ki" | "kib" => 1 << 10,
-        "mi" | "mib" => 1 << 20,
-        "gi" | "gib" => 1 << 30,
-        "ti" | "tib" => 1 << 40,
-        "pi" | "pib" => 1 << 50,
-        "ei" | "eib" => 1 << 60,
-        _ => return Err(format!("unhandled size name: {unit}")),
-    };
+    let unit = unit.trim();
+    let scale = model::size::unit_bytes(unit).ok_or_else(|| format!("unhandled size name: {}", unit.to_lowercase()))?;
     let size = value * scale as f64;
     if size >= u64::MAX as f64 { Err(format!("too large: {text}")) } else { Ok(size as u64) }
 }
@@ -230,21 +115,12 @@ fn parse_hex_float(text: &str) -> Option<f64> {
     Some(value * 2f64.powi(exponent.clamp(-2000, 2000).saturating_add(scale)))
 }
 
-/// Formats a number for canonical texts: the shortest form without an exponent.
-pub(crate) fn format_float(value: f64) -> String {
-    if value.is_nan() {
-        "NaN".into()
-    } else if value.is_infinite() {
-        if value > 0.0 { "+Inf".into() } else { "-Inf".into() }
-    } else {
-        format!("{value}")
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use go_template::time_layout::format_go_duration;
+
+    const DAY_NANOS: i64 = 86_400_000_000_000;
 
     #[test]
     fn durations() {

@@ -264,27 +264,9 @@ impl Display for DurationOperand<'_> {
 
 /// Formats a duration such as `1h30m`. Years and weeks are used only if they leave no remainder.
 pub fn format_duration(seconds: f64) -> String {
-    const UNITS: [(&str, u64, bool); 7] = [
-        ("y", 31_536_000_000, true),
-        ("w", 604_800_000, true),
-        ("d", 86_400_000, false),
-        ("h", 3_600_000, false),
-        ("m", 60_000, false),
-        ("s", 1000, false),
-        ("ms", 1, false),
-    ];
-    let mut left = (seconds.abs() * 1000.0).round() as u64;
-    let mut out = String::from(if seconds < 0.0 { "-" } else { "" });
-    if left == 0 {
-        return "0s".into();
-    }
-    for (unit, length, whole) in UNITS {
-        if left >= length && (!whole || left.is_multiple_of(length)) {
-            write!(out, "{}{unit}", left / length).expect("writing to a string does not fail");
-            left %= length;
-        }
-    }
-    out
+    let millis = (seconds.abs() * 1000.0).round() as u64;
+    let sign = if seconds < 0.0 && millis > 0 { "-" } else { "" };
+    format!("{sign}{}", model::duration::format_prometheus(millis))
 }
 
 fn write_label_names(f: &mut Formatter<'_>, labels: &[String]) -> fmt::Result {

@@ -6,7 +6,6 @@ use axum::body::Bytes;
 use axum::http::{HeaderMap, header};
 use model::{Labels, Matcher, TimeRange};
 use std::collections::HashSet;
-use std::time::Duration;
 
 /// Each `match[]` can cause a search of its own.
 const MAX_PARAMS: usize = 2000;
@@ -103,13 +102,7 @@ pub fn parse_prometheus_duration(text: &str) -> Result<i64, QueryError> {
             false => Err(unreadable()),
         };
     }
-    let years = |text: &str| -> Option<Duration> {
-        let (count, rest) = text.split_once('y')?;
-        let years: u32 = count.parse().ok()?;
-        let rest = if rest.is_empty() { Duration::ZERO } else { settings::duration::parse(rest).ok()? };
-        Some(Duration::from_secs(365 * 86_400).checked_mul(years)? + rest)
-    };
-    let duration = settings::duration::parse(text).ok().or_else(|| years(text)).ok_or_else(unreadable)?;
+    let duration = settings::duration::parse(text).map_err(|_| unreadable())?;
     i64::try_from(duration.as_millis()).map_err(|_| unreadable())
 }
 
@@ -162,6 +155,14 @@ pub fn sort_label_sets(found: HashSet<Labels>) -> Vec<Labels> {
     let mut sorted: Vec<Labels> = found.into_iter().collect();
     sorted.sort();
     sorted
+}
+
+pub fn parse_flag(text: &str) -> Result<bool, QueryError> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "t" | "1" => Ok(true),
+        "false" | "f" | "0" => Ok(false),
+        _ => Err(QueryError::bad_input("expected true or false")),
+    }
 }
 
 #[cfg(test)]

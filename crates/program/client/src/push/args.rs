@@ -30,7 +30,7 @@ pub struct PushArgs {
     #[arg(long, value_name = "SIZE", default_value = "64MiB")]
     pub buffer: ByteSize,
     /// How long to wait for an unreachable server after the end of the input.
-    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = settings::duration::parse)]
     pub wait: Duration,
     /// JSON or logfmt field with the time of a line [default: common names].
     #[arg(long, value_name = "NAME", conflicts_with = "times")]
@@ -57,10 +57,6 @@ pub struct PushArgs {
     pub server: ConnectionArgs,
 }
 
-fn parse_duration(text: &str) -> Result<Duration, String> {
-    settings::duration::parse(text).map_err(|error| error.to_string())
-}
-
 impl PushArgs {
     pub fn line_options(&self) -> anyhow::Result<LineOptions> {
         let mut options = LineOptions { timezone: jiff::tz::TimeZone::system(), ..LineOptions::default() };
@@ -73,7 +69,7 @@ impl PushArgs {
             ("detect", &self.detect),
         ] {
             if let Some(value) = value {
-                options.set(name, value).map_err(|why| anyhow!(why))?;
+                options.set(name, value)?;
             }
         }
         Ok(options)

@@ -29,96 +29,21 @@ pub fn parse_number(text: &str) -> Option<f64> {
 
 /// Parses a duration such as `1h30m` and returns its seconds. Units must be in descending order, each at most once.
 pub fn parse_duration_seconds(text: &str) -> Option<f64> {
-    const UNITS: [(&str, i64); 7] = [
-        ("y", 365 * 86_400_000),
-        ("w", 7 * 86_400_000),
-        ("d", 86_400_000),
-        ("h", 3_600_000),
-        ("m", 60_000),
-        ("s", 1000),
-        ("ms", 1),
-    ];
-    let mut rest = text;
-    let mut next_unit = 0;
-    let mut total = 0i64;
-    while !rest.is_empty() {
-        let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
-        let count: i64 = rest[..digits].parse().ok()?;
-        rest = &rest[digits..];
-        let letters = rest.bytes().take_while(u8::is_ascii_alphabetic).count();
-        let at = UNITS[next_unit..].iter().position(|(unit, _)| *unit == &rest[..letters])? + next_unit;
-        total = total.checked_add(count.checked_mul(UNITS[at].1)?)?;
-        // Longer durations overflow Go's nanoseconds and are out of range in Prometheus.
-        if total > i64::MAX / 1_000_000 {
-            return None;
-        }
-        next_unit = at + 1;
-        rest = &rest[letters..];
-    }
-    (!text.is_empty()).then_some(total as f64 / 1000.0)
+    let millis = model::DurationDialect::Prometheus.parse_nanos(text).ok()? / 1_000_000;
+    Some(millis as f64 / 1000.0)
 }
 
 /// Returns the bytes of a string literal. `text` includes the quotes. Escapes are those of Go.
-pub fn unquote(text: &str) -> Result<Vec<u8>, String> {
-    let (Some(quote), true) = (text.bytes().next(), text.len() >= 2) else { return Err("invalid syntax".into()) };
-    let body = &text[1..text.len() - 1];
-    if quote == b'`' {
-        return Ok(body.bytes().filter(|b| *b != b'\r').collect());
-    }
-    let mut out = Vec::with_capacity(body.len());
-    let mut chars = body.chars();
-    while let Some(c) = chars.next() {
-        if c != '\\' {
-            out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes());
-            continue;
-        }
-        let bad = || Err("invalid syntax".to_owned());
-        let Some(escape) = chars.next() else { return bad() };
-        let mut digits = |count: usize, radix: u32, first: u32| -> Option<u32> {
-            (0..count).try_fold(first, |value, _| value.checked_mul(radix)?.checked_add(chars.next()?.to_digit(radix)?))
-        };
-        match escape {
-            'a' => out.push(7),
-            'b' => out.push(8),
-            'f' => out.push(12),
-            'n' => out.push(b'\n'),
-            'r' => out.push(b'\r'),
-            't' => out.push(b'\t'),
-            'v' => out.push(11),
-            '\\' => out.push(b'\\'),
-            c if c as u32 == u32::from(quote) => out.push(quote),
-            'x' => match digits(2, 16, 0) {
-                Some(byte) => out.push(byte as u8),
-                None => return bad(),
-            },
-            '0'..='7' => match digits(2, 8, escape as u32 - '0' as u32) {
-                Some(byte @ 0..=255) => out.push(byte as u8),
-                _ => return bad(),
-            },
-            'u' | 'U' => match digits(if escape == 'u' { 4 } else { 8 }, 16, 0).and_then(char::from_u32) {
-                Some(c) => out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
-                None => return bad(),
-            },
-            _ => return bad(),
-        }
-    }
-    Ok(out)
+pub fn unquote(text: &str) -> Option<Vec<u8>> {
+    let mark = text.bytes().next()?;
+    model::quoting::unquote(text.get(1..text.len() - 1)?, mark)
 }
 
 /// Quotes bytes as Go's `%q` does.
 pub fn go_quote(bytes: &[u8]) -> String {
     let mut out = String::from("\"");
     for chunk in bytes.utf8_chunks() {
-        for c in chunk.valid().chars() {
-            match c {
-                '"' | '\\' => out.extend(['\\', c]),
-                '\n' => out += "\\n",
-                '\r' => out += "\\r",
-                '\t' => out += "\\t",
-                c if (c as u32) < 0x20 || c as u32 == 0x7f => out += &format!("\\x{:02x}", c as u32),
-                c => out.push(c),
-            }
-        }
+        model::quoting::push_escaped(&mut out, chunk.valid());
         for byte in chunk.invalid() {
             out += &format!("\\x{byte:02x}");
         }
@@ -169,10 +94,10 @@ mod tests {
         for (text, want) in
             [(r#""a\n\x41\101\u00e4""#, "a\nAAä"), (r"'it\'s'", "it's"), ("`a\\n`", "a\\n"), (r#""""#, "")]
         {
-            assert_eq!(unquote(text).as_deref(), Ok(want.as_bytes()), "{text}");
+            assert_eq!(unquote(text).as_deref(), Some(want.as_bytes()), "{text}");
         }
         for bad in [r#""\z""#, r#""\x4""#, r#""\777""#, r#""\ud800""#, r#""\'""#] {
-            assert!(unquote(bad).is_err(), "{bad}");
+            assert!(unquote(bad).is_none(), "{bad}");
         }
         assert_eq!(go_quote(b"a\xc5z\"\n"), r#""a\xc5z\"\n""#);
     }

@@ -2,12 +2,8 @@
 
 use super::lexer::{LexemeKind, ScannedLexeme};
 use crate::value::TraceqlValue;
+use model::DurationDialect;
 use spans::{SpanKind, SpanStatus};
-
-const SECOND_NS: i64 = 1_000_000_000;
-const DAY_NS: i64 = 86_400 * SECOND_NS;
-/// Further digits of a fraction are less than a nanosecond of any unit.
-const MAX_FRACTION_DIGITS: usize = 18;
 
 pub(super) fn keyword_value(word: &str) -> Option<TraceqlValue> {
     let status = || SpanStatus::ALL.into_iter().find(|status| status.name() == word).map(TraceqlValue::Status);
@@ -44,7 +40,7 @@ pub(super) fn read_number(text: &str) -> ScannedLexeme {
     let number = &text[..mantissa + exponent_length(&text[mantissa..])];
     if text[number.len()..].starts_with(char::is_alphabetic) {
         let length = prefix_length(text, |character| character.is_alphabetic() || is_in_decimal(character));
-        let value = parse_duration(&text[..length]).map(TraceqlValue::Duration);
+        let value = DurationDialect::TraceQl.parse_nanos(&text[..length]).ok().map(TraceqlValue::Duration);
         return (literal_or(value, "expected a duration of up to 292 years, such as 250ms or 1h30m"), length);
     }
     let kind = if number.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -76,39 +72,4 @@ fn exponent_length(text: &str) -> usize {
         0 => 0,
         count => text.len() - digits.len() + count,
     }
-}
-
-/// Takes the units of Go and of Prometheus, and returns nanoseconds.
-fn parse_duration(mut text: &str) -> Option<i64> {
-    let mut total: i64 = 0;
-    while !text.is_empty() {
-        let (number, rest) = text.split_at(prefix_length(text, is_in_decimal));
-        let (unit, rest) = rest.split_at(prefix_length(rest, char::is_alphabetic));
-        total = total.checked_add(multiply_decimal(number, unit_ns(unit)?)?)?;
-        text = rest;
-    }
-    Some(total)
-}
-
-fn unit_ns(unit: &str) -> Option<i64> {
-    Some(match unit {
-        "ns" => 1,
-        "us" | "µs" | "μs" => 1_000,
-        "ms" => 1_000_000,
-        "s" => SECOND_NS,
-        "m" => 60 * SECOND_NS,
-        "h" => 3600 * SECOND_NS,
-        "d" => DAY_NS,
-        "w" => 7 * DAY_NS,
-        "y" => 365 * DAY_NS,
-        _ => return None,
-    })
-}
-
-/// Uses integers, since a double has too few digits for the nanoseconds of a long duration.
-fn multiply_decimal(number: &str, factor: i64) -> Option<i64> {
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let fraction = &fraction[..fraction.len().min(MAX_FRACTION_DIGITS)];
-    let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
-    (digits.checked_mul(factor.into())? / 10_i128.pow(fraction.len() as u32)).try_into().ok()
 }

@@ -81,9 +81,8 @@ pub fn parse_count(
 
 /// Parses one of Go's durations, such as `1.5s` or `1h30m`. Returns nanoseconds.
 pub fn parse_duration(text: &str) -> Result<i64, QueryError> {
-    let duration = settings::duration::parse(&text.replace(['µ', 'μ'], "u")).ok();
-    let nanos = duration.and_then(|duration| i64::try_from(duration.as_nanos()).ok());
-    nanos.ok_or_else(|| QueryError::bad_input("expected a duration such as 250ms or 1.5s"))
+    let nanos = model::DurationDialect::Settings.parse_nanos(text);
+    nanos.map_err(|_| QueryError::bad_input("expected a duration such as 250ms or 1.5s"))
 }
 
 /// Zero stands for a missing bound.
