@@ -107,20 +107,9 @@ impl PlanReader<'_> {
             self.findings.push(ConfigFinding { level: FindingLevel::Error, file, line: 1, key: String::new(), text });
             Vec::new()
         });
-        let text = decode_text(&bytes);
+        // Comments in other encodings do no harm.
+        let text = settings::decode_text(&bytes).unwrap_or_else(|error| error.lossy_text);
         file_text::parse(path, &text, self.args, self.variable)
-    }
-}
-
-/// YAML is UTF-8, or UTF-16 after a byte order mark. Comments in other encodings do no harm.
-fn decode_text(bytes: &[u8]) -> String {
-    let decode_utf16 = |unit: fn([u8; 2]) -> u16| {
-        String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<u16>>())
-    };
-    match bytes {
-        [0xff, 0xfe, ..] => decode_utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => decode_utf16(u16::from_be_bytes),
-        _ => String::from_utf8_lossy(bytes).into_owned(),
     }
 }
 

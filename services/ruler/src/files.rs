@@ -72,28 +72,13 @@ fn is_rule_file(file: &Path) -> bool {
     matches!(ending.as_str(), "yaml" | "yml" | "rules" | "json")
 }
 
-pub fn read_text(file: &Path) -> Result<Arc<str>, String> {
+pub(crate) fn read_text(file: &Path) -> Result<Arc<str>, String> {
     let size = std::fs::metadata(file).map_err(|e| e.to_string())?.len();
     if size > MAX_FILE {
         return Err(format!("the file has {size} bytes; the limit is {MAX_FILE}"));
     }
-    decode(std::fs::read(file).map_err(|e| e.to_string())?).map(Arc::from)
-}
-
-/// Decodes UTF-8, with or without a byte order mark, and UTF-16 with one.
-pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
-    let utf_16 = |unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes[2..].chunks(2).map(|pair| unit([pair[0], *pair.get(1).unwrap_or(&0)])).collect();
-        String::from_utf16(&units).map_err(|e| format!("invalid UTF-16: {e}"))
-    };
-    match bytes.as_slice() {
-        [0xff, 0xfe, ..] => utf_16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => utf_16(u16::from_be_bytes),
-        _ => match String::from_utf8(bytes) {
-            Ok(text) => Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text)),
-            Err(error) => Err(format!("invalid UTF-8: {}", error.utf8_error())),
-        },
-    }
+    let bytes = std::fs::read(file).map_err(|e| e.to_string())?;
+    settings::decode_text(&bytes).map(Arc::from).map_err(|e| e.to_string())
 }
 
 /// Lists a folder in order. A folder that cannot be read is added to `unread`.

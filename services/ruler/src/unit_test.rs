@@ -3,7 +3,6 @@
 mod expectations;
 mod format;
 mod input;
-mod mapping;
 mod notation;
 mod rule_files;
 

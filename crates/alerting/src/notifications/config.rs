@@ -1,7 +1,6 @@
 //! Reads Alertmanager's configuration file. Fields that Ouro does not have are refused by name.
 
 mod template_files;
-pub mod yaml;
 
 use crate::notifications::alert::{LabelMap, PostedAlert};
 use crate::notifications::error::{NotificationError, invalid};
@@ -18,6 +17,7 @@ use model::ByteSize;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
+use settings::yaml::{self, YamlError, YamlLimits, YamlNode};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 use template_files::find_template_files;
@@ -83,11 +83,20 @@ impl Default for NotificationConfig {
     }
 }
 
+/// Saved routes can refer to a receiver with `name: null` by that word.
+pub(crate) fn parse_config_tree(text: &str) -> Result<YamlNode, YamlError> {
+    let mut root = yaml::parse_first(text, YamlLimits::FILE)?;
+    let receivers = root.get_mut("receivers").into_iter().flat_map(YamlNode::items_mut);
+    receivers.filter_map(|receiver| receiver.get_mut("name")).for_each(YamlNode::keep_null_as_word);
+    Ok(root)
+}
+
 impl NotificationConfig {
-    /// Reads the operator's template files too. The caller must bound the size of the text with its aliases expanded.
+    /// Reads the operator's template files too. The caller must check a tenant's text against tighter `YamlLimits`.
     pub fn parse(text: &str, source: ConfigSource<'_>) -> Result<NotificationConfig, NotificationError> {
         let mut digest = xxh3_64_with_seed(text.as_bytes(), matches!(source, ConfigSource::Operator { .. }).into());
-        let text: ConfigText = yaml::parse(text)?;
+        let text: ConfigText =
+            parse_config_tree(text).and_then(|root| root.deserialize()).or_else(|error| invalid(error.to_string()))?;
         let global = text.global.unwrap_or_default();
         let templates = load_templates(&text.templates, source, &mut digest)?;
         let (mut budget, max_inherited) = match source {

@@ -1,17 +1,19 @@
 //! Reads settings files, TOML or YAML.
 
-mod repeated_key;
-
 use crate::error::SettingsError;
-use figment::value::{Dict, Value};
+use crate::text_encoding::decode_text;
+use crate::yaml::{self, YamlContent, YamlError, YamlLimits, YamlNode};
+use figment::value::{Dict, Empty, Value};
 use std::path::Path;
 
 pub fn read_file(path: &Path) -> Result<Dict, SettingsError> {
-    let text =
-        std::fs::read_to_string(path).map_err(|e| SettingsError::File { path: path.to_owned(), why: e.to_string() })?;
+    let unreadable = |why| SettingsError::File { path: path.to_owned(), why };
+    let bytes = std::fs::read(path).map_err(|e| unreadable(e.to_string()))?;
+    let text = decode_text(&bytes).map_err(|e| unreadable(e.to_string()))?;
+
     let read = match path.extension().and_then(|e| e.to_str()) {
         Some("toml") => toml::from_str(&text).map_err(|e| describe_toml_error(&e, &text)),
-        Some("yaml" | "yml") => parse_yaml(&text),
+        Some("yaml" | "yml") => parse_yaml(&text).map_err(|e| e.to_string()),
         _ => return Err(SettingsError::FileFormat { path: path.to_owned() }),
     };
     read.map_err(|why| SettingsError::Invalid { why: format!("{why} (in {})", path.display()) })
@@ -27,19 +29,37 @@ fn describe_toml_error(error: &toml::de::Error, text: &str) -> String {
     format!("TOML parse error at line {line}, column {column}: {}{}", error.message(), key.unwrap_or_default())
 }
 
-/// Parses YAML and rejects repeated keys: the deserializer would silently drop the first section.
-fn parse_yaml(text: &str) -> Result<Dict, String> {
-    if text.lines().map(str::trim).all(|line| line.is_empty() || line.starts_with('#') || line == "---") {
-        return Ok(Dict::new());
+fn parse_yaml(text: &str) -> Result<Dict, YamlError> {
+    let root = yaml::parse(text, YamlLimits::FILE)?;
+    root.check_keys()?;
+    match root.content {
+        YamlContent::Null(_) | YamlContent::Map(_) => convert_section(&root),
+        _ => Err(root.error("expected a mapping of settings")),
     }
-    let read = serde_yaml_ng::from_str(text).map_err(|e| e.to_string())?;
-    // Only deserializing to a `Value` reports repeated keys.
-    let Err(error) = serde_yaml_ng::from_str::<serde_yaml_ng::Value>(text) else { return Ok(read) };
-    Err(match repeated_key::find_repeated_key(text) {
-        Some(key) => {
-            format!("`{}` is in line {} and again in line {}: merge them into one", key.path, key.first, key.second)
+}
+
+fn convert_section(node: &YamlNode) -> Result<Dict, YamlError> {
+    let mut section = Dict::new();
+    for (key, value) in node.entries() {
+        section.insert(key.text.clone(), convert_value(value)?);
+    }
+    Ok(section)
+}
+
+fn convert_value(node: &YamlNode) -> Result<Value, YamlError> {
+    if node.has_custom_tag {
+        return Err(node.error("a value that begins with `!` needs quotes"));
+    }
+    Ok(match &node.content {
+        YamlContent::Null(_) => Empty::Unit.into(),
+        YamlContent::Bool(value) => Value::from(*value),
+        YamlContent::Number(number) => {
+            let integer = number.as_u64().map(Value::from).or(number.as_i64().map(Value::from));
+            integer.unwrap_or_else(|| number.as_f64().unwrap_or_default().into())
         }
-        None => error.to_string(),
+        YamlContent::Text => node.text.clone().into(),
+        YamlContent::List(items) => items.iter().map(convert_value).collect::<Result<Vec<_>, _>>()?.into(),
+        YamlContent::Map(_) => convert_section(node)?.into(),
     })
 }
 

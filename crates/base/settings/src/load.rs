@@ -372,6 +372,7 @@ mod tests {
     fn later_sources_win() {
         for (name, text) in [
             ("s.yaml", "grace: 5s\nwindow: unlimited\ninner:\n  shards: 3\nsize: 2MiB\n"),
+            ("s.yml", "\u{feff}<<: {grace: 5s, size: 1}\r\nwindow: unlimited\r\ninner: {shards: 0x3}\r\nsize: 2MiB"),
             ("s.toml", "grace = '5s'\nwindow = 'unlimited'\nsize = '2MiB'\n[inner]\nshards = 3\n"),
         ] {
             let (_dir, path) = write_file(name, text);
@@ -398,6 +399,7 @@ mod tests {
             ("inner:\n  shard: 3\n", &["shard", "shards", "s.yaml"]),
             ("inner:\n  shards: many\n", &["inner.shards", "many", "s.yaml"]),
             ("a: [\n", &["s.yaml"]),
+            ("listen: !secret x", &["needs quotes", "line 1"]),
         ] {
             let (_dir, path) = write_file("s.yaml", text);
             let error = SettingsSources::default()

@@ -5,15 +5,17 @@
 use super::notification_config::{self, fetch_plain};
 use super::request::{RulerRequest, RulerResponse};
 use crate::error::RulerError;
-use crate::files::yaml::{self, YamlBounds};
 use crate::sources::saved::{ConfigDocument, MAX_CONFIG_SIZE};
 use axum::response::IntoResponse;
 use http::StatusCode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_yaml_ng::Value;
+use settings::yaml::{self, YamlContent, YamlError, YamlLimits, YamlNode, YamlValue};
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128;
+
+/// Mappings of label names to values, in which `True` is a text.
+const LABEL_MAPS: [&str; 2] = ["match", "match_re"];
 
 /// An answer has both `text` and `config`, or neither if the tenant has no configuration. A request has one of them.
 #[derive(Serialize, Deserialize)]
@@ -21,13 +23,13 @@ use xxhash_rust::xxh3::xxh3_128;
 struct VersionedConfig {
     version: String,
     text: Option<String>,
-    config: Option<Value>,
+    config: Option<YamlValue>,
 }
 
 pub async fn get(request: RulerRequest) -> RulerResponse {
     let stored = fetch_plain(&request).await?;
     let text = stored.as_deref().map(parse_document).transpose()?.map(|document| document.alertmanager_config);
-    let config = text.as_deref().map(|text| yaml::parse_tree(text, YamlBounds::FILE));
+    let config = text.as_deref().map(parse_tree);
     // A text that is no tree can still be replaced.
     let config = config.and_then(Result::ok);
     request.answer(&VersionedConfig { version: version_of(stored.as_ref()), text, config })
@@ -37,7 +39,7 @@ pub async fn put(request: RulerRequest) -> RulerResponse {
     let VersionedConfig { version, text, config } = parse_body(&request)?;
     let text = match (text, config) {
         (Some(text), None) => text,
-        (None, Some(config)) => yaml::to_yaml(&config),
+        (None, Some(config)) => yaml::to_string(&config),
         _ => return Err(RulerError::invalid("set either text or config")),
     };
     let document = with_stored_templates(&request, text).await?;
@@ -63,4 +65,47 @@ fn parse_document(stored: &str) -> Result<ConfigDocument, RulerError> {
 /// Of the plain text, so that a new key is no change. Empty without a configuration.
 fn version_of(stored: Option<&Arc<str>>) -> String {
     stored.map(|text| format!("{:032x}", xxh3_128(text.as_bytes()))).unwrap_or_default()
+}
+
+/// Returns a tree that means the same after a trip through JSON and back.
+fn parse_tree(text: &str) -> Result<YamlValue, YamlError> {
+    let mut root = yaml::parse(text, YamlLimits::FILE)?;
+    root.check_keys()?;
+    keep_spellings(&mut root, false);
+    Ok(root.to_value())
+}
+
+/// The password `1e3` must not become 1000, so only small whole numbers in decimal stay numbers.
+fn keep_spellings(node: &mut YamlNode, is_label: bool) {
+    let is_text = match node.content {
+        YamlContent::Bool(_) => is_label,
+        YamlContent::Number(_) => !node.text.parse::<u32>().is_ok_and(|number| number.to_string() == node.text),
+        _ => false,
+    };
+    if is_text {
+        node.content = YamlContent::Text;
+    }
+
+    node.items_mut().iter_mut().for_each(|item| keep_spellings(item, is_label));
+    for (key, value) in node.entries_mut() {
+        keep_spellings(value, is_label || LABEL_MAPS.contains(&key.text.as_str()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scalars_keep_their_meaning_in_json() {
+        for (yaml, json) in [
+            ("z: [1e3, 0x1F, 1.50, 007, +1, '5', 5]", r#"{"z":["1e3","0x1F","1.50","007","+1","5",5]}"#),
+            ("key: 12345678901234567890", r#"{"key":"12345678901234567890"}"#),
+            ("{continue: True, match: {500: True}, a: ~}", r#"{"continue":true,"match":{"500":"True"},"a":null}"#),
+            ("{b: &b {x: 1.0}, a: {<<: *b, y: []}}", r#"{"b":{"x":"1.0"},"a":{"y":[],"x":"1.0"}}"#),
+        ] {
+            let tree = parse_tree(yaml).expect(yaml);
+            assert_eq!(serde_json::to_string(&tree).expect("JSON"), json);
+        }
+    }
 }

@@ -2,7 +2,6 @@
 
 use super::request::{RulerRequest, RulerResponse, json_response, yaml_response};
 use crate::error::RulerError;
-use crate::files::yaml::{self, YamlBounds};
 use crate::sources::encryption::encode_config;
 use crate::sources::saved::{ConfigDocument, MAX_CONFIG_SIZE, ParsedDocument, SavedAlerting};
 use axum::Json;
@@ -11,6 +10,7 @@ use control::alerting_store::DocumentKey::NotificationConfig;
 use control::alerting_store::TenantDocuments;
 use http::{StatusCode, header};
 use serde_json::{Value, json};
+use settings::yaml::{self, YamlLimits};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ pub async fn get(request: RulerRequest) -> RulerResponse {
     let document: Value = serde_json::from_str(&text).map_err(RulerError::invalid)?;
     match request.parts.headers.get(header::ACCEPT).is_some_and(|accept| accept == "application/json") {
         true => json_response(document),
-        false => yaml_response(yaml::to_yaml(&document)),
+        false => yaml_response(yaml::to_string(&document)),
     }
 }
 
@@ -49,8 +49,9 @@ pub async fn newest_key_id(request: RulerRequest) -> RulerResponse {
 
 pub async fn set(request: RulerRequest) -> RulerResponse {
     request.check_size(MAX_CONFIG_SIZE)?;
-    let bounds = YamlBounds::for_size(MAX_CONFIG_SIZE.as_usize());
-    let document = yaml::parse_yaml(&request.text()?, bounds).map_err(RulerError::invalid)?;
+    let limits = YamlLimits::for_request(MAX_CONFIG_SIZE.as_usize());
+    let document =
+        yaml::parse(&request.text()?, limits).and_then(|root| root.deserialize()).map_err(RulerError::invalid)?;
     match save(&request, document, |_| true).await? {
         Some(warnings) => Ok((StatusCode::CREATED, warnings).into_response()),
         None => Ok(StatusCode::CREATED.into_response()),
@@ -104,7 +105,7 @@ fn try_templates(
     config: &alerting::notifications::NotificationConfig,
     document: &ConfigDocument,
 ) -> Result<Vec<String>, RulerError> {
-    let warnings = alerting::notifications::find_config_warnings(config, &document.config_text()?, TEMPLATE_TRIAL_TIME);
+    let warnings = alerting::notifications::find_config_warnings(config, document.config_text()?, TEMPLATE_TRIAL_TIME);
     match warnings.iter().find(|warning| warning.is_syntax_error) {
         Some(error) => Err(RulerError::invalid(error)),
         None => Ok(warnings.iter().map(ToString::to_string).collect()),
@@ -133,7 +134,7 @@ pub async fn status(request: RulerRequest) -> RulerResponse {
     let shown = config.describe(&fixed);
     json_response(json!({
         "cluster": { "status": "ready", "peers": [] },
-        "config": { "original": yaml::to_yaml(&shown) },
+        "config": { "original": yaml::to_string(&shown) },
         "uptime": alerting::notifications::format_time(request.ruler.inner.started_at),
         "versionInfo": {
             "version": ALERTMANAGER_VERSION, "revision": concat!("ouro-", env!("CARGO_PKG_VERSION")),

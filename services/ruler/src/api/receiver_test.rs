@@ -4,7 +4,6 @@ use super::request::{RulerRequest, RulerResponse};
 use super::{config_editing, notification_config};
 use crate::dispatcher::{DispatchServices, MAX_CONCURRENT_SENDS};
 use crate::error::RulerError;
-use crate::files::yaml;
 use alerting::notifications::{
     IntegrationGates, IntegrationId, NotificationConfig, NotificationError, PlannedNotification, describe_failure,
     format_time, plan_test_notifications,
@@ -13,6 +12,7 @@ use futures::{StreamExt, stream};
 use model::TenantId;
 use model::clock::unix_millis;
 use serde::{Deserialize, Serialize};
+use settings::yaml::{self, YamlValue};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -27,7 +27,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 struct ReceiverTestBody {
     receiver: String,
     /// A configuration to use in place of the saved one.
-    config: Option<serde_yaml_ng::Value>,
+    config: Option<YamlValue>,
 }
 
 #[derive(Serialize)]
@@ -56,7 +56,7 @@ pub async fn send(request: RulerRequest) -> RulerResponse {
     let config = match config {
         Some(draft) => {
             let _turn = queue.change_turn.acquire().await;
-            let document = config_editing::with_stored_templates(&request, yaml::to_yaml(&draft)).await?;
+            let document = config_editing::with_stored_templates(&request, yaml::to_string(&draft)).await?;
             Arc::new(notification_config::validate(&request, &document).await?)
         }
         None => {

@@ -4,7 +4,6 @@
 
 use super::answer::JsonAnswer;
 use crate::error::RulerError;
-use crate::files;
 use crate::ruler::Ruler;
 use crate::sources::saved::SavedAlerting;
 use axum::Json;
@@ -115,7 +114,7 @@ async fn read_body(body: Body, limit: usize) -> Result<Bytes, RulerError> {
 async fn forward(mesh: Mesh, parts: Parts, body: Bytes, tenant: &TenantId, actor: &str) -> RulerResponse {
     let tenant = HeaderValue::try_from(tenant.as_str()).map_err(RulerError::invalid)?;
     let request = ForwardedRequest::new(&parts, body, actor, RULER_TIMEOUT).with_header(TENANT_HEADER, tenant);
-    request.send_to_any(&mesh, Role::Ruler).await.map_err(RulerError::Unavailable)
+    request.send_to_any(&mesh, Role::Ruler).await.map_err(|error| RulerError::Unavailable(error.to_string()))
 }
 
 /// Each API has its own format for errors.
@@ -183,7 +182,7 @@ impl RulerRequest {
     }
 
     pub fn text(&self) -> Result<String, RulerError> {
-        files::decode(self.body.to_vec()).map_err(RulerError::Invalid)
+        settings::decode_text(&self.body).map_err(RulerError::invalid)
     }
 
     pub fn check_size(&self, limit: ByteSize) -> Result<(), RulerError> {

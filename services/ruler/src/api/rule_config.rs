@@ -4,7 +4,7 @@ mod totals;
 
 use super::request::{RulerRequest, RulerResponse, yaml_response};
 use crate::error::RulerError;
-use crate::files::yaml::{self, PathStep, YamlBounds, YamlError};
+use crate::files::yaml::{PathStep, read_groups};
 use crate::files::{GroupOrigin, GroupText, MAX_GROUP_REGEX_SIZE, MAX_NAME_BYTES, NamespaceTexts};
 use crate::group::RuleGroup;
 use crate::sources::saved::{ParsedDocument, SavedAlerting, SavedGroup, namespace_origin};
@@ -17,6 +17,7 @@ use http::StatusCode;
 use model::{ByteSize, RuleLanguage};
 use serde::de::DeserializeOwned;
 use serde_json::json;
+use settings::yaml::{self, YamlLimits, YamlNode, YamlProblem};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use totals::{RuleQuota, RuleTotals};
@@ -26,6 +27,8 @@ struct SentGroup<'r> {
     namespace: &'r str,
     /// Its place in the body. Empty if it is the body, which is then stored as it is.
     path: Vec<PathStep>,
+    /// The whole body, for the lines of mistakes.
+    document: YamlNode,
     written: GroupText,
 }
 
@@ -41,7 +44,7 @@ pub async fn list(request: RulerRequest) -> RulerResponse {
     if namespaces.is_empty() && !request.path.is_empty() {
         return Err(not_found(&request));
     }
-    yaml_response(yaml::to_yaml(&namespaces))
+    yaml_response(yaml::to_string(&namespaces))
 }
 
 /// Returns the group as it was sent, with its comments.
@@ -57,8 +60,9 @@ pub async fn set_group(request: RulerRequest) -> RulerResponse {
     let namespace = &*request.path[0];
     let quota = RuleQuota::new(&request, &saved);
     quota.check(RuleTotals { size_bytes: text.len(), ..RuleTotals::default() })?;
-    let written = parse_body::<GroupText>(&text, &quota).map_err(|why| origin(&request, namespace).failure(why))?;
-    let sent = vec![SentGroup { namespace, path: Vec::new(), written: written.merge() }];
+    let (written, document) =
+        parse_body::<GroupText>(&text, &quota).map_err(|why| origin(&request, namespace).failure(why))?;
+    let sent = vec![SentGroup { namespace, path: Vec::new(), document, written }];
     save(&request, &saved, &text, sent, &|_| false).await
 }
 
@@ -66,15 +70,16 @@ pub async fn set_group(request: RulerRequest) -> RulerResponse {
 pub async fn replace_namespaces(request: RulerRequest) -> RulerResponse {
     let saved = request.fetch_saved().await?;
     let text = request.text()?;
-    let body: NamespaceTexts = parse_body(&text, &RuleQuota::new(&request, &saved)).map_err(RulerError::Invalid)?;
+    let (body, document) =
+        parse_body::<NamespaceTexts>(&text, &RuleQuota::new(&request, &saved)).map_err(RulerError::Invalid)?;
     let (namespaces, groups): (Vec<_>, Vec<_>) = body.into_iter().unzip();
     let mut sent = Vec::new();
     for (namespace, groups) in namespaces.iter().zip(groups) {
-        for (n, written) in groups.into_iter().map(GroupText::merge).enumerate() {
+        for (n, written) in groups.into_iter().enumerate() {
             // Each group has copies of its namespace.
             check_name(namespace, &written, namespace)?;
             let path = vec![PathStep::Key(namespace.clone()), PathStep::Index(n)];
-            sent.push(SentGroup { namespace, path, written });
+            sent.push(SentGroup { namespace, path, document: document.clone(), written });
         }
     }
     let is_replaced = |key: &DocumentKey| match key {
@@ -114,12 +119,13 @@ fn origin<'r>(request: &'r RulerRequest, namespace: &'r str) -> GroupOrigin<'r> 
     namespace_origin(&request.tenant, api_of(request), namespace, request.ruler.settings().interval)
 }
 
-fn parse_body<T: DeserializeOwned>(text: &str, quota: &RuleQuota<'_>) -> Result<T, String> {
-    yaml::parse_yaml(text, YamlBounds::for_size(quota.max_size_bytes())).map_err(|error| match error {
-        YamlError::TooManyTokens(_) | YamlError::TooMuchText(_) | YamlError::TooLarge(_) => {
+fn parse_body<T: DeserializeOwned>(text: &str, quota: &RuleQuota<'_>) -> Result<(T, YamlNode), String> {
+    let parsed = yaml::parse(text, YamlLimits::for_request(quota.max_size_bytes()));
+    parsed.and_then(|mut root| Ok((read_groups(&mut root)?, root))).map_err(|error| match error.problem() {
+        YamlProblem::TooManyTokens(_) | YamlProblem::TooMuchText(_) | YamlProblem::TooLarge(_) => {
             format!("{error} (limits.rules.max_size)")
         }
-        error => error.to_string(),
+        _ => error.to_string(),
     })
 }
 
@@ -168,7 +174,7 @@ fn validate(
     totals.rules += sent.iter().map(|group| totals::count_rules(&group.written)).sum::<usize>();
     quota.check(totals)?;
     let mut texts: Vec<(Arc<str>, usize)> = Vec::new();
-    for SentGroup { namespace, path, written } in &sent {
+    for SentGroup { namespace, path, written, .. } in &sent {
         check_name(namespace, written, namespace)?;
         let expanded = written.to_yaml();
         let text = if path.is_empty() { body } else { &expanded };
@@ -180,13 +186,13 @@ fn validate(
     let mut groups = NewGroups::new();
     for (sent, (text, size_bytes)) in sent.into_iter().zip(texts) {
         let key = sent.key(request);
-        let SentGroup { namespace, path, written } = sent;
+        let SentGroup { namespace, path, document, written } = sent;
         let checked = if let Some(ParsedDocument::Group(unchanged)) = saved.find_parsed(&key, &text) {
             unchanged
         } else {
             let before = saved.groups.get(&key).map_or(0, |before| before.group.regex_bytes);
             let max_regex_size = MAX_GROUP_REGEX_SIZE.max(ByteSize(before as u64));
-            let group = origin(request, namespace).check_group(body, &path, &written, max_regex_size)?;
+            let group = origin(request, namespace).check_group(document, &path, &written, max_regex_size)?;
             Arc::new(SavedGroup { group, written, size_bytes })
         };
         totals.regex_bytes += checked.group.regex_bytes;

@@ -5,7 +5,6 @@ use super::test_quota::TestNotificationQuota;
 use crate::counters::{RulerCounters, increment};
 use crate::error::RulerError;
 use crate::files;
-use crate::files::yaml::YamlBounds;
 use crate::runtime::lock;
 use crate::settings::RulerSettings;
 use crate::slot_lease::SlotLease;
@@ -47,7 +46,6 @@ pub fn read_operator_config(path: &Path) -> Result<NotificationConfig, RulerErro
     let Some(folder) = path.parent() else { return Ok(NotificationConfig::default()) };
     let read = || {
         let text = files::read_text(path)?;
-        let text = YamlBounds::FILE.prepare(&text).map_err(|error| error.to_string())?;
         NotificationConfig::parse(&text, ConfigSource::Operator { folder }).map_err(|error| error.to_string())
     };
     read().map_err(|why| RulerError::File { place: format!("{} (ruler.notifications.file)", path.display()), why })

@@ -2,20 +2,18 @@
 
 use super::expression::{RuleExpression, is_ambiguous, parse_expression};
 use super::format::{DocumentText, GroupText, RuleText};
-use super::yaml::{self, PathStep, TextMap, YamlBounds};
+use super::yaml::{self, PathStep, RULE_FILE_LIMITS, TextMap};
 use crate::error::RulerError;
 use crate::group::{AlertingSpec, GroupSource, RuleGroup, RuleSpec};
 use alerting::templates::{AlertTemplate, parse_duration};
 use model::{ByteSize, RegexBudget, RuleLanguage, TenantId};
-use serde::Deserialize;
+use settings::yaml::YamlNode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The maximum number of mistakes that are reported per file.
 const MAX_MISTAKES: usize = 10;
-/// A request gets no further mistakes after this time. Finding the line of each takes a pass over the text.
-const MISTAKE_SEARCH_TIME: Duration = Duration::from_millis(30);
 pub const MAX_NAME_BYTES: usize = 255;
 /// For a group that is saved through the API. Queriers accept as much in one query.
 pub const MAX_GROUP_REGEX_SIZE: ByteSize = ByteSize::mib(8);
@@ -49,15 +47,15 @@ pub struct CheckedFile {
 impl GroupOrigin<'_> {
     /// Returns all groups of a file, or its mistakes.
     pub fn parse_file(&self, text: &str) -> Result<CheckedFile, Vec<RulerError>> {
-        let text = &*YamlBounds::FILE.prepare(text).map_err(|why| self.failure(why))?;
+        let documents = settings::yaml::parse_all(text, RULE_FILE_LIMITS).map_err(|why| self.failure(why))?;
         let is_for_api = matches!(self.source, GroupSource::Api(_));
         let max_regex_size = if is_for_api { MAX_GROUP_REGEX_SIZE } else { MAX_LOADED_REGEX_SIZE };
-        let mut checker = self.checker(text, max_regex_size);
+        let mut checker = self.checker(max_regex_size);
         let mut file = CheckedFile::default();
-        for (n, document) in serde_yaml_ng::Deserializer::from_str(text).enumerate() {
-            checker.document = n;
-            let document =
-                Option::<DocumentText>::deserialize(document).map_err(|why| self.failure(why))?.unwrap_or_default();
+
+        for mut root in documents {
+            let document: DocumentText = yaml::read_groups(&mut root).map_err(|why| self.failure(why))?;
+            checker.document = root;
             file.namespace = file.namespace.or(document.namespace.clone());
             for (path, written) in document.groups().map_err(|why| self.failure(why))? {
                 file.groups.extend(checker.group(&path, &written).map(|group| (Arc::new(group), written)));
@@ -69,16 +67,16 @@ impl GroupOrigin<'_> {
         if checker.mistakes.is_empty() { Ok(file) } else { Err(checker.mistakes) }
     }
 
-    /// Checks the group that is at `path` in `text`.
+    /// Checks the group that is at `path` in `document`.
     pub fn check_group(
         &self,
-        text: &str,
+        document: YamlNode,
         path: &[PathStep],
         written: &GroupText,
         max_regex_size: ByteSize,
     ) -> Result<Arc<RuleGroup>, Vec<RulerError>> {
-        let mut checker = self.checker(text, max_regex_size);
-        checker.search_until = Some(Instant::now() + MISTAKE_SEARCH_TIME);
+        let mut checker = self.checker(max_regex_size);
+        checker.document = document;
         checker.group(path, written).filter(|_| checker.mistakes.is_empty()).map(Arc::new).ok_or(checker.mistakes)
     }
 
@@ -86,27 +84,29 @@ impl GroupOrigin<'_> {
         vec![RulerError::File { place: self.place.clone(), why: why.to_string() }]
     }
 
-    fn checker<'f>(&'f self, text: &'f str, max_regex_size: ByteSize) -> FileChecker<'f> {
-        let (document, names, mistakes, search_until) = Default::default();
-        FileChecker { origin: self, text, max_regex_size, document, names, mistakes, search_until }
+    fn checker(&self, max_regex_size: ByteSize) -> FileChecker<'_> {
+        FileChecker {
+            origin: self,
+            max_regex_size,
+            document: YamlNode::default(),
+            names: BTreeSet::new(),
+            mistakes: Vec::new(),
+        }
     }
 }
 
 struct FileChecker<'f> {
     origin: &'f GroupOrigin<'f>,
-    text: &'f str,
     /// For each group.
     max_regex_size: ByteSize,
-    document: usize,
+    document: YamlNode,
     names: BTreeSet<String>,
     mistakes: Vec<RulerError>,
-    search_until: Option<Instant>,
 }
 
 impl FileChecker<'_> {
     fn has_enough_mistakes(&self) -> bool {
-        let is_late = || self.search_until.is_some_and(|until| Instant::now() > until);
-        self.mistakes.len() >= MAX_MISTAKES || (!self.mistakes.is_empty() && is_late())
+        self.mistakes.len() >= MAX_MISTAKES
     }
 
     fn group(&mut self, path: &[PathStep], group: &GroupText) -> Option<RuleGroup> {
@@ -195,7 +195,7 @@ impl FileChecker<'_> {
     }
 
     fn mistake(&mut self, path: &[PathStep], why: String) {
-        let line = yaml::find_line(self.text, self.document, path).unwrap_or(1);
+        let line = yaml::find_line(&self.document, path);
         self.mistakes.push(RulerError::Rule { place: self.origin.place.clone(), line, why });
     }
 }

@@ -1,7 +1,7 @@
 //! The structure of rule files: Prometheus's format, the additions of `mimirtool`, and the `PrometheusRule` object of
 //! the Prometheus Operator.
 
-use super::yaml::{MergeKey, PathStep, TextMap};
+use super::yaml::{PathStep, TextMap};
 use model::{RuleLanguage, TenantId};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
@@ -51,8 +51,6 @@ pub struct GroupText {
     /// Thanos, part of `PrometheusRule`: ignored, since rules never use partial responses.
     #[serde(rename = "partial_response_strategy", skip_serializing)]
     _partial: IgnoredAny,
-    #[serde(rename = "<<", skip_serializing)]
-    merged: MergeKey<GroupText>,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -67,8 +65,6 @@ pub struct RuleText {
     pub keep_firing_for: Option<String>,
     pub labels: Option<TextMap>,
     pub annotations: Option<TextMap>,
-    #[serde(rename = "<<", skip_serializing)]
-    merged: MergeKey<RuleText>,
 }
 
 /// Groups by namespace, as the configuration API lists them.
@@ -79,7 +75,7 @@ pub type PlacedGroup = (Vec<PathStep>, GroupText);
 
 impl DocumentText {
     /// Collects the groups of the document and of the objects in it.
-    pub fn groups(self) -> Result<Vec<PlacedGroup>, String> {
+    pub(crate) fn groups(self) -> Result<Vec<PlacedGroup>, String> {
         let mut placed = Vec::new();
         self.collect(&[], &mut placed)?;
         Ok(placed)
@@ -94,7 +90,7 @@ impl DocumentText {
         let step = |name: &str| [path, &[PathStep::Key(name.to_owned())]].concat();
         for (n, group) in self.groups.into_iter().flatten().enumerate() {
             let path = [step("groups"), vec![PathStep::Index(n)]].concat();
-            placed.extend(group.map(|group| (path, group.merge())));
+            placed.extend(group.map(|group| (path, group)));
         }
         if let Some(spec) = self.spec {
             spec.collect(&step("spec"), placed)?;
@@ -109,41 +105,6 @@ impl DocumentText {
 impl GroupText {
     /// Equal groups have equal texts.
     pub fn to_yaml(&self) -> String {
-        super::yaml::to_yaml(self)
-    }
-
-    /// Applies merge keys. Fields of the group itself take precedence.
-    pub(crate) fn merge(mut self) -> GroupText {
-        for other in std::mem::take(&mut self.merged.0) {
-            let other = other.merge();
-            self.name = self.name.or(other.name);
-            self.interval = self.interval.or(other.interval);
-            self.query_offset = self.query_offset.or(other.query_offset);
-            self.evaluation_delay = self.evaluation_delay.or(other.evaluation_delay);
-            self.r#type = self.r#type.or(other.r#type);
-            self.limit = self.limit.or(other.limit);
-            self.labels = self.labels.or(other.labels);
-            self.rules = self.rules.or(other.rules);
-            self.source_tenants = self.source_tenants.or(other.source_tenants);
-        }
-        self.rules = self.rules.map(|rules| rules.into_iter().map(|rule| rule.map(RuleText::merge)).collect());
-        self
-    }
-}
-
-impl RuleText {
-    fn merge(mut self) -> RuleText {
-        for other in std::mem::take(&mut self.merged.0) {
-            let other = other.merge();
-            self.record = self.record.or(other.record);
-            self.alert = self.alert.or(other.alert);
-            self.r#type = self.r#type.or(other.r#type);
-            self.expr = self.expr.or(other.expr);
-            self.hold = self.hold.or(other.hold);
-            self.keep_firing_for = self.keep_firing_for.or(other.keep_firing_for);
-            self.labels = self.labels.or(other.labels);
-            self.annotations = self.annotations.or(other.annotations);
-        }
-        self
+        settings::yaml::to_string(self)
     }
 }

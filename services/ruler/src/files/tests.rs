@@ -201,19 +201,14 @@ fn durations_have_the_format_of_prometheus() {
 }
 
 #[test]
-fn common_encodings_are_decoded() {
-    let utf_16 = |unit: fn(u16) -> [u8; 2]| "\u{feff}größe".encode_utf16().flat_map(unit).collect::<Vec<u8>>();
-    for bytes in [
-        "größe".as_bytes().to_vec(),
-        "\u{feff}größe".as_bytes().to_vec(),
-        utf_16(u16::to_le_bytes),
-        utf_16(u16::to_be_bytes),
-    ] {
-        assert_eq!(decode(bytes).as_deref(), Ok("größe"));
-    }
-    for bytes in [&b"gr\xf6\xdfe"[..], &[0xff, 0xfe, 0, 0xd8]] {
-        assert!(decode(bytes.to_vec()).is_err());
-    }
+fn merge_keys_fill_empty_fields_but_not_empty_labels() {
+    let rule = read_rule("{<<: {for: ~, <<: {for: 1m}}, for: ~, alert: A, expr: up, labels: {<<: {a: b}, a: ~}}")
+        .expect("reads");
+    assert_eq!(rule.labels["a"], "");
+    assert_eq!(rule.alerting.expect("an alert").hold_duration, Duration::from_secs(60));
+
+    let groups = read_one("groups: [{name: g, source_tenants: [null]}]").expect("reads");
+    assert_eq!(groups[0].source_tenants[0].as_str(), "null");
 }
 
 #[test]

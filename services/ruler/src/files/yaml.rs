@@ -1,56 +1,32 @@
-//! YAML as rule files use it: merge keys, scalars of any type as texts, bounds for aliases and nesting, and line
-//! numbers for error messages.
+//! What rules need beyond the YAML reader: their meaning of empty fields, maps of labels, and the lines of mistakes.
 
-mod anchors;
-mod bounds;
-mod tokens;
-mod tree;
-
-pub use bounds::{YamlBounds, YamlError, check_expanded_size};
-pub use tree::parse_tree;
-
-use serde::de::value::MapAccessDeserializer;
-use serde::de::{Deserialize, DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{Deserialize, DeserializeOwned, Deserializer, Error, MapAccess, Visitor};
+use settings::yaml::{YamlContent, YamlError, YamlLimits, YamlNode};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::fmt;
-use std::marker::PhantomData;
 
-/// The value of a merge key (`<<`): one mapping, or several in order of precedence.
-#[derive(Debug)]
-pub struct MergeKey<T>(pub Vec<T>);
+/// For files, and for groups that were accepted earlier.
+pub const RULE_FILE_LIMITS: YamlLimits = YamlLimits { max_alias_bytes: 16 << 20, ..YamlLimits::FILE };
 
-impl<T> Default for MergeKey<T> {
-    fn default() -> MergeKey<T> {
-        MergeKey(Vec::new())
-    }
+/// Reads a group, or a document with groups.
+pub fn read_groups<T: DeserializeOwned>(root: &mut YamlNode) -> Result<T, YamlError> {
+    resolve_nulls(root);
+    root.deserialize()
 }
 
-impl<'de, T: Deserialize<'de>> Deserialize<'de> for MergeKey<T> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<MergeKey<T>, D::Error> {
-        deserializer.deserialize_any(MergeKeyVisitor(PhantomData))
-    }
-}
-
-struct MergeKeyVisitor<T>(PhantomData<T>);
-
-impl<'de, T: Deserialize<'de>> Visitor<'de> for MergeKeyVisitor<T> {
-    type Value = MergeKey<T>;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a mapping, or a list of mappings")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<MergeKey<T>, A::Error> {
-        Ok(MergeKey(vec![T::deserialize(MapAccessDeserializer::new(map))?]))
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<MergeKey<T>, A::Error> {
-        let mut all = Vec::new();
-        while let Some(one) = items.next_element()? {
-            all.push(one);
+/// An empty field of a group or a rule counts as absent, so a merge key can fill it. An empty label stays empty.
+fn resolve_nulls(node: &mut YamlNode) {
+    node.items_mut().iter_mut().for_each(resolve_nulls);
+    for (key, value) in node.entries_mut() {
+        if let YamlContent::Null(Some(merged)) = &value.content {
+            *value = YamlNode::clone(merged);
         }
-        Ok(MergeKey(all))
+        match key.text.as_str() {
+            "labels" | "annotations" => {}
+            "source_tenants" => value.items_mut().iter_mut().for_each(YamlNode::keep_null_as_word),
+            _ => resolve_nulls(value),
+        }
     }
 }
 
@@ -75,41 +51,14 @@ impl<'de> Visitor<'de> for TextMapVisitor {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<TextMap, A::Error> {
         let mut texts = BTreeMap::new();
-        let mut merged = Vec::new();
         while let Some(name) = map.next_key::<String>()? {
-            if name == "<<" {
-                merged.extend(map.next_value::<MergeKey<TextMap>>()?.0);
-                continue;
-            }
             match texts.entry(name) {
                 Entry::Occupied(entry) => return Err(A::Error::custom(format!("duplicate key {}", entry.key()))),
-                Entry::Vacant(entry) => entry.insert(map.next_value::<Option<String>>()?.unwrap_or_default()),
+                Entry::Vacant(entry) => entry.insert(map.next_value::<String>()?),
             };
-        }
-        for (name, text) in merged.into_iter().flat_map(|texts| texts.0) {
-            texts.entry(name).or_insert(text);
         }
         Ok(TextMap(texts))
     }
-}
-
-/// Formats a value without its fields that are null.
-pub fn to_yaml(value: &impl serde::Serialize) -> String {
-    fn remove_nulls(value: &mut serde_yaml_ng::Value) {
-        value.as_sequence_mut().into_iter().flatten().for_each(remove_nulls);
-        if let Some(fields) = value.as_mapping_mut() {
-            fields.retain(|_, field| !field.is_null());
-            fields.values_mut().for_each(remove_nulls);
-        }
-    }
-    let mut value = serde_yaml_ng::to_value(value).unwrap_or_default();
-    remove_nulls(&mut value);
-    serde_yaml_ng::to_string(&value).unwrap_or_default()
-}
-
-/// Parses a text of one document.
-pub fn parse_yaml<T: serde::de::DeserializeOwned>(text: &str, bounds: YamlBounds) -> Result<T, YamlError> {
-    Ok(serde_yaml_ng::from_str(&bounds.prepare(text)?)?)
 }
 
 /// A step on the path to a value.
@@ -119,51 +68,11 @@ pub enum PathStep {
     Index(usize),
 }
 
-/// Returns the line of the value at `path` in the given document, or of its closest parent that exists.
-pub fn find_line(text: &str, document: usize, path: &[PathStep]) -> Option<usize> {
-    (0..=path.len()).rev().find_map(|length| {
-        let document = serde_yaml_ng::Deserializer::from_str(text).nth(document)?;
-        let found = LineFinder(&path[..length]).deserialize(document).err()?;
-        found.location().map(|location| location.line())
-    })
-}
-
-/// Deserializes up to a path and fails there: errors of the YAML parser have a location, values have none.
-struct LineFinder<'p>(&'p [PathStep]);
-
-impl<'de> DeserializeSeed<'de> for LineFinder<'_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
-
-impl<'de> Visitor<'de> for LineFinder<'_> {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the searched path")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-        let Some((PathStep::Key(wanted), rest)) = self.0.split_first() else { return Err(A::Error::custom("here")) };
-        while let Some(name) = map.next_key::<String>()? {
-            match name == *wanted {
-                true => map.next_value_seed(LineFinder(rest))?,
-                false => drop(map.next_value::<IgnoredAny>()?),
-            }
-        }
-        Ok(())
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
-        let Some((PathStep::Index(wanted), rest)) = self.0.split_first() else { return Err(A::Error::custom("here")) };
-        for _ in 0..*wanted {
-            items.next_element::<IgnoredAny>()?;
-        }
-        items.next_element_seed(LineFinder(rest))?;
-        while items.next_element::<IgnoredAny>()?.is_some() {}
-        Ok(())
-    }
+/// Returns the line of the value at `path`, or of its closest parent that exists.
+pub fn find_line(node: &YamlNode, path: &[PathStep]) -> usize {
+    let child = path.first().and_then(|step| match step {
+        PathStep::Key(key) => node.get(key),
+        PathStep::Index(index) => node.items().get(*index),
+    });
+    child.map_or(node.position.line as usize, |child| find_line(child, &path[1..]))
 }

@@ -2,14 +2,14 @@
 
 use super::keyring::ConfigKeyring;
 use crate::error::RulerError;
-use crate::files::yaml::{self, YamlBounds};
+use crate::files::yaml::{RULE_FILE_LIMITS, read_groups};
 use crate::files::{GroupOrigin, GroupText, MAX_LOADED_REGEX_SIZE};
 use crate::group::{GroupSource, RuleGroup};
 use alerting::notifications::{ConfigSource, NotificationConfig, Silence};
 use control::alerting_store::{DocumentKey, TenantDocuments};
 use model::{ByteSize, RuleLanguage, TenantId};
 use serde::{Deserialize, Serialize};
-use std::borrow::Cow;
+use settings::yaml::{self, YamlLimits};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,16 +55,17 @@ pub struct ConfigDocument {
 
 impl ConfigDocument {
     /// Returns the text to parse, if it is within the bounds. An editor may have put a byte order mark before it.
-    pub fn config_text(&self) -> Result<Cow<'_, str>, RulerError> {
+    pub fn config_text(&self) -> Result<&str, RulerError> {
         let text = self.alertmanager_config.trim_start_matches('\u{feff}');
-        let text = YamlBounds::for_size(MAX_CONFIG_SIZE.as_usize()).prepare(text).map_err(RulerError::invalid)?;
-        yaml::check_expanded_size(&text, MAX_CONFIG_SIZE.as_usize()).map_err(RulerError::invalid)?;
+        let max_bytes = MAX_CONFIG_SIZE.as_usize();
+        let limits = YamlLimits { max_expanded_bytes: max_bytes, ..YamlLimits::for_request(max_bytes) };
+        yaml::parse_all(text, limits).map_err(RulerError::invalid)?;
         Ok(text)
     }
 
     /// `max_regex_size` is `None` for a configuration that was accepted earlier.
     pub fn parse_config(&self, max_regex_size: Option<ByteSize>) -> Result<NotificationConfig, RulerError> {
-        let text = &self.config_text()?;
+        let text = self.config_text()?;
         let source =
             ConfigSource::Tenant { template_files: &self.template_files.clone().unwrap_or_default(), max_regex_size };
         NotificationConfig::parse(text, source).map_err(RulerError::invalid)
@@ -161,8 +162,9 @@ fn parse_saved_config(text: &str) -> Result<ParsedDocument, RulerError> {
 }
 
 fn parse_group(origin: &GroupOrigin<'_>, text: &str) -> Result<ParsedDocument, RulerError> {
-    let written = yaml::parse_yaml::<GroupText>(text, YamlBounds::FILE).map_err(|why| origin.failure(why))?.merge();
-    let group = origin.check_group(text, &[], &written, MAX_LOADED_REGEX_SIZE)?;
+    let mut document = yaml::parse(text, RULE_FILE_LIMITS).map_err(|why| origin.failure(why))?;
+    let written: GroupText = read_groups(&mut document).map_err(|why| origin.failure(why))?;
+    let group = origin.check_group(document, &[], &written, MAX_LOADED_REGEX_SIZE)?;
     let size_bytes = written.to_yaml().len().max(text.len());
     Ok(ParsedDocument::Group(Arc::new(SavedGroup { group, written, size_bytes })))
 }

@@ -2,8 +2,8 @@
 
 use crate::config::envsubst::substitute;
 use crate::config::finding::{ConfigFinding, FindingLevel};
+use crate::config::node::{ConfigNode, NodeContent, NodeReading};
 use crate::config::value::{ConfigValue, child_key};
-use crate::config::yaml::{NodeReading, YamlContent, YamlNode, parse_yaml};
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 
@@ -12,7 +12,7 @@ const MAX_SUGGESTION_DISTANCE: usize = 2;
 
 pub struct ConfigFile {
     pub(crate) path: PathBuf,
-    root: YamlNode,
+    root: ConfigNode,
     is_parsed: bool,
     pub(crate) is_checked: bool,
     findings: RefCell<Vec<ConfigFinding>>,
@@ -22,9 +22,13 @@ impl ConfigFile {
     /// Parses YAML or JSON. `path` names the file in findings, and relative paths in it start at its folder. Invalid
     /// syntax gives an empty file with one finding.
     pub fn parse(path: impl AsRef<Path>, text: &str) -> ConfigFile {
-        match parse_yaml(text) {
+        match ConfigNode::parse(text) {
             Ok(root) => ConfigFile::with_root(path.as_ref(), root),
-            Err(error) => ConfigFile::invalid(path.as_ref(), error.line, format!("invalid YAML: {}", error.text)),
+            Err(error) => ConfigFile::invalid(
+                path.as_ref(),
+                error.position().line as usize,
+                format!("invalid YAML: {}", error.problem()),
+            ),
         }
     }
 
@@ -43,7 +47,7 @@ impl ConfigFile {
 
     /// An empty file whose only finding is this error.
     pub fn invalid(path: &Path, line: usize, text: String) -> ConfigFile {
-        let file = ConfigFile::with_root(path, YamlNode::new(1, YamlContent::Null));
+        let file = ConfigFile::with_root(path, ConfigNode::new(1, NodeContent::Null));
         file.add_finding(FindingLevel::Error, line, "", text);
         ConfigFile { is_parsed: false, ..file }
     }
@@ -74,22 +78,22 @@ impl ConfigFile {
         }
     }
 
-    fn with_root(path: &Path, root: YamlNode) -> ConfigFile {
+    fn with_root(path: &Path, root: ConfigNode) -> ConfigFile {
         ConfigFile { path: path.into(), root, is_parsed: true, is_checked: false, findings: RefCell::default() }
     }
 
-    fn report_unread_keys(&self, node: &YamlNode, key: &str) {
+    fn report_unread_keys(&self, node: &ConfigNode, key: &str) {
         if node.reading.get() == NodeReading::Skipped {
             return;
         }
         match &node.content {
-            YamlContent::Null | YamlContent::Scalar(_) => {}
-            YamlContent::List(items) => {
+            NodeContent::Null | NodeContent::Scalar(_) => {}
+            NodeContent::List(items) => {
                 for (index, item) in items.iter().enumerate() {
                     self.report_unread_keys(item, &format!("{key}[{index}]"));
                 }
             }
-            YamlContent::Section(entries) => {
+            NodeContent::Section(entries) => {
                 for (name, value) in entries {
                     let key = child_key(key, name);
                     match value.reading.get() {

@@ -2,7 +2,7 @@
 
 use crate::config::file::ConfigFile;
 use crate::config::finding::FindingLevel;
-use crate::config::yaml::{NodeReading, YamlContent, YamlNode};
+use crate::config::node::{ConfigNode, NodeContent, NodeReading};
 use model::{ByteSize, Labels, TenantId};
 use std::fmt::Display;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -15,14 +15,14 @@ use std::time::Duration;
 #[derive(Clone)]
 pub struct ConfigValue<'f> {
     file: &'f ConfigFile,
-    node: Option<&'f YamlNode>,
+    node: Option<&'f ConfigNode>,
     key: String,
     /// For an absent value, the line of its section.
     line: usize,
 }
 
 impl<'f> ConfigValue<'f> {
-    pub(crate) fn new(file: &'f ConfigFile, node: Option<&'f YamlNode>, key: String, line: usize) -> ConfigValue<'f> {
+    pub(crate) fn new(file: &'f ConfigFile, node: Option<&'f ConfigNode>, key: String, line: usize) -> ConfigValue<'f> {
         if let Some(node) = node.filter(|node| node.reading.get() == NodeReading::Unread) {
             node.reading.set(NodeReading::Read);
         }
@@ -46,9 +46,9 @@ impl<'f> ConfigValue<'f> {
 
     /// The items of this list.
     pub fn items(&self) -> Vec<ConfigValue<'f>> {
-        let items: &[YamlNode] = match self.content() {
-            YamlContent::List(items) => items,
-            YamlContent::Null => &[],
+        let items: &[ConfigNode] = match self.content() {
+            NodeContent::List(items) => items,
+            NodeContent::Null => &[],
             _ => self.refuse_type("a list").unwrap_or_default(),
         };
         let value =
@@ -63,7 +63,7 @@ impl<'f> ConfigValue<'f> {
 
     /// Whether the key is written with a value.
     pub fn is_set(&self) -> bool {
-        !matches!(self.content(), YamlContent::Null)
+        !matches!(self.content(), NodeContent::Null)
     }
 
     /// A hash of the content and of the file's path, valid within this process. It marks nothing as read.
@@ -74,19 +74,19 @@ impl<'f> ConfigValue<'f> {
     }
 
     pub fn is_list(&self) -> bool {
-        matches!(self.content(), YamlContent::List(_))
+        matches!(self.content(), NodeContent::List(_))
     }
 
     pub fn is_section(&self) -> bool {
-        matches!(self.content(), YamlContent::Section(_))
+        matches!(self.content(), NodeContent::Section(_))
     }
 
     /// Reads a feature that is turned on by `true`, by its key alone or by a section, and off by `false`. Returns the
     /// section with its settings, which may be empty, or `None` if it is off.
     pub fn feature(&self, is_on_by_default: bool) -> Option<ConfigValue<'f>> {
         let is_on = match self.content() {
-            YamlContent::Null => self.is_written() || is_on_by_default,
-            YamlContent::Scalar(_) => self.boolean()?,
+            NodeContent::Null => self.is_written() || is_on_by_default,
+            NodeContent::Scalar(_) => self.boolean()?,
             _ => return Some(self.clone()),
         };
         is_on.then(|| ConfigValue { node: None, ..self.clone() })
@@ -94,8 +94,8 @@ impl<'f> ConfigValue<'f> {
 
     pub fn text(&self) -> Option<&'f str> {
         match self.content() {
-            YamlContent::Scalar(text) => Some(text),
-            YamlContent::Null => None,
+            NodeContent::Scalar(text) => Some(text),
+            NodeContent::Null => None,
             _ => self.refuse_type("a single value"),
         }
     }
@@ -121,10 +121,8 @@ impl<'f> ConfigValue<'f> {
 
     /// Also takes `yes`, `no`, `on` and `off`, as YAML 1.1 and Go's programs do.
     pub fn boolean(&self) -> Option<bool> {
-        self.convert(|text| match text.to_ascii_lowercase().as_str() {
-            "true" | "yes" | "on" | "y" => Ok(true),
-            "false" | "no" | "off" | "n" => Ok(false),
-            _ => Err(format!("expected true or false, found {text:?}")),
+        self.convert(|text| {
+            settings::yaml::parse_bool(text).ok_or_else(|| format!("expected true or false, found {text:?}"))
         })
     }
 
@@ -219,23 +217,23 @@ impl<'f> ConfigValue<'f> {
         }
     }
 
-    fn content(&self) -> &'f YamlContent {
-        self.node.map_or(&YamlContent::Null, |node| &node.content)
+    fn content(&self) -> &'f NodeContent {
+        self.node.map_or(&NodeContent::Null, |node| &node.content)
     }
 
-    fn section(&self) -> &'f [(String, YamlNode)] {
+    fn section(&self) -> &'f [(String, ConfigNode)] {
         match self.content() {
-            YamlContent::Section(entries) => entries,
-            YamlContent::Null => &[],
+            NodeContent::Section(entries) => entries,
+            NodeContent::Null => &[],
             _ => self.refuse_type("a section with keys").unwrap_or_default(),
         }
     }
 
     fn refuse_type<T>(&self, expected: &str) -> Option<T> {
         let found = match self.content() {
-            YamlContent::List(_) => "a list",
-            YamlContent::Section(_) => "a section",
-            YamlContent::Null | YamlContent::Scalar(_) => "a single value",
+            NodeContent::List(_) => "a list",
+            NodeContent::Section(_) => "a section",
+            NodeContent::Null | NodeContent::Scalar(_) => "a single value",
         };
         if self.node.is_some_and(|node| node.reading.get() != NodeReading::Skipped) {
             self.refuse(format!("expected {expected}, found {found}"));

@@ -3,7 +3,7 @@
 use super::*;
 
 fn parse(periods: &str) -> Result<TimeInterval, String> {
-    serde_yaml_ng::from_str(&format!("{{name: i, time_intervals: [{periods}]}}")).map_err(|error| error.to_string())
+    settings::yaml::from_str(&format!("{{name: i, time_intervals: [{periods}]}}")).map_err(|error| error.to_string())
 }
 
 /// Times are in UTC.

@@ -4,7 +4,6 @@ use super::pod_inputs::{PodInputs, PodResolver};
 use super::revision::{NEXT_SUFFIX, NewRevision};
 use super::sandbox::PodSandbox;
 use crate::object::{FileObjects, component_of, text_at};
-use anyhow::anyhow;
 use integrity::ownership::OwnerMarker;
 use objects::{ObjectStorage, ObjectStorageSettings};
 use serde::{Deserialize, Serialize};
@@ -44,7 +43,7 @@ pub async fn print_bucket_owner(args: BucketOwnerArgs) -> anyhow::Result<()> {
     let sources = SettingsSources::default().with_file(Some(&args.config)).with_environment();
     let ObjectsSection { objects } = sources.load()?;
     let store = ObjectStorage::open(&objects, Path::new(""))?;
-    store.probe().await.map_err(|why| anyhow!(why))?;
+    store.probe().await?;
     println!("{}", json!(OwnerMarker::read(&store).await?.owner()));
     Ok(())
 }
@@ -131,7 +130,7 @@ fn read_bucket(inputs: &PodInputs, section: &Value, scratch: &Path) -> anyhow::R
         return Ok(BucketState::Unknown);
     }
     let sandbox = PodSandbox::create(inputs, scratch)?;
-    sandbox.write_file(OWNER_CONFIG, serde_yaml_ng::to_string(&json!({"objects": section}))?.as_bytes())?;
+    sandbox.write_file(OWNER_CONFIG, json!({"objects": section}).to_string().as_bytes())?;
     let output = sandbox.run(&["kubernetes", "owner", "--config", OWNER_CONFIG])?;
     if !output.is_success {
         return Ok(BucketState::Unreachable(output.stderr.trim_start_matches("ouro: ").to_owned()));

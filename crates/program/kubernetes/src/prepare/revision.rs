@@ -111,7 +111,8 @@ impl NewRevision {
     pub fn settings_of(&self, pod: &Value, suffix: &str) -> Option<Value> {
         let name = source_of_file(pod, "configMap", SETTINGS_KEY)?;
         let text = self.objects.text(ObjectKind::ConfigMap, &format!("{name}{suffix}"), SETTINGS_KEY)?;
-        serde_yaml_ng::from_str(&text).ok()
+        let root = settings::yaml::parse(&text, settings::yaml::YamlLimits::FILE).ok()?;
+        serde_json::to_value(root.to_value()).ok()
     }
 
     /// The settings with which the predecessor ran. The accepted copy comes first, so that an upgrade can undo an edit.

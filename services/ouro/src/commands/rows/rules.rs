@@ -115,7 +115,7 @@ impl RuleSyncArgs {
     async fn plan(&self) -> anyhow::Result<(NamespaceTexts, String)> {
         let mut wanted = self.rules.lint()?;
         let saved: NamespaceTexts =
-            serde_yaml_ng::from_str(&ApiClient::new(&self.server)?.get(self.path(), &[]).await?)?;
+            settings::yaml::from_str(&ApiClient::new(&self.server)?.get(self.path(), &[]).await?)?;
         for namespace in saved.keys().filter(|_| self.prune) {
             wanted.entry(namespace.clone()).or_default();
         }
@@ -130,7 +130,7 @@ impl RuleSyncArgs {
 
     async fn sync(&self) -> anyhow::Result<()> {
         let (changed, text) = self.plan().await?;
-        ApiClient::new(&self.server)?.change(Method::PUT, self.path(), serde_yaml_ng::to_string(&changed)?).await?;
+        ApiClient::new(&self.server)?.change(Method::PUT, self.path(), settings::yaml::to_string(&changed)).await?;
         print_lines(&text);
         Ok(())
     }

@@ -5,7 +5,7 @@ use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::TemplateField;
 use serde::Deserialize;
 use serde_json::Value;
-use serde_yaml_ng::Value as YamlValue;
+use settings::yaml::YamlValue;
 
 #[derive(Deserialize)]
 #[serde(try_from = "YamlValue")]
@@ -34,7 +34,6 @@ impl TryFrom<YamlValue> for TemplateTree {
     fn try_from(value: YamlValue) -> Result<TemplateTree, NotificationError> {
         Ok(match value {
             YamlValue::String(text) => TemplateTree::Text(TemplateField::parse(&text)),
-            YamlValue::Tagged(tagged) => tagged.value.try_into()?,
             YamlValue::Sequence(items) => {
                 TemplateTree::List(items.into_iter().map(TemplateTree::try_from).collect::<Result<_, _>>()?)
             }
