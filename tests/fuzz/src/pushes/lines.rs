@@ -54,7 +54,7 @@ pub fn run(data: &[u8]) {
         }
         let body = batch.encode_push("{a=\"b\"}", Some(7));
         let rows = wire::loki::streams(&body)
-            .map(|stream| stream.expect("reads").entries().map(|e| e.expect("reads")).count());
+            .map(|stream| stream.expect("reads").entries().inspect(|entry| assert!(entry.is_ok())).count());
         left -= rows.sum::<usize>();
     }
     assert_eq!(left, 0);
