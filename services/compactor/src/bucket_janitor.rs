@@ -202,7 +202,7 @@ impl BucketJanitor {
         let epoch = Some(lease.epoch);
         let done = clear.into_iter().map(|(tenant, request)| (tenant, request.version)).collect();
         match control
-            .propose(&CatalogCommand::Delete { command: ::control::deletes::DeleteCommand::Finish { done }, epoch })
+            .propose(&CatalogCommand::Delete { command: control::deletes::DeleteCommand::Finish { done }, epoch })
             .await?
         {
             CatalogReply::Delete { .. } => {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use transport::ServiceLink;
-use transport::v1::{RemoveTenantRequest, mesh::control_client::ControlClient};
+use transport::v1::{RemoveTenantRequest, control_client::ControlClient};
 
 /// How long to wait for an answer.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);

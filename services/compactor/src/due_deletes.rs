@@ -176,9 +176,9 @@ mod tests {
     fn request_delete(catalog: &mut Catalog, tenant: &str, signal: Signal, start: i64, end: i64, created: i64) -> u64 {
         let tenant = TenantId::new(tenant).expect("a name");
         let query = "{a=\"b\"}".into();
-        let command = ::control::deletes::DeleteCommand::Request { tenant, signal, query, start, end, created };
+        let command = control::deletes::DeleteCommand::Request { tenant, signal, query, start, end, created };
         match catalog.apply(&CatalogCommand::Delete { command, epoch: None }.encode()) {
-            CatalogReply::Delete { reply: ::control::deletes::DeleteReply::Accepted { request }, .. } => {
+            CatalogReply::Delete { reply: control::deletes::DeleteReply::Accepted { request }, .. } => {
                 request.version
             }
             other => panic!("{other:?}"),
@@ -287,11 +287,11 @@ mod tests {
         assert_eq!(due.requests_for(&again, Signal::Logs, &tenant).len(), 1);
         // A request that was cancelled meanwhile is not applied.
         let cancel =
-            ::control::deletes::DeleteCommand::Cancel { tenant, signal: Signal::Logs, request: version, force: false };
+            control::deletes::DeleteCommand::Cancel { tenant, signal: Signal::Logs, request: version, force: false };
         withdrawn.apply(&CatalogCommand::Delete { command: cancel.clone(), epoch: None }.encode());
         assert_eq!(withdrawn.apply(&replace.encode()), CatalogReply::Withdrawn);
         // A request that was applied cannot be cancelled.
         let late = catalog.apply(&CatalogCommand::Delete { command: cancel, epoch: None }.encode());
-        assert!(matches!(late, CatalogReply::Delete { reply: ::control::deletes::DeleteReply::Begun, .. }), "{late:?}");
+        assert!(matches!(late, CatalogReply::Delete { reply: control::deletes::DeleteReply::Begun, .. }), "{late:?}");
     }
 }

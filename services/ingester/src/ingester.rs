@@ -3,7 +3,7 @@
 use crate::append::{self, InFlightBytes};
 use crate::bucket_owner::BucketClaims;
 use crate::catalog_rebuild;
-use crate::control::{self, ControlReplica, StateRestore};
+use crate::control::{ControlReplica, SecretRemoval, StateRestore, new_state};
 use crate::damage_watcher::DamageWatcher;
 use crate::error::IngesterError;
 use crate::flush::{self, FlushCounters, HeadFlusher};
@@ -116,7 +116,7 @@ impl Ingester {
             &host,
             &[SINGLE_NODE_ID],
             IngesterPeers::none(),
-            control::new_state(),
+            new_state(),
             settings.control_size,
         )?;
         control.wait_for_leadership().await?;
@@ -223,7 +223,7 @@ impl Ingester {
     /// a replica cannot read.
     pub(crate) async fn watch_pressure(self, node: ProcessNode) {
         let mut stopping = node.stop_signal();
-        let mut secret_removal = control::SecretRemoval::default();
+        let mut secret_removal = SecretRemoval::default();
         loop {
             tokio::select! {
                 () = stopping.wait() => return,

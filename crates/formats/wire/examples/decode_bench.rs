@@ -5,7 +5,8 @@
 //! The body is a snappy-compressed Loki push, or a remote write 1.0 if the file's name begins with `metrics`.
 
 use ouro_wire::prometheus::{RemoteWriteVersion, series};
-use ouro_wire::{loki, snappy};
+use encoding::snappy;
+use ouro_wire::loki;
 use std::hint::black_box;
 use std::path::Path;
 use tenancy::DiscoverySettings;

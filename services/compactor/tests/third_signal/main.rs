@@ -1,10 +1,8 @@
 //! A signal that no service knows by name goes through the real ingester, compactor, catalog and backup.
 
-mod third_signal {
-    mod damage;
-    pub mod process;
-    pub mod toy;
-}
+mod damage;
+mod process;
+mod toy;
 
 use axum::http::Method;
 use control::catalog::usage::{DayUsage, SignalUsage};
@@ -13,9 +11,9 @@ use control::state::FeatureVersion;
 use integrity::backup::BackupRepository;
 use model::Signal;
 use model::clock::unix_millis;
+use process::{ToyProcess, call, open_store, tenant, wait_until};
 use signals::SignalRegistry;
-use third_signal::process::{ToyProcess, call, open_store, tenant, wait_until};
-use third_signal::toy::{TOY, ToySignal};
+use toy::{TOY, ToySignal};
 
 fn three_signals() -> SignalRegistry {
     builtin_signals::default_registry().with::<ToySignal>(ToySignal)
