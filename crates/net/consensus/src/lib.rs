@@ -30,6 +30,7 @@ mod node_file;
 mod outbox;
 mod pending_reads;
 mod progress;
+mod raft_protobuf;
 mod recovery;
 mod removal;
 mod repair;

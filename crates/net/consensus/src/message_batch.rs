@@ -4,6 +4,7 @@
 //! version u8, then for each message: group u64, length u32, a Raft message in protobuf
 //! ```
 
+use crate::raft_protobuf::decode_message;
 use bytes::{Buf, Bytes};
 use model::GroupId;
 use protobuf::Message as _;
@@ -77,7 +78,7 @@ fn decode_next(batch: &mut Bytes) -> Option<(GroupId, Message)> {
     if len > batch.len() {
         return None;
     }
-    let message = Message::parse_from_carllerche_bytes(&batch.split_to(len)).ok()?;
+    let message = decode_message(&batch.split_to(len)).ok()?;
     Some((group, message))
 }
 

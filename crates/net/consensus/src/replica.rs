@@ -37,7 +37,6 @@ use truncation::TruncationState;
 
 pub(crate) use damaged_entries::MAX_CONCURRENT_REPAIRS;
 pub(crate) use journal_space::JournalSpace;
-pub(crate) use members::decode_change;
 pub(crate) use ready::PreparedReady;
 
 /// The most bytes of entries in one message. A single entry may be larger.

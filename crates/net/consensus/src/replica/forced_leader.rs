@@ -3,8 +3,8 @@
 //! The replica acts as if a leader of a new term had sent it committed changes of members, or a snapshot. Both are
 //! stored and replayed like any others, so the format of the log does not change.
 
-use super::members::decode_change;
 use crate::group::ForcedLeadership;
+use crate::raft_protobuf::decode_change;
 use crate::replica::RaftReplica;
 use crate::replica_state::INITIAL_INDEX;
 use crate::state_machine::NodeId;

@@ -2,9 +2,9 @@
 
 use crate::error::ConsensusError;
 use crate::inbox::{AnswerSender, MemberChange};
+use crate::raft_protobuf::decode_change;
 use crate::replica::RaftReplica;
-use protobuf::Message as _;
-use raft::eraftpb::{ConfChange, ConfChangeType, ConfChangeV2, Entry, EntryType};
+use raft::eraftpb::{ConfChange, ConfChangeType, Entry};
 
 /// A change that is logged and not applied yet.
 pub(crate) struct PendingChange {
@@ -109,19 +109,4 @@ impl RaftReplica {
             }
         }
     }
-}
-
-/// Returns `None` for other entries than changes of members.
-pub(crate) fn decode_change(entry: &Entry) -> Option<protobuf::ProtobufResult<ConfChangeV2>> {
-    match entry.get_entry_type() {
-        EntryType::EntryNormal => None,
-        EntryType::EntryConfChange => Some(ConfChange::parse_from_carllerche_bytes(&entry.data).map(into_v2)),
-        EntryType::EntryConfChangeV2 => Some(ConfChangeV2::parse_from_carllerche_bytes(&entry.data)),
-    }
-}
-
-fn into_v2(change: ConfChange) -> ConfChangeV2 {
-    use raft::prelude::ConfChangeSingle;
-    let single = ConfChangeSingle { change_type: change.change_type, node_id: change.node_id, ..Default::default() };
-    ConfChangeV2 { changes: vec![single].into(), context: change.context, ..ConfChangeV2::default() }
 }

@@ -5,8 +5,8 @@
 //! of them, and votes as if it had the longest of their logs. The new term also makes the leader forget what this
 //! replica had acknowledged.
 
-use super::members::decode_change;
 use crate::outbox::Outbox;
+use crate::raft_protobuf::decode_change;
 use crate::repair::message::{PeerPosition, RepairMessage};
 use crate::replica::RaftReplica;
 use crate::state_machine::NodeId;

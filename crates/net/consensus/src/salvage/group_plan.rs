@@ -6,7 +6,7 @@
 use super::LogLoss;
 use crate::entry_mark::{entry_from_record, is_member_change};
 use crate::error::ConsensusError;
-use crate::replica::decode_change;
+use crate::raft_protobuf::decode_change;
 use crate::replica_log::TrackedEntries;
 use crate::replica_state::{INITIAL_INDEX, LogBase, ReplicaState};
 use crate::snapshot::SnapshotDirectory;
