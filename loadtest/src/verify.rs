@@ -9,7 +9,7 @@ use crate::args::TargetArgs;
 use crate::corpus::BodyGenerator;
 use crate::counters::LoadCounters;
 use crate::send::{
-    MAX_BACKOFF, MAX_RETRY_AFTER, MIN_RETRY_PAUSE, TENANT_HEADER, build_client, error_chain, failure_kind, retry_after,
+    MAX_RETRY_AFTER, MIN_RETRY_PAUSE, RETRY_BACKOFF, TENANT_HEADER, build_client, error_chain, failure_kind,
 };
 use crate::state::{LaneRecord, SavedRun};
 use crate::urls::TargetUrls;
@@ -17,6 +17,7 @@ use anyhow::bail;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
 use indicatif::{ProgressBar, ProgressStyle};
+use outbound::backoff::retry_after;
 use reqwest::Client;
 use std::sync::Arc;
 use std::time::Duration;
@@ -95,7 +96,7 @@ impl TargetReader {
         query: &[(&str, String)],
     ) -> anyhow::Result<Bytes> {
         let start = Instant::now();
-        let mut pause = Duration::from_millis(100);
+        let mut backoff = RETRY_BACKOFF;
         loop {
             let url = format!("{}{path}", self.urls.next());
             let request = self.client.get(&url).query(query).query(&COMPLETE_RESULTS);
@@ -117,12 +118,11 @@ impl TargetReader {
                 }
                 Err(error) => (self.count_failure(&error), None),
             };
-            let next = asked.unwrap_or(pause).clamp(MIN_RETRY_PAUSE, MAX_RETRY_AFTER);
+            let next = asked.unwrap_or(backoff.next_pause()).clamp(MIN_RETRY_PAUSE, MAX_RETRY_AFTER);
             if start.elapsed() + next > self.give_up {
                 bail!("{tenant}: {path} {query:?} gave no answer for {} s: {text}", start.elapsed().as_secs());
             }
             tokio::time::sleep(next).await;
-            pause = (pause * 2).min(MAX_BACKOFF);
         }
     }
 

@@ -11,6 +11,7 @@ use control::catalog::Catalog;
 use model::TenantId;
 use model::clock::unix_millis;
 use node::StopSignal;
+use outbound::backoff::RetryBackoff;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -26,7 +27,7 @@ const MAX_RETRY_INTERVALS: u32 = 128;
 /// An input of a merge that failed although no damage was found. The pause doubles with each failure.
 struct FailedInput {
     retry_at: Instant,
-    pause_intervals: u32,
+    failures: u32,
 }
 
 pub struct MergeLoop {
@@ -159,10 +160,11 @@ impl MergeLoop {
     }
 
     fn retry_later(&mut self, name: String) {
-        let pause_intervals =
-            self.failed.get(&name).map_or(1, |last| MAX_RETRY_INTERVALS.min(2 * last.pause_intervals));
-        let retry_at = Instant::now() + self.merger.settings.interval * pause_intervals;
-        self.failed.insert(name, FailedInput { retry_at, pause_intervals });
+        let interval = self.merger.settings.interval;
+        let backoff = RetryBackoff::new(interval, interval.saturating_mul(MAX_RETRY_INTERVALS));
+        let failures = self.failed.get(&name).map_or(1, |last| last.failures + 1);
+        let retry_at = Instant::now() + backoff.pause_after(failures);
+        self.failed.insert(name, FailedInput { retry_at, failures });
     }
 
     /// Runs a job. Inputs that cannot be read are left out of the next ones.

@@ -18,6 +18,7 @@ use control::catalog::{CatalogCommand, CatalogReply, SegmentEntry};
 use model::clock::unix_millis;
 use node::{ComputePools, ProcessFault, ProcessHealth, StopSignal, WorkKind};
 use objects::{ObjectStorage, ObjectStorageError};
+use outbound::backoff::RetryBackoff;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -157,12 +158,11 @@ impl HeadFlusher {
 
     /// Retries until the upload succeeds. Meanwhile the rows stay readable in the head, and writes continue.
     async fn upload(&self, name: &str, data: Bytes) {
-        let mut pause = Duration::from_millis(200).min(self.settings.retry);
+        let mut backoff = RetryBackoff::new(Duration::from_millis(200), self.settings.retry);
         while let Err(error) = self.store.put(name, data.clone()).await {
             self.counters.failures.fetch_add(1, Ordering::Relaxed);
             self.health.report(ProcessFault::Upload, Some(error.to_string()));
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(self.settings.retry);
+            tokio::time::sleep(backoff.next_pause()).await;
         }
         self.health.report(ProcessFault::Upload, None);
     }
@@ -242,7 +242,7 @@ async fn wait_for_outage(store: &ObjectStorage) -> String {
         tokio::time::sleep(STORE_PROBE_INTERVAL).await;
         match store.probe().await {
             Ok(()) => last_success = Instant::now(),
-            Err(why) if last_success.elapsed() >= MAX_STORE_OUTAGE => return why,
+            Err(why) if last_success.elapsed() >= MAX_STORE_OUTAGE => return why.to_string(),
             Err(_) => {}
         }
     }

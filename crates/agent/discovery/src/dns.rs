@@ -5,8 +5,8 @@ mod resolver;
 pub(crate) use resolver::DnsResolver;
 pub use resolver::parse_response;
 
-use crate::backoff::{poll_targets, read_refresh_interval};
 use crate::meta_labels::{ADDRESS_LABEL, join_host_port};
+use crate::polling::{poll_targets, read_refresh_interval};
 use crate::target_set::TargetPublisher;
 use crate::timing::DiscoveryTiming;
 use agent_core::config::ConfigValue;

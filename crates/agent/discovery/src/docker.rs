@@ -49,7 +49,7 @@ impl DockerDiscovery {
         let refresh_interval = read_refresh_interval(section);
         let host = section.get("host");
         host.required_text()?;
-        let client = DockerClient::new(host.convert(DockerClient::check_host)?, config);
+        let client = DockerClient::new(DockerClient::read_host(&host)?, config);
         Some(DockerDiscovery { client, filters, addresses, refresh_interval, is_optional: false })
     }
 

@@ -2,14 +2,14 @@
 //!
 //! The files are polled. Unlike file events, that also follows the links by which Kubernetes swaps a ConfigMap.
 
-use crate::backoff::read_refresh_interval;
-use crate::response::MAX_BODY_BYTES;
+use crate::polling::read_refresh_interval;
 use crate::target_groups::{parse_target_groups, targets_with_origin};
 use crate::target_set::{TargetPublisher, TargetPurpose};
 use crate::timing::DiscoveryTiming;
 use agent_core::config::ConfigValue;
 use globset::{Glob, GlobMatcher};
 use model::Labels;
+use outbound::json_api::MAX_BODY_BYTES;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
@@ -151,7 +151,8 @@ impl FileDiscovery {
     ) -> TargetFile {
         let bytes = version.as_ref().map_err(ToString::to_string);
         let bytes = bytes.and_then(|_| std::fs::read(path).map_err(|error| error.to_string()));
-        let (targets, error) = match bytes.and_then(|bytes| parse_target_groups(&bytes, self.is_json)) {
+        let groups = bytes.and_then(|bytes| parse_target_groups(&bytes, self.is_json).map_err(|why| why.to_string()));
+        let (targets, error) = match groups {
             Ok(groups) => {
                 (Some(targets_with_origin(groups, purpose, "__meta_filepath", &path.to_string_lossy())), None)
             }

@@ -6,11 +6,9 @@
 //! The hub also shares the watches of the Kubernetes API between all jobs. Sources that need more than labels read the
 //! [`PodIndex`] of this node, or an [`ObjectSet`] of any type. A [`DockerClient`] reads the logs of a container.
 
-mod backoff;
 mod config;
 mod dns;
 mod docker;
-mod error;
 mod file_targets;
 mod http_targets;
 mod hub;
@@ -18,14 +16,14 @@ mod json_splitter;
 mod kubernetes;
 mod meta_labels;
 mod objects;
-mod response;
+mod polling;
 mod target_groups;
 mod target_set;
 mod timing;
+mod urls;
 
 pub use config::DiscoveryConfig;
 pub use docker::{ContainerDetails, ContainerLogMessage, ContainerLogStream, DEFAULT_DOCKER_HOST, DockerClient};
-pub use error::DiscoveryError;
 pub use hub::DiscoveryHub;
 pub use kubernetes::{KubernetesAccess, ObjectKey, ObjectSet, PodIndex};
 pub use meta_labels::{join_host_port, sanitize_label_name};

@@ -1,5 +1,6 @@
 //! The intervals that no configuration file sets. Tests shorten them.
 
+use outbound::backoff::RetryBackoff;
 use std::time::Duration;
 
 #[derive(Debug, Clone, Copy)]
@@ -19,6 +20,12 @@ pub struct DiscoveryTiming {
     pub deleted_retention: Duration,
     /// How often files and sockets are checked for changes.
     pub file_poll: Duration,
+}
+
+impl DiscoveryTiming {
+    pub fn backoff(&self) -> RetryBackoff {
+        RetryBackoff::new(self.min_retry, self.max_retry).with_jitter()
+    }
 }
 
 impl Default for DiscoveryTiming {

@@ -8,6 +8,7 @@ use crate::mesh::Mesh;
 use control::placement::PlacementTable;
 use model::clock::unix_millis;
 use model::{GroupId, Role, ShardId};
+use outbound::backoff::RetryBackoff;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -154,7 +155,7 @@ impl ShardDirectory {
                 return answered.unwrap_or_else(|_| Err(no_leader_error(shard, None)));
             }
         };
-        let mut pause = MIN_RETRY_PAUSE;
+        let mut backoff = RetryBackoff::new(MIN_RETRY_PAUSE, MAX_RETRY_PAUSE);
         let mut last = None;
         let mut hint = self.leader(shard);
         loop {
@@ -182,10 +183,9 @@ impl ShardDirectory {
                 }
             }
             self.leaders().remove(&shard);
-            if timeout_at(deadline, sleep(pause)).await.is_err() {
+            if timeout_at(deadline, sleep(backoff.next_pause())).await.is_err() {
                 return Err(no_leader_error(shard, last));
             }
-            pause = (2 * pause).min(MAX_RETRY_PAUSE);
         }
     }
 

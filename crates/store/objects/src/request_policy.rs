@@ -8,14 +8,14 @@ use crate::request_budget::RequestBudget;
 use bytes::Bytes;
 use futures::future::{Either, select};
 use object_store::Error;
+use outbound::backoff::RetryBackoff;
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// The average delay before the first retry. It doubles with each retry.
-const FIRST_RETRY_DELAY: Duration = Duration::from_millis(50);
-const MAX_RETRY_DELAY: Duration = Duration::from_secs(2);
+const RETRY_BACKOFF: RetryBackoff =
+    RetryBackoff::new(Duration::from_millis(70), Duration::from_millis(2500)).with_jitter();
 /// Reads above this size have their own latency statistics.
 const LONG_READ_BYTES: usize = 512 << 10;
 
@@ -50,19 +50,17 @@ impl RequestPolicy {
     ) -> Result<T, Error> {
         self.retry_budget.earn();
         let begun = Instant::now();
-        let mut pause = FIRST_RETRY_DELAY;
+        let mut backoff = RETRY_BACKOFF;
         loop {
             let failed = match request().await {
                 Err(error) if is_transient(&error) => error,
                 answer => return answer,
             };
-            // Random delays spread the retries of requests that failed together.
-            let now = pause.mul_f64(rand::random_range(0.5..1.5));
-            if begun.elapsed() + now >= limit || !self.may_retry() {
+            let pause = backoff.next_pause();
+            if begun.elapsed() + pause >= limit || !self.may_retry() {
                 return Err(failed);
             }
-            sleep(now).await;
-            pause = (pause * 2).min(MAX_RETRY_DELAY);
+            sleep(pause).await;
         }
     }
 

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use futures::future::join_all;
 use journal::JournalError;
 use model::clock::unix_seconds;
+use outbound::backoff::RetryBackoff;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -219,12 +220,12 @@ impl QueueDelivery {
     async fn retry(&self, body: &mut BodyDelivery, mut failure: FailedAttempt) {
         let destination = &*self.key.destination;
         let tenant = self.key.tenant.as_ref().map(ToString::to_string);
-        let mut backoff = MIN_BACKOFF;
+        let mut backoff = RetryBackoff::new(MIN_BACKOFF, MAX_BACKOFF).with_jitter();
         let mut is_logged = false;
         let mut destinations = self.context.destinations.subscribe();
         loop {
             // A single failure, such as a closed connection or a short rate limit, is not worth a line.
-            if backoff > MIN_BACKOFF && !std::mem::replace(&mut is_logged, true) {
+            if backoff.failures() > 0 && !std::mem::replace(&mut is_logged, true) {
                 tracing::warn!(destination, tenant, error = failure.why, "push failed; rows wait in the queue");
             }
             self.context.state.lock().queues.set_error(&self.key, Some(failure.why));
@@ -233,9 +234,8 @@ impl QueueDelivery {
             }
 
             // A reload ends the pause.
-            let pause = backoff.mul_f64(rand::random_range(0.5..1.0));
-            let _ = timeout(pause.max(failure.retry_after.unwrap_or_default()), destinations.changed()).await;
-            backoff = MAX_BACKOFF.min(2 * backoff);
+            let pause = backoff.next_pause().max(failure.retry_after.unwrap_or_default());
+            let _ = timeout(pause, destinations.changed()).await;
             match self.attempt(body).await {
                 Ok(()) => break,
                 Err(next) => failure = next,

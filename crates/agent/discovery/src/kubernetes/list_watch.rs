@@ -4,11 +4,10 @@ use super::api_server::ApiServer;
 use super::object_query::ObjectQuery;
 use super::object_store::ObjectStore;
 use super::watch_event::{ObjectIdentity, WatchEvent};
-use crate::backoff::{RetryBackoff, random_part};
-use crate::error::DiscoveryError;
 use crate::json_splitter::{JsonSplitter, MAX_OBJECT_BYTES, SplitObject};
 use crate::timing::DiscoveryTiming;
 use agent_core::status::SourceStatus;
+use outbound::json_api::JsonApiError;
 use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::Arc;
@@ -31,12 +30,12 @@ pub struct ListWatch {
 
 impl ListWatch {
     pub async fn run(mut self) {
-        let mut backoff = RetryBackoff::new(self.timing);
+        let mut backoff = self.timing.backoff();
         loop {
             let begun = Instant::now();
             let result = self.list_and_watch().await;
             // A server that accepts each watch and ends it at once still gets growing pauses.
-            if begun.elapsed() > self.timing.max_retry && !matches!(result, Err(DiscoveryError::Timeout(_))) {
+            if begun.elapsed() > self.timing.max_retry && !matches!(result, Err(JsonApiError::Timeout(_))) {
                 backoff.reset();
             }
             let added_pause = result.map_or_else(|error| self.handle_failure(&error), |()| Duration::ZERO);
@@ -45,7 +44,7 @@ impl ListWatch {
         }
     }
 
-    async fn list_and_watch(&mut self) -> Result<(), DiscoveryError> {
+    async fn list_and_watch(&mut self) -> Result<(), JsonApiError> {
         if self.version.is_none() {
             self.version = Some(self.list().await?);
             self.publish();
@@ -54,7 +53,7 @@ impl ListWatch {
     }
 
     /// Returns how much longer than usual to pause.
-    fn handle_failure(&mut self, error: &DiscoveryError) -> Duration {
+    fn handle_failure(&mut self, error: &JsonApiError) -> Duration {
         match error.status_code() {
             // The server no longer has the changes since our version.
             Some(410) if self.version.is_some() => self.version = None,
@@ -71,20 +70,20 @@ impl ListWatch {
             _ => self.status.record_error(error),
         }
         match error {
-            DiscoveryError::Status { retry_after: Some(pause), .. } => *pause,
-            DiscoveryError::Status { code: 410, .. } => random_part(self.timing.relist_jitter),
+            JsonApiError::Status { retry_after: Some(pause), .. } => *pause,
+            JsonApiError::Status { code: 410, .. } => self.timing.relist_jitter.mul_f64(rand::random()),
             _ => Duration::ZERO,
         }
     }
 
     /// Returns the version of the list.
-    async fn list(&mut self) -> Result<String, DiscoveryError> {
+    async fn list(&mut self) -> Result<String, JsonApiError> {
         let limit = self.timing.max_watch_silence;
         // With the version 0, the API server answers from its cache and not from etcd.
         let mut response = self.server.get(&self.query, &[("resourceVersion", "0")], limit).await?;
         let mut splitter = JsonSplitter::for_list();
         let mut listed = HashSet::new();
-        while let Some(chunk) = timeout(limit, response.chunk()).await.map_err(|_| DiscoveryError::Timeout(limit))?? {
+        while let Some(chunk) = timeout(limit, response.chunk()).await.map_err(|_| JsonApiError::Timeout(limit))?? {
             let mut rest = &chunk[..];
             while let Some(object) = splitter.next_object(&mut rest)? {
                 let Some(json) = self.skip_if_too_large(object) else { continue };
@@ -101,7 +100,7 @@ impl ListWatch {
     }
 
     /// Returns when the server ends the watch or has been silent for too long.
-    async fn watch(&mut self) -> Result<(), DiscoveryError> {
+    async fn watch(&mut self) -> Result<(), JsonApiError> {
         let limit = self.timing.max_watch_silence;
         let seconds = rand::random_range(WATCH_SECONDS).to_string();
         let parameters = [
@@ -130,14 +129,14 @@ impl ListWatch {
     }
 
     /// Most failures leave the version valid, and a list is much dearer for the server than a watch.
-    fn check_version_after(&mut self, error: &DiscoveryError) {
+    fn check_version_after(&mut self, error: &JsonApiError) {
         // 504 says that the version is ahead of the server, as after a restore of etcd.
-        if matches!(error, DiscoveryError::InvalidResponse(_) | DiscoveryError::Status { code: 400 | 500 | 504, .. }) {
+        if matches!(error, JsonApiError::InvalidResponse(_) | JsonApiError::Status { code: 400 | 500 | 504, .. }) {
             self.version = None;
         }
     }
 
-    fn apply_events(&mut self, splitter: &mut JsonSplitter, mut chunk: &[u8]) -> Result<(), DiscoveryError> {
+    fn apply_events(&mut self, splitter: &mut JsonSplitter, mut chunk: &[u8]) -> Result<(), JsonApiError> {
         while let Some(object) = splitter.next_object(&mut chunk)? {
             let Some(json) = self.skip_if_too_large(object) else { continue };
             let version = match WatchEvent::parse(&json)? {

@@ -5,6 +5,7 @@ use super::log_entry::SendLane;
 use crate::notifications::config::NotificationConfig;
 use crate::notifications::error::NotificationError;
 use crate::notifications::planned::{IntegrationId, PlannedNotification};
+use outbound::backoff::RetryBackoff;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
@@ -225,5 +226,6 @@ impl ClosedGate {
 
 /// The delay after this many failures in a row.
 pub fn retry_delay_ms(failures: u32) -> i64 {
-    (MIN_RETRY_DELAY_MS << failures.saturating_sub(1).min(10)).min(MAX_RETRY_DELAY_MS)
+    let millis = |millis: i64| Duration::from_millis(millis as u64);
+    RetryBackoff::new(millis(MIN_RETRY_DELAY_MS), millis(MAX_RETRY_DELAY_MS)).pause_after(failures).as_millis() as i64
 }

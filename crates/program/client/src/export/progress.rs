@@ -3,14 +3,14 @@
 use crate::http::RequestError;
 use anyhow::Context;
 use indicatif::{ProgressBar, ProgressStyle};
+use outbound::backoff::RetryBackoff;
 use std::ops::Range;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// An export fails after this time without progress. A shard elects a new leader, or a service restarts, in less time.
 const MAX_STALL: Duration = Duration::from_secs(120);
-/// Initial and maximum pause between retries. The pause doubles each time.
-const RETRY_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(15));
+const RETRY_BACKOFF: RetryBackoff = RetryBackoff::new(Duration::from_secs(1), Duration::from_secs(15));
 
 pub struct ExportProgress {
     /// Only visible on a terminal.
@@ -24,7 +24,7 @@ pub struct ExportProgress {
     max_stall: Duration,
     /// When progress stopped, if it has.
     stalled_since: Option<Instant>,
-    pause: Duration,
+    backoff: RetryBackoff,
 }
 
 impl ExportProgress {
@@ -41,7 +41,7 @@ impl ExportProgress {
             rows: 0,
             max_stall: MAX_STALL,
             stalled_since: None,
-            pause: RETRY_PAUSES.0,
+            backoff: RETRY_BACKOFF,
         }
     }
 
@@ -49,7 +49,8 @@ impl ExportProgress {
     #[cfg(test)]
     pub fn without_pauses(range: &Range<i64>, longest: Duration) -> ExportProgress {
         let mut progress = ExportProgress::new(range, "rows");
-        (progress.max_stall, progress.pause) = (longest, Duration::ZERO);
+        progress.max_stall = longest;
+        progress.backoff = RetryBackoff::new(Duration::ZERO, Duration::ZERO);
         progress
     }
 
@@ -69,9 +70,8 @@ impl ExportProgress {
     fn end_stall(&mut self, rows: u64) {
         self.rows = rows;
         self.bar.set_message(format!("{rows} {}", self.name));
-        if self.stalled_since.take().is_some() {
-            self.pause = self.pause.min(RETRY_PAUSES.0);
-        }
+        self.stalled_since = None;
+        self.backoff.reset();
     }
 
     /// Waits until the next retry is due.
@@ -88,8 +88,7 @@ impl ExportProgress {
             return Err(error.source).context(text);
         }
         self.bar.set_message(format!("waiting: {:#}", error.source));
-        tokio::time::sleep(self.pause).await;
-        self.pause = (self.pause * 2).min(RETRY_PAUSES.1);
+        tokio::time::sleep(self.backoff.next_pause()).await;
         Ok(())
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::observe::destination::PushDestination;
 use crate::observe::span_export::{MAX_SPANS_PER_REQUEST, encode_request};
+use outbound::backoff::RetryBackoff;
 use std::time::Duration;
 use telemetry::{CapturedSpan, CapturedSpans};
 use tokio::sync::mpsc;
@@ -33,13 +34,12 @@ impl OwnSpanWriter {
     /// Retries with the same bytes, which a shard stores once.
     async fn push(&mut self, spans: &[CapturedSpan]) {
         let body = encoding::snappy::compress(&encode_request(&self.resource, spans));
-        let mut pause_intervals = 1;
+        let mut backoff = RetryBackoff::new(self.interval, self.interval.saturating_mul(MAX_PAUSE_INTERVALS));
         while let Err(failure) = self.destination.send("/otlp/v1/traces", body.clone()).await {
             if !failure.is_transient {
                 return self.counters.count_dropped(spans.len());
             }
-            tokio::time::sleep(self.interval.saturating_mul(pause_intervals)).await;
-            pause_intervals = MAX_PAUSE_INTERVALS.min(2 * pause_intervals);
+            tokio::time::sleep(backoff.next_pause()).await;
         }
     }
 }

@@ -7,6 +7,7 @@ use anyhow::{Context, bail};
 use client::http::ApiClient;
 use client::language::with_double_quotes;
 use model::clock::unix_nanos;
+use outbound::backoff::RetryBackoff;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -14,8 +15,7 @@ use std::io::Write;
 use std::time::Duration;
 
 const TAIL_PATH: &str = "/loki/api/v1/tail";
-/// Initial and maximum pause before reconnecting. The pause doubles while that fails.
-const RECONNECT_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(15));
+const RETRY_BACKOFF: RetryBackoff = RetryBackoff::new(Duration::from_secs(1), Duration::from_secs(15));
 /// A new connection requests lines from this many nanoseconds before the newest one, because lines may arrive late.
 const RESUME_OVERLAP_NS: i64 = 5_000_000_000;
 /// Maximum number of existing lines that the server sends after a connection is made.
@@ -56,10 +56,7 @@ pub async fn tail_lines(args: TailArgs) -> anyhow::Result<()> {
     let since = i64::try_from(since.as_nanos()).unwrap_or(i64::MAX);
     let json = args.json;
     let query = with_double_quotes(&args.query).unwrap_or(args.query);
-    follow_lines(&client, &query, unix_nanos().saturating_sub(since), RECONNECT_PAUSES, |shown| {
-        print_event(&shown, json)
-    })
-    .await
+    follow_lines(&client, &query, unix_nanos().saturating_sub(since), |shown| print_event(&shown, json)).await
 }
 
 /// Passes events to `show` until an error that a retry cannot help.
@@ -67,11 +64,10 @@ async fn follow_lines(
     client: &ApiClient,
     query: &str,
     from: i64,
-    (pause, longest_pause): (Duration, Duration),
     mut show: impl FnMut(TailEvent) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let mut position = TailPosition::new(from);
-    let mut next_pause = pause;
+    let mut backoff = RETRY_BACKOFF;
     let mut is_first = true;
     loop {
         let params = [
@@ -91,7 +87,7 @@ async fn follow_lines(
                             for row in rows.read_rows(&chunk)? {
                                 position.accept_row(row)?.into_iter().try_for_each(&mut show)?;
                             }
-                            next_pause = pause;
+                            backoff.reset();
                         }
                         Ok(None) => break "the server closed it".to_owned(),
                         Err(error) => break format!("{:#}", anyhow::Error::from(error)),
@@ -101,8 +97,7 @@ async fn follow_lines(
         };
         show(TailEvent::Disconnected(why))?;
         position.resume();
-        tokio::time::sleep(next_pause).await;
-        next_pause = (next_pause * 2).min(longest_pause);
+        tokio::time::sleep(backoff.next_pause()).await;
     }
 }
 
