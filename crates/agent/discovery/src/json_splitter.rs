@@ -2,7 +2,7 @@
 //!
 //! It only follows strings and brackets. The objects are checked when they are decoded.
 
-use crate::error::DiscoveryError;
+use outbound::json_api::JsonApiError;
 
 /// etcd stores 1.5 MiB for an object, and JSON takes up to six bytes for one.
 pub const MAX_OBJECT_BYTES: usize = 16 << 20;
@@ -46,7 +46,7 @@ impl JsonSplitter {
     }
 
     /// Consumes `chunk` up to the end of the next object. Returns `None` when all of it is consumed.
-    pub fn next_object(&mut self, chunk: &mut &[u8]) -> Result<Option<SplitObject>, DiscoveryError> {
+    pub fn next_object(&mut self, chunk: &mut &[u8]) -> Result<Option<SplitObject>, JsonApiError> {
         while !chunk.is_empty() {
             let token;
             (token, *chunk) = chunk.split_at(self.token_length(chunk));
@@ -80,7 +80,7 @@ impl JsonSplitter {
     }
 
     /// Takes the first byte of a token, and returns it if it is an opening bracket.
-    fn advance(&mut self, byte: u8) -> Result<Option<u8>, DiscoveryError> {
+    fn advance(&mut self, byte: u8) -> Result<Option<u8>, JsonApiError> {
         use StringPosition::{AfterBackslash, Inside, Outside};
         match (self.position, byte) {
             (Outside, b'"') | (AfterBackslash, _) => self.position = Inside,
@@ -100,7 +100,7 @@ impl JsonSplitter {
         self.depth == self.object_depth + 1 && (self.object_depth == 0 || self.is_in_items)
     }
 
-    fn add_to_envelope(&mut self, token: &[u8], opens: Option<u8>) -> Result<(), DiscoveryError> {
+    fn add_to_envelope(&mut self, token: &[u8], opens: Option<u8>) -> Result<(), JsonApiError> {
         if self.object_depth == 0 {
             return if token.trim_ascii().is_empty() { Ok(()) } else { Err(unexpected_format()) };
         }
@@ -113,6 +113,6 @@ impl JsonSplitter {
     }
 }
 
-fn unexpected_format() -> DiscoveryError {
-    DiscoveryError::InvalidResponse("it is not the JSON of a Kubernetes API server".into())
+fn unexpected_format() -> JsonApiError {
+    JsonApiError::InvalidResponse("it is not the JSON of a Kubernetes API server".into())
 }

@@ -3,7 +3,7 @@
 //! Argo CD runs the hooks of an install and of an upgrade at every sync, and its templates cannot look at the cluster.
 //! The hooks therefore decide from the objects that exist, keep no state, and can be run again at any time.
 //!
-//! - `api` is the client of Kubernetes, and `object` reads the objects that it returns.
+//! - `api` calls Kubernetes, and `object` reads the objects that it returns.
 //! - `server_access` has what a hook needs to call Ouro itself.
 //! - `certificates` issues and renews the members' certificates.
 //! - `prepare` runs before an install, upgrade or rollback, `rollout` after one, and `flush` before an uninstall.

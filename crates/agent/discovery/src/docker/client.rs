@@ -3,6 +3,7 @@
 use super::containers::{ContainerSummary, NetworkSummary};
 use super::log_stream::ContainerLogStream;
 use crate::urls::without_credentials;
+use agent_core::config::ConfigValue;
 use outbound::json_api::{JsonApiError, REQUEST_TIMEOUT, read_body, send_request};
 use outbound::{ConnectionConfig, HttpClient};
 use reqwest::{Method, Response};
@@ -70,7 +71,7 @@ struct InspectedState {
 }
 
 impl DockerClient {
-    /// Does no I/O. If `check_host` refuses the host, all requests fail.
+    /// Does no I/O. If `read_host` refuses the host, all requests fail.
     pub fn new(host: &str, mut config: ConnectionConfig) -> DockerClient {
         config.unix_socket = host.strip_prefix("unix://").map(PathBuf::from);
         let has_tls = config.tls != Default::default();
@@ -87,12 +88,12 @@ impl DockerClient {
         }
     }
 
-    /// For `ConfigValue::convert`.
-    pub(crate) fn check_host(host: &str) -> Result<&str, &'static str> {
-        match host.split_once("://") {
+    /// Reports an invalid host as a mistake of the file.
+    pub fn read_host<'f>(value: &ConfigValue<'f>) -> Option<&'f str> {
+        value.convert(|host| match host.split_once("://") {
             Some(("unix" | "tcp" | "http" | "https", rest)) if !rest.is_empty() => Ok(host),
             _ => Err("expected unix:///PATH, tcp://HOST:PORT, or an http or https URL"),
-        }
+        })
     }
 
     /// The configured host, without credentials.

@@ -1,6 +1,6 @@
 //! The log of a container, as the daemon sends it.
 
-use crate::error::DiscoveryError;
+use outbound::json_api::JsonApiError;
 use reqwest::Response;
 
 /// A stream number, three zeros, and the length of the message.
@@ -35,7 +35,7 @@ impl ContainerLogStream {
 
     /// Waits for at least one message, and returns all that have arrived. Returns `None` when the container has
     /// stopped. Cancel-safe.
-    pub async fn next_messages(&mut self) -> Result<Option<Vec<ContainerLogMessage>>, DiscoveryError> {
+    pub async fn next_messages(&mut self) -> Result<Option<Vec<ContainerLogMessage>>, JsonApiError> {
         loop {
             let Some(chunk) = self.response.chunk().await? else {
                 return Ok(self.decoder.finish()?.map(|message| vec![message]));
@@ -59,7 +59,7 @@ impl LogStreamDecoder {
         LogStreamDecoder { has_tty, buffer: Vec::new() }
     }
 
-    pub fn decode(&mut self, chunk: &[u8]) -> Result<Vec<ContainerLogMessage>, DiscoveryError> {
+    pub fn decode(&mut self, chunk: &[u8]) -> Result<Vec<ContainerLogMessage>, JsonApiError> {
         self.buffer.extend_from_slice(chunk);
         let take_message = if self.has_tty { take_terminal_message } else { take_frame };
         let mut rest = self.buffer.as_slice();
@@ -78,7 +78,7 @@ impl LogStreamDecoder {
     }
 
     /// Returns a terminal's last message if it has no line end.
-    pub fn finish(&mut self) -> Result<Option<ContainerLogMessage>, DiscoveryError> {
+    pub fn finish(&mut self) -> Result<Option<ContainerLogMessage>, JsonApiError> {
         match std::mem::take(&mut self.buffer) {
             rest if rest.is_empty() => Ok(None),
             rest if self.has_tty => parse_message(&rest, false).map(Some),
@@ -87,7 +87,7 @@ impl LogStreamDecoder {
     }
 }
 
-fn take_frame(rest: &mut &[u8]) -> Result<Option<ContainerLogMessage>, DiscoveryError> {
+fn take_frame(rest: &mut &[u8]) -> Result<Option<ContainerLogMessage>, JsonApiError> {
     let Some((&[output, _, _, _, length @ ..], body)) = rest.split_first_chunk::<FRAME_HEADER_BYTES>() else {
         return Ok(None);
     };
@@ -100,7 +100,7 @@ fn take_frame(rest: &mut &[u8]) -> Result<Option<ContainerLogMessage>, Discovery
 }
 
 /// A message ends with its line, or after a full piece where its time is repeated.
-fn take_terminal_message(rest: &mut &[u8]) -> Result<Option<ContainerLogMessage>, DiscoveryError> {
+fn take_terminal_message(rest: &mut &[u8]) -> Result<Option<ContainerLogMessage>, JsonApiError> {
     let line_end = memchr::memchr(b'\n', rest).map(|at| at + 1);
     let line = &rest[..line_end.unwrap_or(rest.len())];
     let Some(end) = find_piece_end(line).or(line_end) else { return Ok(None) };
@@ -119,7 +119,7 @@ fn find_piece_end(line: &[u8]) -> Option<usize> {
     Some(earliest + memchr::memmem::find(line.get(earliest..)?, time)?)
 }
 
-fn parse_message(message: &[u8], is_stderr: bool) -> Result<ContainerLogMessage, DiscoveryError> {
+fn parse_message(message: &[u8], is_stderr: bool) -> Result<ContainerLogMessage, JsonApiError> {
     let split = || {
         let space = memchr::memchr(b' ', message)?;
         let time: jiff::Timestamp = str::from_utf8(&message[..space]).ok()?.parse().ok()?;
@@ -130,6 +130,6 @@ fn parse_message(message: &[u8], is_stderr: bool) -> Result<ContainerLogMessage,
     Ok(ContainerLogMessage { time_nanos, is_stderr, text: line.unwrap_or(text).to_vec(), is_partial: line.is_none() })
 }
 
-fn invalid(text: &str) -> DiscoveryError {
-    DiscoveryError::InvalidResponse(text.to_owned())
+fn invalid(text: &str) -> JsonApiError {
+    JsonApiError::InvalidResponse(text.to_owned())
 }

@@ -1,6 +1,5 @@
 //! Follows the objects that a role needs, and rebuilds its targets when they change.
 
-use super::access::read_own_namespace;
 use super::object_query::ObjectQuery;
 use super::object_set::ObjectSet;
 use super::role_config::{KubernetesDiscovery, KubernetesRole, NamespaceScope, RoleSelector};
@@ -8,6 +7,7 @@ use super::role_targets::ClusterView;
 use super::watch_registry::WatchRegistry;
 use crate::objects::{EndpointSlice, Ingress, Namespace, Node, Pod, Service};
 use crate::target_set::{TargetPublisher, TargetPurpose};
+use outbound::kubernetes::read_own_namespace;
 use serde::de::DeserializeOwned;
 use std::future::pending;
 use std::sync::Arc;

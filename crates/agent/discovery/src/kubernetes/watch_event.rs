@@ -1,7 +1,7 @@
 //! The messages of a list and a watch, as far as they are the same for all resources.
 
 use super::object_set::ObjectKey;
-use crate::error::DiscoveryError;
+use outbound::json_api::JsonApiError;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -14,7 +14,7 @@ pub enum WatchEvent<'a> {
     /// Nothing has changed up to this version.
     Bookmark(String),
     /// The server ends the watch.
-    Failed(DiscoveryError),
+    Failed(JsonApiError),
 }
 
 /// The part of `metadata` that the API server checks. A list has only the version.
@@ -58,7 +58,7 @@ struct FailureStatus {
 }
 
 impl WatchEvent<'_> {
-    pub fn parse(json: &[u8]) -> Result<WatchEvent<'_>, DiscoveryError> {
+    pub fn parse(json: &[u8]) -> Result<WatchEvent<'_>, JsonApiError> {
         let RawEvent { kind, object } = serde_json::from_slice(json)?;
         let object = object.get().as_bytes();
         Ok(match kind {
@@ -67,14 +67,14 @@ impl WatchEvent<'_> {
             EventKind::Bookmark => WatchEvent::Bookmark(ObjectIdentity::parse(object)?.resource_version),
             EventKind::Error => {
                 let FailureStatus { code, message } = serde_json::from_slice(object)?;
-                WatchEvent::Failed(DiscoveryError::Status { code, message, retry_after: None })
+                WatchEvent::Failed(JsonApiError::Status { code, message, retry_after: None })
             }
         })
     }
 }
 
 impl ObjectIdentity {
-    pub fn parse(json: &[u8]) -> Result<ObjectIdentity, DiscoveryError> {
+    pub fn parse(json: &[u8]) -> Result<ObjectIdentity, JsonApiError> {
         Ok(serde_json::from_slice::<AnyObject>(json)?.metadata)
     }
 

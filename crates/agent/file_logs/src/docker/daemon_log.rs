@@ -5,8 +5,9 @@ use super::followed_container::{FollowedContainer, RETRY_PAUSE};
 use crate::saved_log::encode;
 use agent_core::context::LogWriter;
 use agent_core::outbox::{OutboxError, OverflowPolicy};
-use discovery::{ContainerLogMessage, ContainerLogStream, DiscoveryError};
+use discovery::{ContainerLogMessage, ContainerLogStream};
 use log_stages::PipelineRun;
+use outbound::json_api::JsonApiError;
 use std::io::Write;
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, sleep_until};
@@ -28,7 +29,7 @@ pub(super) struct DaemonLog {
 #[derive(Debug, thiserror::Error)]
 enum DaemonLogError {
     #[error(transparent)]
-    Daemon(#[from] DiscoveryError),
+    Daemon(#[from] JsonApiError),
     #[error(transparent)]
     Queue(#[from] OutboxError),
 }

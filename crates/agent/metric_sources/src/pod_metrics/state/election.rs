@@ -6,8 +6,6 @@
 use discovery::{ObjectCondition, ObjectMeta};
 use serde::Deserialize;
 
-const NAMESPACE_FILE: &str = "/var/run/secrets/kubernetes.io/serviceaccount/namespace";
-
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodName {
     pub namespace: String,
@@ -37,13 +35,13 @@ struct PeerStatus {
 
 impl PodName {
     /// `written` is `NAMESPACE/NAME` or `NAME`. The service account and the host name give what it lacks.
-    pub fn find_own(written: Option<&str>) -> Result<PodName, String> {
+    pub(crate) fn find_own(written: Option<&str>) -> Result<PodName, String> {
         if let Some((namespace, name)) = written.and_then(|text| text.split_once('/')) {
             return Ok(PodName { namespace: namespace.to_owned(), name: name.to_owned() });
         }
-        let namespace = std::fs::read_to_string(NAMESPACE_FILE).ok();
+        let namespace = outbound::kubernetes::read_own_namespace().ok();
         let name = written.map(str::to_owned).or_else(|| std::env::var("HOSTNAME").ok());
-        let own = namespace.zip(name).map(|(namespace, name)| PodName { namespace: namespace.trim().to_owned(), name });
+        let own = namespace.zip(name).map(|(namespace, name)| PodName { namespace, name });
         own.ok_or_else(|| {
             "the agent does not run in a pod; set kubernetes.cluster_state.elect to false on one agent, \
              and kubernetes.cluster_state to false on the others"
@@ -53,7 +51,7 @@ impl PodName {
 
     /// Among the pods with the same controller, the ready one on the first node wins. The choice therefore moves only
     /// twice in a rollout.
-    pub fn is_elected<'p>(&self, peers: impl Iterator<Item = &'p PeerPod>) -> Result<bool, String> {
+    pub(crate) fn is_elected<'p>(&self, peers: impl Iterator<Item = &'p PeerPod>) -> Result<bool, String> {
         let peers: Vec<_> = peers.collect();
         let own = peers.iter().find(|pod| pod.metadata.name == self.name).ok_or_else(|| {
             format!(
