@@ -1,8 +1,7 @@
 //! The HTTP routes for pushes by Loki and Prometheus agents, and the answers to them.
 
 use crate::body::{
-    BodyEncoding, PushContent, content_encoding, loki_content, loki_encoding, remote_write_content,
-    remote_write_encoding, zipkin_content,
+    PushContent, loki_content, loki_encoding, remote_write_content, remote_write_encoding, zipkin_content,
 };
 use crate::checked_push::WrittenCounts;
 use crate::counters::add_to_counter;
@@ -14,10 +13,12 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
+use encoding::compression::BodyEncoding;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
+use http_server::otlp::OtlpProtocol;
 use model::Reason;
+use outbound::backoff::retry_after_header;
 use std::sync::Arc;
-use std::time::Duration;
 use tenancy::{RateLimitStatus, RequestCaller};
 use wire::prometheus::RemoteWriteVersion;
 
@@ -53,7 +54,7 @@ async fn push_metrics(State(distributor): State<Arc<Distributor>>, request: Requ
 
 /// Zipkin's senders expect 202.
 async fn push_zipkin(State(distributor): State<Arc<Distributor>>, request: Request) -> Response {
-    let parse = |headers: &HeaderMap| Ok((zipkin_content(headers)?, otlp::parse_encoding(&content_encoding(headers))?));
+    let parse = |headers: &HeaderMap| Ok((zipkin_content(headers)?, OtlpProtocol::Json.read_encoding(headers)?));
     let (_, pushed) = handle_push(&distributor, request, parse).await;
     let response = build_response(&distributor, pushed, false);
     if response.status().is_success() { StatusCode::ACCEPTED.into_response() } else { response }
@@ -93,9 +94,7 @@ pub async fn handle_push(
 /// retry after 503. Loki's agents retry both.
 fn limit_status(setting: RateLimitStatus, content: &PushContent) -> StatusCode {
     let by_protocol = match content {
-        PushContent::RemoteWrite(_) | PushContent::Otlp { .. } | PushContent::OtlpGrpc { .. } => {
-            StatusCode::SERVICE_UNAVAILABLE
-        }
+        PushContent::RemoteWrite(_) | PushContent::Otlp { .. } => StatusCode::SERVICE_UNAVAILABLE,
         PushContent::LokiJson | PushContent::LokiProtobuf | PushContent::Lines | PushContent::Zipkin => {
             StatusCode::TOO_MANY_REQUESTS
         }
@@ -114,11 +113,8 @@ pub fn build_response(distributor: &Distributor, pushed: Result<PushResult, Push
             (StatusCode::BAD_REQUEST, format!("{text}\n")).into_response()
         }
         PushStatus::Failed { error, status } => {
-            let mut response = (status, format!("{error}\n")).into_response();
-            if let Some(wait) = retry_after_header(&error) {
-                response.headers_mut().insert(header::RETRY_AFTER, wait);
-            }
-            response
+            let wait = error.retry_after().map(|wait| [(header::RETRY_AFTER, retry_after_header(wait))]);
+            (status, wait, format!("{error}\n")).into_response()
         }
     };
     let headers = response.headers_mut();
@@ -167,11 +163,6 @@ pub fn count_outcome(distributor: &Distributor, pushed: Result<PushResult, PushE
     }
 }
 
-/// The value of `Retry-After`, if a retry can succeed.
-pub fn retry_after_header(error: &PushError) -> Option<HeaderValue> {
-    error.retry_after().map(|wait| HeaderValue::from(whole_seconds(wait)))
-}
-
 fn count_error(distributor: &Distributor, error: &PushError, status: StatusCode) {
     let meters = distributor.counters();
     let counter = match error.reason() {
@@ -185,9 +176,4 @@ fn count_error(distributor: &Distributor, error: &PushError, status: StatusCode)
     if status == StatusCode::INTERNAL_SERVER_ERROR {
         tracing::error!(%error, "push failed");
     }
-}
-
-/// Rounds up, to at least 1: senders take 0 as "retry immediately".
-fn whole_seconds(wait: Duration) -> u64 {
-    wait.as_secs_f64().ceil().max(1.0) as u64
 }

@@ -4,10 +4,12 @@ use crate::budget::InflightClaim;
 use crate::error::PushError;
 use axum::body::{Body, Bytes};
 use bytes::BytesMut;
+use encoding::compression::BodyEncoding;
 use encoding::error::DecodeError;
-use encoding::{gzip, lz4, snappy, zstd};
+use encoding::snappy;
 use http::{HeaderMap, header};
 use http_body_util::BodyExt;
+use http_server::otlp::OtlpProtocol;
 use model::ByteSize;
 use std::time::Duration;
 use tenancy::{TenantAccess, WriteAccess};
@@ -27,11 +29,7 @@ pub enum PushContent {
     RemoteWrite(RemoteWriteVersion),
     Otlp {
         signal: OtlpSignal,
-        json: bool,
-    },
-    /// OTLP protobuf in a gRPC message, which has a header of five bytes.
-    OtlpGrpc {
-        signal: OtlpSignal,
+        protocol: OtlpProtocol,
     },
     /// Plain lines, already converted to an uncompressed Loki push.
     Lines,
@@ -45,11 +43,8 @@ impl PushContent {
     pub fn growth_factor(&self) -> u64 {
         match self {
             // Spans are stored with their resources shared, as they arrive.
-            PushContent::Otlp { signal: OtlpSignal::Traces, .. }
-            | PushContent::OtlpGrpc { signal: OtlpSignal::Traces } => 1,
-            PushContent::Otlp { .. }
-            | PushContent::OtlpGrpc { .. }
-            | PushContent::RemoteWrite(RemoteWriteVersion::V2) => 16,
+            PushContent::Otlp { signal: OtlpSignal::Traces, .. } => 1,
+            PushContent::Otlp { .. } | PushContent::RemoteWrite(RemoteWriteVersion::V2) => 16,
             _ => 1,
         }
     }
@@ -58,16 +53,6 @@ impl PushContent {
     fn is_plain_by_default(&self) -> bool {
         !matches!(self, PushContent::LokiProtobuf | PushContent::RemoteWrite(_))
     }
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BodyEncoding {
-    None,
-    Snappy,
-    Gzip,
-    Deflate,
-    Zstd,
-    Lz4,
 }
 
 /// A decompressed body. `payload` is the body as received, if its only compression was snappy.
@@ -137,7 +122,7 @@ pub fn content_encoding(headers: &HeaderMap) -> String {
 }
 
 /// Returns the whole `Content-Type`, the media type in lower case, and the parameter `proto`.
-pub fn media_type(headers: &HeaderMap) -> (String, String, Option<String>) {
+fn media_type(headers: &HeaderMap) -> (String, String, Option<String>) {
     let value = header_text(headers, header::CONTENT_TYPE);
     let mut parts = value.split(';').map(str::trim);
     let media = parts.next().unwrap_or("").to_ascii_lowercase();
@@ -221,27 +206,6 @@ fn too_large_error(admitted: &TenantAccess<WriteAccess>, len: u64, exact: bool, 
     PushError::TooLarge { tenant: admitted.tenant().clone(), len: ByteSize(len), exact, limit, name }
 }
 
-/// Splits a gRPC message from its header and returns it with its encoding. `stated` is the encoding that the
-/// `grpc-encoding` header declares for compressed messages.
-pub fn split_grpc_message(mut body: Bytes, stated: BodyEncoding) -> Result<(Bytes, BodyEncoding), PushError> {
-    let incomplete = |why: &str| PushError::Incomplete { why: why.to_owned() };
-    let [packed, a, b, c, d] = *body.first_chunk::<5>().ok_or_else(|| incomplete("the body has no gRPC message"))?;
-    let encoding = match (packed, stated) {
-        (0, _) => BodyEncoding::None,
-        (1, BodyEncoding::None) => {
-            return Err(incomplete("the gRPC message is compressed, but grpc-encoding does not say how"));
-        }
-        (1, stated) => stated,
-        _ => return Err(incomplete("the gRPC message has unknown flags")),
-    };
-    let len = u32::from_be_bytes([a, b, c, d]) as usize;
-    let message = body.split_off(5);
-    match message.len() == len {
-        true => Ok((message, encoding)),
-        false => Err(incomplete(&format!("the gRPC message declares {len} bytes, but has {}", message.len()))),
-    }
-}
-
 /// The decompressed length that a body declares; `None` if the format does not declare it.
 pub fn declared_len(encoding: BodyEncoding, content: &PushContent, body: &[u8]) -> Option<u64> {
     match (encoding, content) {
@@ -268,17 +232,13 @@ pub fn inflate_body(
         error => PushError::Body(error),
     };
     let plain = match encoding {
-        BodyEncoding::Gzip => gzip::decompress(&body, limit).map_err(error)?,
-        BodyEncoding::Deflate => gzip::decompress_deflate(&body, limit).map_err(error)?,
-        BodyEncoding::Zstd => zstd::decompress(&body, limit).map_err(error)?,
-        BodyEncoding::Lz4 => lz4::decompress(&body, limit).map_err(error)?,
-        BodyEncoding::Snappy if snappy::is_framed(&body) => snappy::decompress_framed(&body, limit).map_err(error)?,
-        BodyEncoding::Snappy => return inflate_snappy(body, limit).map_err(error),
+        BodyEncoding::Snappy if !snappy::is_framed(&body) => return inflate_snappy(body, limit).map_err(error),
         BodyEncoding::None if content.is_plain_by_default() => {
             return Ok(InflatedBody { body: body.into(), payload: None });
         }
         // Loki's protobuf is compressed by snappy even if no header says so.
         BodyEncoding::None => return inflate_snappy(body, limit).map_err(error),
+        _ => encoding.decompress(&body, limit).map_err(error)?.into_owned(),
     };
     // A Loki push in gzip is usually compressed by snappy as well, but some senders omit that.
     match content {

@@ -1,6 +1,6 @@
 //! Processes a push: reads, checks and stores it.
 
-use crate::body::{BodyEncoding, PushContent, declared_len, inflate_body, read_body, split_grpc_message};
+use crate::body::{PushContent, declared_len, inflate_body, read_body};
 use crate::budget::{InflightBudget, InflightClaim};
 use crate::checked_push::{CheckContext, CheckedPush, RefusalSummary, WrittenCounts};
 use crate::counters::{DistributorCounters, add_to_counter};
@@ -20,8 +20,12 @@ use crate::time_rules::TimeRules;
 use crate::translate::{PushKind, TranslatedPush, translate};
 use crate::{loki_check, remote_write_check, span_check};
 use axum::body::{Body, Bytes};
+use bytes::Buf;
+use encoding::compression::BodyEncoding;
+use encoding::grpc;
 use futures::future::join_all;
 use http::HeaderMap;
+use http_server::otlp::OtlpProtocol;
 use model::{ByteSize, ShardId, Signal, TenantId};
 use node::ReadPermits;
 use std::sync::Arc;
@@ -184,12 +188,16 @@ impl Distributor {
         let tenant = self.tenant_states.get_or_create(admitted.tenant(), admitted.limits().ingestion_burst.0);
         let mut claim = InflightClaim::new(Arc::clone(&self.budget), admitted.tenant().clone(), Arc::clone(&tenant));
         let PushRequest { content, encoding, headers, body, may_linger } = push;
-        let body = read_body(&headers, body, &admitted, &mut claim, self.settings.read_timeout)
+        let mut body = read_body(&headers, body, &admitted, &mut claim, self.settings.read_timeout)
             .instrument(child_span!("receive body", tenant = admitted.tenant().as_str()))
             .await?;
         add_to_counter(&self.counters.bytes_received, body.len() as u64);
         let (body, encoding) = match content {
-            PushContent::OtlpGrpc { .. } => split_grpc_message(body, encoding)?,
+            PushContent::Otlp { protocol: OtlpProtocol::Grpc, .. } => {
+                let (_, encoding) = grpc::read_message(&body, encoding).map_err(PushError::Body)?;
+                body.advance(grpc::HEADER_BYTES);
+                (body, encoding)
+            }
             _ => (body, encoding),
         };
         let received = body.len() as u64;

@@ -31,6 +31,8 @@ pub enum PushError {
     #[error(transparent)]
     Json(#[from] LokiJsonError),
     #[error(transparent)]
+    OtlpHeader(#[from] http_server::otlp::OtlpHeaderError),
+    #[error(transparent)]
     OtlpJson(#[from] wire::otlp::OtlpJsonError),
     #[error(transparent)]
     Zipkin(#[from] spans::requests::zipkin::ZipkinError),
@@ -84,7 +86,9 @@ impl PushError {
     pub fn reason(&self) -> Reason {
         match self {
             PushError::Tenancy(error) => error.reason(),
-            PushError::ContentType { .. } | PushError::ContentEncoding { .. } => Reason::UnsupportedMedia,
+            PushError::ContentType { .. } | PushError::ContentEncoding { .. } | PushError::OtlpHeader(_) => {
+                Reason::UnsupportedMedia
+            }
             PushError::TooLarge { .. } | PushError::TranslatedTooLarge { .. } => Reason::TooLarge,
             PushError::Body(error) => error.reason(),
             PushError::Json(_) | PushError::OtlpJson(_) | PushError::Zipkin(_) | PushError::Incomplete { .. } => {

@@ -7,6 +7,7 @@ use crate::error::PushError;
 use crate::time_rules::TimeUnit;
 use bytes::Bytes;
 use encoding::error::DecodeError;
+use http_server::otlp::OtlpProtocol;
 use model::Signal;
 use model::clock::unix_nanos;
 use spans::requests::zipkin;
@@ -76,13 +77,11 @@ pub fn translate(
             TranslatedPush { payload, sent_unit, is_new: false, ..new(PushKind::RemoteWrite(version), body) }
         }
         PushContent::Lines => translate_lines(&body, admitted)?,
-        PushContent::Otlp { signal, json: true } => {
+        PushContent::Otlp { signal, protocol: OtlpProtocol::Json } => {
             let converted = convert_json(body, admitted, |json, limit| otlp::from_json_within(json, signal, limit))?;
             translate_json(signal, converted, admitted)?
         }
-        PushContent::Otlp { signal, json: false } | PushContent::OtlpGrpc { signal } => {
-            translate_otlp(signal, InflatedBody { body, payload }, admitted)?
-        }
+        PushContent::Otlp { signal, .. } => translate_otlp(signal, InflatedBody { body, payload }, admitted)?,
         PushContent::Zipkin => {
             let converted = convert_json(body, admitted, |json, limit| zipkin::translate(json, unix_nanos(), limit))?;
             let translated = translate_json(OtlpSignal::Traces, converted, admitted)?;

@@ -3,7 +3,7 @@
 //! - `senders` finds the pod and the tenant of an address. Nothing that a sender writes has a part in that.
 //! - `problems` tells each tenant why its input was refused.
 //! - The [`StatsdReceiver`] aggregates lines into series, and writes their samples once an interval.
-//! - The [`OtlpReceiver`] checks each request, queues its body unchanged, and answers when that is on disk.
+//! - The [`OtlpReceiver`] checks each request, queues its body, and answers when that is on disk.
 
 mod listener;
 mod otlp;
@@ -18,6 +18,6 @@ pub use statsd::StatsdReceiver;
 /// The parsers of outside input, for the fuzz targets.
 #[doc(hidden)]
 pub mod parsers {
-    pub use crate::otlp::{count_rows, split_grpc_message};
+    pub use crate::otlp::{RequestFormat, RouteContent, check_body};
     pub use crate::statsd::aggregate_datagram;
 }

@@ -31,6 +31,10 @@ pub enum DecodeError {
     TooLarge { len: usize, limit: usize },
     #[error("protobuf: {why}")]
     Protobuf { why: &'static str },
+    #[error("the gRPC message {why}")]
+    Grpc { why: &'static str },
+    #[error("the gRPC message declares {stated} bytes, but has {found}")]
+    GrpcLength { stated: usize, found: usize },
     #[error("a histogram is not valid: {why}")]
     Histogram { why: &'static str },
     #[error("a chunk of samples is not valid: {why}")]

@@ -2,12 +2,18 @@
 //!
 //! - [`varint`] and [`cursor`] are what the stored formats are made of.
 //! - [`protobuf`] and [`json_scanner`] read messages without copying them.
-//! - [`snappy`], [`gzip`], [`zstd`] and [`lz4`] decompress within a limit.
+//! - [`json_string`] and [`base64`] put texts and bytes into JSON.
+//! - [`snappy`], [`gzip`], [`zstd`] and [`lz4`] decompress within a limit. [`compression`] picks one by its name.
+//! - [`grpc`] frames messages.
 
+pub mod base64;
+pub mod compression;
 pub mod cursor;
 pub mod error;
+pub mod grpc;
 pub mod gzip;
 pub mod json_scanner;
+pub mod json_string;
 mod limited_read;
 pub mod lz4;
 pub mod protobuf;

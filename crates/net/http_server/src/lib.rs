@@ -7,12 +7,16 @@
 //! - `browser_guard` rejects requests from web pages of other origins.
 //! - `request_observer` gives it an id and a span, and measures its duration.
 //! - `compression` compresses the response.
+//!
+//! [`otlp`] and [`grpc`] read the headers and write the responses of these protocols, for servers and the agent.
 
 mod browser_guard;
 mod compression;
 mod connection;
 mod connections;
 mod file_limit;
+pub mod grpc;
+pub mod otlp;
 mod request_observer;
 pub mod request_target;
 mod response_body;

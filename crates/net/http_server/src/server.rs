@@ -5,6 +5,7 @@ use crate::compression::{self, CompressedRoutes};
 use crate::connection::{ConnectionState, ConnectionTimeouts};
 use crate::connections::{ConnectionTable, OpenConnection};
 use crate::file_limit;
+use crate::otlp::{OtlpProtocol, is_otlp_path, translate_refusal};
 use crate::request_observer::{RequestObserver, RouteClass};
 use crate::response_body::ResponseBody;
 use crate::settings::HttpSettings;
@@ -289,8 +290,14 @@ impl ConnectionHandler {
         let unanswered = state.begin_request();
         compression::prefer_gzip(request.headers_mut());
         request.extensions_mut().insert(self.client);
+        let otlp = is_otlp_path(request.uri().path()).then(|| OtlpProtocol::for_response(request.headers()));
+        if otlp.is_some() {
+            // The text of a refusal is read below.
+            request.headers_mut().remove(http::header::ACCEPT_ENCODING);
+        }
+
         // With TLS, a page under another name fails the browser's check of the certificate, so any `Host` is safe.
-        let response = match self.guard.check(&request, self.is_loopback && !self.client.is_tls) {
+        let mut response = match self.guard.check(&request, self.is_loopback && !self.client.is_tls) {
             _ if self.lacks_certificate && request.uri().path() != "/ready" => {
                 (StatusCode::FORBIDDEN, "this server requires a client certificate (http.tls.client_ca)\n")
                     .into_response()
@@ -298,6 +305,10 @@ impl ConnectionHandler {
             Ok(()) => self.routes.oneshot(request).await?.map(Body::new),
             Err(refusal) => refusal.into_response(),
         };
+
+        if let Some(protocol) = otlp {
+            response = translate_refusal(protocol, response).await;
+        }
         if response.status() == StatusCode::SWITCHING_PROTOCOLS {
             state.on_upgrade();
         }

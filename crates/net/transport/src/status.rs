@@ -29,6 +29,12 @@ pub fn http_status(reason: Reason) -> http::StatusCode {
     http::StatusCode::from_u16(status).unwrap_or(http::StatusCode::INTERNAL_SERVER_ERROR)
 }
 
+/// The reason for the HTTP status of an error.
+pub fn http_reason(status: http::StatusCode) -> Reason {
+    let other = if status.is_client_error() { Reason::BadInput } else { Reason::Internal };
+    CODES.iter().find(|(_, _, known)| status == *known).map_or(other, |(reason, _, _)| *reason)
+}
+
 /// The gRPC status for a reason, with a text.
 pub fn grpc_status(reason: Reason, text: impl Into<String>) -> Status {
     let code = CODES.iter().find(|(r, _, _)| *r == reason).map_or(Code::Internal, |(_, code, _)| *code);

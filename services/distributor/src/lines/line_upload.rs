@@ -1,10 +1,11 @@
 //! Stores a body of plain lines in parts while it arrives, so that bodies of any length need little memory.
 
 use super::line_reader::{LineReader, ReadStep};
-use crate::body::{BodyEncoding, PushContent};
+use crate::body::PushContent;
 use crate::distributor::{Distributor, PushRequest, PushResult};
 use crate::error::PushError;
 use axum::body::{Body, Bytes};
+use encoding::compression::BodyEncoding;
 use encoding::error::DecodeError;
 use http::HeaderMap;
 use http_body_util::BodyExt;

@@ -130,7 +130,10 @@ impl PushReply {
     fn text(&self) -> String {
         // OTLP's errors are a `google.rpc.Status`, whose second field is the message.
         let bytes = if self.is_protobuf() { find_bytes(&self.body, 2) } else { &self.body };
-        self.read_invalid_argument().unwrap_or_else(|| String::from_utf8_lossy(bytes).trim().to_owned())
+        let in_json = || Some(serde_json::from_slice::<Value>(bytes).ok()?["message"].as_str()?.to_owned());
+        self.read_invalid_argument()
+            .or_else(in_json)
+            .unwrap_or_else(|| String::from_utf8_lossy(bytes).trim().to_owned())
     }
 
     /// Returns the message of OTLP's error for invalid data, whatever the content type says.

@@ -2,6 +2,7 @@
 
 use crate::senders::SenderError;
 use agent_core::context::TenantPolicyError;
+use http_server::otlp::OtlpHeaderError;
 use model::tenant::OURO_TENANT;
 use model::{ByteSize, Reason};
 use std::time::Duration;
@@ -12,10 +13,8 @@ pub enum OtlpError {
         "this port takes POST /v1/logs, /v1/metrics and /v1/traces, their gRPC services, and Zipkin's /api/v2/spans"
     )]
     UnknownPath,
-    #[error("the content type is {0:?}; expected application/x-protobuf, application/json or application/grpc")]
-    ContentType(String),
-    #[error("the compression {0:?} is not supported; use gzip or none")]
-    Compression(String),
+    #[error(transparent)]
+    Header(#[from] OtlpHeaderError),
     #[error("the body is not valid: {0}")]
     Malformed(String),
     #[error("the body is larger than {limit} {state}; send smaller batches")]
@@ -40,7 +39,7 @@ impl OtlpError {
     pub fn reason(&self) -> Reason {
         match self {
             OtlpError::UnknownPath => Reason::NotFound,
-            OtlpError::ContentType(_) | OtlpError::Compression(_) => Reason::UnsupportedMedia,
+            OtlpError::Header(_) => Reason::UnsupportedMedia,
             OtlpError::Malformed(_) | OtlpError::TenantHeader(_) => Reason::BadInput,
             OtlpError::TooLarge { .. } => Reason::TooLarge,
             OtlpError::OwnTenant | OtlpError::Sender(SenderError::NoTenant(_)) => Reason::Forbidden,

@@ -1,16 +1,14 @@
 //! Takes a request from its sender to the queue on disk.
 
+use super::body_check::{CheckedBody, RequestFormat, RouteContent, RowCount, check_body};
 use super::budget::{BudgetClaim, OtlpBudget};
 use super::error::OtlpError;
-use super::request::{RequestFormat, RouteContent};
-use super::row_count::{RowCount, count_rows, translate_zipkin};
 use crate::problems::TenantProblems;
 use crate::senders::{SenderAddress, SenderDirectory, SenderError};
 use agent_core::context::{SourceContext, TenantPolicyError};
-use agent_core::outbox::{
-    BodyFormat, MAX_BODY_BYTES, OutboxCommit, OverflowPolicy, QueueKey, RequestBody, RequestEncoding,
-};
+use agent_core::outbox::{BodyFormat, MAX_BODY_BYTES, OutboxCommit, OverflowPolicy, QueueKey, RequestBody};
 use axum::body::{Body, HttpBody};
+use encoding::compression::BodyEncoding;
 use http::HeaderMap;
 use http_body_util::BodyExt;
 use model::clock::unix_seconds;
@@ -98,17 +96,17 @@ impl OtlpIntake {
 
     async fn store(&self, tenant: Option<&TenantId>, request: OtlpRequest<'_>) -> Result<RowCount, OtlpError> {
         let format = RequestFormat::read(request.headers, request.content)?;
-        let queues = self.find_queues(tenant, request.content.queued_format())?;
+        let queues = self.find_queues(tenant, format.queued_format())?;
         let mut claim = self.budget.claim(tenant)?;
         let mut stop = self.context.node.stop_signal();
-        let mut body = tokio::select! {
+        let body = tokio::select! {
             body = timeout(BODY_TIMEOUT, read_body(request.body, &mut claim)) => {
                 body.unwrap_or(Err(OtlpError::SlowBody(BODY_TIMEOUT)))?
             }
             () = stop.wait() => return Err(OtlpError::Stopping),
         };
-        let encoding = format.unframe(&mut body)?;
-        let CheckedBody { body, encoding, rows } = check_body(body, request.content, encoding, &claim).await?;
+
+        let CheckedBody { body, encoding, rows } = check_in_turn(body, format, &claim).await?;
         if rows.valid > 0 {
             for (queue, bytes) in queues.iter().zip(std::iter::repeat_n(body, queues.len())) {
                 let bodies = vec![RequestBody { queue: queue.clone(), encoding, rows: rows.valid, bytes }];
@@ -157,39 +155,19 @@ async fn read_body(body: &mut Body, claim: &mut BudgetClaim<'_>) -> Result<Vec<u
     Err(OtlpError::TooLarge { limit: ByteSize(MAX_BODY_BYTES as u64), state: "as it is sent" })
 }
 
-/// A body as it is queued.
-struct CheckedBody {
+async fn check_in_turn(
     body: Vec<u8>,
-    encoding: RequestEncoding,
-    rows: RowCount,
-}
-
-async fn check_body(
-    body: Vec<u8>,
-    content: RouteContent,
-    encoding: RequestEncoding,
+    format: RequestFormat,
     claim: &BudgetClaim<'_>,
 ) -> Result<CheckedBody, OtlpError> {
-    let is_quick =
-        body.len() <= MAX_INLINE_CHECK_BYTES && matches!(encoding, RequestEncoding::Protobuf | RequestEncoding::Json);
-    let check = move || match content {
-        RouteContent::Otlp(signal) => {
-            count_rows(&body, signal, encoding).map(|rows| CheckedBody { body, encoding, rows })
-        }
-        RouteContent::Zipkin => translate_zipkin(&body, encoding).map(|(body, rows)| CheckedBody {
-            body,
-            encoding: RequestEncoding::GzipProtobuf,
-            rows,
-        }),
-    };
-    if is_quick {
-        return check();
+    if body.len() <= MAX_INLINE_CHECK_BYTES && format.encoding == BodyEncoding::None {
+        return check_body(body, format);
     }
     // The thread keeps the turn, because it continues if the sender disconnects.
     let turn = claim.wait_for_check_turn().await;
     let checking = tokio::task::spawn_blocking(move || {
         let _turn = turn;
-        check()
+        check_body(body, format)
     });
     checking.await.unwrap_or(Err(OtlpError::Stopping))
 }

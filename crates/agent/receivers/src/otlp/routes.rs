@@ -1,22 +1,24 @@
 //! The paths of OTLP and Zipkin. Each port serves both HTTP and gRPC.
 
+use super::body_check::{RouteContent, RowCount};
 use super::error::OtlpError;
 use super::intake::{OtlpIntake, OtlpRequest};
-use super::reply;
-use super::request::{OtlpProtocol, RouteContent};
 use agent_core::status::SourceStatus;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Extension, Request, State};
-use axum::response::Response;
-use http::Method;
+use axum::response::{IntoResponse, Response};
+use http::{Method, StatusCode, header};
 use http_body_util::BodyExt;
 use http_server::ClientConnection;
+use http_server::otlp::{self, OtlpProtocol, OtlpRefusal};
+use model::Reason;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
-use wire::otlp::OtlpSignal;
 
+/// Leaves time for several attempts within an SDK's 10 s.
+const RETRY_AFTER: Duration = Duration::from_secs(2);
 /// Bounds on reading the rest of refused bodies.
 const DRAIN_TIME: Duration = Duration::from_secs(1);
 const MAX_DRAINING_REQUESTS: usize = 32;
@@ -38,37 +40,50 @@ async fn answer(
     request: Request,
 ) -> Response {
     let (head, mut body) = request.into_parts();
-    // A person with curl can read JSON.
-    let protocol = OtlpProtocol::of_request(&head.headers).unwrap_or(OtlpProtocol::Json);
+    let protocol = OtlpProtocol::for_response(&head.headers);
     let accepting = async {
-        let content = find_content(&head.method, head.uri.path())?;
+        let content = find_content(head.uri.path())?;
+        if head.method != Method::POST {
+            return Ok((StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, "POST")]).into_response());
+        }
         let request = OtlpRequest { content, sender: client.address.into(), headers: &head.headers, body: &mut body };
         let rows = listener.intake.accept(request).await?;
         listener.status.record_success(rows.valid);
-        Ok(reply::success(protocol, content, &rows))
+        Ok(success(protocol, content, &rows))
     };
+
     match accepting.await {
         Ok(response) => response,
         Err(error) => {
             if let Ok(_draining) = listener.draining.try_acquire() {
                 drain_body(body).await;
             }
-            reply::refusal(protocol, &error)
+            refusal(protocol, &error)
         }
     }
 }
 
 /// With the prefixes `/otlp` and `/zipkin`, the agent takes the server's place in a URL.
-fn find_content(method: &Method, path: &str) -> Result<RouteContent, OtlpError> {
-    let signal = match path.strip_prefix("/otlp").unwrap_or(path) {
-        _ if method != Method::POST => return Err(OtlpError::UnknownPath),
-        "/v1/logs" | "/opentelemetry.proto.collector.logs.v1.LogsService/Export" => OtlpSignal::Logs,
-        "/v1/metrics" | "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export" => OtlpSignal::Metrics,
-        "/v1/traces" | "/opentelemetry.proto.collector.trace.v1.TraceService/Export" => OtlpSignal::Traces,
-        "/api/v2/spans" | "/zipkin/api/v2/spans" => return Ok(RouteContent::Zipkin),
-        _ => return Err(OtlpError::UnknownPath),
-    };
-    Ok(RouteContent::Otlp(signal))
+fn find_content(path: &str) -> Result<RouteContent, OtlpError> {
+    match path.strip_prefix("/otlp").unwrap_or(path) {
+        "/api/v2/spans" | "/zipkin/api/v2/spans" => Ok(RouteContent::Zipkin),
+        _ => otlp::signal_of_path(path).map(RouteContent::Otlp).ok_or(OtlpError::UnknownPath),
+    }
+}
+
+fn success(protocol: OtlpProtocol, content: RouteContent, rows: &RowCount) -> Response {
+    match (content, rows.first_error.as_deref()) {
+        (RouteContent::Otlp(signal), why) => otlp::success(protocol, signal, rows.invalid, why),
+        // Zipkin has no answer for a partial success. As on the server, it is 400, which senders do not retry.
+        (RouteContent::Zipkin, Some(why)) => (StatusCode::BAD_REQUEST, format!("{why}\n")).into_response(),
+        (RouteContent::Zipkin, None) => StatusCode::ACCEPTED.into_response(),
+    }
+}
+
+fn refusal(protocol: OtlpProtocol, error: &OtlpError) -> Response {
+    let reason = error.reason();
+    let retry_after = (reason == Reason::Unavailable).then_some(RETRY_AFTER);
+    OtlpRefusal { reason, status: None, text: &error.to_string(), retry_after }.respond(protocol)
 }
 
 /// If the connection closed while the client still sends, it would see a broken pipe instead of the answer.

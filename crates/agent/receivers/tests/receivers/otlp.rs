@@ -146,16 +146,16 @@ async fn bad_requests_are_refused_with_a_reason_and_never_queued() {
     start(&agent, "", None).await;
     let logs = protobuf_logs("a");
     let huge = vec![b' '; agent_core::outbox::MAX_BODY_BYTES + 1];
-    let zstd = format!("{PROTOBUF}content-encoding: zstd\r\n");
+    let brotli = format!("{PROTOBUF}content-encoding: br\r\n");
     let bad_row = br#"{"resourceLogs": [{"scopeLogs": [{"logRecords": [{"timeUnixNano": "noon"}]}]}]}"#;
     let cases: [(&str, &str, &[u8], &[&str]); 12] = [
         ("/v1/logs", JSON, b"{", &["400", "not valid"]),
         ("/v1/logs", PROTOBUF, &logs[..logs.len() - 1], &["400", "not valid"]),
         ("/v1/logs", JSON, &huge, &["413", "4 MiB"]),
         ("/v1/logs", "", b"{}", &["415", "application/x-protobuf"]),
-        ("/v1/logs", &zstd, &logs, &["415", "use gzip"]),
+        ("/v1/logs", &brotli, &logs, &["415", "gzip,zstd"]),
         (GRPC_LOGS, GRPC, &grpc_frame(1, &logs), &["grpc-status: 3", "gzip"]),
-        (GRPC_LOGS, GRPC, &logs, &["grpc-status: 3", "gRPC message"]),
+        (GRPC_LOGS, GRPC, &logs, &["grpc-status: 3", "gRPC%20message"]),
         ("/api/v2/spans", JSON, b"{}", &["400", "not a list of spans"]),
         ("/opentelemetry.proto.collector.profiles.v1.ProfilesService/Export", GRPC, b"", &["grpc-status: 12"]),
         ("/", JSON, b"{}", &["404", "/v1/logs"]),

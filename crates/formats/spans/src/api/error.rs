@@ -1,5 +1,6 @@
 //! Why a request or a trace cannot be read.
 
+use encoding::compression::BodyEncoding;
 use encoding::error::DecodeError;
 use model::Reason;
 
@@ -9,9 +10,7 @@ pub enum TraceApiError {
     TraceId,
     #[error("invalid tags: {0}")]
     Tags(String),
-    #[error("the body is not one gRPC message")]
-    GrpcFrame,
-    #[error("unsupported grpc-encoding; use gzip, snappy, zstd or none")]
+    #[error("unsupported grpc-encoding; use one of {}", BodyEncoding::NAMES)]
     GrpcEncoding,
     #[error("the message has more than {0} bytes, which is the limit")]
     MessageSize(usize),
@@ -26,7 +25,7 @@ pub enum TraceApiError {
 impl TraceApiError {
     pub fn reason(&self) -> Reason {
         match self {
-            Self::TraceId | Self::Tags(_) | Self::GrpcFrame | Self::Message(_) => Reason::BadInput,
+            Self::TraceId | Self::Tags(_) | Self::Message(_) => Reason::BadInput,
             Self::GrpcEncoding => Reason::UnsupportedMedia,
             Self::MessageSize(_) => Reason::TooLarge,
             Self::Wire(error) => error.reason(),

@@ -102,9 +102,9 @@ fn a_request_is_one_message_of_limited_size() {
         (frame(0, b"abc"), "gzip", Ok(&b"abc"[..])),
         (frame(1, &encoding::gzip::compress(b"abc")), "gzip", Ok(&b"abc"[..])),
         (frame(1, b"abc"), "brotli", Err("unsupported")),
-        (frame(2, b"abc"), "", Err("not one")),
-        (frame(0, b"abc").repeat(2), "", Err("not one")),
-        (Vec::new(), "", Err("not one")),
+        (frame(2, b"abc"), "", Err("gRPC message")),
+        (frame(0, b"abc").repeat(2), "", Err("gRPC message")),
+        (Vec::new(), "", Err("gRPC message")),
         (frame(0, &large), "", Err("limit")),
         (frame(1, &encoding::gzip::compress(&large)), "gzip", Err("invalid message")),
     ] {

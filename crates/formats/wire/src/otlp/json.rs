@@ -198,7 +198,18 @@ fn parse_integer(text: &str) -> Option<u64> {
         return Some(number as u64);
     }
     let number: f64 = text.parse().ok()?;
-    (number.fract() == 0.0 && number.abs() < 9e15).then_some(number as i64 as u64)
+    if number.abs() < 9e15 {
+        return (number.fract() == 0.0).then_some(number as i64 as u64);
+    }
+
+    // A float does not hold all digits of a larger number, such as a time in nanoseconds.
+    let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let digits = [whole, fraction].concat();
+    let digits = digits.trim_end_matches('0');
+    let zeros = i64::from(exponent.parse::<i32>().ok()?) + whole.len() as i64 - digits.len() as i64;
+    let number = digits.parse::<i128>().ok()?.checked_mul(10_i128.checked_pow(zeros.try_into().ok()?)?)?;
+    (i128::from(i64::MIN)..=i128::from(u64::MAX)).contains(&number).then_some(number as u64)
 }
 
 fn parse_bool(text: &str) -> Option<bool> {
@@ -216,4 +227,26 @@ fn parse_id(text: &str) -> Option<Vec<u8>> {
     let hex: Option<Vec<u8>> =
         pairs.iter().map(|[high, low]| Some((digit(*high)? << 4 | digit(*low)?) as u8)).collect();
     hex.filter(|_| rest.is_empty()).or_else(|| decode_base64(text).filter(|id| matches!(id.len(), 8 | 16)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn integers_with_exponents_are_exact() {
+        for (text, want) in [
+            ("1e3", 1000),
+            ("1.700000000123456789e+18", 1_700_000_000_123_456_789),
+            ("1700000000000000001.00", 1_700_000_000_000_000_001),
+            ("170000000000000000100E-2", 1_700_000_000_000_000_001),
+            ("1.8446744073709551615e19", u64::MAX),
+            ("-1e18", -1_000_000_000_000_000_000_i64 as u64),
+        ] {
+            assert_eq!(parse_integer(text), Some(want), "{text}");
+        }
+        for text in ["1.5", "1700000000000000000.5", "18446744073709551616", "-1e19", "1e2000000000", "inf", "NaN"] {
+            assert_eq!(parse_integer(text), None, "{text}");
+        }
+    }
 }

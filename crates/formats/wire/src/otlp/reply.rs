@@ -1,7 +1,6 @@
 //! Encodes responses to OTLP senders in protobuf or JSON.
 
 use super::OtlpSignal;
-use super::value::encode_base64;
 use encoding::protobuf::{put_bytes, put_uint};
 use std::time::Duration;
 
@@ -52,11 +51,4 @@ pub fn encode_status(code: u32, text: &str, retry_after: Option<Duration>, json:
         put_bytes(&mut out, 3, &any);
     }
     out
-}
-
-/// Encodes the value of gRPC's header `grpc-status-details-bin`, in base64 without padding.
-pub fn encode_status_details(code: u32, text: &str, retry_after: Option<Duration>) -> String {
-    let mut out = String::new();
-    encode_base64(&mut out, &encode_status(code, text, retry_after, false));
-    out.trim_end_matches('=').to_owned()
 }

@@ -443,7 +443,6 @@ fn responses_have_the_refused_rows() {
     let wait = Some(std::time::Duration::from_millis(1500));
     let status = reply::encode_status(8, "no", wait, false);
     assert!(status.starts_with(b"\x08\x08\x12\x02no\x1a"), "{status:?}");
-    assert_eq!(value::decode_base64(&reply::encode_status_details(8, "no", wait)), Some(status));
     let found: Value = serde_json::from_slice(&reply::encode_status(8, "no", wait, true)).expect("JSON");
     assert_eq!(found["details"][0]["retryDelay"], "1.5s");
 }

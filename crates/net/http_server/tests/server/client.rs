@@ -4,7 +4,7 @@ use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::{Path, RawQuery};
-use axum::http::{Uri, header};
+use axum::http::{StatusCode, Uri, header};
 use axum::routing::{any, get, post};
 use futures::{StreamExt, stream};
 use ouro_http_server::{HttpMetrics, HttpServer, HttpSettings};
@@ -92,6 +92,7 @@ fn routes() -> Router {
         .route("/short", get(async || "short"))
         .route("/json", get(json))
         .route("/grpc", post(async || ([(header::CONTENT_TYPE, "application/grpc")], long_text())))
+        .route("/v1/logs", post(async || (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "7")], long_text())))
         .route("/live", get(live))
         .route("/endless", get(endless))
         .route("/ws", get(upgrade))

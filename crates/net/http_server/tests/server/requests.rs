@@ -134,3 +134,21 @@ fn unchunked(mut body: &[u8]) -> Vec<u8> {
         body = &body[end + 4 + size..];
     }
 }
+
+#[tokio::test]
+async fn refusals_of_every_layer_have_the_form_of_otlp() {
+    let server = TestServer::start(HttpSettings::default()).await;
+    for (line, kind, want) in [
+        ("POST /v1/logs", "json", [" 429 ", "retry-after: 7", r#""message":"a line"#]),
+        ("POST /v1/logs", "x-protobuf", [" 429 ", "application/x-protobuf", "\x08\x08\x12"]),
+        ("POST /v1/logs", "grpc", [" 200 ", "grpc-status: 8", "grpc-status-details-bin"]),
+        ("GET /v1/logs", "json", [" 405 ", "allow: post", "Not Allowed"]),
+        ("POST /wrong/v1/traces", "json", [" 404 ", "application/json", r#""code":12"#]),
+        ("POST /v1/logs", "json\r\nOrigin: http://other.example", [" 403 ", "application/json", r#""code":7"#]),
+    ] {
+        let headers = format!("Accept-Encoding: gzip\r\nContent-Type: application/{kind}\r\n");
+        let (head, body) = send_request(&server, line, &headers).await;
+        let response = format!("{head}{}", String::from_utf8_lossy(&body));
+        assert!(want.iter().all(|part| response.contains(part)), "expected {want:?} in {response}");
+    }
+}

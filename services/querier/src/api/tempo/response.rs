@@ -3,9 +3,8 @@
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use axum::body::Body;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use http_body_util::BodyExt;
 use model::Reason;
 use serde::Serialize;
 use spans::api::grpc::frame_response;
@@ -52,11 +51,7 @@ impl TempoFormat {
         Ok(match self {
             TempoFormat::Json => typed_response(JSON_TYPE, serde_json::to_vec(&message).map_err(TraceApiError::from)?),
             TempoFormat::Protobuf => typed_response(PROTOBUF_TYPE, message.encode_to_vec()),
-            TempoFormat::Grpc => {
-                let trailers = HeaderMap::from_iter([(HeaderName::from_static("grpc-status"), HeaderValue::from(0))]);
-                let body = Body::from(frame_response(&message.encode_to_vec()));
-                typed_response("application/grpc", Body::new(body.with_trailers(async { Some(Ok(trailers)) })))
-            }
+            TempoFormat::Grpc => http_server::grpc::respond(frame_response(&message.encode_to_vec())),
         })
     }
 }
@@ -123,6 +118,7 @@ pub fn failure(error: &QueryError) -> Response {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use http_body_util::BodyExt;
     use spans::api::tempo::TempoTagNames;
 
     #[test]
