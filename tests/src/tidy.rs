@@ -2,6 +2,8 @@
 //!
 //! The checks match lines of text and do not parse Rust. That is enough for code that `rustfmt` has formatted.
 
+mod error_types;
+
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -59,7 +61,7 @@ impl SourceFile {
 }
 
 /// Checks what holds for every Rust file: its length, its `//!` line, its name, no unfinished code, one binding a line,
-/// and no values that differ in tests.
+/// no values that differ in tests, and no strings as public errors.
 pub fn check_source(file: &SourceFile) -> Vec<RuleViolation> {
     let mut found = Vec::new();
     let lines = file.text.lines().count();
@@ -93,6 +95,10 @@ pub fn check_source(file: &SourceFile) -> Vec<RuleViolation> {
         if binds_several_values(code) {
             found.push(file.violation(number, "bind one value a line"));
         }
+    }
+    if file.path.starts_with("crates/") || file.path.starts_with("services/") {
+        let rule = "an error that other crates can get must be a type; otherwise write pub(crate)";
+        found.extend(error_types::find_string_errors(&file.text).into_iter().map(|line| file.violation(line, rule)));
     }
     found
 }

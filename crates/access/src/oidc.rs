@@ -17,5 +17,5 @@ mod tests;
 pub use code_flow::{OidcClient, SignInAttempt};
 pub use error::OidcError;
 pub use github::{GithubAccount, GithubClient};
-pub use issuer::{TokenIssuer, parse_provider_url};
+pub use issuer::TokenIssuer;
 pub use signed_token::{CLOCK_SKEW_SECONDS, TokenClaims, unverified_issuer};

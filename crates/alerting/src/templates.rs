@@ -16,8 +16,8 @@ mod regex_functions;
 mod rule_template;
 mod step_counter;
 
-pub use go_template::TemplateValue;
 pub use go_template::time_layout::ZERO_TIME;
+pub use go_template::{TemplateValue, ValueError};
 pub use html::escape_html_text;
 pub use inputs::{AlertData, ExpandError, MAX_LINES, QueryAnswers};
 pub use notification_template::{NotificationTemplate, TemplateLibrary};

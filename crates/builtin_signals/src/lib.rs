@@ -8,10 +8,13 @@ mod log_signal;
 mod metric_signal;
 mod trace_signal;
 
+pub use metric_signal::pushdown::series_projection;
+
 use log_signal::LogSignal;
 use logs::LogStoreSettings;
 use metric_signal::MetricSignal;
 use metrics::MetricStoreSettings;
+use model::InvalidSetting;
 use signals::SignalRegistry;
 use tenancy::TenantLimits;
 use trace_signal::TraceSignal;
@@ -31,7 +34,7 @@ pub fn default_registry() -> SignalRegistry {
 }
 
 /// Checks the limits that depend on signals.
-pub fn check_limits(limits: &TenantLimits) -> Result<(), String> {
+pub fn check_limits(limits: &TenantLimits) -> Result<(), InvalidSetting> {
     default_registry().check_limits(limits)
 }
 
@@ -56,7 +59,7 @@ mod tests {
             let found = check_limits(&TenantLimits { retention, ..TenantLimits::default() });
             match want {
                 None => assert_eq!(found, Ok(()), "{own:?}"),
-                Some(word) => assert!(found.as_ref().is_err_and(|why| why.contains(word)), "{own:?}: {found:?}"),
+                Some(word) => assert!(found.as_ref().is_err_and(|why| why.text.contains(word)), "{own:?}: {found:?}"),
             }
         };
         check(shorter_retention(Some("{app=\"a\"} |= \"x\""), None), None);
@@ -83,7 +86,7 @@ mod tests {
             limits.traces.sampling.share = share;
             let found = check_limits(&limits).err();
             assert_eq!(found.is_some(), want.is_some(), "{keep}: {found:?}");
-            assert!(found.zip(want).is_none_or(|(why, want)| why.starts_with(want)), "{keep}");
+            assert!(found.zip(want).is_none_or(|(why, want)| why.text.starts_with(want)), "{keep}");
         };
         check("{ status = error } || { trace:duration > 2s }", 0.0, None);
         check("", 1.0, None);
@@ -98,9 +101,10 @@ mod tests {
         let profiles = Signal::from_name("profiles").expect("a reserved name");
         let registry = default_registry();
         assert_eq!(registry.check_shards(ShardCounts::default()), Ok(()));
+        let why = "this version of Ouro does not implement profiles";
         let shards = registry.check_shards(ShardCounts::default().with_count(profiles, 1));
-        assert_eq!(shards, Err("shards.profiles: this version of Ouro does not implement profiles".to_owned()));
+        assert_eq!(shards, Err(InvalidSetting::because("shards.profiles", why)));
         let retention = registry.check_retention(&RetentionSettings::default().with_period(profiles, Duration::MAX));
-        assert_eq!(retention, Err("retention.profiles: this version of Ouro does not implement profiles".to_owned()));
+        assert_eq!(retention, Err(InvalidSetting::because("retention.profiles", why)));
     }
 }

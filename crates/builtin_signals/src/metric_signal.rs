@@ -1,6 +1,6 @@
 //! Metrics. Samples are decoded once, when they are admitted, and kept compressed in the head.
 
-mod pushdown;
+pub mod pushdown;
 mod select;
 
 use crate::error::BuiltinSignalError;

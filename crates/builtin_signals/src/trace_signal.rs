@@ -10,7 +10,7 @@ use block::{HeadPart, PartDamage, PartSections, TenantPart};
 use control::state::FeatureVersion;
 use counts::TenantSpanCounter;
 use merge::TraceMerge;
-use model::{Matcher, Signal, TenantId};
+use model::{InvalidSetting, Matcher, Signal, TenantId};
 use select::TraceShardView;
 use signals::{
     AdmittedBatch, EmitReply, HeadContext, MergeRequest, PartContents, PartTask, PayloadLocation, QueryResources,
@@ -162,7 +162,7 @@ impl SignalStore for TraceSignal {
         Ok(Vec::new())
     }
 
-    fn check_limits(limits: &TenantLimits) -> Result<(), String> {
+    fn check_limits(limits: &TenantLimits) -> Result<(), InvalidSetting> {
         sampling::SamplingPolicy::parse(&limits.traces.sampling).map(drop)
     }
 

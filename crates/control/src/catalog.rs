@@ -23,5 +23,5 @@ pub use installation_id::InstallationId;
 pub use merge_records::MergeRecord;
 pub use object_name::ObjectName;
 pub use object_selection::StaleHead;
-pub use replacement::MergeInputs;
+pub use replacement::{MergeInputs, NotInCatalog};
 pub use state::{Catalog, CatalogChange, CatalogError};

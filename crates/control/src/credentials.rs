@@ -10,6 +10,6 @@ mod secret;
 mod state;
 
 pub use record::{CredentialKind, CredentialRecord, GroupMapping};
-pub use scope::{AccessScope, check_name};
+pub use scope::{AccessScope, ScopeError, check_name};
 pub use secret::{SecretHash, SecretToken};
 pub use state::{CredentialCommand, CredentialError, CredentialReply, CredentialState, SingleUseProof};

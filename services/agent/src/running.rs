@@ -107,7 +107,7 @@ impl RunningAgent {
     }
 
     /// Takes a new plan, or the errors of its files. A failure stays on the status page until the next reload.
-    pub async fn reload(&mut self, plan: Result<AgentPlan, String>) -> Result<(), String> {
+    pub(crate) async fn reload(&mut self, plan: Result<AgentPlan, String>) -> Result<(), String> {
         // Findings may quote secrets, and the default tenant gets to see the status.
         let findings = plan.as_ref().err().cloned();
         let applied = match plan {

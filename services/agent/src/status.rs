@@ -7,7 +7,7 @@ mod server;
 mod snapshot;
 mod tenant_reports;
 
-pub use server::{DEFAULT_LISTEN, ReloadRequest, StatusServer};
+pub(crate) use server::{DEFAULT_LISTEN, ReloadRequest, StatusServer};
 pub use snapshot::{StatusSource, StatusView};
 
 use agent_core::context::SourceContext;

@@ -1,6 +1,6 @@
 //! Settings of the compactor.
 
-use model::ByteSize;
+use model::{ByteSize, InvalidSetting};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -76,13 +76,14 @@ impl Default for CompactorSettings {
 
 impl CompactorSettings {
     /// Returns an error if a value is out of range.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), InvalidSetting> {
         if self.fan_in < 2 {
-            return Err(format!("compactor.fan_in is {}, it must be at least 2", self.fan_in));
+            return Err(InvalidSetting::new("compactor.fan_in", format!("is {}, it must be at least 2", self.fan_in)));
         }
         for (name, duration) in [("window", self.window), ("lease", self.lease)] {
             if duration.as_millis() == 0 {
-                return Err(format!("compactor.{name} is {duration:?}, it must be at least 1ms"));
+                let why = format!("is {duration:?}, it must be at least 1ms");
+                return Err(InvalidSetting::new(format!("compactor.{name}"), why));
             }
         }
         Ok(())

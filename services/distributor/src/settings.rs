@@ -1,6 +1,6 @@
 //! The settings of a distributor.
 
-use model::ByteSize;
+use model::{ByteSize, InvalidSetting};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use wire::payload::PayloadCompression;
@@ -46,13 +46,17 @@ pub struct DistributorSettings {
 
 impl DistributorSettings {
     /// Returns an error that names the invalid key.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), InvalidSetting> {
         if self.linger > MAX_LINGER {
-            return Err(format!("distributor.linger is {:?}, it must be at most {MAX_LINGER:?}", self.linger));
+            let why = format!("is {:?}, it must be at most {MAX_LINGER:?}", self.linger);
+            return Err(InvalidSetting::new("distributor.linger", why));
         }
         let is_hash = |text: &String| text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
         match self.fastly_challenge.iter().find(|text| *text != "*" && !is_hash(text)) {
-            Some(text) => Err(format!("distributor.fastly_challenge has {text:?}: write * or 64 hex digits")),
+            Some(text) => Err(InvalidSetting::new(
+                "distributor.fastly_challenge",
+                format!("has {text:?}: write * or 64 hex digits"),
+            )),
             None => Ok(()),
         }
     }

@@ -10,6 +10,7 @@ use crate::node_id;
 use crate::settings::PlacementSettings;
 use cluster::ClusterSettings;
 use consensus::NodeId;
+use model::InvalidSetting;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -51,12 +52,12 @@ impl ClusterIdentity {
     }
 
     /// Fails with a message that names the setting.
-    pub fn check_same_name(&self, previous: &ClusterIdentity) -> Result<(), String> {
+    pub fn check_same_name(&self, previous: &ClusterIdentity) -> Result<(), InvalidSetting> {
         check_unchanged("cluster.name", &self.name, &previous.name)
     }
 
     /// Also compares the voters of the control group.
-    pub fn check_same(&self, previous: &ClusterIdentity) -> Result<(), String> {
+    pub fn check_same(&self, previous: &ClusterIdentity) -> Result<(), InvalidSetting> {
         self.check_same_name(previous)?;
         let [control, old_control] = [self, previous].map(|identity| Vec::from_iter(&identity.control));
         check_unchanged("ingester.placement.control", &control, &old_control)
@@ -91,9 +92,9 @@ impl ClusterIdentity {
     }
 }
 
-fn check_unchanged<T: PartialEq + std::fmt::Debug>(key: &str, value: &T, previous: &T) -> Result<(), String> {
+fn check_unchanged<T: PartialEq + std::fmt::Debug>(key: &str, value: &T, previous: &T) -> Result<(), InvalidSetting> {
     if value == previous {
         return Ok(());
     }
-    Err(format!("{key} is {value:?}, but was {previous:?} and must never change"))
+    Err(InvalidSetting::new(key, format!("is {value:?}, but was {previous:?} and must never change")))
 }

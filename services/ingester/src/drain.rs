@@ -10,7 +10,7 @@ use model::GroupId;
 use std::collections::BTreeSet;
 
 /// Fails with the reason if the other ingesters cannot take over. Returns a warning if they have too few zones.
-pub async fn check_other_ingesters(mesh: &Mesh, settings: &PlacementSettings) -> Result<Option<String>, String> {
+pub(crate) async fn check_other_ingesters(mesh: &Mesh, settings: &PlacementSettings) -> Result<Option<String>, String> {
     let me = mesh.me();
     let GroupReports { replies, silent } = GroupReports::fetch(mesh, Some(GroupId::CONTROL)).await;
     // For ingesters that are slow to answer, gossip tells whether they stay.

@@ -1,6 +1,6 @@
 //! The settings of an ingester.
 
-use model::ByteSize;
+use model::{ByteSize, InvalidSetting};
 use serde::{Deserialize, Serialize};
 use signals::ShardHeadStats;
 use std::time::Duration;
@@ -142,27 +142,25 @@ impl PlacementSettings {
     }
 
     /// Checks the settings of an ingester in a cluster. The error names the key, its value and its bounds.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), InvalidSetting> {
         if !(1..=5).contains(&self.replicas) {
-            return Err(format!("ingester.placement.replicas is {}, it must be 1 to 5", self.replicas));
+            let why = format!("is {}, it must be 1 to 5", self.replicas);
+            return Err(InvalidSetting::new("ingester.placement.replicas", why));
         }
         if self.shards_per_ingester > MAX_SHARDS_PER_INGESTER {
-            return Err(format!(
-                "ingester.placement.shards_per_ingester is {}, it must be 0 to {MAX_SHARDS_PER_INGESTER}",
-                self.shards_per_ingester
-            ));
+            let why = format!("is {}, it must be 0 to {MAX_SHARDS_PER_INGESTER}", self.shards_per_ingester);
+            return Err(InvalidSetting::new("ingester.placement.shards_per_ingester", why));
         }
         let mut names = self.control.clone();
         names.sort_unstable();
         names.dedup();
         if names.len() != self.control.len() || !matches!(names.len(), 1 | 3 | 5) {
-            return Err(format!(
-                "ingester.placement.control is {:?}, it must name 1, 3 or 5 ingesters: those that begin the control group",
-                self.control
-            ));
+            let why =
+                format!("is {:?}, it must name 1, 3 or 5 ingesters: those that begin the control group", self.control);
+            return Err(InvalidSetting::new("ingester.placement.control", why));
         }
         match self.interval.is_zero() {
-            true => Err("ingester.placement.interval is 0s, it must be longer".to_owned()),
+            true => Err(InvalidSetting::new("ingester.placement.interval", "is 0s, it must be longer")),
             false => Ok(()),
         }
     }

@@ -37,7 +37,7 @@ async fn send_to_member(link: ServiceLink, request: Request<Bytes>) -> Result<Re
 }
 
 /// Gets JSON from another ruler, or posts it if there is a body.
-pub async fn call_ruler(
+pub(crate) async fn call_ruler(
     link: ServiceLink,
     path: &str,
     tenant: &TenantId,

@@ -1,20 +1,17 @@
 //! Durations, locks, and work that can take long.
 
 use node::run_blocking;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
+
+pub(crate) use model::lock;
 
 /// How long a loop keeps its thread.
 const SLICE_DURATION: Duration = Duration::from_millis(20);
 
 pub fn millis(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
-}
-
-pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Limits how many threads the tasks of one tenant keep busy. Without it, a tenant could occupy all blocking threads of

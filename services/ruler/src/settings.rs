@@ -1,6 +1,7 @@
 //! The settings of the ruler.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
+use model::InvalidSetting;
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -188,7 +189,7 @@ impl RulerSettings {
     }
 
     /// Checks values that types cannot check.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), InvalidSetting> {
         for (name, duration, least) in [
             ("ruler.interval", self.interval, Duration::from_secs(1)),
             ("ruler.reload", self.reload, Duration::from_millis(100)),
@@ -197,24 +198,27 @@ impl RulerSettings {
             ("ruler.timeout", self.timeout, Duration::from_millis(1)),
         ] {
             if duration < least {
-                return Err(format!("{name} is {duration:?}, it must be at least {least:?}"));
+                return Err(InvalidSetting::new(name, format!("is {duration:?}, it must be at least {least:?}")));
             }
         }
         if self.concurrency == 0 {
-            return Err("ruler.concurrency is 0, it must be at least 1".into());
+            return Err(InvalidSetting::new("ruler.concurrency", "is 0, it must be at least 1"));
         }
         for alertmanager in &self.alertmanagers {
             let url = alertmanager.shown_url();
+            let key = "ruler.alertmanagers";
+            let invalid = |why: &str| InvalidSetting { key: key.into(), text: format!("{key}, {url}: {why}") };
             if !url.starts_with("http://") && !url.starts_with("https://") {
-                return Err(format!("ruler.alertmanagers: {url:?} is not an address: write http://host:port"));
+                let why = format!("{url:?} is not an address: write http://host:port");
+                return Err(InvalidSetting::because(key, why));
             }
             if alertmanager.queue == 0 {
-                return Err(format!("ruler.alertmanagers, {url}: queue is 0, it must be at least 1"));
+                return Err(invalid("queue is 0, it must be at least 1"));
             }
             if !alertmanager.user.is_empty() && !alertmanager.bearer_token_file.as_os_str().is_empty() {
-                return Err(format!("ruler.alertmanagers, {url}: user and bearer_token_file: one of them can be set"));
+                return Err(invalid("user and bearer_token_file: one of them can be set"));
             }
-            alertmanager.header_map().map_err(|why| format!("ruler.alertmanagers, {url}: headers.{why}"))?;
+            alertmanager.header_map().map_err(|why| invalid(&format!("headers.{why}")))?;
         }
         Ok(())
     }
@@ -227,7 +231,7 @@ impl AlertmanagerSettings {
     }
 
     /// Converts and validates the headers.
-    pub fn header_map(&self) -> Result<HeaderMap, String> {
+    pub(crate) fn header_map(&self) -> Result<HeaderMap, String> {
         let mut map = HeaderMap::new();
         for (name, value) in &self.headers.0 {
             let bad = |what: &str| format!("{name}: its {what} has characters that a header cannot have");
@@ -257,7 +261,7 @@ mod tests {
         let shown = settings::render_toml(&with("X-Scope-OrgID", "all"));
         assert!(shown.contains("X-Scope-OrgID = \"all\""), "{shown}");
         for (name, value, word) in [("a b", "c", "name"), ("a", "b\nc", "value")] {
-            let why = with(name, value).check().expect_err("refused");
+            let why = with(name, value).check().expect_err("refused").text;
             assert!(why.contains("<hidden>@a/am") && why.contains(word), "{why}");
         }
         let mut both = with("a", "b");

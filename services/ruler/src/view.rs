@@ -2,6 +2,7 @@
 
 use crate::alert::{AlertState, AlertsByLabels};
 use crate::record::label_map;
+use model::go_float;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -61,23 +62,9 @@ pub fn alert_views(alerts: &AlertsByLabels) -> Vec<AlertView> {
         state: alert.progress.state,
         active_at: alert.progress.active_at,
         keep_since: alert.progress.keep_since,
-        value: format_exponent(alert.value),
+        value: go_float::scientific(alert.value, None),
     };
     active.into_iter().map(view).collect()
-}
-
-/// Formats a float as Go's `%e` does, with the shortest digits: `1e+00`.
-fn format_exponent(value: f64) -> String {
-    if value.is_nan() {
-        return "NaN".into();
-    }
-    if value.is_infinite() {
-        return if value > 0.0 { "+Inf" } else { "-Inf" }.into();
-    }
-    let text = format!("{value:e}");
-    let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));
-    let (sign, exponent) = exponent.strip_prefix('-').map_or(('+', exponent), |exponent| ('-', exponent));
-    format!("{digits}e{sign}{exponent:0>2}")
 }
 
 #[cfg(test)]
@@ -89,7 +76,7 @@ mod tests {
         for (value, want) in
             [(1.0, "1e+00"), (0.0, "0e+00"), (-1234.5, "-1.2345e+03"), (1e-7, "1e-07"), (1e123, "1e+123")]
         {
-            assert_eq!(format_exponent(value), want);
+            assert_eq!(go_float::scientific(value, None), want);
         }
     }
 }

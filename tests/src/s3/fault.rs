@@ -1,6 +1,7 @@
 //! Rules that decide which requests fail, and how.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use model::lock;
+use std::sync::Mutex;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -145,8 +146,4 @@ impl FaultInjector {
         }
         None
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -6,6 +6,7 @@
 
 use super::store::{ListingRequest, ObjectAttributes, S3Object, S3Refusal, S3Store, WriteCondition, md5_digest};
 use bytes::{Bytes, BytesMut};
+use encoding::base64::encode_base64;
 use futures::StreamExt;
 use s3s::dto::*;
 use s3s::{S3, S3Error, S3ErrorCode, S3Request, S3Response, S3Result, s3_error};
@@ -255,30 +256,4 @@ async fn read_body(body: Option<StreamingBlob>, length: Option<i64>, md5: Option
         return Err(S3Refusal::BadDigest.into());
     }
     Ok(bytes.freeze())
-}
-
-/// Encodes base64 as in RFC 4648, with padding.
-fn encode_base64(bytes: &[u8]) -> String {
-    const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::new();
-    for group in bytes.chunks(3) {
-        let word = group.iter().fold(0u32, |word, byte| word << 8 | u32::from(*byte)) << (8 * (3 - group.len()));
-        for at in 0..4 {
-            let letter = LETTERS[(word >> (18 - 6 * at)) as usize & 63];
-            text.push(if at <= group.len() { char::from(letter) } else { '=' });
-        }
-    }
-    text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn encodes_the_examples_of_rfc_4648() {
-        for (plain, coded) in [("", ""), ("f", "Zg=="), ("fo", "Zm8="), ("foo", "Zm9v"), ("foobar", "Zm9vYmFy")] {
-            assert_eq!(encode_base64(plain.as_bytes()), coded);
-        }
-    }
 }

@@ -43,6 +43,24 @@ fn checks_source_files() {
 }
 
 #[test]
+fn public_errors_are_types() {
+    for (code, want) in [
+        ("pub fn f() -> Result<(), String> {", &[2][..]),
+        ("pub async fn f(\n    a: [u8; 2],\n) -> Result<Vec<u8>, &'static str> {", &[2]),
+        ("pub fn f() -> io::Result<Result<fn() -> u8, &str>> {", &[2]),
+        ("pub type Check = fn() -> Result<(), String>;", &[2]),
+        ("pub trait T {\n    fn f() -> Result<(), String>;\n}\n    fn g() -> Result<(), String> {", &[3]),
+        ("pub(crate) fn f() -> Result<(), String> {", &[]),
+        ("pub fn f() -> io::Result<String> {\n    let a: Result<(), String>;", &[]),
+        ("pub fn f() -> io::Result<(u8, String)> {", &[]),
+        ("pub fn f() -> Result<Map<u8, String>, Error> {", &[]),
+    ] {
+        let found = check_source(&file("crates/a/src/lib.rs", &format!("//! Good.\n{code}\n")));
+        assert_eq!(lines(&found, "must be a type"), want, "{code}");
+    }
+}
+
+#[test]
 fn checks_docs_of_settings() {
     let check = |text: &str, words: &str, want: &[usize]| {
         assert_eq!(lines(&check_settings_docs(&file("a/src/settings.rs", text)), words), want, "{text}");

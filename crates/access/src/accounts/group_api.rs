@@ -56,7 +56,7 @@ async fn put_group(
     others.retain(|other, _| group_key(other) != group_key(&name));
     mapping
         .check(&name, &others, &|template| gate.store.limits().has_template(template))
-        .map_err(AccessError::BadInput)?;
+        .map_err(|why| AccessError::BadInput(why.to_string()))?;
 
     let mut replaced = stored_spellings(&table, &name);
     replaced.retain(|other| *other != name);

@@ -29,8 +29,13 @@ pub enum LoginRequest {
     Token = b't',
 }
 
-/// Asks the server that uses this data folder. The inner error is the server's.
-pub async fn request_login(data: &Path, request: LoginRequest) -> io::Result<Result<String, String>> {
+/// The reason for which the server has issued no credential.
+#[derive(Debug, serde::Deserialize, thiserror::Error)]
+#[error("{0}")]
+pub struct LoginRefusal(String);
+
+/// Asks the server that uses this data folder.
+pub async fn request_login(data: &Path, request: LoginRequest) -> io::Result<Result<String, LoginRefusal>> {
     let mut stream = UnixStream::connect(data.join(SOCKET_NAME)).await?;
     stream.write_u8(request as u8).await?;
     let mut answer = Vec::new();

@@ -84,7 +84,7 @@ pub(crate) async fn issue_for_caller(
 ) -> Result<SecretToken, AccessError> {
     let record = new.record.clone();
     let scope = &record.scope;
-    check_name(&record.name).and(scope.check()).map_err(AccessError::BadInput)?;
+    check_name(&record.name).and(scope.check()).map_err(|why| AccessError::BadInput(why.to_string()))?;
     if !caller.credential().is_some_and(|credential| scope.is_grantable_by(&credential.grants)) {
         return Err(AccessError::Forbidden(format!(
             "{} cannot grant \"{scope}\": that needs these rights, and manage",

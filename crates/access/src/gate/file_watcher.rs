@@ -69,7 +69,7 @@ impl AccessFileWatcher {
 
     fn load_settings(&self) -> Result<AccessSettings, String> {
         let ReloadableAccess { access, limit_templates } = self.sources.load().map_err(|error| error.to_string())?;
-        access.check(&|name| limit_templates.contains_key(name)).map(|()| access)
+        access.check(&|name| limit_templates.contains_key(name)).map(|()| access).map_err(|error| error.text)
     }
 }
 

@@ -18,6 +18,7 @@ use axum::response::Response;
 use control::credentials::{CredentialKind, SecretHash, SecretToken};
 use http::request::Parts;
 use http_server::ClientConnection;
+use model::InvalidSetting;
 use model::clock::unix_seconds;
 use node::ProcessNode;
 use std::net::IpAddr;
@@ -61,7 +62,7 @@ impl AccessGate {
         limits: Arc<LimitTable>,
         refusals: Arc<RefusalLog>,
         node: &ProcessNode,
-    ) -> Result<Arc<AccessGate>, String> {
+    ) -> Result<Arc<AccessGate>, InvalidSetting> {
         let providers = IdentityProviders::new(settings)?;
         let costs =
             CostGuard::new(limits.clone(), refusals.clone(), node.compute().clone(), settings.trusted_proxies.clone());

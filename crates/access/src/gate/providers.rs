@@ -4,6 +4,7 @@ use crate::gate::error::AccessError;
 use crate::gate::group_name::{GITHUB_PREFIX, PLATFORM_PREFIX, is_github_group};
 use crate::gate::settings::{AccessSettings, read_text};
 use crate::oidc::{GithubAccount, GithubClient, OidcClient, TokenClaims, TokenIssuer};
+use model::InvalidSetting;
 use std::path::Path;
 
 const MAX_NAME_CHARS: usize = 100;
@@ -28,7 +29,7 @@ pub struct SignedIdentity {
 }
 
 impl IdentityProviders {
-    pub(crate) fn new(settings: &AccessSettings) -> Result<IdentityProviders, String> {
+    pub(crate) fn new(settings: &AccessSettings) -> Result<IdentityProviders, InvalidSetting> {
         let AccessSettings { oidc, platform, .. } = settings;
         Ok(IdentityProviders {
             oidc: open_issuer("access.oidc", &oidc.issuer, None, oidc.ca.as_deref())?,
@@ -122,7 +123,7 @@ fn explain_missing_groups(claims: &TokenClaims, claim: &str) -> String {
     }
 }
 
-fn open_github(settings: &AccessSettings) -> Result<Option<GithubClient>, String> {
+fn open_github(settings: &AccessSettings) -> Result<Option<GithubClient>, InvalidSetting> {
     let github = &settings.github;
     let Some(origin) = settings.public_origin().filter(|_| !github.client_id.is_empty()) else { return Ok(None) };
     let authorities = github.ca.as_deref().map(|file| read_text("access.github.ca", file)).transpose()?;
@@ -130,19 +131,24 @@ fn open_github(settings: &AccessSettings) -> Result<Option<GithubClient>, String
     let redirect_url = format!("{origin}/auth/github/callback");
     GithubClient::new(&github.client_id, redirect_url, &github.url, github.api_url.as_deref(), authorities)
         .map(Some)
-        .map_err(|why| format!("access.github: {why}"))
+        .map_err(|why| InvalidSetting::because("access.github", why))
 }
 
 fn find_issuer<'a>(issuer: &'a Option<TokenIssuer>, token: &str) -> Option<&'a TokenIssuer> {
     issuer.as_ref().filter(|issuer| crate::oidc::unverified_issuer(token).is_some_and(|named| named == issuer.url()))
 }
 
-fn open_issuer(key: &str, url: &str, keys_url: Option<&str>, ca: Option<&Path>) -> Result<Option<TokenIssuer>, String> {
+fn open_issuer(
+    key: &str,
+    url: &str,
+    keys_url: Option<&str>,
+    ca: Option<&Path>,
+) -> Result<Option<TokenIssuer>, InvalidSetting> {
     if url.is_empty() {
         return Ok(None);
     }
     let authorities = ca.map(|file| read_text(&format!("{key}.ca"), file)).transpose()?;
     TokenIssuer::new(url, keys_url, authorities.as_deref().map(str::as_bytes))
         .map(Some)
-        .map_err(|why| format!("{key}: {why}"))
+        .map_err(|why| InvalidSetting::because(key, why))
 }

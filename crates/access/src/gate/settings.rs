@@ -2,6 +2,7 @@
 
 use control::credentials::{AccessScope, GroupMapping, SecretHash, SecretToken, check_name};
 use ipnet::IpNet;
+use model::InvalidSetting;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -162,39 +163,44 @@ impl Default for PlatformSettings {
 
 impl AccessSettings {
     /// Validates values beyond their types. `has_template` says whether `limit_templates` has a name.
-    pub fn check(&self, has_template: &dyn Fn(&str) -> bool) -> Result<(), String> {
+    pub fn check(&self, has_template: &dyn Fn(&str) -> bool) -> Result<(), InvalidSetting> {
         for (name, token) in &self.tokens {
-            check_name(name).and(token.check()).map_err(|why| format!("access.tokens.{name}: {why}"))?;
+            token.check(name).map_err(|why| InvalidSetting::because(format!("access.tokens.{name}"), why))?;
         }
         for (name, group) in &self.groups {
-            group.check(name, &self.groups, has_template).map_err(|why| format!("access.groups.{name}: {why}"))?;
+            group
+                .check(name, &self.groups, has_template)
+                .map_err(|why| InvalidSetting::because(format!("access.groups.{name}"), why))?;
         }
         // The last use is recorded only every ten minutes.
         if self.session_idle_timeout < Duration::from_hours(1) {
-            return Err("access.session_idle_timeout must be at least 1h".into());
+            return Err(InvalidSetting::new("access.session_idle_timeout", "must be at least 1h"));
         }
         if !self.public_url.is_empty() && self.public_origin().is_none() {
-            return Err("access.public_url must have a scheme, a host and no path: https://ouro.example.org".into());
+            let why = "must have a scheme, a host and no path: https://ouro.example.org";
+            return Err(InvalidSetting::new("access.public_url", why));
         }
-        self.check_providers().map_err(str::to_owned)
+        self.check_providers()
     }
 
-    fn check_providers(&self) -> Result<(), &'static str> {
+    fn check_providers(&self) -> Result<(), InvalidSetting> {
         let OidcSettings { issuer, client_id, audiences, .. } = &self.oidc;
         if issuer.is_empty() != (client_id.is_empty() && audiences.is_empty()) {
-            return Err("access.oidc needs issuer, and client_id or audiences");
+            return Err(InvalidSetting::new("access.oidc", "needs issuer, and client_id or audiences"));
         }
         if !client_id.is_empty() && self.public_url.is_empty() {
-            return Err("access.oidc.client_id needs access.public_url, to which the provider sends people back");
+            let why = "needs access.public_url, to which the provider sends people back";
+            return Err(InvalidSetting::new("access.oidc.client_id", why));
         }
         if !issuer.is_empty() && *issuer == self.platform.issuer {
-            return Err("access.oidc.issuer and access.platform.issuer must differ");
+            return Err(InvalidSetting::new("access.oidc.issuer", "and access.platform.issuer must differ"));
         }
         if self.github.client_id.is_empty() != self.github.client_secret_file.is_none() {
-            return Err("access.github needs client_id and client_secret_file");
+            return Err(InvalidSetting::new("access.github", "needs client_id and client_secret_file"));
         }
         if !self.github.client_id.is_empty() && self.public_url.is_empty() {
-            return Err("access.github needs access.public_url, to which GitHub sends people back");
+            let why = "needs access.public_url, to which GitHub sends people back";
+            return Err(InvalidSetting::new("access.github", why));
         }
         Ok(())
     }
@@ -207,26 +213,27 @@ impl AccessSettings {
 }
 
 impl OidcSettings {
-    pub fn read_client_secret(&self) -> Result<Option<String>, String> {
+    pub fn read_client_secret(&self) -> Result<Option<String>, InvalidSetting> {
         self.client_secret_file.as_deref().map(|file| read_text("access.oidc.client_secret_file", file)).transpose()
     }
 }
 
 impl GithubSettings {
-    pub fn read_client_secret(&self) -> Result<Option<String>, String> {
+    pub fn read_client_secret(&self) -> Result<Option<String>, InvalidSetting> {
         self.client_secret_file.as_deref().map(|file| read_text("access.github.client_secret_file", file)).transpose()
     }
 }
 
 impl ConfiguredToken {
-    fn check(&self) -> Result<(), String> {
+    fn check(&self, name: &str) -> Result<(), String> {
+        check_name(name).map_err(|error| error.to_string())?;
         if self.file.is_some() == self.sha256.is_some() {
             return Err("set either file or sha256; `ouro tokens generate` prints a token and its hash".into());
         }
         if self.file.as_ref().is_some_and(|file| SecretToken::parse(file.to_string_lossy().trim()).is_some()) {
             return Err("file is the token itself; name a file that contains it".into());
         }
-        self.expiry().and(self.scope.check())
+        self.expiry().and(self.scope.check().map_err(|error| error.to_string()))
     }
 
     /// Unix seconds.
@@ -239,14 +246,15 @@ impl ConfiguredToken {
     pub(crate) fn read_hash(&self, name: &str) -> Result<SecretHash, String> {
         let key = format!("access.tokens.{name}.file");
         let Some(file) = &self.file else { return self.sha256.ok_or(format!("{key} is not set")) };
-        let hash = SecretToken::parse(&read_text(&key, file)?).map(|token| token.hash());
+        let hash = SecretToken::parse(&read_text(&key, file).map_err(|error| error.text)?).map(|token| token.hash());
         hash.ok_or_else(|| format!("{key}: {} does not contain a token of `ouro tokens generate`", file.display()))
     }
 }
 
 /// Reads a file without the byte order mark and line end that editors add.
-pub(crate) fn read_text(key: &str, file: &Path) -> Result<String, String> {
-    let text = std::fs::read_to_string(file).map_err(|why| format!("{key}: cannot read {}: {why}", file.display()))?;
+pub(crate) fn read_text(key: &str, file: &Path) -> Result<String, InvalidSetting> {
+    let text = std::fs::read_to_string(file)
+        .map_err(|why| InvalidSetting::because(key, format!("cannot read {}: {why}", file.display())))?;
     Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
 }
 
@@ -276,7 +284,9 @@ mod tests {
             (json!({"public_url": "https://example.org/ouro"}), "no path"),
         ] {
             let parsed = serde_json::from_value::<AccessSettings>(settings).map_err(|error| error.to_string());
-            let error = parsed.and_then(|settings| settings.check(&|name| name != "unknown")).expect_err(want);
+            let error = parsed
+                .and_then(|settings| settings.check(&|name| name != "unknown").map_err(|error| error.text))
+                .expect_err(want);
             assert!(error.contains(want) && !error.contains(secret.expose()), "{error}");
         }
     }

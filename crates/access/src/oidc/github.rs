@@ -44,7 +44,7 @@ struct GithubTeam {
 impl GithubClient {
     /// Without `api_url`, the address of the API follows from `web_url`. `authorities` is PEM that replaces the system's
     /// certificate authorities.
-    pub fn new(
+    pub(crate) fn new(
         id: &str,
         redirect_url: String,
         web_url: &str,

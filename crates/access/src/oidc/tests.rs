@@ -1,5 +1,6 @@
 //! Forged tokens, new keys and wrong answers, with a provider in this process. `tests/real` has real providers.
 
+use super::issuer::parse_provider_url;
 use crate::oidc::*;
 use axum::http::Uri;
 use base64::Engine;

@@ -52,13 +52,22 @@ impl TargetGroup {
     }
 }
 
-/// Parses a list of groups. The error is a text for the user.
-pub fn parse_target_groups(bytes: &[u8], is_json: bool) -> Result<Vec<TargetGroup>, String> {
-    let text = str::from_utf8(bytes).map_err(|_| "the text is not UTF-8")?.trim_start_matches('\u{feff}');
-    let groups = if is_json { parse_json(text) } else { parse_yaml(text) }?;
+#[derive(Debug, thiserror::Error)]
+pub enum TargetListError {
+    #[error("the text is not UTF-8")]
+    Utf8,
+    #[error("{0}")]
+    Syntax(String),
+    #[error("the labels of all targets take more than {} MiB", MAX_TARGET_BYTES >> 20)]
+    TooLarge,
+}
+
+pub fn parse_target_groups(bytes: &[u8], is_json: bool) -> Result<Vec<TargetGroup>, TargetListError> {
+    let text = str::from_utf8(bytes).map_err(|_| TargetListError::Utf8)?.trim_start_matches('\u{feff}');
+    let groups = if is_json { parse_json(text) } else { parse_yaml(text) }.map_err(TargetListError::Syntax)?;
     let target_bytes: usize = groups.iter().map(|group| group.addresses.len() * group.labels.packed().len()).sum();
     if target_bytes > MAX_TARGET_BYTES {
-        return Err(format!("the labels of all targets take more than {} MiB", MAX_TARGET_BYTES >> 20));
+        return Err(TargetListError::TooLarge);
     }
     Ok(groups)
 }

@@ -3,7 +3,7 @@
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
 /// Reads the key `encoding`.
-pub fn parse_encoding(name: &str) -> Result<&'static Encoding, String> {
+pub(crate) fn parse_encoding(name: &str) -> Result<&'static Encoding, String> {
     let find = |name: &str| Encoding::for_label_no_replacement(name.as_bytes());
     let found = find(name).or_else(|| find(&name.replace('-', "")));
     found.ok_or_else(|| {

@@ -66,7 +66,7 @@ impl FileJob {
 
     /// Reads the section `docker`.
     pub fn docker(section: &ConfigValue<'_>) -> FileJob {
-        let discovery = DiscoveryConfig::docker(section.get("host").convert(DockerClient::check_host));
+        let discovery = DiscoveryConfig::docker(DockerClient::read_host(&section.get("host")));
         let rules = built_in::docker_rules();
         FileJob::of_docker(discovery, |stage| LogJob::built_in("docker", &built_in::job_text(&rules, stage), section))
     }

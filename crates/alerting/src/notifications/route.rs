@@ -24,9 +24,9 @@ const MIN_INTERVAL_MS: i64 = 1000;
 pub(crate) struct ConfigDuration(pub i64);
 
 impl TryFrom<String> for ConfigDuration {
-    type Error = String;
+    type Error = crate::templates::ValueError;
 
-    fn try_from(text: String) -> Result<ConfigDuration, String> {
+    fn try_from(text: String) -> Result<ConfigDuration, Self::Error> {
         crate::templates::parse_duration(&text).map(|duration| ConfigDuration(duration.as_millis() as i64))
     }
 }

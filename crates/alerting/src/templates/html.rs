@@ -19,7 +19,7 @@ mod url;
 pub use entities::escape_html_text;
 pub(crate) use markup::HtmlContext;
 
-use go_template::{TemplateValue, TrustedContent, bounded_text};
+use go_template::{TemplateValue, TrustedContent, ValueError, bounded_text};
 
 /// Replaces a value that no escaping makes safe. It is Go's word, which users can search for.
 const REJECTED: &str = "ZgotmplZ";
@@ -35,7 +35,7 @@ pub(crate) struct PrintedValue<'v> {
 
 impl<'v> PrintedValue<'v> {
     /// `function` is the last one of the action's pipeline. What `html` and `urlquery` return is not escaped twice.
-    pub fn new(value: &'v TemplateValue<'v>, function: Option<&str>) -> Result<PrintedValue<'v>, String> {
+    pub fn new(value: &'v TemplateValue<'v>, function: Option<&str>) -> Result<PrintedValue<'v>, ValueError> {
         let trust = match value {
             TemplateValue::Trusted(content, _) => Some(*content),
             _ => (function == Some("urlquery")).then_some(TrustedContent::Url),

@@ -1,14 +1,14 @@
 //! Numbers as people read them.
 
-use go_template::TemplateValue;
-use go_template::number::rounded;
+use go_template::{TemplateValue, ValueError};
+use model::go_float::rounded;
 
 const LARGE_PREFIXES: [&str; 8] = ["k", "M", "G", "T", "P", "E", "Z", "Y"];
 const BINARY_PREFIXES: [&str; 8] = ["ki", "Mi", "Gi", "Ti", "Pi", "Ei", "Zi", "Yi"];
 const SMALL_PREFIXES: [&str; 8] = ["m", "u", "n", "p", "f", "a", "z", "y"];
 
 /// Functions with one argument that is a number, or a text with a number.
-pub(crate) fn call(name: &str, arg: &TemplateValue<'_>) -> Result<TemplateValue<'static>, String> {
+pub(crate) fn call(name: &str, arg: &TemplateValue<'_>) -> Result<TemplateValue<'static>, ValueError> {
     let v = number(arg)?;
     Ok(match name {
         "humanize" => TemplateValue::text(humanize(v)),
@@ -22,21 +22,21 @@ pub(crate) fn call(name: &str, arg: &TemplateValue<'_>) -> Result<TemplateValue<
     })
 }
 
-fn number(value: &TemplateValue<'_>) -> Result<f64, String> {
+fn number(value: &TemplateValue<'_>) -> Result<f64, ValueError> {
     match value {
         TemplateValue::Float(value) => Ok(*value),
         TemplateValue::Int(value) => Ok(*value as f64),
         TemplateValue::Duration(ns) => Ok(*ns as f64 / 1e9),
-        TemplateValue::Text(text) => text.trim().parse().map_err(|_| format!("{text:?} is not a number")),
-        other => Err(format!("can't convert {} to float", other.type_name())),
+        TemplateValue::Text(text) => text.trim().parse().map_err(|_| format!("{text:?} is not a number").into()),
+        other => Err(format!("can't convert {} to float", other.type_name()).into()),
     }
 }
 
-fn nanoseconds(seconds: f64) -> Result<i64, String> {
+fn nanoseconds(seconds: f64) -> Result<i64, ValueError> {
     let ns = seconds * 1e9;
     match ns.is_finite() && ns.abs() < 9.2e18 {
         true => Ok(ns as i64),
-        false => Err(format!("{} seconds cannot be represented as a time", four_digits(seconds))),
+        false => Err(format!("{} seconds cannot be represented as a time", four_digits(seconds)).into()),
     }
 }
 

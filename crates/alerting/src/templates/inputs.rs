@@ -33,8 +33,8 @@ pub enum ExpandError {
     Failed(String),
 }
 
-impl<T: Into<String>> From<T> for ExpandError {
+impl<T: Into<go_template::ValueError>> From<T> for ExpandError {
     fn from(why: T) -> ExpandError {
-        ExpandError::Failed(why.into())
+        ExpandError::Failed(why.into().to_string())
     }
 }

@@ -1,18 +1,18 @@
 //! Values as Go's `json.Marshal` writes them. The result has no `<`, `>` or `&`, so it is safe in a script.
 
 use go_template::time_layout::format_time;
-use go_template::{BoundedText, TemplateValue};
+use go_template::{BoundedText, TemplateValue, ValueError};
 
 const RFC_3339_NANO: &str = "2006-01-02T15:04:05.999999999Z07:00";
 
 /// Fails if the result is too long.
-pub(crate) fn to_json(value: &TemplateValue<'_>) -> Result<String, String> {
+pub(crate) fn to_json(value: &TemplateValue<'_>) -> Result<String, ValueError> {
     let mut out = BoundedText::default();
     write_value(&mut out, value)?;
     Ok(out.into_string())
 }
 
-fn write_value(out: &mut BoundedText, value: &TemplateValue<'_>) -> Result<(), String> {
+fn write_value(out: &mut BoundedText, value: &TemplateValue<'_>) -> Result<(), ValueError> {
     match value {
         TemplateValue::Nil => out.add_str("null"),
         TemplateValue::Bool(value) => out.add(value),
@@ -45,8 +45,8 @@ fn write_value(out: &mut BoundedText, value: &TemplateValue<'_>) -> Result<(), S
 fn write_object<V>(
     out: &mut BoundedText,
     entries: impl Iterator<Item = (impl AsRef<str>, V)>,
-    write: impl Fn(&mut BoundedText, V) -> Result<(), String>,
-) -> Result<(), String> {
+    write: impl Fn(&mut BoundedText, V) -> Result<(), ValueError>,
+) -> Result<(), ValueError> {
     out.add('{')?;
     for (n, (key, value)) in entries.enumerate() {
         out.add_str(if n > 0 { "," } else { "" })?;
@@ -66,16 +66,16 @@ fn field_key(name: &str) -> String {
     }
 }
 
-fn write_float(out: &mut BoundedText, number: f64) -> Result<(), String> {
+fn write_float(out: &mut BoundedText, number: f64) -> Result<(), ValueError> {
     match number.abs() {
-        size if !size.is_finite() => Err(format!("JSON has no number {number}")),
+        size if !size.is_finite() => Err(format!("JSON has no number {number}").into()),
         size if size >= 1e21 => out.add(format!("{number:e}").replace('e', "e+")),
         size if size < 1e-6 && size > 0.0 => out.add(format_args!("{number:e}")),
         _ => out.add(number),
     }
 }
 
-fn write_string(out: &mut BoundedText, text: &str) -> Result<(), String> {
+fn write_string(out: &mut BoundedText, text: &str) -> Result<(), ValueError> {
     out.add('"')?;
     for c in text.chars() {
         match c {

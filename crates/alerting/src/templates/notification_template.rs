@@ -9,7 +9,7 @@ use crate::templates::inputs::ExpandError;
 use crate::templates::regex_functions::REGEX_FUNCTIONS;
 use dialect::NotificationDialect;
 use functions::NOTIFICATION_FUNCTIONS;
-use go_template::{DefinedTemplates, GoTemplate, Strictness, TemplateSyntax, TemplateValue};
+use go_template::{DefinedTemplates, GoTemplate, Strictness, TemplateSyntax, TemplateSyntaxError, TemplateValue};
 use std::sync::Arc;
 
 const SYNTAX: TemplateSyntax = TemplateSyntax {
@@ -27,8 +27,8 @@ pub struct TemplateLibrary(Arc<DefinedTemplates>);
 
 impl NotificationTemplate {
     /// Errors begin with the position: `1:14: …`.
-    pub fn parse(text: &str) -> Result<NotificationTemplate, String> {
-        GoTemplate::parse(text, SYNTAX).map(NotificationTemplate).map_err(|error| error.to_string())
+    pub fn parse(text: &str) -> Result<NotificationTemplate, TemplateSyntaxError> {
+        GoTemplate::parse(text, SYNTAX).map(NotificationTemplate)
     }
 
     /// Returns the text of a template without actions.
@@ -40,7 +40,7 @@ impl NotificationTemplate {
 impl TemplateLibrary {
     /// Returns a library that shares the templates of this one, and has those of `files` (paths and texts) too. A later
     /// definition replaces an earlier one. Each file is also a template, whose name is the last part of its path.
-    pub fn with_files<'f>(
+    pub(crate) fn with_files<'f>(
         &self,
         files: impl IntoIterator<Item = (&'f str, &'f str)>,
     ) -> Result<TemplateLibrary, String> {

@@ -2,7 +2,7 @@
 
 use crate::templates::arguments::string;
 use crate::templates::step_counter::{BYTES_PER_STEP, StepCounter};
-use go_template::{FunctionSignature, TemplateValue, bounded_text};
+use go_template::{FunctionSignature, TemplateValue, ValueError, bounded_text};
 use model::{GoRegex, RegexBudget, RegexReplacement};
 
 /// Compiling a regular expression counts as one step for this many bytes.
@@ -22,7 +22,7 @@ impl RegexFunctions {
         name: &str,
         args: &[TemplateValue<'_>],
         steps: &mut StepCounter,
-    ) -> Result<TemplateValue<'static>, String> {
+    ) -> Result<TemplateValue<'static>, ValueError> {
         if name == "match" {
             let subject = string(&args[1])?;
             return Ok(TemplateValue::Bool(self.compile(&string(&args[0])?, &subject, steps)?.is_match(&subject)));
@@ -40,7 +40,7 @@ impl RegexFunctions {
     }
 
     /// Also counts the steps of one search in `subject`.
-    fn compile(&mut self, pattern: &str, subject: &str, steps: &mut StepCounter) -> Result<GoRegex, String> {
+    fn compile(&mut self, pattern: &str, subject: &str, steps: &mut StepCounter) -> Result<GoRegex, ValueError> {
         let before = self.0.used();
         let regex = self.0.compile(pattern).map_err(|error| error.to_string())?;
         steps.count((self.0.used().0 - before.0) as usize / REGEX_BYTES_PER_STEP)?;

@@ -9,7 +9,7 @@ use crate::templates::inputs::{AlertData, ExpandError, QueryAnswers};
 use crate::templates::regex_functions::REGEX_FUNCTIONS;
 use dialect::expand;
 use functions::{FunctionState, RULE_FUNCTIONS};
-use go_template::{GoTemplate, Strictness, TemplateSyntax, TemplateValue};
+use go_template::{GoTemplate, Strictness, TemplateSyntax, TemplateSyntaxError, TemplateValue};
 use std::sync::Arc;
 
 /// The maximum number of queries in one template.
@@ -28,8 +28,8 @@ pub struct AlertTemplate(GoTemplate);
 
 impl AlertTemplate {
     /// Parses a template. Errors begin with the position: `1:14: …`.
-    pub fn parse(text: &str) -> Result<AlertTemplate, String> {
-        GoTemplate::parse(text, SYNTAX).map(AlertTemplate).map_err(|error| error.to_string())
+    pub fn parse(text: &str) -> Result<AlertTemplate, TemplateSyntaxError> {
+        GoTemplate::parse(text, SYNTAX).map(AlertTemplate)
     }
 
     /// Executes the template.

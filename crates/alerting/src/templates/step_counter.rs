@@ -1,5 +1,6 @@
 //! Limits the steps and the time of a template, since tenants write the rules.
 
+use go_template::ValueError;
 use std::time::{Duration, Instant};
 
 /// Reading or copying this many bytes of text counts as a step.
@@ -23,14 +24,14 @@ impl StepCounter {
         StepCounter { steps: 0, deadline: Instant::now() + MAX_TIME }
     }
 
-    pub fn count(&mut self, steps: usize) -> Result<(), String> {
+    pub fn count(&mut self, steps: usize) -> Result<(), ValueError> {
         let before = self.steps;
         self.steps = before.saturating_add(steps);
         if self.steps > MAX_STEPS {
-            return Err(format!("it does not end within {MAX_STEPS} steps"));
+            return Err(format!("it does not end within {MAX_STEPS} steps").into());
         }
         if self.steps / STEPS_PER_CLOCK_READ > before / STEPS_PER_CLOCK_READ && Instant::now() > self.deadline {
-            return Err(format!("it does not end within {MAX_TIME:?}"));
+            return Err(format!("it does not end within {MAX_TIME:?}").into());
         }
         Ok(())
     }

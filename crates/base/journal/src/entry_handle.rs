@@ -4,8 +4,9 @@ use crate::error::JournalError;
 use crate::group_log::RecordLocation;
 use crate::journal_file::JournalFile;
 use bytes::Bytes;
+use model::lock;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
 /// The location of an entry. It remains readable after the entry is compacted and after the journal is closed, because
 /// the file is not reused while a handle exists.
@@ -85,8 +86,4 @@ impl FileHandles {
             }
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -11,6 +11,7 @@
 
 mod damage;
 mod disk_space;
+mod durable_file;
 mod entry_handle;
 mod error;
 #[doc(hidden)]
@@ -34,6 +35,7 @@ pub use damage::entries::{EntryDamage, EntryRemains};
 pub use damage::flipped_bit::correct_flipped_bit;
 pub use damage::survey::{JournalGap, JournalSurvey};
 pub use disk_space::DiskSpace;
+pub use durable_file::replace_file;
 pub use entry_handle::EntryHandle;
 pub use error::JournalError;
 pub use journal::{Journal, JournalCounters};

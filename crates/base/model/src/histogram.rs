@@ -72,6 +72,45 @@ impl Histogram {
         let spans = self.positive_spans.len() + self.negative_spans.len();
         size_of::<Histogram>() + 8 * (spans + self.positive.len() + self.negative.len())
     }
+
+    /// Merges exponential buckets into those of a lower schema. The upper bound of bucket *i* is base^*i*, so the last
+    /// bucket merged into a wider one has the same upper bound.
+    pub fn reduce_schema(&mut self, schema: i32) {
+        let shift = self.schema - schema;
+        let merge = |spans: &[BucketSpan], counts: &[f64]| {
+            let mut end = 0;
+            let indexes = spans.iter().flat_map(|span| {
+                let start = end + i64::from(span.offset);
+                end = start + i64::from(span.length);
+                start..end
+            });
+            pack_buckets(indexes.zip(counts).map(|(index, count)| (((index - 1) >> shift) + 1, *count)))
+        };
+        (self.negative_spans, self.negative) = merge(&self.negative_spans, &self.negative);
+        (self.positive_spans, self.positive) = merge(&self.positive_spans, &self.positive);
+        self.schema = schema;
+    }
+}
+
+/// Converts ascending indexes and their counts to spans and counts. Counts with the same index are added.
+pub fn pack_buckets(buckets: impl Iterator<Item = (impl Into<i64>, f64)>) -> (Vec<BucketSpan>, Vec<f64>) {
+    let mut spans = Vec::<BucketSpan>::new();
+    let mut counts = Vec::<f64>::new();
+    let mut end = 0i64;
+    for (index, count) in buckets {
+        let gap = index.into() - end;
+        match spans.last_mut().zip(counts.last_mut()) {
+            Some((_, sum)) if gap < 0 => {
+                *sum += count;
+                continue;
+            }
+            Some((span, _)) if gap == 0 => span.length += 1,
+            _ => spans.push(BucketSpan { offset: gap.clamp(i32::MIN.into(), i32::MAX.into()) as i32, length: 1 }),
+        }
+        counts.push(count);
+        end += gap + 1;
+    }
+    (spans, counts)
 }
 
 /// Compares floats bit by bit, so NaN payloads and the sign of zero matter.

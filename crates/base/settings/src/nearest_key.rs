@@ -23,24 +23,10 @@ pub fn find_nearest<'k>(wanted: &str, keys: &'k [String]) -> Option<&'k str> {
     let wanted = plain(wanted);
     let distances = keys.iter().map(|key| {
         let key = plain(key);
-        if key.ends_with(&format!("_{wanted}")) { 1 } else { edit_distance(&wanted, &key) }
+        if key.ends_with(&format!("_{wanted}")) { 1 } else { strsim::levenshtein(&wanted, &key) }
     });
     let (distance, key) = distances.zip(keys).min_by_key(|(distance, _)| *distance)?;
     (distance <= 2usize.max(wanted.len() / 5)).then_some(key.as_str())
-}
-
-/// The Levenshtein distance in bytes.
-fn edit_distance(a: &str, b: &str) -> usize {
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.bytes().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], i + 1);
-        for (j, y) in b.bytes().enumerate() {
-            let replaced = diagonal + usize::from(x != y);
-            diagonal = row[j + 1];
-            row[j + 1] = replaced.min(row[j] + 1).min(diagonal + 1);
-        }
-    }
-    row[b.len()]
 }
 
 #[cfg(test)]
@@ -61,7 +47,5 @@ mod tests {
         ] {
             assert_eq!(find_nearest(wanted, &keys), want, "{wanted}");
         }
-        assert_eq!(edit_distance("kitten", "sitting"), 3);
-        assert_eq!((edit_distance("", "abc"), edit_distance("abc", "")), (3, 3));
     }
 }

@@ -25,7 +25,7 @@ const EXPECTED: &str = "use error, warn, info, debug, trace or off, or a level f
 
 /// Translates the text to tracing's syntax. Tracing itself would take an unknown level for a target name and drop all
 /// other lines.
-pub fn parse_filter(text: &str) -> Result<String, String> {
+pub(crate) fn parse_filter(text: &str) -> Result<String, String> {
     let text = OLD_TARGETS.iter().fold(text.to_owned(), |text, (old, current)| text.replace(old, current));
     if text.contains(['[', '{']) {
         return Ok(text);

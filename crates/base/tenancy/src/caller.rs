@@ -98,10 +98,6 @@ impl RequestCaller {
         self.credential.as_ref().map(|(credential, _)| &**credential)
     }
 
-    pub fn has_right(&self, tenant: &TenantId, right: TenantRight) -> bool {
-        self.credential().is_none_or(|credential| credential.grants.allows(tenant, right))
-    }
-
     /// The caller's name for audit lines.
     pub fn name(&self) -> &str {
         self.credential().map_or("unauthenticated", |credential| &credential.name)

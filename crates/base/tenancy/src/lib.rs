@@ -33,6 +33,6 @@ pub use limits::TenantLimits;
 pub use otlp::{DeltaPolicy, DiscoverySettings, OtlpNaming, OtlpSettings};
 pub use rate_limit::RateLimitStatus;
 pub use refusal_log::{REFUSAL_HOURS, RefusalEntry, RefusalLog};
-pub use relabel::{LabelPair, RelabelAction, RelabelOutcome, RelabelRules, RelabelSettings};
+pub use relabel::{LabelPair, RelabelAction, RelabelError, RelabelOutcome, RelabelRules, RelabelSettings};
 pub use retention::{RetentionSettings, ShorterRetention};
 pub use traces::{TraceLimits, TraceSamplingSettings};

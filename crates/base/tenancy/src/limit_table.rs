@@ -3,7 +3,7 @@
 use crate::limits::TenantLimits;
 use crate::retention::RetentionSettings;
 use arc_swap::ArcSwap;
-use model::{Signal, TenantId};
+use model::{InvalidSetting, Signal, TenantId};
 use serde::{Deserialize, Serialize, de::Error};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -40,7 +40,7 @@ impl LimitOverrides {
     pub fn from_settings(
         defaults: TenantLimits,
         tenants: BTreeMap<TenantId, Map<String, Value>>,
-    ) -> Result<LimitOverrides, String> {
+    ) -> Result<LimitOverrides, InvalidSetting> {
         let mut overrides = LimitOverrides::new(defaults);
         tenants.into_iter().try_for_each(|(tenant, own)| overrides.set(tenant, own))?;
         Ok(overrides)
@@ -54,15 +54,15 @@ impl LimitOverrides {
         mut self,
         templates: BTreeMap<String, Map<String, Value>>,
         assignments: BTreeMap<TenantId, String>,
-    ) -> Result<LimitOverrides, String> {
+    ) -> Result<LimitOverrides, InvalidSetting> {
         self.assignments = assignments;
         for (name, own) in templates {
-            let limits = merge_limits(&self.defaults, &own).map_err(|e| format!("limit_templates.{name}: {e}"))?;
+            let limits = merge_limits(&self.defaults, &own)
+                .map_err(|e| InvalidSetting::because(format!("limit_templates.{name}"), e))?;
             if keeps_longer(&limits.retention, &self.defaults.retention) {
-                return Err(format!(
-                    "limit_templates.{name}.retention keeps rows longer than limits.retention; a template can only \
-                     shorten it, so set a longer one under `tenants`"
-                ));
+                let why = "keeps rows longer than limits.retention; a template can only shorten it, so set a longer \
+                           one under `tenants`";
+                return Err(InvalidSetting::new(format!("limit_templates.{name}.retention"), why));
             }
             self.templates.insert(name, (own, limits));
         }
@@ -86,15 +86,13 @@ impl LimitOverrides {
     }
 
     /// Runs `check` on the limits of all tenants. An error names the tenant.
-    pub fn check(&self, check: fn(&TenantLimits) -> Result<(), String>) -> Result<(), String> {
-        check(&self.defaults).map_err(|why| format!("limits: {why}"))?;
+    pub fn check(&self, check: fn(&TenantLimits) -> Result<(), InvalidSetting>) -> Result<(), InvalidSetting> {
+        check(&self.defaults).map_err(|why| InvalidSetting::because("limits", why))?;
         for (name, (_, limits)) in &self.templates {
-            check(limits).map_err(|why| format!("limit_templates.{name}: {why}"))?;
+            check(limits).map_err(|why| InvalidSetting::because(format!("limit_templates.{name}"), why))?;
         }
         let mut tenants = self.tenants.iter();
-        tenants.try_for_each(|(tenant, (_, limits))| {
-            check(limits).map_err(|why| format!("limits of tenant {tenant}: {why}"))
-        })
+        tenants.try_for_each(|(tenant, (_, limits))| check(limits).map_err(|why| invalid_tenant_limits(tenant, &why)))
     }
 
     pub fn defaults(&self) -> &TenantLimits {
@@ -107,8 +105,8 @@ impl LimitOverrides {
     }
 
     /// Sets a tenant's own limits by field name. Unknown names and invalid values are errors that name the limit.
-    pub fn set(&mut self, tenant: TenantId, own: Map<String, Value>) -> Result<(), String> {
-        let limits = merge_limits(&self.defaults, &own).map_err(|e| format!("limits of tenant {tenant}: {e}"))?;
+    pub fn set(&mut self, tenant: TenantId, own: Map<String, Value>) -> Result<(), InvalidSetting> {
+        let limits = merge_limits(&self.defaults, &own).map_err(|e| invalid_tenant_limits(&tenant, &e))?;
         self.tenants.insert(tenant, (own, limits));
         Ok(())
     }
@@ -116,12 +114,6 @@ impl LimitOverrides {
     /// Resets a tenant to the defaults.
     pub fn unset(&mut self, tenant: &TenantId) {
         self.tenants.remove(tenant);
-    }
-
-    /// Replaces the defaults and keeps the tenants' own settings.
-    pub fn set_defaults(&mut self, defaults: TenantLimits) -> Result<(), String> {
-        *self = OverridesFile { defaults, ..self.clone().into() }.try_into()?;
-        Ok(())
     }
 }
 
@@ -150,6 +142,10 @@ fn push_differences(prefix: &str, before: &Map<String, Value>, now: &Map<String,
     }
 }
 
+fn invalid_tenant_limits(tenant: &TenantId, why: &dyn std::error::Error) -> InvalidSetting {
+    InvalidSetting { key: format!("tenants.{tenant}"), text: format!("limits of tenant {tenant}: {why}") }
+}
+
 fn merge_limits(defaults: &TenantLimits, own: &Map<String, Value>) -> Result<TenantLimits, serde_json::Error> {
     let mut all = to_json_map(defaults);
     for (name, value) in own {
@@ -169,8 +165,8 @@ fn merge_limits(defaults: &TenantLimits, own: &Map<String, Value>) -> Result<Ten
 }
 
 impl TryFrom<OverridesFile> for LimitOverrides {
-    type Error = String;
-    fn try_from(written: OverridesFile) -> Result<LimitOverrides, String> {
+    type Error = InvalidSetting;
+    fn try_from(written: OverridesFile) -> Result<LimitOverrides, InvalidSetting> {
         LimitOverrides::from_settings(written.defaults, written.tenants)?
             .with_templates(written.templates, written.assignments)
     }

@@ -58,11 +58,6 @@ pub enum DeltaPolicy {
 }
 
 impl OtlpNaming {
-    /// Whether the unit and type are appended to metric names.
-    pub fn has_suffixes(self) -> bool {
-        matches!(self, OtlpNaming::UnderscoreEscapingWithSuffixes | OtlpNaming::NoUTF8EscapingWithSuffixes)
-    }
-
     /// Whether characters that are invalid in classic Prometheus names become underscores.
     pub fn has_escaping(self) -> bool {
         matches!(self, OtlpNaming::UnderscoreEscapingWithSuffixes | OtlpNaming::UnderscoreEscapingWithoutSuffixes)

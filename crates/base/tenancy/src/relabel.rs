@@ -83,13 +83,21 @@ impl PartialEq for RelabelRules {
     }
 }
 
+/// An invalid rule. Numbers start at 1.
+#[derive(Debug, thiserror::Error)]
+#[error("rule {number} of relabel: {why}")]
+pub struct RelabelError {
+    pub number: usize,
+    pub why: String,
+}
+
 impl TryFrom<Vec<RelabelSettings>> for RelabelRules {
-    type Error = String;
-    fn try_from(written: Vec<RelabelSettings>) -> Result<RelabelRules, String> {
-        let ready = |(at, settings): (usize, &RelabelSettings)| {
-            RelabelRule::compile(settings).map_err(|why| format!("rule {at} of relabel: {why}"))
+    type Error = RelabelError;
+    fn try_from(written: Vec<RelabelSettings>) -> Result<RelabelRules, RelabelError> {
+        let ready = |(number, settings): (usize, &RelabelSettings)| {
+            RelabelRule::compile(settings).map_err(|why| RelabelError { number, why })
         };
-        let rules = (1..).zip(&written).map(ready).collect::<Result<Vec<RelabelRule>, String>>()?;
+        let rules = (1..).zip(&written).map(ready).collect::<Result<Vec<RelabelRule>, _>>()?;
         let mut hasher = DefaultHasher::new();
         written.hash(&mut hasher);
         let fingerprint = if written.is_empty() { 0 } else { hasher.finish() };

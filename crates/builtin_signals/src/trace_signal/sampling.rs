@@ -5,7 +5,7 @@
 use crate::error::BuiltinSignalError;
 use block::PartSections;
 use eval::budget::EvalBudget;
-use model::Reason;
+use model::{InvalidSetting, Reason};
 use signals::{MergeRequest, SamplingRule};
 use spans::{GatheredSpans, SpanRun, SpanTable, TraceFragment, TraceId};
 use std::collections::HashSet;
@@ -23,20 +23,21 @@ pub struct SamplingPolicy {
 
 impl SamplingPolicy {
     /// The error names the key.
-    pub fn parse(settings: &TraceSamplingSettings) -> Result<SamplingPolicy, String> {
+    pub fn parse(settings: &TraceSamplingSettings) -> Result<SamplingPolicy, InvalidSetting> {
         let TraceSamplingSettings { keep, share, .. } = settings;
         if !(0.0..=1.0).contains(share) {
-            return Err(format!("traces.sampling.share is {share}, it must be 0 to 1"));
+            return Err(InvalidSetting::new("traces.sampling.share", format!("is {share}, it must be 0 to 1")));
         }
         if keep.trim().is_empty() {
             return Ok(SamplingPolicy { keep: None, share: *share });
         }
         match traceql::parse(keep).map(|query| query.body) {
             Ok(TraceqlBody::Search(pipeline)) => Ok(SamplingPolicy { keep: Some(pipeline), share: *share }),
-            Ok(TraceqlBody::Metrics(_)) => {
-                Err(format!("traces.sampling.keep: {keep}: it must find traces, not compute metrics"))
-            }
-            Err(error) => Err(format!("traces.sampling.keep: {keep}: {error}")),
+            Ok(TraceqlBody::Metrics(_)) => Err(InvalidSetting::because(
+                "traces.sampling.keep",
+                format!("{keep}: it must find traces, not compute metrics"),
+            )),
+            Err(error) => Err(InvalidSetting::because("traces.sampling.keep", format!("{keep}: {error}"))),
         }
     }
 
@@ -90,7 +91,7 @@ impl MergeSampler {
                 }
                 Err(damage) => damage.to_string(),
             },
-            Err(why) => why,
+            Err(why) => why.text,
         };
         tracing::error!(tenant = %request.tenant, why, "cannot sample a block; all its traces are kept");
         Ok(None)

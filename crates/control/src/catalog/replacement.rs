@@ -13,15 +13,19 @@ pub struct MergeInputs {
     pub blocks: Vec<Arc<BlockEntry>>,
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("{0} is no longer in the catalog")]
+pub struct NotInCatalog<'a>(pub &'a str);
+
 impl MergeInputs {
     /// Looks up objects. Returns the first name that is not in the catalog as the error.
-    pub fn from_names<'a>(catalog: &Catalog, names: &'a [String]) -> Result<MergeInputs, &'a str> {
+    pub fn from_names<'a>(catalog: &Catalog, names: &'a [String]) -> Result<MergeInputs, NotInCatalog<'a>> {
         let mut inputs = MergeInputs::default();
         for name in names {
             match (catalog.segment(name), catalog.block(name)) {
                 (Some(segment), _) => inputs.segments.push(segment.clone()),
                 (_, Some(block)) => inputs.blocks.push(block.clone()),
-                _ => return Err(name),
+                _ => return Err(NotInCatalog(name)),
             }
         }
         Ok(inputs)
@@ -88,8 +92,7 @@ impl MergeInputs {
 
 /// Returns an error if `added` may not replace `removed`.
 pub(crate) fn check_replacement(catalog: &Catalog, removed: &[String], added: &[BlockEntry]) -> Result<(), String> {
-    let inputs =
-        MergeInputs::from_names(catalog, removed).map_err(|name| format!("{name} is no longer in the catalog"))?;
+    let inputs = MergeInputs::from_names(catalog, removed).map_err(|error| error.to_string())?;
     if removed.iter().collect::<HashSet<_>>().len() != removed.len() {
         return Err("a name is listed twice".into());
     }

@@ -1,6 +1,6 @@
 //! Stored credentials and groups. Times are Unix seconds.
 
-use crate::credentials::scope::{AccessScope, check_name};
+use crate::credentials::scope::{AccessScope, ScopeError, check_name};
 use crate::credentials::secret::SecretHash;
 use model::TenantId;
 use serde::{Deserialize, Serialize};
@@ -72,20 +72,21 @@ impl GroupMapping {
         name: &str,
         groups: &BTreeMap<String, GroupMapping>,
         has_template: &dyn Fn(&str) -> bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), ScopeError> {
         check_name(name).and(self.scope.check())?;
         let Some(template) = &self.template else { return Ok(()) };
         if !has_template(template) {
-            return Err(format!("limit_templates has no entry {template:?}"));
+            return Err(ScopeError::UnknownTemplate(template.clone()));
         }
         if self.scope.tenants.is_empty() {
-            return Err("a template applies only to a list of tenants".into());
+            return Err(ScopeError::TemplateWithoutTenants);
         }
         for (other_name, other) in groups.iter().filter(|(other, _)| *other != name) {
             if let Some(theirs) = other.template.as_ref().filter(|theirs| *theirs != template)
                 && let Some(tenant) = other.scope.tenants.intersection(&self.scope.tenants).next()
             {
-                return Err(format!("tenant {tenant} has the template {theirs} from group {other_name}"));
+                let group = other_name.clone();
+                return Err(ScopeError::TemplateConflict { tenant: tenant.clone(), template: theirs.clone(), group });
             }
         }
         Ok(())

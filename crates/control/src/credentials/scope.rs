@@ -23,21 +23,42 @@ pub struct AccessScope {
     pub admin: bool,
 }
 
+/// Why a token or group is invalid.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ScopeError {
+    #[error("set exactly one of tenants, all_tenants and admin")]
+    Ambiguous,
+    #[error("admin has all rights; leave rights out")]
+    AdminWithRights,
+    #[error("rights is empty; choose among read, write and manage")]
+    NoRights,
+    #[error("there are {0} tenants; the limit is {MAX_TENANTS}")]
+    TooManyTenants(usize),
+    #[error("a name must have 1 to {MAX_NAME_BYTES} bytes, and no control characters")]
+    InvalidName,
+    #[error("limit_templates has no entry {0:?}")]
+    UnknownTemplate(String),
+    #[error("a template applies only to a list of tenants")]
+    TemplateWithoutTenants,
+    #[error("tenant {tenant} has the template {template} from group {group}")]
+    TemplateConflict { tenant: TenantId, template: String, group: String },
+}
+
 impl AccessScope {
     pub fn administrator() -> AccessScope {
         AccessScope { admin: true, ..AccessScope::default() }
     }
 
     /// Refuses scopes that allow nothing, or that look narrower than they are.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), ScopeError> {
         let count = self.tenants.len();
         if [count > 0, self.all_tenants, self.admin].into_iter().filter(|is_set| *is_set).count() != 1 {
-            return Err("set exactly one of tenants, all_tenants and admin".into());
+            return Err(ScopeError::Ambiguous);
         }
         match (self.admin, self.rights.is_empty()) {
-            (true, false) => Err("admin has all rights; leave rights out".into()),
-            (false, true) => Err("rights is empty; choose among read, write and manage".into()),
-            _ if count > MAX_TENANTS => Err(format!("there are {count} tenants; the limit is {MAX_TENANTS}")),
+            (true, false) => Err(ScopeError::AdminWithRights),
+            (false, true) => Err(ScopeError::NoRights),
+            _ if count > MAX_TENANTS => Err(ScopeError::TooManyTenants(count)),
             _ => Ok(()),
         }
     }
@@ -82,9 +103,9 @@ impl fmt::Display for AccessScope {
 }
 
 /// Checks the name of a token, person or group.
-pub fn check_name(name: &str) -> Result<(), String> {
+pub fn check_name(name: &str) -> Result<(), ScopeError> {
     match name.trim().is_empty() || name.len() > MAX_NAME_BYTES || name.contains(char::is_control) {
-        true => Err(format!("a name must have 1 to {MAX_NAME_BYTES} bytes, and no control characters")),
+        true => Err(ScopeError::InvalidName),
         false => Ok(()),
     }
 }

@@ -9,21 +9,10 @@ pub const QUANTILE_LABEL: &str = "quantile";
 pub fn write_bound(out: &mut String, bound: f64) {
     // Writing to a string cannot fail.
     let _ = match bound {
-        f64::INFINITY => write!(out, "+Inf"),
-        f64::NEG_INFINITY => write!(out, "-Inf"),
         0.0 => write!(out, "0.0"),
-        _ if bound.is_nan() || (1e-4..1e6).contains(&bound.abs()) => write!(out, "{bound:?}"),
-        _ => write_with_exponent(out, bound),
+        _ if (1e-4..1e6).contains(&bound.abs()) => write!(out, "{bound:?}"),
+        _ => out.write_str(&model::go_float::scientific(bound, None)),
     };
-}
-
-/// Go writes an exponent with a sign and at least two digits.
-fn write_with_exponent(out: &mut String, bound: f64) -> std::fmt::Result {
-    write!(out, "{bound:e}")?;
-    let digits_at = out.rfind('e').map_or(out.len(), |at| at + 1);
-    let exponent: i32 = out[digits_at..].parse().unwrap_or(0);
-    out.truncate(digits_at);
-    write!(out, "{exponent:+03}")
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Texts of limited length, so that a template cannot use up the memory.
 
+use crate::error::ValueError;
 use crate::value::{Strictness, TemplateValue};
 use std::fmt::{self, Write};
 
@@ -12,17 +13,17 @@ pub struct BoundedText(String);
 
 impl BoundedText {
     #[inline]
-    pub fn add_str(&mut self, text: &str) -> Result<(), String> {
+    pub fn add_str(&mut self, text: &str) -> Result<(), ValueError> {
         self.write_str(text).map_err(too_long)
     }
 
-    pub fn add(&mut self, written: impl fmt::Display) -> Result<(), String> {
+    pub fn add(&mut self, written: impl fmt::Display) -> Result<(), ValueError> {
         write!(self, "{written}").map_err(too_long)
     }
 
     /// Adds a value as Go's `%v` formats it.
     #[inline]
-    pub fn add_value(&mut self, value: &TemplateValue<'_>, strictness: Strictness) -> Result<(), String> {
+    pub fn add_value(&mut self, value: &TemplateValue<'_>, strictness: Strictness) -> Result<(), ValueError> {
         match value {
             TemplateValue::Text(text) => self.add_str(text),
             _ => self.add(value.display(strictness)),
@@ -46,12 +47,12 @@ impl Write for BoundedText {
 }
 
 #[cold]
-fn too_long(_: fmt::Error) -> String {
-    format!("the text is longer than {} MiB", MAX_TEXT_BYTES >> 20)
+fn too_long(_: fmt::Error) -> ValueError {
+    ValueError::TooLong { max_mib: MAX_TEXT_BYTES >> 20 }
 }
 
 /// Formats something, unless its text is too long.
-pub fn bounded_text(written: impl fmt::Display) -> Result<String, String> {
+pub fn bounded_text(written: impl fmt::Display) -> Result<String, ValueError> {
     let mut out = BoundedText::default();
     out.add(written)?;
     Ok(out.0)

@@ -1,10 +1,11 @@
 //! What the user of a template supplies for one run.
 
 use crate::bounded_text::BoundedText;
+use crate::error::ValueError;
 use crate::tree::DefinedTemplates;
 use crate::value::{Strictness, TemplateValue};
 
-/// The data, functions and limits of one run. Errors are reasons; the engine adds the position.
+/// The data, functions and limits of one run.
 pub trait TemplateDialect<'a> {
     /// Creating, copying or reading this many bytes of text counts as a step.
     const BYTES_PER_STEP: usize;
@@ -16,7 +17,7 @@ pub trait TemplateDialect<'a> {
     const MAX_CALL_DEPTH: usize;
 
     /// Counts work, and fails to end the run. A command, a function call and a block are one step each.
-    fn count_steps(&mut self, steps: usize) -> Result<(), String>;
+    fn count_steps(&mut self, steps: usize) -> Result<(), ValueError>;
 
     /// Returns the first value of the dot. Only templates that need it whole ask for it.
     fn data(&self) -> TemplateValue<'a>;
@@ -28,7 +29,7 @@ pub trait TemplateDialect<'a> {
 
     /// Calls one of [`TemplateSyntax::functions`](crate::TemplateSyntax::functions). The number of arguments is within
     /// its signature, and reading them once has been counted.
-    fn call_function(&mut self, name: &str, args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, String>;
+    fn call_function(&mut self, name: &str, args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, ValueError>;
 
     /// Calls a method. With `None`, the engine tries the methods of times and durations, and then fields.
     fn call_method(
@@ -36,7 +37,7 @@ pub trait TemplateDialect<'a> {
         _value: &TemplateValue<'a>,
         _name: &str,
         _args: &[TemplateValue<'a>],
-    ) -> Result<Option<TemplateValue<'a>>, String> {
+    ) -> Result<Option<TemplateValue<'a>>, ValueError> {
         Ok(None)
     }
 
@@ -47,7 +48,7 @@ pub trait TemplateDialect<'a> {
 
     /// Adds a part of the template that is outside of actions to the text so far.
     #[inline]
-    fn print_literal(&mut self, out: &mut BoundedText, text: &str) -> Result<(), String> {
+    fn print_literal(&mut self, out: &mut BoundedText, text: &str) -> Result<(), ValueError> {
         out.add_str(text)
     }
 
@@ -58,7 +59,7 @@ pub trait TemplateDialect<'a> {
         value: &TemplateValue<'a>,
         _function: Option<&str>,
         strictness: Strictness,
-    ) -> Result<(), String> {
+    ) -> Result<(), ValueError> {
         out.add_value(value, strictness)
     }
 }

@@ -27,7 +27,8 @@ impl TextPosition {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{position}: {reason}")]
 pub struct TemplateSyntaxError {
     pub position: TextPosition,
     pub reason: String,
@@ -41,7 +42,8 @@ impl TemplateSyntaxError {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{position}: {reason}")]
 pub struct TemplateRunError {
     pub position: TextPosition,
     pub part: FailedPart,
@@ -66,18 +68,17 @@ impl fmt::Display for TextPosition {
     }
 }
 
-impl fmt::Display for TemplateSyntaxError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.position, self.reason)
-    }
+/// Why a function, a method or the printing of a value has failed. The engine adds the position.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ValueError {
+    #[error("the text is longer than {max_mib} MiB")]
+    TooLong { max_mib: usize },
+    #[error("{0}")]
+    Failed(String),
 }
 
-impl fmt::Display for TemplateRunError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.position, self.reason)
+impl<T: Into<String>> From<T> for ValueError {
+    fn from(reason: T) -> ValueError {
+        ValueError::Failed(reason.into())
     }
 }
-
-impl std::error::Error for TemplateSyntaxError {}
-
-impl std::error::Error for TemplateRunError {}

@@ -2,7 +2,7 @@
 
 use crate::bounded_text::BoundedText;
 use crate::dialect::TemplateDialect;
-use crate::error::{FailedPart, TemplateRunError, TextPosition};
+use crate::error::{FailedPart, TemplateRunError, TextPosition, ValueError};
 use crate::tree::{
     ActionPipeline, CalledFunction, CommandOperand, FunctionKind, GoTemplate, NodeBlock, OperandTerm, SyntaxNode,
     VariableSlot,
@@ -64,8 +64,8 @@ enum NodeFlow {
 }
 
 #[cold]
-fn failure(position: TextPosition, part: FailedPart, reason: impl Into<String>) -> Box<TemplateRunError> {
-    Box::new(TemplateRunError { position, part, reason: reason.into() })
+fn failure(position: TextPosition, part: FailedPart, reason: impl ToString) -> Box<TemplateRunError> {
+    Box::new(TemplateRunError { position, part, reason: reason.to_string() })
 }
 
 impl<'a, D: TemplateDialect<'a>> TemplateRun<'a, '_, D> {
@@ -377,7 +377,7 @@ impl<'a, D: TemplateDialect<'a>> TemplateRun<'a, '_, D> {
         value: &TemplateValue<'a>,
         name: &str,
         first_arg: usize,
-    ) -> Result<TemplateValue<'a>, String> {
+    ) -> Result<TemplateValue<'a>, ValueError> {
         self.dialect.count_steps(D::STEPS_PER_OPERAND)?;
         let args = &self.args[first_arg..];
         if let Some(result) = self.dialect.call_method(value, name, args)? {
@@ -389,14 +389,14 @@ impl<'a, D: TemplateDialect<'a>> TemplateRun<'a, '_, D> {
         let found = match value.field(name) {
             Some(found) => found,
             None if self.template.strictness == Strictness::Lenient => TemplateValue::Nil,
-            None => return Err(missing_field(value, name)),
+            None => return Err(missing_field(value, name).into()),
         };
         match value {
             _ if args.is_empty() => Ok(found),
             TemplateValue::Labels(_) | TemplateValue::Map(_) => {
-                Err(format!("{name} is not a method but has arguments"))
+                Err(format!("{name} is not a method but has arguments").into())
             }
-            _ => Err(format!("{name} has arguments but cannot be invoked as function")),
+            _ => Err(format!("{name} has arguments but cannot be invoked as function").into()),
         }
     }
 }
@@ -404,7 +404,7 @@ impl<'a, D: TemplateDialect<'a>> TemplateRun<'a, '_, D> {
 /// The indexes or keys of a value, each with its element.
 type RangeItems<'v, 'a> = Box<dyn Iterator<Item = (TemplateValue<'a>, TemplateValue<'a>)> + 'v>;
 
-fn range_items<'v, 'a>(over: &'v TemplateValue<'a>) -> Result<RangeItems<'v, 'a>, String> {
+fn range_items<'v, 'a>(over: &'v TemplateValue<'a>) -> Result<RangeItems<'v, 'a>, ValueError> {
     Ok(match over {
         TemplateValue::Int(count) => Box::new((0..*count).map(|n| (TemplateValue::Int(n), TemplateValue::Int(n)))),
         TemplateValue::List(list) => Box::new((0..).map(TemplateValue::Int).zip(list.iter().cloned())),
@@ -415,7 +415,7 @@ fn range_items<'v, 'a>(over: &'v TemplateValue<'a>) -> Result<RangeItems<'v, 'a>
             Box::new(map.entries().iter().map(|(key, value)| (TemplateValue::text(key), value.clone())))
         }
         TemplateValue::Nil => Box::new(std::iter::empty()),
-        other => return Err(format!("range can't iterate over {}", other.type_name())),
+        other => return Err(format!("range can't iterate over {}", other.type_name()).into()),
     })
 }
 

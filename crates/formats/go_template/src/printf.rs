@@ -1,9 +1,10 @@
 //! Go's `printf`: verbs with flags, width, precision and the index of their argument.
 
 use crate::bounded_text::{BoundedText, bounded_text};
-use crate::number;
+use crate::error::ValueError;
 use crate::quote::quote;
 use crate::value::{Strictness, TemplateValue};
+use model::go_float;
 
 /// The largest width and precision.
 const MAX_WIDTH: usize = 10_000;
@@ -54,7 +55,7 @@ struct FormatDirective {
     precision: Option<usize>,
 }
 
-pub(crate) fn format(format: &str, args: &[TemplateValue<'_>], strictness: Strictness) -> Result<String, String> {
+pub(crate) fn format(format: &str, args: &[TemplateValue<'_>], strictness: Strictness) -> Result<String, ValueError> {
     let mut out = BoundedText::default();
     let mut args = FormatArgs { all: args, next: 0, is_reordered: false, has_bad_index: false };
     let mut rest = format;
@@ -90,7 +91,7 @@ pub(crate) fn format(format: &str, args: &[TemplateValue<'_>], strictness: Stric
 }
 
 impl FormatDirective {
-    fn read(rest: &mut &str, args: &mut FormatArgs<'_, '_>) -> Result<FormatDirective, String> {
+    fn read(rest: &mut &str, args: &mut FormatArgs<'_, '_>) -> Result<FormatDirective, ValueError> {
         let mut directive = FormatDirective::default();
         while let Some(flag) = rest.chars().next().filter(|c| "-+# 0".contains(*c)) {
             match flag {
@@ -111,7 +112,7 @@ impl FormatDirective {
         Ok(directive)
     }
 
-    fn write(&self, verb: char, arg: &TemplateValue<'_>, strictness: Strictness) -> Result<String, String> {
+    fn write(&self, verb: char, arg: &TemplateValue<'_>, strictness: Strictness) -> Result<String, ValueError> {
         let is_lenient = strictness == Strictness::Lenient;
         let text = || bounded_text(arg.display(strictness));
         let made = match (verb, arg) {
@@ -157,7 +158,7 @@ impl FormatDirective {
     }
 
     /// Applies a verb to each element of a list.
-    fn write_elements(&self, verb: char, list: &[TemplateValue<'_>]) -> Result<String, String> {
+    fn write_elements(&self, verb: char, list: &[TemplateValue<'_>]) -> Result<String, ValueError> {
         let mut out = BoundedText::default();
         out.add('[')?;
         for (n, element) in list.iter().enumerate() {
@@ -194,9 +195,9 @@ impl FormatDirective {
         let precision = self.precision.map(|digits| digits.min(max_digits));
         let decimals = precision.unwrap_or(6);
         let made = match verb {
-            'f' | 'F' => number::fixed(value, decimals),
-            'e' | 'E' => number::scientific(value, decimals),
-            _ => precision.map_or_else(|| number::shortest(value), |digits| number::rounded(value, digits)),
+            'f' | 'F' => go_float::fixed(value, decimals),
+            'e' | 'E' => go_float::scientific(value, Some(decimals)),
+            _ => precision.map_or_else(|| go_float::shortest(value), |digits| go_float::rounded(value, digits)),
         };
         let made = if matches!(verb, 'E' | 'G') { made.to_uppercase() } else { made };
         match made.strip_prefix(['-', '+']) {
@@ -235,7 +236,7 @@ fn has_string_method(value: &TemplateValue<'_>) -> bool {
     matches!(value, Time(_) | Zoned(_) | Duration(_) | Named(_) | Location(_))
 }
 
-fn bad_verb(verb: char, arg: &TemplateValue<'_>) -> Result<String, String> {
+fn bad_verb(verb: char, arg: &TemplateValue<'_>) -> Result<String, ValueError> {
     match arg {
         TemplateValue::Nil => Ok(format!("%!{verb}(<nil>)")),
         arg => Ok(format!("%!{verb}({}={})", arg.type_name(), bounded_text(arg)?)),
@@ -243,7 +244,7 @@ fn bad_verb(verb: char, arg: &TemplateValue<'_>) -> Result<String, String> {
 }
 
 /// A width or precision: digits, or `*` for the next argument.
-fn parse_count(rest: &mut &str, args: &mut FormatArgs<'_, '_>) -> Result<Option<usize>, String> {
+fn parse_count(rest: &mut &str, args: &mut FormatArgs<'_, '_>) -> Result<Option<usize>, ValueError> {
     args.read_index(rest);
     let found = if let Some(after) = rest.strip_prefix('*') {
         *rest = after;
@@ -259,7 +260,7 @@ fn parse_count(rest: &mut &str, args: &mut FormatArgs<'_, '_>) -> Result<Option<
         found
     };
     match found {
-        Some(count) if count > MAX_WIDTH => Err(format!("a width or precision is more than {MAX_WIDTH}")),
+        Some(count) if count > MAX_WIDTH => Err(format!("a width or precision is more than {MAX_WIDTH}").into()),
         found => Ok(found),
     }
 }

@@ -5,50 +5,9 @@ use std::fmt::Write;
 /// Returns the value of a literal, which is passed without its quotes. `quote` is `"`, `'` or a backtick. Returns
 /// `None` if an escape is not valid in Go.
 pub fn unquote(inner: &str, quote: char) -> Option<String> {
-    if quote == '`' {
-        return Some(inner.replace('\r', ""));
-    }
-    let mut out: Vec<u8> = Vec::with_capacity(inner.len());
-    let mut chars = inner.chars();
-    while let Some(c) = chars.next() {
-        if c != '\\' {
-            push_char(&mut out, c);
-            continue;
-        }
-        match chars.next()? {
-            'a' => out.push(7),
-            'b' => out.push(8),
-            'f' => out.push(12),
-            'n' => out.push(b'\n'),
-            'r' => out.push(b'\r'),
-            't' => out.push(b'\t'),
-            'v' => out.push(11),
-            '\\' => out.push(b'\\'),
-            c if c == quote => push_char(&mut out, c),
-            'x' => out.push(u8::try_from(parse_digits(&mut chars, 2, 16)?).ok()?),
-            'u' => push_char(&mut out, char::from_u32(parse_digits(&mut chars, 4, 16)?)?),
-            'U' => push_char(&mut out, char::from_u32(parse_digits(&mut chars, 8, 16)?)?),
-            first @ '0'..='7' => {
-                let rest = parse_digits(&mut chars, 2, 8)?;
-                out.push(u8::try_from(first.to_digit(8)? * 64 + rest).ok()?);
-            }
-            _ => return None,
-        }
-    }
+    let out = model::quoting::unquote(inner, quote as u8)?;
     // Lines and labels are valid UTF-8, so other bytes could never match. They are replaced.
     Some(String::from_utf8(out).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned()))
-}
-
-fn push_char(out: &mut Vec<u8>, c: char) {
-    out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes());
-}
-
-fn parse_digits(chars: &mut std::str::Chars<'_>, count: usize, radix: u32) -> Option<u32> {
-    let mut value = 0u32;
-    for _ in 0..count {
-        value = value.checked_mul(radix)?.checked_add(chars.next()?.to_digit(radix)?)?;
-    }
-    Some(value)
 }
 
 /// Quotes a string as Go's `strconv.Quote` does.
@@ -85,6 +44,9 @@ mod tests {
             (r"a\nb", Some("a\nb")),
             (r"\x41\101\u00e9", Some("AAé")),
             (r"\\w+\t", Some("\\w+\t")),
+            (r"\a\b\t\n\v\f\r\U0001f600", Some("\x07\x08\t\n\x0b\x0c\r😀")),
+            (r"\Uffffffff", None),
+            (r"\é", None),
             (r"\q", None),
             (r"\x4", None),
             (r"\", None),

@@ -1,11 +1,12 @@
 //! The methods of Go's `time.Time` and `time.Duration`.
 
+use crate::error::ValueError;
 use crate::time_layout;
 use crate::value::{Strictness, TemplateValue};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Span, Timestamp, Zoned};
 
-type MethodResult = Option<Result<TemplateValue<'static>, String>>;
+type MethodResult = Option<Result<TemplateValue<'static>, ValueError>>;
 
 /// Calls a method of a time or duration. Returns `None` for other values.
 #[inline]
@@ -19,13 +20,13 @@ pub(crate) fn call(value: &TemplateValue<'_>, name: &str, args: &[TemplateValue<
         _ => 0,
     };
     if args.len() != want {
-        return Some(Err(format!("wrong number of args for {name}: want {want} got {}", args.len())));
+        return Some(Err(format!("wrong number of args for {name}: want {want} got {}", args.len()).into()));
     }
     let called = match value {
         TemplateValue::Duration(ns) => call_duration_method(*ns, name, args),
         value => call_time_method(&value.to_time()?, name, args),
     };
-    let unknown = || Err(format!("can't evaluate field {name} in type {}", value.type_name()));
+    let unknown = || Err(format!("can't evaluate field {name} in type {}", value.type_name()).into());
     Some(called.unwrap_or_else(unknown))
 }
 
@@ -34,7 +35,7 @@ fn call_time_method(time: &Zoned, name: &str, args: &[TemplateValue<'_>]) -> Met
     let nanos = |time: &Zoned| time.timestamp().as_nanosecond();
     let epoch = |unit: i128| TemplateValue::Int(i64::try_from(nanos(time).div_euclid(unit)).unwrap_or(i64::MAX));
     let moved = |moved: Result<Zoned, jiff::Error>| {
-        moved.map(TemplateValue::zoned).map_err(|why| format!("error calling {name}: {why}"))
+        moved.map(TemplateValue::zoned).map_err(|why| format!("error calling {name}: {why}").into())
     };
     Some(Ok(match name {
         "Unix" => epoch(1_000_000_000),

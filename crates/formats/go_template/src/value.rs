@@ -1,9 +1,10 @@
 //! Values of templates, with Go's formatting and comparison.
 
-use crate::number;
+use crate::error::ValueError;
 use crate::time_layout::{format_go_duration, format_go_time};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
+use model::go_float;
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -209,8 +210,13 @@ impl<'a> TemplateValue<'a> {
     }
 
     /// Like [`to_time`](Self::to_time), with Go's error for other values.
-    pub fn expect_time(&self) -> Result<Zoned, String> {
-        self.to_time().ok_or_else(|| format!("wrong type for value; expected time.Time; got {}", self.type_name()))
+    pub fn expect_time(&self) -> Result<Zoned, ValueError> {
+        self.to_time().ok_or_else(|| self.wrong_type("time.Time"))
+    }
+
+    /// Returns the error for an argument that is not of the type `expected`.
+    pub fn wrong_type(&self, expected: &str) -> ValueError {
+        format!("wrong type for value; expected {expected}; got {}", self.type_name()).into()
     }
 
     /// Compares for `lt`, `le`, `gt` and `ge`. Returns Go's error for types without an order.
@@ -251,7 +257,7 @@ impl<'a> TemplateValue<'a> {
             TemplateValue::Nil => f.write_str("<no value>"),
             TemplateValue::Bool(value) => write!(f, "{value}"),
             TemplateValue::Int(value) => write!(f, "{value}"),
-            TemplateValue::Float(value) => f.write_str(&number::shortest(*value)),
+            TemplateValue::Float(value) => f.write_str(&go_float::shortest(*value)),
             TemplateValue::Text(text) => f.write_str(text),
             TemplateValue::Time(ns) => f.write_str(&format_go_time(&utc_time(*ns))),
             TemplateValue::Zoned(time) => f.write_str(&format_go_time(time)),

@@ -29,6 +29,7 @@ pub use syslog::{SyslogFields, SyslogParser};
 use entry_assembler::EntryAssembler;
 use input_splitter::InputSplitter;
 use jiff::tz::TimeZone;
+use model::InvalidSetting;
 use std::str::FromStr;
 
 /// How lines are converted to entries.
@@ -64,26 +65,27 @@ impl Default for LineOptions {
 
 impl LineOptions {
     /// Sets an option by its name in requests and on the command line. Returns `false` if the name is unknown.
-    pub fn set(&mut self, name: &str, value: &str) -> Result<bool, String> {
+    pub fn set(&mut self, name: &str, value: &str) -> Result<bool, InvalidSetting> {
+        let invalid = |text| InvalidSetting { key: name.to_owned(), text };
         match name {
             "time_field" => self.times = TimeSource::Field(value.to_owned()),
             "times" => {
                 self.times = match value {
                     "detect" => TimeSource::Detect,
                     "arrival" => TimeSource::Arrival,
-                    _ => return Err(format!("unknown times={value:?}: write detect or arrival")),
+                    _ => return Err(invalid(format!("unknown times={value:?}: write detect or arrival"))),
                 }
             }
             "time_format" => self.time_format = Some(value.to_owned()),
             "timezone" => {
                 let error = |_| format!("unknown time zone {value:?}: write a name such as Europe/Berlin, or UTC");
-                self.timezone = TimeZone::get(value).map_err(error)?;
+                self.timezone = TimeZone::get(value).map_err(error).map_err(invalid)?;
             }
             "encoding" => {
                 let error = || format!("unknown encoding {value:?}: write a name such as utf-8 or windows-1252");
-                self.charset = TextCharset::from_name(value).ok_or_else(error)?;
+                self.charset = TextCharset::from_name(value).ok_or_else(error).map_err(invalid)?;
             }
-            "detect" => self.detect = value.parse()?,
+            "detect" => self.detect = value.parse().map_err(invalid)?,
             _ => return Ok(false),
         }
         Ok(true)

@@ -4,8 +4,8 @@
 
 use crate::error::ConsensusError;
 use crate::state_machine::NodeId;
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::Path;
 
 const ID_FILE: &str = "node";
@@ -52,10 +52,6 @@ fn ensure_content(dir: &Path, name: &str, text: &str) -> Result<(), ConsensusErr
     if fs::read(&path).is_ok_and(|stored| stored == text.as_bytes()) {
         return Ok(());
     }
-    let temporary = dir.join("node.tmp");
-    File::create(&temporary)
-        .and_then(|mut file| file.write_all(text.as_bytes()).and_then(|()| file.sync_all()))
-        .and_then(|()| fs::rename(&temporary, &path))
-        .and_then(|()| File::open(dir)?.sync_all())
+    journal::replace_file(&path, &dir.join("node.tmp"), text.as_bytes())
         .map_err(|error| ConsensusError::io("write", &path, &error))
 }

@@ -11,7 +11,9 @@ use journal::{GroupLog, JournalReader};
 use model::GroupId;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
+
+pub(crate) use model::lock;
 
 pub(crate) struct HostShared {
     pub me: NodeId,
@@ -68,8 +70,4 @@ impl HostShared {
         tracing::error!("raft host failed: {why}");
         let _ = self.failed.set(why);
     }
-}
-
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

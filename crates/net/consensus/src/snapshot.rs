@@ -12,8 +12,8 @@ use crate::shared::lock;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::GroupId;
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -83,14 +83,7 @@ impl SnapshotDirectory {
 
     fn write_file(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         let temporary = self.dir.join(format!("{}.tmp", self.serial.fetch_add(1, Relaxed)));
-        let written = File::create(&temporary)
-            .and_then(|mut file| file.write_all(bytes).and_then(|()| file.sync_all()))
-            .and_then(|()| fs::rename(&temporary, path))
-            .and_then(|()| File::open(&self.dir)?.sync_all());
-        if written.is_err() {
-            let _ = fs::remove_file(&temporary);
-        }
-        written
+        journal::replace_file(path, &temporary, bytes)
     }
 
     /// The newest snapshot of a group.

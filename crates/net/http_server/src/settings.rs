@@ -1,6 +1,7 @@
 //! Settings of the HTTP server. They are the same for every role.
 
 use http::uri::Authority;
+use model::InvalidSetting;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -74,12 +75,12 @@ impl Default for HttpSettings {
 
 impl HttpSettings {
     /// Validates values beyond their types.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), InvalidSetting> {
         if self.max_connections == Some(0) {
-            return Err("http.max_connections is 0; the minimum is 1".into());
+            return Err(InvalidSetting::new("http.max_connections", "is 0; the minimum is 1"));
         }
         if self.tls.is_enabled() && (self.tls.certificate.is_none() || self.tls.key.is_none()) {
-            return Err("http.tls needs both certificate and key".into());
+            return Err(InvalidSetting::new("http.tls", "needs both certificate and key"));
         }
         let timeouts = [
             ("header_timeout", self.header_timeout),
@@ -87,14 +88,16 @@ impl HttpSettings {
             ("stall_timeout", self.stall_timeout),
         ];
         if let Some((name, _)) = timeouts.iter().find(|(_, timeout)| timeout.is_zero()) {
-            return Err(format!("http.{name} is 0; it must be longer"));
+            return Err(InvalidSetting::new(format!("http.{name}"), "is 0; it must be longer"));
         }
         if let Some(host) = self.allowed_hosts.iter().find(|host| !is_host(host)) {
-            return Err(format!("http.allowed_hosts: {host:?} is not a host name; write it as ouro.example.org"));
+            let why = format!("{host:?} is not a host name; write it as ouro.example.org");
+            return Err(InvalidSetting::because("http.allowed_hosts", why));
         }
         match self.allowed_origins.iter().find(|origin| !is_origin(origin)) {
-            Some(origin) => Err(format!(
-                "http.allowed_origins: {origin:?} is not an origin; write it as https://grafana.example.org"
+            Some(origin) => Err(InvalidSetting::because(
+                "http.allowed_origins",
+                format!("{origin:?} is not an origin; write it as https://grafana.example.org"),
             )),
             None => Ok(()),
         }
@@ -133,7 +136,7 @@ mod tests {
             (HttpSettings { max_connections: Some(0), ..HttpSettings::default() }, "http.max_connections"),
             (HttpSettings { idle_timeout: Duration::ZERO, ..HttpSettings::default() }, "http.idle_timeout"),
         ] {
-            let error = bad.check().expect_err(words);
+            let error = bad.check().expect_err(words).text;
             assert!(error.contains(words), "{error}");
         }
     }

@@ -17,7 +17,7 @@ use std::io::{self, Write};
 use std::net::IpAddr;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 
@@ -159,7 +159,7 @@ fn certificate_params(subject: &str, uri: &str, days: u32) -> Result<Certificate
     params.distinguished_name.push(DnType::CommonName, subject);
     params.subject_alt_names =
         vec![SanType::URI(Ia5String::try_from(uri).map_err(IdentityError::make("certificate"))?)];
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).map_err(IdentityError::make("certificate"))?;
+    let now = model::clock::unix_time();
     let epoch = rcgen::date_time_ymd(1970, 1, 1);
     params.not_before = epoch + now.saturating_sub(MAX_CLOCK_SKEW);
     params.not_after = epoch + now + DAY * days;

@@ -13,7 +13,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri};
 use model::Role;
 use std::time::Duration;
 use tonic::{Code, Status};
-use tower::ServiceExt;
+use tower::{BoxError, ServiceExt};
 
 /// Names the user of a forwarded request for the audit log.
 const ACTOR_HEADER: HeaderName = HeaderName::from_static("x-ouro-actor");
@@ -28,6 +28,22 @@ pub struct ForwardedRequest {
     body: Bytes,
     timeout: Duration,
     is_streamed: bool,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum ForwardError {
+    /// Each failure names its member.
+    #[error("{}", describe_failures(*role, failures))]
+    NoAnswer { role: Role, failures: Vec<String> },
+    #[error("no answer within {0:?}")]
+    Timeout(Duration),
+    #[error(
+        "its version does not accept this request from another member; upgrade it, or send the request to its own \
+         HTTP port"
+    )]
+    Unsupported,
+    #[error(transparent)]
+    Transport(#[from] BoxError),
 }
 
 impl ForwardedRequest {
@@ -53,7 +69,7 @@ impl ForwardedRequest {
 
     /// Tries the live members of a role until one answers, those that are leaving last. A request whose answer was lost
     /// is repeated.
-    pub async fn send_to_any(&self, mesh: &Mesh, role: Role) -> Result<Response, String> {
+    pub async fn send_to_any(&self, mesh: &Mesh, role: Role) -> Result<Response, ForwardError> {
         let members = mesh.members().borrow().clone();
         let mut candidates: Vec<_> = members.with_role(role).collect();
         candidates.sort_by_key(|member| member.draining);
@@ -64,40 +80,35 @@ impl ForwardedRequest {
                 Err(why) => failures.push(format!("{}: {why}", member.name)),
             }
         }
-        Err(describe_failures(role, &failures))
+        Err(ForwardError::NoAnswer { role, failures })
     }
 
-    pub async fn send_to(&self, mesh: &Mesh, member: &ClusterMember) -> Result<Response, String> {
+    pub async fn send_to(&self, mesh: &Mesh, member: &ClusterMember) -> Result<Response, ForwardError> {
         let answer = tokio::time::timeout(self.timeout, self.exchange(mesh.link(member))).await;
-        answer.unwrap_or_else(|_| Err(format!("no answer within {:?}", self.timeout)))
+        answer.unwrap_or_else(|_| Err(ForwardError::Timeout(self.timeout)))
     }
 
-    async fn exchange(&self, link: transport::ServiceLink) -> Result<Response, String> {
+    async fn exchange(&self, link: transport::ServiceLink) -> Result<Response, ForwardError> {
         let mut request = Request::new(tonic::body::Body::new(Body::from(self.body.clone())));
         *request.method_mut() = self.method.clone();
         *request.uri_mut() = self.uri.clone();
         *request.headers_mut() = self.headers.clone();
-        let (head, body) = link.oneshot(request).await.map_err(|error| error.to_string())?.into_parts();
+        let (head, body) = link.oneshot(request).await.map_err(BoxError::from)?.into_parts();
         // A member refuses a path that it does not know in the manner of gRPC, which has the HTTP status 200.
         let refusal = Status::from_header_map(&head.headers).map(|status| status.code());
         if let Some(Code::PermissionDenied | Code::Unimplemented) = refusal {
-            return Err(
-                "its version does not accept this request from another member; upgrade it, or send the request to \
-                        its own HTTP port"
-                    .to_owned(),
-            );
+            return Err(ForwardError::Unsupported);
         }
         let mut body = Body::new(body);
         if !self.is_streamed {
             let bytes = axum::body::to_bytes(body, transport::link::MAX_MESSAGE_BYTES).await;
-            body = bytes.map_err(|error| error.to_string())?.into();
+            body = bytes.map_err(BoxError::from)?.into();
         }
         Ok((head.status, select_headers(&head.headers, &[CONTENT_TYPE, CONTENT_LENGTH]), body).into_response())
     }
 }
 
-/// The error for a request that no member of a role has answered. Each failure names its member.
-pub fn describe_failures(role: Role, failures: &[String]) -> String {
+fn describe_failures(role: Role, failures: &[String]) -> String {
     if failures.is_empty() {
         return format!("no {role} is running; `ouro ring` lists the members");
     }
@@ -146,7 +157,7 @@ mod tests {
     async fn the_refusal_of_an_older_member_is_no_success() {
         let refuse = async || Status::permission_denied("unknown path").into_http::<Body>();
         let why = forwarded().exchange(link_to(Router::new().fallback(refuse))).await.expect_err("refused");
-        assert!(why.contains("upgrade it"), "{why}");
+        assert!(matches!(why, ForwardError::Unsupported), "{why}");
     }
 
     #[tokio::test(start_paused = true)]

@@ -37,7 +37,7 @@ mod shared_limits;
 mod status_pages;
 
 pub use error::MeshError;
-pub use forward::{ForwardedRequest, describe_failures, forwarded_actor};
+pub use forward::{ForwardError, ForwardedRequest, forwarded_actor};
 pub use group_reports::{GroupReports, fetch_report};
 pub use identity::PeerIdentity;
 pub use mesh::{JoiningMember, Mesh, random_id};

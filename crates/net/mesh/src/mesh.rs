@@ -15,7 +15,7 @@ use model::Role;
 use node::ProcessNode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime};
 use telemetry::Exposition;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -226,7 +226,7 @@ impl Mesh {
             &[],
             tls.failed_reloads,
         );
-        let expires = identity.expires_at().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
+        let expires = model::clock::since_epoch(identity.expires_at()).as_secs_f64();
         out.gauge("ouro_tls_expires_seconds", "Expiry of the certificate in Unix time.", &[], expires);
         let left = identity.expires_at().duration_since(SystemTime::now()).unwrap_or_default().as_secs_f64();
         out.gauge("ouro_tls_remaining_seconds", "Remaining validity of the certificate.", &[], left);

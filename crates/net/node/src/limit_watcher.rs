@@ -3,10 +3,10 @@
 use crate::health::{ProcessFault, ProcessHealth};
 use crate::node::ProcessNode;
 use crate::stop_signal::StopSignal;
-use model::TenantId;
+use model::{InvalidSetting, TenantId};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use settings::SettingsSources;
+use settings::{SettingsError, SettingsSources};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,10 +41,10 @@ struct GroupTemplate {
 }
 
 /// Validates limits beyond their types, with knowledge that lower crates lack.
-pub type LimitCheck = fn(&TenantLimits) -> Result<(), String>;
+pub type LimitCheck = fn(&TenantLimits) -> Result<(), InvalidSetting>;
 
 /// Validates all settings of the file, and not only those that can change at run time.
-pub type FileCheck = Box<dyn Fn(&SettingsSources) -> Result<(), String> + Send + Sync>;
+pub type FileCheck = Box<dyn Fn(&SettingsSources) -> Result<(), SettingsError> + Send + Sync>;
 
 impl ProcessNode {
     /// Returns the limits of all tenants. From now on they follow the settings file, as long as `check` accepts them.
@@ -101,7 +101,8 @@ impl LimitWatcher {
         self.seen = found;
         let applied = self.load().map(|overrides| self.apply(overrides, &shown));
         let checked = self.file_check.as_ref().map_or(Ok(()), |check| check(&self.sources));
-        self.health.report(ProcessFault::InvalidLimits, checked.and(applied).err());
+        let error = checked.map_err(Box::from).and(applied).err();
+        self.health.report(ProcessFault::InvalidLimits, error.map(|error| error.to_string()));
     }
 
     fn apply(&mut self, overrides: LimitOverrides, file: &str) {
@@ -112,9 +113,8 @@ impl LimitWatcher {
         self.overrides = overrides;
     }
 
-    fn load(&self) -> Result<LimitOverrides, String> {
-        let ReloadableSettings { limits, tenants, limit_templates, access } =
-            self.sources.load().map_err(|e| e.to_string())?;
+    fn load(&self) -> Result<LimitOverrides, Box<dyn std::error::Error>> {
+        let ReloadableSettings { limits, tenants, limit_templates, access } = self.sources.load()?;
         let groups = access.groups.into_values();
         let assignments =
             groups.flat_map(|group| group.tenants.into_iter().zip(group.template.into_iter().cycle())).collect();
@@ -132,7 +132,9 @@ mod tests {
     fn watch(path: &Path) -> LimitWatcher {
         let table = Arc::default();
         let overrides = LimitOverrides::default();
-        let check: LimitCheck = |limits| if limits.shards == 13 { Err("13 brings bad luck".into()) } else { Ok(()) };
+        let check: LimitCheck = |limits| {
+            if limits.shards == 13 { Err(InvalidSetting::new("shards", "13 brings bad luck")) } else { Ok(()) }
+        };
         let sources = SettingsSources::default().with_file(Some(path));
         LimitWatcher {
             sources,

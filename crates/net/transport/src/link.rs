@@ -34,20 +34,6 @@ where
     BoxCloneSyncService::new(server.map_err(|e| LinkError(e.into())))
 }
 
-/// Parses the address of a service. Errors name the setting.
-pub fn parse_uri(setting: &str, address: &str) -> Result<Uri, String> {
-    let uri: Uri = address.parse().map_err(|e| format!("{setting} {address:?} is not an address: {e}"))?;
-    match uri.scheme_str() {
-        Some("http") if uri.authority().is_some() => Ok(uri),
-        _ => Err(format!("{setting} {address:?} is not of the form http://host:port")),
-    }
-}
-
-/// A link to `http://host:port`. It connects at first use, and again when the connection breaks.
-pub fn connect_to(uri: Uri) -> ServiceLink {
-    from_channel(endpoint(uri).connect_lazy())
-}
-
 /// A link over connections that `connector` opens: the first one at first use, others when a connection breaks.
 pub fn connect_with<C, S>(connector: C) -> ServiceLink
 where

@@ -68,7 +68,7 @@ pub fn secret_data(texts: &[(&str, &str)]) -> Value {
 }
 
 /// Parses a size as Kubernetes writes it, such as `20Gi`, into bytes.
-pub fn parse_quantity(text: &str) -> Result<u64, String> {
+pub(crate) fn parse_quantity(text: &str) -> Result<u64, String> {
     format!("{text}B").parse().map(|size: ByteSize| size.0).map_err(|_| format!("{text:?} is not a size such as 20Gi"))
 }
 

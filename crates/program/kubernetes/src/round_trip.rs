@@ -5,7 +5,7 @@ use anyhow::{Context, ensure};
 use reqwest::{Client, RequestBuilder};
 use serde_json::{Value, json};
 use std::path::PathBuf;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -39,7 +39,7 @@ pub async fn test_round_trip(args: RoundTripArgs) -> anyhow::Result<()> {
     let trip = RoundTrip {
         client: access.client_builder()?.timeout(REQUEST_TIMEOUT).build()?,
         deadline: Instant::now() + args.timeout,
-        time_ms: SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis(),
+        time_ms: model::clock::unix_time().as_millis(),
         args,
     };
     trip.send_line().await?;

@@ -31,7 +31,7 @@ pub fn start_gate(
     refusals: Arc<RefusalLog>,
     node: &ProcessNode,
 ) -> anyhow::Result<Arc<AccessGate>> {
-    AccessGate::start(&settings.access, directory.control_link(), limits, refusals, node).map_err(anyhow::Error::msg)
+    AccessGate::start(&settings.access, directory.control_link(), limits, refusals, node).map_err(Into::into)
 }
 
 pub fn web_router(settings: &OuroSettings, querier: &Querier, store: &ObjectStorage, gate: &Arc<AccessGate>) -> Router {
@@ -66,7 +66,7 @@ pub struct ApiPort {
 
 impl ApiPort {
     pub async fn bind(settings: &OuroSettings) -> anyhow::Result<ApiPort> {
-        settings.http.tls.check_files().map_err(anyhow::Error::msg)?;
+        settings.http.tls.check_files()?;
         let server = HttpServer::bind(settings.listen, &settings.http)
             .await
             .with_context(|| format!("cannot listen on {} (listen)", settings.listen))?;

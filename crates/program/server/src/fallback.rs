@@ -16,7 +16,7 @@ use ingester::ClusterIdentity;
 use last_valid::FallbackCandidate;
 use model::Role;
 use node::{FileCheck, ProcessFault, ProcessNode};
-use settings::SettingsSources;
+use settings::{SettingsError, SettingsSources};
 use std::path::Path;
 use std::time::Duration;
 
@@ -36,7 +36,7 @@ pub struct StartSettings {
 }
 
 impl StartSettings {
-    pub fn load(
+    pub(crate) fn load(
         sources: SettingsSources,
         fallback: Option<&Path>,
         role: Option<Role>,
@@ -71,7 +71,11 @@ impl StartSettings {
     }
 
     /// For a process whose files were both refused with `why`. Blocks while it asks other members.
-    pub fn load_last_valid(sources: SettingsSources, role: Option<Role>, why: String) -> Result<StartSettings, String> {
+    pub(crate) fn load_last_valid(
+        sources: SettingsSources,
+        role: Option<Role>,
+        why: String,
+    ) -> Result<StartSettings, String> {
         let load = |candidate: FallbackCandidate| Some((load_usable(&candidate.sources, role).ok()?, candidate));
         let found = last_valid::find_on_disk(&sources, role).into_iter().find_map(load);
         match found.or_else(|| last_valid::ask_members(&sources, role?)?.into_iter().find_map(load)) {
@@ -105,7 +109,8 @@ pub fn file_check(running: &OuroSettings, role: Option<Role>, node: &ProcessNode
     let fallback = node.sources().fallback_in_use()?.to_owned();
     let running = running.clone();
     Some(Box::new(move |sources| {
-        load_successor(sources, &running, role).map(drop).map_err(|why| describe_refusal(&why, &fallback))
+        let loaded = load_successor(sources, &running, role);
+        loaded.map(drop).map_err(|why| SettingsError::Invalid { why: describe_refusal(&why, &fallback) })
     }))
 }
 

@@ -68,7 +68,7 @@ impl OwnTenant {
             (url, _) => (PushTransport::remote(url)?, Some(settings.cluster.member_name()?)),
         };
         let mut headers = own_rows::push_headers();
-        headers.extend(settings.observe.header_map().map_err(anyhow::Error::msg)?);
+        headers.extend(settings.observe.header_map()?);
         Ok(Some(OwnTenant { transport, headers, instance }))
     }
 
@@ -84,7 +84,7 @@ fn start_span_export(
     own_tenant: Option<PushDestination>,
 ) -> anyhow::Result<()> {
     let own = &settings.traces;
-    let headers = own.header_map().map_err(anyhow::Error::msg)?;
+    let headers = own.header_map()?;
     let collector = match own.url.trim_end_matches("/v1/traces") {
         "" => None,
         url => Some(PushDestination::new(PushTransport::remote(url)?, headers, "traces.url")),

@@ -99,7 +99,8 @@ async fn forward(
         request = request.with_header(TENANT_HEADER, tenant.clone());
     }
     let answer = tokio::time::timeout(FORWARD_TIMEOUT, request.send_to_any(&mesh, role)).await;
-    answer.unwrap_or_else(|_| Err(format!("no {role} answered within {FORWARD_TIMEOUT:?}"))).map_err(unavailable)
+    let answer = answer.map_err(|_| unavailable(format!("no {role} answered within {FORWARD_TIMEOUT:?}")))?;
+    answer.map_err(|error| unavailable(error.to_string()))
 }
 
 /// Asks all compactors, because each knows only its own work.
@@ -122,7 +123,7 @@ async fn collect_statuses(
 type NamedStatus = (String, Result<Value, String>);
 
 async fn fetch_status(request: &ForwardedRequest, mesh: &Mesh, compactor: &ClusterMember) -> NamedStatus {
-    let status = async { read_status(request.send_to(mesh, compactor).await?).await };
+    let status = async { read_status(request.send_to(mesh, compactor).await.map_err(|e| e.to_string())?).await };
     (compactor.name.clone(), status.await)
 }
 
@@ -139,7 +140,7 @@ fn combine_statuses(statuses: Vec<NamedStatus>) -> Result<Value, String> {
     let answers = statuses.iter().filter_map(|(_, status)| status.as_ref().ok());
     let Some(mut combined) = answers.min_by_key(|status| status["leads"] != true).cloned() else {
         let failures = statuses.into_iter().filter_map(|(name, status)| Some(format!("{name}: {}", status.err()?)));
-        return Err(mesh::describe_failures(Role::Compactor, &Vec::from_iter(failures)));
+        return Err(mesh::ForwardError::NoAnswer { role: Role::Compactor, failures: failures.collect() }.to_string());
     };
     let describe = |(name, status): NamedStatus| match status {
         Ok(status) => json!({"name": name, "leads": status["leads"], "merge": status["merge"], "done": status["done"]}),

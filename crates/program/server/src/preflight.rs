@@ -31,7 +31,7 @@ pub fn check_resources(settings: &OuroSettings, role: Option<Role>) -> Preflight
     if role.is_none_or(|role| role == Role::Ruler) {
         findings.check_rules(&settings.ruler);
     }
-    findings.problems.extend(settings.http.tls.check_files().err());
+    findings.problems.extend(settings.http.tls.check_files().err().map(|error| error.to_string()));
     findings.problems.extend(access::gate::check_access_files(&settings.access));
     if let Some(role) = role {
         findings.check_certificate(settings, role);

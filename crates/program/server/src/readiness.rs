@@ -25,7 +25,7 @@ pub fn open_watched_store(settings: &OuroSettings, node: &ProcessNode) -> anyhow
         loop {
             let failure = probed.probe().await.err();
             let pause = if failure.is_some() { STORE_RETRY_DELAY } else { STORE_PROBE_INTERVAL };
-            health.report(ProcessFault::ObjectStore, failure);
+            health.report(ProcessFault::ObjectStore, failure.map(|error| error.to_string()));
             tokio::time::sleep(pause).await;
         }
     });

@@ -7,7 +7,7 @@ mod zero_limits;
 
 use ::settings::{SettingsError, SettingsSources};
 use access::gate::AccessMode;
-use model::{Role, ShardCounts, TenantId};
+use model::{InvalidSetting, Role, ShardCounts, TenantId};
 use node::{FileCheck, ProcessNode};
 use objects::{ObjectStorage, ObjectStorageError};
 use own_telemetry::{ObserveSettings, TraceSettings};
@@ -120,14 +120,14 @@ impl OuroSettings {
         let mut defaults = OuroSettings::default();
         defaults.listen.set_port(role.map_or(3100, default_port));
         let settings = sources.load_over(&defaults)?;
-        settings.check(role).map_err(|why| SettingsError::Invalid { why })?;
+        settings.check(role).map_err(|why| SettingsError::Invalid { why: why.to_string() })?;
         Ok(settings)
     }
 
     /// Checks the values. Returns a message for the first invalid one.
-    fn check(&self, role: Option<Role>) -> Result<(), String> {
+    fn check(&self, role: Option<Role>) -> anyhow::Result<()> {
         if role.is_some() {
-            self.cluster.check().map_err(|e| e.to_string())?;
+            self.cluster.check()?;
         }
         if role == Some(Role::Ingester) {
             self.ingester.placement.check()?;
@@ -136,21 +136,21 @@ impl OuroSettings {
         for (signal, count) in self.shards.by_signal.iter() {
             let min = u32::from(signal.is_initial());
             if !(min..=1024).contains(count) {
-                return Err(format!("shards.{signal} is {count}, it must be {min} to 1024"));
+                anyhow::bail!("shards.{signal} is {count}, it must be {min} to 1024");
             }
         }
         self.http.check()?;
         self.objects.check()?;
         self.access.check(&|name| self.limit_templates.contains_key(name))?;
-        self.log.check().map_err(|e| e.to_string())?;
-        self.ingester.consensus.check().map_err(|e| format!("ingester.{e}"))?;
+        self.log.check()?;
+        self.ingester.consensus.check().map_err(|e| anyhow::anyhow!("ingester.{e}"))?;
         self.distributor.check()?;
         self.compactor.check()?;
         self.ruler.check()?;
         self.web.check()?;
         self.observe.check()?;
         self.traces.check()?;
-        self.overrides()?.check(builtin_signals::check_limits)
+        Ok(self.overrides()?.check(builtin_signals::check_limits)?)
     }
 
     /// The top-level keys of a settings file.
@@ -165,7 +165,7 @@ impl OuroSettings {
         ingester::ClusterIdentity::new(&self.cluster, &self.ingester.placement)
     }
 
-    fn overrides(&self) -> Result<LimitOverrides, String> {
+    fn overrides(&self) -> Result<LimitOverrides, InvalidSetting> {
         LimitOverrides::from_settings(self.limits.clone(), self.tenants.clone())?.with_templates(
             self.limit_templates.clone(),
             self.access.groups.values().flat_map(|group| group.assignments()).collect(),
@@ -200,7 +200,7 @@ impl OuroSettings {
 
     /// Returns the limits of all tenants. They follow the settings file.
     pub fn watch_limits(&self, node: &ProcessNode, file_check: Option<FileCheck>) -> anyhow::Result<Arc<LimitTable>> {
-        let overrides = self.overrides().map_err(anyhow::Error::msg)?;
+        let overrides = self.overrides()?;
         Ok(node.watch_limits(overrides, builtin_signals::check_limits, file_check))
     }
 

@@ -35,7 +35,9 @@ impl DeleteSelector {
             Signal::Logs => match logql::parse_with_budget(query, regexes) {
                 Ok(logql::LogqlExpr::Log(LogExpr { matchers, stages })) => {
                     let lines = stages.iter().map(|stage| match stage {
-                        PipelineStage::Line(filter) => CompiledLineFilter::new(filter).map_err(SelectorError::Invalid),
+                        PipelineStage::Line(filter) => {
+                            CompiledLineFilter::new(filter).map_err(|e| SelectorError::Invalid(e.text))
+                        }
                         _ => Err(SelectorError::UnsupportedStages { query: query.to_owned() }),
                     });
                     Ok(DeleteSelector { matchers, line_filters: lines.collect::<Result<_, _>>()? })

@@ -377,19 +377,7 @@ fn expand_spans(spans: &[BucketSpan], counts: &[f64]) -> Vec<(i32, f64)> {
 }
 
 fn build_spans(buckets: &[(i32, f64)]) -> (Vec<BucketSpan>, Vec<f64>) {
-    let mut spans: Vec<BucketSpan> = Vec::new();
-    let mut counts: Vec<f64> = Vec::new();
-    let mut next = 0i64;
-    for (index, count) in buckets.iter().filter(|(_, count)| *count != 0.0) {
-        let gap = i64::from(*index) - next;
-        match spans.last_mut() {
-            Some(span) if gap == 0 => span.length += 1,
-            _ => spans.push(BucketSpan { offset: gap.clamp(i32::MIN.into(), i32::MAX.into()) as i32, length: 1 }),
-        }
-        counts.push(*count);
-        next = i64::from(*index) + 1;
-    }
-    (spans, counts)
+    model::histogram::pack_buckets(buckets.iter().copied().filter(|(_, count)| *count != 0.0))
 }
 
 #[cfg(test)]

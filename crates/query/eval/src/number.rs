@@ -230,13 +230,7 @@ pub fn format_general(value: f64) -> String {
     if !value.is_finite() || magnitude == 0.0 || (1e-4..1e21).contains(&magnitude) {
         return format_float(value);
     }
-    let text = format!("{value:e}");
-    let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));
-    let exponent: i32 = exponent.parse().unwrap_or(0);
-    let mut out = digits.to_owned();
-    let sign = if exponent < 0 { '-' } else { '+' };
-    write!(out, "e{sign}{:02}", exponent.abs()).expect("writing to a string does not fail");
-    out
+    model::go_float::scientific(value, None)
 }
 
 #[cfg(test)]

@@ -2,7 +2,8 @@
 //! byte sizes.
 
 use crate::ast::*;
-use crate::quantity::{format_bytes, format_float, format_prometheus_duration};
+use crate::quantity::{format_bytes, format_prometheus_duration};
+use eval::number::format_float;
 use go_template::quote::quote;
 use go_template::time_layout::format_go_duration;
 use model::Matcher;

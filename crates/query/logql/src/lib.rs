@@ -46,7 +46,7 @@ pub use ast::LogqlExpr;
 pub use entries::{LogEntry, StreamEntries, select_entries};
 pub use error::{LogqlError, LogqlParseError};
 pub use line_filter::CompiledLineFilter;
-pub use line_parsers::logfmt::{LogfmtMode, parse_pairs as parse_logfmt};
+pub use line_parsers::logfmt::{LogfmtError, LogfmtMode, parse_pairs as parse_logfmt};
 pub use metric::{evaluate_instant, evaluate_range, evaluate_task};
 pub use options::{LogqlOptions, PARALLEL_SEARCH_AFTER};
 pub use parse::{parse, parse_with_budget};

@@ -2,6 +2,7 @@
 
 use crate::ast::{LineFilterExpr, LineMatch, LineOp};
 use crate::capture_pattern::CapturePattern;
+use crate::error::LogqlParseError;
 use crate::ip::IpPattern;
 use crate::regex_analysis::{self, RequiredLiterals};
 use crate::search_profile::SearchProfile;
@@ -29,9 +30,9 @@ enum LineMatcher {
 }
 
 impl CompiledLineFilter {
-    /// Compiles a filter. The error is a message for the user.
-    pub fn new(filter: &LineFilterExpr) -> Result<CompiledLineFilter, String> {
-        CompiledLineFilter::with_budget(filter, &mut RegexBudget::default())
+    /// Compiles a filter.
+    pub fn new(filter: &LineFilterExpr) -> Result<CompiledLineFilter, LogqlParseError> {
+        CompiledLineFilter::with_budget(filter, &mut RegexBudget::default()).map_err(LogqlParseError::without_position)
     }
 
     pub(crate) fn with_budget(

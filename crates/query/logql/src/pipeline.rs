@@ -190,14 +190,14 @@ impl PipelineStep {
             )),
             PipelineStage::Unpack => PipelineStep::Parse(LineParser::Unpack),
             PipelineStage::LineFormat(text) => PipelineStep::LineFormat(
-                TextTemplate::parse("line", text).map_err(|why| format!("invalid line template: {why}"))?,
+                TextTemplate::parse("line", text).map_err(|why| format!("invalid line template: {}", why.text))?,
             ),
             PipelineStage::LabelFormat(list) => {
                 let format = |value: &FormatValue, name: &str| match value {
                     FormatValue::Rename(from) => Ok(LabelFormatter::Rename(from.clone())),
                     FormatValue::Template(text) => TextTemplate::parse(name, text)
                         .map(LabelFormatter::Template)
-                        .map_err(|why| format!("invalid template for label '{name}': {why}")),
+                        .map_err(|why| format!("invalid template for label '{name}': {}", why.text)),
                 };
                 PipelineStep::LabelFormat(
                     list.iter()
@@ -376,7 +376,8 @@ pub(crate) fn render_template(row: &PipelineRow<'_>, template: &TextTemplate, no
     }
     let label = |name: &str| row.get(name);
     let labels = || row.labels().map(|(n, v)| (n.to_owned(), v.to_owned())).collect();
-    template.run(TemplateScope { line: &row.line, time: row.time, now, label: &label, labels: &labels })
+    let scope = TemplateScope { line: &row.line, time: row.time, now, label: &label, labels: &labels };
+    template.run(scope).map_err(|error| template.format_error(error))
 }
 
 fn apply_line_format(row: &mut PipelineRow<'_>, template: &TextTemplate, now: i64) {

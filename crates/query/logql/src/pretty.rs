@@ -1,7 +1,8 @@
 //! Formats queries over several lines, for the API `format_query`.
 
 use crate::ast::*;
-use crate::quantity::{format_float, format_prometheus_duration};
+use crate::quantity::format_prometheus_duration;
+use eval::number::format_float;
 use go_template::quote::quote;
 
 /// Expressions up to this length stay on one line.

@@ -6,11 +6,12 @@ mod functions;
 mod text_functions;
 mod time_functions;
 
+use crate::error::LogqlParseError;
 use arguments::BYTES_PER_STEP;
 use functions::{CallContext, FUNCTIONS};
 use go_template::{
     FailedPart, GoTemplate, MAX_TEXT_BYTES, PlainPart, Strictness, TemplateDialect, TemplateRunError, TemplateSyntax,
-    TemplateValue,
+    TemplateValue, ValueError,
 };
 use model::RegexBudget;
 use std::borrow::Cow;
@@ -47,10 +48,11 @@ pub struct TemplateScope<'a> {
 }
 
 impl TextTemplate {
-    /// Parses a template. The error is Go's message.
-    pub fn parse(name: &str, text: &str) -> Result<TextTemplate, String> {
+    /// Parses a template. The text of the error is Go's message.
+    pub fn parse(name: &str, text: &str) -> Result<TextTemplate, LogqlParseError> {
         let parsed = GoTemplate::parse(text, SYNTAX).map_err(|error| {
-            format!("template: {name}:{}: {}", error.position.line, error.go_reason.unwrap_or(&error.reason))
+            let reason = error.go_reason.unwrap_or(&error.reason);
+            LogqlParseError::without_position(format!("template: {name}:{}: {reason}", error.position.line))
         })?;
         Ok(TextTemplate {
             name: name.to_owned(),
@@ -79,13 +81,13 @@ impl TextTemplate {
         self.plain_parts.as_deref()
     }
 
-    /// Runs the template. The error is Go's message.
-    pub fn run<'a>(&'a self, scope: TemplateScope<'a>) -> Result<String, String> {
+    pub fn run<'a>(&'a self, scope: TemplateScope<'a>) -> Result<String, TemplateRunError> {
         let mut dialect = LineDialect { scope, steps: 0, regexes: None };
-        self.parsed.execute(&mut dialect, Vec::new()).map_err(|error| self.format_error(error))
+        self.parsed.execute(&mut dialect, Vec::new())
     }
 
-    fn format_error(&self, error: TemplateRunError) -> String {
+    /// Returns Go's message.
+    pub(crate) fn format_error(&self, error: TemplateRunError) -> String {
         let name = &self.name;
         let TemplateRunError { position, part, reason } = error;
         let (part, offset) = match &part {
@@ -112,7 +114,7 @@ impl<'a> TemplateDialect<'a> for LineDialect<'a> {
     const MAX_CALL_DEPTH: usize = 50;
 
     #[inline]
-    fn count_steps(&mut self, steps: usize) -> Result<(), String> {
+    fn count_steps(&mut self, steps: usize) -> Result<(), ValueError> {
         self.steps = self.steps.saturating_add(steps);
         if self.steps > MAX_STEPS { Err(too_many_steps()) } else { Ok(()) }
     }
@@ -125,11 +127,11 @@ impl<'a> TemplateDialect<'a> for LineDialect<'a> {
         Some(TemplateValue::Text(Cow::Borrowed((self.scope.label)(name).unwrap_or(""))))
     }
 
-    fn call_function(&mut self, name: &str, args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, String> {
+    fn call_function(&mut self, name: &str, args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, ValueError> {
         let TemplateScope { line, time, now, .. } = self.scope;
         let value = functions::call_function(name, args, CallContext { line, time, now, regexes: &mut self.regexes })?;
         match &value {
-            TemplateValue::Text(text) if text.len() > MAX_TEXT_BYTES => return Err(arguments::too_long()),
+            TemplateValue::Text(text) if text.len() > MAX_TEXT_BYTES => return Err(arguments::too_long().into()),
             // The engine counts texts, but not what `fromJson` builds.
             TemplateValue::List(_) | TemplateValue::Map(_) => self.count_steps(value.weight(BYTES_PER_STEP))?,
             _ => {}
@@ -139,8 +141,8 @@ impl<'a> TemplateDialect<'a> for LineDialect<'a> {
 }
 
 #[cold]
-fn too_many_steps() -> String {
-    format!("it takes more than {MAX_STEPS} operations for one line")
+fn too_many_steps() -> ValueError {
+    format!("it takes more than {MAX_STEPS} operations for one line").into()
 }
 
 #[cfg(test)]

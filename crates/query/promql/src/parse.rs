@@ -247,7 +247,7 @@ impl PromqlParser<'_> {
 
     fn parse_string(&mut self) -> PromqlParseResult<Vec<u8>> {
         let token = self.take();
-        unquote(&token.text)
-            .or_else(|why| self.error(token.offset, format!("error unquoting string {:?}: {why}", token.text)))
+        let invalid = || self.error(token.offset, format!("error unquoting string {:?}: invalid syntax", token.text));
+        unquote(&token.text).map_or_else(invalid, Ok)
     }
 }

@@ -13,7 +13,7 @@ use crate::generation::MetricGeneration;
 use crate::registry::SeriesRegistry;
 use crate::settings::MetricStoreSettings;
 use crate::view::{LabelIndex, MetricHeadView};
-use model::{TenantId, TimeRange};
+use model::TimeRange;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, Weak};
 
@@ -176,13 +176,6 @@ impl MetricHead {
         self.shared
             .registry_mut()
             .remove_idle(idle_before, |series| holders.iter().any(|holder| holder.has_series(series)))
-    }
-
-    /// Number of series of one tenant, to enforce limits.
-    pub fn tenant_series_count(&self, tenant: &TenantId) -> u64 {
-        let registry = self.shared.registry();
-        let Some(tenant) = registry.tenant(tenant) else { return 0 };
-        registry.series_lists(tenant, None).iter().map(|(_, len)| *len as u64).sum()
     }
 }
 

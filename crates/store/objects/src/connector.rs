@@ -119,8 +119,7 @@ pub fn find_cause<Cause: Error + 'static>(error: &object_store::Error) -> Option
 
 /// Adds the root cause, such as a refused connection, which the client's text omits.
 pub fn describe_with_root_cause(error: &dyn Error) -> String {
-    let root = std::iter::successors(error.source(), |&cause| cause.source()).last();
-    let root = root.map(ToString::to_string).unwrap_or_default();
+    let root = outbound::root_cause(error).to_string();
     let text = error.to_string();
     if text.contains(&root) { text } else { format!("{text}: {root}") }
 }

@@ -43,7 +43,7 @@ impl StoreEndpoint {
     }
 
     /// Refuses an endpoint with which no request can succeed.
-    pub fn check(&self) -> Result<(), String> {
+    pub(crate) fn check(&self) -> Result<(), String> {
         let Some(text) = &self.url else { return Ok(()) };
         let shown = redact_url(text);
         // The parser of URLs drops line breaks and spaces at the ends, on which the client panics.

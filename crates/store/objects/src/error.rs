@@ -12,6 +12,8 @@ pub enum ObjectStorageError {
     Failed { operation: &'static str, name: String, why: String },
     #[error("object store: {operation} {name}: no answer within {limit:?} (objects.timeout)")]
     Timeout { operation: &'static str, name: String, limit: std::time::Duration },
+    #[error("{why}")]
+    ProbeFailed { why: String },
     /// `why` is for operators. The text leaves it out, because tenants see it.
     #[error("object store: writes are stopped, because it does not match this installation (fault bucket_owner)")]
     NotOwned { why: String },
@@ -24,7 +26,9 @@ impl ObjectStorageError {
             ObjectStorageError::NotFound { name }
             | ObjectStorageError::Failed { name, .. }
             | ObjectStorageError::Timeout { name, .. } => Some(name),
-            ObjectStorageError::Url { .. } | ObjectStorageError::NotOwned { .. } => None,
+            ObjectStorageError::Url { .. }
+            | ObjectStorageError::ProbeFailed { .. }
+            | ObjectStorageError::NotOwned { .. } => None,
         }
     }
 
@@ -34,6 +38,7 @@ impl ObjectStorageError {
             ObjectStorageError::NotFound { .. } => Reason::NotFound,
             ObjectStorageError::Failed { .. }
             | ObjectStorageError::Timeout { .. }
+            | ObjectStorageError::ProbeFailed { .. }
             | ObjectStorageError::NotOwned { .. } => Reason::Unavailable,
         }
     }

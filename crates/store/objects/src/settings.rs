@@ -2,6 +2,7 @@
 
 use crate::client::is_known_option;
 use crate::error::ObjectStorageError;
+use model::InvalidSetting;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, fmt, time::Duration};
 
@@ -36,12 +37,13 @@ impl ObjectStorageSettings {
     }
 
     /// Refuses unknown options. With a misspelled `endpoint`, for example, requests would go to another store.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), InvalidSetting> {
         match self.options.keys().find(|name| !is_known_option(name)).map(|name| settings::redact_key(name)) {
             None => Ok(()),
-            Some(name) => Err(format!(
-                "objects.options.{name} is not an option of any object store; common ones are endpoint, region, \
-                 access_key_id, secret_access_key, allow_http and virtual_hosted_style_request"
+            Some(name) => Err(InvalidSetting::new(
+                format!("objects.options.{name}"),
+                "is not an option of any object store; common ones are endpoint, region, \
+                 access_key_id, secret_access_key, allow_http and virtual_hosted_style_request",
             )),
         }
     }
@@ -82,7 +84,7 @@ mod tests {
             assert_eq!(check(name), Ok(()));
         }
         for name in ["endpont", "secret_acess_key", "allow-http", ""] {
-            let error = check(name).expect_err(name);
+            let error = check(name).expect_err(name).text;
             assert!(error.starts_with(&format!("objects.options.{name} ")) && !error.contains("hush"), "{error}");
         }
     }

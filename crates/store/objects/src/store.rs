@@ -218,9 +218,11 @@ impl ObjectStorage {
 
     /// Checks within ten seconds that the store answers, accepts the credentials and has the bucket. Returns the last
     /// failure otherwise. Probes are not counted as requests, and leave the budget of retries to these.
-    pub async fn probe(&self) -> Result<(), String> {
+    pub async fn probe(&self) -> Result<(), ObjectStorageError> {
         if self.folder.as_ref().is_some_and(|folder| !folder.is_dir()) {
-            return Err(format!("the folder {} does not exist", self.location));
+            return Err(ObjectStorageError::ProbeFailed {
+                why: format!("the folder {} does not exist", self.location),
+            });
         }
         let mut failure = String::new();
         for _ in 0..PROBE_ATTEMPTS {
@@ -231,7 +233,7 @@ impl ObjectStorage {
             };
             tokio::time::sleep(PROBE_RETRY_DELAY).await;
         }
-        Err(failure)
+        Err(ObjectStorageError::ProbeFailed { why: failure })
     }
 
     /// Deletes an object. Succeeds if there is none.

@@ -93,7 +93,7 @@ fn a_disk_failure_disables_the_cache() {
     let cache = open_cache(&folder);
     put_range(&cache, 1, 900_000);
     fs::rename(&folder, dir.path().join("away")).expect("moved");
-    let why = cache.put("blocks/2", 0, &test_data(2, 900_000)).expect_err("there is no folder");
+    let why = cache.put("blocks/2", 0, &test_data(2, 900_000)).expect_err("there is no folder").to_string();
     assert!(why.contains("cache"), "{why}");
     assert_eq!(cache.disabled_reason(), Some(why));
     put_range(&cache, 3, 1000);

@@ -8,7 +8,7 @@ use crate::query::{EmitReply, QueryResources, ShardQuery};
 use crate::store::{SignalProfile, SignalStore};
 use crate::stored_parts::{MergeRequest, PartContents, SamplingRule};
 use block::{HeadPart, PartDamage, PartSections, TenantPart};
-use model::{Matcher, TenantId};
+use model::{InvalidSetting, Matcher, TenantId};
 use std::any::Any;
 use std::sync::Arc;
 use tenancy::TenantLimits;
@@ -28,7 +28,7 @@ pub trait RegisteredSignal: Send + Sync {
     fn merge(&self, inputs: Vec<Arc<dyn PartSections>>, request: &MergeRequest<'_>)
     -> Result<MergedParts, SignalError>;
     fn parse_selector(&self, selector: &str) -> Result<Vec<Matcher>, SignalError>;
-    fn check_limits(&self, limits: &TenantLimits) -> Result<(), String>;
+    fn check_limits(&self, limits: &TenantLimits) -> Result<(), InvalidSetting>;
     fn sampling_rule(&self, limits: &TenantLimits) -> Option<SamplingRule>;
 }
 
@@ -114,7 +114,7 @@ impl<S: SignalStore> RegisteredSignal for ErasedSignal<S> {
         S::parse_selector(selector).map_err(Into::into)
     }
 
-    fn check_limits(&self, limits: &TenantLimits) -> Result<(), String> {
+    fn check_limits(&self, limits: &TenantLimits) -> Result<(), InvalidSetting> {
         S::check_limits(limits)
     }
 

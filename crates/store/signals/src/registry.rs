@@ -4,7 +4,7 @@ use crate::erased::{ErasedSignal, RegisteredSignal};
 use crate::error::SignalError;
 use crate::store::SignalStore;
 use control::state::FeatureVersion;
-use model::{PerSignal, ShardCounts, Signal};
+use model::{InvalidSetting, PerSignal, ShardCounts, Signal};
 use std::sync::Arc;
 use tenancy::{RetentionSettings, ShorterRetention, TenantLimits};
 
@@ -43,25 +43,26 @@ impl SignalRegistry {
     }
 
     /// Checks that the setting `shards` names only signals of this registry. The error names the key.
-    pub fn check_shards(&self, shards: ShardCounts) -> Result<(), String> {
+    pub fn check_shards(&self, shards: ShardCounts) -> Result<(), InvalidSetting> {
         shards.by_signal.signals().try_for_each(|signal| self.check_key("shards", signal))
     }
 
     /// Checks the limits that depend on signals. The error names the key.
-    pub fn check_limits(&self, limits: &TenantLimits) -> Result<(), String> {
+    pub fn check_limits(&self, limits: &TenantLimits) -> Result<(), InvalidSetting> {
         self.check_retention(&limits.retention)?;
         self.iter().try_for_each(|signal| signal.check_limits(limits))
     }
 
     /// Checks the signals and selectors in `limits.retention`. The error names the key.
-    pub fn check_retention(&self, retention: &RetentionSettings) -> Result<(), String> {
+    pub fn check_retention(&self, retention: &RetentionSettings) -> Result<(), InvalidSetting> {
         retention.periods.signals().try_for_each(|signal| self.check_key("retention", signal))?;
-        let check = |shorter| self.check_shorter(shorter).map_err(|why| format!("retention.shorter: {why}"));
+        let check =
+            |shorter| self.check_shorter(shorter).map_err(|why| InvalidSetting::because("retention.shorter", why));
         retention.shorter.iter().try_for_each(check)
     }
 
-    fn check_key(&self, section: &str, signal: Signal) -> Result<(), String> {
-        self.get(signal).map(drop).map_err(|error| format!("{section}.{signal}: {error}"))
+    fn check_key(&self, section: &str, signal: Signal) -> Result<(), InvalidSetting> {
+        self.get(signal).map(drop).map_err(|error| InvalidSetting::because(format!("{section}.{signal}"), error))
     }
 
     fn check_shorter(&self, shorter: &ShorterRetention) -> Result<(), String> {

@@ -6,7 +6,7 @@ use crate::query::{EmitReply, QueryResources, ShardQuery};
 use crate::stored_parts::{MergeRequest, PartContents, SamplingRule};
 use block::{HeadPart, PartDamage, PartSections, TenantPart};
 use control::state::FeatureVersion;
-use model::{Matcher, Signal, TenantId};
+use model::{InvalidSetting, Matcher, Signal, TenantId};
 use std::sync::Arc;
 use tenancy::TenantLimits;
 use wire::batch::ShardBatch;
@@ -149,7 +149,7 @@ pub trait SignalStore: Send + Sync + 'static {
     // Limits of a tenant.
 
     /// Checks the limits that only this signal understands. The error names the key.
-    fn check_limits(_limits: &TenantLimits) -> Result<(), String> {
+    fn check_limits(_limits: &TenantLimits) -> Result<(), InvalidSetting> {
         Ok(())
     }
 

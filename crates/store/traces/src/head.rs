@@ -15,9 +15,9 @@ pub use view::{FrozenSpans, PendingSpans, TraceHeadView};
 use crate::error::TraceStoreError;
 use batch_group::LoggedBatch;
 use bytes::Bytes;
-use model::{Signal, TenantId};
+use model::{Signal, TenantId, lock};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use tenant_spans::TenantSpans;
 use wire::batch::{BatchHeader, BodyFormat};
 
@@ -165,9 +165,4 @@ impl TraceHead {
     fn all_tenants(&self) -> Vec<Arc<TenantSpans>> {
         self.generations().iter().flat_map(|generation| generation.tenants()).collect()
     }
-}
-
-/// No code of a head panics with a half-finished change.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,5 +1,6 @@
 //! Settings of the web interface.
 
+use model::InvalidSetting;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -73,7 +74,7 @@ impl Default for UsagePrices {
 
 impl WebSettings {
     /// Returns a message for the first invalid value.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), InvalidSetting> {
         for (key, url) in [
             ("web.settings_url", &self.settings_url),
             ("web.push_url", &self.push_url),
@@ -82,18 +83,19 @@ impl WebSettings {
         ] {
             let is_valid = |url: url::Url| matches!(url.scheme(), "http" | "https") && url.password().is_none();
             if !url.is_empty() && !url.parse().is_ok_and(is_valid) {
-                return Err(format!("{key} must begin with http:// or https://, and contain no password"));
+                return Err(InvalidSetting::new(key, "must begin with http:// or https://, and contain no password"));
             }
         }
         let UsagePrices { ref currency, log_gb, million_samples, span_gb, thousand_series_month, stored_gb_month } =
             self.prices;
         if currency.len() != 3 || !currency.bytes().all(|byte| byte.is_ascii_uppercase()) {
-            return Err(format!("web.prices.currency is {currency:?}, it must be a code such as EUR"));
+            let why = format!("is {currency:?}, it must be a code such as EUR");
+            return Err(InvalidSetting::new("web.prices.currency", why));
         }
         let are_valid = [log_gb, million_samples, span_gb, thousand_series_month, stored_gb_month]
             .iter()
             .all(|price| (0.0..f64::INFINITY).contains(price));
-        if are_valid { Ok(()) } else { Err("web.prices must not be negative".into()) }
+        if are_valid { Ok(()) } else { Err(InvalidSetting::new("web.prices", "must not be negative")) }
     }
 }
 

@@ -20,7 +20,7 @@ const PRIVATE_TEXT: &str =
     "only this machine may read the agent's status, as localhost; set status.public to change that\n";
 
 /// Asks for a reload, and takes its result.
-pub type ReloadRequest = oneshot::Sender<Result<(), String>>;
+pub(crate) type ReloadRequest = oneshot::Sender<Result<(), String>>;
 
 #[derive(Clone)]
 pub struct StatusServer {

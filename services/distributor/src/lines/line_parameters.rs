@@ -36,7 +36,7 @@ impl LineParameters {
         for (name, value) in parameters {
             match name.as_str() {
                 "label" => add_label(&mut labels, &value).map_err(refuse)?,
-                name if options.set(name, &value).map_err(refuse)? => {}
+                name if options.set(name, &value).map_err(|error| refuse(error.text))? => {}
                 _ => return Err(refuse(format!("unknown parameter {name:?}: {SUPPORTED_PARAMETERS}"))),
             }
         }

@@ -192,7 +192,7 @@ async fn fastly_challenge_lists_the_allowed_services() {
     assert_eq!(ask(&[hash, "*"]).await, (200, format!("{hash}\n*\n")));
     assert_eq!(ask(&[]).await.0, 404);
     let wrong = DistributorSettings { fastly_challenge: vec!["my-service".into()], ..DistributorSettings::default() };
-    assert!(wrong.check().is_err_and(|error| error.contains("distributor.fastly_challenge has \"my-service\"")));
+    assert!(wrong.check().is_err_and(|error| error.text.contains("distributor.fastly_challenge has \"my-service\"")));
 }
 
 proptest! {

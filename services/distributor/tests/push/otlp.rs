@@ -171,8 +171,8 @@ async fn errors_have_the_content_type_of_the_request() {
 /// Makes a gRPC call. Returns the status, the message and the body of the response.
 async fn call_grpc(agent: &TestAgent, encoding: &str, sent: Vec<u8>) -> (String, String, Vec<u8>) {
     let (trailers, body) = call_with_trailers(agent, encoding, sent).await;
-    let text = |name: &str| trailers.get(name).map_or(String::new(), |v| v.to_str().expect("text").to_owned());
-    (text("grpc-status"), text("grpc-message"), body)
+    let status = tonic::Status::from_header_map(&trailers).expect("a status");
+    ((status.code() as u32).to_string(), status.message().to_owned(), body)
 }
 
 async fn call_with_trailers(agent: &TestAgent, encoding: &str, sent: Vec<u8>) -> (HeaderMap, Vec<u8>) {
@@ -209,7 +209,7 @@ async fn logs_are_stored_over_grpc() {
     assert_eq!(status, "0");
     assert!(String::from_utf8_lossy(&answer).contains("[line_too_long]"), "{answer:?}");
     for (encoding, sent, code, words) in [
-        ("identity", Vec::new(), "3", "no gRPC message"),
+        ("identity", Vec::new(), "3", "gRPC message is missing"),
         ("identity", framed(0, b"abc")[..7].to_vec(), "3", "declares 3 bytes, but has 2"),
         ("identity", framed(1, b"abc"), "3", "grpc-encoding does not say"),
         ("gzip", framed(1, b"abc"), "3", "gzip"),
@@ -230,11 +230,10 @@ async fn grpc_codes_tell_senders_whether_to_retry() {
             agent.shards.queue_result(Err(AppendError { reason, text: "no".into(), retry_after }));
         }
         let (trailers, _) = call_with_trailers(&agent, "identity", sent).await;
-        let status: u32 = trailers["grpc-status"].to_str().expect("text").parse().expect("a number");
-        (status, trailers.get("grpc-status-details-bin").map(|value| value.as_bytes().to_vec()))
+        let status = tonic::Status::from_header_map(&trailers).expect("a status");
+        (status.code() as u32, Some(status.details().to_vec()).filter(|details| !details.is_empty()))
     };
-    let details =
-        |status, text: &str, wait| Some(otlp::reply::encode_status_details(status, text, Some(wait)).into_bytes());
+    let details = |status, text: &str, wait| Some(otlp::reply::encode_status(status, text, Some(wait), false));
     let second = Duration::from_secs(1);
     for (reason, want) in [
         (Reason::OverLimit, (8, details(8, "no", second))),

@@ -22,7 +22,7 @@ const REPAIR_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// That catalog would name objects that were deleted since, and the compactor would delete those that replaced them.
 pub(crate) async fn check_object_store(ingester: &Ingester, group: GroupId) -> Result<(), IngesterError> {
     let store = ingester.bucket_claims().store();
-    store.probe().await.map_err(|why| IngesterError::RecoveryRefused { why })?;
+    store.probe().await.map_err(|why| IngesterError::RecoveryRefused { why: why.to_string() })?;
     let status = ingester.control().group()?.status();
     if group != GroupId::CONTROL || status.last == 0 {
         return Ok(());

@@ -3,8 +3,8 @@
 use crate::error::IngesterError;
 use crate::node_id;
 use serde::{Deserialize, Serialize};
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::Path;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use transport::v1::{GroupsReply, RecoveryRecord};
@@ -151,13 +151,8 @@ fn set_aside(folder: &Path) -> io::Result<()> {
 fn write_durably(folder: &Path, contents: &LedgerContents) -> io::Result<()> {
     fs::create_dir_all(folder)?;
     let path = folder.join(LEDGER_FILE);
-    let temporary = path.with_extension("tmp");
-    let mut file = File::create(&temporary)?;
     let stored = LedgerContents { checksum: Some(contents.compute_checksum()), ..contents.clone() };
-    file.write_all(&serde_json::to_vec(&stored)?)?;
-    file.sync_all()?;
-    fs::rename(temporary, path)?;
-    File::open(folder)?.sync_all()
+    journal::replace_file(&path, &path.with_extension("tmp"), &serde_json::to_vec(&stored)?)
 }
 
 fn folder_error(folder: &Path, error: io::Error) -> IngesterError {

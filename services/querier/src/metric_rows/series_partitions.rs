@@ -8,10 +8,9 @@ use crate::error::{QueryError, in_object};
 use crate::metric_rows::identity_index::IdentityIndex;
 use crate::metric_rows::merged_series::MergedSeries;
 use crate::metric_rows::object_series::{MatchedObject, MatchedObjects};
-use eval::source::{SelectHints, SeriesIter};
-use metrics::{IdentifiedSeries, LabelFilter, SeriesProjection};
+use eval::source::SeriesIter;
+use metrics::{IdentifiedSeries, SeriesProjection};
 use model::{Labels, TimeRange};
-use std::sync::Arc;
 
 /// The minimum number of series for another partition.
 const MIN_PARTITION_SERIES: usize = 2_000;
@@ -20,17 +19,6 @@ const MAX_COMPARED_LABELS: usize = 1_000;
 
 /// With fewer series in heads, [`MinSizeIter`] does not count them, because their answer is small.
 const MIN_COUNTED_SERIES: usize = 500;
-
-/// Translates what the query needs into what readers must decode.
-pub fn columns_to_read(hints: &SelectHints) -> SeriesProjection {
-    let labels = hints.label_filter().map(|keep| Arc::new(keep) as LabelFilter);
-    SeriesProjection {
-        labels,
-        newest_only: hints.newest_only,
-        presence_only: hints.presence_only,
-        totals_only: hints.totals_only,
-    }
-}
 
 /// Returns up to `ways` partitions of the series in objects and heads. Heads may be in any order. Of objects, only what
 /// `projection` names is decoded.

@@ -6,12 +6,13 @@ use crate::error::{QueryError, in_object};
 use crate::metric_rows::closed_range::ClosedRange;
 use crate::metric_rows::head_series::read_head_series;
 use crate::metric_rows::object_series::find_matched_objects;
-use crate::metric_rows::series_partitions::{columns_to_read, partition_series};
+use crate::metric_rows::series_partitions::partition_series;
 use crate::metric_rows::series_pushdown;
 use crate::metric_rows::time_slices::SlicePlanner;
 use crate::rows::signal_reader::{LabelValues, SignalReader};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
 use crate::span_series::{ChargedFamilies, SpanCounterReader};
+use builtin_signals::series_projection;
 use delete_filter::HiddenRows;
 use eval::source::{PushdownPlan, SelectHints, SeriesIter, SeriesSource, SourceError};
 use metrics::MetricPartReader;
@@ -297,7 +298,7 @@ impl SeriesSource for SeriesReader {
         let (heads, charge) = read_head_series(snapshot.heads, budget)?;
         let charge = Arc::new(charge);
         let charged = |run| Box::new(charge.clone().hold_during(run)) as SeriesIter<'_>;
-        let runs = partition_series(found, heads, range, ways, backends.splits, &columns_to_read(&hints))?;
+        let runs = partition_series(found, heads, range, ways, backends.splits, &series_projection(&hints))?;
         let mut runs: Vec<_> =
             runs.into_iter().map(|run| filter_series(snapshot.hidden.clone(), charged(run))).collect();
         if let Some(spans) = self.spans.as_ref().filter(|_| !of_spans.is_empty()) {

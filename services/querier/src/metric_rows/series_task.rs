@@ -7,6 +7,7 @@ use crate::metric_rows::object_series::{MatchedObjects, find_matched_objects};
 use crate::metric_rows::series_partitions;
 use crate::pushdown::served_task::{ServedTask, check_object_name};
 use crate::read_control::read_counters::ReadCounters;
+use builtin_signals::series_projection;
 use eval::source::{SelectHints, SeriesIter, SeriesSource, SourceError};
 use model::{Matcher, TimeRange};
 use promql::PromqlOptions;
@@ -77,7 +78,7 @@ impl SeriesSource for PeerSeriesSource {
             range.intersect(self.range),
             ways,
             self.splits,
-            &series_partitions::columns_to_read(hints),
+            &series_projection(hints),
         )?)
     }
 }

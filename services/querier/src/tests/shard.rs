@@ -3,6 +3,7 @@
 use super::span_head::TestSpanHead;
 use super::world::tenant;
 use block::TenantPart;
+use builtin_signals::series_projection;
 use bytes::Bytes;
 use eval::source::{LogSelection, LogSource, PageIter, SourceError};
 use model::{SeriesSamples, ShardId, TimeRange};
@@ -155,7 +156,7 @@ impl TestShard {
             }
             TestHead::Metrics(head) if self.id.index != OUTDATED_SHARD && !request.argument.is_empty() => {
                 let hints = eval::source::SelectHints::decode(&request.argument).expect("hints");
-                let projection = crate::metric_rows::series_partitions::columns_to_read(&hints);
+                let projection = series_projection(&hints);
                 let view = head.view();
                 let mut series = view.select_projected(&tenant, &matchers, range, &projection);
                 let mut page = metrics::SeriesPageWriter::default();

@@ -199,5 +199,5 @@ fn adds_label(expr: &MetricExpr, name: &str) -> bool {
 }
 
 fn parse_templates(texts: &BTreeMap<String, String>) -> Result<NamedTemplates<'_>, RulerError> {
-    texts.iter().map(|(name, text)| Ok((name, AlertTemplate::parse(text).map_err(RulerError::Invalid)?))).collect()
+    texts.iter().map(|(name, text)| Ok((name, AlertTemplate::parse(text).map_err(RulerError::invalid)?))).collect()
 }

@@ -19,7 +19,7 @@ pub struct RuleExpression {
 }
 
 /// PromQL takes precedence, so that the rule files of Prometheus keep their meaning.
-pub fn parse_expression(
+pub(crate) fn parse_expression(
     expr: &str,
     language: Option<RuleLanguage>,
     source: GroupSource,

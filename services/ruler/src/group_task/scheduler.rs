@@ -75,7 +75,7 @@ impl TenantQueue {
     }
 
     /// While the tenant is over its budget, refuses the groups that took more than an equal share of it.
-    pub fn check_budget(
+    pub(crate) fn check_budget(
         self: &Arc<Self>,
         per_minute: Option<Duration>,
         took: Duration,

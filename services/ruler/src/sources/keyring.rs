@@ -52,7 +52,7 @@ impl ConfigKeyring {
     }
 
     /// Takes keys that are separated by commas or white space. `#` begins a comment.
-    pub fn parse(text: &str) -> Result<ConfigKeyring, String> {
+    pub(crate) fn parse(text: &str) -> Result<ConfigKeyring, String> {
         const ADVICE: &str = "make one with `openssl rand -base64 32`";
         let lines = text.lines().filter_map(|line| line.split('#').next());
         let words = lines.flat_map(str::split_whitespace).flat_map(|word| word.split(','));

@@ -24,7 +24,7 @@ pub struct SeriesFeed {
 
 impl SeriesFeed {
     /// If a series is listed twice, the last entry counts.
-    pub fn new(case: &RuleTestCase, step_ms: i64) -> Result<SeriesFeed, String> {
+    pub(crate) fn new(case: &RuleTestCase, step_ms: i64) -> Result<SeriesFeed, String> {
         let parse = |input: &TestInputSeries| Ok((parse_labels(&input.series)?, parse_values(&input.values)?));
         Ok(SeriesFeed {
             series: case.input_series.iter().map(parse).collect::<Result<_, String>>()?,
@@ -35,7 +35,7 @@ impl SeriesFeed {
         })
     }
 
-    pub fn advance(&mut self, elapsed_ms: i64, rows: &mut MemoryRows) -> Result<(), String> {
+    pub(crate) fn advance(&mut self, elapsed_ms: i64, rows: &mut MemoryRows) -> Result<(), String> {
         let due = self.next_index..elapsed_ms / self.interval_ms + 1;
         self.next_index = due.end;
         if due.is_empty() {
@@ -57,7 +57,7 @@ impl SeriesFeed {
 }
 
 /// Lines get the level that a server would detect.
-pub fn load_stream(stream: &TestInputStream, start_ms: i64) -> Result<LogPage, String> {
+pub(crate) fn load_stream(stream: &TestInputStream, start_ms: i64) -> Result<LogPage, String> {
     let mut page = LogPage::new(parse_labels(&stream.stream)?);
     let fields = DiscoverySettings::default().level_fields;
     let mut levels = LevelDetector::new(&fields);

@@ -15,7 +15,7 @@ const PLACEHOLDER_LABEL: &str = "__placeholder__";
 /// `None` is a missing sample. Values are computed as they are read, since `0x10000000` stands for "0 for ever".
 pub type TestSeriesValues = Box<dyn Iterator<Item = Option<RecordedValue>> + Send>;
 
-pub fn parse_labels(text: &str) -> Result<Labels, String> {
+pub(crate) fn parse_labels(text: &str) -> Result<Labels, String> {
     let (name, rest) = text.split_once('{').unwrap_or((text, "}"));
     let name = name.trim();
     let is_valid_name = name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | ':'));
@@ -29,7 +29,7 @@ pub fn parse_labels(text: &str) -> Result<Labels, String> {
     }
 }
 
-pub fn parse_values(text: &str) -> Result<TestSeriesValues, String> {
+pub(crate) fn parse_values(text: &str) -> Result<TestSeriesValues, String> {
     let mut is_in_braces = false;
     let is_separator = move |c: char| {
         is_in_braces = c == '{' || (is_in_braces && c != '}');

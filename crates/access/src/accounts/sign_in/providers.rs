@@ -26,7 +26,7 @@ impl SignInStep {
     pub(super) async fn redeem_oidc_code(&self) -> Result<Response, AccessError> {
         let client = self.oidc_client()?;
         let (attempt, next) = self.resume_attempt(OIDC_COOKIE)?;
-        let secret = self.gate.settings.oidc.read_client_secret().map_err(OidcError::Unavailable)?;
+        let secret = self.gate.settings.oidc.read_client_secret().map_err(|why| OidcError::Unavailable(why.text))?;
         let claims = client.redeem_code(&attempt, &self.params.code, secret.as_deref()).await?;
         self.finish_attempt(OIDC_COOKIE, self.gate.providers.identify_person(&claims), &next).await
     }
@@ -40,7 +40,7 @@ impl SignInStep {
     pub(super) async fn redeem_github_code(&self) -> Result<Response, AccessError> {
         let client = self.github_client()?;
         let (attempt, next) = self.resume_attempt(GITHUB_COOKIE)?;
-        let secret = self.gate.settings.github.read_client_secret().map_err(OidcError::Unavailable)?;
+        let secret = self.gate.settings.github.read_client_secret().map_err(|why| OidcError::Unavailable(why.text))?;
         let account = client.redeem_code(&attempt, &self.params.code, &secret.unwrap_or_default()).await?;
         self.finish_attempt(GITHUB_COOKIE, SignedIdentity::from_github(account), &next).await
     }

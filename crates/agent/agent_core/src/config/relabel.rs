@@ -11,8 +11,7 @@ impl ConfigValue<'_> {
         let read_valid = |item: &ConfigValue<'_>| {
             let rule = read_rule(item);
             let checked = RelabelRules::try_from(vec![rule.clone()]);
-            // The error begins with the number of the rule, which the key already has.
-            checked.map_err(|why| item.error(why.split_once(": ").map_or(&*why, |(_, why)| why))).ok().map(|_| rule)
+            checked.map_err(|error| item.error(error.why)).ok().map(|_| rule)
         };
         let rules: Vec<RelabelSettings> = self.items().iter().filter_map(read_valid).collect();
         RelabelRules::try_from(rules).unwrap_or_default()

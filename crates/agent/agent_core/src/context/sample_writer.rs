@@ -5,11 +5,11 @@ use crate::context::route::OutputRoute;
 use crate::outbox::{BodyFormat, Outbox, OutboxCommit, OverflowPolicy, RequestBody, RequestEncoding};
 use crate::status::StatusBoard;
 use encoding::protobuf::{field_len, for_each_field, put_bytes, put_header};
-use model::TenantId;
 use model::clock::unix_millis;
+use model::{TenantId, lock};
 use node::StopSignal;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenancy::{RelabelOutcome, RelabelRules};
 use tokio::sync::Mutex as AsyncMutex;
@@ -153,10 +153,6 @@ impl SampleWriter {
             let _ = self.0.outbox.commit(OutboxCommit { bodies, positions: Vec::new() }).await;
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn build_body(route: &OutputRoute, tenant: Option<&TenantId>, batch: &SampleBatch) -> Option<RequestBody> {

@@ -32,7 +32,7 @@ pub struct DnsRecord {
 }
 
 impl DnsResolver {
-    pub fn of_system() -> Result<DnsResolver, String> {
+    pub(crate) fn of_system() -> Result<DnsResolver, String> {
         let text = std::fs::read(RESOLV_CONF).map_err(|error| format!("cannot read {RESOLV_CONF}: {error}"))?;
         Ok(DnsResolver::from_resolv_conf(&text))
     }
@@ -51,7 +51,7 @@ impl DnsResolver {
 
     /// Returns the records of the first candidate name that has any. The result is only empty if the servers have
     /// denied every candidate.
-    pub async fn look_up(&self, name: &str, record_type: TYPE) -> Result<Vec<DnsRecord>, String> {
+    pub(crate) async fn look_up(&self, name: &str, record_type: TYPE) -> Result<Vec<DnsRecord>, String> {
         let mut outcome = Ok(Vec::new());
         for candidate in self.candidate_names(name) {
             // A search domain can make the name too long.

@@ -81,5 +81,5 @@ fn a_bad_log_stream_is_an_error() {
 #[test]
 fn a_small_target_list_cannot_expand_without_bound() {
     let text = json!([{"targets": vec!["a"; 10_000], "labels": {"a": "x".repeat(10_000)}}]).to_string();
-    assert!(parse_target_groups(text.as_bytes(), true).unwrap_err().contains("64 MiB"));
+    assert!(parse_target_groups(text.as_bytes(), true).unwrap_err().to_string().contains("64 MiB"));
 }

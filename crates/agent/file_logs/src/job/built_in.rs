@@ -43,7 +43,7 @@ pub fn job_text(rules: &[String], stages: &str) -> String {
 }
 
 /// Returns the label that an item of `pod_labels` becomes.
-pub fn pod_label_name(name: &str) -> Result<String, String> {
+pub(crate) fn pod_label_name(name: &str) -> Result<String, String> {
     match name.starts_with(|first: char| first.is_ascii_alphabetic()) {
         true => Ok(sanitize_label_name(name)),
         false => Err(format!("the name {name:?} must begin with a letter")),

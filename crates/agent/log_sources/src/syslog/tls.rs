@@ -52,13 +52,13 @@ impl ListenerTlsFiles {
 }
 
 impl ListenerTls {
-    pub fn load(files: ListenerTlsFiles) -> Result<ListenerTls, String> {
+    pub(crate) fn load(files: ListenerTlsFiles) -> Result<ListenerTls, String> {
         let texts = files.load()?;
         Ok(ListenerTls { acceptor: build_acceptor(&texts)?, files, texts })
     }
 
     /// After an error, the previous certificates stay in use.
-    pub fn reload(&mut self) -> Result<(), String> {
+    pub(crate) fn reload(&mut self) -> Result<(), String> {
         let texts = self.files.load()?;
         if texts != self.texts {
             self.acceptor = build_acceptor(&texts)?;

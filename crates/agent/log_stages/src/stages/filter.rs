@@ -36,7 +36,7 @@ impl LineSelector {
         let unsupported = "only a stream selector and line filters are supported, as in {app=\"api\"} |= \"error\"";
         let LogqlExpr::Log(log) = parsed else { return Err(unsupported.into()) };
         let compile = |stage: &PipelineStage| match stage {
-            PipelineStage::Line(filter) => CompiledLineFilter::new(filter),
+            PipelineStage::Line(filter) => CompiledLineFilter::new(filter).map_err(|error| error.text),
             _ => Err(unsupported.into()),
         };
         let filters = log.stages.iter().map(compile).collect::<Result<_, _>>()?;

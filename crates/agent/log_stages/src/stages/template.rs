@@ -14,9 +14,9 @@ pub(super) enum EntryTemplate {
 }
 
 impl EntryTemplate {
-    pub fn parse(text: &str) -> Result<EntryTemplate, String> {
+    pub(crate) fn parse(text: &str) -> Result<EntryTemplate, String> {
         match text.contains("{{") {
-            true => Ok(EntryTemplate::Parsed(Box::new(TextTemplate::parse("stage", text)?))),
+            true => Ok(EntryTemplate::Parsed(Box::new(TextTemplate::parse("stage", text).map_err(|e| e.text)?))),
             false => Ok(EntryTemplate::Literal(text.to_owned())),
         }
     }

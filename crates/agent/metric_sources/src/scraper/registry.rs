@@ -1,12 +1,12 @@
 //! What targets must know about each other: who has which series, and what a tenant's targets use together.
 
 use crate::scraper::error::ScrapeError;
-use model::{ByteSize, Labels, TenantId};
+use model::{ByteSize, Labels, TenantId, lock};
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 use tokio::sync::Mutex as AsyncMutex;
 
@@ -125,8 +125,4 @@ impl Drop for TenantShare {
     fn drop(&mut self) {
         self.set_memory(0);
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,7 +1,7 @@
 //! A cumulative native histogram with a bounded number of buckets.
 
 use model::Histogram;
-use model::histogram::BucketSpan;
+use model::histogram::pack_buckets;
 
 /// Each bucket ends 9% above the one before it. This and the limit are what Prometheus's and OpenTelemetry's clients
 /// commonly use.
@@ -61,17 +61,18 @@ impl CumulativeHistogram {
     }
 
     pub fn to_sample(&self) -> Histogram {
-        let counts = |buckets: &[(i32, f64)]| buckets.iter().map(|(_, count)| *count).collect();
+        let (positive_spans, positive) = pack_buckets(self.positive.iter().copied());
+        let (negative_spans, negative) = pack_buckets(self.negative.iter().copied());
         Histogram {
             schema: self.schema,
             zero_threshold: ZERO_THRESHOLD,
             zero_count: self.zero_count,
             count: self.count,
             sum: self.sum,
-            positive_spans: build_spans(&self.positive),
-            positive: counts(&self.positive),
-            negative_spans: build_spans(&self.negative),
-            negative: counts(&self.negative),
+            positive_spans,
+            positive,
+            negative_spans,
+            negative,
             ..Histogram::default()
         }
     }
@@ -93,22 +94,10 @@ fn merge_neighbours(buckets: &mut Vec<(i32, f64)>) {
     });
 }
 
-fn build_spans(buckets: &[(i32, f64)]) -> Vec<BucketSpan> {
-    let mut spans = Vec::<BucketSpan>::new();
-    let mut end = 0;
-    for (index, _) in buckets {
-        match spans.last_mut() {
-            Some(span) if *index == end => span.length += 1,
-            _ => spans.push(BucketSpan { offset: index - end, length: 1 }),
-        }
-        end = index + 1;
-    }
-    spans
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::histogram::BucketSpan;
     use proptest::prelude::*;
 
     fn observe_all(values: impl IntoIterator<Item = f64>) -> CumulativeHistogram {

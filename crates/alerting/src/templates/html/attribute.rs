@@ -5,7 +5,7 @@ use super::script::ScriptContext;
 use super::style::StyleContext;
 use super::url::{SchemeGuard, UrlPart, escape_srcset};
 use super::{PrintedValue, REJECTED};
-use go_template::{TemplateValue, TrustedContent, html_escape};
+use go_template::{TemplateValue, TrustedContent, ValueError, html_escape};
 
 /// Attributes whose value is a URL, besides those with `src`, `uri` or `url` in their names.
 const URL_NAMES: [&str; 15] = [
@@ -123,7 +123,7 @@ impl AttributeContext {
         literal.to_owned()
     }
 
-    pub fn escape(&mut self, value: &PrintedValue<'_>) -> Result<String, String> {
+    pub fn escape(&mut self, value: &PrintedValue<'_>) -> Result<String, ValueError> {
         let is_unquoted = self.quote.is_none();
         let keeps_references =
             value.is_trusted(TrustedContent::Html) && matches!(self.language, AttributeLanguage::Plain);
@@ -142,7 +142,7 @@ impl AttributeContext {
         Ok(self.break_reference(escaped))
     }
 
-    fn escape_for_language(&mut self, value: &PrintedValue<'_>) -> Result<String, String> {
+    fn escape_for_language(&mut self, value: &PrintedValue<'_>) -> Result<String, ValueError> {
         let is_html = value.is_trusted(TrustedContent::Html);
         Ok(match &mut self.language {
             AttributeLanguage::Plain if is_html => strip_tags(&value.text),

@@ -5,7 +5,7 @@ use super::entities::{EntityRules, starts_tag};
 use super::script::ScriptContext;
 use super::style::StyleContext;
 use super::{PrintedValue, REJECTED, split_while, strip_prefix_ignoring_case};
-use go_template::TrustedContent;
+use go_template::{TrustedContent, ValueError};
 
 /// Only this much of a name is remembered. Those with a meaning are shorter.
 const MAX_NAME_BYTES: usize = 64;
@@ -71,7 +71,7 @@ impl HtmlContext {
     }
 
     /// Returns what to write for a value.
-    pub fn escape(&mut self, value: &PrintedValue<'_>) -> Result<String, String> {
+    pub fn escape(&mut self, value: &PrintedValue<'_>) -> Result<String, ValueError> {
         let is_html = value.is_trusted(TrustedContent::Html);
         let code = match &mut self.state {
             MarkupState::Text if is_html => return Ok(value.text.clone()),

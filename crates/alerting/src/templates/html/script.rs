@@ -2,7 +2,7 @@
 
 use super::{PrintedValue, REJECTED, split_while};
 use crate::templates::json::to_json;
-use go_template::TemplateValue;
+use go_template::{TemplateValue, ValueError};
 use std::fmt::Write;
 
 /// After these words, a slash begins a regular expression. After others, it divides.
@@ -68,7 +68,7 @@ impl ScriptContext {
         kept
     }
 
-    pub fn escape(&mut self, value: &PrintedValue<'_>) -> Result<String, String> {
+    pub fn escape(&mut self, value: &PrintedValue<'_>) -> Result<String, ValueError> {
         if std::mem::take(&mut self.follows_backslash) {
             return Ok(REJECTED.into());
         }
@@ -155,7 +155,7 @@ fn is_word_char(c: char) -> bool {
     c.is_alphanumeric() || matches!(c, '_' | '$')
 }
 
-fn to_expression(value: &PrintedValue<'_>) -> Result<String, String> {
+fn to_expression(value: &PrintedValue<'_>) -> Result<String, ValueError> {
     let json = match value.value {
         TemplateValue::Duration(_) | TemplateValue::Named(_) | TemplateValue::Location(_) => {
             to_json(&TemplateValue::text(&*value.text))?

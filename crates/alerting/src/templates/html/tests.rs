@@ -6,7 +6,7 @@ use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 
 fn try_render(page: &str, value: &str) -> Result<String, String> {
-    let template = NotificationTemplate::parse(&page.replace('@', "{{ . }}"))?;
+    let template = NotificationTemplate::parse(&page.replace('@', "{{ . }}")).map_err(|error| error.to_string())?;
     TemplateLibrary::default().expand(&template, &TemplateValue::text(value), true).map_err(|error| error.to_string())
 }
 

@@ -5,7 +5,9 @@ use crate::templates::arguments::string;
 use crate::templates::html::{HtmlContext, PrintedValue};
 use crate::templates::regex_functions::RegexFunctions;
 use crate::templates::step_counter::{BYTES_PER_STEP, MAX_NESTING, StepCounter};
-use go_template::{BoundedText, DefinedTemplates, Strictness, TemplateDialect, TemplateValue, bounded_text};
+use go_template::{
+    BoundedText, DefinedTemplates, Strictness, TemplateDialect, TemplateValue, ValueError, bounded_text,
+};
 
 pub(super) struct NotificationDialect<'a> {
     data: TemplateValue<'a>,
@@ -44,7 +46,7 @@ impl<'a> TemplateDialect<'a> for NotificationDialect<'a> {
     const MAX_NESTING: usize = MAX_NESTING;
     const MAX_CALL_DEPTH: usize = usize::MAX;
 
-    fn count_steps(&mut self, steps: usize) -> Result<(), String> {
+    fn count_steps(&mut self, steps: usize) -> Result<(), ValueError> {
         self.steps.count(steps)
     }
 
@@ -52,7 +54,7 @@ impl<'a> TemplateDialect<'a> for NotificationDialect<'a> {
         self.data.clone()
     }
 
-    fn call_function(&mut self, name: &str, args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, String> {
+    fn call_function(&mut self, name: &str, args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, ValueError> {
         match name {
             "match" | "reReplaceAll" => self.regexes.call(name, args, &mut self.steps),
             "escapeText" => bounded_text((self.escape)(&string(&args[0])?)).map(TemplateValue::text),
@@ -70,7 +72,7 @@ impl<'a> TemplateDialect<'a> for NotificationDialect<'a> {
         value: &TemplateValue<'a>,
         name: &str,
         args: &[TemplateValue<'a>],
-    ) -> Result<Option<TemplateValue<'a>>, String> {
+    ) -> Result<Option<TemplateValue<'a>>, ValueError> {
         match value {
             // A template that is called without an argument has no dot. In Go, its fields have no value either.
             TemplateValue::Nil => Ok(Some(TemplateValue::Nil)),
@@ -83,7 +85,7 @@ impl<'a> TemplateDialect<'a> for NotificationDialect<'a> {
         Some(self.library)
     }
 
-    fn print_literal(&mut self, out: &mut BoundedText, text: &str) -> Result<(), String> {
+    fn print_literal(&mut self, out: &mut BoundedText, text: &str) -> Result<(), ValueError> {
         let Some(html) = &mut self.html else { return out.add_str(text) };
         // Comments are dropped, so the limit on the result does not bound this work.
         self.steps.count(text.len() / BYTES_PER_STEP)?;
@@ -96,7 +98,7 @@ impl<'a> TemplateDialect<'a> for NotificationDialect<'a> {
         value: &TemplateValue<'a>,
         function: Option<&str>,
         strictness: Strictness,
-    ) -> Result<(), String> {
+    ) -> Result<(), ValueError> {
         let Some(html) = &mut self.html else { return out.add_value(value, strictness) };
         let printed = PrintedValue::new(value, function)?;
         self.steps.count(printed.size_bytes() / BYTES_PER_STEP)?;

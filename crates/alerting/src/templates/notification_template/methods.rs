@@ -4,8 +4,8 @@
 use super::functions::join;
 use crate::templates::arguments::string;
 use crate::templates::step_counter::{BYTES_PER_STEP, StepCounter};
-use go_template::BoundedText;
 use go_template::TemplateValue::{self, Labels, List, Record};
+use go_template::{BoundedText, ValueError};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ pub(super) fn call<'a>(
     name: &str,
     args: &[TemplateValue<'_>],
     steps: &mut StepCounter,
-) -> Result<Option<TemplateValue<'a>>, String> {
+) -> Result<Option<TemplateValue<'a>>, ValueError> {
     if !METHODS.contains(&name) {
         return Ok(None);
     }
@@ -58,14 +58,14 @@ fn read_fields<'a>(
     pairs: &[TemplateValue<'a>],
     name: &str,
     steps: &mut StepCounter,
-) -> Result<Vec<TemplateValue<'a>>, String> {
+) -> Result<Vec<TemplateValue<'a>>, ValueError> {
     let records = pairs.iter().filter(|pair| matches!(pair, Record(_)));
     let fields = records.filter_map(|pair| pair.field(name));
     fields.map(|field| steps.count(field.weight(BYTES_PER_STEP)).map(|()| field)).collect()
 }
 
 /// `a=1, b=2`
-fn format_pairs(pairs: &[TemplateValue<'_>], steps: &mut StepCounter) -> Result<TemplateValue<'static>, String> {
+fn format_pairs(pairs: &[TemplateValue<'_>], steps: &mut StepCounter) -> Result<TemplateValue<'static>, ValueError> {
     let names = read_fields(pairs, "Name", steps)?;
     let values = read_fields(pairs, "Value", steps)?;
     let mut out = BoundedText::default();

@@ -24,7 +24,8 @@ fn expand(text: &str) -> Result<String, String> {
     let defaults = r#"{{ define "title" }}ours{{ end }}{{ define "kept" }}ours{{ end }}"#;
     let defaults = TemplateLibrary::default().with_files([("default", defaults)])?;
     let library = defaults.with_files([("folder/team.tmpl", FILE)])?;
-    library.expand(&NotificationTemplate::parse(text)?, &data(), false).map_err(|error| error.to_string())
+    let template = NotificationTemplate::parse(text).map_err(|error| error.to_string())?;
+    library.expand(&template, &data(), false).map_err(|error| error.to_string())
 }
 
 fn check(cases: &[(&str, &str)]) {

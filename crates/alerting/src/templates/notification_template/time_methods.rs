@@ -1,14 +1,14 @@
 //! What notifications add to the engine's methods of times and durations: time zones, Go's types for months and
 //! weekdays, its calendar arithmetic, and numbers as durations.
 
-use crate::templates::arguments::{is_long_layout, wrong_type};
-use go_template::NamedNumber;
+use crate::templates::arguments::is_long_layout;
 use go_template::TemplateValue::{self, Duration, Float, Int, Location, Time, Zoned};
 use go_template::time_layout::{ZERO_TIME, format_time};
+use go_template::{NamedNumber, ValueError};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Span};
 
-type MethodResult = Result<Option<TemplateValue<'static>>, String>;
+type MethodResult = Result<Option<TemplateValue<'static>>, ValueError>;
 
 /// The zone of the process, from `TZ` or `/etc/localtime`.
 pub(super) fn local_zone() -> TimeZone {
@@ -16,11 +16,11 @@ pub(super) fn local_zone() -> TimeZone {
 }
 
 /// Go's `time.LoadLocation`. The name is looked up in an index of the database, and is never used as a path.
-pub(super) fn find_zone(name: &str) -> Result<TimeZone, String> {
+pub(super) fn find_zone(name: &str) -> Result<TimeZone, ValueError> {
     match name {
         "" => Ok(TimeZone::UTC),
         "Local" => Ok(local_zone()),
-        _ => TimeZone::get(name).map_err(|_| format!("unknown time zone {name}")),
+        _ => TimeZone::get(name).map_err(|_| format!("unknown time zone {name}").into()),
     }
 }
 
@@ -53,13 +53,13 @@ fn call_time_method(time: &jiff::Zoned, name: &str, args: &[TemplateValue<'_>]) 
         ("Local", []) => TemplateValue::zoned(time.with_time_zone(local_zone())),
         ("Location", []) => Location(time.time_zone().clone()),
         ("In", [Location(zone)]) => TemplateValue::zoned(time.with_time_zone(zone.clone())),
-        ("In", [other]) => return Err(wrong_type("*time.Location", other)),
+        ("In", [other]) => return Err(other.wrong_type("*time.Location")),
         ("Zone", []) => TemplateValue::text(format_time("MST", time)),
         ("IsDST", []) => TemplateValue::Bool(time.time_zone().to_offset_info(time.timestamp()).dst().is_dst()),
         ("Add", [nanos]) => moved(time.checked_add(SignedDuration::from_nanos(integer(nanos)?)))?,
         ("AddDate", [years, months, days]) => moved(add_date(time, integer(years)?, integer(months)?, integer(days)?))?,
         ("Round" | "Truncate", [unit]) => moved(round(time, integer(unit)?, name == "Round"))?,
-        ("Format", [layout]) if layout.as_text().is_none() => return Err(wrong_type("string", layout)),
+        ("Format", [layout]) if layout.as_text().is_none() => return Err(layout.wrong_type("string")),
         ("Format", [layout]) if is_long_layout(layout) => {
             return Err("error calling Format: the layout is too long".into());
         }
@@ -80,11 +80,11 @@ fn call_duration_method(nanos: i64, name: &str, args: &[TemplateValue<'_>]) -> M
 }
 
 /// A constant such as `28800e9` is an integer in Go where one is expected.
-fn integer(value: &TemplateValue<'_>) -> Result<i64, String> {
+fn integer(value: &TemplateValue<'_>) -> Result<i64, ValueError> {
     match value {
         Int(number) | Duration(number) => Ok(*number),
         Float(number) if number.fract() == 0.0 && number.abs() < i64::MAX as f64 => Ok(*number as i64),
-        other => Err(wrong_type("integer", other)),
+        other => Err(other.wrong_type("integer")),
     }
 }
 

@@ -4,7 +4,7 @@ use super::functions::{self, FunctionState};
 use crate::templates::arguments::is_long_layout;
 use crate::templates::inputs::ExpandError;
 use crate::templates::step_counter::{BYTES_PER_STEP, MAX_NESTING};
-use go_template::{GoTemplate, TemplateDialect, TemplateValue};
+use go_template::{GoTemplate, TemplateDialect, TemplateValue, ValueError};
 
 pub(super) fn expand<'a>(
     template: &'a GoTemplate,
@@ -31,7 +31,7 @@ impl<'a> TemplateDialect<'a> for RuleDialect<'a> {
     const MAX_NESTING: usize = MAX_NESTING;
     const MAX_CALL_DEPTH: usize = usize::MAX;
 
-    fn count_steps(&mut self, steps: usize) -> Result<(), String> {
+    fn count_steps(&mut self, steps: usize) -> Result<(), ValueError> {
         self.state.steps.count(steps)
     }
 
@@ -39,10 +39,10 @@ impl<'a> TemplateDialect<'a> for RuleDialect<'a> {
         self.data.clone()
     }
 
-    fn call_function(&mut self, name: &str, args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, String> {
+    fn call_function(&mut self, name: &str, args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, ValueError> {
         functions::call(&mut self.state, name, args).map_err(|error| match error {
-            ExpandError::Failed(why) => why,
-            missing => self.missing_input.insert(missing).to_string(),
+            ExpandError::Failed(why) => why.into(),
+            missing => self.missing_input.insert(missing).to_string().into(),
         })
     }
 
@@ -51,13 +51,13 @@ impl<'a> TemplateDialect<'a> for RuleDialect<'a> {
         value: &TemplateValue<'a>,
         name: &str,
         args: &[TemplateValue<'a>],
-    ) -> Result<Option<TemplateValue<'a>>, String> {
+    ) -> Result<Option<TemplateValue<'a>>, ValueError> {
         check_time_arguments(value, name, args).map(|()| None)
     }
 }
 
 /// The methods of times and durations convert any argument. In alerts, one of another type is an error.
-fn check_time_arguments(value: &TemplateValue<'_>, name: &str, args: &[TemplateValue<'_>]) -> Result<(), String> {
+fn check_time_arguments(value: &TemplateValue<'_>, name: &str, args: &[TemplateValue<'_>]) -> Result<(), ValueError> {
     use TemplateValue::{Duration, Int, Text, Time, Zoned};
     let kind = match value {
         Time(_) | Zoned(_) => "time",
@@ -66,13 +66,13 @@ fn check_time_arguments(value: &TemplateValue<'_>, name: &str, args: &[TemplateV
     };
     match (name, args) {
         ("Format", [layout]) if is_long_layout(layout) => {
-            Err(format!("error calling {name}: the argument is too long"))
+            Err(format!("error calling {name}: the argument is too long").into())
         }
         (_, [])
         | ("Format", [Text(_)])
         | ("Add" | "Round" | "Truncate", [Duration(_)])
         | ("AddDate", [Int(_), Int(_), Int(_)])
         | ("After" | "Before" | "Compare" | "Equal" | "Sub", [Time(_) | Zoned(_)]) => Ok(()),
-        _ => Err(format!("wrong arguments for {name} of a {kind}")),
+        _ => Err(format!("wrong arguments for {name} of a {kind}").into()),
     }
 }

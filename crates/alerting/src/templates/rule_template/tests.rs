@@ -14,7 +14,7 @@ fn run(text: &str, value: f64, answers: &QueryAnswers) -> Result<String, ExpandE
     let time = 1_435_065_584_128;
     let data =
         AlertData { labels: &labels, external_labels: &external, external_url, value, time, lines: &HashMap::new() };
-    AlertTemplate::parse(text).map_err(ExpandError::Failed)?.expand(&data, answers)
+    AlertTemplate::parse(text).map_err(|error| error.to_string())?.expand(&data, answers)
 }
 
 #[track_caller]
@@ -203,7 +203,7 @@ fn parse_errors_have_a_position() {
         ("{{ define t }}{{ end }}", "quoted string"),
         ("{{ if true }}{{ define \"t\" }}{{ end }}{{ end }}", "unexpected {{define}}"),
     ] {
-        let why = AlertTemplate::parse(text).expect_err(text);
+        let why = AlertTemplate::parse(text).expect_err(text).to_string();
         assert!(why.contains(words), "{words:?} is not in {why:?}");
     }
     // Errors that depend on the alert are not reported when a file is loaded.
@@ -272,7 +272,7 @@ fn time_and_memory_are_limited() {
         format!("{{{{ {} }}}}", "(".repeat(100_000)),
         "{{ define \"a\" }}".repeat(100_000),
     ] {
-        let why = AlertTemplate::parse(&text).expect_err("too deep");
+        let why = AlertTemplate::parse(&text).expect_err("too deep").to_string();
         assert!(why.contains("nest deeper than 64") || why.contains("unexpected {{define}}"), "{why}");
     }
     // Arms do not nest.

@@ -135,7 +135,7 @@ impl RelabelSettings {
 }
 
 impl RelabelRule {
-    pub fn compile(written: &RelabelSettings) -> Result<RelabelRule, String> {
+    pub(crate) fn compile(written: &RelabelSettings) -> Result<RelabelRule, String> {
         written.check()?;
         let regex = GoRegex::anchored(&written.regex);
         let regex = regex.map_err(|error| format!("the regex {:?} cannot be used: {error}", written.regex))?;

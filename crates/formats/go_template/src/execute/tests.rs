@@ -1,6 +1,7 @@
 //! What strictness changes, and what the engine asks of a dialect. The users of the engine test the language with their
 //! functions.
 
+use crate::error::ValueError;
 use crate::{GoTemplate, PlainPart, Strictness, TemplateDialect, TemplateSyntax, TemplateValue};
 use std::collections::BTreeMap;
 
@@ -15,7 +16,7 @@ impl<'a> TemplateDialect<'a> for TestDialect {
     const MAX_NESTING: usize = 10;
     const MAX_CALL_DEPTH: usize = 3;
 
-    fn count_steps(&mut self, steps: usize) -> Result<(), String> {
+    fn count_steps(&mut self, steps: usize) -> Result<(), ValueError> {
         self.steps_left = self.steps_left.checked_sub(steps).ok_or("no steps left")?;
         Ok(())
     }
@@ -24,7 +25,7 @@ impl<'a> TemplateDialect<'a> for TestDialect {
         TemplateValue::labels(&BTreeMap::from([("a".to_owned(), "x".to_owned())]))
     }
 
-    fn call_function(&mut self, _: &str, args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, String> {
+    fn call_function(&mut self, _: &str, args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, ValueError> {
         Ok(TemplateValue::Int(args.len() as i64))
     }
 }

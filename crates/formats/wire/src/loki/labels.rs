@@ -110,50 +110,15 @@ impl<'a> LabelTextReader<'a> {
             value.extend_from_slice(&rest[..plain]);
             self.offset += plain;
             match self.text[self.offset] {
-                b'\\' => self.read_escape(&mut value)?,
+                b'\\' => {
+                    let len = model::quoting::read_escape(&rest[plain + 1..], b"\"'", &mut value);
+                    self.offset += 1 + len.ok_or(LabelTextError::Escape { at: self.offset })?;
+                }
                 b'\n' => return Err(LabelTextError::Unterminated { at: start }),
                 _ => break self.offset += 1,
             }
         }
         String::from_utf8(value).map_err(|_| LabelTextError::Utf8 { at: start })
-    }
-
-    /// Reads one of Go's escapes, such as `\n`, `\377`, `\xff`, `\u1234` and `\U00012345`.
-    fn read_escape(&mut self, value: &mut Vec<u8>) -> Result<(), LabelTextError> {
-        let error = LabelTextError::Escape { at: self.offset };
-        let letter = *self.text.get(self.offset + 1).ok_or(error.clone())?;
-        self.offset += 2;
-        let simple = match letter {
-            b'a' => 7,
-            b'b' => 8,
-            b'f' => 12,
-            b'n' => b'\n',
-            b'r' => b'\r',
-            b't' => b'\t',
-            b'v' => 11,
-            b'\\' | b'"' | b'\'' => letter,
-            b'x' => u8::try_from(self.read_digits(2, 16).ok_or(error.clone())?).map_err(|_| error.clone())?,
-            b'0'..=b'7' => {
-                self.offset -= 1;
-                u8::try_from(self.read_digits(3, 8).ok_or(error.clone())?).map_err(|_| error.clone())?
-            }
-            b'u' | b'U' => {
-                let code = self.read_digits(if letter == b'u' { 4 } else { 8 }, 16).ok_or(error.clone())?;
-                let c = char::from_u32(code).ok_or(error)?;
-                value.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes());
-                return Ok(());
-            }
-            _ => return Err(error),
-        };
-        value.push(simple);
-        Ok(())
-    }
-
-    fn read_digits(&mut self, count: usize, radix: u32) -> Option<u32> {
-        let digits = self.text.get(self.offset..self.offset + count)?;
-        self.offset += count;
-        let digit = |value: u32, byte: &u8| Some(value << radix.ilog2() | char::from(*byte).to_digit(radix)?);
-        digits.iter().try_fold(0u32, digit)
     }
 }
 

@@ -19,7 +19,7 @@ const ZERO_THRESHOLD: f64 = 1e-128;
 const MAX_EMPTY_BUCKETS: i64 = 2;
 
 /// Writes the histogram of a data point. The inner error describes a histogram that Prometheus cannot represent.
-pub fn write_histogram(
+pub(crate) fn write_histogram(
     point: &DataPoint<'_>,
     reset: ResetHint,
     out: &mut Vec<u8>,

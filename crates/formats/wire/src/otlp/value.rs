@@ -1,6 +1,8 @@
 //! Reads OTLP attributes and formats their values.
 
+use encoding::base64::encode_base64;
 use encoding::error::DecodeError;
+use encoding::json_string::write_string;
 use encoding::protobuf::{ProtobufField, ProtobufFields};
 use std::fmt::Write;
 
@@ -48,7 +50,7 @@ impl<'a> AttributeValue<'a> {
         match self {
             AttributeValue::Text(text) => out.push_str(text),
             AttributeValue::Double(value) => write_double(out, *value),
-            AttributeValue::Bytes(bytes) => encode_base64(out, bytes),
+            AttributeValue::Bytes(bytes) => out.push_str(&encode_base64(bytes)),
             AttributeValue::Empty => {}
             other => other.write_json(out, 0)?,
         }
@@ -61,16 +63,16 @@ impl<'a> AttributeValue<'a> {
         }
         match self {
             AttributeValue::Empty => out.push_str("null"),
-            AttributeValue::Text(text) => write_json_string(out, text),
+            AttributeValue::Text(text) => write_string(out, text),
             AttributeValue::Bool(value) => out.push_str(if *value { "true" } else { "false" }),
             AttributeValue::Int(value) => write_display(out, value),
             AttributeValue::Double(value) if value.is_finite() => write_double(out, *value),
             AttributeValue::Double(value) => {
-                write_json_string(out, if value.is_nan() { "NaN" } else { format_infinity(*value) })
+                write_string(out, if value.is_nan() { "NaN" } else { format_infinity(*value) })
             }
             AttributeValue::Bytes(bytes) => {
                 out.push('"');
-                encode_base64(out, bytes);
+                out.push_str(&encode_base64(bytes));
                 out.push('"');
             }
             AttributeValue::Array(fields) => {
@@ -93,7 +95,7 @@ impl<'a> AttributeValue<'a> {
                     if field.number == 1 {
                         let (key, value) = read_attribute(&field)?;
                         write_separator(out, start);
-                        write_json_string(out, key);
+                        write_string(out, key);
                         out.push(':');
                         value.write_json(out, depth + 1)?;
                     }
@@ -190,56 +192,7 @@ fn format_infinity(value: f64) -> &'static str {
     if value > 0.0 { "+Inf" } else { "-Inf" }
 }
 
-fn write_json_string(out: &mut String, text: &str) {
-    out.push('"');
-    for c in text.chars() {
-        match c {
-            '"' => out.push_str("\\\""),
-            '\\' => out.push_str("\\\\"),
-            '\n' => out.push_str("\\n"),
-            '\r' => out.push_str("\\r"),
-            '\t' => out.push_str("\\t"),
-            c if c < ' ' => write_display(out, format_args!("\\u{:04x}", u32::from(c))),
-            c => out.push(c),
-        }
-    }
-    out.push('"');
-}
-
-/// Appends standard base64 with padding.
-pub fn encode_base64(out: &mut String, bytes: &[u8]) {
-    const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    for chunk in bytes.chunks(3) {
-        let three = [chunk[0], chunk.get(1).copied().unwrap_or(0), chunk.get(2).copied().unwrap_or(0)];
-        let bits = u32::from_be_bytes([0, three[0], three[1], three[2]]);
-        for digit in 0..4 {
-            let at = (bits >> (18 - 6 * digit) & 63) as usize;
-            out.push(if digit <= chunk.len() { char::from(DIGITS[at]) } else { '=' });
-        }
-    }
-}
-
 /// Decodes standard or URL-safe base64, with or without padding. `None` if the text is invalid.
 pub fn decode_base64(text: &str) -> Option<Vec<u8>> {
-    let text = text.trim_end_matches('=').as_bytes();
-    let mut out = Vec::with_capacity(text.len() / 4 * 3 + 2);
-    let mut bits = 0u32;
-    let mut have = 0;
-    for byte in text {
-        let digit = match byte {
-            b'A'..=b'Z' => byte - b'A',
-            b'a'..=b'z' => byte - b'a' + 26,
-            b'0'..=b'9' => byte - b'0' + 52,
-            b'+' | b'-' => 62,
-            b'/' | b'_' => 63,
-            _ => return None,
-        };
-        bits = (bits << 6 | u32::from(digit)) & 0xff_ffff;
-        have += 6;
-        if have >= 8 {
-            have -= 8;
-            out.push((bits >> have) as u8);
-        }
-    }
-    (have < 6).then_some(out)
+    encoding::base64::decode_base64(&text.replace('-', "+").replace('_', "/"))
 }

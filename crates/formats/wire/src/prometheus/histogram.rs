@@ -72,41 +72,11 @@ pub(super) fn read_histogram(mut fields: ProtobufFields<'_>, has_start: bool) ->
     (value.negative_spans, value.negative) = negative.finish(value.integer)?;
     (value.positive_spans, value.positive) = positive.finish(value.integer)?;
     value.custom_values = custom.into();
-    if let Some(shift) = FINER_SCHEMAS.contains(&value.schema).then(|| value.schema - MAX_STORED_SCHEMA) {
-        value.schema = MAX_STORED_SCHEMA;
-        (value.negative_spans, value.negative) = merge_buckets(&value.negative_spans, &value.negative, shift);
-        (value.positive_spans, value.positive) = merge_buckets(&value.positive_spans, &value.positive, shift);
+    if FINER_SCHEMAS.contains(&value.schema) {
+        value.reduce_schema(MAX_STORED_SCHEMA);
     }
     check_histogram(&value)?;
     Ok(HistogramSample { time, start, value })
-}
-
-/// Merges buckets into ones that are 2^`shift` times as wide on the logarithmic scale. The upper bound of bucket *i* is
-/// base^*i*, so the last bucket merged into a wider one has the same upper bound.
-fn merge_buckets(spans: &[BucketSpan], counts: &[f64], shift: i32) -> (Vec<BucketSpan>, Vec<f64>) {
-    let mut merged = Vec::<BucketSpan>::new();
-    let mut sums = Vec::<f64>::new();
-    let mut at = 0i64;
-    let mut end = 0i64;
-    let mut counts = counts.iter();
-    for span in spans {
-        at += i64::from(span.offset);
-        for count in counts.by_ref().take(span.length as usize) {
-            let index = ((at - 1) >> shift) + 1;
-            at += 1;
-            match (merged.last_mut(), sums.last_mut()) {
-                (Some(_), Some(sum)) if index < end => {
-                    *sum += count;
-                    continue;
-                }
-                (Some(last), _) if index == end => last.length += 1,
-                _ => merged.push(BucketSpan { offset: (index - end) as i32, length: 1 }),
-            }
-            sums.push(*count);
-            end = index + 1;
-        }
-    }
-    (merged, sums)
 }
 
 fn read_span(field: &ProtobufField<'_>) -> Result<BucketSpan, DecodeError> {

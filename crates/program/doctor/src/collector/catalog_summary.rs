@@ -10,7 +10,7 @@ use tenancy::LimitTable;
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The series are those of the usage API. To count the active ones would read all of them.
-pub async fn summarize_catalog(
+pub(crate) async fn summarize_catalog(
     querier: &Querier,
     limits: &LimitTable,
     only: Option<&TenantId>,

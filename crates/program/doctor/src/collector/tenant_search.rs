@@ -18,7 +18,7 @@ const SEARCH_TIMEOUT: Duration = Duration::from_secs(20);
 const MAX_CONCURRENT_TENANTS: usize = 8;
 
 /// Searches one tenant, or all. Fails if they cannot be listed.
-pub async fn search_tenants(
+pub(crate) async fn search_tenants(
     querier: &Querier,
     query_routes: Router,
     limits: &LimitTable,

@@ -44,7 +44,7 @@ pub fn check_files(sources: &ReportSources) -> Vec<String> {
         let opened = OwnIdentity::open(&sources.member_tls, pages.mesh.cluster(), pages.mesh.me().role);
         opened.err().map(|error| format!("{:#}", anyhow::Error::from(error)))
     });
-    member_error.into_iter().chain(sources.http_tls.check_files().err()).collect()
+    member_error.into_iter().chain(sources.http_tls.check_files().err().map(|error| error.text)).collect()
 }
 
 /// The first end among the intermediate certificates of `chain` and the trusted authority above them. Other trusted

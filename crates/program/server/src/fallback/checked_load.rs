@@ -2,7 +2,7 @@
 
 use crate::settings::OuroSettings;
 use ingester::ClusterIdentity;
-use model::Role;
+use model::{InvalidSetting, Role};
 use settings::SettingsSources;
 use std::path::Path;
 
@@ -15,10 +15,10 @@ pub fn has_content(path: &Path) -> bool {
 }
 
 /// For an ingester, `check` compares the settings with what its disk has recorded.
-pub fn load_for_disk(
+pub(crate) fn load_for_disk(
     sources: &SettingsSources,
     role: Option<Role>,
-    check: fn(&ClusterIdentity, &ClusterIdentity) -> Result<(), String>,
+    check: fn(&ClusterIdentity, &ClusterIdentity) -> Result<(), InvalidSetting>,
 ) -> Result<OuroSettings, String> {
     let settings = OuroSettings::load(sources, role).map_err(|error| error.to_string())?;
     if role == Some(Role::Ingester)
@@ -32,19 +32,19 @@ pub fn load_for_disk(
 }
 
 /// Loads the settings of a process with `--fallback-config`, which also keeps the voters of the control group.
-pub fn load_usable(sources: &SettingsSources, role: Option<Role>) -> Result<OuroSettings, String> {
+pub(crate) fn load_usable(sources: &SettingsSources, role: Option<Role>) -> Result<OuroSettings, String> {
     load_for_disk(sources, role, ClusterIdentity::check_same)
 }
 
 /// Loads settings that are to replace `previous`.
-pub fn load_successor(
+pub(crate) fn load_successor(
     sources: &SettingsSources,
     previous: &OuroSettings,
     role: Option<Role>,
 ) -> Result<OuroSettings, String> {
     let settings = load_usable(sources, role)?;
     if role.is_some() {
-        settings.cluster_identity().check_same(&previous.cluster_identity())?;
+        settings.cluster_identity().check_same(&previous.cluster_identity()).map_err(|error| error.text)?;
     }
     Ok(settings)
 }

@@ -1,6 +1,7 @@
 //! Settings for Ouro's own logs, metrics and traces.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
+use model::InvalidSetting;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -53,41 +54,45 @@ impl Default for TraceSettings {
 }
 
 impl ObserveSettings {
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), InvalidSetting> {
         self.header_map().and(check_url("observe.push_url", &self.push_url))
     }
 
-    pub fn header_map(&self) -> Result<HeaderMap, String> {
+    pub fn header_map(&self) -> Result<HeaderMap, InvalidSetting> {
         parse_headers("observe.headers", &self.headers)
     }
 }
 
 impl TraceSettings {
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), InvalidSetting> {
         if !(0.0..=1.0).contains(&self.sample_ratio) {
-            return Err(format!("traces.sample_ratio is {}, it must be 0 to 1", self.sample_ratio));
+            let why = format!("is {}, it must be 0 to 1", self.sample_ratio);
+            return Err(InvalidSetting::new("traces.sample_ratio", why));
         }
         self.header_map().and(check_url("traces.url", &self.url))
     }
 
-    pub fn header_map(&self) -> Result<HeaderMap, String> {
+    pub fn header_map(&self) -> Result<HeaderMap, InvalidSetting> {
         parse_headers("traces.headers", &self.headers)
     }
 }
 
-fn check_url(key: &str, url: &str) -> Result<(), String> {
+fn check_url(key: &str, url: &str) -> Result<(), InvalidSetting> {
     let is_valid = |url: url::Url| ["http", "https"].contains(&url.scheme()) && url.query().is_none();
     match url.is_empty() || url.parse().is_ok_and(is_valid) {
         true => Ok(()),
-        false => Err(format!("{key} must have the form http[s]://host[:port][/path]")),
+        false => Err(InvalidSetting::new(key, "must have the form http[s]://host[:port][/path]")),
     }
 }
 
-fn parse_headers(key: &str, headers: &BTreeMap<String, String>) -> Result<HeaderMap, String> {
+fn parse_headers(key: &str, headers: &BTreeMap<String, String>) -> Result<HeaderMap, InvalidSetting> {
     let parse = |(name, value): (&String, &String)| {
         let header = HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value.trim()).ok());
         header.ok_or_else(|| {
-            format!("{key}: the name or the value of {:?} is not valid in HTTP", settings::redact_key(name))
+            InvalidSetting::because(
+                key,
+                format!("the name or the value of {:?} is not valid in HTTP", settings::redact_key(name)),
+            )
         })
     };
     headers.iter().map(parse).collect()

@@ -15,12 +15,14 @@ pub struct LogfmtMode {
     pub keep_empty: bool,
 }
 
+/// go-logfmt's message, with a position starting at 1.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct LogfmtError(String);
+
 /// Calls `found` with each sanitized key and its value.
-///
-/// # Errors
-/// Returns go-logfmt's message, with a position starting at 1.
-pub fn parse_pairs<'l>(line: &'l str, mode: LogfmtMode, found: &mut PairSink<'l, '_>) -> Result<(), String> {
-    parse_raw_pairs(line, mode, &mut |key, value| found(sanitize_label_name(key), value))
+pub fn parse_pairs<'l>(line: &'l str, mode: LogfmtMode, found: &mut PairSink<'l, '_>) -> Result<(), LogfmtError> {
+    parse_raw_pairs(line, mode, &mut |key, value| found(sanitize_label_name(key), value)).map_err(LogfmtError)
 }
 
 /// Like [`parse_pairs`], but with the keys as written.
@@ -196,7 +198,7 @@ mod tests {
         let mode = LogfmtMode { strict, keep_empty: true };
         let result = parse_pairs(line, mode, &mut |key, value| got.push((key.into_owned(), value.into_owned())));
         let got: Vec<(&str, &str)> = got.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
-        assert_eq!((got.as_slice(), result.err().as_deref()), (want, error), "{line}");
+        assert_eq!((got.as_slice(), result.err().map(|error| error.0).as_deref()), (want, error), "{line}");
     }
 
     #[test]

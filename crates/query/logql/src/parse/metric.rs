@@ -5,7 +5,7 @@ use super::{LogqlParseResult, LogqlParser};
 use crate::ast::*;
 use crate::error::LogqlParseError;
 use crate::lexer::LogqlToken;
-use crate::quantity::format_float;
+use eval::number::format_float;
 
 impl LogqlParser<'_> {
     /// Parses an expression whose operators have at least the precedence `least`.

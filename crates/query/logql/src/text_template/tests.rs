@@ -12,7 +12,8 @@ fn run(template: &str, labels: &[(&str, &str)]) -> Result<String, String> {
         label: &find,
         labels: &all,
     };
-    TextTemplate::parse("line", template)?.run(scope)
+    let template = TextTemplate::parse("line", template).map_err(|error| error.text)?;
+    template.run(scope).map_err(|error| template.format_error(error))
 }
 
 fn check(template: &str, want: &str) {
@@ -52,6 +53,7 @@ fn functions() {
         ("{{ .foo | title }} {{ repeat 2 .foo }} {{ indent 2 .foo }}", "Blip blipblip   blip"),
         ("{{ urlencode .s }} {{ urldecode \"%2Fa+b\" }}", "%2Fa+b /a b"),
         ("{{ b64enc .foo }} {{ b64dec \"YmxpcA==\" }}", "YmxpcA== blip"),
+        (r#"{{ b64dec "Ymxp\ncB" }} {{ b64dec "Ymxpc" }} {{ b64dec "Ym-p" }}"#, "blip bli illegal base64 data"),
         ("{{ regexReplaceAll \"(.)l\" .foo \"${1}L\" }}", "bLip"),
         ("{{ alignLeft 6 .foo }}|{{ alignRight 2 .foo }}", "blip  |ip"),
         ("{{ printf \"%5.2f|%-4s|%03d|%q|%v\" 1.5 \"a\" 7 \"x\" true }}", " 1.50|a   |007|\"x\"|true"),
@@ -163,7 +165,7 @@ fn invalid_templates() {
         ("{{ (.a }}", "template: line:1: unclosed left paren"),
         ("{{}}", "template: line:1: missing value for command"),
     ] {
-        assert_eq!(TextTemplate::parse("line", template).map(drop), Err(want.to_owned()), "{template}");
+        assert_eq!(TextTemplate::parse("line", template).expect_err(template).text, want, "{template}");
     }
 }
 

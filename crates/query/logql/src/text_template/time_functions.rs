@@ -8,8 +8,8 @@ use jiff::{Timestamp, Zoned};
 
 /// Calls a time function. Returns `None` if there is no such function.
 pub(super) fn call_time_function(name: &str, args: &[TemplateValue<'_>], now: i64) -> Option<CallResult> {
-    let epoch =
-        |unit: i128| args[0].expect_time().map(|time| TemplateValue::text(since_epoch(&time, unit).to_string()));
+    let time = || args[0].expect_time().map_err(|error| error.to_string());
+    let epoch = |unit: i128| time().map(|time| TemplateValue::text(since_epoch(&time, unit).to_string()));
     Some(match name {
         "date" => Ok(TemplateValue::text(time_layout::format_time(&to_text(&args[0]), &to_date(&args[1], now)))),
         "toDate" => Ok(parse_date(&args[0], &args[1], &TimeZone::UTC)),

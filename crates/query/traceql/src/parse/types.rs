@@ -79,7 +79,7 @@ impl TypedFieldExpr {
     }
 
     /// `user` names what needs the type, for the error.
-    pub fn require(&self, wanted: StaticType, user: &str) -> Result<(), String> {
+    pub(crate) fn require(&self, wanted: StaticType, user: &str) -> Result<(), String> {
         if self.value_type == wanted || self.value_type == StaticType::Unknown {
             return Ok(());
         }

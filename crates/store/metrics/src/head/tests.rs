@@ -7,7 +7,7 @@ mod projections;
 
 use super::*;
 use bodies::{SentSeries, SentValue, encode_body};
-use model::{BatchId, Exemplar, Histogram, Labels, Matcher, MetricMetadata, SeriesSamples};
+use model::{BatchId, Exemplar, Histogram, Labels, Matcher, MetricMetadata, SeriesSamples, TenantId};
 use std::time::Duration;
 use wire::batch::{BatchHeader, BodyFormat};
 

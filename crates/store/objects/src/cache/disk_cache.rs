@@ -129,7 +129,7 @@ impl DiskCache {
     ///
     /// # Errors
     /// The disk failed. The cache drops everything and stays disabled. Only the first failure is returned.
-    pub fn put(&self, name: &str, start: u64, data: &[u8]) -> Result<(), String> {
+    pub fn put(&self, name: &str, start: u64, data: &[u8]) -> io::Result<()> {
         let Some(record) =
             record::encode_record(name, start, data).filter(|record| record.len() as u64 <= self.max_file_bytes)
         else {
@@ -139,7 +139,7 @@ impl DiskCache {
         if self.disabled_reason().is_some() {
             return Ok(());
         }
-        let place = self.append(&record).map_err(|error| self.disable(&error))?;
+        let place = self.append(&record).map_err(|error| io::Error::new(error.kind(), self.disable(&error)))?;
         self.lock_state().locations.insert(range_key(name, &(start..start + data.len() as u64)), place);
         Ok(())
     }

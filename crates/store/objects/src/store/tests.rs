@@ -27,9 +27,9 @@ async fn the_owner_is_checked_around_writes_and_before_deletes() {
 async fn the_probe_names_a_missing_folder() {
     let dir = tempfile::tempdir().expect("a folder");
     let store = ObjectStorage::open(&ObjectStorageSettings::default(), dir.path()).expect("opens");
-    assert_eq!(store.probe().await, Ok(()));
+    store.probe().await.expect("the folder exists");
     drop(dir);
-    assert_eq!(store.probe().await, Err(format!("the folder {} does not exist", store.describe())));
+    assert_eq!(store.probe().await.unwrap_err().to_string(), format!("the folder {} does not exist", store.describe()));
 }
 
 #[tokio::test]

@@ -168,10 +168,6 @@ impl TracePartReader {
         0..self.sections.len(kind).unwrap_or(0)
     }
 
-    pub fn prefetch_span_counts(&self) {
-        self.prefetch(SPAN_COUNTS_SECTION, self.whole_section(SPAN_COUNTS_SECTION));
-    }
-
     /// Returns what [`crate::add_span_counts`] stored.
     pub fn span_counts_section(&self) -> Result<Option<Bytes>, TraceStoreError> {
         let Some(len) = self.span_counts_len else { return Ok(None) };

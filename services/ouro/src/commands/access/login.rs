@@ -16,7 +16,7 @@ pub async fn print_login(args: LoginArgs) -> anyhow::Result<()> {
         };
         anyhow!("cannot reach the server or ingester with the data folder {}: {error}; {advice}", data.display())
     })?;
-    let secret = answer.map_err(anyhow::Error::msg)?;
+    let secret = answer?;
     if !args.print_token {
         eprintln!("Open this link to sign in as the administrator. It works once, within an hour.");
     }

@@ -29,7 +29,7 @@ impl StoreLocation {
             .with_environment()
             .with_flag("data", args.data.clone());
         let location: StoreLocation = sources.load()?;
-        location.objects.check().map_err(anyhow::Error::msg)?;
+        location.objects.check()?;
         Ok(location)
     }
 }
@@ -67,7 +67,7 @@ pub fn open_repository(args: &RepositoryArgs, store: &StoreArgs) -> anyhow::Resu
         None => Some(StoreLocation::load(store)?.objects).filter(|own| own.url.starts_with(scheme)).unwrap_or_default(),
     };
     let settings = ObjectStorageSettings { url: args.location.clone(), ..settings };
-    settings.check().map_err(anyhow::Error::msg)?;
+    settings.check()?;
     ObjectStorage::open(&settings, Path::new(".")).context("cannot open the repository")
 }
 

@@ -3,7 +3,7 @@
 use super::list_body::JaegerAnswer;
 use super::lookback::{JaegerLookback, MAX_TIME_MS};
 use crate::api::prometheus::query_options;
-use crate::api::request_params::RequestParams;
+use crate::api::request_params::{RequestParams, parse_flag};
 use crate::api::tempo::params::parse_count;
 use crate::api::tempo::request::TempoRequest;
 use crate::api::tempo::streamed_body::{StreamedBody, stream_answer};
@@ -127,14 +127,6 @@ impl MonitorQuery {
             }
         }
         body.write(b"]}")
-    }
-}
-
-fn parse_flag(text: &str) -> Result<bool, QueryError> {
-    match text.to_ascii_lowercase().as_str() {
-        "1" | "t" | "true" => Ok(true),
-        "0" | "f" | "false" => Ok(false),
-        _ => Err(QueryError::bad_input("expected true or false")),
     }
 }
 

@@ -20,17 +20,6 @@ fn strings_are_escaped() {
 }
 
 #[test]
-fn every_byte_is_classified_at_every_position() {
-    for (len, byte) in (1..20).flat_map(|len| (0..=u8::MAX).map(move |byte| (len, byte))) {
-        for at in 0..len {
-            let mut text = vec![b' '; len];
-            text[at] = byte;
-            assert_eq!(is_plain(&text), !needs_escape(byte), "{text:?}");
-        }
-    }
-}
-
-#[test]
 fn numbers_are_formatted_like_in_prometheus() {
     for (value, want) in [
         (1.0, "1"),

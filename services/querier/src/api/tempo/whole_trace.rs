@@ -5,7 +5,7 @@ use super::request::{TempoAnswer, TempoRequest};
 use super::response::{JSON_TYPE, PROTOBUF_TYPE, TempoFormat, add_warnings, partial_status, typed_response};
 use super::streamed_body::stream_answer;
 use super::trace_body::{write_json, write_protobuf};
-use crate::api::request_params::RequestParams;
+use crate::api::request_params::{RequestParams, parse_flag};
 use crate::error::QueryError;
 use axum::body::{Body, HttpBody};
 use axum::response::Response;
@@ -55,14 +55,6 @@ fn is_span_filter(pipeline: &SpansetPipeline) -> bool {
         names_trace |= field.needs_whole_traces() || *field == SpanField::Intrinsic(Intrinsic::TraceId);
     });
     !names_trace
-}
-
-fn parse_flag(text: &str) -> Result<bool, QueryError> {
-    match text.to_ascii_lowercase().as_str() {
-        "true" | "t" | "1" => Ok(true),
-        "false" | "f" | "0" => Ok(false),
-        _ => Err(QueryError::bad_input("expected true or false")),
-    }
 }
 
 fn parse_depth(text: &str) -> Result<Option<u32>, QueryError> {

@@ -118,7 +118,10 @@ impl SubrangeDiskCache {
             match cache.put(&key.object, key.start, &data) {
                 Ok(()) => drop(disk.0.writes.fetch_add(1, Relaxed)),
                 Err(why) => {
-                    tracing::warn!(why, "disk cache disabled after a write failed (querier.disk_cache)");
+                    tracing::warn!(
+                        why = why.to_string(),
+                        "disk cache disabled after a write failed (querier.disk_cache)"
+                    );
                 }
             }
         });

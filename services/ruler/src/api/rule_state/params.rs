@@ -34,7 +34,7 @@ pub fn group_token(group: &RuleGroup) -> String {
 
 impl RulesParams {
     /// Parses a query string with the parameters of Prometheus.
-    pub fn parse(query: &str) -> Result<RulesParams, String> {
+    pub(crate) fn parse(query: &str) -> Result<RulesParams, String> {
         let (rules, groups, files, labels) = Default::default();
         let mut params =
             RulesParams { kind: None, rules, groups, files, labels, with_alerts: true, limit: 0, page_token: None };
@@ -102,7 +102,7 @@ impl RulesParams {
     }
 
     /// Returns the requested page and the token of the next one. `groups` must be sorted by file and name.
-    pub fn page<T>(&self, groups: Vec<(String, T)>) -> Result<(Vec<T>, Option<String>), String> {
+    pub(crate) fn page<T>(&self, groups: Vec<(String, T)>) -> Result<(Vec<T>, Option<String>), String> {
         let first = match &self.page_token {
             None => 0,
             Some(after) => {

@@ -34,7 +34,7 @@ pub fn read_endpoint(pod: &Pod, policy: &TargetPolicy) -> TenantEndpoint {
 }
 
 /// Without the annotation `port`, all declared ports are scraped.
-pub fn read_ports(pod: &Pod) -> Result<Vec<SelectedPort<'_>>, String> {
+pub(crate) fn read_ports(pod: &Pod) -> Result<Vec<SelectedPort<'_>>, String> {
     let text = annotation(pod, "port");
     let number = text.parse().ok().map(NonZeroU16::get);
     let reference = number.map_or_else(|| PortReference::Name(text.to_owned()), PortReference::Number);

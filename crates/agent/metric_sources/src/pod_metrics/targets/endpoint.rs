@@ -45,7 +45,7 @@ pub struct ScrapablePod {
 
 impl ScrapablePod {
     /// Returns `None` if the pod has no address now. That of a finished pod may belong to another tenant's pod.
-    pub fn check(
+    pub(crate) fn check(
         pod: &Pod,
         tenant: &Option<TenantId>,
         pods: &PodIndex,
@@ -86,7 +86,7 @@ fn is_pod_address(ip: IpAddr) -> bool {
 
 impl TenantEndpoint {
     /// Returns `None` if the rules drop the target. `labels` has the discovered labels and the target labels so far.
-    pub fn build_target(
+    pub(crate) fn build_target(
         &self,
         pod: &ScrapablePod,
         port: Option<u16>,
@@ -163,7 +163,7 @@ fn check_address(address: &str, pod_ip: IpAddr) -> Result<SocketAddr, String> {
     }
 }
 
-pub fn read_duration(text: &str, field: &str) -> Result<Duration, String> {
+pub(crate) fn read_duration(text: &str, field: &str) -> Result<Duration, String> {
     let duration = settings::duration::parse(text).map_err(|error| format!("{field}: {error}"))?;
     if duration.is_zero() { Err(format!("{field} must not be 0")) } else { Ok(duration) }
 }

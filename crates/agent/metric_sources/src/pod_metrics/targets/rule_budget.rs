@@ -40,7 +40,7 @@ impl Default for RuleBudget {
 }
 
 impl RuleBudget {
-    pub fn compile(&mut self, rules: Vec<RelabelSettings>) -> Result<RelabelRules, String> {
+    pub(crate) fn compile(&mut self, rules: Vec<RelabelSettings>) -> Result<RelabelRules, String> {
         if self.rules + rules.len() > MAX_NAMESPACE_RULES {
             return Err(format!("the monitors of a namespace can have {MAX_NAMESPACE_RULES} rules together"));
         }
@@ -49,7 +49,7 @@ impl RuleBudget {
         for rule in &rules {
             self.regexes.compile_anchored(&rule.regex).map_err(|error| error.to_string())?;
         }
-        RelabelRules::try_from(rules)
+        RelabelRules::try_from(rules).map_err(|error| error.to_string())
     }
 }
 

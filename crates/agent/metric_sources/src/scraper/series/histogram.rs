@@ -83,9 +83,7 @@ fn limit_resolution<'a>(served: &'a Histogram, settings: &ScrapeSettings) -> Res
             return Err(ScrapeError::BucketCount(bucket_limit));
         }
         let coarser = histogram.to_mut();
-        coarser.schema -= 1;
-        merge_bucket_pairs(&mut coarser.negative_spans, &mut coarser.negative);
-        merge_bucket_pairs(&mut coarser.positive_spans, &mut coarser.positive);
+        coarser.reduce_schema(coarser.schema - 1);
     }
     Ok(histogram)
 }
@@ -96,33 +94,6 @@ fn max_schema(min_bucket_factor: f64) -> i32 {
         ((-min_bucket_factor.log2().log2()).floor() as i32).clamp(MIN_SCHEMA, MAX_SCHEMA)
     } else {
         MAX_SCHEMA
-    }
-}
-
-/// Bucket *i* of the next lower schema covers the buckets 2*i* − 1 and 2*i*.
-fn merge_bucket_pairs(spans: &mut Vec<BucketSpan>, counts: &mut Vec<f64>) {
-    let mut finer_counts = std::mem::take(counts).into_iter();
-    let mut finer_index = 0;
-    // The index after the last merged bucket.
-    let mut end = 0;
-    for span in std::mem::take(spans) {
-        finer_index += i64::from(span.offset);
-        for count in finer_counts.by_ref().take(span.length as usize) {
-            let index = (finer_index + 1) >> 1;
-            match spans.last_mut().zip(counts.last_mut()) {
-                Some((_, merged)) if index < end => *merged += count,
-                Some((last, _)) if index == end => {
-                    last.length += 1;
-                    counts.push(count);
-                }
-                _ => {
-                    spans.push(BucketSpan { offset: (index - end) as i32, length: 1 });
-                    counts.push(count);
-                }
-            }
-            finer_index += 1;
-            end = index + 1;
-        }
     }
 }
 

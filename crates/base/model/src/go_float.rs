@@ -1,7 +1,7 @@
 //! Formats floating-point numbers as Go does.
 
 /// `%v`: the shortest exact digits, with an exponent from 1e+06 on.
-pub(crate) fn shortest(v: f64) -> String {
+pub fn shortest(v: f64) -> String {
     if (1e-4..1e6).contains(&v.abs()) {
         return v.to_string();
     }
@@ -14,17 +14,17 @@ pub fn rounded(v: f64, digits: usize) -> String {
     special(v).unwrap_or_else(|| general(&format!("{v:.*e}", digits - 1), digits as i32))
 }
 
-/// `%.3e`, where `decimals` is 3.
-pub(crate) fn scientific(v: f64, decimals: usize) -> String {
+/// `%.3e`, where `decimals` is 3. `None` gives the shortest exact digits.
+pub fn scientific(v: f64, decimals: Option<usize>) -> String {
     special(v).unwrap_or_else(|| {
-        let text = format!("{v:.decimals$e}");
+        let text = decimals.map_or_else(|| format!("{v:e}"), |decimals| format!("{v:.decimals$e}"));
         let (digits, exponent) = split(&text);
         with_exponent(digits, exponent)
     })
 }
 
 /// `%.3f`, where `decimals` is 3.
-pub(crate) fn fixed(v: f64, decimals: usize) -> String {
+pub fn fixed(v: f64, decimals: usize) -> String {
     special(v).unwrap_or_else(|| format!("{v:.decimals$}"))
 }
 
@@ -86,7 +86,7 @@ mod tests {
             (f64::NAN, "NaN", "NaN", "NaN", "NaN"),
         ] {
             assert_eq!((shortest(v).as_str(), rounded(v, 4).as_str()), (short, four), "{v}");
-            assert_eq!(scientific(v, 2), scientific_2, "{v}");
+            assert_eq!(scientific(v, Some(2)), scientific_2, "{v}");
             assert!(fixed_2.is_empty() || fixed(v, 2) == fixed_2, "{v}");
         }
     }
