@@ -123,13 +123,13 @@ impl MetricGeneration {
         });
     }
 
-    /// Loads the newest chunks of series into the CPU's cache, if `is_needed` accepts their times. See
+    /// Loads chunks within `range` into the CPU's cache, if `is_needed` accepts the times of their series. See
     /// [`BlockArena::preload`](crate::chunk::BlockArena::preload).
-    pub fn preload(&self, series: &[u32], is_needed: impl Fn(TimeRange) -> bool) {
+    pub fn preload(&self, series: &[u32], range: TimeRange, is_needed: impl Fn(TimeRange) -> bool) {
         self.for_each_stripe(series, |stripe, neighbours| {
             let found = neighbours.iter().filter_map(|&series| stripe.samples_of(series));
             let needed = found.filter(|chunks| chunks.times().is_some_and(&is_needed));
-            stripe.memory.arena.preload(needed.map(SeriesChunks::open_chunk));
+            stripe.memory.arena.preload(needed.flat_map(|chunks| chunks.chunks_to_preload(range)));
         });
     }
 

@@ -1,7 +1,9 @@
 //! Encodes native histograms. Counts are varints if all are integers, otherwise floats.
 
+mod pool;
 mod totals;
 
+pub use pool::HistogramPool;
 pub use totals::{HistogramTotals, TotalsDecoder};
 
 use crate::error::{MetricStoreError, corrupt};

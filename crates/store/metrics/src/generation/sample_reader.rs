@@ -1,10 +1,10 @@
-//! Decodes the samples that generations have of a series. Bytes are copied under a lock and decoded without it.
+//! Decodes the samples that generations have of a series. Chunks are copied under a lock and decoded without it.
 
 use super::MetricGeneration;
 use super::series_chunks::{ChunkMemory, OwnedSample, SeriesChunks};
 use crate::chunk::{ChunkValue, for_each_sample};
-use crate::histogram::{self, TotalsDecoder};
 use encoding::cursor::ByteCursor;
+use crate::histogram::{self, HistogramPool, TotalsDecoder};
 use hashbrown::HashSet;
 use model::rows::HistogramSample;
 use model::{SeriesSamples, SharedTimes, TimeRange};
@@ -40,6 +40,7 @@ struct DecodedSamples {
     known_times: KnownTimes,
     /// Takes the histograms if only their totals are needed.
     totals: Option<TotalsDecoder>,
+    pool: HistogramPool,
     /// Whether samples were added to a series that had later ones.
     has_interleaved: bool,
 }
@@ -85,9 +86,38 @@ impl SampleReader {
     ) -> SeriesSamples {
         self.decoded.totals = Some(TotalsDecoder::default());
         self.decoded.has_interleaved = false;
-        let totals = self.read(generations, series, &[range]);
+        self.decoded.pool.rewind();
+        let totals = self.join_totals(generations, series, range);
         self.decoded.totals = None;
-        if self.decoded.has_interleaved { self.read(generations, series, &[range]) } else { totals }
+        totals.unwrap_or_else(|| self.read(generations, series, &[range]))
+    }
+
+    /// Returns `None` if late samples may lie between others. Finding resets then needs all buckets.
+    fn join_totals(
+        &mut self,
+        generations: &[Arc<MetricGeneration>],
+        series: u32,
+        range: TimeRange,
+    ) -> Option<SeriesSamples> {
+        let mut all = SeriesSamples::default();
+        let mut newest = None;
+        for generation in generations {
+            let stripe = generation.read(MetricGeneration::stripe_of(series));
+            let Some(chunks) = stripe.samples_of(series) else { continue };
+            let Some(times) = chunks.times().filter(|times| times.overlaps(range)) else { continue };
+            if newest.replace(times.max).is_some_and(|newest| times.min <= newest) {
+                return None;
+            }
+
+            if let Some(totals) = chunks.totals() {
+                all.histograms.append(&mut totals.samples(range, &mut self.decoded.pool).ok()?);
+            } else {
+                drop(stripe);
+                // Samples may arrive meanwhile, so only the checked times are read.
+                all.merge(self.read(std::slice::from_ref(generation), series, &[range.intersect(times)]));
+            }
+        }
+        (!self.decoded.has_interleaved).then_some(all)
     }
 
     /// Like `read`, but returns only the newest sample within `range`.
@@ -174,7 +204,7 @@ impl DecodedSamples {
     /// Moves the samples to `series`, except those whose time it already has a sample for.
     fn move_to(&mut self, series: &mut SeriesSamples) {
         if let Some(totals) = &mut self.totals {
-            self.histograms = totals.finish().samples(TimeRange::ALL);
+            self.histograms = totals.finish().samples(TimeRange::ALL, &mut self.pool).unwrap_or_default();
         }
         if self.times.is_empty() && self.histograms.is_empty() {
             return;

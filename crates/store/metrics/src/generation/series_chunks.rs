@@ -2,6 +2,7 @@
 
 use super::sample_reader::CopiedSamples;
 use crate::chunk::{BlockArena, ChunkValue, SampleChunk};
+use crate::histogram::HistogramTotals;
 use model::{Exemplar, TimeRange};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -10,6 +11,9 @@ use std::collections::btree_map::Entry;
 const EXEMPLAR_BYTES: usize = 160;
 /// Estimated memory use of an entry in a B-tree, whose nodes are at least half full.
 const STRAY_SAMPLE_BYTES: usize = 2 * size_of::<(i64, OwnedSample)>();
+
+/// More chunks of each series of a batch would not stay in the CPU's cache.
+const MAX_PRELOADED_CHUNKS: usize = 4;
 
 /// The memory that the series of a stripe share.
 #[derive(Default)]
@@ -44,6 +48,8 @@ struct SeriesExtras {
     /// Samples that were too old for both, by time.
     stray: BTreeMap<i64, OwnedSample>,
     exemplars: Vec<Exemplar>,
+    /// Kept while all samples are histograms that came in order and mostly grow.
+    totals: Option<Box<HistogramTotals>>,
 }
 
 /// A sample without its time.
@@ -87,6 +93,10 @@ impl SeriesChunks {
     pub fn push(&mut self, memory: &mut ChunkMemory, time: i64, start: i64, value: ChunkValue<'_>) -> PushOutcome {
         self.first_time = self.first_time.min(time);
         if time > self.open.last_time() || self.open.is_empty() {
+            // Series of floats skip the look at their extras, which are seldom in the CPU's cache.
+            if self.open.is_empty() || self.open.last_float().is_none() && self.totals().is_some() {
+                self.update_totals(memory, time, start, value);
+            }
             if self.open.is_full() {
                 let full = std::mem::take(&mut self.open);
                 self.extras_mut(memory).full.push(full);
@@ -98,7 +108,30 @@ impl SeriesChunks {
         if time == self.open.last_time() {
             return PushOutcome::Duplicate;
         }
+        self.take_totals(memory);
         self.extras_mut(memory).push_late(memory, time, start, value)
+    }
+
+    /// Adds the newest sample to the totals, or drops them.
+    fn update_totals(&mut self, memory: &mut ChunkMemory, time: i64, start: i64, value: ChunkValue<'_>) {
+        let totals = self.take_totals(memory);
+        let ChunkValue::Histogram(encoded) = value else { return };
+        let mut totals = totals.unwrap_or_default();
+        if totals.push(time, start, encoded).is_ok() && totals.is_compact() {
+            memory.extra_bytes += totals.memory_bytes();
+            self.extras_mut(memory).totals = Some(totals);
+        }
+    }
+
+    fn take_totals(&mut self, memory: &mut ChunkMemory) -> Option<Box<HistogramTotals>> {
+        let totals = self.extras.as_mut()?.totals.take()?;
+        memory.extra_bytes -= totals.memory_bytes();
+        Some(totals)
+    }
+
+    /// Returns the totals of all samples, if they are kept.
+    pub fn totals(&self) -> Option<&HistogramTotals> {
+        self.extras.as_ref()?.totals.as_deref()
     }
 
     fn extras_mut(&mut self, memory: &mut ChunkMemory) -> &mut SeriesExtras {
@@ -131,10 +164,12 @@ impl SeriesChunks {
         (!self.open.is_empty()).then(|| TimeRange::new(self.first_time, self.open.last_time()))
     }
 
-    /// The chunk with the newest samples.
-    #[inline]
-    pub fn open_chunk(&self) -> &SampleChunk {
-        &self.open
+    /// Returns the first main chunks that a read of `range` copies.
+    pub fn chunks_to_preload(&self, range: TimeRange) -> impl Iterator<Item = &SampleChunk> {
+        let full = self.extras.as_deref().map_or(&[][..], |extras| &extras.full);
+        let full = &full[full.partition_point(|chunk| chunk.last_time() < range.min)..];
+        let count = 1 + full.partition_point(|chunk| chunk.last_time() < range.max);
+        full.iter().chain([&self.open]).take(count.min(MAX_PRELOADED_CHUNKS))
     }
 
     /// Copies at least the samples within `ranges`, which must be ascending and must not overlap.

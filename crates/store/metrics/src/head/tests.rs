@@ -1,6 +1,7 @@
 //! Tests of the head, by example and against a model.
 
 mod bodies;
+mod histogram_totals;
 mod long_series;
 mod model_test;
 mod projections;

@@ -7,7 +7,7 @@ use super::page_layout::{PageLayout, PageSeries, TimeVectors};
 use super::series_iter::SeriesProjection;
 use super::values::EncodedValues;
 use crate::error::{MetricStoreError, corrupt};
-use crate::histogram::{self, HistogramTotals, TotalsDecoder};
+use crate::histogram::{self, HistogramPool, HistogramTotals, TotalsDecoder};
 use bytes::Bytes;
 use encoding::cursor::ByteCursor;
 use model::rows::HistogramSample;
@@ -36,11 +36,12 @@ pub struct PageBuffers {
     /// Decimals of the last series that was read.
     wholes: Vec<i64>,
     values: Vec<f64>,
+    histograms: HistogramPool,
 }
 
 impl PageBuffers {
     fn memory_bytes(&self) -> usize {
-        8 * (self.numbers.capacity() + self.wholes.capacity() + self.values.capacity())
+        8 * (self.numbers.capacity() + self.wholes.capacity() + self.values.capacity()) + self.histograms.memory_bytes()
     }
 }
 
@@ -103,7 +104,9 @@ impl PageReader {
         let Some(opened) = self.layout.all_series.get(position) else { return corrupt("a page has no such series") };
         let has_starts = !opened.starts.is_empty();
         let histograms = if projection.totals_only && opened.histogram_times.is_some() {
-            self.histograms.totals(&self.layout.all_series, &self.caching, vectors)?[position].samples(range)
+            let totals = self.histograms.totals(&self.layout.all_series, &self.caching, vectors)?;
+            self.buffers.histograms.rewind();
+            totals[position].samples(range, &mut self.buffers.histograms)?
         } else {
             self.histograms.read_series(&self.layout.all_series, position, vectors)?
         };
@@ -142,7 +145,7 @@ impl PageReader {
         else {
             return Ok(series);
         };
-        let PageBuffers { numbers, wholes, values } = &mut self.buffers;
+        let PageBuffers { numbers, wholes, values, .. } = &mut self.buffers;
         values.clear();
         encoding.decode(times.len(), residuals, wholes, values)?;
         let Range { start: from, end: to } = within;

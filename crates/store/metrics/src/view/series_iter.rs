@@ -93,7 +93,11 @@ impl<'a> HeadSeriesIter<'a> {
         let is_decoded = |times: TimeRange| {
             times.overlaps(self.range) && !(self.projection.newest_only && self.range.contains(times.max))
         };
-        self.view.generations.iter().for_each(|generation| generation.preload(numbers, is_decoded));
+        // Totals mostly need no chunks.
+        if !self.projection.totals_only {
+            self.view.generations.iter().for_each(|generation| generation.preload(numbers, self.range, is_decoded));
+        }
+
         let registry = self.view.shared.registry();
         registry.preload(numbers);
         let look_up = |&series: &u32| {
