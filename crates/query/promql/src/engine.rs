@@ -17,6 +17,7 @@
 mod aggregate;
 mod binary;
 mod concatenated_columns;
+mod differences;
 mod function_calls;
 mod histogram_totals;
 mod histograms;
@@ -30,6 +31,7 @@ mod scalar;
 mod selector;
 mod shared_exprs;
 mod step_slices;
+mod step_totals;
 mod subquery;
 mod window_layout;
 mod windows;
@@ -395,13 +397,16 @@ impl<'a> PromqlEngine<'a> {
         change: impl Fn(&mut SeriesColumn) + Sync,
     ) -> Result<Vec<SeriesColumn>, EvalError> {
         let budget = self.budget;
-        let push = |_: &PromqlEngine<'_>, merged: &mut MergedColumns<'_>, mut column: SeriesColumn| {
-            change(&mut column);
-            merged.push(column)
+        let evaluate = |engine: &PromqlEngine<'_>| {
+            let mut merged = MergedColumns::new(budget);
+            engine.stream(expr, grid, &mut |mut column| {
+                change(&mut column);
+                merged.push(column)
+            })?;
+            Ok(merged)
         };
-        let begin = || MergedColumns::new(budget);
         let mut runs =
-            self.stream_parallel(expr, grid, SelectHints::default(), RetainedData::Series, begin, push)?.into_iter();
+            self.stream_parallel(expr, grid, SelectHints::default(), RetainedData::Series, evaluate)?.into_iter();
         let mut merged = runs.next().unwrap_or_else(|| MergedColumns::new(budget));
         for run in runs {
             merged.append(run)?;

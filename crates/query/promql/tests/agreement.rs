@@ -1,6 +1,8 @@
 //! Evaluates random queries and checks that a range query agrees with instant queries at its steps, with the same query
 //! in two parts, and with a slow but simple reference evaluator.
 
+#[path = "agreement/histogram_totals.rs"]
+mod histogram_totals;
 #[path = "agreement/obvious.rs"]
 mod obvious;
 #[path = "agreement/random.rs"]
@@ -40,6 +42,7 @@ impl SeriesSource for MemorySource {
                 cut.times.push(*time);
                 cut.values.push(*value);
             }
+            cut.histograms = series.histograms.iter().filter(|sample| range.contains(sample.time)).cloned().collect();
             (!cut.is_empty()).then_some(Ok(cut))
         })))
     }

@@ -6,13 +6,14 @@ use crate::{
         PromqlEngine, SeriesSink,
         concatenated_columns::ConcatenatedColumns,
         parallel::{RetainedData, select_hints},
+        step_totals::GroupedTotals,
     },
     lexer::go_quote,
 };
 use eval::{
     EvalError,
-    aggregate::{AggregateParam, SeriesAggregator},
-    column::{SeriesColumn, StepGrid},
+    aggregate::{AggregateOperator, AggregateParam, SeriesAggregator, SeriesGrouping},
+    column::StepGrid,
 };
 use model::{MatchOp, Matcher, labels::METRIC_NAME};
 
@@ -70,14 +71,19 @@ impl<'a> PromqlEngine<'a> {
             }
             return Ok(aggregation);
         }
-        let push = |engine: &PromqlEngine<'_>, aggregation: &mut SeriesAggregator<'_>, column: SeriesColumn| {
-            aggregation.push(column, &mut engine.annotator(arg.position))
+        let evaluate = |engine: &PromqlEngine<'_>| {
+            let mut state = aggregation.fork();
+            let mut push = |column| state.push(column, &mut engine.annotator(arg.position));
+            match op {
+                AggregateOperator::Sum => engine.stream_summands(arg, grouping, grid, &mut push)?,
+                _ => engine.stream(arg, grid, &mut push)?,
+            }
+            Ok(state)
         };
-        let begin = || aggregation.fork();
         let (states, messages) = match self.push_down(expr, grid)? {
-            Some(plan) => self.run_plan(plan, arg, grid, begin, push)?,
+            Some(plan) => self.run_plan(plan, evaluate)?,
             None => (
-                self.stream_parallel(arg, grid, select_hints(*op, grouping, arg), RetainedData::Groups, begin, push)?,
+                self.stream_parallel(arg, grid, select_hints(*op, grouping, arg), RetainedData::Groups, evaluate)?,
                 Vec::new(),
             ),
         };
@@ -94,6 +100,26 @@ impl<'a> PromqlEngine<'a> {
 }
 
 impl PromqlEngine<'_> {
+    /// Streams series that have the same sums by group as those of `expr`.
+    fn stream_summands(
+        &self,
+        expr: &PromqlExpr,
+        grouping: &SeriesGrouping,
+        grid: StepGrid,
+        sink: SeriesSink<'_>,
+    ) -> Result<(), EvalError> {
+        let mut groups = GroupedTotals::new(grouping, self.budget);
+        self.stream_with_totals(expr, grid, &mut |column, totals| {
+            if let Some(totals) = totals
+                && let Some(refused) = groups.add(&column, totals)?
+            {
+                sink(refused)?;
+            }
+            sink(column)
+        })?;
+        groups.into_columns().try_for_each(sink)
+    }
+
     /// Whether series of several metrics can lose their names in an expression and end up with equal labels. That is an
     /// error, which is only detected if all series are seen in one place. It cannot happen with delayed name removal.
     pub(super) fn may_have_equal_labels(&self, expr: &PromqlExpr) -> bool {

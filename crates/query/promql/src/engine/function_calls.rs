@@ -2,13 +2,13 @@
 
 use crate::{
     ast::{ExprKind, PromqlExpr, RangeEdges},
-    engine::{PromqlEngine, SeriesSink, selector::SampleField, windows::RangeSeries},
+    engine::{PromqlEngine, SeriesSink, selector::SampleField},
     functions::{
         dates, extended, math, over_time,
         rate::{self, DifferenceKind},
         regression::{self, LineFit},
         sliding::{SampleSummary, SlidingSummary},
-        window::{SampleWindow, WindowAnnotation, WindowAnnotations},
+        window::{SampleWindow, WindowAnnotations},
     },
 };
 use eval::{
@@ -188,21 +188,7 @@ impl PromqlEngine<'_> {
         let steady = WindowFunction { ignores_step: true, ..WindowFunction::default() };
         match (name, args) {
             ("rate" | "increase" | "delta", [range]) => {
-                let edges = match &range.without_parens().kind {
-                    ExprKind::Range(selector, _) => selector.range_edges,
-                    _ => RangeEdges::Plain,
-                };
-                let difference = (edges == RangeEdges::Plain).then_some(how);
-                let how_applied = WindowFunction {
-                    difference,
-                    expects_counter: how.is_counter,
-                    uses_resets: how.is_counter,
-                    ..steady
-                };
-                self.map_windows(range, grid, sink, how_applied, |_, window, annotations| match edges {
-                    RangeEdges::Plain => rate::extrapolated_difference(window, how, annotations),
-                    _ => extended::extended_difference(window, how, edges, self.lookback_ms, annotations),
-                })
+                self.stream_differences(range, how, false, grid, &mut |column, _| sink(column))
             }
             ("irate" | "idelta", [range]) => self
                 .map_windows(range, grid, sink, steady, |_, w, annotations| rate::last_difference(w, how, annotations)),
@@ -341,8 +327,6 @@ impl PromqlEngine<'_> {
         mut f: impl FnMut(usize, &SampleWindow<'_>, &mut WindowAnnotations<'_>) -> OwnedCell,
     ) -> Result<(), EvalError> {
         let cells = grid.steps * 8;
-        // Consecutive series mostly have the same metric, so each is checked once.
-        let mut doubted = String::new();
         self.stream_windows(range, grid, &mut |mut series| {
             self.budget.charge(cells)?;
             if how.uses_resets {
@@ -350,25 +334,10 @@ impl PromqlEngine<'_> {
             }
 
             let mut annotations = WindowAnnotations::new(series.labels.metric_name());
-            let differences = how.difference.and_then(|how| match series.differences(how) {
-                Some(floats) => Some(SeriesColumn::from_floats(series.labels.clone(), floats)),
-                None => series.histogram_differences(how, &mut annotations),
-            });
-            let metric = annotations.metric;
+            let mut column = series.map_windows(how.ignores_step, |step, window| f(step, window, &mut annotations));
             self.add_annotations(range.position, annotations.items);
-            let mut column = match differences {
-                Some(column) => column,
-                None => {
-                    let mut column = SeriesColumn::new(series.labels.clone(), grid.steps);
-                    self.add_annotations(range.position, fill_column(&mut column, &series, how.ignores_step, &mut f));
-                    column
-                }
-            };
             self.budget.check_cancelled()?;
-            if how.expects_counter && metric != doubted && !column.is_empty() && !column.has_histograms() {
-                rate::non_counter_reason(&series.labels).into_iter().for_each(|text| self.inform(range.position, text));
-                metric.clone_into(&mut doubted);
-            }
+
             column.drop_name = series.drop_name;
             if !how.keeps_name {
                 self.drop_name(&mut column);
@@ -431,36 +400,8 @@ struct WindowFunction {
     /// The result depends only on the window, not on the step.
     ignores_step: bool,
     keeps_name: bool,
-    /// The function computes this difference, for which there is a fast path.
-    difference: Option<DifferenceKind>,
-    /// The function is meant for counters. Other metrics get an info.
-    expects_counter: bool,
     /// The function looks at all counter resets of a window.
     uses_resets: bool,
-}
-
-/// Fills a series with the results of `f` for each window. Returns the annotations of `f`.
-fn fill_column(
-    column: &mut SeriesColumn,
-    series: &RangeSeries<'_>,
-    steady: bool,
-    f: &mut impl FnMut(usize, &SampleWindow<'_>, &mut WindowAnnotations<'_>) -> OwnedCell,
-) -> Vec<WindowAnnotation> {
-    let mut annotations = WindowAnnotations::new(series.labels.metric_name());
-    let repeats = series.is_fixed() && steady;
-    let mut known: Option<OwnedCell> = None;
-    series.for_each_window(|step, window| match &known {
-        Some(known) => column.set_cell(step, known.as_cell()),
-        None => match f(step, &window, &mut annotations) {
-            OwnedCell::Float(value) if !repeats => column.set(step, value),
-            OwnedCell::Absent if !repeats => {}
-            outcome => {
-                column.set_cell(step, outcome.as_cell());
-                known = repeats.then_some(outcome);
-            }
-        },
-    });
-    annotations.items
 }
 
 /// Returns the labels that all series of a selector have: those with a single matcher, which is an equality.

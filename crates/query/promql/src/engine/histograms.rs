@@ -115,12 +115,15 @@ impl PromqlEngine<'_> {
         sink: SeriesSink<'_>,
         f: impl Fn(&NativeHistogram) -> f64,
     ) -> Result<(), EvalError> {
-        self.stream(vector, grid, &mut |mut column| {
-            for step in self.budget.steps(0..grid.steps) {
+        self.stream_with_totals(vector, grid, &mut |mut column, totals| {
+            for step in self.budget.steps(column.occupied_steps()) {
                 match histogram_at(&column, step).map(&f) {
                     Some(value) => column.set(step, value),
                     None => column.clear(step),
                 }
+            }
+            if let Some(totals) = totals {
+                totals.for_each(|step, histogram| column.set(step, f(histogram)));
             }
             self.drop_name(&mut column);
             if column.is_empty() { Ok(()) } else { sink(column) }

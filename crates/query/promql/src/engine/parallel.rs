@@ -11,7 +11,7 @@ use eval::{
     EvalError,
     aggregate::{AggregateOperator, SeriesGrouping},
     budget::EvalBudget,
-    column::{SeriesColumn, StepGrid},
+    column::StepGrid,
     source::{SelectHints, SeriesIter, SeriesSource, SourceError},
     threads::run_parallel,
     value::QueryAnnotations,
@@ -87,22 +87,16 @@ impl SharedContext<'_> {
 }
 
 impl PromqlEngine<'_> {
-    /// Streams the series of `expr` into `push`, with a state from `begin`. Returns one state, or one per run of series
-    /// in their order. `hints` is what `push` uses of the series, `keeps` what it keeps.
+    /// Calls `evaluate`, which must stream `expr`, once or for each run of series. Returns the results in their order.
+    /// `hints` is what it uses of the series, `keeps` what it keeps.
     pub(super) fn stream_parallel<T: Send>(
         &self,
         expr: &PromqlExpr,
         grid: StepGrid,
         hints: SelectHints,
         keeps: RetainedData,
-        begin: impl Fn() -> T + Sync,
-        push: impl Fn(&PromqlEngine<'_>, &mut T, SeriesColumn) -> Result<(), EvalError> + Sync,
+        evaluate: impl Fn(&PromqlEngine<'_>) -> Result<T, EvalError> + Sync,
     ) -> Result<Vec<T>, EvalError> {
-        let evaluate = |engine: &PromqlEngine<'_>| {
-            let mut state = begin();
-            engine.stream(expr, grid, &mut |column| push(engine, &mut state, column))?;
-            Ok(state)
-        };
         let Some((matchers, range)) = self.single_selection(expr, grid)? else { return Ok(vec![evaluate(self)?]) };
         let is_instant = |(selector, range): (&SeriesSelector, Option<&DurationExpr>)| {
             range.is_none() && selector.range_edges == RangeEdges::Plain

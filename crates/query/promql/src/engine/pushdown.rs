@@ -13,7 +13,7 @@ use eval::{
     EvalError,
     aggregate::SeriesAggregator,
     budget::EvalBudget,
-    column::{SeriesColumn, StepGrid},
+    column::StepGrid,
     source::{PushdownPlan, SeriesSource, SourceError},
     value::QueryAnnotations,
 };
@@ -117,18 +117,10 @@ impl PromqlEngine<'_> {
     pub(super) fn run_plan<T: Send>(
         &self,
         plan: PushdownPlan<'_>,
-        arg: &PromqlExpr,
-        grid: StepGrid,
-        begin: impl Fn() -> T + Sync,
-        push: impl Fn(&PromqlEngine<'_>, &mut T, SeriesColumn) -> Result<(), EvalError> + Sync,
+        evaluate: impl Fn(&PromqlEngine<'_>) -> Result<T, EvalError> + Sync,
     ) -> Result<(Vec<T>, Vec<Vec<u8>>), EvalError> {
-        let evaluate = |engine: &PromqlEngine<'_>| {
-            let mut state = begin();
-            engine.stream(arg, grid, &mut |column| push(engine, &mut state, column))?;
-            Ok(state)
-        };
         let mut states = match plan.local {
-            Some(rows) => self.evaluate_runs(rows, evaluate)?,
+            Some(rows) => self.evaluate_runs(rows, &evaluate)?,
             None => Vec::new(),
         };
         let mut results = plan.finished;
@@ -136,7 +128,7 @@ impl PromqlEngine<'_> {
             let remote = wait()?;
             results.extend(remote.results);
             for run in remote.declined {
-                states.extend(self.evaluate_runs(|_| Ok(vec![run]), evaluate)?);
+                states.extend(self.evaluate_runs(|_| Ok(vec![run]), &evaluate)?);
             }
         }
         Ok((states, results.into_iter().flat_map(|result| result.messages).collect()))

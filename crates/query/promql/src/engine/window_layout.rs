@@ -126,7 +126,7 @@ impl WindowLayout {
             let difference = |(window, slope): (&StepWindow, &StepExtrapolation)| match values
                 [window.from as usize..window.to as usize]
             {
-                [begin, .., end] => self.extrapolate(window, slope, how, begin, end - begin),
+                [begin, .., end] => (end - begin) * self.factor(window, slope, how, begin, end - begin),
                 _ => ABSENT,
             };
             return self.windows.iter().zip(slopes).map(difference).collect();
@@ -152,13 +152,20 @@ impl WindowLayout {
                 // A drop counts if both of its samples are within the window.
                 advance_window(&mut passed, drops.0.len(), |at| drops.0[at] as i64, from as i64, to as i64 - 1);
                 drops.1[passed.clone()].iter().for_each(|before| grown += before);
-                self.extrapolate(window, slope, how, begin, grown)
+                grown * self.factor(window, slope, how, begin, grown)
             })
             .collect()
     }
 
+    /// Returns the factor that extrapolates the difference of a step, whose window has at least two samples.
     #[inline]
-    fn extrapolate(
+    pub fn factor_at(&self, step: usize, how: DifferenceKind, begin: f64, grown: f64) -> f64 {
+        let slopes = self.extrapolations.get_or_init(|| self.slopes(how));
+        self.factor(&self.windows[step], &slopes[step], how, begin, grown)
+    }
+
+    #[inline]
+    fn factor(
         &self,
         window: &StepWindow,
         slope: &StepExtrapolation,
@@ -167,7 +174,7 @@ impl WindowLayout {
         grown: f64,
     ) -> f64 {
         let is_near_zero = how.is_counter && begin <= slope.zero_ratio * grown && grown > 0.0 && begin >= 0.0;
-        grown * if is_near_zero { self.factor_near_zero(window, how, begin, grown) } else { slope.factor }
+        if is_near_zero { self.factor_near_zero(window, how, begin, grown) } else { slope.factor }
     }
 
     fn slopes(&self, how: DifferenceKind) -> Vec<StepExtrapolation> {

@@ -15,8 +15,9 @@ use crate::{
 };
 use eval::{
     EvalError,
+    binary::OwnedCell,
     budget::EvalBudget,
-    column::{ABSENT, StepGrid},
+    column::{ABSENT, SeriesColumn, StepGrid},
     value::SeriesPoints,
 };
 use model::{Labels, SharedTimes, TimeRange};
@@ -87,9 +88,27 @@ impl RangeSpec {
 }
 
 impl RangeSeries<'_> {
-    /// Whether all steps have the same window.
-    pub(super) fn is_fixed(&self) -> bool {
-        self.spec.is_fixed
+    /// Returns the results of `f` for each window. With `ignores_step`, they depend only on the window.
+    pub(super) fn map_windows(
+        &self,
+        ignores_step: bool,
+        mut f: impl FnMut(usize, &SampleWindow<'_>) -> OwnedCell,
+    ) -> SeriesColumn {
+        let mut column = SeriesColumn::new(self.labels.clone(), self.grid.steps);
+        let repeats = self.spec.is_fixed && ignores_step;
+        let mut known: Option<OwnedCell> = None;
+        self.for_each_window(|step, window| match &known {
+            Some(known) => column.set_cell(step, known.as_cell()),
+            None => match f(step, &window) {
+                OwnedCell::Float(value) if !repeats => column.set(step, value),
+                OwnedCell::Absent if !repeats => {}
+                outcome => {
+                    column.set_cell(step, outcome.as_cell());
+                    known = repeats.then_some(outcome);
+                }
+            },
+        });
+        column
     }
 
     /// Finds the counter resets once, so that functions need not search each window for them.

@@ -1,41 +1,47 @@
 //! `rate` and `increase` of native histograms. While a counter keeps its buckets and only grows, a result is computed
 //! in one pass over two stored samples.
 
-use super::{RangeSeries, advance_window};
+use super::RangeSeries;
 use crate::{
     ast::RangeEdges,
-    engine::histogram_totals::has_only_grown,
+    engine::{histogram_totals::has_only_grown, step_totals::StepTotals},
     functions::{
-        rate::{CoveredSpan, DifferenceKind, SampleTimes, extrapolated_difference},
+        rate::{DifferenceKind, SampleTimes, extrapolated_difference},
         window::WindowAnnotations,
     },
 };
 use eval::{column::SeriesColumn, histogram::NativeHistogram};
-use model::{Histogram, histogram::ResetHint, rows::HistogramSample};
+use model::{Histogram, SharedTimes, histogram::ResetHint, rows::HistogramSample};
 use std::sync::Arc;
 
 impl RangeSeries<'_> {
     /// Returns the results of [`extrapolated_difference`] for a stored counter without floats, otherwise `None`.
+    /// With `allows_totals`, steps may have totals instead of a value in the column.
     pub fn histogram_differences(
         &self,
         how: DifferenceKind,
+        allows_totals: bool,
         annotations: &mut WindowAnnotations<'_>,
-    ) -> Option<SeriesColumn> {
+    ) -> Option<(SeriesColumn, Option<StepTotals>)> {
         let stored = &self.samples.stored_histograms[..];
         let slides = self.spec.edges == RangeEdges::Plain && !self.spec.is_fixed;
         if !slides || !how.is_counter || stored.is_empty() || !self.samples.times.is_empty() {
             return None;
         }
 
+        let times: SharedTimes = stored.iter().map(|sample| sample.time).collect();
+        let windows = self.spec.layout(&times, self.grid);
+        let reached = self.spec.reached_steps(&times, self.grid);
+
+        let mut totals: Option<StepTotals> = None;
         let mut column = SeriesColumn::new(self.labels.clone(), self.grid.steps);
         let mut runs = stored.chunk_by(is_steady);
         let mut run = 0..0;
         let mut layout = None;
-        let mut within = 0..0;
-        for step in (0..self.grid.steps).take_while(|_| !self.budget.is_cancelled()) {
+        for (position, step) in self.budget.steps(reached).enumerate() {
             let end = self.spec.end(self.grid, step);
             let start = end.saturating_sub(self.spec.range_ms);
-            advance_window(&mut within, stored.len(), |at| stored[at].time, start, end);
+            let within = windows.window(position);
             let Some(first) = stored[within.clone()].first() else { continue };
             let starts_at_zero = how.starts_at_zero(SampleTimes { time: first.time, start: first.start }, start);
             if within.len() < 2 && !starts_at_zero {
@@ -47,18 +53,28 @@ impl RangeSeries<'_> {
                 layout = regular_layout(&stored[run.start].value);
             }
             let Some(layout) = layout.as_ref().filter(|_| run.start <= within.start && !starts_at_zero) else {
+                // Such a window can take long.
+                if self.budget.is_cancelled() {
+                    break;
+                }
                 let window = self.samples.window(0..0, 0..0, within.clone(), (start, end));
                 column.set_cell(step, extrapolated_difference(&window, how, annotations).as_cell());
                 continue;
             };
 
-            let last = &stored[within.end - 1];
-            let factor = CoveredSpan::new((first.time, last.time), within.len(), (start, end))
-                .limited_by_zero(first.value.count, last.value.count - first.value.count)
-                .extrapolation_factor(how.per_second.then_some(end - start));
-            column.set_histogram(step, Arc::new(scaled_difference(layout, &first.value, &last.value, factor)));
+            let first = &first.value;
+            let last = &stored[within.end - 1].value;
+            let grown = last.count - first.count;
+            let factor = windows.factor_at(position, how, first.count, grown);
+            if allows_totals && totals.is_none() {
+                totals = Some(StepTotals::new(layout, self.grid.steps));
+            }
+            match totals.as_mut().filter(|totals| totals.accepts(layout)) {
+                Some(totals) => totals.add(step, grown * factor, (last.sum - first.sum) * factor),
+                None => column.set_histogram(step, Arc::new(scaled_difference(layout, first, last, factor))),
+            }
         }
-        Some(column)
+        Some((column, totals))
     }
 }
 
@@ -145,7 +161,7 @@ mod tests {
             let how = DifferenceKind { is_counter: true, per_second, has_start_times };
 
             let [mut got_notes, mut want_notes] = ["m"; 2].map(WindowAnnotations::new);
-            let got = series.histogram_differences(how, &mut got_notes).expect("a counter");
+            let (got, _) = series.histogram_differences(how, false, &mut got_notes).expect("a counter");
             let mut want = SeriesColumn::new(Labels::empty(), grid.steps);
             series.for_each_window(|step, window| want.set_cell(step, extrapolated_difference(&window, how, &mut want_notes).as_cell()));
             prop_assert_eq!(format!("{got:?}"), format!("{want:?}"));
