@@ -145,14 +145,16 @@ fn build_skeleton(line: &str, slots: &JsonSlots<'_>) -> Option<(String, Vec<usiz
 
 /// Whether a text has no control characters, no invalid escapes and no escaped surrogates.
 fn has_valid_strings(mut text: &[u8]) -> bool {
-    // Without an early exit, the compiler uses vector instructions. Most escapes are those of quotes.
-    let is_unusual =
-        |(byte, next): (&u8, &u8)| u8::from(*byte < b' ') | u8::from(*byte == b'\\') & u8::from(*next != b'"');
-    if text.ends_with(b"}") && text.iter().zip(&text[1..]).fold(0, |any, pair| any | is_unusual(pair)) == 0 {
-        return true;
-    }
     if text.iter().copied().fold(u8::MAX, u8::min) < b' ' {
         return false;
+    }
+    let Some(first) = memchr::memchr(b'\\', text) else { return true };
+    text = &text[first..];
+
+    // Without an early exit, the compiler uses vector instructions. Most escapes are those of quotes.
+    let is_unusual = |(byte, next): (&u8, &u8)| u8::from(*byte == b'\\') & u8::from(*next != b'"');
+    if text.ends_with(b"}") && text.iter().zip(&text[1..]).fold(0, |any, pair| any | is_unusual(pair)) == 0 {
+        return true;
     }
     while let Some(backslash) = memchr::memchr(b'\\', text) {
         text = match &text[backslash + 1..] {

@@ -20,7 +20,7 @@ use block::codecs::frame::FrameCompressor;
 use block::codecs::ints;
 use dictionary::TextDictionary;
 use encoding::varint;
-use form::ValueForm;
+use form::{TimeCodec, ValueForm};
 use id_pool::IdPool;
 use log_columns::ValueShape;
 use relation::NumberRelation;
@@ -195,7 +195,10 @@ impl ColumnEncoder {
             ValueForm::Address => self.typed.extend(raw, spans, |text| ValueForm::Address.parse(text)),
             ValueForm::AddressPort => self.typed.extend_pairs(raw, spans, |text| ValueForm::AddressPort.parse(text)),
             ValueForm::Float => self.typed.extend_pairs(raw, spans, |text| ValueForm::Float.parse(text)),
-            ValueForm::Time(time) => self.typed.extend(raw, spans, |text| ValueForm::Time(time).parse(text)),
+            ValueForm::Time(time) => {
+                let mut codec = TimeCodec::new(time);
+                self.typed.extend(raw, spans, |text| Some([codec.parse(text)?, 0]));
+            }
             ValueForm::Uuid => self.typed.extend_ids(raw, spans, pool, |text| ValueForm::Uuid.parse_id(text)),
             ValueForm::Hex32 => self.typed.extend_ids(raw, spans, pool, |text| ValueForm::Hex32.parse_id(text)),
             ValueForm::Padded(_) | ValueForm::Decimal(_) | ValueForm::Hex(_) => {
@@ -223,11 +226,7 @@ impl ColumnEncoder {
     }
 
     fn extend_dictionary(&mut self, raw: &[u8], spans: &[TextSpan]) {
-        self.codes.reserve(spans.len());
-        for span in spans {
-            let code = self.dictionary.intern(&raw[span.0 as usize..span.1 as usize]);
-            self.codes.push(code);
-        }
+        self.codes.extend(spans.iter().map(|span| self.dictionary.intern(&raw[span.0 as usize..span.1 as usize])));
         self.abandon_poor_dictionary();
     }
 

@@ -167,6 +167,10 @@ fn write_row_group(
 
     let mut group =
         RowGroupEntry { rows: rows.rows.len() as u32, raw_bytes, runs: rows.runs.clone(), ..RowGroupEntry::default() };
+    // A section that grows page by page is copied several times.
+    let columns = channels.iter().flat_map(|channel| &channel.columns);
+    let bytes: usize = columns.flat_map(|column| column.pages.iter().chain(&column.dictionary)).map(Vec::len).sum();
+    out.get_mut(DATA_SECTION).reserve(bytes + bytes / 4);
     group.header = append_section(out.get_mut(DATA_SECTION), |out| {
         let mut header = build_header(&splitters, &channels, &times, pool);
         if raw_bytes >= MIN_COLUMNAR_BYTES {
@@ -178,6 +182,7 @@ fn write_row_group(
     })?;
     group.ids = append_section(out.get_mut(IDS_SECTION), |out| {
         let packing = pool.choose_packing();
+        out.reserve(size_of_val(pool.ids()));
         for chunk in pool.ids().chunks(IDS_PER_CHUNK) {
             let start = out.len();
             packing.pack(chunk, out);
@@ -279,11 +284,16 @@ fn find_relations(splitter: &LineSplitter, rows: &[LogRow]) -> HashMap<u32, Numb
     }
     let times = |alignment: u32| {
         let owners = alignments[alignment as usize];
-        let mut uses = vec![0u32; splitter.templates().len()];
-        owners.iter().for_each(|owner| uses[*owner as usize] += 1);
-        let of_row = |(row, id): (&LogRow, &u32)| std::iter::repeat_n(row.time, uses[*id as usize] as usize);
-        let mut times = Vec::with_capacity(rows.len());
-        rows.iter().zip(splitter.row_templates()).flat_map(of_row).for_each(|time| times.push(time));
+        // A template has a column at most once.
+        let mut is_owner = vec![false; splitter.templates().len()];
+        owners.iter().for_each(|owner| is_owner[*owner as usize] = true);
+        let mut times = vec![0; rows.len()];
+        let mut len = 0;
+        for (row, template) in rows.iter().zip(splitter.row_templates()) {
+            times[len] = row.time;
+            len += usize::from(is_owner[*template as usize]);
+        }
+        times.truncate(len);
         times
     };
     relation::find_relations(&candidates, times).into_iter().collect()

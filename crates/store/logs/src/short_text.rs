@@ -1,9 +1,11 @@
-//! Compares and copies texts of a few bytes. A call of `memcmp` or `memcpy` costs more than the work itself.
+//! Compares, searches and copies texts of a few bytes. A call of `memcmp` or `memcpy` costs more than the work itself.
 
 use std::ops::Range;
 
 /// A text that has this many bytes after its start is copied in one piece.
 pub const COPIED_BYTES: usize = 32;
+/// The width of the vectors that all supported CPUs have.
+pub const VECTOR_BYTES: usize = 16;
 
 #[inline(always)]
 pub fn are_equal(a: &[u8], b: &[u8]) -> bool {
@@ -21,6 +23,38 @@ pub fn are_equal(a: &[u8], b: &[u8]) -> bool {
 #[inline(always)]
 fn have_equal_ends<const N: usize>(a: &[u8], b: &[u8]) -> bool {
     a.first_chunk::<N>() == b.first_chunk::<N>() && a.last_chunk::<N>() == b.last_chunk::<N>()
+}
+
+/// Returns the first position below [`VECTOR_BYTES`] that passes a test, which should have no branches.
+#[inline(always)]
+pub fn find_in_vector(test: impl Fn(usize) -> bool) -> Option<usize> {
+    let mut marks = [0u8; VECTOR_BYTES];
+    for (at, mark) in marks.iter_mut().enumerate() {
+        *mark = u8::from(test(at)).wrapping_neg();
+    }
+    // The compiler uses vector instructions only if it has to store the marks.
+    std::hint::black_box(&mut marks);
+    let marks = u128::from_le_bytes(marks);
+    (marks != 0).then(|| marks.trailing_zeros() as usize / 8)
+}
+
+/// Copies `text[range]` to `out[at..]`, and returns the end of the copy. May overwrite [`COPIED_BYTES`] bytes.
+#[inline(always)]
+pub fn copy_range(text: &[u8], range: &Range<u32>, out: &mut [u8], at: u32) -> u32 {
+    let to = at as usize;
+    let start = range.start as usize;
+    let len = (range.end - range.start) as usize;
+    match text.get(start..start + COPIED_BYTES) {
+        Some(chunk) if len <= COPIED_BYTES => out[to..to + COPIED_BYTES].copy_from_slice(chunk),
+        _ => copy_long(&text[start..start + len], &mut out[to..]),
+    }
+    at + len as u32
+}
+
+/// If it were inlined, the compiler would use one call of `memcpy` for short texts too.
+#[inline(never)]
+fn copy_long(text: &[u8], out: &mut [u8]) {
+    out[..text.len()].copy_from_slice(text);
 }
 
 /// Appends `text[range]`.

@@ -39,11 +39,15 @@ impl TextDictionary {
     }
 
     /// Returns the number of a text. Adds the text if it is new.
-    #[inline]
+    #[inline(always)]
     pub fn intern(&mut self, text: &[u8]) -> u32 {
         if (self.last_number as usize) < self.ends.len() && are_equal(self.get(self.last_number), text) {
             return self.last_number;
         }
+        self.look_up(text)
+    }
+
+    fn look_up(&mut self, text: &[u8]) -> u32 {
         if self.table.len() < self.ends.len() * 2 + 16 {
             self.grow();
         }

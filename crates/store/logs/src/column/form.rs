@@ -2,14 +2,17 @@
 //!
 //! `parse` returns numbers only if `write` turns them into the same text again.
 
+mod address;
 mod digits;
 mod time;
 
-pub use time::TimeForm;
+pub use address::inner_address_text;
+pub use time::{TimeCodec, TimeForm};
 
 use crate::short_text::append_first;
-use digits::{count_digits, count_leading_digits, parse_digits, write_digits, write_int};
-use time::{TRIMMED_DIGITS, ZONES, parse_time, write_time};
+use address::{split_address, write_address};
+use digits::{count_digits, parse_digits, write_digits, write_int};
+use time::{TRIMMED_DIGITS, ZONES};
 
 /// How a value is written. Each form has one or two numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,7 +81,7 @@ impl ValueForm {
             ValueForm::Padded(width) => parse_padded(text, width).map(|n| [n, 0]),
             ValueForm::Decimal(scale) => parse_decimal(text, scale).map(|n| [n, 0]),
             ValueForm::Float => parse_float(text),
-            ValueForm::Time(form) => parse_time(text, form).map(|n| [n, 0]),
+            ValueForm::Time(form) => TimeCodec::new(form).parse(text).map(|n| [n, 0]),
             ValueForm::Address => parse_address(text).map(|n| [n, 0]),
             ValueForm::AddressPort => parse_address_port(text),
             ValueForm::Hex(width) => parse_hex(text, width).map(|n| [n, 0]),
@@ -97,7 +100,7 @@ impl ValueForm {
     }
 
     /// Appends the text of non-pooled numbers. Numbers from damaged data give an arbitrary text but never panic.
-    #[inline]
+    #[inline(always)]
     pub fn write(self, numbers: FormNumbers, out: &mut Vec<u8>) {
         let [number, second] = numbers;
         match self {
@@ -108,7 +111,7 @@ impl ValueForm {
                 1..=17 => write_decimal(number, second as u8, out),
                 _ => write_int(number, out),
             },
-            ValueForm::Time(form) => write_time(number, form, out),
+            ValueForm::Time(form) => TimeCodec::new(form).write(number, out),
             ValueForm::Address => write_address(number, out),
             ValueForm::AddressPort => {
                 write_address(number, out);
@@ -250,34 +253,6 @@ fn parse_address_port(text: &[u8]) -> Option<FormNumbers> {
     (0..=65535).contains(&port).then_some([address, port])
 }
 
-/// Returns the address at the start of a text, and the rest. No branch depends on the lengths of its numbers, which
-/// cannot be predicted.
-#[inline]
-fn split_address(text: &[u8]) -> Option<(i64, &[u8])> {
-    let head = &text[..text.len().min(16)];
-    let mut bytes = match (head.first_chunk(), head.last_chunk()) {
-        (Some(low), Some(high)) => {
-            u128::from(u64::from_le_bytes(*low)) | u128::from(u64::from_le_bytes(*high)) << (8 * (head.len() - 8))
-        }
-        _ => head.iter().rfold(0, |bytes, byte| bytes << 8 | u128::from(*byte)),
-    };
-
-    let mut address = 0;
-    let mut end = 0;
-    for is_last in [false, false, false, true] {
-        let len = count_leading_digits(bytes as u64).min(4);
-        let [_, hundreds, tens, ones, next, ..] = ((bytes as u64) << (8 * (4 - len))).to_le_bytes().map(usize::from);
-        let number = (hundreds & 15) * 100 + (tens & 15) * 10 + (ones & 15);
-        if usize::from(ADDRESS_PARTS.get(number)?.1) != len + 1 || !is_last && next != usize::from(b'.') {
-            return None;
-        }
-        address = address << 8 | number as i64;
-        bytes >>= 8 * (len + 1);
-        end += len + 1;
-    }
-    Some((address, &text[end - 1..]))
-}
-
 const NOT_HEX: u8 = 0xff;
 /// The value of each lower-case hexadecimal digit.
 const HEX_VALUES: [u8; 256] = {
@@ -346,28 +321,6 @@ fn write_decimal(value: i64, scale: u8, out: &mut Vec<u8>) {
     write_int((value / unit) as i64, out);
     out.push(b'.');
     write_digits(value % unit, scale.into(), out);
-}
-
-/// Each number of an address with a full stop after it, and the length of that.
-const ADDRESS_PARTS: [([u8; 4], u8); 256] = {
-    let mut parts = [([0; 4], 0); 256];
-    let mut n = 0;
-    while n < 256 {
-        let padded =
-            u32::from_le_bytes([b'0' + (n / 100) as u8, b'0' + (n / 10 % 10) as u8, b'0' + (n % 10) as u8, b'.']);
-        let zeros = (n < 10) as u8 + (n < 100) as u8;
-        parts[n] = ((padded >> (8 * zeros)).to_le_bytes(), 4 - zeros);
-        n += 1;
-    }
-    parts
-};
-
-fn write_address(value: i64, out: &mut Vec<u8>) {
-    for number in (value as u32).to_be_bytes() {
-        let (text, len) = &ADDRESS_PARTS[usize::from(number)];
-        append_first(text, usize::from(*len), out);
-    }
-    out.pop();
 }
 
 fn write_hex(value: u64, width: u8, out: &mut Vec<u8>) {

@@ -68,9 +68,13 @@ impl ColumnEncoder {
             for at in (start..end).filter(|at| typed.exceptions.binary_search(at).is_err()) {
                 let first = typed.numbers[0][at as usize];
                 let second = typed.numbers[1].get(at as usize);
+                let entry = (first ^ (first >> 8).wrapping_mul(37)) as usize % RECENT_NUMBERS;
+                if recent[entry].replace((first, second)) == Some((first, second)) {
+                    continue;
+                }
                 if is_address {
                     index.add_address(first, page);
-                } else if recent[first as usize % RECENT_NUMBERS].replace((first, second)) != Some((first, second)) {
+                } else {
                     text.clear();
                     typed.write(form, at as usize, pool, &mut text);
                     index.add_text(&text, Some(page));

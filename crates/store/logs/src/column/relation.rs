@@ -63,6 +63,8 @@ pub struct RelationCandidate<'a> {
 /// With fewer values, a relation saves nothing.
 const MIN_RELATED_VALUES: usize = 16;
 const SAMPLED_VALUES: usize = 16;
+/// The size of a column is estimated from this many values.
+const MAX_ESTIMATED_VALUES: usize = 256;
 /// Maximum number of candidates per alignment. The search tries all pairs of them.
 const MAX_CANDIDATES: usize = 48;
 
@@ -95,8 +97,11 @@ pub fn find_relations(
 
 /// Estimates how many bits the values of a column take together. 0 for a constant column.
 fn estimate_bits(values: &[i64]) -> u64 {
-    let min = values.iter().min().copied().unwrap_or(0);
-    values.iter().map(|v| u64::from(64 - (v.wrapping_sub(min) as u64).leading_zeros())).sum()
+    let step = values.len().div_ceil(MAX_ESTIMATED_VALUES) | 1;
+    let sample = values.iter().copied().step_by(step);
+    let min = sample.clone().min().unwrap_or(0);
+    let bits: u64 = sample.map(|value| u64::from(64 - (value.wrapping_sub(min) as u64).leading_zeros())).sum();
+    (bits * step as u64).max(values.iter().any(|value| *value != min).into())
 }
 
 fn find_aligned(members: &[&RelationCandidate<'_>], times: &[i64], found: &mut Vec<(u32, NumberRelation)>) {

@@ -194,8 +194,14 @@ impl TextList {
         Some(())
     }
 
+    /// The text to which [`TextList::spans`] refer.
+    pub fn text(&self) -> &[u8] {
+        &self.text
+    }
+
+    /// The start and end of each value.
     #[inline]
-    fn spans(&self) -> &[(u32, u32)] {
+    pub fn spans(&self) -> &[(u32, u32)] {
         self.spans.get_or_init(|| self.split_at_newlines())
     }
 

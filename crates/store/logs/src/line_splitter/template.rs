@@ -2,8 +2,8 @@
 
 use super::words::{classify_value, mix_hash};
 use crate::column::TextSpan;
-use crate::short_text::are_equal;
 use encoding::json_scanner::{JsonScanner, find_closing_quote};
+use crate::short_text::{VECTOR_BYTES, are_equal, find_in_vector};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// How the end of a slot is found. Any end preserves the line, because a slot holds the text between two literals
@@ -96,9 +96,9 @@ impl TemplateDraft {
 
 pub struct LearnedTemplate {
     pub hash: u64,
-    /// The literals, concatenated: one before each slot, and one at the end.
-    literals: Vec<u8>,
-    literal_ends: Vec<u32>,
+    /// The literal before each slot, and the slot's kind.
+    steps: Vec<(Box<[u8]>, SlotKind)>,
+    last_literal: Box<[u8]>,
     pub slots: Vec<LearnedSlot>,
     /// See [`crate::SplitRow::first_json_slot`].
     pub first_json_slot: Option<usize>,
@@ -113,23 +113,19 @@ pub struct LearnedTemplate {
 
 impl LearnedTemplate {
     pub fn new(line: &[u8], draft: &TemplateDraft, hash: u64) -> LearnedTemplate {
-        let mut literals = Vec::new();
-        let mut literal_ends = Vec::new();
-        let mut start = 0;
-        for ((slot, end), _) in &draft.slots {
-            literals.extend_from_slice(&line[start..*slot as usize]);
-            literal_ends.push(literals.len() as u32);
-            start = *end as usize;
+        let mut steps = Vec::with_capacity(draft.len());
+        let mut literal_start = 0;
+        for ((start, end), slot) in &draft.slots {
+            steps.push((line[literal_start..*start as usize].into(), slot.kind));
+            literal_start = *end as usize;
         }
-        literals.extend_from_slice(&line[start..]);
-        literal_ends.push(literals.len() as u32);
 
         let slots = draft.keyed_slots(line);
         let first_json_slot = draft.first_json_slot.filter(|_| slots.iter().all(|slot| slot.kind != SlotKind::Members));
         LearnedTemplate {
             hash,
-            literals,
-            literal_ends,
+            steps,
+            last_literal: line[literal_start..].into(),
             slots,
             first_json_slot,
             sampled: 0,
@@ -142,37 +138,23 @@ impl LearnedTemplate {
 
     /// The literals in order. There is one more than slots.
     pub fn literals(&self) -> impl ExactSizeIterator<Item = &[u8]> {
-        (0..self.literal_ends.len()).map(|at| {
-            let start = if at == 0 { 0 } else { self.literal_ends[at - 1] as usize };
-            &self.literals[start..self.literal_ends[at] as usize]
-        })
+        (0..self.steps.len() + 1).map(|at| &**self.steps.get(at).map_or(&self.last_literal, |(literal, _)| literal))
     }
 
     /// Returns whether a line matches this template. If so, `spans` has the values of its slots.
     pub fn match_line(&self, line: &[u8], spans: &mut Vec<TextSpan>) -> bool {
-        spans.clear();
-        let mut at = 0usize;
-        let mut literal = 0usize;
-        for (slot, end) in self.slots.iter().zip(&self.literal_ends) {
-            let text = &self.literals[literal..*end as usize];
-            literal = *end as usize;
-            if !has_text_at(line, at, text) {
+        spans.resize(self.steps.len(), (0, 0));
+        let mut at = 0u32;
+        for ((literal, kind), span) in self.steps.iter().zip(spans) {
+            let start = at as usize + literal.len();
+            if !line.get(at as usize..start).is_some_and(|part| are_equal(part, literal)) {
                 return false;
             }
-            at += text.len();
-            let Some(stop) = slot.kind.find_end(line, at) else { return false };
-            spans.push((at as u32, stop as u32));
-            at = stop;
+            let Some(end) = kind.find_end(line, start) else { return false };
+            at = end as u32;
+            *span = (start as u32, at);
         }
-        are_equal(&line[at..], &self.literals[literal..])
-    }
-}
-
-#[inline(always)]
-fn has_text_at(line: &[u8], at: usize, text: &[u8]) -> bool {
-    match line.get(at..at + text.len()) {
-        Some(part) => are_equal(part, text),
-        None => false,
+        are_equal(&line[at as usize..], &self.last_literal)
     }
 }
 
@@ -187,13 +169,13 @@ impl SlotKind {
                 if matches!(line.get(at), Some(b'"' | b'[' | b'{')) {
                     return None;
                 }
-                end_of_run(line, at, |byte| !BARE_ENDS[usize::from(byte)])
+                end_of_value(line, at, &BARE_ENDS, |byte| !byte.is_ascii_digit())
             }
             SlotKind::Array => nested_end(line, at, b'['),
             SlotKind::Members => Some(nested_end(line, at.checked_sub(1)?, b'{')? - 1),
             SlotKind::Phrase => phrase_end(line, at),
             SlotKind::SingleQuoted => Some(at + memchr::memchr(b'\'', &line[at..])?),
-            SlotKind::Token => end_of_run(line, at, |byte| !TOKEN_ENDS[usize::from(byte)]),
+            SlotKind::Token => end_of_value(line, at, &TOKEN_ENDS, |byte| byte <= b'"'),
             SlotKind::Number => end_of_run(line, at, |byte| byte.is_ascii_digit()),
             SlotKind::Word => end_of_run(line, at, |byte| !WORD_DELIMITERS[usize::from(byte)]),
             SlotKind::Time => {
@@ -211,25 +193,34 @@ fn end_of_run(line: &[u8], at: usize, is_part: impl Fn(u8) -> bool) -> Option<us
     (len > 0).then_some(at + len)
 }
 
-/// Like [`find_closing_quote`], but does not stop at each escape: values often contain JSON.
+/// Like `end_of_run`, but skips the first bytes a vector at a time. `may_end` is true for all `ends`.
+#[inline(always)]
+fn end_of_value(line: &[u8], start: usize, ends: &[bool; 256], may_end: impl Fn(u8) -> bool) -> Option<usize> {
+    let mut at = start;
+    while let Some(bytes) = line.get(at..at + VECTOR_BYTES) {
+        if let Some(found) = find_in_vector(|at| may_end(bytes[at])) {
+            at += found;
+            if at > start && ends[usize::from(bytes[found])] {
+                return Some(at);
+            }
+            break;
+        }
+        at += VECTOR_BYTES;
+    }
+    end_of_run(line, at, |byte| !ends[usize::from(byte)]).or((at > start).then_some(at))
+}
+
+/// Like [`find_closing_quote`], but does not stop at each escape: values often contain JSON. A quote precedes `start`.
 #[inline(always)]
 fn quoted_end(line: &[u8], start: usize) -> Option<usize> {
-    const ONES: u64 = 0x0101_0101_0101_0101;
-    const LOW_BITS: u64 = 0x7f * ONES;
-    // Has 1 in each byte that is 0.
-    let mark_zeros = |word: u64| !(((word & LOW_BITS) + LOW_BITS) | word | LOW_BITS) >> 7;
     let mut at = start;
-    let mut last_backslash = 0;
-    for word in line[start..].as_chunks::<8>().0.iter().copied().map(u64::from_le_bytes) {
-        let [quotes, backslashes] = [b'"', b'\\'].map(|byte| mark_zeros(word ^ (u64::from(byte) * ONES)));
-        let escaped = backslashes << 8 | std::mem::replace(&mut last_backslash, backslashes >> 56);
-        let stops = quotes & !escaped | backslashes & escaped;
-        if stops == 0 {
-            at += 8;
+    while let Some(bytes) = line.get(at.wrapping_sub(1)..).and_then(<[u8]>::first_chunk::<{ VECTOR_BYTES + 1 }>) {
+        let Some(found) = find_in_vector(|at| bytes[at + 1] == if bytes[at] == b'\\' { b'\\' } else { b'"' }) else {
+            at += VECTOR_BYTES;
             continue;
-        }
-        at += stops.trailing_zeros() as usize / 8;
-        if line[at] == b'"' {
+        };
+        at += found;
+        if bytes[found + 1] == b'"' {
             return Some(at);
         }
         break;
@@ -270,6 +261,14 @@ mod tests {
     use super::*;
 
     proptest::proptest! {
+        #[test]
+        fn values_end_at_their_first_delimiter(line in "[0-9]{0,20}[a.!é]{0,20}[ ,}]?[0-9 ]{0,20}") {
+            for (kind, ends) in [(SlotKind::Bare, BARE_ENDS), (SlotKind::Token, TOKEN_ENDS)] {
+                let expected = end_of_run(line.as_bytes(), 0, |byte| !ends[usize::from(byte)]);
+                assert_eq!(kind.find_end(line.as_bytes(), 0), expected);
+            }
+        }
+
         #[test]
         fn quoted_values_end_as_in_json(line in r#""(x{1,9}|\\"|\\"|\\n|\\\\){0,12}"?[x"\\]{0,20}"#) {
             assert_eq!(quoted_end(line.as_bytes(), 1), find_closing_quote(line.as_bytes(), 1));

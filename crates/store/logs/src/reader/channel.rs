@@ -1,5 +1,7 @@
 //! The lines of a page, or its structured metadata: decodes columns on first use, and builds texts from them.
 
+mod line_building;
+
 use super::LogPartState;
 use super::column::ColumnReader;
 use super::row_group::{ChannelLayout, ChannelReader, PageRegion, StoredTemplate};
@@ -12,6 +14,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 pub const INVALID_UTF8: LogStoreError = LogStoreError::Corrupt { why: "a line is not UTF-8" };
+pub const PAGE_TOO_LARGE: LogStoreError = LogStoreError::Corrupt { why: "a page has more than 4 GiB" };
 
 /// One page of a channel.
 pub struct PageChannel<'a> {
@@ -184,19 +187,6 @@ impl<'a> PageChannel<'a> {
         self.used_templates.iter().all(|template| uses[*template as usize] == 1)
     }
 
-    /// Moves to a row, forwards or backwards, without building lines.
-    fn seek(&mut self, row: usize) {
-        let between = row.min(self.next_row)..row.max(self.next_row);
-        for alike in self.row_templates[between].chunk_by(|a, b| a == b) {
-            let change = if row < self.next_row { -(alike.len() as i32) } else { alike.len() as i32 };
-            for (_, column) in &self.layout.templates[alike[0] as usize].slots {
-                let passed = &mut self.passed_values[*column as usize];
-                *passed = passed.wrapping_add_signed(change);
-            }
-        }
-        self.next_row = row;
-    }
-
     /// Whether the page has the pooled id at `position`.
     pub fn has_id(&mut self, position: i64) -> Result<bool, LogStoreError> {
         for (column, kind) in self.layout.columns.iter().enumerate() {
@@ -272,27 +262,6 @@ impl<'a> PageChannel<'a> {
             uses[template] = self.templates()[template].slots.iter().filter(|(_, own)| *own as usize == column).count();
         }
         uses
-    }
-
-    /// Appends the text of a row. Fastest in the order of rows.
-    pub fn append_line(&mut self, row: usize, out: &mut Vec<u8>) -> Result<(), LogStoreError> {
-        if row != self.next_row {
-            self.seek(row);
-        }
-        let template = &self.templates()[self.row_templates[self.next_row] as usize];
-        self.next_row += 1;
-        for (literal, column) in &template.slots {
-            template.append_literal(literal, out);
-            let position = self.passed_values[*column as usize] as usize;
-            self.passed_values[*column as usize] += 1;
-            let reader = match self.channel.columns[*column as usize].as_deref() {
-                Some(reader) if reader.is_ready() => reader,
-                _ => self.column(*column as usize)?,
-            };
-            reader.append(position, out)?;
-        }
-        template.append_literal(&template.last_literal, out);
-        Ok(())
     }
 }
 

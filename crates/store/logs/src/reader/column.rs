@@ -42,8 +42,8 @@ pub struct DictionaryReader {
 
 pub struct TypedColumn {
     pub form: ValueForm,
-    prefix: Vec<u8>,
-    suffix: Vec<u8>,
+    pub prefix: Vec<u8>,
+    pub suffix: Vec<u8>,
     pub has_exceptions: bool,
     /// For each number, the terms it is derived from, and the decoder of what is stored.
     numbers: Vec<(Vec<RelationTerm>, ints::IntDecoder)>,

@@ -2,7 +2,7 @@
 
 use super::column::{ColumnKind, ColumnReader, PageValues, TypedColumn};
 use super::lines::checked_column;
-use crate::column::form::ValueForm;
+use crate::column::form::{FormNumbers, TimeCodec, ValueForm};
 use crate::error::LogStoreError;
 use log_columns::TextColumn;
 
@@ -20,11 +20,57 @@ impl ColumnReader {
         };
         let mut text = Vec::with_capacity(USUAL_VALUE_BYTES * distinct.len());
         let mut ends = Vec::with_capacity(distinct.len());
-        for position in distinct {
-            self.append(position as usize, &mut text)?;
-            ends.push(text.len() as u32);
-        }
+        self.append_all(distinct.into_iter(), &mut text, |end| ends.push(end))?;
         checked_column(codes, text, ends)
+    }
+
+    /// Appends the values at some positions of the decoded page, and passes the end of each to `on_end`.
+    pub fn append_all(
+        &self,
+        positions: impl Iterator<Item = u32>,
+        out: &mut Vec<u8>,
+        on_end: impl FnMut(u32),
+    ) -> Result<(), LogStoreError> {
+        let form = match &*self.kind {
+            ColumnKind::Typed(typed) if typed.prefix.is_empty() && typed.suffix.is_empty() => Some(typed.form),
+            _ => None,
+        };
+        // Each arm compiles to its own loop.
+        match form.filter(|form| !form.is_pooled()) {
+            Some(ValueForm::Time(form)) => {
+                let mut codec = TimeCodec::new(form);
+                self.append_each(
+                    positions,
+                    out,
+                    on_end,
+                    Some(|[time, _]: FormNumbers, out: &mut _| codec.write(time, out)),
+                )
+            }
+            form => self.append_each(
+                positions,
+                out,
+                on_end,
+                form.map(|form| move |numbers, out: &mut _| form.write(numbers, out)),
+            ),
+        }
+    }
+
+    /// `write` appends the values that are stored as numbers.
+    fn append_each(
+        &self,
+        positions: impl Iterator<Item = u32>,
+        out: &mut Vec<u8>,
+        mut on_end: impl FnMut(u32),
+        mut write: Option<impl FnMut(FormNumbers, &mut Vec<u8>)>,
+    ) -> Result<(), LogStoreError> {
+        for at in positions.map(|position| position as usize) {
+            match (&mut write, self.page.value_key(at)) {
+                (Some(write), Some(numbers)) if !self.page.is_exception(at) => write(numbers.into(), out),
+                _ => self.append(at, out)?,
+            }
+            on_end(out.len() as u32);
+        }
+        Ok(())
     }
 
     /// Returns the values at some positions of the decoded page as floats, each nearest to its text, if all values are

@@ -1,7 +1,7 @@
 //! One page of a row group. Its lines, its structured metadata and its classes are each opened on first use.
 
 use super::LogPartState;
-use super::channel::{ExactTimes, INVALID_UTF8, PageChannel};
+use super::channel::{ExactTimes, INVALID_UTF8, PAGE_TOO_LARGE, PageChannel};
 use super::row_group::{ChannelReader, PageRegion, RowGroupLayout};
 use crate::error::LogStoreError;
 use crate::index::{CLASSES_SECTION, LENGTHS_SECTION, RowGroupEntry};
@@ -110,13 +110,7 @@ impl<'a> PageLines<'a> {
     fn build_texts(&mut self, channel: usize, rows: &[u32]) -> Result<TextColumn, LogStoreError> {
         self.region(rows.len() >= MIN_ROWS_FOR_WHOLE_PAGE.min(self.stored_rows()))?;
         let usual_len = (self.entry.raw_bytes / u64::from(self.entry.rows.max(1))).min(1 << 10) as usize;
-        let channel = self.channel(channel)?;
-        let mut text = Vec::with_capacity(rows.len() * (usual_len + usual_len / 8));
-        let mut ends = Vec::with_capacity(rows.len());
-        for row in rows {
-            channel.append_line(*row as usize, &mut text)?;
-            ends.push(text.len() as u32);
-        }
+        let (text, ends) = self.channel(channel)?.build_lines(rows, usual_len)?;
         checked_column((0..rows.len() as u32).collect(), text, ends)
     }
 
@@ -172,7 +166,7 @@ impl<'a> PageLines<'a> {
 /// Checks all texts at once.
 pub fn checked_column(codes: Vec<u32>, text: Vec<u8>, ends: Vec<u32>) -> Result<TextColumn, LogStoreError> {
     if u32::try_from(text.len()).is_err() {
-        return Err(LogStoreError::corrupt("a page has more than 4 GiB"));
+        return Err(PAGE_TOO_LARGE);
     }
     let text = String::from_utf8(text).map_err(|_| INVALID_UTF8)?;
     if ends.iter().any(|end| !text.is_char_boundary(*end as usize)) {

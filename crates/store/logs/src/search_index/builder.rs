@@ -4,10 +4,10 @@ use super::short_ids::HiddenIds;
 use super::stripe_of;
 use super::terms::{
     ANY_STRIPE, GRAM_BYTES, HEX_PIECE_DIGITS, IndexContents, IndexKey, KeyKind, MAX_HEX_DIGITS, RANDOM_WORD_STRIDE,
-    TextTerm, fold_case, is_random_word, read_address, visit_terms,
+    TextTerm, fold_case, is_random_word, visit_terms,
 };
-use crate::column::form::{ValueForm, parse_hex32};
 use block::codecs::fuse;
+use crate::column::form::{inner_address_text, parse_hex32};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// A row group with more keys, as of random letters, gets no index. It would be as large as the rows.
@@ -80,11 +80,8 @@ impl SearchIndexBuilder {
     pub fn add_address(&mut self, address: i64, page: usize) {
         let stripe = stripe_of(page, self.pages);
         if self.is_new(xxh3_64_with_seed(&address.to_le_bytes(), (stripe as u64 + 1) << 32)) {
-            self.folded.clear();
-            ValueForm::Address.write([address, 0], &mut self.folded);
-            let first_stop = self.folded.iter().position(|byte| *byte == b'.');
-            let key = first_stop.and_then(|at| read_address(&self.folded[at - 1..]));
-            key.map(|text| IndexKey::new(KeyKind::Address, text)).into_iter().for_each(|key| self.add_key(key, stripe));
+            let (text, len) = inner_address_text(address);
+            self.add_key(IndexKey::new(KeyKind::Address, &text[..len]), stripe);
         }
     }
 

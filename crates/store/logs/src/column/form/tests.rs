@@ -129,8 +129,8 @@ proptest! {
         let form = TimeForm { separator: b'T', point: b'.', digits, zone: 1 };
         let value = seconds * 10i64.pow(u32::from(digits).min(9)) + nanos / 10i64.pow(9 - u32::from(digits).min(9));
         let mut text = Vec::new();
-        write_time(value, form, &mut text);
-        prop_assert_eq!(parse_time(&text, form), Some(value));
+        TimeCodec::new(form).write(value, &mut text);
+        prop_assert_eq!(TimeCodec::new(form).parse(&text), Some(value));
         check_round_trip(&text);
     }
 
@@ -144,6 +144,28 @@ proptest! {
 }
 
 proptest::proptest! {
+    #[test]
+    fn addresses_are_written_as_by_the_standard_library(bits: u32) {
+        let text = std::net::Ipv4Addr::from_bits(bits).to_string();
+        check(&text, &[ValueForm::Address]);
+        let (inner, len) = inner_address_text(bits.into());
+        assert_eq!(inner[..len], text.as_bytes()[text.find('.').unwrap() - 1..text.rfind('.').unwrap() + 2]);
+    }
+
+    #[test]
+    fn times_do_not_depend_on_earlier_ones(texts in prop::collection::vec("2026-02-2[89]T23:5[89]:[056]0", 20)) {
+        let form = TimeForm { separator: b'T', point: b'.', digits: 0, zone: 0 };
+        let mut parser = TimeCodec::new(form);
+        let mut writer = TimeCodec::new(form);
+        for text in texts.iter().map(String::as_bytes) {
+            let time = parser.parse(text);
+            assert_eq!(time, TimeCodec::new(form).parse(text));
+            let mut written = Vec::new();
+            time.into_iter().for_each(|time| writer.write(time, &mut written));
+            assert!(time.is_none() || written == text);
+        }
+    }
+
     #[test]
     fn addresses_are_read_as_by_the_standard_library(text in r"(([12]?[1-6]?[0-9]\.){3}|([0-9]{0,4}\.){2,4})[0-2]{0,4}x?") {
         let expected = text.parse::<std::net::Ipv4Addr>().ok().map(|address| i64::from(address.to_bits()));

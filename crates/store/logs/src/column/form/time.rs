@@ -38,7 +38,7 @@ impl TimeForm {
     pub fn prefix_len(text: &[u8]) -> usize {
         let Some(head) = text.get(..19) else { return 0 };
         let form = TimeForm { separator: head[10], point: b'.', digits: 0, zone: 0 };
-        if !matches!(head[10], b'T' | b' ') || parse_time(head, form).is_none() {
+        if !matches!(head[10], b'T' | b' ') || TimeCodec::new(form).parse(head).is_none() {
             return 0;
         }
         match text.get(19) {
@@ -63,12 +63,57 @@ fn parse_two_digits(text: &[u8], at: usize) -> Option<i64> {
     (a <= 9 && b <= 9).then(|| i64::from(a) * 10 + i64::from(b))
 }
 
-#[inline]
-pub fn parse_time(text: &[u8], form: TimeForm) -> Option<i64> {
-    if text.len() < 19 || text[4] != b'-' || text[7] != b'-' || text[10] != form.separator {
-        return None;
+/// The text of a time up to its minute.
+type MinuteText = [u8; 16];
+
+/// Parses and writes times of one form. Most have the minute of the one before.
+pub struct TimeCodec {
+    form: TimeForm,
+    /// Minutes since 1970, and their text.
+    last_minute: Option<(i64, MinuteText)>,
+}
+
+impl TimeCodec {
+    pub fn new(form: TimeForm) -> TimeCodec {
+        TimeCodec { form, last_minute: None }
     }
-    if text[13] != b':' || text[16] != b':' {
+
+    #[inline]
+    pub fn parse(&mut self, text: &[u8]) -> Option<i64> {
+        let (head, rest) = text.split_first_chunk()?;
+        let minutes = match &self.last_minute {
+            Some((minutes, last)) if last == head => *minutes,
+            _ => self.last_minute.insert((parse_minute(head, self.form)?, *head)).0,
+        };
+        let [b':', _, _, fraction @ ..] = rest else { return None };
+        let second = parse_two_digits(rest, 1).filter(|second| *second < 60)?;
+        add_fraction(minutes * 60 + second, fraction, self.form)
+    }
+
+    #[inline]
+    pub fn write(&mut self, value: i64, out: &mut Vec<u8>) {
+        // Division by a constant is many times faster.
+        let split = |unit: i64| (value.div_euclid(unit), value.rem_euclid(unit));
+        let (seconds, fraction) = match self.form.digits {
+            0 => split(1),
+            3 => split(1_000),
+            6 => split(1_000_000),
+            9.. => split(1_000_000_000),
+            digits => split(10i64.pow(digits.into())),
+        };
+
+        let minutes = seconds.div_euclid(60);
+        self.last_minute.take_if(|(last, _)| *last != minutes);
+        let (_, head) = self.last_minute.get_or_insert_with(|| (minutes, format_minute(minutes, self.form)));
+        let [tens, ones] = DIGIT_PAIRS[seconds.rem_euclid(60) as usize];
+        out.extend_from_slice(head);
+        out.extend_from_slice(&[b':', tens, ones]);
+        write_fraction(fraction, self.form, out);
+    }
+}
+
+fn parse_minute(text: &MinuteText, form: TimeForm) -> Option<i64> {
+    if text[4] != b'-' || text[7] != b'-' || text[10] != form.separator || text[13] != b':' {
         return None;
     }
     let year = parse_two_digits(text, 0)? * 100 + parse_two_digits(text, 2)?;
@@ -76,16 +121,17 @@ pub fn parse_time(text: &[u8], form: TimeForm) -> Option<i64> {
     let day = parse_two_digits(text, 8)?;
     let hour = parse_two_digits(text, 11)?;
     let minute = parse_two_digits(text, 14)?;
-    let second = parse_two_digits(text, 17)?;
     // In nanoseconds, these years are far from the limits of an i64.
     if !(1971..=2200).contains(&year) || !(1..=12).contains(&month) || day < 1 || day > days_in_month(year, month) {
         return None;
     }
-    if hour > 23 || minute > 59 || second > 59 {
-        return None;
-    }
-    let seconds = days_from_civil(year, month, day) * 86_400 + hour * 3600 + minute * 60 + second;
-    let rest = match (form.zone, &text[19..]) {
+    (hour < 24 && minute < 60).then(|| days_from_civil(year, month, day) * 1440 + hour * 60 + minute)
+}
+
+/// `text` is all that follows the seconds.
+#[inline]
+fn add_fraction(seconds: i64, text: &[u8], form: TimeForm) -> Option<i64> {
+    let rest = match (form.zone, text) {
         (0, rest) => rest,
         (1, [rest @ .., b'Z']) => rest,
         (2, [rest @ .., b'+', b'0', b'0', b':', b'0', b'0']) => rest,
@@ -109,29 +155,22 @@ pub fn parse_time(text: &[u8], form: TimeForm) -> Option<i64> {
     (fraction.len() == usize::from(form.digits)).then(|| seconds * 10i64.pow(form.digits.into()) + value)
 }
 
-pub fn write_time(value: i64, form: TimeForm, out: &mut Vec<u8>) {
-    // Division by a constant is many times faster.
-    let split = |unit: i64| (value.div_euclid(unit), value.rem_euclid(unit));
-    let (seconds, fraction) = match form.digits {
-        0 => split(1),
-        3 => split(1_000),
-        6 => split(1_000_000),
-        9.. => split(1_000_000_000),
-        digits => split(10i64.pow(digits.into())),
-    };
-    let days = seconds.div_euclid(86_400);
-    let of_day = seconds.rem_euclid(86_400);
-    let (year, month, day) = civil_from_days(days);
+fn format_minute(minutes: i64, form: TimeForm) -> MinuteText {
+    let of_day = minutes.rem_euclid(1440);
+    let (year, month, day) = civil_from_days(minutes.div_euclid(1440));
     let pair = |n: i64| DIGIT_PAIRS[(n as u32 % 100) as usize];
     let [y1, y2] = pair(year / 100);
     let [y3, y4] = pair(year);
     let [m1, m2] = pair(month);
     let [d1, d2] = pair(day);
-    let [h1, h2] = pair(of_day / 3600);
-    let [n1, n2] = pair(of_day / 60 % 60);
-    let [s1, s2] = pair(of_day % 60);
-    let separator = form.separator;
-    out.extend_from_slice(&[y1, y2, y3, y4, b'-', m1, m2, b'-', d1, d2, separator, h1, h2, b':', n1, n2, b':', s1, s2]);
+    let [h1, h2] = pair(of_day / 60);
+    let [n1, n2] = pair(of_day % 60);
+    [y1, y2, y3, y4, b'-', m1, m2, b'-', d1, d2, form.separator, h1, h2, b':', n1, n2]
+}
+
+/// Writes all that follows the seconds.
+#[inline]
+fn write_fraction(fraction: i64, form: TimeForm, out: &mut Vec<u8>) {
     if form.digits == TRIMMED_DIGITS {
         if fraction != 0 {
             out.push(form.point);
