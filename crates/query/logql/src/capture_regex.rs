@@ -4,6 +4,7 @@
 //! so a backtracking `matcher` takes each of these in one step. It also runs on lines whose values are not read yet.
 //! It gives up after a number of steps that is linear in the line, and the general engine decides instead.
 
+mod class_chain;
 mod matcher;
 mod program;
 
@@ -108,6 +109,7 @@ mod tests {
                 request,
                 true,
             ),
+            (r"(?P<x>\d)\d\d\d\d\d\d\d ", &"1234567 ".repeat(1000), true),
             (r"(?P<class>\w+Exception)", request, true),
             (r"(?P<x>(a+)+)[bc]", &"a".repeat(10_000), false),
             (r"(?P<x>(ab|c)*)$", &"ab".repeat(10_000), false),

@@ -23,6 +23,9 @@ impl Undecided {
 
 /// A text in which single bytes may stand for unknown values. Each answer holds for all of their texts.
 pub trait MatchSubject {
+    /// Whether each byte stands for itself.
+    const IS_LITERAL: bool = false;
+
     fn text(&self) -> &str;
 
     /// Returns the offset after the last foreign byte before a literal, or 0. `None` if the literal does not occur.
@@ -41,6 +44,8 @@ pub trait MatchSubject {
 }
 
 impl MatchSubject for str {
+    const IS_LITERAL: bool = true;
+
     fn text(&self) -> &str {
         self
     }
@@ -56,7 +61,11 @@ impl MatchSubject for str {
 
     #[inline]
     fn has_literal(&self, at: usize, literal: &SearchNeedle) -> Decided<bool> {
-        Ok(self.as_bytes()[at..].iter().take(literal.bytes().len()).eq(literal.bytes()))
+        let literal = literal.bytes();
+        Ok(self
+            .as_bytes()
+            .get(at..at + literal.len())
+            .is_some_and(|text| text.iter().zip(literal).all(|(a, b)| a == b)))
     }
 
     #[inline]
@@ -78,7 +87,7 @@ impl MatchSubject for str {
 }
 
 struct RegexMatcher<'m, S: ?Sized> {
-    steps: &'m [RegexStep],
+    program: &'m RegexProgram,
     subject: &'m S,
     bounds: &'m mut [u32],
     work_left: usize,
@@ -91,7 +100,7 @@ pub fn find_match<S: MatchSubject + ?Sized>(program: &RegexProgram, subject: &S,
     let Some(first) = first else { return Ok(false) };
     let text = subject.text();
     let work_left = MIN_ALLOWED_WORK + ALLOWED_WORK_PER_BYTE * text.len();
-    let mut matcher = RegexMatcher { steps: &program.steps, subject, bounds, work_left };
+    let mut matcher = RegexMatcher { program, subject, bounds, work_left };
     if matcher.matches_at(0, first, 0)? {
         return Ok(true);
     }
@@ -103,7 +112,7 @@ pub fn find_match<S: MatchSubject + ?Sized>(program: &RegexProgram, subject: &S,
         _ => Ok(at),
     };
     let mut from = skip_leading_run(first)?;
-    while let Some(at) = subject.find_start(from..text.len(), start, false)? {
+    while let Some(at) = matcher.next_start(from, start)? {
         from = at + 1;
         if text.is_char_boundary(at) {
             if matcher.matches_at(0, at, 0)? {
@@ -121,13 +130,24 @@ impl<S: MatchSubject + ?Sized> RegexMatcher<'_, S> {
         Ok(())
     }
 
+    fn next_start(&mut self, from: usize, start: &MatchStart) -> Decided<Option<usize>> {
+        let text = self.subject.text().as_bytes();
+        let Some(chain) = self.program.chain.as_ref().filter(|_| S::IS_LITERAL) else {
+            return self.subject.find_start(from..text.len(), start, false);
+        };
+        let Some(found) = chain.find(&text[from..]) else { return Ok(None) };
+        self.spend(found.end)?;
+        Ok(Some(from + found.start))
+    }
+
     /// Whether the steps from `next` on match at an offset.
     fn matches_at(&mut self, mut next: usize, mut at: usize, depth: usize) -> Decided<bool> {
         if depth > MAX_DEPTH {
             return Err(Undecided::ANYWAY);
         }
         let subject = self.subject;
-        while let Some(step) = self.steps.get(next) {
+        let steps = &self.program.steps[..];
+        while let Some(step) = steps.get(next) {
             let start = at;
             let before = at.wrapping_sub(1);
             next += 1;
@@ -146,6 +166,11 @@ impl<S: MatchSubject + ?Sized> RegexMatcher<'_, S> {
                 RegexStep::Choice(first, _) if self.matches_at(*first, at, depth + 1)? => return Ok(true),
                 RegexStep::Choice(_, target) | RegexStep::Jump(target) => {
                     next = *target;
+                    true
+                }
+                // Any later match overwrites it, so it need not be restored.
+                RegexStep::Save(bound) if next <= self.program.first_choice => {
+                    self.bounds[*bound] = at as u32;
                     true
                 }
                 RegexStep::Save(bound) => {

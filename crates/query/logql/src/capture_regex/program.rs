@@ -1,5 +1,6 @@
 //! Compiles an expression into steps for the backtracking matcher.
 
+use super::class_chain::{ChainLink, ClassChain, MAX_LINKS};
 use crate::regex_analysis::{bytes_of_class, matched_bytes, required_literal};
 use crate::search_profile::SearchNeedle;
 use log_columns::ByteSet;
@@ -18,6 +19,10 @@ pub struct RegexProgram {
     pub steps: Vec<RegexStep>,
     /// `None` if matches begin at the start of the text.
     pub start: Option<MatchStart>,
+    /// Finds fewer starts than `start`, unless that is a longer literal.
+    pub chain: Option<ClassChain>,
+    /// The steps before this one are in no choice, so every match passes them.
+    pub first_choice: usize,
     /// Every match has it.
     pub required: Option<SearchNeedle>,
     /// No match has one of these bytes.
@@ -128,11 +133,17 @@ impl RegexProgram {
         let hir = parse_go_regex(pattern)?;
         let required = required_literal(pattern).map(|text| SearchNeedle::new(&text, false));
         let foreign = matched_bytes(pattern).map(|bytes| ByteClass::new(bytes.complement()));
-        let mut program = RegexProgram { steps: Vec::new(), start: None, required, foreign };
+        let mut program =
+            RegexProgram { steps: Vec::new(), start: None, chain: None, first_choice: 0, required, foreign };
         program.add(&hir)?;
 
         if !matches!(program.step_from(0), Some(RegexStep::NotAfter(ByteSet::ALL))) {
             program.start = Some(program.start_at(0));
+        }
+        program.first_choice = program.steps.iter().take_while(|step| !matches!(step, RegexStep::Choice(..))).count();
+        if program.start.as_ref().is_some_and(|start| start.literal.as_ref().is_none_or(|text| text.bytes().len() == 1))
+        {
+            program.chain = program.leading_chain();
         }
         for at in 0..program.steps.len() {
             let next = program.start_at(at + 1);
@@ -141,6 +152,33 @@ impl RegexProgram {
             }
         }
         Some(program)
+    }
+
+    /// Returns a chain that matches wherever the steps before the first choice do.
+    fn leading_chain(&self) -> Option<ClassChain> {
+        let mut links: Vec<ChainLink> = Vec::new();
+        for step in &self.steps[..self.first_choice] {
+            match step {
+                RegexStep::Literal(literal) => {
+                    let bytes = literal.bytes().iter().take(MAX_LINKS);
+                    links.extend(bytes.map(|byte| ChainLink { set: ByteSet::of(&[*byte]), repeats: false }));
+                }
+                // The matcher skips such a run faster than a chain reads it.
+                RegexStep::Run(run, _) if run.max == usize::MAX && run.class.set.union(LINE_BYTES) == run.class.set => {
+                    break;
+                }
+                RegexStep::Run(run, _) => {
+                    let set = run.class.set;
+                    links.extend(std::iter::repeat_n(ChainLink { set, repeats: false }, run.min.min(MAX_LINKS)));
+                    // An optional run widens the link before it. A character beyond ASCII has several bytes.
+                    let last = links.last_mut()?;
+                    last.set = last.set.union(set);
+                    last.repeats |= run.min < run.max || set.intersects(ByteSet::NON_ASCII);
+                }
+                _ => {}
+            }
+        }
+        ClassChain::new(&links)
     }
 
     /// Returns the next step that looks at the text or makes a choice.
