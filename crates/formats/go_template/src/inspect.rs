@@ -7,6 +7,8 @@ use crate::tree::{ActionPipeline, CommandOperand, GoTemplate, OperandTerm, Synta
 pub enum PlainPart {
     Text(String),
     Field(String),
+    /// A function without arguments.
+    Call(&'static str),
 }
 
 impl GoTemplate {
@@ -36,9 +38,12 @@ fn plain_part(node: &SyntaxNode) -> Option<PlainPart> {
         SyntaxNode::Text(text) => Some(PlainPart::Text(text.clone())),
         SyntaxNode::Action(pipe) if pipe.variables.is_empty() => {
             let [command] = pipe.commands.as_slice() else { return None };
-            let [CommandOperand { term: OperandTerm::Dot, fields, .. }] = command.as_slice() else { return None };
-            let [name] = fields.as_slice() else { return None };
-            Some(PlainPart::Field(name.clone()))
+            let [CommandOperand { term, fields, .. }] = command.as_slice() else { return None };
+            match (term, fields.as_slice()) {
+                (OperandTerm::Dot, [name]) => Some(PlainPart::Field(name.clone())),
+                (OperandTerm::Function(function), []) => Some(PlainPart::Call(function.signature.0)),
+                _ => None,
+            }
         }
         _ => None,
     }

@@ -7,11 +7,12 @@
 //! usually tells which part of the form a field is (`form_parsers`), or in which parts a match can be (`line_search`).
 //! If it does not, a parser reads the slot that decides (`narrowing`), or else builds the lines of those rows
 //! (`parsers`). Stages that read labels run once for each distinct combination of values (`label_steps`). Filters
-//! shrink the list of selected rows.
+//! shrink the list of selected rows. A `line_format` without functions joins forms into new ones (`concatenation`).
 //!
 //! `pipeline` defines what stages mean. Rows that an operator cannot handle exactly are *deferred* to it.
 
 mod awaited_field;
+mod concatenation;
 mod form_parsers;
 mod form_subject;
 mod forms;

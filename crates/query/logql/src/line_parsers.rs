@@ -7,6 +7,7 @@ use crate::ast::LabelExtraction;
 use crate::capture_pattern::CapturePattern;
 use crate::capture_regex::CaptureRegex;
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::ops::Range;
 
 /// The field that replaces the line. No label has this name.
@@ -49,15 +50,26 @@ impl LineParser {
         is_wanted: &dyn Fn(&str) -> bool,
         found: &mut dyn FnMut(Cow<'n, str>, Cow<'l, str>),
     ) -> Result<(), String> {
+        self.parse_until(line, is_wanted, &Cell::new(false), found)
+    }
+
+    /// Like `parse`, but may ignore the rest of the line once `found` has set `is_done`.
+    pub(crate) fn parse_until<'n, 'l: 'n>(
+        &'n self,
+        line: &'l str,
+        is_wanted: &dyn Fn(&str) -> bool,
+        is_done: &Cell<bool>,
+        found: &mut dyn FnMut(Cow<'n, str>, Cow<'l, str>),
+    ) -> Result<(), String> {
         let mut found_named = |name: &'n str, value| {
-            if is_wanted(name) {
+            if !is_done.get() && is_wanted(name) {
                 found(name.into(), value);
             }
         };
         match self {
             LineParser::Json | LineParser::JsonPaths(..) | LineParser::Unpack if line.is_empty() => {}
             LineParser::Json => {
-                json::parse_wanted_fields(line, is_wanted, &mut |name, value| found(name, value))?;
+                json::parse_wanted_fields(line, is_wanted, is_done, &mut |name, value| found(name, value))?;
             }
             LineParser::Unpack => {
                 let Some((entry, labels)) = json::unpack(line)? else { return Ok(()) };
@@ -69,7 +81,7 @@ impl LineParser {
                 names.iter().zip(values).for_each(|(name, value)| found_named(name, value));
                 fault.map_or(Ok(()), |_| Err(String::new()))?;
             }
-            LineParser::Logfmt(mode, keys) => logfmt::parse_raw_pairs(line, *mode, &mut |key, value| {
+            LineParser::Logfmt(mode, keys) => logfmt::parse_raw_pairs(line, *mode, is_done, |key, value| {
                 logfmt::name_key(key, keys, is_wanted, |name| found(name, value.clone()));
             })?,
             LineParser::Regexp(regex) => regex.captures(line, |name, value| found_named(name, value.into())),

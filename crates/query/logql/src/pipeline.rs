@@ -367,6 +367,7 @@ pub(crate) fn render_template(row: &PipelineRow<'_>, template: &TextTemplate, no
             match part {
                 PlainPart::Text(text) => out.push_str(text),
                 PlainPart::Field(name) => out.push_str(row.get(name).unwrap_or("")),
+                PlainPart::Call(_) => out.push_str(&row.line),
             }
             if out.len() > MAX_ADDED_BYTES {
                 return Err(too_large_text());

@@ -258,17 +258,19 @@ pub(crate) fn extracted_name(name: &str) -> Cow<'static, str> {
 }
 
 /// Replaces characters that label names cannot have by `_`, and adds `_` before a leading digit.
+#[inline]
 pub(crate) fn sanitize_label_name(name: &str) -> Cow<'_, str> {
-    if is_label_name(name) {
-        return Cow::Borrowed(name);
-    }
+    if is_label_name(name) { Cow::Borrowed(name) } else { Cow::Owned(repair_label_name(name)) }
+}
+
+fn repair_label_name(name: &str) -> String {
     let name = name.trim();
     let mut out = String::with_capacity(name.len() + 1);
     if name.starts_with(|c: char| c.is_ascii_digit()) {
         out.push('_');
     }
     out.extend(name.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }));
-    Cow::Owned(out)
+    out
 }
 
 /// Whether a text consists of ASCII letters, digits and underscores, and begins with no digit.

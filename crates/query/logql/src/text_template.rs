@@ -54,9 +54,10 @@ impl TextTemplate {
             let reason = error.go_reason.unwrap_or(&error.reason);
             LogqlParseError::without_position(format!("template: {name}:{}: {reason}", error.position.line))
         })?;
+        let needs_run = |part: &PlainPart| matches!(part, PlainPart::Call(name) if *name != "__line__");
         Ok(TextTemplate {
             name: name.to_owned(),
-            plain_parts: parsed.plain_parts(),
+            plain_parts: parsed.plain_parts().filter(|parts| !parts.iter().any(needs_run)),
             parsed,
             may_read_line: text.contains("__line__"),
             may_read_time: text.contains("__timestamp__"),
@@ -76,7 +77,8 @@ impl TextTemplate {
         self.may_read_time
     }
 
-    /// Returns the parts of a template that only concatenates text and labels. It needs no [`run`](Self::run).
+    /// Returns the parts of a template that only concatenates text, labels and calls of `__line__`. It needs no
+    /// [`run`](Self::run).
     pub fn plain_parts(&self) -> Option<&[PlainPart]> {
         self.plain_parts.as_deref()
     }

@@ -83,6 +83,12 @@ impl TextForm {
         form
     }
 
+    /// Both forms must be plain.
+    pub fn append(&mut self, other: &TextForm) {
+        self.slots.extend(other.slots.iter().map(|slot| FormSlot { at: self.text.len() + slot.at, ..*slot }));
+        self.text.push_str(&other.text);
+    }
+
     /// Returns the slot that is all of the text.
     pub fn only_slot(&self) -> Option<&FormSlot> {
         self.slots.first().filter(|_| self.text.len() == 1)

@@ -1,11 +1,10 @@
 //! Stages that read labels. Each runs once for each distinct combination of the values that it reads.
 
-use super::table::{BatchStop, CellColumn, RowCell, RowGroups, RowTable};
+use super::table::{BatchStop, CellColumn, MAX_LABELS, RowCell, RowGroups, RowTable};
 use crate::label_filter::{CompiledLabelFilter, LABEL_FILTER_ERROR};
 use crate::pipeline::{LabelCondition, LabelFormatter, TEMPLATE_ERROR, decolorize, render_template};
 use crate::row::{ERROR, ERROR_DETAILS, MAX_ADDED_BYTES, PRESERVE_ERROR, PipelineRow, is_error};
 use crate::text_template::TextTemplate;
-use go_template::PlainPart;
 use log_columns::ByteSet;
 use model::GoRegex;
 
@@ -60,12 +59,14 @@ impl RowTable<'_> {
     }
 
     /// Returns the texts, and the details of the errors of the other rows.
-    fn render(&mut self, template: &TextTemplate, now: i64) -> Result<(CellColumn, CellColumn), BatchStop> {
-        // A copy of a label stays a form, so that a later parser need not build it.
-        if let Some([PlainPart::Field(name)]) = template.plain_parts() {
-            let empty = self.texts.add("");
-            let copy = self.label(name).map(|cell| if cell.is_absent() { empty } else { cell.with_origin(None) });
-            return Ok((copy, CellColumn::default()));
+    fn render(
+        &mut self,
+        template: &TextTemplate,
+        now: i64,
+        is_line: bool,
+    ) -> Result<(CellColumn, CellColumn), BatchStop> {
+        if let Some(parts) = template.plain_parts().filter(|parts| parts.len() <= MAX_LABELS) {
+            return Ok((self.concatenate(parts, is_line)?, CellColumn::default()));
         }
 
         let names = template.required_fields();
@@ -86,7 +87,7 @@ impl RowTable<'_> {
     }
 
     pub(super) fn format_lines(&mut self, template: &TextTemplate, now: i64) -> Result<(), BatchStop> {
-        let (texts, details) = self.render(template, now)?;
+        let (texts, details) = self.render(template, now, true)?;
         self.set_error(TEMPLATE_ERROR, &details);
         self.replace_lines(&texts)
     }
@@ -112,7 +113,7 @@ impl RowTable<'_> {
 
     /// All templates see the labels as they were before the first template of the stage.
     pub(super) fn format_labels(&mut self, formats: &[(String, LabelFormatter)], now: i64) -> Result<(), BatchStop> {
-        if formats.len() > super::table::MAX_LABELS || formats.iter().any(|(name, _)| is_error(name)) {
+        if formats.len() > MAX_LABELS || formats.iter().any(|(name, _)| is_error(name)) {
             return Err(BatchStop::DeferAll);
         }
         let mut rendered = Vec::new();
@@ -127,7 +128,7 @@ impl RowTable<'_> {
             if rendered.is_empty() {
                 for (_, later) in formats[at..].iter().rev() {
                     let LabelFormatter::Template(template) = later else { continue };
-                    rendered.push(self.render(template, now)?);
+                    rendered.push(self.render(template, now, false)?);
                 }
             }
             let (texts, details) = rendered.pop().unwrap_or_default();

@@ -5,13 +5,16 @@ use super::form_parsers::{FormFields, WantedNames, parse_form};
 use super::forms::{DenseCache, FormDecoder};
 use super::line_search::FormSearches;
 use super::narrowing::FormGroups;
-use super::table::{BatchStop, CellColumn, GroupFields, LabelOrigin, NamedColumns, ParsedText, RowCell, RowTable};
+use super::table::{
+    BatchStop, CellColumn, GroupFields, LabelOrigin, NamedColumns, ParsedText, RowCell, RowTable, is_same_text,
+};
 use crate::capture_regex::{Decided, Undecided};
 use crate::line_parsers::{LineParser, NEW_LINE};
 use crate::pipeline::LogPipeline;
 use crate::row::{ERROR_DETAILS, EXTRACTED_SUFFIX, PRESERVE_ERROR, extracted_name, is_error};
 use line_reading::{CLASS_VERSION, CLASSIFIED_LABELS, LineClassifier, STORED_LABELS};
 use log_columns::TextColumn;
+use std::cell::Cell;
 
 /// For each form, its fields. Those of a line that fails include the details of the error.
 pub(super) type ParsedForms = DenseCache<Decided<Vec<(String, RowCell)>>>;
@@ -46,7 +49,7 @@ impl RowTable<'_> {
         if searches_first && !unparsed.is_empty() {
             unparsed = self.parse_forms(parser, &wanted, &unparsed, true, parsed, &mut fields)?;
         }
-        self.parse_texts(parser, &wanted, &unparsed, &mut fields)?;
+        self.parse_texts(parser, pipeline, &wanted, &unparsed, &mut fields)?;
 
         if parser.changes_line() {
             self.replace_lines(&std::mem::take(fields.column(NEW_LINE)?))?;
@@ -138,13 +141,34 @@ impl RowTable<'_> {
         Ok(rows.iter().zip(groups).filter(|(_, group)| !is_parsed[*group as usize]).map(|(row, _)| *row).collect())
     }
 
+    /// Whether the rest of a line changes nothing once a parser has found these names. See `fail_rows`.
+    fn is_settled_by(&self, names: &[&String], parser: &LineParser, pipeline: &LogPipeline) -> bool {
+        let is_extracted = |name: &String| {
+            names.contains(&name) && self.label(name).is_absent() && self.batch.labels().get(name).is_none()
+        };
+        parser.error_name().is_none() || pipeline.wanted_labels().is_some_and(|wanted| wanted.iter().all(is_extracted))
+    }
+
     fn parse_texts(
         &mut self,
         parser: &LineParser,
+        pipeline: &LogPipeline,
         wanted: &WantedNames<'_>,
         rows: &[u32],
         columns: &mut NamedColumns,
     ) -> Result<(), BatchStop> {
+        if rows.is_empty() {
+            return Ok(());
+        }
+        let mut names: Vec<&String> = wanted.all.into_iter().flatten().filter(|name| (wanted.contains)(name)).collect();
+        // A field with the name of a stream label is renamed.
+        names.retain(|name| self.batch.labels().get(name).is_none() || self.tracked.contains(&extracted_name(name)));
+        names.sort();
+        names.dedup();
+        let is_listed = |name: &str| names.iter().any(|own| is_same_text(own.as_bytes(), name.as_bytes()));
+        let is_wanted: &dyn Fn(&str) -> bool = if wanted.all.is_some() { &is_listed } else { wanted.contains };
+        let may_stop = wanted.all.is_some() && self.is_settled_by(&names, parser, pipeline);
+
         let lines = self.built_lines(rows)?;
         let groups = self.texts.group_rows([&lines], rows);
         let mut found = GroupFields::new(groups.first_rows.len());
@@ -152,8 +176,13 @@ impl RowTable<'_> {
         for (group, row) in groups.first_rows.iter().enumerate() {
             self.check_limits()?;
             let line = self.value(&lines, *row);
-            let result = parser.parse(line, wanted.contains, &mut |name, value| {
-                fields.push((found.position(&name), ParsedText::new(value, line)));
+            let is_done = Cell::new(false);
+            let mut seen_fields = 0u64;
+            let result = parser.parse_until(line, is_wanted, &is_done, &mut |name, value| {
+                let field = found.position(&name);
+                seen_fields |= field.as_ref().map_or(0, |field| 1 << field);
+                is_done.set(may_stop && seen_fields.count_ones() as usize == names.len());
+                fields.push((field, ParsedText::new(value, line)));
             });
 
             for (field, value) in fields.drain(..) {

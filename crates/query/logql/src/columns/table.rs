@@ -5,7 +5,7 @@ mod cells;
 
 pub(super) use building::ParsedText;
 pub(crate) use cells::RowGroups;
-pub(super) use cells::{BatchTexts, CellColumn, LabelOrigin, RowCell};
+pub(super) use cells::{BatchTexts, CellColumn, LabelOrigin, RowCell, is_same_text};
 
 use super::forms::GroupForms;
 use crate::row::{ERROR, ERROR_DETAILS, EXTRACTED_SUFFIX, MAX_ADDED_BYTES, is_error};
@@ -112,6 +112,7 @@ impl<'t> RowTable<'t> {
     }
 
     /// Also stops where a row might reach the limit of what stages can add to it.
+    #[inline]
     pub(super) fn check_limits(&self) -> Result<(), BatchStop> {
         let is_too_large = self.labels.len() > MAX_LABELS
             || self.texts.bytes > MAX_TEXT_BYTES
@@ -167,6 +168,11 @@ impl<'t> RowTable<'t> {
         let cells =
             templates.into_iter().map(|template| RowCell::of_form(self.forms.of_template(template, self.batch)));
         Ok(CellColumn::PerRow(cells.collect()))
+    }
+
+    pub(super) fn lines(&mut self) -> Result<CellColumn, BatchStop> {
+        let line = self.take_line()?;
+        Ok(self.line.insert(line).clone())
     }
 
     /// Replaces the lines of the rows that have a text.
@@ -269,7 +275,7 @@ impl<'t> RowTable<'t> {
     }
 
     /// The value of a label that was read. Empty if it is absent.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn value(&self, column: &CellColumn, row: u32) -> &str {
         self.texts.get(column.get(row))
     }
@@ -299,8 +305,9 @@ impl NamedColumns {
     }
 
     /// Adds the column if it is new.
+    #[inline]
     fn position(&mut self, name: &str) -> Result<usize, BatchStop> {
-        match self.0.iter().position(|(own, _)| own == name) {
+        match self.0.iter().position(|(own, _)| is_same_text(own.as_bytes(), name.as_bytes())) {
             Some(known) => Ok(known),
             None if self.0.len() == MAX_LABELS => Err(BatchStop::DeferAll),
             None => {
@@ -340,6 +347,7 @@ impl GroupFields {
     }
 
     /// The first value of a field stays.
+    #[inline]
     pub fn add_at(&mut self, group: usize, field: usize, value: RowCell) {
         let cell = &mut self.fields.0[field].1.per_row(self.groups)[group];
         if cell.is_absent() {

@@ -3,6 +3,7 @@
 use crate::row::{MAX_ADDED_BYTES, is_label_name, sanitize_label_name, too_large_text};
 use encoding::json_scanner::{JsonExpected, JsonResult, JsonScanner, JsonSyntaxError, RawString, decode_escape};
 use std::borrow::Cow;
+use std::cell::Cell;
 
 type FieldSink<'l, 's> = dyn FnMut(Cow<'l, str>, Cow<'l, str>) + 's;
 
@@ -74,19 +75,21 @@ impl<'l> RawJsonValue<'l> {
 /// # Errors
 /// Returns the message of the parser that Loki uses. Fields before the fault have been passed to `found`.
 pub(crate) fn parse_fields<'l>(line: &'l str, found: &mut FieldSink<'l, '_>) -> Result<usize, String> {
-    parse_wanted_fields(line, &|_| true, found)
+    parse_wanted_fields(line, &|_| true, &Cell::new(false), found)
 }
 
-/// Like [`parse_fields`], but does not decode the other fields.
+/// Like [`parse_fields`], but does not decode the other fields, and stops once `is_done` is set.
 pub(crate) fn parse_wanted_fields<'l>(
     line: &'l str,
     is_wanted: &dyn Fn(&str) -> bool,
+    is_done: &Cell<bool>,
     found: &mut FieldSink<'l, '_>,
 ) -> Result<usize, String> {
     let mut scanner = JsonScanner::new(line.as_bytes());
-    let mut flattener = ObjectFlattener { line, is_wanted, found, path: String::new(), copied_bytes: 0 };
+    let mut flattener = ObjectFlattener { line, is_wanted, is_done, found, path: String::new(), copied_bytes: 0 };
     match flattener.read_object(&mut scanner, 0) {
         Ok(()) => Ok(scanner.offset()),
+        Err(_) if is_done.get() => Ok(scanner.offset()),
         Err(_) if flattener.copied_bytes > MAX_ADDED_BYTES => Err(too_large_text()),
         Err(error) => Err(loki_message(error)),
     }
@@ -108,6 +111,7 @@ fn loki_message(error: JsonSyntaxError) -> String {
 struct ObjectFlattener<'l, 's> {
     line: &'l str,
     is_wanted: &'s dyn Fn(&str) -> bool,
+    is_done: &'s Cell<bool>,
     found: &'s mut FieldSink<'l, 's>,
     /// The label name of the current object or field.
     path: String,
@@ -145,18 +149,22 @@ impl ObjectFlattener<'_, '_> {
             if let Some(name) = name.filter(|name| depth > 0 || !name.is_empty()) {
                 (self.found)(name, value.label());
             }
-            Ok(())
+            // Only an error ends the scan.
+            if self.is_done.get() { Err(scanner.error(JsonExpected::Value)) } else { Ok(()) }
         })
     }
 }
 
 /// Appends a sanitized key to a label name. Keys of nested objects may start with a digit.
 fn push_key(path: &mut String, key: &str) {
-    let key = key.trim();
+    const USUAL_NAME_BYTES: usize = 64;
+    path.reserve(USUAL_NAME_BYTES.saturating_sub(path.len()));
+    let is_name = is_label_name(key);
+    let key = if is_name { key } else { key.trim() };
     if key.starts_with(|first: char| !path.is_empty() || first.is_ascii_digit()) {
         path.push('_');
     }
-    if is_label_name(key) {
+    if is_name {
         path.push_str(key);
     } else {
         path.extend(key.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }));

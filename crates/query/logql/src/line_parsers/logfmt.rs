@@ -3,6 +3,7 @@
 use crate::ast::LabelExtraction;
 use crate::row::sanitize_label_name;
 use std::borrow::Cow;
+use std::cell::Cell;
 
 type PairSink<'l, 's> = dyn FnMut(Cow<'l, str>, Cow<'l, str>) + 's;
 
@@ -22,23 +23,25 @@ pub struct LogfmtError(String);
 
 /// Calls `found` with each sanitized key and its value.
 pub fn parse_pairs<'l>(line: &'l str, mode: LogfmtMode, found: &mut PairSink<'l, '_>) -> Result<(), LogfmtError> {
-    parse_raw_pairs(line, mode, &mut |key, value| found(sanitize_label_name(key), value)).map_err(LogfmtError)
+    parse_raw_pairs(line, mode, &Cell::new(false), |key, value| found(sanitize_label_name(key), value)).map_err(LogfmtError)
 }
 
-/// Like [`parse_pairs`], but with the keys as written.
+/// Like [`parse_pairs`], but with the keys as written. Stops once `is_done` is set.
 pub(crate) fn parse_raw_pairs<'l>(
     line: &'l str,
     mode: LogfmtMode,
-    found: &mut dyn FnMut(&'l str, Cow<'l, str>),
+    is_done: &Cell<bool>,
+    mut found: impl FnMut(&'l str, Cow<'l, str>),
 ) -> Result<(), String> {
     let bytes = line.as_bytes();
     let mut at = 0;
-    while at < bytes.len() {
+    let is_ascii = line.is_ascii();
+    while at < bytes.len() && !is_done.get() {
         if bytes[at] <= b' ' {
             at += 1;
             continue;
         }
-        let LogfmtToken { pair, fault, end } = read_token(line, at);
+        let LogfmtToken { pair, fault, end } = read_token_of(line, is_ascii, at);
         if let Some((position, message)) = fault.filter(|_| mode.strict) {
             let message = message.map_or_else(|| unexpected_char(line, position), str::to_owned);
             return Err(format!("logfmt syntax error at pos {} : {message}", position + 1));
@@ -75,9 +78,14 @@ pub(crate) struct LogfmtToken<'l> {
     pub end: usize,
 }
 
-#[inline]
 pub(crate) fn read_token(line: &str, start: usize) -> LogfmtToken<'_> {
-    match parse_pair(line, start) {
+    read_token_of(line, false, start)
+}
+
+/// `is_ascii` is true if the line is known to have only ASCII.
+#[inline(always)]
+fn read_token_of(line: &str, is_ascii: bool, start: usize) -> LogfmtToken<'_> {
+    match parse_pair(line, is_ascii, start) {
         Ok((key, value, end)) => LogfmtToken { pair: Some((key, value)), fault: None, end },
         Err(PairError { position, message, pair, end }) => {
             LogfmtToken { pair, fault: Some((position, message)), end: token_end(line.as_bytes(), end) }
@@ -96,9 +104,27 @@ struct PairError<'l> {
     end: usize,
 }
 
+/// Returns the position of the next byte that is below `limit` or one of `stops`, or else at least the end of the line.
+#[inline(always)]
+fn find_stop(bytes: &[u8], mut at: usize, limit: u8, stops: [u8; 2]) -> usize {
+    let repeat = |byte: u8| u64::from_le_bytes([byte; 8]);
+    // Marks the first byte below a limit, and possibly later ones.
+    let mark_below = |word: u64, limit: u8| word.wrapping_sub(repeat(limit)) & !word & repeat(0x80);
+    while let Some(word) = bytes.get(at..).and_then(<[u8]>::first_chunk).copied().map(u64::from_le_bytes) {
+        let marks =
+            stops.iter().fold(mark_below(word, limit), |marks, stop| marks | mark_below(word ^ repeat(*stop), 1));
+        if marks != 0 {
+            return at + marks.trailing_zeros() as usize / 8;
+        }
+        at += 8;
+    }
+    at + bytes.iter().skip(at).take_while(|byte| **byte >= limit && **byte != stops[0] && **byte != stops[1]).count()
+}
+
 /// Returns the position of the next white space, `=` or quote, or the end of the line.
+#[inline(always)]
 fn word_end(bytes: &[u8], from: usize) -> usize {
-    from + bytes.get(from..).unwrap_or_default().iter().take_while(|b| **b > b' ' && !matches!(b, b'=' | b'"')).count()
+    find_stop(bytes, from, b' ' + 1, *b"=\"")
 }
 
 /// Returns the position of the next white space, or the end of the line.
@@ -107,15 +133,17 @@ fn token_end(bytes: &[u8], from: usize) -> usize {
 }
 
 /// Parses the pair at `start`. Returns key, value and end position.
-fn parse_pair(line: &str, start: usize) -> Result<(&str, Cow<'_, str>, usize), PairError<'_>> {
+#[inline(always)]
+fn parse_pair(line: &str, is_ascii: bool, start: usize) -> Result<(&str, Cow<'_, str>, usize), PairError<'_>> {
     let bytes = line.as_bytes();
     let no_pair = |position, message| PairError { position, message, pair: None, end: start };
+    let repair = |value| if is_ascii { value } else { replace_invalid_chars(value) };
     let at = word_end(bytes, start);
     let key = &line[start..at];
     if key.is_empty() || bytes.get(at) == Some(&b'"') {
         return Err(no_pair(at, None));
     }
-    if !key.is_ascii() && key.contains(char::REPLACEMENT_CHARACTER) {
+    if !is_ascii && !key.is_ascii() && key.contains(char::REPLACEMENT_CHARACTER) {
         return Err(no_pair(at, Some("invalid key")));
     }
     if bytes.get(at) != Some(&b'=') {
@@ -124,6 +152,7 @@ fn parse_pair(line: &str, start: usize) -> Result<(&str, Cow<'_, str>, usize), P
     let from = at + 1;
     if bytes.get(from) == Some(&b'"') {
         let (value, end) = parse_quoted(line, from)?;
+        let value = repair(value);
         return match bytes.get(end) {
             Some(b) if *b > b' ' => Err(PairError { position: end, message: None, pair: Some((key, value)), end }),
             _ => Ok((key, value, end)),
@@ -133,9 +162,9 @@ fn parse_pair(line: &str, start: usize) -> Result<(&str, Cow<'_, str>, usize), P
     let end = token_end(bytes, position);
     let value = &line[from..end];
     if position == end {
-        return Ok((key, replace_invalid_chars(Cow::Borrowed(value)), end));
+        return Ok((key, repair(Cow::Borrowed(value)), end));
     }
-    let pair = may_have_equals(value).then(|| (key, replace_invalid_chars(Cow::Borrowed(value))));
+    let pair = may_have_equals(value).then(|| (key, repair(Cow::Borrowed(value))));
     Err(PairError { position, message: None, pair, end })
 }
 
@@ -153,11 +182,13 @@ fn unexpected_char(line: &str, at: usize) -> String {
 
 /// Parses the quoted value at `start`. Returns the value and the position after the closing quote. Without a closing
 /// quote, the rest of the line belongs to the value, and the pair is invalid.
+#[inline]
 fn parse_quoted(line: &str, start: usize) -> Result<(Cow<'_, str>, usize), PairError<'_>> {
     let bytes = line.as_bytes();
     let mut at = start + 1;
     let mut escaped = false;
     loop {
+        at = find_stop(bytes, at, 0, *b"\"\\");
         match bytes.get(at) {
             None => {
                 let position = bytes.len();
@@ -165,17 +196,16 @@ fn parse_quoted(line: &str, start: usize) -> Result<(Cow<'_, str>, usize), PairE
                 return Err(PairError { position, message, pair: None, end: position });
             }
             Some(b'"') => break,
-            Some(b'\\') => {
+            Some(_) => {
                 escaped = true;
                 at += 2;
             }
-            Some(_) => at += 1,
         }
     }
     let inner = &line[start + 1..at];
     let value = if escaped { super::json::unescape(inner) } else { Some(Cow::Borrowed(inner)) };
     match value {
-        Some(value) => Ok((replace_invalid_chars(value), at + 1)),
+        Some(value) => Ok((value, at + 1)),
         None => Err(PairError { position: start, message: Some("invalid quoted value"), pair: None, end: at + 1 }),
     }
 }
@@ -207,6 +237,19 @@ mod tests {
         check(r#"m="a\"b\nc" foo.bar=1"#, true, &[("m", "a\"b\nc"), ("foo_bar", "1")], None);
         check("", true, &[], None);
         check("é=ü", true, &[("_", "ü")], None);
+    }
+
+    #[test]
+    fn words_of_any_length_end_at_their_delimiters() {
+        for word in (1..20).map(|len| "x".repeat(len)) {
+            let line = format!("{word}={word}é!\t{word}=\"{word}\\\" {word}\" {word}");
+            check(
+                &line,
+                true,
+                &[(&word, &format!("{word}é!")), (&word, &format!("{word}\" {word}")), (&word, "")],
+                None,
+            );
+        }
     }
 
     #[test]

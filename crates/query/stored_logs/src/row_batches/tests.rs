@@ -206,6 +206,27 @@ fn only_lines_with_an_awaited_value_are_parsed() {
 }
 
 #[test]
+fn joined_lines_are_parsed_without_being_built() {
+    let stored = StoredSource::new(&rows_of("level=$level status=$status id=$id", &mut TestDice::new(0, false)));
+    let query = |stages: &str| format!(r#"sum by (status) (count_over_time({{app="a"}} {stages} | logfmt [20s]))"#);
+    let (expected, usual) = ask(&stored, &query(""));
+    for stages in
+        ["| line_format `{{.app}}: {{__line__}}`", "| logfmt a=`status`, id | line_format `id={{.id}} status={{.a}}`"]
+    {
+        let (found, counts) = ask(&stored, &query(stages));
+        assert_eq!((&found, counts.lines_built, counts.bytes_decoded), (&expected, 0, usual.bytes_decoded), "{stages}");
+    }
+}
+
+#[test]
+fn joined_lines_have_a_size_limit() {
+    let stored = StoredSource::new(&rows_of("status=$status", &mut TestDice::new(0, false))[..8]);
+    let stages = format!("| line_format `{}`", "{{__line__}}".repeat(60)).repeat(4);
+    let (found, _) = ask(&stored, &format!(r#"count_over_time({{app="a"}} {stages} |= "status" [20s])"#));
+    assert!(found[0].contains("TemplateFormatErr"), "{found:?}");
+}
+
+#[test]
 fn bytes_are_counted_without_any_column() {
     let stored = StoredSource::new(&rows_of("$object", &mut TestDice::new(0, false)));
     let query = r#"bytes_over_time({app="a"} [20s])"#;

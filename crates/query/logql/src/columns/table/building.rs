@@ -85,7 +85,8 @@ impl RowTable<'_> {
             [only] => (only.codes.clone(), only.ends.len()),
             _ => ((0..rows.len() as u32).collect(), rows.len()),
         };
-        let mut built = TextColumn { codes, ..TextColumn::default() };
+        let min_bytes = count * form.text.len() + values.iter().map(|own| own.text.len()).sum::<usize>();
+        let mut built = TextColumn { codes, text: String::with_capacity(min_bytes), ends: Vec::with_capacity(count) };
         for at in 0..count {
             let mut start = 0;
             for (slot, own) in form.slots.iter().zip(&values) {

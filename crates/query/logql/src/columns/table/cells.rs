@@ -119,6 +119,12 @@ impl CellColumn {
     }
 }
 
+/// For a few bytes, a call of `memcmp` costs more than a loop.
+#[inline(always)]
+pub(crate) fn is_same_text(a: &[u8], b: &[u8]) -> bool {
+    a.len() == b.len() && if a.len() <= 8 { a.iter().zip(b).all(|(a, b)| a == b) } else { a == b }
+}
+
 /// The texts of a batch. Columns are kept as they were read, and a parser's values are parts of them.
 pub(crate) struct BatchTexts {
     /// The first has the texts that stages have made.
@@ -145,10 +151,16 @@ impl Default for BatchTexts {
 
 impl BatchTexts {
     /// The text of an absent cell is empty. The cell must not be a form.
-    #[inline]
+    #[inline(always)]
     pub fn get(&self, cell: RowCell) -> &str {
         let (chunk, range) = &self.texts[cell.text_number()];
         &self.chunks[*chunk as usize][range.start as usize..range.end as usize]
+    }
+
+    #[inline(always)]
+    fn get_bytes(&self, cell: RowCell) -> &[u8] {
+        let (chunk, range) = &self.texts[cell.text_number()];
+        &self.chunks[*chunk as usize].as_bytes()[range.start as usize..range.end as usize]
     }
 
     #[inline]
@@ -167,11 +179,11 @@ impl BatchTexts {
 
     pub fn add_part(&mut self, whole: RowCell, part: Range<usize>) -> RowCell {
         let (chunk, Range { start, .. }) = self.texts[whole.text_number()];
-        let text = &self.get(whole).as_bytes()[part.clone()];
+        let text = &self.get_bytes(whole)[part.clone()];
         let hash =
             text.iter().rev().take(3).fold(text.len(), |hash, byte| hash * 31 + usize::from(*byte)) % RECENT_PARTS;
         let recent = self.recent_parts[hash];
-        if recent.is_absent() || self.get(recent).as_bytes() != text {
+        if recent.is_absent() || !is_same_text(self.get_bytes(recent), text) {
             self.recent_parts[hash] = self.push(chunk, start + part.start as u32..start + part.end as u32);
         }
         self.recent_parts[hash]
@@ -190,11 +202,39 @@ impl BatchTexts {
 
     /// Groups rows by their cells in some columns, which must not be forms. Equal texts may be in different groups.
     pub fn group_rows<'c>(&self, columns: impl IntoIterator<Item = &'c CellColumn>, rows: &[u32]) -> RowGroups {
+        RowGroups::by_cells(columns, rows, self.texts.len(), RowCell::text_number)
+    }
+
+    /// Like `group_rows`, for cells that may be any of so many forms.
+    pub fn group_with_forms(&self, columns: &[CellColumn], rows: &[u32], forms: usize) -> RowGroups {
+        let key = |cell: RowCell| cell.form().map_or_else(|| forms + cell.text_number(), |form| form as usize);
+        RowGroups::by_cells(columns, rows, forms + self.texts.len(), key)
+    }
+}
+
+/// Rows that have the same values.
+pub(crate) struct RowGroups {
+    /// The group of each row, in the order in which the rows were given.
+    pub of_rows: Vec<u32>,
+    pub first_rows: Vec<u32>,
+}
+
+impl RowGroups {
+    /// `key` returns a number below `keys`.
+    fn by_cells<'c>(
+        columns: impl IntoIterator<Item = &'c CellColumn>,
+        rows: &[u32],
+        keys: usize,
+        key: impl Fn(RowCell) -> usize,
+    ) -> RowGroups {
         let mut groups: Option<RowGroups> = None;
         for column in columns {
             let CellColumn::PerRow(cells) = column else { continue };
-            let own = RowGroups::by_key(rows, self.texts.len(), |at| cells[rows[at] as usize].text_number());
+            let own = RowGroups::by_key(rows, keys, |at| key(cells[rows[at] as usize]));
             let width = own.first_rows.len();
+            if width == rows.len() {
+                return own;
+            }
             groups = Some(match groups {
                 None => own,
                 Some(before) if width == 1 => before,
@@ -209,16 +249,7 @@ impl BatchTexts {
             first_rows: Vec::from_iter(rows.first().copied()),
         })
     }
-}
 
-/// Rows that have the same values.
-pub(crate) struct RowGroups {
-    /// The group of each row, in the order in which the rows were given.
-    pub of_rows: Vec<u32>,
-    pub first_rows: Vec<u32>,
-}
-
-impl RowGroups {
     /// `key` returns a number below `keys` for a position in `rows`.
     #[inline]
     pub fn by_key(rows: &[u32], keys: usize, key: impl Fn(usize) -> usize) -> RowGroups {
