@@ -5,6 +5,8 @@
 
 Each shape goes to new processes and is flushed. The lines are seeded, or come from a file. The counts of every answer
 are compared with those of the pushed lines. Exits with 1 if a query fails or an answer differs.
+
+The rows in GB/s are for Ouro alone: the size of all lines divided by the CPU time, which is the speed of one core.
 """
 
 import argparse
@@ -106,6 +108,16 @@ def text_line(rng: random.Random, clock: time.struct_time) -> Line:
     return Line("\n".join([text, "Traceback (most recent call last):", *frames, f"{exception}: {random_path(rng)}"]), exception, task)
 
 
+def irregular_line(rng: random.Random, _: time.struct_time) -> Line:
+    """Hardly any two lines have the same keys in the same order, so they are stored whole."""
+    level = random_level(rng)
+    trace = rng.randbytes(16).hex()
+    pairs = [f"{rng.choice(NOUNS)}_{rng.choice(NOUNS)}={random_path(rng)}" for _ in range(rng.randrange(3, 9))]
+    pairs += [f"level={level}", f"trace={trace}", f'msg="{random_message(rng)}"']
+    rng.shuffle(pairs)
+    return Line(" ".join(pairs), level, trace)
+
+
 def metadata_line(rng: random.Random, _: time.struct_time) -> Line:
     level = random_level(rng)
     trace = rng.randbytes(16).hex()
@@ -132,6 +144,7 @@ SHAPES = {
     "logfmt": Shape(logfmt_line, "level", "trace", "| logfmt", "| unpack_logfmt"),
     "nested": Shape(nested_line, "response.status", "request.id", "| json", text_field="event"),
     "text": Shape(text_line, "exception", "task", f"| regexp {TEXT_REGEX}", f"| extract_regexp {TEXT_REGEX}"),
+    "irregular": Shape(irregular_line, "level", "trace", "| logfmt", "| unpack_logfmt"),
     "metadata": Shape(metadata_line, "severity_text", "trace_id"),
 }
 
@@ -178,6 +191,8 @@ class Query:
     expected: Counter[str]
     by: str = ""
     is_instant: bool = False
+    # If set, only Ouro runs the query, and its cost is given as a speed.
+    scanned_bytes: int = 0
 
     def path(self, api: str, start: int) -> str:
         end = start + RANGE_SECONDS
@@ -266,9 +281,28 @@ def field_queries(lines: list[Line], shape: Shape) -> dict[str, Query]:
     }
 
 
+def scan_queries(lines: list[Line], shape: Shape | None) -> dict[str, Query]:
+    """Returns queries that read whole lines, and that no index can help."""
+    word_and_number = re.compile(r"(?P<initial>[a-z])[a-z]+\W+\d\d", re.ASCII)
+    initials = Counter(found["initial"] if (found := word_and_number.search(line.text)) else "" for line in lines)
+    queries = {
+        "a regexp filter without literals": count_query(f"|~ `{word_and_number.pattern}`", "", Counter({"": len(lines) - initials[""]})),
+        "the same as a parser": count_query(f"| regexp `{word_and_number.pattern}`", "", initials, "initial"),
+    }
+    if shape and shape.logql:
+        groups = Counter(line.group for line in lines)
+        templates = {"a parser after line_format": "{{__line__}} {{.job}}", "the same with a function": "{{trim __line__}}"}
+        for title, template in templates.items():
+            queries[title] = count_query(f"| line_format `{template}` {shape.logql}", "", groups, shape.group)
+
+    size = sum(len(line.text.encode()) for line in lines)
+    return {f"GB/s: {title}": dataclasses.replace(query, scanned_bytes=size) for title, query in queries.items()}
+
+
 def measure(system: System, program: str, bodies: list[bytes], queries: dict[str, Query], start: int, runs: int) -> dict[str, float | str]:
     """Returns a column of the table. A query that failed or has a wrong answer gets a text instead of its cost."""
     assert system.logs and system.flush
+    queries = {title: query for title, query in queries.items() if system.name == "ouro" or not query.scanned_bytes}
     column: dict[str, float | str] = {}
     with tempfile.TemporaryDirectory() as folder:
         server = system.start(program, Path(folder), Path(tempfile.gettempdir(), f"log-shapes-{system.name}.log"))
@@ -297,7 +331,8 @@ def measure(system: System, program: str, bodies: list[bytes], queries: dict[str
         elif (found := query.count_answer(answers[title][0].body)) != query.expected:
             column[title] = f"WRONG: {dict(found)}, not {dict(query.expected)}"
         else:
-            column[title] = query_cost(answers[title]).cpu_ms
+            cpu_ms = query_cost(answers[title]).cpu_ms
+            column[title] = query.scanned_bytes / 1e6 / cpu_ms if query.scanned_bytes else cpu_ms
     return column
 
 
@@ -305,7 +340,7 @@ def print_table(title: str, columns: dict[str, dict[str, float | str]]) -> None:
     names = [*columns, "ratio"] if len(columns) == 2 else [*columns]
     print(f"\n| {title}; queries in CPU ms | {' | '.join(names)} |\n|---|{'--:|' * len(names)}")
     for row in columns["ouro"]:
-        cells = [column[row] for column in columns.values()]
+        cells = [column.get(row, "") for column in columns.values()]
         if len(cells) == 2:
             own, peer = cells
             cells.append(own / peer if isinstance(own, float) and isinstance(peer, float) and peer else "")
@@ -339,6 +374,7 @@ def main() -> None:
             # The words may be in any field of a JSON line, so the peer must keep it whole.
             systems["victoria-logs"].arguments.append("-loki.disableMessageParsing")
 
+        queries |= scan_queries(lines, shape)
         bodies = list(push_bodies(lines, start))
         columns = {name: measure(systems[name], program, bodies, queries, start, args.runs) for name, program in programs.items()}
         print_table(f"{source}: {sum(map(line_bytes, lines)) / 1e6:,.1f} MB, {len(lines):,} lines", columns)
