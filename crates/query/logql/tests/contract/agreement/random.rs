@@ -1,6 +1,5 @@
 //! Random log lines and queries.
 
-#[path = "templates.rs"]
 #[allow(dead_code, reason = "some users of this module do not need the expected results")]
 pub mod templates;
 

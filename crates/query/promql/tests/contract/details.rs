@@ -1,10 +1,6 @@
 //! Details of PromQL that are easy to get wrong: results and annotations.
 
-#[path = "evaluate/notation.rs"]
-#[allow(dead_code)]
-mod notation;
-
-use notation::{TestSeries, format_answer, parse_series};
+use crate::notation::{TestSeries, format_answer, parse_series};
 use ouro_promql::{PromqlOptions, evaluate_instant, parse, range};
 
 const MINUTE_MS: i64 = 60_000;

@@ -1,12 +1,9 @@
 //! Runs recorded LogQL cases. `OURO_CONFORMANCE` names the folder with the case files.
 
-#[path = "source/memory.rs"]
-mod memory;
-
+use crate::memory::Memory;
 use eval::source::LogDirection;
 use eval::value::{QueryValue, SampleValue};
 use logql::{LogEntry, LogqlExpr, LogqlOptions, StreamEntries};
-use memory::Memory;
 use ouro_logql as logql;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;

@@ -1,14 +1,9 @@
 //! Results of queries over a few series, written as `name{labels} values`.
 
-#[path = "evaluate/elsewhere.rs"]
 mod elsewhere;
-#[path = "evaluate/notation.rs"]
-mod notation;
-#[path = "evaluate/sliced.rs"]
-mod sliced;
-#[path = "evaluate/tables.rs"]
 mod tables;
 
+use crate::notation::{format_answer, parse_series, text};
 use elsewhere::PushdownSource;
 use eval::{
     EvalError,
@@ -16,7 +11,6 @@ use eval::{
     value::QueryValue,
 };
 use model::{Matcher, Reason, TimeRange};
-use notation::{format_answer, parse_series, text};
 use ouro_promql::{PromqlOptions, ast::ValueType, evaluate_instant, parse, range};
 use proptest::prelude::*;
 use std::cell::RefCell;

@@ -1,9 +1,9 @@
 //! Reference implementation of the pipeline stages that random queries use: follows the definitions row by row, with
 //! maps.
 
-use crate::quantities::{bytes, duration};
-use crate::random::templates::{Scope, render};
-use crate::random::{Row, STREAMS};
+use crate::agreement::quantities::{bytes, duration};
+use crate::agreement::random::templates::{Scope, render};
+use crate::agreement::random::{Row, STREAMS};
 use model::{MatchOp, Matcher};
 use ouro_logql::ast::{
     ComparisonOp, FormatValue, LabelExtraction, LabelFilterExpr, LabelSelector, LineFilterExpr, LineMatch, LineOp,

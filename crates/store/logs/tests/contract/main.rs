@@ -1,11 +1,9 @@
 //! Rows that are added to a head come back unchanged, from the head and from the encoded part.
 
-#[path = "contract/filters.rs"]
 mod filters;
-#[path = "contract/head_parts.rs"]
 mod head_parts;
-#[path = "contract/id_mentions.rs"]
 mod id_mentions;
+mod merge;
 
 use block::{HeadPartPool, MemorySections, PartSections, TenantPart};
 use bytes::Bytes;

@@ -1,10 +1,7 @@
 //! Cancelled queries end soon, in every kind of loop. Measured by the number of cancellation checks, not by time.
 
-#[path = "source/memory.rs"]
-mod memory;
-
+use crate::memory::Memory;
 use eval::source::LogDirection;
-use memory::Memory;
 use model::{Labels, LogPage, Reason};
 use ouro_logql::{LogqlExpr, LogqlOptions, evaluate_range, mine_patterns, parse, select_entries};
 use std::collections::BTreeMap;

@@ -1,9 +1,9 @@
 //! Reference evaluator for metric queries: follows the definitions step by step and window by window, with maps.
 
-use crate::needed::needed_labels;
-use crate::obvious::{ERROR, LabelMap, PRESERVE, label_filter, run};
-use crate::quantities::{bytes, duration};
-use crate::random::Row;
+use crate::agreement::needed::needed_labels;
+use crate::agreement::obvious::{ERROR, LabelMap, PRESERVE, label_filter, run};
+use crate::agreement::quantities::{bytes, duration};
+use crate::agreement::random::Row;
 use model::MatchOp;
 use ouro_logql::ast::{
     BinaryExpr, BinaryOp, ComparisonOp, GroupingClause, LabelReplace, MatchingClause, MetricExpr, RangeAggregation,

@@ -11,11 +11,11 @@
 //!
 //! In a stream, `_` stands for no line, `␛` for the escape character, and the prefix `@a=b ` for structured metadata.
 
-#[path = "../../../eval/tests/tables/format.rs"]
+#[path = "../../../../eval/tests/tables/format.rs"]
 mod format;
 
-use crate::SECOND;
 use crate::memory::Memory;
+use crate::queries::SECOND;
 use eval::source::LogDirection;
 use eval::value::{QueryValue, SampleValue};
 use format::{TableEntry, check_table};

@@ -1,6 +1,6 @@
 //! Determines which labels a range aggregation needs. Parsers stop once they have found these.
 
-use crate::obvious::ERROR;
+use crate::agreement::obvious::ERROR;
 use ouro_logql::ast::{FormatValue, GroupingClause, LabelFilterExpr, PipelineStage, RangeAggregation, RangeOp};
 use regex::Regex;
 

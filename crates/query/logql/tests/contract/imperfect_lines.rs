@@ -1,12 +1,9 @@
 //! Lines that are truncated, lack a field or have another format: which lines count, with which labels, and which make
 //! a query fail.
 
-#[path = "source/memory.rs"]
-mod memory;
-
+use crate::memory::Memory;
 use eval::source::LogDirection;
 use eval::value::{QueryValue, SampleValue};
-use memory::Memory;
 use ouro_logql::{LogqlOptions, evaluate_instant, parse, select_entries};
 use std::collections::BTreeMap;
 

@@ -1,10 +1,7 @@
 //! Property tests: no query and no line causes a panic.
 
-#[path = "source/memory.rs"]
-mod memory;
-
+use crate::memory::Memory;
 use eval::source::LogDirection;
-use memory::Memory;
 use ouro_logql::{LogqlOptions, evaluate_instant, parse, select_entries};
 use proptest::prelude::*;
 use std::collections::BTreeMap;

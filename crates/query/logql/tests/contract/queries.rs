@@ -1,16 +1,12 @@
 //! Queries over a few streams in memory.
 
-#[path = "queries/many_series.rs"]
 mod many_series;
-#[path = "source/memory.rs"]
-mod memory;
-#[path = "queries/tables.rs"]
 mod tables;
 
+use crate::memory::Memory;
 use eval::EvalError;
 use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SourceError};
 use eval::value::{QueryValue, SampleValue};
-use memory::Memory;
 use model::Reason;
 use ouro_logql::{LogqlError, LogqlOptions, evaluate_instant, evaluate_range, mine_patterns, parse, select_entries};
 use std::cell::RefCell;

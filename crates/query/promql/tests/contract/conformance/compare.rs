@@ -1,6 +1,6 @@
 //! Compares a result with the expectation of a case.
 
-use crate::memory::{parse_float, parse_histogram, parse_labels};
+use crate::conformance::memory::{parse_float, parse_histogram, parse_labels};
 use eval::{
     histogram::NativeHistogram,
     value::{QueryAnswer, QueryValue, SampleValue, SeriesPoints},

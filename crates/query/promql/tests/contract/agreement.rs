@@ -1,14 +1,9 @@
 //! Evaluates random queries and checks that a range query agrees with instant queries at its steps, with the same query
 //! in two parts, and with a slow but simple reference evaluator.
 
-#[path = "agreement/histogram_totals.rs"]
 mod histogram_totals;
-#[path = "agreement/obvious.rs"]
 mod obvious;
-#[path = "agreement/random.rs"]
 mod random;
-#[path = "evaluate/sliced.rs"]
-mod sliced;
 
 use eval::{
     aggregate::{SeriesGrouping, is_reserved},
@@ -265,7 +260,7 @@ proptest! {
                 (points(answer.value), answer.annotations.is_empty().then(|| stats.total()))
             })
         };
-        let got = evaluate(&sliced::SlicedSource { series: &source, slice_ms });
+        let got = evaluate(&crate::sliced::SlicedSource { series: &source, slice_ms });
         let want = evaluate(&source);
         prop_assert_eq!(got.is_ok(), want.is_ok(), "{}", text);
 

@@ -3,9 +3,7 @@
 //! `OURO_CONFORMANCE=<folder with *.json>` names them. `OURO_CONFORMANCE_MIN` is the number of evaluations that
 //! must pass, by default all, and `OURO_CONFORMANCE_ONLY=functions,operators` selects files.
 
-#[path = "conformance/compare.rs"]
 mod compare;
-#[path = "conformance/memory.rs"]
 mod memory;
 
 use memory::JsonSource;

@@ -9,10 +9,10 @@
 //! | `range` | a range query from 0 on, with a step of one minute |
 //! | `annotations` | the warnings and infos of an instant query, without their positions |
 
-#[path = "../../../eval/tests/tables/format.rs"]
+#[path = "../../../../eval/tests/tables/format.rs"]
 mod format;
 
-use crate::elsewhere::PushdownSource;
+use crate::evaluate::elsewhere::PushdownSource;
 use crate::notation::{format_answer, parse_series};
 use crate::sliced::SlicedSource;
 use eval::source::SeriesSource;

@@ -1,25 +1,18 @@
 //! Property tests: random queries return the same as a simple reference evaluator, and range queries the same as
 //! instant queries.
 
-#[path = "source/memory.rs"]
-mod memory;
-#[path = "agreement/needed.rs"]
 mod needed;
-#[path = "agreement/numbers.rs"]
 mod numbers;
-#[path = "agreement/obvious.rs"]
 mod obvious;
-#[path = "agreement/quantities.rs"]
 mod quantities;
-#[path = "agreement/random.rs"]
 mod random;
 
+use crate::memory::Memory;
 use eval::source::{
     LogDirection, LogSelection, LogSource, PageIter, PartialResult, PushdownPlan, RemoteResults, RemoteTasks,
     RowProducer, SourceError, produce_pages,
 };
 use eval::value::{InstantSample, QueryValue, SampleValue};
-use memory::Memory;
 use model::{Labels, Reason};
 use numbers::QueryFailed;
 use obvious::LabelMap;
