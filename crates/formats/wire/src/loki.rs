@@ -142,7 +142,7 @@ impl<'a> PushEntry<'a> {
     #[inline]
     fn read(message: &'a [u8]) -> Result<PushEntry<'a>, DecodeError> {
         let raw = RawEntry::read(message)?;
-        let line = std::str::from_utf8(raw.line).map_err(|_| DecodeError::Utf8)?;
+        let line = simdutf8::basic::from_utf8(raw.line).map_err(|_| DecodeError::Utf8)?;
         Ok(PushEntry { time: raw.time, line, has_metadata: raw.has_metadata, message })
     }
 
