@@ -178,9 +178,7 @@ mod tests {
         let query = "{a=\"b\"}".into();
         let command = control::deletes::DeleteCommand::Request { tenant, signal, query, start, end, created };
         match catalog.apply(&CatalogCommand::Delete { command, epoch: None }.encode()) {
-            CatalogReply::Delete { reply: control::deletes::DeleteReply::Accepted { request }, .. } => {
-                request.version
-            }
+            CatalogReply::Delete { reply: control::deletes::DeleteReply::Accepted { request }, .. } => request.version,
             other => panic!("{other:?}"),
         }
     }

@@ -66,7 +66,7 @@ impl BlockMerger {
         names: &[String],
     ) -> Result<usize, CompactorError> {
         let gone = |_| CompactorError::InputsGone { version: catalog.version() };
-        let inputs = MergeInputs::from_names(catalog, names).map_err(|missing| gone(missing.0))?;
+        let inputs = MergeInputs::from_names(catalog, names).map_err(gone)?;
         let Some(signal) = inputs.signals().into_iter().next() else { return Ok(0) };
         let due = self.due_deletes(catalog).await?;
         let lease = match lease::acquire_merge_lease(&self.control, self.settings.lease, names.to_vec()).await? {

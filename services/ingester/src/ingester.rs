@@ -112,13 +112,8 @@ impl Ingester {
     ) -> Result<Ingester, IngesterError> {
         let host = RaftHost::open(folder, SINGLE_NODE_ID, settings.consensus.clone(), Arc::new(NoPeers));
         let host = host.map_err(IngesterError::RaftHost)?;
-        let control = ControlReplica::open(
-            &host,
-            &[SINGLE_NODE_ID],
-            IngesterPeers::none(),
-            new_state(),
-            settings.control_size,
-        )?;
+        let control =
+            ControlReplica::open(&host, &[SINGLE_NODE_ID], IngesterPeers::none(), new_state(), settings.control_size)?;
         control.wait_for_leadership().await?;
         node.health().set_unready_reason(Some(WAITING_FOR_STORE.to_owned()));
         let claims = BucketClaims::start(store, &control, IngesterPeers::none(), node);

@@ -4,9 +4,9 @@
 //! A `.blk` file repeats `u32 body length, u32 entries, u32 raw bytes, u16 tenant length, tenant, body`, little-endian.
 //! The body is a snappy-compressed Loki push, or a remote write 1.0 if the file's name begins with `metrics`.
 
-use ouro_wire::prometheus::{RemoteWriteVersion, series};
 use encoding::snappy;
 use ouro_wire::loki;
+use ouro_wire::prometheus::{RemoteWriteVersion, series};
 use std::hint::black_box;
 use std::path::Path;
 use tenancy::DiscoverySettings;

@@ -23,7 +23,8 @@ pub struct LogfmtError(String);
 
 /// Calls `found` with each sanitized key and its value.
 pub fn parse_pairs<'l>(line: &'l str, mode: LogfmtMode, found: &mut PairSink<'l, '_>) -> Result<(), LogfmtError> {
-    parse_raw_pairs(line, mode, &Cell::new(false), |key, value| found(sanitize_label_name(key), value)).map_err(LogfmtError)
+    parse_raw_pairs(line, mode, &Cell::new(false), |key, value| found(sanitize_label_name(key), value))
+        .map_err(LogfmtError)
 }
 
 /// Like [`parse_pairs`], but with the keys as written. Stops once `is_done` is set.

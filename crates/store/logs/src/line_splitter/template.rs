@@ -2,8 +2,8 @@
 
 use super::words::{classify_value, mix_hash};
 use crate::column::TextSpan;
-use encoding::json_scanner::{JsonScanner, find_closing_quote};
 use crate::short_text::{VECTOR_BYTES, are_equal, find_in_vector};
+use encoding::json_scanner::{JsonScanner, find_closing_quote};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// How the end of a slot is found. Any end preserves the line, because a slot holds the text between two literals

@@ -6,8 +6,8 @@ use super::terms::{
     ANY_STRIPE, GRAM_BYTES, HEX_PIECE_DIGITS, IndexContents, IndexKey, KeyKind, MAX_HEX_DIGITS, RANDOM_WORD_STRIDE,
     TextTerm, fold_case, is_random_word, visit_terms,
 };
-use block::codecs::fuse;
 use crate::column::form::{inner_address_text, parse_hex32};
+use block::codecs::fuse;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// A row group with more keys, as of random letters, gets no index. It would be as large as the rows.

@@ -3,8 +3,8 @@
 use super::MetricGeneration;
 use super::series_chunks::{ChunkMemory, OwnedSample, SeriesChunks};
 use crate::chunk::{ChunkValue, for_each_sample};
-use encoding::cursor::ByteCursor;
 use crate::histogram::{self, HistogramPool, TotalsDecoder};
+use encoding::cursor::ByteCursor;
 use hashbrown::HashSet;
 use model::rows::HistogramSample;
 use model::{SeriesSamples, SharedTimes, TimeRange};
