@@ -9,11 +9,11 @@ mod head_parts;
 mod held;
 mod log_scans;
 mod long_ranges;
-#[path = "../../../crates/query/logql/tests/source/memory.rs"]
+#[path = "../../../crates/query/logql/tests/contract/memory.rs"]
 mod memory;
-#[path = "../../../crates/query/logql/tests/agreement/random.rs"]
+#[path = "../../../crates/query/logql/tests/contract/agreement/random.rs"]
 mod random_logs;
-#[path = "../../../crates/query/promql/tests/agreement/random.rs"]
+#[path = "../../../crates/query/promql/tests/contract/agreement/random.rs"]
 mod random_metrics;
 mod received;
 mod shard;

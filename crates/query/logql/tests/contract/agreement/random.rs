@@ -1,6 +1,7 @@
 //! Random log lines and queries.
 
 #[allow(dead_code, reason = "some users of this module do not need the expected results")]
+#[path = "random/templates.rs"]
 pub mod templates;
 
 use proptest::prelude::*;
