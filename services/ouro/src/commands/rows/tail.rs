@@ -56,7 +56,8 @@ pub async fn tail_lines(args: TailArgs) -> anyhow::Result<()> {
     let since = i64::try_from(since.as_nanos()).unwrap_or(i64::MAX);
     let json = args.json;
     let query = with_double_quotes(&args.query).unwrap_or(args.query);
-    follow_lines(&client, &query, unix_nanos().saturating_sub(since), |shown| print_event(&shown, json)).await
+    follow_lines(&client, &query, unix_nanos().saturating_sub(since), RETRY_BACKOFF, |shown| print_event(&shown, json))
+        .await
 }
 
 /// Passes events to `show` until an error that a retry cannot help.
@@ -64,10 +65,10 @@ async fn follow_lines(
     client: &ApiClient,
     query: &str,
     from: i64,
+    mut backoff: RetryBackoff,
     mut show: impl FnMut(TailEvent) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let mut position = TailPosition::new(from);
-    let mut backoff = RETRY_BACKOFF;
     let mut is_first = true;
     loop {
         let params = [

@@ -82,7 +82,8 @@ async fn run_tail(answers: impl IntoIterator<Item = FakeAnswer>) -> (Vec<String>
         });
         Ok(())
     };
-    let ended = follow_lines(&client, "{app=\"web\"}", 100 * SECOND, (Duration::ZERO, Duration::ZERO), show).await;
+    let no_pauses = RetryBackoff::new(Duration::ZERO, Duration::ZERO);
+    let ended = follow_lines(&client, "{app=\"web\"}", 100 * SECOND, no_pauses, show).await;
     server.abort();
     let starts = played.starts.lock().expect("whole").iter().map(|start| start / SECOND).collect();
     (all, starts, format!("{:#}", ended.expect_err("an end")))
