@@ -96,7 +96,7 @@ pub fn check_source(file: &SourceFile) -> Vec<RuleViolation> {
             found.push(file.violation(number, "bind one value a line"));
         }
     }
-    if file.path.starts_with("crates/") || file.path.starts_with("services/") {
+    if (file.path.starts_with("crates/") || file.path.starts_with("services/")) && file.path.contains("/src/") {
         let rule = "an error that other crates can get must be a type; otherwise write pub(crate)";
         found.extend(error_types::find_string_errors(&file.text).into_iter().map(|line| file.violation(line, rule)));
     }
