@@ -49,7 +49,7 @@ impl TestClient {
     }
 
     fn from_builder(url: &str, builder: reqwest::ClientBuilder) -> TestClient {
-        let builder = builder.tls_certs_only([]).redirect(reqwest::redirect::Policy::none());
+        let builder = builder.redirect(reqwest::redirect::Policy::none());
         let http = builder.build().expect("a client can be built");
         TestClient { http, url: url.to_owned() }
     }
