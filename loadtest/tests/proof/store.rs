@@ -24,7 +24,7 @@ pub enum StoreFault {
     Lose,
     Duplicate,
     Change,
-    /// Adds a row that was never sent, in the middle of the run.
+    /// Adds a row that was never sent, just after the first one.
     AddUnsent,
     /// Also stores a row from the middle of the run for the other tenant.
     LeakToTenant,
@@ -309,7 +309,10 @@ impl FaultyStoreState {
         let mut rows = self.rows.lock().expect("rows");
         let mut by_time: Vec<&StoredRow> = rows.iter().collect();
         by_time.sort_by_key(|row| row.time);
-        let Some(row) = by_time.get(rows.len().saturating_sub(1) / 2).copied().cloned() else { return };
+
+        // After few scrapes, the middle row can be the last of its tenant, and nothing later is verified.
+        let at = if matches!(self.fault, StoreFault::AddUnsent) { 0 } else { rows.len().saturating_sub(1) / 2 };
+        let Some(row) = by_time.get(at).copied().cloned() else { return };
         match self.fault {
             StoreFault::AddUnsent => rows.push(StoredRow { time: row.time + 1, text: "1.5".into(), ..row }),
             StoreFault::LeakToTenant => {
