@@ -27,7 +27,9 @@ pub fn find_unknown_keys(settings: &[toml::Table]) -> Vec<String> {
         let program = text.split("#[cfg(test)]\nmod ").next().unwrap_or_default();
         for (line, literal) in string_literals(program) {
             let named = find_keys(&literal, &sections);
-            let unknown = named.into_iter().filter(|key| !keys.contains(*key));
+            // The checks of limits name a key alone. Their callers add `limits` or the tenant.
+            let is_limit = keys.contains(&format!("limits.{literal}"));
+            let unknown = named.into_iter().filter(|key| !is_limit && !keys.contains(*key));
             wrong.extend(unknown.map(|key| format!("{key} in {}:{line}", file.display())));
         }
     }
