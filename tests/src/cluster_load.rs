@@ -1,6 +1,7 @@
 //! Continuous load on a cluster while a test injects faults. Every query checks that no acked row is missing, and the
 //! pauses between acks and between complete answers are measured.
 
+mod core_reservation;
 mod load_progress;
 mod load_tasks;
 
@@ -64,6 +65,8 @@ impl ClusterLoad {
         distributors: LoadBalancer,
         queriers: LoadBalancer,
     ) -> ClusterLoad {
+        core_reservation::reserve_core().await;
+
         let folder = Path::new(folder).join("recovery");
         RecoveryReport::remove(&folder, name);
         distributors.wait_all_ready().await;
