@@ -2,7 +2,7 @@
 //!
 //! FORMAT.md in this crate specifies the bytes. A container has one part per tenant, and a part has sections. The
 //! crates `logs` and `metrics` define what the sections contain.
-//! [`codecs`] has the encodings that they share.
+//! [`codecs`] has the encodings that they share, and [`period_index`] an index over many containers.
 
 pub mod codecs;
 mod damage;
@@ -13,6 +13,7 @@ mod flipped_bit;
 mod head_part;
 mod local_copy;
 mod part;
+pub mod period_index;
 mod segment;
 mod writer;
 
@@ -23,4 +24,4 @@ pub use error::BlockError;
 pub use head_part::{HEAD_PART_LEASE, HeadPart, HeadPartPool};
 pub use part::{MemorySections, ObjectSource, PartSections, TenantPart};
 pub use segment::SegmentReader;
-pub use writer::{write_block, write_segment};
+pub use writer::{write_block, write_block_pieces, write_segment};

@@ -15,23 +15,29 @@ pub(crate) const TRAILER_BYTES: usize = 32;
 /// Writes a segment. Each tenant may have only one part. Returns its bytes and its directory.
 pub fn write_segment(meta: SegmentMeta, mut parts: Vec<TenantPart>) -> (Bytes, ContainerDirectory) {
     parts.sort_by(|a, b| a.tenant.cmp(&b.tenant));
-    assemble(ContainerMeta::Segment(meta), parts)
+    let (pieces, directory) = assemble(ContainerMeta::Segment(meta), parts);
+    (pieces.concat().into(), directory)
 }
 
 /// Writes a block. Returns its bytes and its directory.
 pub fn write_block(meta: BlockMeta, part: TenantPart) -> (Bytes, ContainerDirectory) {
-    assemble(ContainerMeta::Block(meta), vec![part])
+    let (pieces, directory) = assemble(ContainerMeta::Block(meta), vec![part]);
+    (pieces.concat().into(), directory)
+}
+
+/// Returns the bytes of a block in consecutive pieces, without copying its sections.
+pub fn write_block_pieces(meta: BlockMeta, part: TenantPart) -> Vec<Bytes> {
+    assemble(ContainerMeta::Block(meta), vec![part]).0
 }
 
 pub(crate) fn container_version(meta: &ContainerMeta) -> u16 {
     if matches!(meta, ContainerMeta::Segment(_)) { SEGMENT_VERSION } else { VERSION }
 }
 
-fn assemble(meta: ContainerMeta, parts: Vec<TenantPart>) -> (Bytes, ContainerDirectory) {
+fn assemble(meta: ContainerMeta, parts: Vec<TenantPart>) -> (Vec<Bytes>, ContainerDirectory) {
     let version = container_version(&meta);
-    let size: usize = parts.iter().flat_map(|p| &p.sections).map(|(_, data)| data.len()).sum();
-    let mut out = BytesMut::with_capacity(size + 4096 + 128 * parts.len());
-    out.put_slice(HEADER_MAGIC);
+    let mut pieces = vec![Bytes::from_static(HEADER_MAGIC)];
+    let mut offset = HEADER_MAGIC.len() as u64;
     let mut entries = Vec::with_capacity(parts.len());
     for mut part in parts {
         // Short sections are read first. In a block they lie just before the directory, so that the first read contains
@@ -39,15 +45,17 @@ fn assemble(meta: ContainerMeta, parts: Vec<TenantPart>) -> (Bytes, ContainerDir
         part.sections.sort_by_key(|(_, data)| Reverse(data.len()));
         let mut sections = Vec::with_capacity(part.sections.len());
         for (kind, data) in part.sections {
-            sections.push(SectionEntry { kind, offset: out.len() as u64, len: data.len() as u64 });
-            out.put_slice(&data);
+            sections.push(SectionEntry { kind, offset, len: data.len() as u64 });
+            offset += data.len() as u64;
+            pieces.push(data);
         }
         let TenantPart { tenant, rows, raw_bytes, times, .. } = part;
         entries.push(PartEntry { tenant, rows, raw_bytes, times, sections });
     }
+
     let directory = ContainerDirectory { meta, parts: entries };
     let encoded = directory.encode();
-    let offset = out.len() as u64;
+    let mut out = BytesMut::with_capacity(encoded.len() + TRAILER_BYTES);
     out.put_slice(&encoded);
     out.put_u64_le(offset);
     out.put_u32_le(encoded.len() as u32);
@@ -55,5 +63,6 @@ fn assemble(meta: ContainerMeta, parts: Vec<TenantPart>) -> (Bytes, ContainerDir
     out.put_u16_le(version);
     out.put_bytes(0, 6);
     out.put_slice(TRAILER_MAGIC);
-    (out.freeze(), directory)
+    pieces.push(out.freeze());
+    (pieces, directory)
 }

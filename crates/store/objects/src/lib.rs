@@ -23,6 +23,7 @@ mod settings;
 mod store;
 mod trusted_client;
 mod upload;
+mod upload_body;
 
 pub use counters::ReadCosts;
 pub use error::ObjectStorageError;
@@ -31,3 +32,4 @@ pub use foreign_bucket::ForeignBucket;
 pub use object::ObjectHandle;
 pub use settings::ObjectStorageSettings;
 pub use store::{ListedObject, ObjectStorage};
+pub use upload_body::UploadBody;

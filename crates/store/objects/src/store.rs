@@ -10,6 +10,7 @@ use crate::refusal::StoreRefusal;
 use crate::request_policy::RequestPolicy;
 use crate::settings::ObjectStorageSettings;
 use crate::upload::PART_BYTES;
+use crate::upload_body::UploadBody;
 use bytes::Bytes;
 use futures::TryStreamExt;
 use futures::future::BoxFuture;
@@ -33,11 +34,11 @@ type OwnerCheck = dyn Fn() -> BoxFuture<'static, Result<(), ObjectStorageError>>
 /// A bucket with a prefix, or a local folder. Cheap to clone.
 #[derive(Clone)]
 pub struct ObjectStorage {
-    client: Arc<dyn ObjectStore>,
+    pub(crate) client: Arc<dyn ObjectStore>,
     /// The same client, if the store supports multipart uploads.
     multipart: Option<Arc<dyn MultipartStore>>,
     /// Set if objects are local files, which are read without async I/O.
-    folder: Option<PathBuf>,
+    pub(crate) folder: Option<PathBuf>,
     /// The folder or the URL, without secrets.
     location: Arc<str>,
     timeout: Duration,
@@ -157,20 +158,29 @@ impl ObjectStorage {
     /// The owner is checked afterwards too. A new owner marks the store before it lists it, so it finds every object
     /// whose write succeeded, and the rows of all other writes stay in the former owner's journal.
     pub async fn put(&self, name: &str, data: Bytes) -> Result<(), ObjectStorageError> {
+        self.put_body(name, UploadBody::Pieces(vec![data])).await
+    }
+
+    /// Like `put`, for bytes that are not in one piece of memory.
+    pub async fn put_body(&self, name: &str, body: UploadBody) -> Result<(), ObjectStorageError> {
         self.check_owner().await?;
-        self.put_unchecked(name, data).await?;
+        self.put_unchecked(name, &body).await?;
         self.check_owner().await
     }
 
-    async fn put_unchecked(&self, name: &str, data: Bytes) -> Result<(), ObjectStorageError> {
-        if let Some(parts) = self.multipart.as_ref().filter(|_| data.len() > PART_BYTES) {
-            return self.upload(parts, name, data).await;
+    async fn put_unchecked(&self, name: &str, body: &UploadBody) -> Result<(), ObjectStorageError> {
+        let len = body.size_bytes();
+        match (&self.multipart, body) {
+            (Some(parts), _) if len > PART_BYTES => self.upload(parts, name, body).await,
+            (None, UploadBody::File(..)) if len > PART_BYTES => self.copy_to_folder(name, body).await,
+            _ => {
+                let path = object_path(name);
+                let data = body.read(name, 0..len).await?;
+                self.request(StorageOperation::Put, name, |_| len, || self.client.put(&path, data.clone()))
+                    .await
+                    .map(drop)
+            }
         }
-        let path = object_path(name);
-        let len = data.len();
-        self.request(StorageOperation::Put, name, |_| len, || self.client.put(&path, data.clone().into()))
-            .await
-            .map(drop)
     }
 
     pub async fn get(&self, name: &str) -> Result<Bytes, ObjectStorageError> {
@@ -298,7 +308,7 @@ impl ObjectStorage {
         self.with_timeout(operation, name, self.requests.retry(self.timeout, request)).await
     }
 
-    async fn with_timeout<T>(
+    pub(crate) async fn with_timeout<T>(
         &self,
         operation: StorageOperation,
         name: &str,

@@ -5,10 +5,10 @@ use crate::client::object_path;
 use crate::counters::StorageOperation;
 use crate::error::ObjectStorageError;
 use crate::store::ObjectStorage;
-use bytes::Bytes;
+use crate::upload_body::UploadBody;
 use futures::{StreamExt, TryStreamExt, stream};
-use object_store::MultipartId;
 use object_store::multipart::{MultipartStore, PartId};
+use object_store::{MultipartId, ObjectStoreExt};
 use std::sync::Arc;
 use tokio::runtime::Handle;
 
@@ -36,7 +36,7 @@ impl ObjectStorage {
         &self,
         parts: &Arc<dyn MultipartStore>,
         name: &str,
-        data: Bytes,
+        body: &UploadBody,
     ) -> Result<(), ObjectStorageError> {
         let path = object_path(name);
         let id = self.request(StorageOperation::Upload, name, |_| 0, || parts.create_multipart(&path)).await?;
@@ -44,22 +44,50 @@ impl ObjectStorage {
         let parts = parts.clone();
         let name = name.to_owned();
         let mut upload = PendingUpload { store, parts, name, id, is_complete: false };
-        let starts = (0..data.len()).step_by(PART_BYTES).enumerate();
-        let sent = starts
-            .map(|(number, start)| upload.send_part(number, data.slice(start..data.len().min(start + PART_BYTES))));
+        let sent = (0..body.size_bytes().div_ceil(PART_BYTES)).map(|number| upload.send_part(number, body));
         let sent: Vec<PartId> =
             stream::iter(sent.collect::<Vec<_>>()).buffered(MAX_CONCURRENT_PARTS).try_collect().await?;
-        upload.complete(sent, data.len() as u64).await?;
+        upload.complete(sent, body.size_bytes() as u64).await?;
         upload.is_complete = true;
         Ok(())
+    }
+
+    /// Like `upload`, for a store in a folder.
+    pub(crate) async fn copy_to_folder(&self, name: &str, body: &UploadBody) -> Result<(), ObjectStorageError> {
+        let path = object_path(name);
+        let mut upload =
+            self.request(StorageOperation::Upload, name, |_| 0, || self.client.put_multipart(&path)).await?;
+        for start in (0..body.size_bytes()).step_by(PART_BYTES) {
+            let data = body.read(name, start..start + PART_BYTES).await?;
+            self.with_timeout(StorageOperation::Part, name, upload.put_part(data)).await?;
+        }
+        self.with_timeout(StorageOperation::Upload, name, upload.complete()).await.map(drop)
+    }
+
+    /// Deletes the files that a killed process has left of objects under `prefix/`, if the store is a folder. Listings
+    /// do not show them. `is_abandoned` gets the name of the object. Blocks on I/O.
+    pub fn delete_unfinished_files(&self, prefix: &str, is_abandoned: impl Fn(&str) -> bool) {
+        let Some(folder) = &self.folder else { return };
+        for file in walkdir::WalkDir::new(folder.join(prefix)).into_iter().flatten() {
+            let relative = file.path().strip_prefix(folder).ok().and_then(|path| path.to_str());
+            // The client writes `NAME#NUMBER`, and then renames it.
+            if let Some((name, number)) = relative.and_then(|path| path.rsplit_once('#'))
+                && number.parse::<u32>().is_ok()
+                && is_abandoned(name)
+                && let Err(error) = std::fs::remove_file(file.path())
+            {
+                tracing::warn!(object = name, %error, "cannot delete an unfinished file");
+            }
+        }
     }
 }
 
 impl PendingUpload {
-    async fn send_part(&self, number: usize, data: Bytes) -> Result<PartId, ObjectStorageError> {
+    async fn send_part(&self, number: usize, body: &UploadBody) -> Result<PartId, ObjectStorageError> {
         let path = object_path(&self.name);
-        let len = data.len();
-        let send = || self.parts.put_part(&path, &self.id, number, data.clone().into());
+        let data = body.read(&self.name, number * PART_BYTES..(number + 1) * PART_BYTES).await?;
+        let len = data.content_length();
+        let send = || self.parts.put_part(&path, &self.id, number, data.clone());
         for _ in 1..MAX_PART_ATTEMPTS {
             match self.store.request(StorageOperation::Part, &self.name, |_| len, send).await {
                 Err(ObjectStorageError::Timeout { .. }) if self.store.requests.may_retry() => {}

@@ -73,3 +73,39 @@ async fn listed_names_with_odd_characters_can_be_used() {
     store.put("../outside", "-".into()).await.expect("written");
     assert!(dir.path().join("%2E%2E/outside").exists());
 }
+
+#[tokio::test]
+async fn pieces_and_files_are_written_whole() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let folder = ObjectStorage::open(&ObjectStorageSettings::default(), dir.path()).expect("opens");
+    let memory = Arc::new(object_store::memory::InMemory::new());
+    let bucket =
+        ObjectStorage { multipart: Some(memory.clone()), ..ObjectStorage::from_client(memory, None, folder.timeout) };
+
+    for repeats in [0, 2, PART_BYTES / 7 + 2] {
+        let data = Bytes::from("0123456".repeat(repeats));
+        std::fs::write(dir.path().join("file"), &data).expect("written");
+        let file = Arc::new(std::fs::File::open(dir.path().join("file")).expect("opens"));
+        for store in [&folder, &bucket] {
+            let pieces = UploadBody::Pieces(vec![data.slice(..repeats), Bytes::new(), data.slice(repeats..)]);
+            for (name, body) in [("a", pieces), ("b", UploadBody::File(file.clone(), data.len()))] {
+                store.put_body(name, body).await.expect("written");
+                assert!(store.get(name).await.expect("read") == data, "{store:?} {name} {repeats}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_abandoned_unfinished_files_are_deleted() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let store = ObjectStorage::open(&ObjectStorageSettings::default(), dir.path()).expect("opens");
+    store.put("a/whole", "-".into()).await.expect("written");
+    let _abandoned = store.client.put_multipart(&object_path("a/abandoned")).await.expect("begins");
+    let mut running = store.client.put_multipart(&object_path("a/running")).await.expect("begins");
+
+    store.delete_unfinished_files("a", |name| name != "a/running");
+    running.complete().await.expect("completes");
+    assert_eq!(std::fs::read_dir(dir.path().join("a")).expect("a folder").count(), 2);
+    assert_eq!(store.list("a").await.expect("listed").len(), 2);
+}
