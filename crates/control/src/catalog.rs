@@ -3,6 +3,7 @@
 //! The segments of a shard are contiguous, because `Add` is accepted only where the shard's last segment ended.
 //! `Replace` replaces segments by blocks, under a [`CompactionLease`]. Every change increments the version.
 //! `object_selection` selects the objects to read so that a reader gets every row exactly once.
+//! A [`DerivedEntry`] lists an object that only makes reads of others faster.
 
 mod block_index;
 mod command;
@@ -18,7 +19,7 @@ pub mod usage;
 
 pub use command::{CatalogCommand, CatalogReply};
 pub use compaction_lease::CompactionLease;
-pub use entry::{BlockEntry, PartSize, RowPlace, SegmentEntry, ShardEntry, TenantEntry};
+pub use entry::{BlockEntry, DerivedEntry, PartSize, RowPlace, SegmentEntry, ShardEntry, TenantEntry};
 pub use installation_id::InstallationId;
 pub use merge_records::MergeRecord;
 pub use object_name::ObjectName;

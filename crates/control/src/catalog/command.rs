@@ -1,7 +1,7 @@
 //! Commands and replies of the catalog. Encoded as JSON, because they are few and old log entries must stay readable.
 
 use crate::catalog::compaction_lease::CompactionLease;
-use crate::catalog::entry::{BlockEntry, SegmentEntry};
+use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry};
 use crate::catalog::installation_id::InstallationId;
 use crate::catalog::state::Catalog;
 use model::TenantId;
@@ -42,6 +42,11 @@ pub enum CatalogCommand {
         #[serde(default, rename = "anew")]
         is_repair: bool,
     },
+    /// Replaces derived objects by at most one. Adding one needs the lease of this epoch, and sources that are all in
+    /// the catalog and in no other object of the kind.
+    ReplaceDerived { epoch: u64, removed: Vec<String>, added: Option<DerivedEntry> },
+    /// Records that a block has no rows of these delete requests. Accepted only under a lease on it.
+    MarkUnaffected { epoch: u64, block: String, requests: Vec<u64> },
     /// Confirms that the blocks added in this version are undamaged: their inputs may be deleted, unless they are being
     /// merged. Accepted only under the maintenance lease of this epoch.
     Settle { version: u64, epoch: u64 },

@@ -5,7 +5,11 @@
 //! seen, and gets it only if the lease was not renewed since. How long it waits before is its own setting: a wait that
 //! is too short wastes work but never loses a row, because every change is tied to an epoch.
 
+use model::TenantId;
 use serde::{Deserialize, Serialize};
+
+/// No name of an object begins with it.
+const DERIVED_INPUT_PREFIX: &str = "derived:";
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct CompactionLease {
@@ -21,6 +25,16 @@ pub struct CompactionLease {
 }
 
 impl CompactionLease {
+    /// Returns the input that stands for an object while a derived object is made of it. It conflicts neither with a
+    /// merge of that object, nor with other tenants and kinds.
+    pub fn derived_input(tenant: &TenantId, kind: &str, object: &str) -> String {
+        format!("{DERIVED_INPUT_PREFIX}{kind}:{tenant}:{object}")
+    }
+
+    pub fn is_for_derived_object(&self) -> bool {
+        !self.inputs.is_empty() && self.inputs.iter().all(|input| input.starts_with(DERIVED_INPUT_PREFIX))
+    }
+
     /// Renews the maintenance lease for its holder. Grants it to another compactor if it is free or unchanged since
     /// that one saw it.
     pub(crate) fn request(&mut self, asked: CompactionLease, next: u64) {

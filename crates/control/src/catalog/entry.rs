@@ -1,4 +1,4 @@
-//! The catalog's entries for shards, segments and blocks.
+//! The catalog's entries for shards, segments, blocks and derived objects.
 
 use model::{ShardId, Signal, TenantId, TimeRange};
 use serde::{Deserialize, Serialize};
@@ -85,12 +85,39 @@ pub struct BlockEntry {
     /// The shards of its segments, ascending, with the last log index of each. A reader of this block must not read
     /// these entries from a head as well.
     pub flushed: Vec<(ShardId, u64)>,
-    /// The versions of open delete requests whose rows were removed from it.
+    /// The versions of open delete requests of which it has no rows.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub without: Vec<u64>,
     /// The versions of shorter retentions that have already been applied to it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shortened: Vec<u64>,
+}
+
+/// An object that was computed from a tenant's rows in other objects, such as an index. It can be built again.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct DerivedEntry {
+    /// The object's name.
+    pub name: String,
+    pub tenant: TenantId,
+    pub signal: Signal,
+    /// The name of its format, which the signal defines.
+    pub kind: String,
+    /// Zero if it was built from rows, and higher after each merge of several.
+    pub level: u8,
+    pub bytes: u64,
+    /// XXH3 of all its bytes.
+    pub checksum: u64,
+    /// First and last time of its sources, in the signal's unit.
+    pub min: i64,
+    pub max: i64,
+    /// The segments or blocks that it describes. Some may have left the catalog.
+    pub sources: Vec<String>,
+}
+
+impl DerivedEntry {
+    pub fn times(&self) -> TimeRange {
+        TimeRange::new(self.min, self.max)
+    }
 }
 
 impl BlockEntry {

@@ -3,7 +3,7 @@
 use model::{ShardId, Signal, TenantId};
 use std::fmt;
 
-/// The folders of segments and blocks.
+/// The folders of segments and blocks. Derived objects lie among the blocks, where older releases ignore them.
 pub const OBJECT_FOLDERS: [&str; 2] = ["segments", "blocks"];
 /// Folders for what tenants save in the web interface. The catalog does not list their objects.
 pub const DASHBOARD_FOLDER: &str = "dashboards";
@@ -19,6 +19,15 @@ pub fn document_folder(folder: &str, tenant: &TenantId) -> String {
     format!("{folder}/{}-{:032x}", tenant_folder(tenant), xxhash_rust::xxh3::xxh3_128(tenant.as_str().as_bytes()))
 }
 
+/// Returns how the names of a tenant's blocks and derived objects begin. Very long tenants can have the same prefix.
+pub fn block_prefix(tenant: &TenantId) -> String {
+    format!("blocks/{}/", tenant_folder(tenant))
+}
+
+pub fn is_derived(name: &str) -> bool {
+    matches!(ObjectName::parse(name), Some(ObjectName::Derived { .. }))
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ObjectName {
     /// A segment with the log entries `after < index <= through` of a shard, written by the leader of `term`.
@@ -26,6 +35,8 @@ pub enum ObjectName {
     /// A block, written under the lease of `epoch`, whose holder counts `serial`. The tenant is encoded by
     /// `tenant_folder`.
     Block { tenant: String, signal: Signal, epoch: u64, serial: u32 },
+    /// A derived object, the only one that was written under the lease of `epoch`.
+    Derived { tenant: String, signal: Signal, kind: String, epoch: u64 },
 }
 
 impl ObjectName {
@@ -33,7 +44,11 @@ impl ObjectName {
         ObjectName::Block { tenant: tenant_folder(tenant), signal, epoch, serial }
     }
 
-    /// Parses a name. Returns None if it is no segment or block.
+    pub fn derived(tenant: &TenantId, signal: Signal, kind: &str, epoch: u64) -> ObjectName {
+        ObjectName::Derived { tenant: tenant_folder(tenant), signal, kind: kind.to_owned(), epoch }
+    }
+
+    /// Parses a name. Returns None if it is no segment, block or derived object.
     pub fn parse(text: &str) -> Option<ObjectName> {
         let parts: Vec<&str> = text.split('/').collect();
         let hex = |text: &str| u64::from_str_radix(text, 16).ok();
@@ -46,6 +61,12 @@ impl ObjectName {
                 let through = numbers.next()??;
                 let term = numbers.next()??;
                 Some(ObjectName::Segment { shard, after, through, term })
+            }
+            ["blocks", tenant, signal, file] if file.ends_with(".drv") => {
+                let (epoch, kind) = file.strip_suffix(".drv")?.split_once('.')?;
+                let epoch = hex(epoch)?;
+                let signal = Signal::from_name(signal)?;
+                Some(ObjectName::Derived { tenant: tenant.to_owned(), signal, kind: kind.to_owned(), epoch })
             }
             ["blocks", tenant, signal, file] => {
                 let (epoch, serial) = file.strip_suffix(".blk")?.split_once('-')?;
@@ -66,6 +87,9 @@ impl fmt::Display for ObjectName {
             }
             ObjectName::Block { tenant, signal, epoch, serial } => {
                 write!(f, "blocks/{tenant}/{signal}/{epoch:016x}-{serial:08x}.blk")
+            }
+            ObjectName::Derived { tenant, signal, kind, epoch } => {
+                write!(f, "blocks/{tenant}/{signal}/{epoch:016x}.{kind}.drv")
             }
         }
     }
@@ -100,7 +124,7 @@ mod tests {
         assert_eq!(block.to_string(), want);
         let long = ObjectName::block(&TenantId::new(&"(".repeat(150)).expect("a name"), Signal::Logs, 1, 1);
         assert!(long.to_string().len() < 200, "a file name has at most 255 bytes");
-        for name in [segment, block, long] {
+        for name in [segment, block, long, ObjectName::derived(&tenant, Signal::Logs, "index1", 10)] {
             assert_eq!(ObjectName::parse(&name.to_string()), Some(name));
         }
         for foreign in ["", "segments", "segments/logs-0/readme", "segments/spans-0/1-2-3.seg", "blocks/a/logs/1.blk"] {

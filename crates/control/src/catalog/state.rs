@@ -1,13 +1,14 @@
 //! The catalog's state machine.
 
 mod changes;
+mod derived;
 
 pub use changes::CatalogChange;
 
 use crate::catalog::block_index::BlockIndex;
 use crate::catalog::command::{CatalogCommand, CatalogReply};
 use crate::catalog::compaction_lease::{CompactionLease, MergeLeases};
-use crate::catalog::entry::{BlockEntry, SegmentEntry, ShardEntry};
+use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry, ShardEntry};
 use crate::catalog::installation_id::InstallationId;
 use crate::catalog::merge_records::{MergeRecord, MergeRecords};
 use crate::catalog::replacement;
@@ -33,6 +34,8 @@ pub struct Catalog {
     segments: OrdMap<Arc<str>, Arc<SegmentEntry>>,
     #[serde(default)]
     blocks: BlockIndex,
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    derived: OrdMap<String, Arc<DerivedEntry>>,
     /// The maintenance lease.
     #[serde(default)]
     lease: CompactionLease,
@@ -103,12 +106,15 @@ impl Catalog {
 
     /// The size of an object in bytes.
     pub fn object_bytes(&self, name: &str) -> Option<u64> {
-        self.segment(name).map(|segment| segment.bytes).or_else(|| self.block(name).map(|block| block.bytes))
+        self.segment(name)
+            .map(|segment| segment.bytes)
+            .or_else(|| self.block(name).map(|block| block.bytes))
+            .or_else(|| self.derived_object(name).map(|entry| entry.bytes))
     }
 
     /// Whether the catalog has an object of this name.
     pub fn contains(&self, name: &str) -> bool {
-        self.segments.contains_key(name) || self.block(name).is_some()
+        self.segments.contains_key(name) || self.block(name).is_some() || self.derived.contains_key(name)
     }
 
     /// The maintenance lease.
@@ -151,6 +157,7 @@ impl Catalog {
     }
 
     fn apply_at(&mut self, command: &[u8], features: FeatureVersion) -> CatalogReply {
+        let knows_derived = features >= FeatureVersion::DERIVED_OBJECTS;
         match serde_json::from_slice(command) {
             Ok(CatalogCommand::Add { segment }) => self.add(segment),
             Ok(CatalogCommand::Restore { .. }) if self.version > 0 => {
@@ -193,6 +200,15 @@ impl Catalog {
                     Err(why) => CatalogReply::Refused { why },
                 }
             }
+            Ok(CatalogCommand::ReplaceDerived { .. } | CatalogCommand::MarkUnaffected { .. }) if !knows_derived => {
+                CatalogReply::Refused { why: format!("the cluster has feature version {features}") }
+            }
+            Ok(CatalogCommand::ReplaceDerived { epoch, removed, added }) => {
+                self.replace_derived(epoch, &removed, added)
+            }
+            Ok(CatalogCommand::MarkUnaffected { epoch, block, requests }) => {
+                self.mark_unaffected(epoch, block, &requests)
+            }
             Ok(CatalogCommand::Settle { version, .. }) => {
                 self.merge_records.confirm(version, |name| self.merges.lease_on(name).is_some());
                 CatalogReply::Done { version: self.version }
@@ -211,12 +227,13 @@ impl Catalog {
                 CatalogReply::Delete { reply, version: self.version }
             }
             // Leases do not matter to readers, so the version stays the same.
-            Ok(CatalogCommand::Lease(asked)) if !asked.inputs.iter().all(|name| self.contains(name)) => {
-                CatalogReply::Gone { version: self.version }
-            }
-            Ok(CatalogCommand::Lease(asked)) => {
+            Ok(CatalogCommand::Lease(asked))
+                if (knows_derived && asked.is_for_derived_object())
+                    || asked.inputs.iter().all(|name| self.contains(name)) =>
+            {
                 CatalogReply::Lease { lease: self.request_lease(asked), version: self.version }
             }
+            Ok(CatalogCommand::Lease(_)) => CatalogReply::Gone { version: self.version },
             Err(error) => CatalogReply::Refused { why: error.to_string() },
         }
     }
@@ -237,9 +254,24 @@ impl Catalog {
         Catalog { version: self.version + 1, installation: new.installation.clone(), ..self }
     }
 
-    /// For a store that has only the listed objects, so that no block can be merged again from its inputs.
-    pub fn forget_merge_inputs(&mut self) {
+    /// For a store that has only the listed segments and blocks: forgets the inputs of merges, and derived objects.
+    pub fn forget_redundant_objects(&mut self) {
         self.merge_records = MergeRecords::default();
+        self.derived.clear();
+    }
+
+    fn mark_unaffected(&mut self, epoch: u64, name: String, requests: &[u64]) -> CatalogReply {
+        let Some(block) = self.block(&name) else { return CatalogReply::Gone { version: self.version } };
+        if !self.may_replace(epoch, &[name]) {
+            return CatalogReply::Fenced { epoch: self.epoch() };
+        }
+
+        let open = self.deletes.tenant_requests(&block.tenant).iter().filter(|request| request.is_open());
+        let is_absent = |version: &u64| requests.contains(version) || block.without.contains(version);
+        let without = open.map(|request| request.version).filter(is_absent).collect();
+        let marked = BlockEntry { without, ..BlockEntry::clone(block) };
+        self.blocks.insert(Arc::new(marked));
+        self.increment_version()
     }
 
     fn set_shard(&mut self, shard: ShardId, next: ShardEntry) {
@@ -338,7 +370,7 @@ impl ControlPart for Catalog {
 
     fn size_bytes(&self) -> u64 {
         let segments = self.segments().map(|segment| SEGMENT_JSON_BYTES + segment.tenants.len() * TENANT_JSON_BYTES);
-        segments.sum::<usize>() as u64 + self.blocks.size_bytes()
+        segments.sum::<usize>() as u64 + self.blocks.size_bytes() + self.derived_json_bytes()
     }
 }
 

@@ -30,8 +30,10 @@ impl FeatureVersion {
     pub const TRACES: FeatureVersion = FeatureVersion(4);
     /// Expired tokens stay until their room is needed.
     pub const KEPT_TOKENS: FeatureVersion = FeatureVersion(5);
+    /// The catalog lists derived objects, and can record that a block has no rows of a delete request.
+    pub const DERIVED_OBJECTS: FeatureVersion = FeatureVersion(6);
     /// The highest one of this program.
-    pub const SUPPORTED: FeatureVersion = FeatureVersion::KEPT_TOKENS;
+    pub const SUPPORTED: FeatureVersion = FeatureVersion::DERIVED_OBJECTS;
 
     /// Returns the text by which a member tells others its release and what it supports, such as `0.1.0+features.2`.
     /// Gossip has no other field that older releases pass on.

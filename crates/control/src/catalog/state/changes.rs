@@ -2,12 +2,12 @@
 
 use super::Catalog;
 use crate::catalog::compaction_lease::{CompactionLease, MergeLeases};
-use crate::catalog::entry::{BlockEntry, SegmentEntry, ShardEntry};
+use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry, ShardEntry};
 use crate::catalog::installation_id::InstallationId;
 use crate::catalog::merge_records::MergeRecord;
 use crate::catalog::usage::IntakeChange;
 use crate::deletes::DeleteRequests;
-use crate::state::collections::{list_changes, map_changes, set_in_list, value_change};
+use crate::state::collections::{list_changes, map_changes, set_in_list, set_in_map, value_change};
 use model::ShardId;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -19,6 +19,7 @@ pub enum CatalogChange {
     SegmentRemoved(Arc<str>),
     Block(Arc<BlockEntry>),
     BlockRemoved(Arc<str>),
+    Derived(String, Option<Arc<DerivedEntry>>),
     Shard(ShardId, ShardEntry),
     MaintenanceLease(CompactionLease),
     MergeLeases(MergeLeases),
@@ -34,6 +35,7 @@ pub(super) fn find_changes<'a>(older: &'a Catalog, newer: &'a Catalog) -> impl I
         .map(|(name, segment)| segment.map_or(CatalogChange::SegmentRemoved(name), CatalogChange::Segment));
     let blocks = (newer.blocks.changes_since(&older.blocks))
         .map(|(name, block)| block.map_or(CatalogChange::BlockRemoved(name), CatalogChange::Block));
+    let derived = map_changes(&older.derived, &newer.derived).map(|(name, entry)| CatalogChange::Derived(name, entry));
     let shards = (newer.shards().filter(|shard| !older.shards.contains(shard)))
         .map(|(shard, entry)| CatalogChange::Shard(shard, entry));
     let merge_records = list_changes(&older.merge_records.0, &newer.merge_records.0, |record| &record.version)
@@ -47,7 +49,8 @@ pub(super) fn find_changes<'a>(older: &'a Catalog, newer: &'a Catalog) -> impl I
         value_change(&older.installation, &newer.installation).map(CatalogChange::Installation),
         value_change(&older.version, &newer.version).map(CatalogChange::Version),
     ];
-    segments.chain(blocks).chain(shards).chain(merge_records).chain(intake).chain(values.into_iter().flatten())
+    let objects = segments.chain(blocks).chain(derived);
+    objects.chain(shards).chain(merge_records).chain(intake).chain(values.into_iter().flatten())
 }
 
 pub(super) fn apply_change(catalog: &mut Catalog, change: CatalogChange) {
@@ -56,6 +59,7 @@ pub(super) fn apply_change(catalog: &mut Catalog, change: CatalogChange) {
         CatalogChange::SegmentRemoved(name) => drop(catalog.segments.remove(&name)),
         CatalogChange::Block(block) => catalog.blocks.insert(block),
         CatalogChange::BlockRemoved(name) => catalog.blocks.remove(&name),
+        CatalogChange::Derived(name, entry) => drop(set_in_map(&mut catalog.derived, name, entry)),
         CatalogChange::Shard(shard, entry) => catalog.set_shard(shard, entry),
         CatalogChange::MaintenanceLease(lease) => catalog.lease = lease,
         CatalogChange::MergeLeases(leases) => catalog.merges = leases,

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::catalog::entry::TenantEntry;
+use crate::catalog::object_name::ObjectName;
 use model::{Signal, TenantId, TimeRange};
 
 fn segment(shard: u32, after: u64, through: u64) -> SegmentEntry {
@@ -90,4 +91,68 @@ fn catalogs_and_commands_written_before_blocks_existed_are_read() {
     assert_eq!((catalog.version(), catalog.segments().count(), catalog.blocks().count()), (7, 1, 0));
     let done = catalog.apply(br#"{"do":"remove","names":["s"]}"#);
     assert_eq!((done, catalog.segments().count()), (CatalogReply::Done { version: 8 }, 0));
+}
+
+fn derived_lease() -> Vec<u8> {
+    let inputs = vec![CompactionLease::derived_input(&TenantId::anonymous(), "index", "0-0-1")];
+    CatalogCommand::Lease(CompactionLease { holder: "a".into(), inputs, ..CompactionLease::default() }).encode()
+}
+
+#[test]
+fn a_source_is_in_one_derived_object_of_a_kind() {
+    let mut catalog = Catalog::default();
+    add(&mut catalog, 0, 0, 1);
+    add(&mut catalog, 0, 1, 2);
+    catalog.apply(&derived_lease());
+    assert!(!catalog.is_being_merged("0-0-1"));
+
+    let tenant = TenantId::anonymous();
+    let name = |kind, number| ObjectName::derived(&tenant, Signal::Logs, kind, number).to_string();
+    let cases = [
+        (1, "index", vec!["0-0-1"], None, true),
+        (2, "index", vec!["0-1-2"], None, false),
+        (1, "index", vec!["0-1-2", "gone"], None, false),
+        (1, "index", vec!["0-1-2", "0-1-2"], None, false),
+        (1, "index", vec!["0-0-1", "0-1-2"], None, false),
+        (1, "index", vec!["0-0-1", "0-1-2"], Some(0), true),
+        (1, "rollup", vec!["0-0-1"], None, true),
+    ];
+    for (number, (epoch, kind, sources, removed, is_accepted)) in (0..).zip(cases) {
+        let added = Some(DerivedEntry {
+            name: name(kind, number),
+            tenant: tenant.clone(),
+            signal: Signal::Logs,
+            kind: kind.to_owned(),
+            level: 0,
+            bytes: 1,
+            checksum: u64::MAX,
+            min: 10,
+            max: 20,
+            sources: sources.into_iter().map(str::to_owned).collect(),
+        });
+        let removed = Vec::from_iter(removed.map(|number| name(kind, number)));
+        let before = catalog.clone();
+        catalog.apply(&CatalogCommand::ReplaceDerived { epoch, removed, added }.encode());
+        assert_eq!(catalog != before, is_accepted, "case {number}");
+
+        let mut copy = before.clone();
+        catalog.changes_since(&before).for_each(|change| copy.apply_change(change));
+        assert_eq!(copy, Catalog::decode(&catalog.encode()).expect("reads"));
+    }
+    let indexes = catalog.derived_objects(&tenant, Signal::Logs, "index");
+    assert!(indexes.map(|entry| &entry.name).eq([&name("index", 5)]));
+    assert_eq!(catalog.derived_objects(&TenantId::ouro(), Signal::Logs, "index").count(), 0);
+}
+
+#[test]
+fn newer_commands_wait_for_their_feature_version() {
+    let replace = CatalogCommand::ReplaceDerived { epoch: 0, removed: Vec::new(), added: None };
+    let mark = CatalogCommand::MarkUnaffected { epoch: 0, block: String::new(), requests: Vec::new() };
+    let mut catalog = Catalog::default();
+    for command in [replace, mark] {
+        let reply = catalog.apply_at(&command.encode(), FeatureVersion::KEPT_TOKENS);
+        assert!(matches!(reply, CatalogReply::Refused { .. }), "{reply:?}");
+    }
+    assert_eq!(catalog.apply_at(&derived_lease(), FeatureVersion::KEPT_TOKENS), CatalogReply::Gone { version: 0 });
+    assert_eq!(catalog, Catalog::default());
 }
