@@ -3,9 +3,11 @@
 //! The crates `logs`, `metrics` and `traces` have the heads and the formats. This one connects them to the protocol of
 //! heads, to the query languages for pushdown and sampling, and to delete requests.
 
+mod deleted_rows;
 mod error;
 mod log_signal;
 mod metric_signal;
+mod period_index;
 mod trace_signal;
 
 pub use metric_signal::pushdown::series_projection;

@@ -4,16 +4,19 @@ mod merge;
 mod pushdown;
 mod select;
 
+use crate::deleted_rows::has_deleted_lines;
 use crate::error::BuiltinSignalError;
+use crate::period_index::PeriodIndexKind;
 use block::{HeadPart, PartDamage, PartSections, TenantPart};
 use bytes::Bytes;
+use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
 use logs::{FrozenLogs, LogHead, LogHeadView, LogPartReader, LogStoreSettings};
 use merge::CheckedLogMerge;
 use model::{Matcher, Signal, TenantId};
 use signals::{
-    AdmittedBatch, EmitReply, HeadContext, MergeRequest, PartContents, PartTask, PayloadLocation, QueryResources,
-    ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
+    AdmittedBatch, DerivedKind, EmitReply, HeadContext, MergeRequest, PartContents, PartTask, PayloadLocation,
+    QueryResources, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
 };
 use std::sync::Arc;
 use stored_logs::summaries::read_summary;
@@ -53,6 +56,10 @@ impl SignalStore for LogSignal {
     type Reader = LogPartReader;
     type Merge = CheckedLogMerge;
     type Error = BuiltinSignalError;
+
+    fn derived_kinds(&self) -> Vec<Arc<dyn DerivedKind>> {
+        vec![Arc::new(PeriodIndexKind::Logs)]
+    }
 
     fn new_head(&self, context: &HeadContext) -> LogShardHead {
         let HeadContext { limits, pool, wake_part_worker } = context.clone();
@@ -172,6 +179,10 @@ impl SignalStore for LogSignal {
 
     fn describe(reader: &LogPartReader) -> Result<PartContents, Self::Error> {
         Ok(PartContents { series: reader.streams().len() as u64, sizes: reader.sizes()? })
+    }
+
+    fn may_have_deleted_rows(reader: &Self::Reader, request: &DeleteRequest) -> Result<bool, Self::Error> {
+        has_deleted_lines(reader, request)
     }
 
     fn merge(&self, inputs: &[LogPartReader], request: &MergeRequest<'_>) -> Result<CheckedLogMerge, Self::Error> {

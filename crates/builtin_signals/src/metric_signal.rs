@@ -3,9 +3,11 @@
 pub mod pushdown;
 mod select;
 
+use crate::deleted_rows::has_deleted_samples;
 use crate::error::BuiltinSignalError;
 use block::{PartDamage, PartSections, TenantPart};
 use bytes::Bytes;
+use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
 use delete_filter::HiddenRows;
 use metrics::{
@@ -163,6 +165,10 @@ impl SignalStore for MetricSignal {
 
     fn describe(reader: &Self::Reader) -> Result<PartContents, Self::Error> {
         Ok(PartContents { series: reader.series_count(), sizes: reader.sizes() })
+    }
+
+    fn may_have_deleted_rows(reader: &Self::Reader, request: &DeleteRequest) -> Result<bool, Self::Error> {
+        has_deleted_samples(reader, request)
     }
 
     fn merge(&self, inputs: &[Self::Reader], request: &MergeRequest<'_>) -> Result<Self::Merge, Self::Error> {

@@ -5,16 +5,19 @@ mod merge;
 mod sampling;
 mod select;
 
+use crate::deleted_rows::has_deleted_spans;
 use crate::error::BuiltinSignalError;
+use crate::period_index::PeriodIndexKind;
 use block::{HeadPart, PartDamage, PartSections, TenantPart};
+use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
 use counts::TenantSpanCounter;
 use merge::TraceMerge;
 use model::{InvalidSetting, Matcher, Signal, TenantId};
 use select::TraceShardView;
 use signals::{
-    AdmittedBatch, EmitReply, HeadContext, MergeRequest, PartContents, PartTask, PayloadLocation, QueryResources,
-    SamplingRule, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
+    AdmittedBatch, DerivedKind, EmitReply, HeadContext, MergeRequest, PartContents, PartTask, PayloadLocation,
+    QueryResources, SamplingRule, ShardHeadStats, ShardQuery, SignalProfile, SignalStore,
 };
 use std::sync::Arc;
 use tenancy::TenantLimits;
@@ -44,6 +47,10 @@ impl SignalStore for TraceSignal {
     type Reader = TracePartReader;
     type Merge = TraceMerge;
     type Error = BuiltinSignalError;
+
+    fn derived_kinds(&self) -> Vec<Arc<dyn DerivedKind>> {
+        vec![Arc::new(PeriodIndexKind::Traces)]
+    }
 
     fn new_head(&self, context: &HeadContext) -> TraceShardHead {
         let HeadContext { limits, pool, wake_part_worker } = context.clone();
@@ -150,6 +157,10 @@ impl SignalStore for TraceSignal {
     fn describe(reader: &TracePartReader) -> Result<PartContents, Self::Error> {
         let fragments = reader.row_groups().iter().map(|group| u64::from(group.traces)).sum();
         Ok(PartContents { series: fragments, sizes: reader.sizes()? })
+    }
+
+    fn may_have_deleted_rows(reader: &Self::Reader, request: &DeleteRequest) -> Result<bool, Self::Error> {
+        has_deleted_spans(reader, request)
     }
 
     fn merge(&self, inputs: &[TracePartReader], request: &MergeRequest<'_>) -> Result<TraceMerge, Self::Error> {

@@ -2,6 +2,7 @@
 //!
 //! The newest catalog copy names all objects except later ones. Segments after it are added: their names say which log
 //! entries they hold. Blocks after it are ignored, because the objects they were merged from are still in the copy.
+//! The compactor builds derived objects again that are missing, or later than the copy.
 
 use crate::catalog_copies;
 use crate::error::IntegrityError;
@@ -132,7 +133,7 @@ fn highest_used(names: &[ObjectName]) -> (u64, Vec<(ShardId, u64)>) {
                 let end = logs.entry(*shard).or_insert(0);
                 *end = *through.max(end);
             }
-            ObjectName::Block { epoch, .. } => highest = highest.max(*epoch),
+            ObjectName::Block { epoch, .. } | ObjectName::Derived { epoch, .. } => highest = highest.max(*epoch),
         }
     }
     (highest, logs.into_iter().collect())

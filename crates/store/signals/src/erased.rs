@@ -2,12 +2,14 @@
 //!
 //! Signals do not implement these traits. Each method calls the one of [`SignalStore`] that documents it.
 
+use crate::derived::DerivedKind;
 use crate::error::SignalError;
 use crate::head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};
 use crate::query::{EmitReply, QueryResources, ShardQuery};
 use crate::store::{SignalProfile, SignalStore};
 use crate::stored_parts::{MergeRequest, PartContents, SamplingRule};
 use block::{HeadPart, PartDamage, PartSections, TenantPart};
+use control::deletes::DeleteRequest;
 use model::{InvalidSetting, Matcher, TenantId};
 use std::any::Any;
 use std::sync::Arc;
@@ -27,6 +29,12 @@ pub trait RegisteredSignal: Send + Sync {
     fn describe(&self, sections: Arc<dyn PartSections>) -> Result<PartContents, SignalError>;
     fn merge(&self, inputs: Vec<Arc<dyn PartSections>>, request: &MergeRequest<'_>)
     -> Result<MergedParts, SignalError>;
+    fn may_have_deleted_rows(
+        &self,
+        sections: Arc<dyn PartSections>,
+        requests: &[Arc<DeleteRequest>],
+    ) -> Result<bool, SignalError>;
+    fn derived_kinds(&self) -> Vec<Arc<dyn DerivedKind>>;
     fn parse_selector(&self, selector: &str) -> Result<Vec<Matcher>, SignalError>;
     fn check_limits(&self, limits: &TenantLimits) -> Result<(), InvalidSetting>;
     fn sampling_rule(&self, limits: &TenantLimits) -> Option<SamplingRule>;
@@ -108,6 +116,24 @@ impl<S: SignalStore> RegisteredSignal for ErasedSignal<S> {
         let readers = inputs.into_iter().map(S::open_part).collect::<Result<Vec<_>, _>>().map_err(Into::into)?;
         let parts = self.0.merge(&readers, request).map_err(Into::into)?;
         Ok(Box::new(parts.map(|part| part.map_err(Into::into))))
+    }
+
+    fn may_have_deleted_rows(
+        &self,
+        sections: Arc<dyn PartSections>,
+        requests: &[Arc<DeleteRequest>],
+    ) -> Result<bool, SignalError> {
+        let reader = S::open_part(sections).map_err(Into::<SignalError>::into)?;
+        for request in requests {
+            if S::may_have_deleted_rows(&reader, request).map_err(Into::<SignalError>::into)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn derived_kinds(&self) -> Vec<Arc<dyn DerivedKind>> {
+        self.0.derived_kinds()
     }
 
     fn parse_selector(&self, selector: &str) -> Result<Vec<Matcher>, SignalError> {

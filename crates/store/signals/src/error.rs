@@ -25,3 +25,16 @@ impl SignalError {
         }
     }
 }
+
+impl From<block::BlockError> for SignalError {
+    fn from(error: block::BlockError) -> SignalError {
+        SignalError::new(error.reason(), error)
+    }
+}
+
+/// For temporary files.
+impl From<std::io::Error> for SignalError {
+    fn from(error: std::io::Error) -> SignalError {
+        SignalError::new(Reason::Unavailable, error)
+    }
+}

@@ -4,10 +4,12 @@
 //! to the ingester, the compactor and the checks of objects, which name no signal themselves.
 //!
 //! - `store` has the trait; `head`, `query` and `stored_parts` have the types in its methods.
+//! - `derived` has the trait of the indexes and rollups that a signal can add over many objects.
 //! - `erased` wraps an implementation in trait objects. They are called once for a batch, a query or a tenant's part of
 //!   an object, never for a row.
 //! - `registry` finds them by `model::Signal`, and checks settings against them.
 
+mod derived;
 mod erased;
 mod error;
 mod head;
@@ -16,6 +18,7 @@ mod registry;
 mod store;
 mod stored_parts;
 
+pub use derived::{DerivedInput, DerivedKind, DerivedProfile, DerivedSources};
 pub use erased::{DecodedBatch, FrozenHead, HeadView, MergedParts, RegisteredSignal, ShardHead};
 pub use error::SignalError;
 pub use head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};

@@ -1,10 +1,12 @@
 //! The trait that a signal implements.
 
+use crate::derived::DerivedKind;
 use crate::error::SignalError;
 use crate::head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};
 use crate::query::{EmitReply, QueryResources, ShardQuery};
 use crate::stored_parts::{MergeRequest, PartContents, SamplingRule};
 use block::{HeadPart, PartDamage, PartSections, TenantPart};
+use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
 use model::{InvalidSetting, Matcher, Signal, TenantId};
 use std::sync::Arc;
@@ -141,6 +143,16 @@ pub trait SignalStore: Send + Sync + 'static {
 
     /// Merges a tenant's parts, which are ordered oldest first, without expired and deleted rows.
     fn merge(&self, inputs: &[Self::Reader], request: &MergeRequest<'_>) -> Result<Self::Merge, Self::Error>;
+
+    /// False only if a merge would remove nothing of the part for this request. Its block is then not rewritten.
+    fn may_have_deleted_rows(_reader: &Self::Reader, _request: &DeleteRequest) -> Result<bool, Self::Error> {
+        Ok(true)
+    }
+
+    /// The kinds of objects that the compactor derives from the parts of large tenants.
+    fn derived_kinds(&self) -> Vec<Arc<dyn DerivedKind>> {
+        Vec::new()
+    }
 
     /// Checks the selector of a delete request or a shorter retention. Returns matchers that all its rows satisfy. An
     /// empty selector selects all rows.

@@ -29,7 +29,7 @@ pub async fn restore_backup(
     progress: TransferProgress<'_>,
 ) -> Result<(), BackupError> {
     let mut catalog = manifest.snapshot.catalog()?;
-    catalog.forget_merge_inputs();
+    catalog.forget_redundant_objects();
     repository.check_copies_exist(manifest).await?;
     let present: HashSet<String> = target.list("").await?.into_iter().map(|object| object.name).collect();
     match (unfinished_restore(target).await?, present.iter().min()) {

@@ -6,7 +6,8 @@ use crate::catalog_copies::read_newest_copy;
 use crate::catalog_rebuild::open_object;
 use crate::error::IntegrityError;
 use block::ContainerMeta;
-use control::catalog::{Catalog, InstallationId, ObjectName, object_name::OBJECT_FOLDERS};
+use control::catalog::object_name::{OBJECT_FOLDERS, is_derived};
+use control::catalog::{Catalog, InstallationId, ObjectName};
 use model::Reason;
 use objects::ObjectStorage;
 use std::cmp::Reverse;
@@ -37,7 +38,7 @@ impl BucketSurvey {
         let mut sizes = BTreeMap::new();
         for folder in OBJECT_FOLDERS {
             let listed = store.list(folder).await?.into_iter();
-            let own = listed.filter(|object| ObjectName::parse(&object.name).is_some());
+            let own = listed.filter(|object| ObjectName::parse(&object.name).is_some() && !is_derived(&object.name));
             sizes.extend(own.map(|object| (object.name, object.bytes)));
         }
         Ok(BucketSurvey { store: store.clone(), sizes, newest_copy: read_newest_copy(store, drop).await? })

@@ -27,7 +27,7 @@ struct SignalCase {
     read: fn(Arc<dyn PartSections>) -> Vec<PlainRow>,
 }
 
-fn scatter(seed: u64) -> u64 {
+pub fn scatter(seed: u64) -> u64 {
     (seed + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 24
 }
 
@@ -39,7 +39,7 @@ impl StoredPayload for MemoryPayload {
     }
 }
 
-fn encode_lines(rows: &[PlainRow]) -> TenantPart {
+pub fn encode_lines(rows: &[PlainRow]) -> TenantPart {
     let labels = r#"{app="a"}"#;
     let mut builder = wire::loki::LokiPushBuilder::new();
     builder.begin_stream(labels);
@@ -81,7 +81,7 @@ fn read_lines(sections: Arc<dyn PartSections>) -> Vec<PlainRow> {
     rows
 }
 
-fn encode_samples(rows: &[PlainRow]) -> TenantPart {
+pub fn encode_samples(rows: &[PlainRow]) -> TenantPart {
     let settings = MetricStoreSettings { page_samples: GROUP_ROWS, ..MetricStoreSettings::default() };
     let mut encoder = MetricEncoder::new(&settings).expect("an encoder");
     for (name, own) in ["a", "b", "c"].into_iter().zip(rows.chunks(GROUP_ROWS)) {
@@ -106,7 +106,7 @@ fn read_samples(sections: Arc<dyn PartSections>) -> Vec<PlainRow> {
     rows
 }
 
-fn encode_spans(rows: &[PlainRow]) -> TenantPart {
+pub fn encode_spans(rows: &[PlainRow]) -> TenantPart {
     let mut writer = TracePartWriter::new();
     for group in rows.chunks(GROUP_ROWS) {
         let spans: Vec<_> =

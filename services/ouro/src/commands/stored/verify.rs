@@ -3,7 +3,8 @@
 use super::object_location::{self, LocatedObject};
 use crate::args::{CatalogVerifyArgs, VerifyArgs};
 use client::http::ApiClient;
-use control::catalog::{ObjectName, object_name::OBJECT_FOLDERS};
+use control::catalog::ObjectName;
+use control::catalog::object_name::{OBJECT_FOLDERS, block_prefix, is_derived};
 use indicatif::{ProgressBar, ProgressStyle};
 use integrity::{BucketAudit, CatalogObject};
 use model::{ByteSize, TenantId};
@@ -22,10 +23,13 @@ pub async fn verify_objects(args: VerifyArgs) -> anyhow::Result<()> {
         anyhow::ensure!(!listed.is_empty(), "there are no segments and no blocks in {}", store.describe());
         all.extend(listed.into_iter().map(|object| to_located(&store, object.name)));
     }
-    let count = all.len();
     if let Some(tenant) = without {
         return verify_tenant_absent(all, tenant).await;
     }
+
+    // Their checksums are in the catalog, and the compactor compares them.
+    all.retain(|(_, object)| !object.name.as_deref().is_some_and(is_derived));
+    let count = all.len();
     let damaged = read_objects(all).await?;
     anyhow::ensure!(damaged == 0, "{damaged} of {count} objects are damaged");
     Ok(())
@@ -43,7 +47,8 @@ pub async fn verify_catalog(args: CatalogVerifyArgs) -> anyhow::Result<()> {
     for fault in &audit.faults {
         println!("{fault}");
     }
-    let unnamed: Vec<&ListedObject> = audit.unnamed.iter().filter(|object| listed.contains(object)).collect();
+    let unnamed: Vec<&ListedObject> =
+        audit.unnamed.iter().filter(|object| !is_derived(&object.name) && listed.contains(object)).collect();
     let bytes = ByteSize(unnamed.iter().map(|object| object.bytes).sum());
     println!("the catalog names {} objects; {} others ({bytes}) will be removed", named.len(), unnamed.len());
     let mut damaged = 0;
@@ -75,9 +80,16 @@ async fn verify_tenant_absent(all: Vec<(String, LocatedObject)>, tenant: TenantI
     let progress = new_progress_bar(all.len())?;
     let count = all.len();
     let mut found = 0;
-    for (text, LocatedObject { object, .. }) in all {
+    for (text, LocatedObject { object, name }) in all {
         let own = tenant.clone();
-        if let Some(rows) = tokio::task::spawn_blocking(move || integrity::count_tenant_rows(object, &own)).await?? {
+        if let Some(name) = name.filter(|name| is_derived(name)) {
+            if name.starts_with(&block_prefix(&tenant)) {
+                found += 1;
+                progress.suspend(|| println!("{text}: derived from rows of {tenant}"));
+            }
+        } else if let Some(rows) =
+            tokio::task::spawn_blocking(move || integrity::count_tenant_rows(object, &own)).await??
+        {
             found += 1;
             progress.suspend(|| println!("{text}: {rows} rows of {tenant}"));
         }
