@@ -2,6 +2,7 @@
 //! deletes objects that the catalog does not list.
 
 use crate::counters::CompactorCounters;
+use crate::derived;
 use crate::due_deletes::{self, DueDeletes};
 use crate::error::CompactorError;
 use crate::lease::{self, HeldLease};
@@ -102,7 +103,7 @@ impl BucketJanitor {
         self.remove_expired(lease, &catalog, &ledger).await?;
         self.correct_deletes(lease, &catalog, &ledger).await?;
         self.save_catalog(lease).await?;
-        self.sweep_orphans(lease).await?;
+        self.sweep_orphans(lease, &catalog).await?;
         let reported = self.save_usage(lease).await;
         self.finish_deletes(lease, &ledger).await.and(reported)
     }
@@ -235,7 +236,8 @@ impl BucketJanitor {
         Ok(())
     }
 
-    async fn sweep_orphans(&mut self, lease: &HeldLease) -> Result<(), CompactorError> {
+    /// `earlier` is a catalog from before this call.
+    async fn sweep_orphans(&mut self, lease: &HeldLease, earlier: &Catalog) -> Result<(), CompactorError> {
         let merger = self.merger.clone();
         let BlockMerger { store, settings, .. } = &*merger;
         // List the objects before reading the catalog: an object that is added after that is younger than the grace
@@ -243,11 +245,19 @@ impl BucketJanitor {
         let mut listed = Vec::new();
         for folder in OBJECT_FOLDERS {
             listed.extend(store.list(folder).await?);
+            store.delete_unfinished_files(folder, |name| {
+                !earlier.contains(name) && orphans::can_never_be_added(earlier, name)
+            });
         }
+        if let Err(error) = derived::remove_lost(&merger, &self.counters, earlier, &listed).await {
+            tracing::warn!(%error, "cannot remove lost derived objects, retrying after compactor.interval");
+        }
+
         let mut catalog = self.current_catalog(lease).await?;
         self.counters.segments_now.store(catalog.segments().count() as u64, Ordering::Relaxed);
         self.counters.blocks_now.store(catalog.blocks().count() as u64, Ordering::Relaxed);
         self.counters.set_stored_bytes(&catalog);
+        self.counters.set_derived(&catalog);
         let oldest = catalog.segments().map(|segment| segment.created.max(0) as u64).min();
         self.counters.oldest_segment.store(oldest.unwrap_or(0), Ordering::Relaxed);
         let unnamed = self.unnamed.update(&catalog, &listed, Instant::now(), settings.grace);
@@ -256,7 +266,8 @@ impl BucketJanitor {
         }
         let origins: HashSet<&String> = catalog.merge_records().iter().flat_map(|record| &record.of).collect();
         for object in unnamed {
-            if !orphans::can_never_be_added(&catalog, &object.name) || origins.contains(&object.name) {
+            let is_needed = catalog.contains(&object.name) || origins.contains(&object.name);
+            if is_needed || !orphans::can_never_be_added(&catalog, &object.name) {
                 continue;
             }
             lease.check_valid()?;

@@ -31,6 +31,13 @@ pub struct CompactorCounters {
     pub damaged_merges: AtomicU64,
     pub scrubbed_bytes: AtomicU64,
     pub scrub_passes: AtomicU64,
+    pub derived_builds: AtomicU64,
+    pub damaged_derived: AtomicU64,
+    pub derived_failures: AtomicU64,
+    pub derived_merges: AtomicU64,
+    pub unaffected_blocks: AtomicU64,
+    derived_bytes_now: AtomicU64,
+    derived_now: AtomicU64,
     /// Bytes by tenant and signal, at the last maintenance.
     stored_bytes: Mutex<Vec<(String, PerSignal<u64>)>>,
     jobs: AtomicU64,
@@ -56,6 +63,10 @@ pub struct CompactorTotals {
     failures: u64,
     #[serde(rename = "mended")]
     rebuilt_blocks: u64,
+    derived_builds: u64,
+    derived_merges: u64,
+    damaged_derived: u64,
+    unaffected_blocks: u64,
 }
 
 impl CompactorCounters {
@@ -84,6 +95,11 @@ impl CompactorCounters {
             });
         }
         *self.stored_bytes.lock().unwrap_or_else(PoisonError::into_inner) = bounded.snapshot();
+    }
+
+    pub(crate) fn set_derived(&self, catalog: &Catalog) {
+        self.derived_now.store(catalog.all_derived_objects().count() as u64, Ordering::Relaxed);
+        self.derived_bytes_now.store(catalog.all_derived_objects().map(|entry| entry.bytes).sum(), Ordering::Relaxed);
     }
 
     fn write_stored_bytes(&self, out: &mut Exposition) {
@@ -116,6 +132,10 @@ impl CompactorCounters {
             swept_bytes: load(&self.swept_bytes),
             failures: load(&self.failures),
             rebuilt_blocks: load(&self.rebuilt_blocks),
+            derived_builds: load(&self.derived_builds),
+            derived_merges: load(&self.derived_merges),
+            damaged_derived: load(&self.damaged_derived),
+            unaffected_blocks: load(&self.unaffected_blocks),
         }
     }
 
@@ -145,6 +165,11 @@ impl CompactorCounters {
         }
         let help = "Merges with damaged blocks that cannot be rebuilt.";
         out.gauge("ouro_compactor_damaged_merges", help, &[], load(&self.damaged_merges) as f64);
+        let help = "Bytes of derived objects in the catalog at the last maintenance.";
+        out.gauge("ouro_compactor_derived_bytes", help, &[], load(&self.derived_bytes_now) as f64);
+        let help = "Derived objects in the catalog at the last maintenance.";
+        out.gauge("ouro_compactor_derived_objects", help, &[], load(&self.derived_now) as f64);
+
         for (name, help, count) in [
             ("ouro_compactor_jobs_total", "Merges completed.", &self.jobs),
             ("ouro_compactor_inputs_total", "Segments and blocks merged.", &self.inputs),
@@ -167,6 +192,27 @@ impl CompactorCounters {
             ("ouro_compactor_scrub_passes_total", "Background checks of all objects completed.", &self.scrub_passes),
             ("ouro_compactor_deleted_orphans_total", "Unreferenced objects deleted.", &self.swept),
             ("ouro_compactor_deleted_orphan_bytes_total", "Bytes of unreferenced objects deleted.", &self.swept_bytes),
+            ("ouro_compactor_derived_builds_total", "Derived objects built from rows.", &self.derived_builds),
+            (
+                "ouro_compactor_derived_damaged_total",
+                "Derived objects removed because they were damaged or lost.",
+                &self.damaged_derived,
+            ),
+            (
+                "ouro_compactor_derived_failures_total",
+                "Derived objects that could not be written.",
+                &self.derived_failures,
+            ),
+            (
+                "ouro_compactor_derived_merges_total",
+                "Derived objects written from other derived objects.",
+                &self.derived_merges,
+            ),
+            (
+                "ouro_compactor_unaffected_blocks_total",
+                "Blocks that had no rows of a delete request, and were not rewritten.",
+                &self.unaffected_blocks,
+            ),
         ] {
             out.counter(name, help, &[], load(count));
         }

@@ -112,6 +112,14 @@ impl DueDeletes {
         self.requests().any(|(tenant, request)| block_has_rows(block, tenant, request)) || self.is_fully_expired(block)
     }
 
+    /// Returns the requests for which a block must be searched. Empty if it is rewritten whatever a search finds.
+    pub fn requests_to_search(&self, block: &BlockEntry) -> Vec<Arc<DeleteRequest>> {
+        let own = self.requests.get(&block.tenant).into_iter().flatten();
+        let requests: Vec<_> = own.filter(|request| block_has_rows(block, &block.tenant, request)).cloned().collect();
+        let is_rewritten = self.is_fully_expired(block) || requests.iter().any(|request| request.query.is_empty());
+        if is_rewritten { Vec::new() } else { requests }
+    }
+
     /// Whether a block has no rows left that a shorter retention applies to.
     pub fn has_no_expired_rows(&self, block: &BlockEntry) -> bool {
         let mut own = self.expired.get(&block.tenant).into_iter().flatten();
@@ -257,6 +265,25 @@ mod tests {
         check("a", Signal::Logs, (2, 5), 0, 0);
         check("a", Signal::Metrics, (1, 5), 0, 0);
         check("b", Signal::Logs, (1, 5), 0, 0);
+    }
+
+    #[test]
+    fn deletes_and_merges_take_turns() {
+        let segments = [0, 1, 2].map(|after| segment_entry(Signal::Logs, 0, after, 0));
+        let deleted = segment_entry(Signal::Metrics, 0, 0, 0);
+        let catalog = catalog_with(segments.into_iter().chain([deleted.clone()]));
+        let mut catalog = replace_by_block(catalog, "a", &[&deleted.name]);
+        request_delete(&mut catalog, "a", Signal::Metrics, 0, 9, 0);
+        let due = Arc::new(DueDeletes::new(catalog.deletes(), |_| true));
+
+        for (prefers_deletes, fan_in, want) in
+            [(true, 3, Signal::Metrics), (false, 3, Signal::Logs), (false, 4, Signal::Metrics)]
+        {
+            let settings = CompactorSettings { segment_age: Duration::ZERO, fan_in, ..CompactorSettings::default() };
+            let mut planner = test_planner(&catalog, &settings, 1000, &due);
+            planner.prefers_deletes = prefers_deletes;
+            assert_eq!(planner.next_job().map(|job| job.signal), Some(want));
+        }
     }
 
     #[test]

@@ -36,6 +36,8 @@ pub enum CompactorError {
     Delete { tenant: TenantId, source: SignalError },
     #[error("merging {signal} of tenant {tenant} failed: {source}")]
     Merge { signal: Signal, tenant: TenantId, source: SignalError },
+    #[error("writing {name} failed: {source}")]
+    Derive { name: String, source: SignalError },
     #[error(transparent)]
     UnknownSignal(SignalError),
 }
@@ -57,7 +59,9 @@ impl CompactorError {
             | CompactorError::Withdrawn
             | CompactorError::InputsGone { .. } => Reason::Unavailable,
             CompactorError::Block(error) => error.reason(),
-            CompactorError::Merge { source, .. } | CompactorError::UnknownSignal(source) => source.reason(),
+            CompactorError::Merge { source, .. }
+            | CompactorError::Derive { source, .. }
+            | CompactorError::UnknownSignal(source) => source.reason(),
             CompactorError::Delete { .. }
             | CompactorError::CatalogBackup(_)
             | CompactorError::Catalog(_)

@@ -6,7 +6,8 @@
 //! - `lease` acquires the leases. Every change of the catalog carries the epoch of a lease.
 //! - `retention` decides which rows may be destroyed, for merges and the maintenance alike.
 //! - `merge_planner` selects the objects to merge, `merge_loop` acquires a lease on them unless one of the
-//!   `peer_merges` includes them, and `merger` merges them.
+//!   `peer_merges` includes them, and `merger` merges them. `delete_search` spares blocks without deleted rows.
+//! - `derived` keeps indexes and rollups over the objects of large tenants.
 //! - `bucket_janitor` runs the maintenance: it removes expired objects, `due_deletes` finds objects with deleted
 //!   rows, `orphans` finds objects to delete, and `repair` verifies merged blocks before their inputs are deleted.
 //! - `scrubber` reads all objects slowly. `damaged_objects` has those that it or a merge found damaged, and `salvage`
@@ -15,13 +16,17 @@
 
 mod api;
 mod bucket_janitor;
+mod buffered_object;
 mod compactor;
 mod control_group;
 mod counters;
 mod damaged_objects;
+mod delete_search;
+mod derived;
 mod due_deletes;
 mod due_sampling;
 mod error;
+mod failed_inputs;
 mod lease;
 mod merge_loop;
 mod merge_planner;

@@ -3,6 +3,7 @@
 use crate::counters::CompactorCounters;
 use crate::due_deletes::DueDeletes;
 use crate::error::CompactorError;
+use crate::failed_inputs::FailedInputs;
 use crate::lease::{self, HeldLease, LeaseResult};
 use crate::merge_planner::{MergeJob, MergePlanner};
 use crate::merger::BlockMerger;
@@ -11,8 +12,7 @@ use control::catalog::Catalog;
 use model::TenantId;
 use model::clock::unix_millis;
 use node::StopSignal;
-use outbound::backoff::RetryBackoff;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use telemetry::task_span;
@@ -21,22 +21,16 @@ use tokio::time::Instant;
 use tracing::Instrument;
 use tracing::field::{Empty, display};
 
-/// The longest pause after a failed merge, in units of `compactor.interval`.
-const MAX_RETRY_INTERVALS: u32 = 128;
-
-/// An input of a merge that failed although no damage was found. The pause doubles with each failure.
-struct FailedInput {
-    retry_at: Instant,
-    failures: u32,
-}
-
 pub struct MergeLoop {
     merger: Arc<BlockMerger>,
     counters: Arc<CompactorCounters>,
     peer_merges: PeerMerges,
     /// The catalog version after the last merge.
     catalog_version: u64,
-    failed: HashMap<String, FailedInput>,
+    /// Inputs of merges that failed although no damage was found.
+    failed: FailedInputs,
+    /// After a merge, deletes come first for half as long as it took. So neither can starve the other.
+    deletes_first_until: Instant,
     /// Objects that are damaged, or wait for a retry. They are skipped, so that they do not block other merges.
     unmergeable: HashSet<String>,
 }
@@ -48,7 +42,8 @@ impl MergeLoop {
             counters,
             peer_merges: PeerMerges::default(),
             catalog_version: 0,
-            failed: HashMap::new(),
+            failed: FailedInputs::default(),
+            deletes_first_until: Instant::now(),
             unmergeable: HashSet::new(),
         }
     }
@@ -79,6 +74,7 @@ impl MergeLoop {
                 leased_job = self.take_job() => leased_job?,
             };
             let Some((job, lease)) = leased_job else { return Ok(()) };
+            let begun = Instant::now();
             // A merge can be interrupted anywhere: it leaves only unreferenced objects.
             let done = tokio::select! {
                 () = stopping.wait() => {
@@ -87,6 +83,9 @@ impl MergeLoop {
                 }
                 done = lease.run_while_held(self.run_job(&job, &lease)) => done,
             };
+            if job.single_block().is_none() {
+                self.deletes_first_until = Instant::now() + begun.elapsed() / 2;
+            }
             match done {
                 Err(CompactorError::LeaseLost { epoch }) => {
                     tracing::warn!(epoch, "merge stopped, its lease was lost")
@@ -101,16 +100,15 @@ impl MergeLoop {
         let merger = self.merger.clone();
         let control = &merger.control;
         let ttl = merger.settings.lease;
+        let prefers_deletes = Instant::now() < self.deletes_first_until;
         loop {
             let catalog = control.catalog(self.catalog_version).await?;
-            for gone in self.peer_merges.update(catalog.merge_leases(), Instant::now(), ttl) {
-                lease::end_merge_lease(control, gone.clone()).await?;
-                tracing::warn!(epoch = gone.epoch, "lease of a failed compactor ended");
-                self.peer_merges.remove(&gone);
-            }
+            self.peer_merges.follow(control, catalog.merge_leases(), ttl).await?;
             self.update_unmergeable(&catalog).await?;
             let due = merger.due_deletes(&catalog).await?;
-            let Some(job) = node::run_blocking(|| self.plan_job(&catalog, &due)) else { return Ok(None) };
+            let Some(job) = node::run_blocking(|| self.plan_job(&catalog, &due, prefers_deletes)) else {
+                return Ok(None);
+            };
             // In a wrong bucket, the inputs would be missing, or be other objects of the same names.
             merger.store.check_owner().await?;
             match lease::acquire_merge_lease(control, ttl, job.names()).await? {
@@ -121,21 +119,21 @@ impl MergeLoop {
         }
     }
 
-    fn plan_job(&self, catalog: &Catalog, due: &Arc<DueDeletes>) -> Option<MergeJob> {
+    fn plan_job(&self, catalog: &Catalog, due: &Arc<DueDeletes>, prefers_deletes: bool) -> Option<MergeJob> {
         let BlockMerger { settings, limits, .. } = &*self.merger;
         let kept = |tenant: &TenantId, signal| limits.tenant_limits(tenant).retention.period(signal);
         let unmergeable = &self.unmergeable;
         let leased = &self.peer_merges.inputs();
         let signals: &Vec<_> = &self.merger.signals.signals().collect();
-        MergePlanner { catalog, settings, signals, now: unix_millis(), unmergeable, leased, due, retention: &kept }
+        let now = unix_millis();
+        MergePlanner { catalog, settings, signals, now, unmergeable, leased, due, prefers_deletes, retention: &kept }
             .next_job()
     }
 
     async fn update_unmergeable(&mut self, catalog: &Catalog) -> Result<(), CompactorError> {
         self.merger.damaged.follow_catalog(catalog).await?;
-        self.failed.retain(|name, _| catalog.contains(name));
-        let waiting = self.failed.iter().filter(|(_, input)| Instant::now() < input.retry_at);
-        self.unmergeable = waiting.map(|(name, _)| name.clone()).chain(self.merger.damaged.names()).collect();
+        self.failed.retain(|name| catalog.contains(name));
+        self.unmergeable = self.failed.waiting().chain(self.merger.damaged.names()).collect();
         Ok(())
     }
 
@@ -160,15 +158,17 @@ impl MergeLoop {
     }
 
     fn retry_later(&mut self, name: String) {
-        let interval = self.merger.settings.interval;
-        let backoff = RetryBackoff::new(interval, interval.saturating_mul(MAX_RETRY_INTERVALS));
-        let failures = self.failed.get(&name).map_or(1, |last| last.failures + 1);
-        let retry_at = Instant::now() + backoff.pause_after(failures);
-        self.failed.insert(name, FailedInput { retry_at, failures });
+        self.failed.retry_later(name, self.merger.settings.interval);
     }
 
     /// Runs a job. Inputs that cannot be read are left out of the next ones.
     async fn run_job(&mut self, job: &MergeJob, lease: &HeldLease) -> Result<(), CompactorError> {
+        if let Some(version) = self.merger.mark_if_unaffected(job, lease).await? {
+            self.counters.unaffected_blocks.fetch_add(1, Ordering::Relaxed);
+            self.catalog_version = version;
+            return Ok(());
+        }
+
         let begun = Instant::now();
         let signal = job.signal;
         let level = job.inputs.level();

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Blocks of this level are not merged again within the first window.
-const MAX_LEVEL: u8 = 3;
+pub const MAX_LEVEL: u8 = 3;
 /// How many times longer each further window is than the one before, and how many further windows there are.
 const WINDOW_GROWTH: u32 = 8;
 const MAX_WINDOW_LEVEL: u8 = 2;
@@ -26,6 +26,19 @@ const MAX_WINDOW_LEVEL: u8 = 2;
 const MIN_WINDOWS_PER_RETENTION: u32 = 4;
 /// The maximum number of inputs of a job. Each is open and has at least one page in memory.
 const MAX_JOB_INPUTS: usize = 64;
+
+/// A block is in memory once while it is written or checked.
+const MAX_STORED_BLOCK_BYTES: u64 = 128 << 20;
+
+/// Returns into how many blocks of similar size these rows are divided, rather than full ones and a small rest.
+pub fn count_blocks(raw_bytes: u64, stored_bytes: u64, settings: &CompactorSettings) -> u64 {
+    raw_bytes.div_ceil(settings.block_bytes.0.max(1)).max(stored_bytes.div_ceil(MAX_STORED_BLOCK_BYTES)).max(1)
+}
+
+/// Only small blocks are merged with others.
+pub fn is_small_block(block: &BlockEntry, settings: &CompactorSettings) -> bool {
+    block.raw_bytes < settings.block_bytes.0 / 2 && block.bytes < MAX_STORED_BLOCK_BYTES / 2
+}
 
 /// Objects of one signal to merge.
 #[derive(Debug, Clone)]
@@ -45,6 +58,11 @@ impl MergeJob {
     pub fn names(&self) -> Vec<String> {
         self.inputs.names()
     }
+
+    /// Returns the block, if the job only removes rows from it.
+    pub fn single_block(&self) -> Option<&Arc<BlockEntry>> {
+        self.inputs.blocks.first().filter(|_| self.inputs.blocks.len() == 1 && self.inputs.segments.is_empty())
+    }
 }
 
 /// Selects the next job.
@@ -61,20 +79,22 @@ pub struct MergePlanner<'a> {
     pub leased: &'a HashSet<String>,
     /// Delete requests that are due.
     pub due: &'a Arc<DueDeletes>,
+    /// Whether it is the turn of objects with rows to delete, or that of merges.
+    pub prefers_deletes: bool,
     /// Returns the retention of a tenant, or `None` if rows are kept forever.
     pub retention: &'a dyn Fn(&TenantId, Signal) -> Option<Duration>,
 }
 
 impl MergePlanner<'_> {
-    /// Returns the next job: first objects with rows to delete, then segments, which slow down queries most, then
-    /// blocks to merge, and then one to sample.
+    /// Returns the next job. Segments, which slow down queries most, are merged before blocks. Sampling comes last.
     pub fn next_job(&self) -> Option<MergeJob> {
-        if let Some(job) = self.signals.iter().find_map(|signal| self.delete_job(*signal)) {
-            return Some(job);
-        }
-        let segment_job = self.signals.iter().find_map(|signal| self.segment_job(*signal));
-        let merge_job = segment_job.or_else(|| self.signals.iter().find_map(|signal| self.block_job(*signal)));
-        merge_job.or_else(|| self.sampling_job())
+        let delete_job = || self.signals.iter().find_map(|signal| self.delete_job(*signal));
+        let merge_job = || {
+            let segment_job = self.signals.iter().find_map(|signal| self.segment_job(*signal));
+            segment_job.or_else(|| self.signals.iter().find_map(|signal| self.block_job(*signal)))
+        };
+        let job = if self.prefers_deletes { delete_job().or_else(merge_job) } else { merge_job().or_else(delete_job) };
+        job.or_else(|| self.sampling_job())
     }
 
     fn sampling_job(&self) -> Option<MergeJob> {
@@ -157,7 +177,7 @@ impl MergePlanner<'_> {
     fn block_job(&self, signal: Signal) -> Option<MergeJob> {
         self.blocks_by_tenant(signal).find_map(|(tenant, blocks)| {
             // Skip tenants with running merges: the blocks that these create will be adjacent.
-            if blocks.iter().any(|block| self.leased.contains(&block.name)) {
+            if blocks.iter().any(|block| is_small_block(block, self.settings) && self.leased.contains(&block.name)) {
                 return None;
             }
             let mut all = Vec::from_iter(blocks);
@@ -194,12 +214,12 @@ impl MergePlanner<'_> {
                     && (is_last || block.level == first.level)
                     && !has_barrier(barriers, first.place, block.place)
             };
-            let len = self.mergeable_prefix(
-                rest,
-                |block| block.raw_bytes,
-                |block| self.can_merge_block(block, wider) && is_adjacent(block),
-            );
-            if len >= if is_last { 2 } else { self.settings.fan_in } && (is_last || wider == 0) {
+            let fits = |block: &BlockEntry| self.can_merge_block(block, wider) && is_adjacent(block);
+            let len = self.mergeable_prefix(rest, |block| block.raw_bytes, fits);
+            let is_full = len >= self.settings.fan_in || rest.get(len).is_some_and(|next| fits(next));
+            // The new block follows those of its place, so it must not leave one of them behind.
+            let len = rest.get(len).map_or(len, |next| rest[..len].partition_point(|block| block.place < next.place));
+            if len >= 2 && (is_last || (is_full && wider == 0)) {
                 return Some(rest[..len].iter().map(|block| Arc::clone(block)).collect());
             }
             rest = &rest[len.max(1)..];
@@ -225,9 +245,8 @@ impl MergePlanner<'_> {
     }
 
     fn can_merge_block(&self, block: &BlockEntry, wider: u8) -> bool {
-        let is_small = block.raw_bytes < self.settings.block_bytes.0 / 2;
         // Shorter retentions and sampling come first, so that their rows do not stay for as long as a wide block.
-        is_small
+        is_small_block(block, self.settings)
             && block.level < MAX_LEVEL + wider
             && (wider == 0 || (self.due.has_no_expired_rows(block) && !self.due.sampling.is_unsampled(block)))
             && self.is_available(&block.name)

@@ -6,18 +6,17 @@ use crate::due_deletes::DueDeletes;
 use crate::due_sampling::{MergeSampling, find_neighbours};
 use crate::error::CompactorError;
 use crate::lease::HeldLease;
-use crate::merge_planner::MergeJob;
+use crate::merge_planner::{MergeJob, count_blocks};
 use crate::merge_progress::{MergeProgress, ProgressGuard};
 use crate::retention::RetentionGuard;
 use crate::settings::CompactorSettings;
 use block::{BlockMeta, PartSections, SegmentReader, TenantPart};
-use bytes::Bytes;
 use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, ObjectName, RowPlace};
 use control::deletes::DeleteRequest;
 use integrity::loss_marker::{LossMarker, MARKER_SERIAL_BIT};
 use model::{TenantId, TimeRange};
 use node::{ComputePools, WorkKind};
-use objects::ObjectStorage;
+use objects::{ObjectStorage, UploadBody};
 use signals::{MergeRequest, MergedParts, RegisteredSignal, SignalRegistry};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -27,7 +26,7 @@ use tenancy::{LimitTable, TenantLimits};
 use tracing::Instrument;
 
 /// Parts up to this size are read completely.
-const MAX_WHOLE_READ_BYTES: u64 = 4 << 20;
+pub const MAX_WHOLE_READ_BYTES: u64 = 4 << 20;
 
 /// What merging needs.
 pub struct BlockMerger {
@@ -174,7 +173,7 @@ impl BlockMerger {
             sampling_neighbours,
             range: TimeRange::new(oldest, i64::MAX),
             deletes: without.iter().chain(&passed).cloned().collect(),
-            block_bytes: self.settings.block_bytes.0,
+            settings: self.settings.clone(),
         };
         let scratch = self.scratch.clone();
         let mut parts = self.compute.run(WorkKind::Compactions, move || merge.begin(&scratch)).await?;
@@ -191,7 +190,7 @@ impl BlockMerger {
             fail::fail_point!("compact::before_upload");
             lease.check_valid()?;
             let span = child_span!("upload", object = entry.name, rows = entry.rows, bytes = entry.bytes);
-            self.store.put(&entry.name, data).instrument(span).await?;
+            self.store.put_body(&entry.name, data).instrument(span).await?;
             fail::fail_point!("compact::after_upload");
             progress.add_merged_bytes(entry.raw_bytes);
             added.push(entry);
@@ -221,7 +220,7 @@ impl BlockMerger {
         let (entry, data) = self.build_block(job, part, (&without, &passed), (lease.epoch, serial));
 
         lease.check_valid()?;
-        self.store.put(&entry.name, data).await?;
+        self.store.put_body(&entry.name, data).await?;
         added.push(entry);
         Ok(())
     }
@@ -234,7 +233,7 @@ impl BlockMerger {
         part: TenantPart,
         (without, passed): (&[Arc<DeleteRequest>], &[Arc<DeleteRequest>]),
         (epoch, serial): (u64, u32),
-    ) -> (BlockEntry, Bytes) {
+    ) -> (BlockEntry, UploadBody) {
         let inputs = &job.inputs;
         let signal = job.signal;
         let level = inputs.level();
@@ -256,10 +255,10 @@ impl BlockMerger {
         let raw_bytes = part.raw_bytes;
         let times = part.times;
         let name = ObjectName::block(&tenant, signal, epoch, serial).to_string();
-        let (data, _) = block::write_block(meta, part);
+        let data = UploadBody::Pieces(block::write_block_pieces(meta, part));
         let min = times.min;
         let max = times.max;
-        let bytes = data.len() as u64;
+        let bytes = data.size_bytes() as u64;
         let without = without.iter().map(|request| request.version).collect();
         let shortened = passed.iter().filter(|passed| max <= passed.end).map(|passed| passed.version).collect();
         let entry = BlockEntry {
@@ -292,18 +291,17 @@ struct TenantMerge {
     /// The times within the tenant's retention.
     range: TimeRange,
     deletes: Vec<Arc<DeleteRequest>>,
-    block_bytes: u64,
+    settings: Arc<CompactorSettings>,
 }
 
 impl TenantMerge {
     /// Opens the tenant's parts of the inputs. Blocks.
     fn begin(self, scratch: &Path) -> Result<MergedParts, CompactorError> {
-        let TenantMerge { signal, inputs, tenant, limits, sampling_neighbours, range, deletes, block_bytes } = self;
+        let TenantMerge { signal, inputs, tenant, limits, sampling_neighbours, range, deletes, settings } = self;
         let entries: Vec<_> = inputs.iter().filter_map(|input| input.directory().part(&tenant)).collect();
-        // Create blocks of similar size, rather than full ones and a small rest.
         let raw_bytes: u64 = entries.iter().map(|part| part.raw_bytes).sum();
-        let blocks = raw_bytes.div_ceil(block_bytes.max(1)).max(1);
-        let part_bytes = raw_bytes.div_ceil(blocks).max(1);
+        let stored_bytes = entries.iter().flat_map(|part| &part.sections).map(|section| section.len).sum();
+        let part_bytes = raw_bytes.div_ceil(count_blocks(raw_bytes, stored_bytes, &settings)).max(1);
         let keeps_all = deletes.is_empty() && entries.iter().all(|part| range.min <= part.times.min);
         let expected_rows = keeps_all.then(|| entries.iter().map(|part| part.rows).sum());
         let sections = inputs.iter().map(|input| input.load_sections(&tenant, MAX_WHOLE_READ_BYTES, scratch));

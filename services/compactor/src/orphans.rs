@@ -32,12 +32,12 @@ impl UnnamedObjects {
 }
 
 /// Whether the catalog can never add an object, even if a delayed command arrives. That holds for a segment if its
-/// shard has been flushed past the start of the segment, and for a block if the lease of its epoch has ended. Objects
+/// shard has been flushed past the start of the segment, and for others if the lease of its epoch has ended. Objects
 /// with other names are not Ouro's and must not be deleted.
 pub fn can_never_be_added(catalog: &Catalog, name: &str) -> bool {
     match ObjectName::parse(name) {
         Some(ObjectName::Segment { shard, after, .. }) => after < catalog.shard(shard).through,
-        Some(ObjectName::Block { epoch, .. }) => {
+        Some(ObjectName::Block { epoch, .. } | ObjectName::Derived { epoch, .. }) => {
             epoch <= catalog.epoch() && catalog.merge_leases().iter().all(|lease| lease.epoch != epoch)
         }
         None => false,
@@ -85,7 +85,10 @@ mod tests {
             ObjectName::Segment { shard, after, through: after + 1, term: 9 }.to_string()
         };
         let of_epoch = |epoch| ObjectName::block(&TenantId::anonymous(), Signal::Logs, epoch, 0).to_string();
+        let derived = |epoch| ObjectName::derived(&TenantId::anonymous(), Signal::Logs, "index", epoch).to_string();
         for (name, want) in [
+            (derived(1), true),
+            (derived(2), false),
             (of_shard(0, 0), true),
             (of_shard(0, 1), false),
             (of_shard(1, 0), false),

@@ -1,5 +1,8 @@
 //! Tracks the merges of other compactors, and finds those whose compactor has failed.
 
+use crate::control_group::ControlGroup;
+use crate::error::CompactorError;
+use crate::lease::end_merge_lease;
 use control::catalog::CompactionLease;
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -22,9 +25,24 @@ impl PeerMerges {
         }
     }
 
+    /// Follows the leases in a catalog, and ends those of failed compactors.
+    pub async fn follow(
+        &mut self,
+        control: &ControlGroup,
+        leases: &[CompactionLease],
+        ttl: Duration,
+    ) -> Result<(), CompactorError> {
+        for gone in self.update(leases, Instant::now(), ttl) {
+            end_merge_lease(control, gone.clone()).await?;
+            tracing::warn!(epoch = gone.epoch, "lease of a failed compactor ended");
+            self.remove(&gone);
+        }
+        Ok(())
+    }
+
     /// Updates the state from the leases in a catalog. Returns those that were not renewed for `ttl`, because their
     /// holder has failed.
-    pub fn update(&mut self, leases: &[CompactionLease], now: Instant, ttl: Duration) -> Vec<CompactionLease> {
+    fn update(&mut self, leases: &[CompactionLease], now: Instant, ttl: Duration) -> Vec<CompactionLease> {
         leases.iter().for_each(|lease| self.record_lease(lease, now));
         let is_old = |since: &Instant| now.saturating_duration_since(*since) >= ttl;
         // A lease that is not in the catalog has ended, or is newer than the catalog.
@@ -33,7 +51,7 @@ impl PeerMerges {
     }
 
     /// Removes a lease that has ended.
-    pub fn remove(&mut self, lease: &CompactionLease) {
+    fn remove(&mut self, lease: &CompactionLease) {
         self.0.remove(&lease.epoch);
     }
 

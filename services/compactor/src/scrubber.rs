@@ -4,6 +4,7 @@
 //! that it knows as damaged, to notice when they are restored.
 
 use crate::counters::CompactorCounters;
+use crate::derived::check_derived;
 use crate::error::CompactorError;
 use crate::merger::BlockMerger;
 use control::catalog::Catalog;
@@ -122,6 +123,7 @@ impl ObjectScrubber {
 
         let segments = catalog.segments().map(|segment| (&segment.name, segment.bytes));
         let mut objects: Vec<_> = segments.chain(catalog.blocks().map(|block| (&block.name, block.bytes))).collect();
+        objects.extend(catalog.all_derived_objects().map(|entry| (&entry.name, entry.bytes)));
         let total_bytes = objects.iter().map(|(_, bytes)| MIN_COUNTED_BYTES.max(*bytes)).sum();
         objects.retain(|(name, _)| **name > after);
         node::run_blocking(|| objects.sort_unstable());
@@ -146,7 +148,10 @@ impl ObjectScrubber {
         let catalog = control.catalog(0).await?;
         let Some(bytes) = catalog.object_bytes(name) else { return Ok(()) };
 
-        let checked = damaged.check(&catalog, name).await;
+        let checked = match catalog.derived_object(name) {
+            Some(entry) => check_derived(&self.merger, &self.counters, entry).await.map(|()| false),
+            None => damaged.check(&catalog, name).await,
+        };
         let pause_micros = (bytes.max(MIN_COUNTED_BYTES) * 1_000_000).checked_div(settings.scrub_rate.0);
         self.next_read = Instant::now() + Duration::from_micros(pause_micros.unwrap_or(0));
         match &checked {

@@ -32,10 +32,14 @@ pub struct CompactorSettings {
     /// remaining ones are merged too.
     #[serde(with = "settings::duration")]
     pub window: Duration,
-    /// The maximum size of a block before compression. Blocks of at least half this size are not merged again.
+    /// The maximum size of a block before compression. A block also ends at about 128 MiB as stored. Blocks of at least
+    /// half of either size are not merged again.
     pub block_bytes: ByteSize,
     /// The maximum size of the inputs of one merge before compression. A single larger segment is merged alone.
     pub job_bytes: ByteSize,
+    /// A tenant gets derived objects, such as indexes, for a window in which its blocks of a signal have this many
+    /// stored bytes, and likewise for its segments. 0 builds none.
+    pub derive_bytes: ByteSize,
     /// How long the leases of a compactor that has failed stay valid. Others take over its work after this time.
     #[serde(with = "settings::duration")]
     pub lease: Duration,
@@ -62,8 +66,9 @@ impl Default for CompactorSettings {
             retention_delay: Duration::from_secs(48 * 60 * 60),
             fan_in: 8,
             window: Duration::from_secs(24 * 60 * 60),
-            block_bytes: ByteSize::mib(512),
+            block_bytes: ByteSize::mib(2048),
             job_bytes: ByteSize::mib(2048),
+            derive_bytes: ByteSize::mib(256),
             lease: Duration::from_secs(30),
             scrub_rate: ByteSize::mib(1),
             accepted_losses: Vec::new(),

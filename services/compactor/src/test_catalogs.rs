@@ -93,6 +93,7 @@ pub fn test_planner<'a>(
         unmergeable: &NONE,
         leased: &NONE,
         due,
+        prefers_deletes: true,
         retention: &|_, _| None,
     }
 }

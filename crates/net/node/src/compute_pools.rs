@@ -24,11 +24,13 @@ pub enum WorkKind {
     Writes,
     Flushes,
     Compactions,
+    /// One takes up to a minute, for which the many short steps of a merge must not wait.
+    DerivedObjects,
 }
 
 #[derive(Debug, Clone)]
 pub struct ComputePools {
-    pools: Arc<[WorkPool; 3]>,
+    pools: Arc<[WorkPool; 4]>,
     reads: ReadPermits,
     /// For the handlers of requests, shared like those for reads.
     requests: ReadPermits,
@@ -43,8 +45,12 @@ pub struct ComputePools {
 impl ComputePools {
     pub(crate) fn new(cores: usize) -> ComputePools {
         let width = cores.max(1);
-        let pools =
-            Arc::new([WorkPool::new("writes", width), WorkPool::new("flushes", 1), WorkPool::new("compactions", 1)]);
+        let pools = Arc::new([
+            WorkPool::new("writes", width),
+            WorkPool::new("flushes", 1),
+            WorkPool::new("compactions", 1),
+            WorkPool::new("derived_objects", 1),
+        ]);
         // Readers wait for disks and peers at times, so a few more of them keep the cores busy.
         let reads = ReadPermits::new(width * 2, RESERVED_READ_PERMITS);
         let memory = MemoryPool::unlimited();

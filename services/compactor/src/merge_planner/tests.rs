@@ -153,3 +153,25 @@ fn merges_of_other_compactors_are_left_alone() {
     assert_eq!(next(&[2, 3]), [0, 1]);
     assert!(next(&[0, 1, 2, 3, 4, 5, 6]).is_empty());
 }
+
+#[test]
+fn blocks_are_sized_by_their_stored_bytes() {
+    for (raw_mib, stored_mib, blocks) in [(2048, 116, 1), (2048, 129, 2), (500, 400, 4), (4096, 10, 2), (0, 0, 1)] {
+        assert_eq!(count_blocks(raw_mib << 20, stored_mib << 20, &CompactorSettings::default()), blocks);
+    }
+}
+
+#[test]
+fn a_run_does_not_end_between_the_blocks_of_one_merge() {
+    let segment = segment_entry(Signal::Logs, 0, 0, 0);
+    let catalog = replace_by_block(catalog_with([segment.clone()]), "a", &[&segment.name]);
+    let model = catalog.blocks().next().expect("a block");
+    let blocks = [1, 1, 1, 1, 2, 2, 2, 2]
+        .map(|order| Arc::new(BlockEntry { place: RowPlace { order, ..model.place }, ..BlockEntry::clone(model) }));
+
+    // Seven fit into a job, which is fewer than `fan_in`.
+    let settings = CompactorSettings { fan_in: 8, ..settings() };
+    let due = Arc::default();
+    let run = test_planner(&catalog, &settings, 0, &due).find_block_run(Signal::Logs, &blocks.each_ref(), &[], 0);
+    assert_eq!(run.map(|run| run.len()), Some(4));
+}

@@ -35,7 +35,7 @@ async fn damage_segment(process: &ToyProcess, position: usize) -> (String, Bytes
     (name, intact)
 }
 
-async fn delete_word(process: &ToyProcess, compactor: &Compactor, name: &str, word: &str) {
+pub async fn delete_word(process: &ToyProcess, compactor: &Compactor, name: &str, word: &str) {
     let created = unix_millis();
     let end = created * TOY.units_per_milli();
     let request =

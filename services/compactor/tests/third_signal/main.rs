@@ -1,6 +1,7 @@
 //! A signal that no service knows by name goes through the real ingester, compactor, catalog and backup.
 
 mod damage;
+mod derived;
 mod process;
 mod toy;
 

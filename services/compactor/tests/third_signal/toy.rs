@@ -1,13 +1,16 @@
 //! A third signal, as one implementation of one trait. A row is a time and a word, and a selector is such a word.
 
 use block::{PartDamage, PartSections, TenantPart};
+use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
 use model::{Labels, Matcher, Reason, Signal, TenantId, TimeRange};
 use signals::{
-    AdmittedBatch, EmitReply, HeadContext, MergeRequest, PartContents, PayloadLocation, QueryResources, ShardHeadStats,
-    ShardQuery, SignalError, SignalProfile, SignalStore,
+    AdmittedBatch, DerivedInput, DerivedKind, DerivedProfile, DerivedSources, EmitReply, HeadContext, MergeRequest,
+    PartContents, PayloadLocation, QueryResources, ShardHeadStats, ShardQuery, SignalError, SignalProfile, SignalStore,
 };
 use std::collections::BTreeMap;
+use std::io::Write;
+use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 use tenancy::TenantLimits;
 use wire::batch::ShardBatch;
@@ -155,8 +158,43 @@ impl<const MIN_VERSION: u32> SignalStore for ToySignal<MIN_VERSION> {
         Ok((!rows.is_empty()).then(|| encode_part(request.tenant, &rows)).into_iter())
     }
 
+    fn may_have_deleted_rows(rows: &Vec<ToyRow>, request: &DeleteRequest) -> Result<bool, SignalError> {
+        Ok(rows.iter().any(|(_, word)| *word == request.query))
+    }
+
+    fn derived_kinds(&self) -> Vec<Arc<dyn DerivedKind>> {
+        vec![Arc::new(ToyIndex)]
+    }
+
     fn parse_selector(_: &str) -> Result<Vec<Matcher>, SignalError> {
         Ok(Vec::new())
+    }
+}
+
+/// A JSON array with the rows of each source.
+struct ToyIndex;
+
+impl DerivedKind for ToyIndex {
+    fn profile(&self) -> DerivedProfile {
+        DerivedProfile { name: "words", reads_whole_sources: true, max_bytes: 1 << 20 }
+    }
+
+    fn build(&self, sources: DerivedSources<'_>, _: &Path, out: &mut dyn Write) -> Result<(), SignalError> {
+        let rows = sources.map(|part| <ToySignal>::open_part(part?)).collect::<Result<Vec<_>, _>>()?;
+        serde_json::to_writer(out, &rows).map_err(internal)
+    }
+
+    fn merge(&self, inputs: &[DerivedInput], _: &Path, out: &mut dyn Write) -> Result<(), SignalError> {
+        let mut merged = Vec::new();
+        for DerivedInput { object, positions } in inputs {
+            let json = object.size().and_then(|size| object.read(0..size)).map_err(internal)?;
+            let sources: Vec<Vec<ToyRow>> = serde_json::from_slice(&json).map_err(internal)?;
+            for (rows, position) in sources.into_iter().zip(positions).filter(|(_, position)| position.is_some()) {
+                assert_eq!(*position, Some(merged.len() as u32));
+                merged.push(rows);
+            }
+        }
+        serde_json::to_writer(out, &merged).map_err(internal)
     }
 }
 

@@ -1,0 +1,14 @@
+//! Keeps the derived objects of all kinds up to date with the segments and blocks that they describe.
+//!
+//! - `job` describes one object to write, and `planner` selects the next job.
+//! - `job_loop` acquires a lease for it, and `writer` runs it.
+//! - `removal` takes objects out of the catalog that are useless, damaged or lost. Their sources get new ones.
+
+mod job;
+mod job_loop;
+mod planner;
+mod removal;
+mod writer;
+
+pub use job_loop::DerivedLoop;
+pub use removal::{check_derived, remove_lost};

@@ -1,0 +1,160 @@
+//! Follows a tenant's objects while they are flushed, merged and derived.
+
+use super::*;
+use crate::test_catalogs::{catalog_with, segment_entry, tenant_entry, test_planner};
+use control::catalog::{CatalogCommand, CatalogReply, MergeInputs, ObjectName};
+use signals::{DerivedInput, DerivedProfile, DerivedSources, SignalError};
+use std::io::Write;
+use std::path::Path;
+use std::time::Duration;
+
+const MAX_OBJECT_BYTES: u64 = 1 << 30;
+const FLUSH_INTERVAL_MS: i64 = 15_000;
+
+struct PlannedKind;
+
+impl DerivedKind for PlannedKind {
+    fn profile(&self) -> DerivedProfile {
+        DerivedProfile { name: "planned", reads_whole_sources: true, max_bytes: MAX_OBJECT_BYTES }
+    }
+
+    fn build(&self, _: DerivedSources<'_>, _: &Path, _: &mut dyn Write) -> Result<(), SignalError> {
+        Ok(())
+    }
+
+    fn merge(&self, _: &[DerivedInput], _: &Path, _: &mut dyn Write) -> Result<(), SignalError> {
+        Ok(())
+    }
+}
+
+struct PlannedBucket {
+    catalog: Catalog,
+    settings: CompactorSettings,
+    now: i64,
+    /// Bytes of sources that builds have read, and of derived objects.
+    read_bytes: u64,
+    written_bytes: u64,
+}
+
+impl PlannedBucket {
+    fn new() -> PlannedBucket {
+        let settings = CompactorSettings { window: Duration::from_hours(2), ..CompactorSettings::default() };
+        PlannedBucket { catalog: catalog_with([]), settings, now: 0, read_bytes: 0, written_bytes: 0 }
+    }
+
+    fn apply(&mut self, command: CatalogCommand) {
+        let reply = self.catalog.apply(&command.encode());
+        assert!(matches!(reply, CatalogReply::Done { .. }), "{reply:?}");
+    }
+
+    fn stored_bytes(&self, names: &[String]) -> u64 {
+        names.iter().filter_map(|name| self.catalog.object_bytes(name)).sum()
+    }
+
+    fn flush(&mut self, bytes: u64) {
+        let mut segment = segment_entry(Signal::Logs, 0, (self.now / FLUSH_INTERVAL_MS) as u64, self.now);
+        segment.bytes = bytes;
+        segment.raw_bytes = 18 * bytes;
+        segment.tenants[0].size.bytes = bytes;
+        self.apply(CatalogCommand::Add { segment });
+        self.now += FLUSH_INTERVAL_MS;
+    }
+
+    fn merge(&mut self, inputs: &MergeInputs) {
+        let tenant = tenant_entry("a").tenant;
+        let removed = inputs.names();
+        let added = vec![BlockEntry {
+            name: ObjectName::block(&tenant, Signal::Logs, self.catalog.version(), 0).to_string(),
+            signal: Signal::Logs,
+            tenant,
+            level: inputs.level(),
+            place: inputs.place().expect("a place"),
+            created: inputs.created(),
+            rows: 1,
+            raw_bytes: 18 * self.stored_bytes(&removed),
+            bytes: self.stored_bytes(&removed),
+            min: 0,
+            max: 1,
+            flushed: inputs.flushed(),
+            without: Vec::new(),
+            shortened: Vec::new(),
+        }];
+        self.apply(CatalogCommand::Replace { epoch: 1, removed, added, without: Vec::new(), is_repair: false });
+    }
+
+    fn next_job(&self, skipped: &HashSet<String>) -> Option<DerivedJob> {
+        let PlannedBucket { catalog, settings, now, .. } = self;
+        let kinds = &[(Signal::Logs, Arc::new(PlannedKind) as Arc<dyn DerivedKind>)];
+        DerivedPlanner { catalog, settings, kinds, now: *now, skipped, outdated: &[] }.next_job()
+    }
+
+    /// Runs all jobs. A derived object has an eighth of the size of its sources.
+    fn settle(&mut self) {
+        while let Some(job) = test_planner(&self.catalog, &self.settings, self.now, &Arc::default()).next_job() {
+            self.merge(&job.inputs);
+        }
+        while let Some(job) = self.next_job(&HashSet::new()) {
+            let bytes = self.stored_bytes(&job.sources);
+            self.read_bytes += if job.inputs.is_empty() { bytes } else { 0 };
+            self.written_bytes += bytes / 8;
+            assert!(bytes / 8 <= MAX_OBJECT_BYTES);
+
+            let name = ObjectName::derived(&job.scope.tenant, Signal::Logs, "planned", self.catalog.version());
+            let added = Some(job.to_entry(&self.catalog, name.to_string(), bytes / 8, 0));
+            self.apply(CatalogCommand::ReplaceDerived { epoch: 1, removed: job.input_names(), added });
+        }
+    }
+
+    /// Returns how many derived objects a query reads, and how many segments and blocks they leave.
+    fn count_reads(&self) -> (usize, usize) {
+        let count_sources =
+            |entry: &Arc<DerivedEntry>| entry.sources.iter().filter(|name| self.catalog.contains(name)).count();
+        let covered: Vec<usize> =
+            self.catalog.all_derived_objects().map(count_sources).filter(|count| *count > 0).collect();
+        let all = self.catalog.segments().count() + self.catalog.blocks().count();
+        (covered.len(), all - covered.iter().sum::<usize>())
+    }
+}
+
+#[test]
+fn three_terabytes_a_day_leave_few_objects_and_a_short_tail() {
+    const SEGMENT_BYTES: u64 = 29 << 20;
+    const FLUSHES: u64 = 480;
+    let mut bucket = PlannedBucket::new();
+    for _ in 0..FLUSHES {
+        bucket.flush(SEGMENT_BYTES);
+        bucket.settle();
+        let (derived, uncovered) = bucket.count_reads();
+        assert!(derived <= 18 && uncovered <= 8, "{derived} and {uncovered} at {}", bucket.now);
+    }
+
+    bucket.now *= 2;
+    bucket.settle();
+    assert!(matches!(bucket.count_reads(), (2..=4, 0)), "{:?}", bucket.count_reads());
+    assert!(bucket.read_bytes <= 2 * FLUSHES * SEGMENT_BYTES);
+    assert!(bucket.written_bytes <= FLUSHES * SEGMENT_BYTES, "each entry is written at most eight times");
+}
+
+#[test]
+fn a_small_tenant_gets_none() {
+    let mut bucket = PlannedBucket::new();
+    (0..200).for_each(|_| bucket.flush(1 << 20));
+    bucket.settle();
+    bucket.now *= 10;
+    bucket.settle();
+    assert_eq!(bucket.written_bytes, 0);
+}
+
+#[test]
+fn compactors_share_a_backlog_and_begin_with_its_end() {
+    let mut bucket = PlannedBucket::new();
+    (0..6).for_each(|_| bucket.flush(200 << 20));
+    let names: Vec<String> = bucket.catalog.segments().map(|segment| segment.name.clone()).collect();
+    let mut leased = HashSet::new();
+    for expected in names.rchunks(2) {
+        let job = bucket.next_job(&leased).expect("a job");
+        assert_eq!(job.sources, expected);
+        leased.extend(job.lease_inputs());
+    }
+    assert!(bucket.next_job(&leased).is_none());
+}
