@@ -38,6 +38,7 @@ use tokio::time::timeout;
 /// Every run reports these counts, also if they are zero, so that many seeds show what never happens.
 const EXPECTED_EVENTS: &[&str] = &[
     "bits flipped in blocks",
+    "bits flipped in derived objects",
     "bits flipped in running journals",
     "bits flipped in segments",
     "bits flipped in stopped journals",

@@ -1,4 +1,4 @@
-//! Flips single bits in journals, segments and blocks.
+//! Flips single bits in journals, segments, blocks and derived objects.
 
 use super::row_formats::{page_rows, series_rows};
 use super::row_model::RowNumber;
@@ -8,6 +8,7 @@ use crate::simulation::Simulation;
 use anyhow::Result;
 use block::{PartSections, SegmentReader};
 use bytes::Bytes;
+use control::catalog::Catalog;
 use integrity::LoadedObject;
 use logs::{LineSelection, LogPartReader};
 use metrics::MetricPartReader;
@@ -76,6 +77,18 @@ pub async fn flip_object_bit(run: &LifecycleRun, objects: Vec<(&String, Signal)>
     let what = format!("a bit flips in byte {offset} of {name}; of its rows {before:?}, that damages {lost:?}");
     sim.trace.record_counted(kind, what);
     sim.bucket.overwrite(name, damaged).await
+}
+
+/// Flips a bit in a derived object, which must cost no row.
+pub async fn flip_derived_bit(run: &LifecycleRun, catalog: &Catalog) -> Result<()> {
+    let sim = &run.sim;
+    let names: Vec<&String> = catalog.all_derived_objects().map(|entry| &entry.name).collect();
+    let Some(name) = sim.random.choose(&names).copied() else { return Ok(()) };
+    let Some(mut data) = sim.bucket.peek(name) else { return Ok(()) };
+    let offset = sim.random.in_range(0..data.len() as u64) as usize;
+    data[offset] ^= 1 << sim.random.in_range(0..8);
+    sim.trace.record_counted("bits flipped in derived objects", format!("a bit flips in byte {offset} of {name}"));
+    sim.bucket.overwrite(name, data.into()).await
 }
 
 /// Returns the rows of an object that can be decoded.

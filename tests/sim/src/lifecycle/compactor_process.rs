@@ -14,12 +14,16 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// The totals that a compactor reports, and their names in the counts of a run.
-const COUNTED_TOTALS: [(&str, &str); 6] = [
+const COUNTED_TOTALS: [(&str, &str); 10] = [
     ("merges", "compactor merges"),
     ("blocks", "compactor blocks written"),
     ("mended", "compactor blocks rebuilt"),
     ("expired", "compactor objects expired"),
     ("swept", "compactor objects deleted"),
+    ("unaffected_blocks", "compactor blocks without deleted rows"),
+    ("derived_builds", "compactor derived objects built"),
+    ("derived_merges", "compactor derived objects merged"),
+    ("damaged_derived", "compactor derived objects found damaged"),
     ("failures", "compactor failures"),
 ];
 /// How long a fault waits for a merge to hit.

@@ -3,7 +3,7 @@
 //! A seed has only some kinds of faults, with its own weights. With all kinds at once, the cluster would rarely work for
 //! long enough to destroy a row.
 
-use super::bit_flips::{flip_journal_bit, flip_object_bit};
+use super::bit_flips::{flip_derived_bit, flip_journal_bit, flip_object_bit};
 use super::clock_faults;
 use super::compactor_process::CompactorProcesses;
 use super::retention_changes::draw_change;
@@ -135,6 +135,7 @@ impl FaultMix {
                 let catalog = run.catalog().unwrap_or_default();
                 let blocks = catalog.blocks().map(|block| (&block.name, block.signal));
                 flip_object_bit(&run, blocks.collect(), "bits flipped in blocks").await?;
+                flip_derived_bit(&run, &catalog).await?;
             }
         }
         Ok(())

@@ -11,6 +11,8 @@ use crate::wall_clock::true_ms;
 use anyhow::{Context, Result, bail, ensure};
 use control::catalog::Catalog;
 use control::catalog::object_name::OBJECT_FOLDERS;
+use model::Signal;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -53,6 +55,7 @@ async fn check_settled(run: &LifecycleRun, stopped_at: i64, objects: &[String]) 
         bail!("delete request {} of {tenant} is still open", request.version);
     }
     check_bucket(run, &catalog, objects).await?;
+    check_derived(run, &catalog, stopped_at)?;
     check_replicas(&run.sim)?;
 
     let reader = run.restarted_reader();
@@ -97,6 +100,24 @@ async fn check_bucket(run: &LifecycleRun, catalog: &Catalog, earlier: &[String])
     };
     if let Some(name) = earlier.iter().find(|name| stored.contains(name) && !catalog.contains(name) && !is_kept(name)) {
         bail!("{name} is neither in the catalog nor deleted");
+    }
+    Ok(())
+}
+
+/// Derived objects must exist and describe only listed objects. If all tenants get them, they must cover the logs.
+fn check_derived(run: &LifecycleRun, catalog: &Catalog, stopped_at: i64) -> Result<()> {
+    for entry in catalog.all_derived_objects() {
+        ensure!(run.sim.bucket.peek(&entry.name).is_some(), "{} is not in the bucket", entry.name);
+        ensure!(entry.sources.iter().all(|name| catalog.contains(name)), "{} describes removed rows", entry.name);
+    }
+
+    // With a wrong clock, the window of a block may never close.
+    if run.settings.derive_bytes.0 == 1 && run.clocks_wrong_until.load(Relaxed) == 0 {
+        for block in catalog.blocks().filter(|block| block.signal == Signal::Logs && block.rows > 0) {
+            let is_covered = catalog.all_derived_objects().any(|entry| entry.sources.contains(&block.name));
+            let is_exempt = block.created > stopped_at || run.model().damaged_objects.contains(&block.name);
+            ensure!(is_covered || is_exempt, "{} is in no derived object", block.name);
+        }
     }
     Ok(())
 }

@@ -126,6 +126,7 @@ fn draw_compactor_settings(sim: &Simulation) -> CompactorSettings {
         fan_in: random.one_of([2, 3, 8]),
         window: random.millis_in(4_000..15_000),
         block_bytes: ByteSize(random.one_of([600, 1 << 20, 1 << 20])),
+        derive_bytes: ByteSize(random.one_of([1, 1, 4000, 0])),
         lease: Duration::from_secs(5),
         logs: sim.profile.settings.logs.clone(),
         metrics: sim.profile.settings.metrics,
