@@ -6,9 +6,10 @@ mod log_lines;
 mod log_part;
 mod log_reader;
 mod metric_reader;
+mod period_index;
 mod span_reader;
 
 use crate::target::{FuzzTarget, targets};
 
 pub const TARGETS: &[FuzzTarget] =
-    targets![batch_entry, log_filters, log_lines, log_reader, metric_reader, span_reader];
+    targets![batch_entry, log_filters, log_lines, log_reader, metric_reader, period_index, span_reader];
