@@ -14,6 +14,8 @@ pub enum BuiltinSignalError {
     #[error(transparent)]
     Traces(#[from] traces::TraceStoreError),
     #[error(transparent)]
+    PeriodIndex(#[from] block::period_index::PeriodIndexError),
+    #[error(transparent)]
     SpanCounts(#[from] span_metrics::SpanCountsError),
     #[error(transparent)]
     Eval(#[from] eval::EvalError),
@@ -47,6 +49,7 @@ impl From<BuiltinSignalError> for SignalError {
             BuiltinSignalError::Logs(error) => error.reason(),
             BuiltinSignalError::Metrics(error) => error.reason(),
             BuiltinSignalError::Traces(error) => error.reason(),
+            BuiltinSignalError::PeriodIndex(error) => error.reason(),
             BuiltinSignalError::Eval(error) => error.reason(),
             BuiltinSignalError::LogQl(error) => error.reason(),
             BuiltinSignalError::Selector(_) => Reason::BadInput,

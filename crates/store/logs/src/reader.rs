@@ -52,6 +52,8 @@ struct LogPartState {
     /// Cache of the layouts of opened row groups.
     layouts: Option<PartLayouts>,
     filters: Arc<KnownFilters>,
+    /// The only row groups whose pages are returned, in ascending order. `None` for all.
+    chosen_groups: Option<Arc<[u32]>>,
 }
 
 impl LogPartReader {
@@ -79,13 +81,25 @@ impl LogPartReader {
         }))
     }
 
+    /// Returns a reader whose pages are only those of some row groups, which must ascend.
+    pub fn with_groups(&self, groups: &[u32]) -> LogPartReader {
+        LogPartReader(Arc::new(LogPartState { chosen_groups: Some(groups.into()), ..LogPartState::clone(&self.0) }))
+    }
+
     pub(crate) fn from_index(
         index: LogPartIndex,
         sections: Arc<dyn PartSections>,
         base: PerSection<u64>,
     ) -> LogPartReader {
         let filters = Arc::new(KnownFilters::new(index.groups.len()));
-        LogPartReader(Arc::new(LogPartState { sections, index: Arc::new(index), base, layouts: None, filters }))
+        LogPartReader(Arc::new(LogPartState {
+            sections,
+            index: Arc::new(index),
+            base,
+            layouts: None,
+            filters,
+            chosen_groups: None,
+        }))
     }
 
     /// Approximate memory use in bytes.

@@ -9,9 +9,10 @@ mod lookup;
 mod short_ids;
 mod terms;
 
-pub use builder::SearchIndexBuilder;
+pub use builder::{SearchIndexBuilder, resolve_escapes};
 pub use lookup::{IndexAccess, KeyTest};
-pub use terms::IndexContents;
+pub use short_ids::letters_of_ids;
+pub use terms::{IndexContents, IndexKey, KeyKind, TextTerm, WORD_BYTES, fold_case, read_address, visit_terms};
 
 const STRIPES: usize = 8;
 

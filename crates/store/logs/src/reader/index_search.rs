@@ -11,6 +11,9 @@ use crate::word_filter::{FilterProbes, FilterVerdict};
 use log_columns::{RequiredText, TextCondition};
 use std::sync::Arc;
 
+/// The filters of row groups that are further apart are prefetched without those between them.
+const MAX_PREFETCH_DISTANCE: usize = 8;
+
 pub struct IndexSearch {
     test: Option<KeyTest>,
     /// For the row groups of older releases.
@@ -38,13 +41,16 @@ impl IndexSearch {
     }
 
     pub fn prefetch(&self, inner: &LogPartState, groups: &[usize]) {
-        let (Some(first), Some(last)) = (groups.iter().min(), groups.iter().max()) else { return };
-        let [first, last] = [first, last].map(|number| &inner.index.groups[*number]);
-        if self.test.is_some() {
-            inner.prefetch(SEARCH_SECTION, first.search_index.start..last.search_index.end);
-        }
-        if !self.probes.is_empty() {
-            inner.prefetch(FILTERS_SECTION, first.filter.start..last.filter.end);
+        let mut groups = groups.to_vec();
+        groups.sort_unstable();
+        for near in groups.chunk_by(|before, next| next - before <= MAX_PREFETCH_DISTANCE) {
+            let [first, last] = [near[0], near[near.len() - 1]].map(|number| &inner.index.groups[number]);
+            if self.test.is_some() {
+                inner.prefetch(SEARCH_SECTION, first.search_index.start..last.search_index.end);
+            }
+            if !self.probes.is_empty() {
+                inner.prefetch(FILTERS_SECTION, first.filter.start..last.filter.end);
+            }
         }
     }
 

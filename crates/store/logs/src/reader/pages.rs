@@ -94,9 +94,12 @@ impl LogPageIter {
         reader: LogPartReader,
         wanted: Arc<[bool]>,
         selection: &LineSelection,
-        order: Vec<usize>,
+        mut order: Vec<usize>,
         quota: Option<RowQuota>,
     ) -> LogPageIter {
+        if let Some(chosen) = &reader.0.chosen_groups {
+            order.retain(|group| chosen.binary_search(&(*group as u32)).is_ok());
+        }
         let search = IndexSearch::new(selection);
         search.prefetch(&reader.0, &order);
         let columns = selection.needs_lines || !selection.contains.is_empty();

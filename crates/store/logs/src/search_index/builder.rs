@@ -188,7 +188,7 @@ fn merge_stripes(keys: &mut Vec<u64>) {
 }
 
 /// Returns the text that a parser makes of JSON's escapes, if that may have other words.
-fn resolve_escapes(text: &[u8]) -> Option<Vec<u8>> {
+pub fn resolve_escapes(text: &[u8]) -> Option<Vec<u8>> {
     memchr::memchr_iter(b'\\', text).find(|at| text.get(at + 1) == Some(&b'u'))?;
     let mut resolved = Vec::with_capacity(text.len());
     let mut rest = text;

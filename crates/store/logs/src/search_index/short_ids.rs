@@ -17,7 +17,7 @@ const HEX_LETTERS: LetterSet = 0b11_1111;
 
 /// Returns the letters of a word in lower case that is a short id, or may contain one.
 #[inline]
-fn letters_of_ids(word: &[u8]) -> Option<LetterSet> {
+pub fn letters_of_ids(word: &[u8]) -> Option<LetterSet> {
     if word.len() < MIN_ID_BYTES {
         return None;
     }

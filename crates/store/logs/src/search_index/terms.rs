@@ -121,7 +121,7 @@ pub fn fold_case(text: &[u8], out: &mut Vec<u8>) {
     }
 }
 
-const WORD_BYTES: [bool; 256] = {
+pub const WORD_BYTES: [bool; 256] = {
     let mut table = [true; 256];
     let mut byte = 0u8;
     while byte < 128 {
@@ -165,7 +165,7 @@ pub fn visit_terms<'t>(text: &'t [u8], mut visit: impl FnMut(TextTerm<'t>)) {
 }
 
 /// `text` begins with a digit and a full stop.
-fn read_address(text: &[u8]) -> Option<&[u8]> {
+pub fn read_address(text: &[u8]) -> Option<&[u8]> {
     let mut at = 2;
     for _ in 0..2 {
         let digits = text[at..].iter().take(3).take_while(|byte| byte.is_ascii_digit()).count();

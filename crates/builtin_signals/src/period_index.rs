@@ -1,0 +1,64 @@
+//! Period indexes as a kind of derived objects. Those of logs and traces differ only in their keys.
+
+use crate::error::BuiltinSignalError;
+use block::PartSections;
+use block::period_index::{PERIOD_INDEX_KIND, PeriodIndex, PeriodIndexBuilder, PeriodIndexError, merge_indexes};
+use logs::LogPartReader;
+use signals::{DerivedInput, DerivedKind, DerivedProfile, DerivedSources, SignalError};
+use std::io::Write;
+use std::path::Path;
+use std::sync::Arc;
+use traces::TracePartReader;
+
+/// A lookup costs the same in an index of any size, so they are as large as derived objects can be.
+const MAX_INDEX_BYTES: u64 = 4 << 30;
+
+pub enum PeriodIndexKind {
+    Logs,
+    Traces,
+}
+
+impl DerivedKind for PeriodIndexKind {
+    fn profile(&self) -> DerivedProfile {
+        let reads_whole_sources = matches!(self, PeriodIndexKind::Logs);
+        DerivedProfile { name: PERIOD_INDEX_KIND, reads_whole_sources, max_bytes: MAX_INDEX_BYTES }
+    }
+
+    fn build(&self, sources: DerivedSources<'_>, scratch: &Path, out: &mut dyn Write) -> Result<(), SignalError> {
+        let mut builder = PeriodIndexBuilder::new(scratch);
+        for part in sources {
+            match self {
+                PeriodIndexKind::Logs => add_logs(&mut builder, part?)?,
+                PeriodIndexKind::Traces => add_traces(&mut builder, part?)?,
+            }
+        }
+        Ok(builder.finish(out).map_err(BuiltinSignalError::from)?)
+    }
+
+    fn merge(&self, inputs: &[DerivedInput], _: &Path, out: &mut dyn Write) -> Result<(), SignalError> {
+        let opened: Result<Vec<_>, _> = inputs.iter().map(open_input).collect();
+        Ok(opened.and_then(|inputs| merge_indexes(&inputs, out)).map_err(BuiltinSignalError::from)?)
+    }
+}
+
+fn add_logs(builder: &mut PeriodIndexBuilder<'_>, part: Arc<dyn PartSections>) -> Result<(), BuiltinSignalError> {
+    let reader = LogPartReader::open(part)?;
+    let groups = reader.group_row_counts().count();
+    builder.begin_source(groups);
+    for group in 0..groups {
+        logs::period_keys(&reader, group)?.into_iter().try_for_each(|key| builder.add(key, group))?;
+    }
+    Ok(())
+}
+
+fn add_traces(builder: &mut PeriodIndexBuilder<'_>, part: Arc<dyn PartSections>) -> Result<(), BuiltinSignalError> {
+    // The part's own index finds the row groups, so all count as one. That makes each id smaller.
+    builder.begin_source(1);
+    let traces = TracePartReader::open(part)?.trace_index()?;
+    Ok(traces.entries().try_for_each(|(hash, _)| builder.add(hash, 0))?)
+}
+
+fn open_input(input: &DerivedInput) -> Result<(PeriodIndex<'_>, Vec<bool>), PeriodIndexError> {
+    let index = PeriodIndex::open(input.object.size()?, move |range| Ok(input.object.read(range)?))?;
+    Ok((index, input.positions.iter().map(Option::is_some).collect()))
+}
