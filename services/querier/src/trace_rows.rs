@@ -12,6 +12,7 @@ use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::SpareThreads;
 use model::TimeRange;
+use spans::TraceId;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -24,7 +25,7 @@ pub struct TraceRows {
     tenants: Vec<TraceReader>,
     budget: Arc<ReadBudget>,
     spare_threads: Arc<SpareThreads>,
-    /// A query that looks up many traces asks the heads only once.
+    /// A query that looks up many traces asks the heads only once, unless period indexes narrow each lookup.
     opened: Arc<Mutex<Option<OpenedParts>>>,
 }
 
@@ -49,6 +50,22 @@ impl TraceRows {
         self.opened.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn open_parts(&self, starts: TimeRange, trace: Option<TraceId>) -> Result<Vec<Arc<TracePart>>, SourceError> {
+        let opened = self.opened().clone();
+        let starts = opened.as_ref().map_or(starts, |opened| opened.starts.union(starts));
+        if let Some(opened) = opened.filter(|opened| opened.starts == starts) {
+            return Ok(opened.parts);
+        }
+
+        let selected = map_in_parallel(self.tenants(), |_| true, |tenant| tenant.select_parts(starts, trace))?;
+        let is_narrowed = selected.iter().any(|own| own.is_narrowed);
+        let parts: Vec<_> = selected.into_iter().flat_map(|own| own.parts).collect();
+        if !is_narrowed {
+            *self.opened() = Some(OpenedParts { starts, parts: parts.clone() });
+        }
+        Ok(parts)
+    }
+
     pub fn tenants(&self) -> &[TraceReader] {
         &self.tenants
     }
@@ -62,14 +79,11 @@ impl TraceRows {
 
 impl TraceSource for TraceRows {
     fn parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError> {
-        let opened = self.opened().clone();
-        let starts = opened.as_ref().map_or(starts, |opened| opened.starts.union(starts));
-        if let Some(opened) = opened.filter(|opened| opened.starts == starts) {
-            return Ok(opened.parts);
-        }
-        let parts = map_in_parallel(self.tenants(), |_| true, |tenant| tenant.open_parts(starts))?.concat();
-        *self.opened() = Some(OpenedParts { starts, parts: parts.clone() });
-        Ok(parts)
+        self.open_parts(starts, None)
+    }
+
+    fn parts_of_trace(&self, id: TraceId, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError> {
+        self.open_parts(starts, Some(id))
     }
 
     fn max_trace_duration(&self) -> Duration {

@@ -57,7 +57,7 @@ pub fn find_trace<'s>(
     range: TimeRange,
     filter: Option<&TraceSpanFilter<'_>>,
 ) -> Result<FoundTrace<'s>, SourceError> {
-    let parts = PartSet::for_traces(source, range)?;
+    let parts = PartSet::for_trace(source, id, range)?;
     let groups = parts.locate(&[id], TimeRange::ALL)?.concat();
     groups.iter().take(MAX_BATCH_GROUPS).for_each(|group| parts.prefetch_all_columns(*group));
     let spans = count_trace_spans(&parts, &groups, &[id])?[0];

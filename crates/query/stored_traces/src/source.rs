@@ -6,6 +6,7 @@ use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::SpareThreads;
 use model::TimeRange;
+use spans::TraceId;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,6 +14,11 @@ use std::time::Duration;
 pub trait TraceSource: Sync {
     /// Opens the parts that have the spans which start in a range, and maybe others. No part repeats the rows of another.
     fn parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError>;
+
+    /// Like [`Self::parts`], but may leave out those without spans of a trace.
+    fn parts_of_trace(&self, _id: TraceId, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError> {
+        self.parts(starts)
+    }
 
     /// How far apart the spans of a trace can be, and still be evaluated together.
     fn max_trace_duration(&self) -> Duration;

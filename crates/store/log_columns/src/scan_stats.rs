@@ -4,7 +4,9 @@ use std::sync::{Mutex, PoisonError};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ScanCounts {
-    /// Row groups that the index ruled out as a whole.
+    /// Segments and blocks that a period index ruled out, so that they were not opened.
+    pub objects_skipped: u64,
+    /// Row groups that an index ruled out as a whole.
     pub groups_skipped: u64,
     pub groups_read: u64,
     /// Selected rows that the index ruled out.

@@ -47,6 +47,8 @@ pub struct PendingObject {
     pub times: TimeRange,
     /// Its index among all objects, oldest first.
     pub ordinal: u64,
+    /// The row groups that a period index has left, in ascending order. `None` for all.
+    pub groups: Option<Vec<u32>>,
 }
 
 struct OpenedObject {
@@ -108,8 +110,12 @@ impl<'r> OrderedPages<'r> {
         let needs_io = |object: &PendingObject| !rows.backends.object_readers.has_logs(&object.name, &rows.tenant);
         let open = |object: &PendingObject| rows.backends.object_readers.logs(&object.name, &rows.tenant, &rows.budget);
         let readers = map_in_parallel(&next, needs_io, open)?;
-        let opened = |(object, reader): (_, Option<LogPartReader>)| {
-            Some(OpenedObject { object, pages: wanted.pages(&reader?), is_begun: false })
+        let opened = |(object, reader): (PendingObject, Option<LogPartReader>)| {
+            let reader = match &object.groups {
+                Some(groups) => reader?.with_groups(groups),
+                None => reader?,
+            };
+            Some(OpenedObject { object, pages: wanted.pages(&reader), is_begun: false })
         };
         self.opened.extend(next.into_iter().zip(readers).filter_map(opened));
         Ok(())

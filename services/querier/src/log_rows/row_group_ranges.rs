@@ -61,6 +61,13 @@ impl<R: Clone> RowGroupRange<R> {
         (from < until).then(|| self.subrange(from - self.first_group..until - self.first_group))
     }
 
+    /// Returns the parts of it within some ascending row groups. `None` stands for all.
+    pub fn keep_groups(self, groups: Option<&[u32]>) -> Vec<RowGroupRange<R>> {
+        let Some(groups) = groups else { return vec![self] };
+        let runs = groups.chunk_by(|before, next| before + 1 == *next);
+        runs.filter_map(|run| self.intersect_groups(run[0] as usize..run[0] as usize + run.len())).collect()
+    }
+
     fn subrange(&self, groups: Range<usize>) -> RowGroupRange<R> {
         RowGroupRange {
             first_group: self.first_group + groups.start,

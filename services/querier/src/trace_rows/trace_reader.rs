@@ -4,11 +4,15 @@ use super::inline_part::open_inline_part;
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
 use crate::read_control::parallel_reads::map_in_parallel;
+use crate::rows::period_indexes::CandidateGroups;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
+use block::period_index::KeyQuery;
 use delete_filter::HiddenSpans;
 use model::{Signal, TimeRange};
+use spans::TraceId;
 use std::sync::Arc;
 use stored_traces::{TracePart, TracePartScope};
+use traces::TraceIndex;
 use transport::v1::select_reply::Reply;
 use transport::v1::{PartUse, SelectKind};
 
@@ -16,6 +20,13 @@ use transport::v1::{PartUse, SelectKind};
 #[derive(Clone)]
 pub struct TraceReader {
     rows: TenantRows,
+}
+
+#[derive(Default)]
+pub struct SelectedParts {
+    pub parts: Vec<Arc<TracePart>>,
+    /// Whether some were left out that other traces may need.
+    pub is_narrowed: bool,
 }
 
 impl TraceReader {
@@ -29,15 +40,24 @@ impl TraceReader {
 
     /// Opens the parts that have the spans which start in a range and have not passed the retention.
     pub fn open_parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, QueryError> {
+        Ok(self.select_parts(starts, None)?.parts)
+    }
+
+    /// Like [`Self::open_parts`], without those in which period indexes rule out a trace.
+    pub fn select_parts(&self, starts: TimeRange, trace: Option<TraceId>) -> Result<SelectedParts, QueryError> {
         let TenantRows { backends, tenant, retention, budget, runtime, .. } = &self.rows;
         let starts = retention.clip(starts);
         if starts.is_empty() || backends.heads.lacks_signal(Signal::Traces) {
-            return Ok(Vec::new());
+            return Ok(SelectedParts::default());
         }
         // The tenants of one query are read on threads outside of the runtime.
         let _within = runtime.enter();
         let query = HeadQuery { parts: PartUse::Encode, ..self.rows.head_query(SelectKind::Rows, &[], starts) };
-        let snapshot = self.rows.snapshot(&query)?;
+        let mut snapshot = self.rows.snapshot(&query)?;
+        let candidates =
+            CandidateGroups::find(&self.rows, &snapshot, || Some(KeyQuery::key(TraceIndex::hash_of(trace?))))?;
+        snapshot.objects.retain(|name| candidates.has_object(name));
+
         let scope = self.part_scope(&snapshot)?;
         let mut parts = Vec::new();
         for reply in snapshot.heads {
@@ -53,7 +73,8 @@ impl TraceReader {
             Ok(reader.map(|reader| TracePart::new(Some(name), reader, scope.clone())))
         };
         let opened = map_in_parallel(&snapshot.objects, |name| !readers.has_traces(name, tenant), open)?;
-        Ok(parts.into_iter().chain(opened.into_iter().flatten()).map(Arc::new).collect())
+        let parts = parts.into_iter().chain(opened.into_iter().flatten()).map(Arc::new).collect();
+        Ok(SelectedParts { parts, is_narrowed: candidates.skipped_objects > 0 })
     }
 
     /// The same for queries of metrics. A tenant without flushed spans most likely has none at all, so a shard of traces

@@ -94,6 +94,11 @@ impl<'s> PartSet<'s> {
         PartSet::for_spans(source, widen(range, source.max_trace_duration()))
     }
 
+    /// Like [`Self::for_traces`], for one trace.
+    pub fn for_trace(source: &'s dyn TraceSource, id: TraceId, range: TimeRange) -> ReadResult<PartSet<'s>> {
+        Ok(PartSet::new(source, source.parts_of_trace(id, widen(range, source.max_trace_duration()))?))
+    }
+
     /// Returns when the spans of a trace can start if it has one within `range`.
     pub fn trace_window(&self, range: TimeRange) -> TimeRange {
         widen(range, self.source.max_trace_duration())

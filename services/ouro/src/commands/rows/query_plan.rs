@@ -31,6 +31,9 @@ struct SelectorPlan {
 
 #[derive(Deserialize)]
 struct ExplainedCounts {
+    /// Older servers do not send it.
+    #[serde(default)]
+    objects_skipped: u64,
     groups_skipped: u64,
     groups_read: u64,
     rows_skipped: u64,
@@ -65,6 +68,7 @@ fn format_plan(plan: &SelectorPlan) -> String {
 fn format_counts(counts: &ExplainedCounts) -> String {
     let ExplainedCounts { groups_skipped, groups_read, rows_skipped, rows_counted, rows_read, .. } = counts;
     let rows = [
+        format_row("objects", &format!("{} skipped", counts.objects_skipped)),
         format_row("row groups", &format!("{groups_skipped} skipped, {groups_read} read")),
         format_row("rows", &format!("{rows_skipped} skipped, {rows_counted} from stored counts, {rows_read} read")),
         format_row("lines built", &counts.lines_built.to_string()),
@@ -90,7 +94,7 @@ mod tests {
         let response = r#"{"data": {"explain": {
             "plans": [{"selector": "{a=`b`}", "index": "x", "stages": ["|= `x`", "| json"], "dropped": [], "labels": null}],
             "counts": {"groups_skipped": 1, "groups_read": 2, "rows_skipped": 3, "rows_counted": 4, "rows_read": 5,
-                "lines_built": 6, "bytes_decoded": 7}}}}"#;
+                "lines_built": 6, "bytes_decoded": 7, "objects_skipped": 8}}}}"#;
         let want = "\
 selector       {a=`b`}
 index          x
@@ -99,6 +103,7 @@ stages         |= `x`
 dropped        none
 labels read    all
 
+objects        8 skipped
 row groups     1 skipped, 2 read
 rows           3 skipped, 4 from stored counts, 5 read
 lines built    6

@@ -28,6 +28,7 @@ pub fn add_explanation(mut data: String, context: &QueryContext, expr: &LogqlExp
     let explanation = json!({
         "plans": plans,
         "counts": {
+            "objects_skipped": counts.objects_skipped,
             "groups_skipped": counts.groups_skipped,
             "groups_read": counts.groups_read,
             "rows_skipped": counts.rows_skipped,

@@ -1,0 +1,81 @@
+//! Asks a tenant's period indexes which objects and row groups a query need not read.
+
+use crate::error::QueryError;
+use crate::read_control::parallel_reads::map_in_parallel;
+use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
+use block::period_index::{KeyQuery, PERIOD_INDEX_KIND, PeriodIndex, PeriodIndexError};
+use control::catalog::DerivedEntry;
+use std::collections::{HashMap, HashSet};
+
+/// What the indexes leave of a query's objects.
+#[derive(Default)]
+pub struct CandidateGroups {
+    /// Has only the objects of which something is ruled out.
+    groups: HashMap<String, Vec<u32>>,
+    pub skipped_objects: u64,
+    pub skipped_groups: u64,
+}
+
+impl CandidateGroups {
+    /// Looks into all indexes at once, and ignores those that cannot be read. `new_query` is called only if the tenant
+    /// has any. Blocks.
+    pub fn find(
+        rows: &TenantRows,
+        snapshot: &RowSnapshot,
+        new_query: impl FnOnce() -> Option<KeyQuery>,
+    ) -> Result<CandidateGroups, QueryError> {
+        let mut candidates = CandidateGroups::default();
+        let mut indexes = snapshot.catalog.derived_objects(&rows.tenant, rows.signal, PERIOD_INDEX_KIND).peekable();
+        let Some(query) = indexes.peek().and_then(|_| new_query()) else { return Ok(candidates) };
+
+        // The alias of a damaged object is the name of no source, so it is read whole.
+        let objects: HashSet<&String> = snapshot.objects.iter().collect();
+        let indexes: Vec<_> = indexes.filter(|entry| entry.sources.iter().any(|name| objects.contains(name))).collect();
+        let found = map_in_parallel(
+            &indexes,
+            |_| true,
+            |entry| {
+                let found = look_up(rows, entry, &query, &objects);
+                rows.budget.check()?;
+                Ok(found.unwrap_or_else(|error| {
+                    tracing::warn!(object = %entry.name, %error, "cannot use a period index; reading its sources");
+                    Vec::new()
+                }))
+            },
+        )?;
+
+        let sources = indexes.iter().zip(found).flat_map(|(entry, flags)| entry.sources.iter().zip(flags));
+        for (name, flags) in sources.filter(|(name, flags)| objects.contains(name) && flags.contains(&false)) {
+            let groups: Vec<u32> = (0..flags.len() as u32).filter(|group| flags[*group as usize]).collect();
+            candidates.skipped_objects += u64::from(groups.is_empty());
+            candidates.skipped_groups += (flags.len() - groups.len()) as u64;
+            candidates.groups.insert(name.clone(), groups);
+        }
+        Ok(candidates)
+    }
+
+    pub fn has_object(&self, name: &str) -> bool {
+        self.groups_of(name).is_none_or(|groups| !groups.is_empty())
+    }
+
+    /// Returns the row groups of an object in ascending order, or `None` for all.
+    pub fn groups_of(&self, name: &str) -> Option<&[u32]> {
+        self.groups.get(name).map(Vec::as_slice)
+    }
+}
+
+fn look_up(
+    rows: &TenantRows,
+    entry: &DerivedEntry,
+    query: &KeyQuery,
+    objects: &HashSet<&String>,
+) -> Result<Vec<Vec<bool>>, PeriodIndexError> {
+    let object = rows.backends.object_readers.open_derived(entry, &rows.budget);
+    let index = PeriodIndex::open(entry.bytes, |range| {
+        rows.budget.count_read(range.end - range.start);
+        rows.budget.check().map_err(std::io::Error::other)?;
+        Ok(object.read(range)?)
+    })?;
+    let wanted: Vec<bool> = entry.sources.iter().map(|name| objects.contains(name)).collect();
+    index.find_groups(query, &wanted)
+}

@@ -1,0 +1,121 @@
+//! Period indexes change no answer, and the objects that they rule out are not opened.
+
+use super::*;
+use crate::trace_rows::TraceRows;
+use block::period_index::PERIOD_INDEX_KIND;
+use spans::TraceId;
+use spans::fixture::{PlainSpan, encode_request};
+use stored_traces::TraceSource;
+
+/// Returns four segments of several row groups, their rows, and the index of the first three.
+fn indexed_logs() -> (TestWorld, Vec<Row>, String) {
+    let world = TestWorld::new(Signal::Logs, 1);
+    let row = |at: i64| Row {
+        stream: at as usize % 2,
+        time: (at + 1) * SECOND,
+        line: format!(r#"{{"path":"/simple/package-{at}/","sixth":"number{}","note":"a\nrow{at}"}}"#, at / 50 % 6),
+        trace: (at == 700).then_some("4bf92f3577b34da6"),
+    };
+    let rows: Vec<Row> = (0..1600).map(row).collect();
+    let mut index = None;
+    for (segment, some) in rows.chunks(400).enumerate() {
+        some.chunks(50).for_each(|batch| append_lines(&world, 0, &batch.iter().collect::<Vec<_>>()));
+        world.write_segment(0);
+        world.drop_flushed(0);
+        if segment == 2 {
+            index = world.derive_object(PERIOD_INDEX_KIND);
+        }
+    }
+    (world, rows, index.expect("an index"))
+}
+
+/// Compares the lines and the count of a search with those of plain rows. Returns the counts of both scans together.
+fn check(world: &TestWorld, rows: &[Row], stages: &str) -> log_columns::ScanCounts {
+    let _within = RUNTIME.enter();
+    let lines = logql::parse(&format!(r#"{{app="api"}} {stages}"#)).expect("a query");
+    let count = logql::parse(&format!(r#"sum(count_over_time({{app="api"}} {stages} [1h]))"#)).expect("a query");
+    let end = 3000 * SECOND;
+    let ask = |source: &dyn LogSource, options: &logql::LogqlOptions| {
+        let lines = logql::select_entries(source, &lines, 0, end, 5000, LogDirection::Backward, options);
+        (lines.expect("lines"), logql::evaluate_range(source, &count, end, end, SECOND, options).map(collect_points))
+    };
+
+    let options = logql::LogqlOptions::default();
+    let found = ask(&world.log_reader(), &options);
+    let want = ask(&single_log_source(rows), &logql::LogqlOptions::default());
+    assert_eq!(found.0, want.0, "{stages}");
+    assert_eq!(find_difference(found.1, want.1, 0.0), None, "{stages}");
+    options.scan_stats.counts()
+}
+
+#[test]
+fn searches_read_only_the_row_groups_with_their_texts() {
+    let (world, rows, _) = indexed_logs();
+    let unindexed_groups = check(&world, &rows, r#"|= "absent""#).groups_read;
+    assert_eq!(check(&world, &rows, r#"|= "package-777""#).groups_read, unindexed_groups + 2);
+    let backends = world.scope().backends;
+    let catalog = backends.catalog.last_fetched();
+    assert_eq!(catalog.segments().filter(|own| backends.object_readers.has_logs(&own.name, &tenant())).count(), 2);
+
+    for (stages, skipped_objects) in [
+        (r#"|= "kage-111""#, 1),
+        (r#"|= "package-1599""#, 3),
+        (r#"|= "number1""#, 0),
+        (r#"!= "package-777""#, 0),
+        (r#"|~ "(?i)PACKAGE-777|row999""#, 1),
+        (r#"| json | note="a\nrow777""#, 2),
+        (r#"| trace="4bf92f3577b34da6""#, 2),
+    ] {
+        assert_eq!(check(&world, &rows, stages).objects_skipped, 2 * skipped_objects, "{stages}");
+    }
+}
+
+#[test]
+fn a_label_filter_finds_the_labels_of_streams() {
+    let world = TestWorld::new(Signal::Logs, 1);
+    let labels = r#"{app="api", pod="checkout"}"#;
+    let mut builder = wire::loki::LokiPushBuilder::new();
+    builder.begin_stream(labels);
+    builder.entry(1, "a line", []);
+    let body = builder.finish();
+    let times = TimeRange::new(1, 1);
+    let streams = vec![StreamHeader { key: wire::loki::stream_key(labels), rows: 1, times }];
+    world.append(0, &batch_header(BodyFormat::LokiPush, 1, &body, times, streams), &body);
+    world.write_segment(0);
+    world.drop_flushed(0);
+    world.derive_object(PERIOD_INDEX_KIND);
+
+    let _within = RUNTIME.enter();
+    let expr = logql::parse(r#"{app="api"} | logfmt | pod="checkout""#).expect("a query");
+    let found = logql::select_entries(&world.log_reader(), &expr, 0, 9, 9, LogDirection::Forward, &Default::default());
+    assert_eq!(found.expect("lines").len(), 1);
+}
+
+#[test]
+fn replaced_sources_and_a_lost_index_change_no_answer() {
+    let (world, rows, index) = indexed_logs();
+    world.merge_objects(0, 2, u64::MAX);
+    assert_eq!(check(&world, &rows, r#"|= "package-777""#).objects_skipped, 2);
+    world.lose_object(&index);
+    assert_eq!(check(&world, &rows, r#"|= "package-777""#).objects_skipped, 0);
+}
+
+#[test]
+fn a_lookup_opens_only_the_parts_of_its_trace() {
+    let world = TestWorld::new(Signal::Traces, 1);
+    for (span, trace) in [(1, 7), (2, 8), (3, 7), (4, 9)] {
+        let body = encode_request(&[PlainSpan::new(trace, span, 0, "a").at(SECOND, 1)]);
+        let format = BodyFormat::Opaque(Signal::Traces);
+        world.append(0, &batch_header(format, 1, &body, TimeRange::new(SECOND, SECOND), Vec::new()), &body);
+        world.write_segment(0);
+        world.drop_flushed(0);
+    }
+    world.derive_object(PERIOD_INDEX_KIND);
+
+    let rows = TraceRows::new(&[world.scope()], world.scope().budget, Arc::new(|| None));
+    for (id, count) in [(TraceId(7), 2), (TraceId(8), 1), (TraceId(1), 0)] {
+        assert_eq!(rows.parts_of_trace(id, TimeRange::ALL).expect("opens").len(), count);
+        assert_eq!(stored_traces::find_trace(&rows, id, TimeRange::ALL, None).expect("reads").spans, count);
+    }
+    assert_eq!(rows.parts(TimeRange::ALL).expect("opens").len(), 4);
+}
