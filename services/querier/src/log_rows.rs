@@ -2,6 +2,7 @@
 
 pub mod detected_levels;
 mod duplicate_rows;
+mod group_share;
 mod head_pages;
 mod log_pushdown;
 pub mod log_reader;
@@ -10,7 +11,10 @@ mod ordered_pages;
 mod partial_cache;
 mod row_group_ranges;
 mod row_group_view;
+mod search_queue;
+pub mod search_task;
 pub mod seen_rows;
+pub mod shared_search;
 mod stream_index;
 pub mod summaries;
 pub mod tail_start;

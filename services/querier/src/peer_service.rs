@@ -3,9 +3,13 @@
 use crate::backends::QueryBackends;
 use crate::error::QueryError;
 use crate::log_rows::log_task::evaluate_log_task;
+use crate::log_rows::search_task::evaluate_search_task;
 use crate::metric_rows::series_task::evaluate_series_task;
 use crate::pushdown::served_task::ServedTask;
-use model::{ByteSize, Reason};
+use crate::read_control::read_budget::ReadBudget;
+use control::catalog::ObjectName;
+use eval::EvalError;
+use model::{ByteSize, Reason, TenantId};
 use node::ComputePools;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -14,7 +18,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use transport::status;
 use transport::v1::slices_server::Slices;
-use transport::v1::{LogTaskRequest, PeerTaskReply, SeriesTaskRequest};
+use transport::v1::{LogTaskRequest, PeerTaskReply, SearchTaskRequest, SeriesTaskRequest};
 
 /// The number of replies that wait for the caller.
 const MAX_PENDING_REPLIES: usize = 8;
@@ -35,17 +39,25 @@ impl PeerTaskService {
         tenant: String,
         max_held: ByteSize,
         max_read: ByteSize,
-        evaluate: impl FnOnce(&QueryBackends, &ServedTask) -> Result<(), QueryError> + Send + 'static,
+        evaluate: impl FnOnce(&QueryBackends, &ServedTask<'_>) -> Result<(), QueryError> + Send + 'static,
     ) -> Result<Response<TaskReplies>, Status> {
         let Some(permit) = self.compute.read_permits().try_acquire(&tenant) else {
             return Err(status::grpc_status(Reason::Unavailable, "this querier has no free read permit"));
         };
+        let tenant =
+            TenantId::new(&tenant).map_err(|error| status::grpc_status(Reason::BadInput, error.to_string()))?;
+
         let PeerTaskService { backends, compute } = self.clone();
         let (sender, receiver) = mpsc::channel(MAX_PENDING_REPLIES);
+        let channel = sender.clone();
+        let is_cancelled = Arc::new(move || channel.is_closed());
+        let budget =
+            ReadBudget::with_shared_memory(Some(compute.memory().new_query()), max_held, max_read, is_cancelled);
         tokio::task::spawn_blocking(move || {
             let _permit = permit;
-            let task = ServedTask::new(&tenant, max_held, max_read, &compute, sender.clone());
-            if let Err(error) = task.and_then(|task| evaluate(&backends, &task)) {
+            let send_reply = |reply| sender.blocking_send(Ok(reply)).map_err(|_| EvalError::Cancelled);
+            let task = ServedTask { tenant, budget, spare_threads: compute.spare_core_fn(), send_reply: &send_reply };
+            if let Err(error) = evaluate(&backends, &task) {
                 // Sending fails if the caller has disconnected.
                 let _ = sender.blocking_send(Err(status::grpc_status(error.reason, error.text)));
                 return;
@@ -56,28 +68,50 @@ impl PeerTaskService {
     }
 }
 
+/// Checks a name that another querier has sent, so that it can read only segments and blocks.
+fn check_object_name(name: &str) -> Result<(), Status> {
+    match ObjectName::parse(name) {
+        Some(_) => Ok(()),
+        None => Err(status::grpc_status(Reason::BadInput, format!("{name:?} is not the name of a segment or block"))),
+    }
+}
+
 #[tonic::async_trait]
 impl Slices for PeerTaskService {
     type FoldStream = TaskReplies;
     type FoldLinesStream = TaskReplies;
+    type SearchLinesStream = TaskReplies;
 
     async fn fold(&self, request: Request<SeriesTaskRequest>) -> Result<Response<TaskReplies>, Status> {
         let request = request.into_inner();
+        request.objects.iter().try_for_each(|name| check_object_name(name))?;
         self.start_task(
             request.tenant.clone(),
             ByteSize(request.max_bytes),
             ByteSize(request.max_read),
-            |backends, task| evaluate_series_task(backends, task, request),
+            move |backends, task| evaluate_series_task(backends, task, &request),
         )
     }
 
     async fn fold_lines(&self, request: Request<LogTaskRequest>) -> Result<Response<TaskReplies>, Status> {
         let request = request.into_inner();
+        request.row_groups.iter().try_for_each(|span| check_object_name(&span.object))?;
         self.start_task(
             request.tenant.clone(),
             ByteSize(request.max_bytes),
             ByteSize(request.max_read),
             move |backends, task| evaluate_log_task(backends, task, &request),
+        )
+    }
+
+    async fn search_lines(&self, request: Request<SearchTaskRequest>) -> Result<Response<TaskReplies>, Status> {
+        let request = request.into_inner();
+        request.objects.iter().try_for_each(|object| check_object_name(&object.name))?;
+        self.start_task(
+            request.tenant.clone(),
+            ByteSize(request.max_bytes),
+            ByteSize(request.max_read),
+            move |backends, task| evaluate_search_task(backends, task, &request),
         )
     }
 }

@@ -11,12 +11,14 @@ mod log_scans;
 mod long_ranges;
 #[path = "../../../crates/query/logql/tests/contract/memory.rs"]
 mod memory;
+mod period_indexes;
 #[path = "../../../crates/query/logql/tests/contract/agreement/random.rs"]
 mod random_logs;
 #[path = "../../../crates/query/promql/tests/contract/agreement/random.rs"]
 mod random_metrics;
 mod received;
 mod shard;
+mod shared_queries;
 mod span_head;
 mod span_series;
 mod stored_spans;
@@ -56,7 +58,8 @@ impl TestChoices {
         usize::from(self.bytes[self.at % self.bytes.len()]) % count
     }
 
-    /// Randomly encodes parts of heads, flushes shards, completely or up to the catalog entry only, and merges objects.
+    /// Randomly encodes parts of heads, flushes shards, completely or up to the catalog entry only, and merges and
+    /// indexes objects.
     fn flush_and_merge(&mut self, world: &TestWorld, shards: u32) {
         for shard in 0..shards {
             match self.choose(6) {
@@ -74,6 +77,9 @@ impl TestChoices {
             let first = self.choose(7);
             let count = 2 + self.choose(5);
             world.merge_objects(first, count, [2_000, u64::MAX][self.choose(2)]);
+        }
+        if self.choose(2) == 0 {
+            world.derive_object(block::period_index::PERIOD_INDEX_KIND);
         }
     }
 }

@@ -4442,6 +4442,59 @@ pub struct RowGroupSpan {
     #[prost(uint32, tag = "3")]
     pub end: u32,
 }
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SearchTaskRequest {
+    #[prost(string, tag = "1")]
+    pub tenant: ::prost::alloc::string::String,
+    /// In the order of the query.
+    #[prost(message, repeated, tag = "2")]
+    pub objects: ::prost::alloc::vec::Vec<SearchedObject>,
+    /// Both inclusive, in nanoseconds.
+    #[prost(sint64, tag = "3")]
+    pub min_time: i64,
+    #[prost(sint64, tag = "4")]
+    pub max_time: i64,
+    /// Encoded by the logql crate.
+    #[prost(bytes = "bytes", tag = "5")]
+    pub task: ::prost::bytes::Bytes,
+    /// Limits the memory of the task and the size of its result.
+    #[prost(uint64, tag = "6")]
+    pub max_bytes: u64,
+    /// Limits the bytes of objects that the task reads.
+    #[prost(uint64, tag = "7")]
+    pub max_read: u64,
+    /// The delete requests whose rows are hidden, as a JSON list.
+    #[prost(bytes = "bytes", tag = "8")]
+    pub hiding_requests: ::prost::bytes::Bytes,
+    /// Whether lines without a level get one, and the fields that have it.
+    #[prost(bool, tag = "9")]
+    pub adds_levels: bool,
+    #[prost(string, repeated, tag = "10")]
+    pub level_fields: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SearchedObject {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Of its rows; both inclusive.
+    #[prost(sint64, tag = "2")]
+    pub min_time: i64,
+    #[prost(sint64, tag = "3")]
+    pub max_time: i64,
+    /// Its index among all objects of the query, oldest first.
+    #[prost(uint64, tag = "4")]
+    pub ordinal: u64,
+    /// The row groups that can match, ascending. Empty for all.
+    #[prost(uint32, repeated, tag = "5")]
+    pub groups: ::prost::alloc::vec::Vec<u32>,
+    /// Of these, only those between two fractions with the denominator `share_total` are searched.
+    #[prost(uint64, tag = "6")]
+    pub share_start: u64,
+    #[prost(uint64, tag = "7")]
+    pub share_end: u64,
+    #[prost(uint64, tag = "8")]
+    pub share_total: u64,
+}
 /// The caller adds up the counts of all replies.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PeerTaskReply {
@@ -5628,6 +5681,28 @@ pub mod slices_client {
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Slices", "FoldLines"));
             self.inner.server_streaming(req, path, codec).await
         }
+        /// Searches some objects for the first lines of a log query.
+        pub async fn search_lines(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SearchTaskRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Slices/SearchLines");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Slices", "SearchLines"));
+            self.inner.server_streaming(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -5665,6 +5740,17 @@ pub mod slices_server {
             &self,
             request: tonic::Request<super::LogTaskRequest>,
         ) -> std::result::Result<tonic::Response<Self::FoldLinesStream>, tonic::Status>;
+        /// Server streaming response type for the SearchLines method.
+        type SearchLinesStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::PeerTaskReply, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Searches some objects for the first lines of a log query.
+        async fn search_lines(
+            &self,
+            request: tonic::Request<super::SearchTaskRequest>,
+        ) -> std::result::Result<tonic::Response<Self::SearchLinesStream>, tonic::Status>;
     }
     /// Served by queriers: each call evaluates a part of another querier's query. The result is complete when the stream ends.
     #[derive(Debug)]
@@ -5820,6 +5906,52 @@ pub mod slices_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = FoldLinesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ouro.v1.Slices/SearchLines" => {
+                    #[allow(non_camel_case_types)]
+                    struct SearchLinesSvc<T: Slices>(pub Arc<T>);
+                    impl<
+                        T: Slices,
+                    > tonic::server::ServerStreamingService<super::SearchTaskRequest>
+                    for SearchLinesSvc<T> {
+                        type Response = super::PeerTaskReply;
+                        type ResponseStream = T::SearchLinesStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SearchTaskRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Slices>::search_lines(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SearchLinesSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -2,6 +2,7 @@
 //! objects, and tests implement them in memory.
 
 use crate::aggregate::{SeriesGrouping, is_reserved};
+use crate::threads::SpareThreads;
 use log_columns::{ReadFailed, ScanHints, StoredRows};
 use model::{LogPage, Matcher, Reason, SeriesSamples, StreamRowCounts, TimeCutoff, TimeGrid, TimeRange};
 use serde::{Deserialize, Serialize};
@@ -130,21 +131,14 @@ pub struct PushdownPlan<'a, R = SeriesIter<'a>> {
     /// The results of members that have already evaluated their rows.
     pub finished: Vec<PartialResult>,
     /// The tasks that other members evaluate meanwhile.
-    pub remote: Option<RemoteTasks<'a, R>>,
+    pub remote: Option<RemoteTasks<'a>>,
 }
 
 /// Divides rows into up to the given number of runs, to be read by as many threads.
 pub type LocalRows<'a, R> = Box<dyn FnOnce(usize) -> Result<Vec<R>, SourceError> + 'a>;
 
-/// Waits for tasks of other members.
-pub type RemoteTasks<'a, R> = Box<dyn FnOnce() -> Result<RemoteResults<R>, SourceError> + 'a>;
-
-/// What came of tasks that were given to other members.
-pub struct RemoteResults<R> {
-    pub results: Vec<PartialResult>,
-    /// The rows of tasks that nobody evaluated.
-    pub declined: Vec<R>,
-}
+/// Returns the results of the tasks of other members. Evaluates those that fail or are late, with the given threads.
+pub type RemoteTasks<'a> = Box<dyn FnOnce(Arc<SpareThreads>) -> Result<Vec<PartialResult>, SourceError> + 'a>;
 
 impl<'a, R> PushdownPlan<'a, R> {
     /// A plan in which other members have evaluated everything.

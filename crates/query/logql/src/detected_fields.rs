@@ -1,10 +1,10 @@
 //! Detects the fields of log lines: structured metadata, labels that the query parsed, and fields that `json` or
 //! `logfmt` would extract.
 
-use crate::entries::{LogEntry, StreamEntries};
 use crate::error::LogqlError;
 use crate::line_parsers::json;
 use crate::line_parsers::logfmt::{self, LogfmtMode};
+use crate::log_entry::{LogEntry, StreamEntries};
 use crate::options::LogqlOptions;
 use crate::row::{extracted_name, sanitize_label_name};
 use eval::EvalError;

@@ -1,5 +1,6 @@
 //! Limits and cancellation of a query.
 
+use crate::log_entry::StreamEntries;
 use eval::threads::SpareThreads;
 use log_columns::ScanStats;
 use model::QueryMemory;
@@ -12,6 +13,16 @@ pub const PARALLEL_SEARCH_AFTER: Duration = Duration::from_millis(20);
 
 /// Additional steps of a range whose ends are aligned to multiples of its step.
 pub(crate) const ALIGNMENT_STEPS: u64 = 2;
+
+/// Receives the best lines that a running log query has found so far. Lines that it finds later may displace them.
+#[derive(Clone)]
+pub struct LinePreview {
+    /// The least time before the first call, and between two calls.
+    pub interval: Duration,
+    /// Lines beyond about this size are left out.
+    pub max_bytes: usize,
+    pub show: Arc<dyn Fn(Vec<StreamEntries>) + Send + Sync>,
+}
 
 /// Limits of one query, and how to cancel it.
 #[derive(Clone)]
@@ -32,6 +43,7 @@ pub struct LogqlOptions {
     /// A log query uses more threads once it has run this long. Most have their lines before, and further threads would
     /// only read lines that are not needed.
     pub parallel_after: Duration,
+    pub preview: Option<LinePreview>,
     /// Whether the source may cache and reuse partial results of metric queries.
     pub caches_partials: bool,
     /// The value of `now` in templates, in Unix nanoseconds.
@@ -50,6 +62,7 @@ impl Default for LogqlOptions {
             is_cancelled: Arc::new(|| false),
             spare_threads: Arc::new(|| None),
             parallel_after: PARALLEL_SEARCH_AFTER,
+            preview: None,
             caches_partials: false,
             now: 0,
             scan_stats: Arc::default(),

@@ -86,6 +86,10 @@ impl LogPartReader {
         LogPartReader(Arc::new(LogPartState { chosen_groups: Some(groups.into()), ..LogPartState::clone(&self.0) }))
     }
 
+    pub fn group_count(&self) -> usize {
+        self.0.index.groups.len()
+    }
+
     pub(crate) fn from_index(
         index: LogPartIndex,
         sections: Arc<dyn PartSections>,

@@ -4,15 +4,19 @@ mod detected_fields;
 mod explain;
 mod index_stats;
 mod interval;
+mod line_query;
 mod patterns;
+mod progress;
 pub mod request;
 mod status;
 mod tail;
 
 use self::explain::{RowsWithoutPushdown, add_explanation};
+use self::line_query::answer_lines;
+use self::progress::{SearchProgress, respond_with_progress};
 use self::request::{
-    DataWithWarnings, LokiRequest, check_query_range, parse_logql, parse_selector, query_options, respond, rows_for,
-    rows_for_entries,
+    DataWithWarnings, LokiRequest, check_query_range, failure, parse_logql, parse_selector, query_options, respond,
+    rows_for,
 };
 use crate::api::api_request::{GET, GET_OR_POST, endpoint};
 use crate::api::json;
@@ -21,8 +25,6 @@ use crate::api::request_params::{self, parse_loki_time};
 use crate::error::QueryError;
 use crate::execution::answer_size;
 use crate::execution::query_context::QueryContext;
-use crate::federation::combined_limits::combine_limits;
-use crate::log_rows::detected_levels;
 use crate::querier::Querier;
 use axum::Router;
 use axum::http::StatusCode;
@@ -30,9 +32,11 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use eval::source::LogSource;
 use eval::value::QueryValue;
+use futures::FutureExt;
 use logql::{LogqlExpr, LogqlOptions};
 use model::clock::unix_nanos;
 use model::{Matcher, TimeRange};
+use std::sync::Arc;
 use std::time::Instant;
 
 pub fn routes() -> Router<Querier> {
@@ -102,53 +106,34 @@ where
 }
 
 async fn query_range(request: LokiRequest) -> Response {
-    respond(answer_range(&request).await)
+    match request.params.get_bool("progress") {
+        Ok(Some(true)) => {
+            let progress = Arc::new(SearchProgress::default());
+            let reported = progress.clone();
+            respond_with_progress(async move { answer_range(&request, Some(reported)).await }.boxed(), progress).await
+        }
+        Ok(_) => respond(answer_range(&request, None).await),
+        Err(error) => failure(&error),
+    }
 }
 
-async fn answer_range(request: &LokiRequest) -> Result<DataWithWarnings, QueryError> {
+async fn answer_range(
+    request: &LokiRequest,
+    progress: Option<Arc<SearchProgress>>,
+) -> Result<DataWithWarnings, QueryError> {
     let (start, end) = request.time_range()?;
     let expr = parse_logql(request.params.get("query").unwrap_or(""))?;
-    if expr.is_metric() {
-        let (first, last, step) = request.steps(start, end)?;
-        return answer_metric(request, expr, move |context, rows, expr, options| {
-            check_query_range(&context.limits, start, end)?;
-            Ok(logql::evaluate_range(rows, expr, first, last, step, options)?)
-        })
-        .await;
+    if !expr.is_metric() {
+        return answer_lines(request, expr, (start, end), progress).await;
     }
 
-    let begun = Instant::now();
-    let is_explained = request.wants_explanation()?;
-    let admitted = request.admit_tenants()?;
-    let limit = request.limit(combine_limits(&admitted).max_log_rows)?;
-    let order = request.order()?;
-    let categorize = request.wants_categorized_labels();
-    let interval = request.interval()?;
-    request
-        .run_query(move |context| {
-            check_query_range(&context.limits, start, end)?;
-            let (rows, add_levels) = match categorize {
-                true => rows_for_entries(context, &expr),
-                false => (rows_for(context, &expr), false),
-            };
-            let options = query_options(context);
-            let mut found = match interval {
-                0 => logql::select_entries(&rows, &expr, start, end, limit, order, &options)?,
-                interval => {
-                    interval::entries_at_interval(&rows, &expr, (start, end), limit, order, interval, &options)?
-                }
-            };
-            if add_levels {
-                detected_levels::add_to_entries(&mut found, &context.limits.discover);
-            }
-            let entries = found.iter().map(|stream| stream.entries.len() as u64).sum();
-            let stats = LokiStats::new(context, begun, entries);
-            let found = if categorize { loki_json::group_by_stream(found, order) } else { found };
-            context.reserve_answer(answer_size::streams_bytes(&found))?;
-            let data = loki_json::stream_data(&found, categorize, stats);
-            if is_explained { add_explanation(data, context, &expr) } else { Ok(data) }
-        })
-        .await
+    let (first, last, step) = request.steps(start, end)?;
+    answer_metric(request, expr, move |context, rows, expr, options| {
+        check_query_range(&context.limits, start, end)?;
+        progress.iter().for_each(|progress| progress.follow(context));
+        Ok(logql::evaluate_range(rows, expr, first, last, step, options)?)
+    })
+    .await
 }
 
 /// Answers with the values of a label. An empty `name` answers with the names of all labels.

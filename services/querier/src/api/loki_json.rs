@@ -37,10 +37,15 @@ impl LokiStats {
 }
 
 /// `{"status":"success","data":…}`, with `warnings` if there are any.
-pub fn success(mut data: String, warnings: &[String]) -> Response {
+pub fn success(data: String, warnings: &[String]) -> Response {
+    json_response(success_text(data, warnings))
+}
+
+pub fn success_text(mut data: String, warnings: &[String]) -> String {
     data.insert_str(0, "{\"status\":\"success\",\"data\":");
     data.push('}');
-    object_response(data, warnings)
+    json::add_warnings(&mut data, warnings);
+    data
 }
 
 /// Returns an object without the usual envelope, with `warnings` if there are any.

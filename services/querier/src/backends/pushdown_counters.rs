@@ -9,6 +9,7 @@ use telemetry::Exposition;
 pub struct PushdownCounters {
     pub sent: AtomicU64,
     pub failed: AtomicU64,
+    pub hedged: AtomicU64,
     pub answered: AtomicU64,
     pub evaluated_in_heads: AtomicU64,
 }
@@ -21,6 +22,11 @@ impl PushdownCounters {
                 "ouro_querier_peer_tasks_failed_total",
                 "Parts of queries that other queriers did not evaluate.",
                 &self.failed,
+            ),
+            (
+                "ouro_querier_peer_tasks_hedged_total",
+                "Parts of queries that were started here too, because another querier was late or failed.",
+                &self.hedged,
             ),
             (
                 "ouro_querier_peer_tasks_served_total",

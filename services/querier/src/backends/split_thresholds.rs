@@ -1,6 +1,7 @@
 //! How much work a query must have before it is divided.
 
 use model::ByteSize;
+use std::time::Duration;
 
 /// With less work than this for each, another thread or querier costs more than it saves. Tests lower the thresholds,
 /// so that their few rows are divided too.
@@ -11,6 +12,10 @@ pub struct SplitThresholds {
     pub samples_per_partition: u64,
     /// What the objects of a time slice of metrics may take.
     pub bytes_per_slice: u64,
+    /// How long a search for lines reads objects before other queriers take part.
+    pub share_search_after: Duration,
+    /// The least age at which another querier's task is hedged.
+    pub hedge_after: Duration,
 }
 
 impl SplitThresholds {
@@ -27,6 +32,8 @@ impl Default for SplitThresholds {
             rows_per_thread: 1 << 15,
             samples_per_partition: 200_000,
             bytes_per_slice: u64::MAX,
+            share_search_after: Duration::from_millis(150),
+            hedge_after: Duration::from_millis(50),
         }
     }
 }

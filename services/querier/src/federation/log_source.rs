@@ -3,10 +3,11 @@
 use crate::federation::tenant_label::SplitMatchers;
 use crate::federation::{FederatedRows, send_rows};
 use crate::log_rows::log_reader::LogReader;
+use crate::log_rows::shared_search::SearchQuery;
 use crate::rows::signal_reader::SignalReader;
 use eval::source::{
-    LocalRows, LogSelection, LogSource, PageIter, PageScans, PushdownPlan, RemoteResults, RemoteTasks, RowProducer,
-    SourceError, produce_pages,
+    LocalRows, LogSelection, LogSource, PageIter, PageScans, PushdownPlan, RemoteTasks, RowProducer, SourceError,
+    produce_pages,
 };
 
 impl FederatedRows<LogReader> {
@@ -15,6 +16,14 @@ impl FederatedRows<LogReader> {
         let mut rows = self.clone();
         rows.tenants = rows.tenants.into_iter().map(LogReader::with_levels).collect();
         rows
+    }
+
+    /// Lets other queriers take part in a log query. They could not add the label that rows of several tenants get.
+    pub fn with_search(mut self, query: SearchQuery) -> FederatedRows<LogReader> {
+        if let [only] = &mut self.tenants[..] {
+            only.share_search(query);
+        }
+        self
     }
 
     fn count_pages<'a>(&'a self, pages: PageIter<'a>) -> PageIter<'a> {
@@ -78,11 +87,11 @@ impl LogSource for FederatedRows<LogReader> {
         let local = plan.local.map(|divide| -> LocalRows<'_, RowProducer<'_>> {
             Box::new(move |ways| Ok(self.wrap_producers(divide(ways)?)))
         });
-        let remote = plan.remote.map(|wait| -> RemoteTasks<'_, RowProducer<'_>> {
-            Box::new(move || {
-                let RemoteResults { results, declined } = wait()?;
+        let remote = plan.remote.map(|wait| -> RemoteTasks<'_> {
+            Box::new(move |threads| {
+                let results = wait(threads)?;
                 results.iter().for_each(|result| self.counters.add_partial_result(result));
-                Ok(RemoteResults { results, declined: self.wrap_producers(declined) })
+                Ok(results)
             })
         });
         Ok(Some(PushdownPlan { local, finished: plan.finished, remote }))

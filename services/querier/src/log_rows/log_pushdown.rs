@@ -9,20 +9,16 @@
 
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
+use crate::log_rows::log_task::evaluate_log_task;
 use crate::log_rows::row_group_ranges::{RowGroupRange, assign_row_groups};
 use crate::pushdown::head_pushdown::collect_head_answers;
-use crate::pushdown::peer_tasks::{PeerTasks, collect_partial_result};
-use crate::read_control::read_budget::ReadBudget;
+use crate::pushdown::peer_tasks::{PeerTasks, task_client};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use bytes::Bytes;
 use control::catalog::ObjectName;
-use eval::source::PartialResult;
+use eval::source::{PartialResult, RemoteTasks};
 use model::{LogPage, TimeRange};
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use transport::ServiceLink;
-use transport::link::MAX_MESSAGE_BYTES;
-use transport::v1::slices_client::SlicesClient;
 use transport::v1::{self, LogTaskRequest};
 
 /// The partial results of all leaders for the lines in their heads.
@@ -62,13 +58,12 @@ pub async fn evaluate_in_heads(rows: &TenantRows, query: HeadQuery<'_>) -> Resul
 }
 
 /// Sends some of the row groups to other queriers. Returns the rest, which this querier evaluates.
-pub fn share_with_peers(
-    rows: &TenantRows,
+pub fn share_with_peers<'r>(
+    rows: &'r TenantRows,
     group_ranges: Vec<RowGroupRange>,
     range: TimeRange,
     task: &[u8],
-) -> (Vec<RowGroupRange>, PeerTasks<Vec<RowGroupRange>>) {
-    let mut tasks = PeerTasks::new();
+) -> (Vec<RowGroupRange>, Option<RemoteTasks<'r>>) {
     // Peers read only segments and blocks.
     let is_stored = |group_range: &RowGroupRange| ObjectName::parse(&group_range.name).is_some();
     let total: u64 =
@@ -76,8 +71,9 @@ pub fn share_with_peers(
     let mut peers = rows.backends.peers.available();
     peers.truncate((total / rows.backends.splits.rows_per_peer).saturating_sub(1) as usize);
     if peers.is_empty() {
-        return (group_ranges, tasks);
+        return (group_ranges, None);
     }
+
     let ways = 1 + peers.len();
     // A querier can get a quarter more than its share of the objects that the ring assigns to it, because it may
     // have them in its cache.
@@ -90,6 +86,8 @@ pub fn share_with_peers(
     let mut parts = assign_row_groups(stored, ways, max_rows, owner).into_iter();
     let mut own = parts.next().unwrap_or_default();
     own.extend(in_heads);
+
+    let mut tasks = PeerTasks::new(rows);
     for (part, (name, link)) in parts.zip(peers).filter(|(part, _)| !part.is_empty()) {
         let span = |group_range: &RowGroupRange| {
             let groups = group_range.groups();
@@ -108,16 +106,7 @@ pub fn share_with_peers(
             max_bytes: rows.budget.limit(),
             max_read: rows.budget.remaining_read(),
         };
-        tasks.spawn(rows, name, part, request_task(link, request, rows.budget.clone()));
+        tasks.spawn(name, request.clone(), async move { task_client(link).fold_lines(request).await });
     }
-    (own, tasks)
-}
-
-async fn request_task(
-    link: ServiceLink,
-    request: LogTaskRequest,
-    budget: Arc<ReadBudget>,
-) -> Result<PartialResult, QueryError> {
-    let mut client = SlicesClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
-    collect_partial_result(client.fold_lines(request).await?.into_inner(), &budget).await
+    (own, Some(tasks.into_remote(evaluate_log_task)))
 }

@@ -3,17 +3,20 @@
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
 use crate::log_rows::duplicate_rows::{self, StoredStreams};
+use crate::log_rows::group_share::GroupShare;
 use crate::log_rows::head_pages::head_pages;
 use crate::log_rows::log_pushdown::{self, LogHeadPartials};
-use crate::log_rows::ordered_pages::{OrderedPages, PageSelection, PendingObject};
+use crate::log_rows::ordered_pages::{ObjectOpener, OrderedPages, PageSelection, PendingObject};
 use crate::log_rows::row_group_ranges::select_row_groups;
 use crate::log_rows::row_group_view::{RowGroupView, split_into_producers};
+use crate::log_rows::shared_search::{SearchQuery, SearchScope, SharedSearch};
 use crate::log_rows::tail_start::TailStart;
+use crate::rows::period_indexes::CandidateGroups;
 use crate::rows::signal_reader::{LabelValues, SignalReader};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
 use delete_filter::HiddenRows;
 use eval::source::{
-    LogDirection, LogSelection, LogSource, PageIter, PageScans, PushdownPlan, RemoteResults, RowProducer, SourceError,
+    LogDirection, LogSelection, LogSource, PageIter, PageScans, PushdownPlan, RowProducer, SourceError,
     chain_producers, produce_pages,
 };
 use logs::{LineSelection, LogPartReader};
@@ -29,6 +32,7 @@ pub struct LogReader {
     add_levels: bool,
     /// Set by tails: records the log positions up to which this query reads.
     tail_start: Option<Arc<TailStart>>,
+    search: Option<Arc<SearchQuery>>,
 }
 
 impl LogReader {
@@ -40,6 +44,11 @@ impl LogReader {
     /// Returns a reader that records where a tail must continue.
     pub fn with_tail_start(self, start: Arc<TailStart>) -> LogReader {
         LogReader { tail_start: Some(start), ..self }
+    }
+
+    /// Lets other queriers take part in a log query, which is then the only one that may use this reader.
+    pub fn share_search(&mut self, query: SearchQuery) {
+        self.search = Some(Arc::new(query));
     }
 
     /// Returns a query to the heads for all lines of a selection.
@@ -92,10 +101,27 @@ impl LogReader {
         Ok((snapshot, wanted, limit))
     }
 
+    /// Returns what the period indexes leave of a snapshot's objects.
+    fn find_candidates(&self, snapshot: &RowSnapshot, wanted: &LineSelection) -> Result<CandidateGroups, QueryError> {
+        let candidates = CandidateGroups::find(&self.rows, snapshot, || logs::period_query(wanted))?;
+        wanted.hints.stats.record(|counts| {
+            counts.objects_skipped += candidates.skipped_objects;
+            counts.groups_skipped += candidates.skipped_groups;
+        });
+        Ok(candidates)
+    }
+
     /// Returns an index of the streams in objects, which finds duplicate lines.
     fn stored_streams(&self, snapshot: &RowSnapshot, wanted: &LineSelection) -> Result<StoredStreams<'_>, QueryError> {
         let TenantRows { backends, tenant, budget, .. } = &self.rows;
-        let group_ranges = select_row_groups(&backends.object_readers, tenant, &snapshot.objects, wanted, budget)?;
+        let candidates = self.find_candidates(snapshot, wanted)?;
+        let objects: Vec<String> =
+            snapshot.objects.iter().filter(|name| candidates.has_object(name)).cloned().collect();
+        let mut group_ranges = Vec::new();
+        for group_range in select_row_groups(&backends.object_readers, tenant, &objects, wanted, budget)? {
+            let groups = candidates.groups_of(&group_range.name);
+            group_ranges.extend(group_range.keep_groups(groups));
+        }
         StoredStreams::new(tenant, &backends.object_readers, budget, group_ranges, wanted.range)
     }
 
@@ -148,7 +174,7 @@ impl SignalReader for LogReader {
     type Object = LogPartReader;
 
     fn new(scope: TenantScope) -> LogReader {
-        LogReader { rows: TenantRows::new(scope, Signal::Logs), add_levels: false, tail_start: None }
+        LogReader { rows: TenantRows::new(scope, Signal::Logs), add_levels: false, tail_start: None, search: None }
     }
 
     fn rows(&self) -> &TenantRows {
@@ -220,9 +246,12 @@ impl LogSource for LogReader {
         let cutoff = selection.cutoff.clone().filter(|_| self.tail_start.is_none());
         let order = selection.direction;
         let (mut snapshot, wanted, limit) = self.log_snapshot(selection)?;
-        let names = std::mem::take(&mut snapshot.objects).into_iter();
+        let candidates = self.find_candidates(&snapshot, &wanted)?;
+        let names = std::mem::take(&mut snapshot.objects).into_iter().filter(|name| candidates.has_object(name));
         let object = |(ordinal, name): (u64, String)| PendingObject {
             times: snapshot.object_times(&name, &self.rows.tenant),
+            groups: candidates.groups_of(&name).map(<[u32]>::to_vec),
+            share: GroupShare::ALL,
             name,
             ordinal,
         };
@@ -233,13 +262,19 @@ impl LogSource for LogReader {
             // engine starts one only between two scans.
             snapshot.heads.wait_for_replies(logql::PARALLEL_SEARCH_AFTER);
         }
+
+        let head_version = snapshot.heads.common_catalog_version();
         let view = self.row_group_view(wanted.clone(), snapshot.hidden, TimeGrid::ALL);
         let heads = single_scan(head_pages(snapshot.heads, cutoff.clone()));
-        let stored = OrderedPages::new(
-            &self.rows,
-            PageSelection { selection: wanted, order, limit, cutoff },
-            objects.into_iter(),
-        );
+        let rows = &self.rows;
+        let opener =
+            ObjectOpener { readers: &rows.backends.object_readers, tenant: &rows.tenant, budget: &rows.budget };
+        let pages =
+            OrderedPages::new(opener, PageSelection { selection: wanted, order, limit, cutoff }, objects.into_iter());
+        let scope =
+            self.search.as_deref().map(|query| SearchScope { rows, query, catalog: snapshot.catalog, head_version });
+        let stored = SharedSearch::new(pages, scope);
+
         let scans: PageScans<'_> = match order {
             LogDirection::Backward => Box::new(heads.chain(stored)),
             LogDirection::Forward => Box::new(stored.chain(heads)),
@@ -283,9 +318,8 @@ impl LogSource for LogReader {
         let mut stored = self.stored_streams(&snapshot, &wanted)?;
         let (group_ranges, repeated) = stored.split_duplicates()?;
         let lines = lines.into_iter().map(|page| stored.remove_stored(page)).collect::<Result<Vec<_>, _>>()?;
-        let (own, tasks) = log_pushdown::share_with_peers(&self.rows, group_ranges, query.range, task);
+        let (own, remote) = log_pushdown::share_with_peers(&self.rows, group_ranges, query.range, task);
         let view = self.metric_view(selection, snapshot.hidden);
-        let declined_view = view.clone();
         let divide = move |ways: usize| {
             let lines = view.filter_pages(Box::new(lines.into_iter().map(Ok)));
             let rest = produce_pages(Box::new(view.deduplicated_pages(repeated).chain(lines)));
@@ -295,12 +329,7 @@ impl LogSource for LogReader {
             all.push(chain_producers(last));
             Ok(all)
         };
-        let wait = move || {
-            let (results, unfinished) = tasks.join_all(&self.rows)?;
-            let declined = unfinished.into_iter().flat_map(|part| split_into_producers(part, 1, &declined_view));
-            Ok(RemoteResults { results, declined: declined.collect() })
-        };
-        Ok(Some(PushdownPlan { local: Some(Box::new(divide)), finished: partials, remote: Some(Box::new(wait)) }))
+        Ok(Some(PushdownPlan { local: Some(Box::new(divide)), finished: partials, remote }))
     }
 }
 

@@ -4,10 +4,9 @@ use crate::backends::QueryBackends;
 use crate::error::QueryError;
 use crate::log_rows::row_group_ranges::select_row_groups;
 use crate::log_rows::row_group_view::{RowGroupView, split_into_producers};
-use crate::pushdown::served_task::{ServedTask, check_object_name};
+use crate::pushdown::served_task::ServedTask;
 use crate::read_control::read_counters::ReadCounters;
 use eval::source::{LogSelection, LogSource, PageIter, RowProducer, SourceError};
-use logql::LogqlOptions;
 use logs::LineSelection;
 use model::TimeRange;
 use std::sync::Arc;
@@ -16,10 +15,9 @@ use transport::v1::{LogTaskRequest, RowGroupSpan};
 /// Sends the partial result and the costs to the caller. Blocks.
 pub fn evaluate_log_task(
     backends: &QueryBackends,
-    task: &ServedTask,
+    task: &ServedTask<'_>,
     request: &LogTaskRequest,
 ) -> Result<(), QueryError> {
-    request.row_groups.iter().try_for_each(|span| check_object_name(&span.object))?;
     let source = PeerLogSource {
         backends,
         task,
@@ -27,21 +25,14 @@ pub fn evaluate_log_task(
         range: TimeRange::new(request.min_time, request.max_time),
         counters: ReadCounters::default(),
     };
-    let options = LogqlOptions {
-        max_memory: task.max_memory,
-        shared_memory: Some(task.memory.clone()),
-        is_cancelled: task.is_cancelled.clone(),
-        spare_threads: task.spare_threads.clone(),
-        ..LogqlOptions::default()
-    };
-    logql::evaluate_task(&source, &request.task, &options, &mut |message| task.send_partial(message))?;
+    logql::evaluate_task(&source, &request.task, &task.logql_options(), &mut |message| task.send_partial(message))?;
     Ok(task.send_costs(&source.counters)?)
 }
 
 /// Row groups that another querier wants to have evaluated.
 struct PeerLogSource<'q> {
     backends: &'q QueryBackends,
-    task: &'q ServedTask,
+    task: &'q ServedTask<'q>,
     row_groups: &'q [RowGroupSpan],
     range: TimeRange,
     counters: ReadCounters,

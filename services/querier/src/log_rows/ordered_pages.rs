@@ -2,13 +2,16 @@
 //! have wanted lines.
 
 use crate::error::{QueryError, in_object};
+use crate::log_rows::group_share::GroupShare;
 use crate::log_rows::row_group_ranges::name_object_in_errors;
+use crate::object_cache::object_readers::ObjectReaders;
 use crate::read_control::parallel_reads::map_in_parallel;
-use crate::rows::tenant_rows::TenantRows;
+use crate::read_control::read_budget::ReadBudget;
 use eval::source::{LogDirection, PageIter, SourceError};
 use logs::{LineSelection, LogPageIter, LogPartReader};
-use model::{LogPage, TimeCutoff, TimeRange};
+use model::{LogPage, TenantId, TimeCutoff, TimeRange};
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 /// How many remote objects are opened at once: the first time, and after that.
 const OPEN_CONCURRENCY: [usize; 2] = [4, 16];
@@ -26,10 +29,19 @@ pub struct PageSelection {
     pub cutoff: Option<TimeCutoff>,
 }
 
+/// Where objects are opened, and for whom.
+#[derive(Clone, Copy)]
+pub struct ObjectOpener<'r> {
+    pub readers: &'r ObjectReaders,
+    pub tenant: &'r TenantId,
+    pub budget: &'r Arc<ReadBudget>,
+}
+
 /// Returns the pages of one object after the other, in scans that different threads can read: one for each row group,
-/// or one for each page if the reader counts rows towards a limit.
+/// or one for each page if the reader counts rows towards a limit. An object without any has an empty scan, so that
+/// the caller never waits for many objects at once.
 pub struct OrderedPages<'r> {
-    rows: &'r TenantRows,
+    opener: ObjectOpener<'r>,
     selection: PageSelection,
     pending: VecDeque<PendingObject>,
     /// Opened objects. The first is being read.
@@ -41,6 +53,7 @@ pub struct OrderedPages<'r> {
 }
 
 /// An object that is not open yet.
+#[derive(Clone)]
 pub struct PendingObject {
     pub name: String,
     /// The time range of its rows.
@@ -49,17 +62,39 @@ pub struct PendingObject {
     pub ordinal: u64,
     /// The row groups that a period index has left, in ascending order. `None` for all.
     pub groups: Option<Vec<u32>>,
+    /// The part of these that is read.
+    pub share: GroupShare,
+}
+
+impl PendingObject {
+    fn narrow_reader(&self, reader: LogPartReader) -> LogPartReader {
+        match &self.groups {
+            Some(groups) => reader.with_groups(self.share.select(groups)),
+            None if self.share.is_all() => reader,
+            None => reader.with_groups(self.share.select(&Vec::from_iter(0..reader.group_count() as u32))),
+        }
+    }
 }
 
 struct OpenedObject {
     object: PendingObject,
     pages: LogPageIter,
     is_begun: bool,
+    has_scans: bool,
+}
+
+pub fn empty_scan<'a>() -> PageIter<'a> {
+    Box::new(std::iter::empty())
 }
 
 impl PageSelection {
+    /// Returns what the cutoff has left of the range.
+    pub fn useful_range(&self) -> TimeRange {
+        self.cutoff.as_ref().map_or(self.selection.range, |cutoff| cutoff.clip(self.selection.range))
+    }
+
     fn may_match(&self, times: TimeRange) -> bool {
-        self.cutoff.as_ref().is_none_or(|cutoff| cutoff.clip(self.selection.range).overlaps(times))
+        self.useful_range().overlaps(times)
     }
 
     fn pages(&self, reader: &LogPartReader) -> LogPageIter {
@@ -80,17 +115,14 @@ impl PageSelection {
 impl<'r> OrderedPages<'r> {
     /// `objects` must be in the query's order.
     pub fn new(
-        rows: &'r TenantRows,
+        opener: ObjectOpener<'r>,
         selection: PageSelection,
         objects: impl Iterator<Item = PendingObject>,
     ) -> OrderedPages<'r> {
-        let (open_count, readahead_groups) = if rows.backends.object_readers.is_local() {
-            (1, 1)
-        } else {
-            (OPEN_CONCURRENCY[0], INITIAL_READAHEAD_GROUPS)
-        };
+        let (open_count, readahead_groups) =
+            if opener.readers.is_local() { (1, 1) } else { (OPEN_CONCURRENCY[0], INITIAL_READAHEAD_GROUPS) };
         OrderedPages {
-            rows,
+            opener,
             selection,
             pending: objects.collect(),
             opened: VecDeque::new(),
@@ -99,23 +131,46 @@ impl<'r> OrderedPages<'r> {
         }
     }
 
+    pub fn selection(&self) -> &PageSelection {
+        &self.selection
+    }
+
+    /// Removes and returns all that is not prefetched yet, in order.
+    pub fn take_unplanned(&mut self) -> VecDeque<PendingObject> {
+        let mut rest = std::mem::take(&mut self.pending);
+        for opened in self.opened.iter_mut().rev() {
+            let groups = opened.pages.take_unplanned_groups();
+            if !groups.is_empty() {
+                rest.push_front(PendingObject {
+                    groups: Some(groups),
+                    share: GroupShare::ALL,
+                    ..opened.object.clone()
+                });
+            }
+        }
+        rest
+    }
+
+    /// Continues with other objects, and keeps the readahead that it has reached.
+    pub fn replace_objects(&mut self, objects: Vec<PendingObject>) {
+        self.opened.clear();
+        self.pending = objects.into();
+    }
+
     fn open_next_objects(&mut self) -> Result<(), QueryError> {
-        let rows = self.rows;
+        let ObjectOpener { readers, tenant, budget } = self.opener;
         let wanted = &self.selection;
         let next = self.pending.drain(..self.open_count.min(self.pending.len()));
         let next: Vec<PendingObject> = next.filter(|object| wanted.may_match(object.times)).collect();
         if self.open_count > 1 {
             self.open_count = OPEN_CONCURRENCY[1];
         }
-        let needs_io = |object: &PendingObject| !rows.backends.object_readers.has_logs(&object.name, &rows.tenant);
-        let open = |object: &PendingObject| rows.backends.object_readers.logs(&object.name, &rows.tenant, &rows.budget);
-        let readers = map_in_parallel(&next, needs_io, open)?;
+
+        let needs_io = |object: &PendingObject| !readers.has_logs(&object.name, tenant);
+        let readers = map_in_parallel(&next, needs_io, |object| readers.logs(&object.name, tenant, budget))?;
         let opened = |(object, reader): (PendingObject, Option<LogPartReader>)| {
-            let reader = match &object.groups {
-                Some(groups) => reader?.with_groups(groups),
-                None => reader?,
-            };
-            Some(OpenedObject { object, pages: wanted.pages(&reader), is_begun: false })
+            let pages = wanted.pages(&object.narrow_reader(reader?));
+            Some(OpenedObject { object, pages, is_begun: false, has_scans: false })
         };
         self.opened.extend(next.into_iter().zip(readers).filter_map(opened));
         Ok(())
@@ -143,6 +198,7 @@ impl<'r> OrderedPages<'r> {
 
     fn next_scan(&mut self) -> Result<Option<PageIter<'r>>, QueryError> {
         loop {
+            self.opener.budget.check()?;
             while self.opened.is_empty() && !self.pending.is_empty() {
                 self.open_next_objects()?;
             }
@@ -162,11 +218,15 @@ impl<'r> OrderedPages<'r> {
                 }
             };
             if let Some(scan) = scan {
+                first.has_scans = true;
                 let in_order = move |page: LogPage| LogPage { receive_order: (ordinal, page.receive_order.1), ..page };
                 return Ok(Some(Box::new(scan.map(move |page| page.map(in_order)))));
             }
+
             self.readahead_groups = first.pages.prefetch_groups();
-            self.opened.pop_front();
+            if self.opened.pop_front().is_some_and(|done| !done.has_scans) {
+                return Ok(Some(empty_scan()));
+            }
         }
     }
 }

@@ -12,18 +12,17 @@ use crate::error::QueryError;
 use crate::metric_rows::closed_range::ClosedRange;
 use crate::metric_rows::object_series::{find_matched_objects, milliseconds};
 use crate::metric_rows::series_partitions;
+use crate::metric_rows::series_task::evaluate_series_task;
 use crate::pushdown::head_pushdown::collect_head_answers;
-use crate::pushdown::peer_tasks::{PeerTasks, collect_partial_result};
+use crate::pushdown::peer_tasks::{PeerTasks, task_client};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use bytes::Bytes;
-use eval::source::{PartialResult, PushdownPlan, RemoteResults};
+use eval::source::{PartialResult, PushdownPlan};
 use metrics::SeriesProjection;
 use model::{Labels, Matcher, TimeRange};
 use std::collections::HashSet;
 use std::sync::atomic::Ordering::Relaxed;
-use transport::link::MAX_MESSAGE_BYTES;
 use transport::rows::encode_matchers;
-use transport::v1::slices_client::SlicesClient;
 use transport::v1::{SelectKind, SeriesTaskRequest};
 
 /// The steps that read only heads can be pushed down separately. That visits each series twice, so it is done only if
@@ -95,13 +94,10 @@ pub fn share_with_peers<'r>(
     let bounds = series_partitions::partition_bounds(&rest, 1 + peers.len(), splits)?;
     let Some(first) = bounds.first() else { return Ok(None) };
     let own = series_partitions::split_off_before(&mut rest, first)?;
-    let mut tasks = PeerTasks::new();
+
+    let mut tasks = PeerTasks::new(rows);
     for (number, (from, (name, link))) in bounds.iter().zip(peers).enumerate() {
         let before = bounds.get(number + 1);
-        let partition = match before {
-            Some(before) => series_partitions::split_off_before(&mut rest, before)?,
-            None => std::mem::take(&mut rest),
-        };
         let packed = |labels: &Labels| Bytes::copy_from_slice(labels.packed());
         let request = SeriesTaskRequest {
             tenant: rows.tenant.to_string(),
@@ -115,26 +111,15 @@ pub fn share_with_peers<'r>(
             max_bytes: rows.budget.limit(),
             max_read: rows.budget.remaining_read(),
         };
-        let budget = rows.budget.clone();
-        tasks.spawn(rows, name, partition, async move {
-            let mut client = SlicesClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
-            collect_partial_result(client.fold(request).await?.into_inner(), &budget).await
-        });
+        tasks.spawn(name, request.clone(), async move { task_client(link).fold(request).await });
     }
-    let read = move |partition, ways| {
-        series_partitions::partition_series(partition, Vec::new(), range, ways, splits, &SeriesProjection::default())
-    };
-    let wait = move || {
-        let (results, unfinished) = tasks.join_all(rows)?;
-        let mut declined = Vec::new();
-        for partition in unfinished {
-            declined.extend(read(partition, 1)?);
-        }
-        Ok(RemoteResults { results, declined })
+
+    let divide = move |ways| {
+        Ok(series_partitions::partition_series(own, Vec::new(), range, ways, splits, &SeriesProjection::default())?)
     };
     Ok(Some(PushdownPlan {
-        local: Some(Box::new(move |ways| Ok(read(own, ways)?))),
+        local: Some(Box::new(divide)),
         finished: Vec::new(),
-        remote: Some(Box::new(wait)),
+        remote: Some(tasks.into_remote(evaluate_series_task)),
     }))
 }

@@ -5,12 +5,11 @@ use crate::backends::split_thresholds::SplitThresholds;
 use crate::error::QueryError;
 use crate::metric_rows::object_series::{MatchedObjects, find_matched_objects};
 use crate::metric_rows::series_partitions;
-use crate::pushdown::served_task::{ServedTask, check_object_name};
+use crate::pushdown::served_task::ServedTask;
 use crate::read_control::read_counters::ReadCounters;
 use builtin_signals::series_projection;
 use eval::source::{SelectHints, SeriesIter, SeriesSource, SourceError};
 use model::{Matcher, TimeRange};
-use promql::PromqlOptions;
 use std::sync::{Mutex, PoisonError};
 use transport::rows;
 use transport::v1::SeriesTaskRequest;
@@ -18,28 +17,21 @@ use transport::v1::SeriesTaskRequest;
 /// Sends the partial result and the costs to the caller. Blocks.
 pub fn evaluate_series_task(
     backends: &QueryBackends,
-    task: &ServedTask,
-    request: SeriesTaskRequest,
+    task: &ServedTask<'_>,
+    request: &SeriesTaskRequest,
 ) -> Result<(), QueryError> {
-    request.objects.iter().try_for_each(|name| check_object_name(name))?;
-    let matchers = rows::decode_matchers(request.matchers)?;
+    let matchers = rows::decode_matchers(request.matchers.clone())?;
     let mut found = find_matched_objects(backends, &task.tenant, &request.objects, &matchers, &task.budget)?;
-    if let Some(start) = request.start {
-        series_partitions::split_off_before(&mut found, &rows::decode_labels(&start)?)?;
+    if let Some(start) = &request.start {
+        series_partitions::split_off_before(&mut found, &rows::decode_labels(start)?)?;
     }
-    if let Some(end) = request.end {
-        found = series_partitions::split_off_before(&mut found, &rows::decode_labels(&end)?)?;
+    if let Some(end) = &request.end {
+        found = series_partitions::split_off_before(&mut found, &rows::decode_labels(end)?)?;
     }
-    let options = PromqlOptions {
-        max_memory: task.max_memory,
-        shared_memory: Some(task.memory.clone()),
-        is_cancelled: task.is_cancelled.clone(),
-        spare_threads: task.spare_threads.clone(),
-        ..PromqlOptions::default()
-    };
+
     let range = TimeRange::new(request.min_time, request.max_time);
     let source = PeerSeriesSource { found: Mutex::new(found), range, splits: backends.splits };
-    promql::evaluate_task(&source, &request.task, &options, &mut |message| task.send_partial(message))?;
+    promql::evaluate_task(&source, &request.task, &task.promql_options(), &mut |message| task.send_partial(message))?;
     Ok(task.send_costs(&ReadCounters::default())?)
 }
 

@@ -5,11 +5,12 @@
 //! the next subranges are prefetched.
 //!
 //! The ring over the live queriers assigns each object to one querier, which caches its subranges. Other queriers
-//! request them there, so each is read from the object store only once. If that querier does not answer, or queriers
+//! request them there, so each is read from the object store only once. If that querier is late or fails, or queriers
 //! disagree about the ring, the object store is read directly, at the cost of a request.
 
 pub mod cached_object;
 mod disk_cache;
+mod read_latency;
 mod readahead;
 mod subrange_key;
 
@@ -26,6 +27,7 @@ use model::Reason;
 use objects::{ObjectStorage, ReadCosts};
 use quick_cache::Weighter;
 use quick_cache::sync::{Cache, GuardResult};
+use read_latency::StoreLatency;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -34,7 +36,7 @@ use subrange_key::{SUBRANGE_BYTES, SubrangeKey};
 use telemetry::{Exposition, child_span};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tonic::{Request, Response, Status};
 use tracing::Instrument;
 use transport::v1::ranges_client::RangesClient;
@@ -45,7 +47,7 @@ use transport::{ServiceLink, status};
 const MAX_CACHED_READ_BYTES: u64 = 8 << 20;
 /// The bytes that a message has besides the data.
 const MESSAGE_OVERHEAD_BYTES: usize = 1 << 10;
-/// How long to wait for another querier before reading the object store.
+/// The deadline of a read from another querier.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The number of concurrent reads for other queriers.
 const MAX_PEER_READS: usize = 64;
@@ -74,6 +76,7 @@ struct SubrangeCacheState {
     peer_read_permits: Semaphore,
     /// One for each byte that may be on its way into the cache before a query needs it.
     prefetch_permits: Semaphore,
+    store_latency: StoreLatency,
     counters: SubrangeCounters,
 }
 
@@ -93,6 +96,7 @@ struct SubrangeCounters {
     store_reads: AtomicU64,
     peer_reads: AtomicU64,
     peer_failures: AtomicU64,
+    hedged_reads: AtomicU64,
     served_to_peers: AtomicU64,
     store_bytes: AtomicU64,
 }
@@ -116,6 +120,7 @@ impl SubrangeCache {
                 runtime,
                 peer_read_permits,
                 prefetch_permits,
+                store_latency: StoreLatency::default(),
                 counters,
             }),
         }
@@ -224,20 +229,26 @@ impl SubrangeCache {
             RangeOrigin::Peer => inner.peers.owner(object),
             RangeOrigin::Head(client, part) => return client.read(part, range).await,
         };
-        if let Some((peer, link)) = peer {
-            match read_from_peer(link, object, range.clone(), tally).await {
-                Ok(data) => {
-                    inner.counters.peer_reads.fetch_add(1, Relaxed);
-                    return Ok(data);
-                }
-                Err(why) => {
-                    tracing::debug!(peer, object, why, "peer read failed, reading the object store");
-                    inner.counters.peer_failures.fetch_add(1, Relaxed);
-                    inner.peers.avoid(peer);
-                }
+        let Some((peer, link)) = peer else { return self.read_from_store(object, range, tally).await };
+
+        let from_peer = async {
+            let answer = read_from_peer(link, object, range.clone(), tally).await;
+            if let Err(why) = &answer {
+                tracing::debug!(peer, object, why, "peer read failed, reading the object store");
+                inner.counters.peer_failures.fetch_add(1, Relaxed);
+                inner.peers.avoid(&peer);
+            } else {
+                inner.counters.peer_reads.fetch_add(1, Relaxed);
             }
-        }
-        self.read_from_store(object, range, tally).await
+            answer.ok()
+        };
+        let from_store = async {
+            inner.counters.hedged_reads.fetch_add(1, Relaxed);
+            self.read_from_store(object, range.clone(), tally).await
+        };
+        let delay = inner.store_latency.hedge_delay(range.end.saturating_sub(range.start));
+        // Boxed, so that the futures of reads from the cache stay small.
+        Box::pin(inner.peers.hedge(&peer, from_peer, delay, from_store)).await
     }
 
     async fn read_from_store(
@@ -250,18 +261,34 @@ impl SubrangeCache {
         counts.store_reads.fetch_add(1, Relaxed);
         counts.store_bytes.fetch_add(range.end.saturating_sub(range.start), Relaxed);
         let span = child_span!("read object", object, ?range);
-        self.state.store.get_range_counted(stored_name(object), range, tally).instrument(span).await
+
+        let started = Instant::now();
+        let data = self.state.store.get_range_counted(stored_name(object), range, tally).instrument(span).await?;
+        self.state.store_latency.record(started.elapsed());
+        Ok(data)
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {
-        let SubrangeCounters { requested: asked, store_reads, peer_reads, peer_failures, served_to_peers, store_bytes } =
-            &self.state.counters;
+        let SubrangeCounters {
+            requested: asked,
+            store_reads,
+            peer_reads,
+            peer_failures,
+            hedged_reads,
+            served_to_peers,
+            store_bytes,
+        } = &self.state.counters;
         for (name, help, count) in [
             ("ouro_querier_ranges_total", "Byte ranges of segments and blocks that queries requested.", asked),
             ("ouro_querier_store_reads_total", "Reads from the object store for queries.", store_reads),
             ("ouro_querier_store_read_bytes_total", "Bytes read from the object store for queries.", store_bytes),
             ("ouro_querier_peer_reads_total", "Byte ranges read from other queriers.", peer_reads),
             ("ouro_querier_peer_failures_total", "Reads from other queriers that failed.", peer_failures),
+            (
+                "ouro_querier_peer_reads_hedged_total",
+                "Reads from other queriers that were late or failed, and went to the object store.",
+                hedged_reads,
+            ),
             ("ouro_querier_ranges_served_total", "Byte ranges served to other queriers.", served_to_peers),
         ] {
             out.counter(name, help, &[], count.load(Relaxed));

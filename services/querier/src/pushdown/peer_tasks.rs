@@ -1,96 +1,250 @@
-//! Parts of a query that other queriers evaluate. If a querier is busy, fails or runs another version, the caller
-//! evaluates the part itself.
+//! Parts of a query that other queriers evaluate.
+//!
+//! A query does not wait for them idly. It hedges an unfinished task by evaluating it too, and takes the first result.
+//! A querier that is slow, busy, gone or of another version thus costs the time of its task once more.
 
+use crate::backends::QueryBackends;
 use crate::error::QueryError;
-use crate::read_control::read_budget::ReadBudget;
+use crate::pushdown::served_task::ServedTask;
+use crate::read_control::read_budget::MemoryCharge;
 use crate::rows::tenant_rows::TenantRows;
-use eval::source::PartialResult;
-use model::Reason;
-use std::collections::BTreeMap;
-use std::sync::atomic::Ordering::Relaxed;
+use eval::EvalError;
+use eval::source::{PartialResult, RemoteTasks};
+use eval::threads::SpareThreads;
+use futures::FutureExt;
+use futures::future::select_all;
+use model::{Reason, lock};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use tokio::task::JoinSet;
-use tonic::Streaming;
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+use tonic::{Response, Status, Streaming};
 use tracing::Instrument;
+use transport::ServiceLink;
+use transport::link::MAX_MESSAGE_BYTES;
 use transport::v1::PeerTaskReply;
+use transport::v1::slices_client::SlicesClient;
 
-/// A peer that fails after this time gets no requests for a while. One that fails sooner is only busy or does not
-/// support the task, and can still serve subranges.
-const SLOW_PEER_THRESHOLD: Duration = Duration::from_secs(1);
+/// How often a waiting query checks whether it was cancelled, or has a task to hedge.
+const WAIT_INTERVAL: Duration = Duration::from_millis(10);
 
-/// The tasks of one query, with the input of each, so that failed ones can be evaluated locally.
-pub struct PeerTasks<P> {
-    unfinished: BTreeMap<usize, P>,
-    tasks: JoinSet<(usize, String, Result<PartialResult, QueryError>, Duration)>,
+type TaskResult = Result<TaskAnswer, QueryError>;
+type TaskCall = Result<Response<Streaming<PeerTaskReply>>, Status>;
+type TaskEvaluator<P> = fn(&QueryBackends, &ServedTask<'_>, &P) -> Result<(), QueryError>;
+
+pub fn task_client(link: ServiceLink) -> SlicesClient<ServiceLink> {
+    SlicesClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES)
 }
 
-impl<P> PeerTasks<P> {
-    pub fn new() -> PeerTasks<P> {
-        PeerTasks { unfinished: BTreeMap::new(), tasks: JoinSet::new() }
+/// The replies to one task.
+pub struct TaskAnswer {
+    pub result: PartialResult,
+    /// For the messages of the result.
+    pub charge: MemoryCharge,
+    /// They count towards the query's limit only if this answer is used.
+    read_bytes: u64,
+}
+
+impl TaskAnswer {
+    pub fn empty(rows: &TenantRows) -> TaskAnswer {
+        TaskAnswer { result: PartialResult::default(), charge: rows.budget.charge(), read_bytes: 0 }
     }
 
-    /// Starts a task. `answer` is the request to the peer.
-    pub fn spawn(
-        &mut self,
-        rows: &TenantRows,
-        peer: String,
-        part: P,
-        answer: impl Future<Output = Result<PartialResult, QueryError>> + Send + 'static,
-    ) {
-        let number = self.unfinished.len();
-        self.unfinished.insert(number, part);
+    fn add_reply(&mut self, reply: PeerTaskReply) -> Result<(), QueryError> {
+        let PeerTaskReply { partial: message, pages, lines, bytes, read, requests, fetched, cached } = reply;
+        self.charge.add(message.len())?;
+        self.charge.budget().tally().add_remote(requests, fetched, cached);
+        if !message.is_empty() {
+            self.result.messages.push(message.into());
+        }
+        self.result.pages += pages;
+        self.result.lines += lines;
+        self.result.bytes += bytes;
+        self.read_bytes += read;
+        Ok(())
+    }
+
+    async fn receive(mut self, call: TaskCall) -> TaskResult {
+        let mut replies = call?.into_inner();
+        while let Some(reply) = replies.message().await? {
+            self.add_reply(reply)?;
+        }
+        Ok(self)
+    }
+}
+
+/// This querier's attempt at a task that it has sent.
+#[derive(Clone)]
+pub struct TaskHedge(mpsc::Sender<TaskResult>);
+
+impl TaskHedge {
+    /// Whether the peer has answered, or the task was cancelled.
+    pub fn is_obsolete(&self) -> bool {
+        self.0.is_closed()
+    }
+
+    pub fn finish(self, result: TaskResult) {
+        // This fails if the attempt is obsolete.
+        let _ = self.0.try_send(result);
+    }
+}
+
+/// Dropping it disconnects, which stops the peer.
+struct RunningTask<P> {
+    peer: String,
+    part: P,
+    started: Instant,
+    has_failed: Arc<AtomicBool>,
+    /// `None` once it is hedged.
+    hedge: Option<TaskHedge>,
+    outcome: JoinHandle<TaskResult>,
+}
+
+impl<P> Drop for RunningTask<P> {
+    fn drop(&mut self) {
+        self.outcome.abort();
+    }
+}
+
+/// The unfinished tasks of one query, oldest first. `P` tells what each evaluates.
+pub struct PeerTasks<'r, P> {
+    rows: &'r TenantRows,
+    running: Vec<RunningTask<P>>,
+}
+
+impl<'r, P: 'r> PeerTasks<'r, P> {
+    pub fn new(rows: &'r TenantRows) -> PeerTasks<'r, P> {
+        PeerTasks { rows, running: Vec::new() }
+    }
+
+    pub fn spawn(&mut self, peer: String, part: P, call: impl Future<Output = TaskCall> + Send + 'static) {
+        let rows = self.rows;
         rows.backends.pushdown_counters.sent.fetch_add(1, Relaxed);
-        let started = Instant::now();
-        self.tasks
-            .spawn_on(async move { (number, peer, answer.await, started.elapsed()) }.in_current_span(), &rows.runtime);
+        let answer = TaskAnswer::empty(rows);
+        let request = async move { answer.receive(call.await).await };
+
+        let has_failed: Arc<AtomicBool> = Arc::default();
+        let (hedge, hedged) = mpsc::channel(1);
+        let race = race_with_hedge(rows.backends.clone(), peer.clone(), request.boxed(), has_failed.clone(), hedged);
+        let outcome = rows.runtime.spawn(race.in_current_span());
+        let hedge = Some(TaskHedge(hedge));
+        self.running.push(RunningTask { peer, part, started: Instant::now(), has_failed, hedge, outcome });
     }
 
-    /// Waits for all tasks. Returns the partial results, and the inputs of tasks that failed. Blocks.
+    pub fn is_empty(&self) -> bool {
+        self.running.is_empty()
+    }
+
+    /// Returns the peer and the part of each task.
+    pub fn parts(&self) -> impl Iterator<Item = (&str, &P)> {
+        self.running.iter().map(|task| (task.peer.as_str(), &task.part))
+    }
+
+    pub fn cancel_unless(&mut self, is_needed: impl Fn(&P) -> bool) {
+        self.running.retain(|task| is_needed(&task.part));
+    }
+
+    /// Returns the oldest task that has failed or is late. The caller must evaluate it.
+    pub fn start_hedge(&mut self, is_late: impl Fn(&P) -> bool) -> Option<(&P, TaskHedge)> {
+        let backends = &self.rows.backends;
+        let task = self.running.iter_mut().find(|task| {
+            let is_due = task.started.elapsed() >= backends.splits.hedge_after && is_late(&task.part);
+            task.hedge.as_ref().is_some_and(|hedge| !hedge.is_obsolete()) && (is_due || task.has_failed.load(Relaxed))
+        })?;
+        backends.pushdown_counters.hedged.fetch_add(1, Relaxed);
+        let hedge = task.hedge.take()?;
+        Some((&task.part, hedge))
+    }
+
+    pub fn has_answer(&self) -> bool {
+        self.running.iter().any(|task| task.outcome.is_finished())
+    }
+
+    /// Waits briefly for a task to finish. There must be a task. Blocks.
     ///
     /// # Errors
-    /// A peer reports that the query exceeds a limit, or the query was cancelled.
-    pub fn join_all(mut self, rows: &TenantRows) -> Result<(Vec<PartialResult>, Vec<P>), QueryError> {
-        let mut all = Vec::new();
-        let mut next =
-            || rows.runtime.block_on(rows.budget.run_until_cancelled(async { Ok(self.tasks.join_next().await) }));
-        while let Some(answer) = next()? {
-            let Ok((number, peer, answer, elapsed)) = answer else { continue };
-            match answer {
-                Ok(result) => {
-                    self.unfinished.remove(&number);
-                    all.push(result);
-                }
-                Err(error) if matches!(error.reason, Reason::Unprocessable | Reason::OverLimit) => return Err(error),
-                Err(error) => {
-                    tracing::debug!(peer, %error, "peer task failed, evaluating it locally");
-                    if elapsed > SLOW_PEER_THRESHOLD {
-                        rows.backends.peers.avoid(peer);
-                    }
-                }
+    /// The query exceeds a limit, or both the peer and the hedge have failed.
+    pub fn next_answer(&mut self) -> Result<Option<TaskAnswer>, QueryError> {
+        let any = select_all(self.running.iter_mut().map(|task| &mut task.outcome)).map(|(done, at, _)| (done, at));
+        let waited = self.rows.runtime.block_on(async { tokio::time::timeout(WAIT_INTERVAL, any).await });
+        let Ok((outcome, at)) = waited else { return Ok(None) };
+
+        self.running.remove(at);
+        let answer = outcome.map_err(|_| task_stopped())??;
+        self.rows.budget.count_read(answer.read_bytes);
+        Ok(Some(answer))
+    }
+
+    /// Hands the tasks to an engine. Once that has evaluated its own rows, every unfinished task is late.
+    pub fn into_remote(self, evaluate: TaskEvaluator<P>) -> RemoteTasks<'r> {
+        Box::new(move |threads| Ok(self.join_all(evaluate, &threads)?))
+    }
+
+    fn join_all(
+        mut self,
+        evaluate: TaskEvaluator<P>,
+        threads: &Arc<SpareThreads>,
+    ) -> Result<Vec<PartialResult>, QueryError> {
+        let rows = self.rows;
+        let mut results = Vec::new();
+        while !self.is_empty() {
+            if !self.has_answer()
+                && let Some((part, hedge)) = self.start_hedge(|_| true)
+            {
+                evaluate_hedge(rows, hedge, threads.clone(), &|task| evaluate(&rows.backends, task, part));
+            } else if let Some(TaskAnswer { result, mut charge, .. }) = self.next_answer()? {
+                // The engine keeps the messages.
+                charge.release();
+                rows.budget.hold(result.messages.iter().map(Vec::len).sum())?;
+                results.push(result);
             }
+            rows.budget.check()?;
         }
-        rows.backends.pushdown_counters.failed.fetch_add(self.unfinished.len() as u64, Relaxed);
-        Ok((all, self.unfinished.into_values().collect()))
+        Ok(results)
     }
 }
 
-/// Collects all replies of a peer into one partial result.
-pub async fn collect_partial_result(
-    mut replies: Streaming<PeerTaskReply>,
-    budget: &ReadBudget,
-) -> Result<PartialResult, QueryError> {
-    let mut result = PartialResult::default();
-    while let Some(reply) = replies.message().await? {
-        let PeerTaskReply { partial: message, pages, lines, bytes, read, requests, fetched, cached } = reply;
-        budget.hold(message.len())?;
-        budget.count_read(read);
-        budget.tally().add_remote(requests, fetched, cached);
-        if !message.is_empty() {
-            result.messages.push(message.into());
+async fn race_with_hedge(
+    backends: Arc<QueryBackends>,
+    peer: String,
+    request: impl Future<Output = TaskResult>,
+    has_failed: Arc<AtomicBool>,
+    mut hedged: mpsc::Receiver<TaskResult>,
+) -> TaskResult {
+    let request = request.map(|result| match result {
+        // A query over its limits would fail here too.
+        Err(error) if !matches!(error.reason, Reason::Unprocessable | Reason::OverLimit) => {
+            tracing::debug!(peer, %error, "peer task failed, evaluating it locally");
+            backends.pushdown_counters.failed.fetch_add(1, Relaxed);
+            has_failed.store(true, Relaxed);
+            None
         }
-        result.pages += pages;
-        result.lines += lines;
-        result.bytes += bytes;
-    }
-    Ok(result)
+        result => Some(result),
+    });
+    let backup = async { hedged.recv().await.unwrap_or_else(|| Err(task_stopped())).map(Ok) };
+
+    // The query's thread decides when the hedge starts.
+    backends.peers.hedge(&peer, request, Duration::ZERO, backup).await?
+}
+
+/// Evaluates a task as its peer does, until that one answers. Blocks.
+fn evaluate_hedge(
+    rows: &TenantRows,
+    hedge: TaskHedge,
+    spare_threads: Arc<SpareThreads>,
+    evaluate: &dyn Fn(&ServedTask<'_>) -> Result<(), QueryError>,
+) {
+    let attempt = hedge.clone();
+    let budget = rows.budget.for_task(move || attempt.is_obsolete());
+    let answer = Mutex::new(TaskAnswer::empty(rows));
+    let send_reply = |reply| lock(&answer).add_reply(reply).map_err(|error| EvalError::Source(error.into()));
+
+    let evaluated =
+        evaluate(&ServedTask { tenant: rows.tenant.clone(), budget, spare_threads, send_reply: &send_reply });
+    hedge.finish(evaluated.map(|()| answer.into_inner().unwrap_or_else(PoisonError::into_inner)));
+}
+
+fn task_stopped() -> QueryError {
+    QueryError::new(Reason::Internal, "a task for another querier stopped unexpectedly")
 }

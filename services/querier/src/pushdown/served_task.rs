@@ -1,65 +1,55 @@
-//! A part of another querier's query that this querier evaluates.
+//! A task that this querier evaluates: for another querier, or as the hedge of a task that it has sent.
 
-use crate::error::QueryError;
 use crate::read_control::read_budget::ReadBudget;
 use crate::read_control::read_counters::ReadCounters;
 use bytes::Bytes;
-use control::catalog::ObjectName;
 use eval::EvalError;
 use eval::threads::SpareThreads;
-use model::{ByteSize, QueryMemory, TenantId};
-use node::ComputePools;
+use logql::LogqlOptions;
+use model::{ByteSize, TenantId};
+use promql::PromqlOptions;
 use std::sync::Arc;
-use tokio::sync::mpsc;
-use tonic::Status;
 use transport::v1::PeerTaskReply;
 
-/// Receives the replies of a task.
-pub type TaskReplySender = mpsc::Sender<Result<PeerTaskReply, Status>>;
-
-/// The limits of a task, and the way back to its caller. The task is cancelled when the caller disconnects.
-pub struct ServedTask {
+/// The limits of a task, and the way back to its caller.
+pub struct ServedTask<'c> {
     pub tenant: TenantId,
     pub budget: Arc<ReadBudget>,
-    pub max_memory: usize,
-    pub memory: Arc<QueryMemory>,
-    pub is_cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
     pub spare_threads: Arc<SpareThreads>,
-    replies: TaskReplySender,
+    /// May block.
+    pub send_reply: &'c (dyn Fn(PeerTaskReply) -> Result<(), EvalError> + Sync),
 }
 
-impl ServedTask {
-    pub fn new(
-        tenant: &str,
-        max_held: ByteSize,
-        max_read: ByteSize,
-        compute: &ComputePools,
-        replies: TaskReplySender,
-    ) -> Result<ServedTask, QueryError> {
-        let tenant = TenantId::new(tenant).map_err(|error| QueryError::bad_input(error.to_string()))?;
-        let channel = replies.clone();
-        let is_cancelled: Arc<dyn Fn() -> bool + Send + Sync> = Arc::new(move || channel.is_closed());
-        let memory = compute.memory().new_query();
-        Ok(ServedTask {
-            tenant,
-            budget: ReadBudget::with_shared_memory(Some(memory.clone()), max_held, max_read, is_cancelled.clone()),
-            max_memory: usize::try_from(max_held.0).unwrap_or(usize::MAX),
-            memory,
-            is_cancelled,
-            spare_threads: compute.spare_core_fn(),
-            replies,
-        })
+impl ServedTask<'_> {
+    pub fn logql_options(&self) -> LogqlOptions {
+        LogqlOptions {
+            max_memory: ByteSize(self.budget.limit()).as_usize(),
+            shared_memory: self.budget.shared_memory(),
+            is_cancelled: self.budget.cancellation(),
+            spare_threads: self.spare_threads.clone(),
+            ..LogqlOptions::default()
+        }
+    }
+
+    pub fn promql_options(&self) -> PromqlOptions {
+        PromqlOptions {
+            max_memory: ByteSize(self.budget.limit()).as_usize(),
+            shared_memory: self.budget.shared_memory(),
+            is_cancelled: self.budget.cancellation(),
+            spare_threads: self.spare_threads.clone(),
+            ..PromqlOptions::default()
+        }
     }
 
     /// Sends a message of the partial result. Blocks.
     pub fn send_partial(&self, message: Vec<u8>) -> Result<(), EvalError> {
-        self.send(PeerTaskReply { partial: message.into(), ..PeerTaskReply::default() })
+        (self.send_reply)(PeerTaskReply { partial: message.into(), ..PeerTaskReply::default() })
     }
 
     /// Sends the last reply, with what the task has evaluated and read. Blocks.
     pub fn send_costs(&self, counters: &ReadCounters) -> Result<(), EvalError> {
         let tally = self.budget.tally();
-        self.send(PeerTaskReply {
+        (self.send_reply)(PeerTaskReply {
             partial: Bytes::new(),
             pages: counters.pages(),
             lines: counters.lines(),
@@ -69,17 +59,5 @@ impl ServedTask {
             fetched: tally.bytes(),
             cached: tally.cached_bytes(),
         })
-    }
-
-    fn send(&self, reply: PeerTaskReply) -> Result<(), EvalError> {
-        self.replies.blocking_send(Ok(reply)).map_err(|_| EvalError::Cancelled)
-    }
-}
-
-/// Checks a name that another querier has sent, so that it can read only segments and blocks.
-pub fn check_object_name(name: &str) -> Result<(), QueryError> {
-    match ObjectName::parse(name) {
-        Some(_) => Ok(()),
-        None => Err(QueryError::bad_input(format!("{name:?} is not the name of a segment or block"))),
     }
 }

@@ -48,6 +48,22 @@ impl ReadBudget {
         Arc::new(ReadBudget { max_held, held, max_read, read, tally, cancelled, memory })
     }
 
+    /// Returns a budget with the same limits for a part of the query, which also ends when `is_obsolete`. The caller
+    /// adds its costs to this one.
+    pub fn for_task(&self, is_obsolete: impl Fn() -> bool + Send + Sync + 'static) -> Arc<ReadBudget> {
+        let cancelled = self.cancelled.clone();
+        let cancelled = Arc::new(move || cancelled() || is_obsolete());
+        ReadBudget::with_shared_memory(self.memory.clone(), self.max_held, ByteSize(self.remaining_read()), cancelled)
+    }
+
+    pub fn cancellation(&self) -> Arc<dyn Fn() -> bool + Send + Sync> {
+        self.cancelled.clone()
+    }
+
+    pub fn shared_memory(&self) -> Option<Arc<QueryMemory>> {
+        self.memory.clone()
+    }
+
     /// Returns the maximum number of bytes to hold.
     pub fn limit(&self) -> u64 {
         self.max_held.0

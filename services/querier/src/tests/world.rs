@@ -1,5 +1,7 @@
 //! Shards of one tenant, as ingesters and the compactor would keep them, and a querier over them, in one process.
 
+mod derived_objects;
+
 use super::shard::{OUTDATED_SHARD, TestHead, TestShard};
 use super::span_head::TestSpanHead;
 use crate::backends::QueryBackends;
@@ -43,8 +45,14 @@ use transport::v1::slices_server::SlicesServer;
 use transport::{ServiceLink, link, rows, v1};
 use wire::batch::BatchHeader;
 
-const SMALL_SPLITS: SplitThresholds =
-    SplitThresholds { rows_per_peer: 8, rows_per_thread: 4, samples_per_partition: 20, bytes_per_slice: u64::MAX };
+const SMALL_SPLITS: SplitThresholds = SplitThresholds {
+    rows_per_peer: 8,
+    rows_per_thread: 4,
+    samples_per_partition: 20,
+    bytes_per_slice: u64::MAX,
+    share_search_after: Duration::ZERO,
+    hedge_after: Duration::MAX,
+};
 
 pub static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("a runtime"));
 
@@ -164,6 +172,29 @@ impl TestWorld {
             let name = format!("querier-{}", given.len());
             given.push((name, link_to(routes)));
         }
+    }
+
+    /// Lets queries hedge late tasks, and not only failed ones. No reader may exist.
+    pub fn enable_hedging(&mut self) {
+        Arc::get_mut(&mut self.backends).expect("no reader").splits.hedge_after = Duration::ZERO;
+    }
+
+    /// Adds a peer that never answers. Each of its open calls is a receiver of the returned channel.
+    pub fn add_suspended_querier(&self) -> tokio::sync::watch::Sender<()> {
+        let calls = tokio::sync::watch::Sender::new(());
+        let counted = calls.clone();
+        let link = link::in_memory(tower::service_fn(move |_: http::Request<Body>| {
+            let call = counted.subscribe();
+            async move {
+                let _open = call;
+                std::future::pending::<Result<http::Response<Body>, std::convert::Infallible>>().await
+            }
+        }));
+
+        let mut given = model::lock(&self.backends.peers.test_peers);
+        let name = format!("querier-{}", given.len());
+        given.push((name, link));
+        calls
     }
 
     /// Returns how many parts of queries shard leaders evaluated.

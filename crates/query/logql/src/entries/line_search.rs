@@ -1,17 +1,19 @@
 //! Reads the lines of a log query and runs its stages, on all idle threads if that takes long.
 
 use super::top_lines::TopLines;
+use crate::ast::LogExpr;
 use crate::error::LogqlError;
-use crate::options::LogqlOptions;
+use crate::options::{LinePreview, LogqlOptions};
 use crate::pipeline::LogPipeline;
+use crate::plan::{LogPlan, PlanOutput};
 use crate::row::PipelineRow;
 use eval::budget::EvalBudget;
 use eval::source::{LogDirection, LogSelection, LogSource, PageIter, PageScans, SourceError};
 use eval::threads;
-use model::{LogPage, TimeCutoff, TimeRange};
+use model::{LogPage, TimeCutoff, TimeGrid, TimeRange, lock};
 use std::iter::Peekable;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 /// What the threads of a log query share.
@@ -23,6 +25,31 @@ struct LineSearch<'s, 'b> {
     best: Mutex<TopLines<'b>>,
     budget: &'b EvalBudget<'b>,
     has_failed: AtomicBool,
+    preview: Option<LinePreview>,
+    last_preview: Mutex<Instant>,
+}
+
+/// Returns the plan of a log query, and the lines that it reads, without a limit.
+pub(super) fn plan_search(
+    log: &LogExpr,
+    range: TimeRange,
+    direction: LogDirection,
+    options: &LogqlOptions,
+) -> Result<(LogPlan, LogSelection), LogqlError> {
+    let plan = LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, options.now)?;
+    let selection = LogSelection {
+        matchers: log.matchers.clone(),
+        range,
+        contains: plan.contains(),
+        hints: plan.scan_hints(options),
+        needs_lines: true,
+        direction,
+        limit: None,
+        cutoff: None,
+        time_grid: TimeGrid::ALL,
+        partials: None,
+    };
+    Ok((plan, selection))
 }
 
 /// Reads the selected lines and keeps the first `limit` in query order.
@@ -44,6 +71,8 @@ pub(super) fn find_top_lines<'b>(
         budget: best.budget(),
         best: Mutex::new(best),
         has_failed: AtomicBool::new(false),
+        preview: options.preview.clone(),
+        last_preview: Mutex::new(started),
     };
     search.read_scans_while(|| started.elapsed() < options.parallel_after)?;
     if lock(&search.scans).peek().is_some() {
@@ -54,17 +83,26 @@ pub(super) fn find_top_lines<'b>(
     Ok(search.best.into_inner().unwrap_or_else(PoisonError::into_inner))
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl LineSearch<'_, '_> {
     fn read_scans_while(&self, continues: impl Fn() -> bool) -> Result<(), LogqlError> {
         while continues() && !self.has_failed.load(Relaxed) {
             let Some(scan) = lock(&self.scans).next() else { break };
             self.read_scan(scan).inspect_err(|_| self.has_failed.store(true, Relaxed))?;
+            self.show_preview();
         }
         Ok(())
+    }
+
+    fn show_preview(&self) {
+        let Some(preview) = &self.preview else { return };
+        let mut last = lock(&self.last_preview);
+        if last.elapsed() < preview.interval {
+            return;
+        }
+
+        let Some(lines) = lock(&self.best).take_preview(preview.max_bytes) else { return };
+        (preview.show)(lines);
+        *last = Instant::now();
     }
 
     fn read_scan(&self, scan: Result<PageIter<'_>, SourceError>) -> Result<(), LogqlError> {
@@ -72,6 +110,7 @@ impl LineSearch<'_, '_> {
             let page = page?;
             self.budget.check_cancelled()?;
             self.add_page(&page)?;
+            self.show_preview();
         }
         Ok(())
     }

@@ -1,25 +1,39 @@
 //! Keeps the first lines of a log query's result while the source is read.
 
-use super::LogEntry;
 use crate::error::LogqlError;
+use crate::log_entry::{LogEntry, StreamEntries};
 use crate::row::{PipelineRow, collect_labels};
 use eval::budget::EvalBudget;
 use eval::source::LogDirection;
 use hashbrown::HashMap;
 use hashbrown::hash_map::Entry as Slot;
 use model::{Labels, LogPage};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// With more lines at one time than this, only those are kept that are needed if none of them is a duplicate.
 const MAX_CANDIDATES_PER_TIME: usize = 10_000;
 
 /// A line that may be part of the result.
+#[derive(Clone)]
 pub struct LineCandidate {
     pub labels: Labels,
     pub entry: LogEntry,
     order: ReceivedOrder,
     /// Hash of the stream, the stored line and its metadata. Identifies duplicates.
     id: u128,
+    /// Only for the task of another member.
+    stored: Option<Box<StoredLine>>,
+}
+
+/// A row of a page, before any stage.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct StoredLine {
+    pub stream: Labels,
+    pub receive_order: (u64, u64),
+    pub time_ns: i64,
+    pub line: String,
+    pub metadata: Labels,
 }
 
 /// The order of lines with equal times: by stream, then as received.
@@ -41,13 +55,17 @@ pub struct TopLines<'b> {
     limit: usize,
     order: LogDirection,
     has_repeats: bool,
+    /// Whether a line was added since the last preview.
+    has_new_lines: bool,
+    keeps_stored: bool,
     budget: &'b EvalBudget<'b>,
 }
 
 impl LineCandidate {
     /// Returns the approximate memory of the candidate in bytes.
     pub fn size(&self) -> usize {
-        self.entry.memory_bytes(&self.labels)
+        let stored = self.stored.as_ref().map_or(0, |stored| stored.line.len() + stored.metadata.packed().len());
+        self.entry.memory_bytes(&self.labels) + stored
     }
 }
 
@@ -55,7 +73,22 @@ impl<'b> TopLines<'b> {
     pub fn new(limit: usize, order: LogDirection, budget: &'b EvalBudget<'b>) -> TopLines<'b> {
         let by_time = BTreeMap::new();
         let positions = HashMap::new();
-        TopLines { by_time, positions, count: 0, limit, order, has_repeats: false, budget }
+        TopLines {
+            by_time,
+            positions,
+            count: 0,
+            limit,
+            order,
+            has_repeats: false,
+            has_new_lines: false,
+            keeps_stored: false,
+            budget,
+        }
+    }
+
+    /// Keeps what [`Self::into_stored_lines`] returns.
+    pub fn keeping_stored(self) -> TopLines<'b> {
+        TopLines { keeps_stored: true, ..self }
     }
 
     pub fn budget(&self) -> &'b EvalBudget<'b> {
@@ -103,10 +136,12 @@ impl<'b> TopLines<'b> {
                 slot.insert(same.len());
             }
         }
-        let candidate = build_candidate(row, page, place, id);
+        let mut candidate = build_candidate(row, page, place, id);
+        candidate.stored = self.keeps_stored.then(|| Box::new(copy_stored_line(page, at)));
         self.budget.charge(candidate.size())?;
         same.push(candidate);
         self.count += 1;
+        self.has_new_lines = true;
         self.trim();
         Ok(())
     }
@@ -159,6 +194,56 @@ impl<'b> TopLines<'b> {
         lines.truncate(self.limit);
         lines
     }
+
+    /// Returns all candidates, page by page in the order received.
+    pub fn into_stored_lines(self) -> Vec<StoredLine> {
+        let mut all: Vec<LineCandidate> = self.by_time.into_values().flatten().collect();
+        all.sort_unstable_by(|a, b| a.order.cmp(&b.order));
+        let in_place = |line: LineCandidate| Some(StoredLine { receive_order: line.order.received, ..*line.stored? });
+        all.into_iter().filter_map(in_place).collect()
+    }
+
+    /// Copies the first lines, up to about `max_bytes`. Returns `None` if no line was added since the last call.
+    pub fn take_preview(&mut self, max_bytes: usize) -> Option<Vec<StreamEntries>> {
+        if !std::mem::take(&mut self.has_new_lines) {
+            return None;
+        }
+
+        let mut all: Vec<&LineCandidate> = self.by_time.values().flatten().collect();
+        all.sort_by(|a, b| (a.entry.time_ns, &a.order).cmp(&(b.entry.time_ns, &b.order)));
+        if !self.is_forward() {
+            all.reverse();
+        }
+
+        let mut bytes = 0;
+        let first = all.into_iter().take(self.limit).take_while(|line| {
+            let has_room = bytes < max_bytes;
+            bytes += line.size();
+            has_room
+        });
+        Some(group_by_labels(first.cloned().collect(), self.order))
+    }
+}
+
+/// Groups lines by labels and keeps the query order within each group.
+pub fn group_by_labels(candidates: Vec<LineCandidate>, direction: LogDirection) -> Vec<StreamEntries> {
+    let mut streams: BTreeMap<Labels, Vec<LogEntry>> = BTreeMap::new();
+    let count = candidates.len();
+    for (at, mut candidate) in candidates.into_iter().enumerate() {
+        candidate.entry.position = if direction == LogDirection::Forward { at } else { count - 1 - at };
+        streams.entry(candidate.labels).or_default().push(candidate.entry);
+    }
+    streams.into_iter().map(|(labels, entries)| StreamEntries { labels, entries }).collect()
+}
+
+fn copy_stored_line(page: &LogPage, at: usize) -> StoredLine {
+    StoredLine {
+        stream: page.labels.clone(),
+        receive_order: page.receive_order,
+        time_ns: page.times[at],
+        line: page.line(at).to_owned(),
+        metadata: page.metadata(at).cloned().unwrap_or_else(Labels::empty),
+    }
 }
 
 fn build_candidate(row: &PipelineRow<'_>, page: &LogPage, order: ReceivedOrder, id: u128) -> LineCandidate {
@@ -171,11 +256,11 @@ fn build_candidate(row: &PipelineRow<'_>, page: &LogPage, order: ReceivedOrder, 
         empty_fields: row.empty_fields().map(str::to_owned).collect(),
     };
     if row.has_page_labels() {
-        return LineCandidate { labels: page.labels.clone(), entry, order, id };
+        return LineCandidate { labels: page.labels.clone(), entry, order, id, stored: None };
     }
     entry.structured_metadata = collect_labels(row.metadata_labels());
     entry.parsed = collect_labels(row.parsed_labels());
-    LineCandidate { labels: row.to_labels(), entry, order, id }
+    LineCandidate { labels: row.to_labels(), entry, order, id, stored: None }
 }
 
 #[cfg(test)]

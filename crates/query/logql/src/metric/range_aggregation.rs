@@ -106,11 +106,7 @@ impl MetricEvaluation<'_> {
         };
         counting.merge_results(&plan.finished, &mut set)?;
         if let Some(wait) = plan.remote {
-            let remote = wait()?;
-            counting.merge_results(&remote.results, &mut set)?;
-            for rows in remote.declined {
-                counting.merge_set(counting.count_run(rows)?, &mut set)?;
-            }
+            counting.merge_results(&wait(options.spare_threads.clone())?, &mut set)?;
         }
         Ok(set)
     }

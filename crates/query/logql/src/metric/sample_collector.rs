@@ -40,7 +40,7 @@ impl SampleCollector<'_> {
     }
 
     /// Counts the rows of one run.
-    pub(super) fn count_run(&self, visit: RowProducer<'_>) -> Result<SeriesSet, LogqlError> {
+    fn count_run(&self, visit: RowProducer<'_>) -> Result<SeriesSet, LogqlError> {
         let mut set = self.new_set();
         let mut runner = ColumnRunner::new(self.sampler.plan.column_program(), self.options.is_cancelled.clone());
         let mut result = Ok(());

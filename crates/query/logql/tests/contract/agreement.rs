@@ -9,8 +9,7 @@ mod random;
 
 use crate::memory::Memory;
 use eval::source::{
-    LogDirection, LogSelection, LogSource, PageIter, PartialResult, PushdownPlan, RemoteResults, RemoteTasks,
-    RowProducer, SourceError, produce_pages,
+    LogDirection, LogSelection, LogSource, PageIter, PartialResult, PushdownPlan, RemoteTasks, RowProducer, SourceError,
 };
 use eval::value::{InstantSample, QueryValue, SampleValue};
 use model::{Labels, Reason};
@@ -87,8 +86,7 @@ fn is_sorted(value: &QueryValue, metric: &MetricExpr) -> bool {
     numbers.is_sorted()
 }
 
-/// A source that has some of its rows on two other members. One of them evaluates pushed-down tasks, the other
-/// declines them.
+/// A source that has some of its rows on two other members, which evaluate pushed-down tasks.
 struct SplitPageSource {
     local: Memory,
     remote: [Memory; 2],
@@ -126,11 +124,11 @@ impl LogSource for SplitPageSource {
         let failed = |error: LogqlError| SourceError::new(error.reason(), error.to_string());
         let [first, second] = &self.remote;
         let results = vec![run_task(first, work).map_err(failed)?];
-        let remote = RemoteResults { results, declined: vec![produce_pages(LogSource::select(second, selection)?)] };
+        let finished = vec![run_task(second, work).map_err(failed)?];
         let selection = selection.clone();
         let divide = move |ways| self.local.select_rows(&selection, ways);
-        let remote: RemoteTasks<'_, _> = Box::new(|| Ok(remote));
-        Ok(Some(PushdownPlan { local: Some(Box::new(divide)), finished: Vec::new(), remote: Some(remote) }))
+        let remote: RemoteTasks<'_> = Box::new(|_| Ok(results));
+        Ok(Some(PushdownPlan { local: Some(Box::new(divide)), finished, remote: Some(remote) }))
     }
 }
 

@@ -119,17 +119,13 @@ impl PromqlEngine<'_> {
         plan: PushdownPlan<'_>,
         evaluate: impl Fn(&PromqlEngine<'_>) -> Result<T, EvalError> + Sync,
     ) -> Result<(Vec<T>, Vec<Vec<u8>>), EvalError> {
-        let mut states = match plan.local {
+        let states = match plan.local {
             Some(rows) => self.evaluate_runs(rows, &evaluate)?,
             None => Vec::new(),
         };
         let mut results = plan.finished;
         if let Some(wait) = plan.remote {
-            let remote = wait()?;
-            results.extend(remote.results);
-            for run in remote.declined {
-                states.extend(self.evaluate_runs(|_| Ok(vec![run]), &evaluate)?);
-            }
+            results.extend(wait(self.options.spare_threads.clone())?);
         }
         Ok((states, results.into_iter().flat_map(|result| result.messages).collect()))
     }

@@ -1,10 +1,10 @@
 //! A source whose series are partly held by two other members, which evaluate pushdown tasks.
 
-use eval::source::{PartialResult, PushdownPlan, RemoteResults, SeriesIter, SeriesSource, SourceError};
+use eval::source::{LocalRows, PartialResult, PushdownPlan, RemoteTasks, SeriesIter, SeriesSource, SourceError};
 use model::{Matcher, SeriesSamples, TimeRange};
 use ouro_promql::{EvalError, PromqlOptions, evaluate_task};
 
-/// Distributes the series evenly: two members evaluate theirs, and the third one declines the task.
+/// Distributes the series evenly: two members evaluate theirs, and the caller the rest.
 pub struct PushdownSource<'s>(pub &'s dyn SeriesSource);
 
 /// The series of one member.
@@ -46,13 +46,15 @@ impl SeriesSource for PushdownSource<'_> {
         for (at, series) in self.0.select(matchers, range)?.enumerate() {
             parts[at % 3].push(series?);
         }
-        let [first, second, declined] = parts;
+        let [first, second, own] = parts;
         let run = |series| match run_peer_task(series, task) {
             Ok(messages) => Ok(PartialResult { messages, ..PartialResult::default() }),
             Err(error) => Err(SourceError::new(error.reason(), error.to_string())),
         };
-        let declined: SeriesIter<'_> = Box::new(declined.into_iter().map(Ok));
-        let remote = RemoteResults { results: vec![run(second)?], declined: vec![declined] };
-        Ok(Some(PushdownPlan { local: None, finished: vec![run(first)?], remote: Some(Box::new(|| Ok(remote))) }))
+        let own: SeriesIter<'_> = Box::new(own.into_iter().map(Ok));
+        let local: LocalRows<'_, _> = Box::new(|_| Ok(vec![own]));
+        let results = vec![run(second)?];
+        let remote: RemoteTasks<'_> = Box::new(|_| Ok(results));
+        Ok(Some(PushdownPlan { local: Some(local), finished: vec![run(first)?], remote: Some(remote) }))
     }
 }

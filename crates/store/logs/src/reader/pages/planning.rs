@@ -59,6 +59,14 @@ impl LogPageIter {
         self.planned_groups.len()
     }
 
+    /// Removes the row groups that are not prefetched yet, and returns them in ascending order.
+    pub fn take_unplanned_groups(&mut self) -> Vec<u32> {
+        let rest = self.order.drain(self.next.min(self.order.len())..);
+        let mut groups: Vec<u32> = rest.map(|group| group as u32).collect();
+        groups.sort_unstable();
+        groups
+    }
+
     /// Returns whether all row groups are planned and more rows will probably be needed, so that the next part should
     /// be prefetched.
     pub fn should_prefetch_next(&self) -> bool {

@@ -1,0 +1,98 @@
+//! Pushdown of log queries. Another member searches some of the rows, and returns its best lines as they are stored.
+//! The caller reads those like any other page, so the result does not depend on who has searched what.
+
+use super::line_search::{find_top_lines, plan_search};
+use super::top_lines::{StoredLine, TopLines};
+use crate::ast::LogqlExpr;
+use crate::error::LogqlError;
+use crate::options::LogqlOptions;
+use crate::parse::parse;
+use eval::EvalError;
+use eval::budget::EvalBudget;
+use eval::source::{LogDirection, LogSource, SourceError};
+use model::{LogPage, Reason, TimeRange};
+use serde::{Deserialize, Serialize};
+
+/// Approximate size of a message in bytes.
+const MESSAGE_BYTES: usize = 1 << 20;
+
+#[derive(Serialize, Deserialize)]
+struct SearchTask {
+    query: String,
+    limit: usize,
+    wants_newest: bool,
+    now: i64,
+}
+
+/// Returns `None` if the query has no text that parses back to it. `now` is [`LogqlOptions::now`].
+pub fn encode_search_task(expr: &LogqlExpr, limit: usize, direction: LogDirection, now: i64) -> Option<Vec<u8>> {
+    let query = format!("{expr:#}");
+    if parse(&query).ok()? != *expr {
+        return None;
+    }
+    postcard::to_stdvec(&SearchTask { query, limit, wants_newest: direction == LogDirection::Backward, now }).ok()
+}
+
+/// Searches the rows of a source within `range`, and passes messages for [`decode_found_lines`] to `emit`.
+///
+/// # Errors
+/// The task is invalid, the source fails, or a limit of `options` is exceeded.
+pub fn evaluate_search_task(
+    source: &dyn LogSource,
+    task: &[u8],
+    range: TimeRange,
+    options: &LogqlOptions,
+    emit: &mut dyn FnMut(Vec<u8>) -> Result<(), EvalError>,
+) -> Result<(), LogqlError> {
+    let SearchTask { query, limit, wants_newest, now } = postcard::from_bytes(task).map_err(invalid_message)?;
+    let Ok(LogqlExpr::Log(log)) = parse(&query) else {
+        return Err(invalid_message("the query is not a log query"));
+    };
+    let direction = if wants_newest { LogDirection::Backward } else { LogDirection::Forward };
+    let options = LogqlOptions { now, ..options.clone() };
+
+    let budget = EvalBudget::new(options.max_memory, &*options.is_cancelled)
+        .with_shared_memory(options.shared_memory.as_deref());
+    let (plan, selection) = plan_search(&log, range, direction, &options)?;
+    let best = TopLines::new(limit, direction, &budget).keeping_stored();
+    let best = find_top_lines(source, &selection, &plan.pipeline, best, &options)?;
+    // A cancelled filter may have dropped lines.
+    budget.check_cancelled()?;
+
+    let mut message = Vec::new();
+    for line in best.into_stored_lines() {
+        message = postcard::to_extend(&line, message).map_err(invalid_message)?;
+        if message.len() >= MESSAGE_BYTES {
+            emit(std::mem::take(&mut message))?;
+        }
+    }
+    if message.is_empty() { Ok(()) } else { Ok(emit(message)?) }
+}
+
+/// Decodes all messages of one task.
+///
+/// # Errors
+/// A message is invalid.
+pub fn decode_found_lines(messages: &[Vec<u8>]) -> Result<Vec<LogPage>, LogqlError> {
+    let mut pages: Vec<LogPage> = Vec::new();
+    for mut message in messages.iter().map(Vec::as_slice) {
+        while !message.is_empty() {
+            let (found, rest) = postcard::take_from_bytes(message).map_err(invalid_message)?;
+            let StoredLine { stream, receive_order, time_ns, line, metadata } = found;
+            message = rest;
+
+            // Only their places in one page order rows with equal times.
+            let begun = pages.pop_if(|page| page.receive_order == receive_order && page.labels == stream);
+            let mut page = begun.unwrap_or_else(|| LogPage { receive_order, ..LogPage::new(stream) });
+            page.push(time_ns, &line, metadata);
+            pages.push(page);
+        }
+    }
+    Ok(pages)
+}
+
+/// Tasks and messages come from members of the same cluster, so the client is not at fault.
+fn invalid_message(why: impl std::fmt::Display) -> LogqlError {
+    let text = format!("cannot decode the pushdown of a log query: {why}");
+    EvalError::Source(SourceError::new(Reason::Internal, text)).into()
+}
