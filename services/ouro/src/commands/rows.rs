@@ -10,6 +10,7 @@ mod query_response;
 mod refusals;
 mod result_table;
 mod rules;
+mod search_progress;
 mod tail;
 mod trace_tree;
 mod traces;

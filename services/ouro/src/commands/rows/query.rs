@@ -5,6 +5,7 @@ use crate::commands::rows::empty_result::{EmptyResult, search_advice};
 use crate::commands::rows::query_plan::format_explanation;
 use crate::commands::rows::query_response::QueryResponse;
 use crate::commands::rows::result_table::format_data;
+use crate::commands::rows::search_progress::search_lines;
 use crate::commands::rows::traces::{run_trace_query, show_trace};
 use crate::output::terminal::printable;
 use crate::output::time_range::format_seconds;
@@ -105,5 +106,8 @@ async fn send_query(
         ("step", step.to_string()),
         ("limit", args.limit.to_string()),
     ]);
-    client.get(&format!("{base}/query_range"), &params).await
+
+    let path = format!("{base}/query_range");
+    let prints_lines = language == QueryLanguage::Logs && !args.json && !args.explain;
+    if prints_lines { search_lines(client, &path, params).await } else { client.get(&path, &params).await }
 }
