@@ -18,6 +18,7 @@ interface SelectorPlan {
 }
 
 interface ScanCounts {
+  objects_skipped?: number;
   groups_skipped: number;
   groups_read: number;
   rows_skipped: number;
@@ -45,6 +46,7 @@ const describePlan = (plan: SelectorPlan) => ({
 });
 
 const describeCounts = (counts: ScanCounts) => ({
+  ...(counts.objects_skipped ? { Objects: `${formatCount(counts.objects_skipped)} skipped` } : {}),
   "Row groups": `${formatCount(counts.groups_skipped)} skipped, ${formatCount(counts.groups_read)} read`,
   Rows: [
     `${formatCount(counts.rows_skipped)} skipped`,

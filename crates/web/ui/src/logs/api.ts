@@ -1,11 +1,12 @@
 // Reads lines and counts from Loki's API.
 
 import { gridTimes, gridValues, stepGrid } from "../api/grid";
-import { requestJson } from "../api/http";
+import { request, requestJson } from "../api/http";
 import { type InstantSeries, type Labels, loki, type RangeSeries } from "../api/query";
 import type { Interval, StepGrid } from "../api/types";
 import { type Direction, type ExactRange, type LogLine, makeLine, numberRepeats, sortLines } from "./line";
 import { countQuery, type LogQuery } from "./query";
+import { readSearch, type SearchProgress } from "./searchMessages";
 
 export const LOKI_API = "loki/api/v1";
 /** Asks for stream labels apart from other fields, and for detected levels. */
@@ -16,9 +17,13 @@ const CONTEXT_NS = 6n * 3_600_000_000_000n;
 
 type CategorizedEntry = [timeNs: string, line: string, { structuredMetadata?: Labels; parsed?: Labels }];
 
-interface LinesResponse {
-  data: { result: { stream: Labels; values: CategorizedEntry[] }[] };
-  warnings?: string[];
+interface FoundStreams {
+  result: { stream: Labels; values: CategorizedEntry[] }[];
+}
+
+/** What a search has found so far. */
+export interface SearchReport extends SearchProgress {
+  lines: LogLine[];
 }
 
 export interface LinePage {
@@ -32,20 +37,33 @@ interface ReadOptions {
   signal: AbortSignal;
   /** Fails instead of warning if lines are missing. */
   mustBeComplete?: boolean;
+  /** Is called while a long search runs. */
+  onReport?: (report: SearchReport) => void;
+}
+
+function toLines({ result }: FoundStreams, direction: Direction): LogLine[] {
+  const lines = result.flatMap(({ stream, values }) =>
+    values.map(([time, text, more]) => makeLine(time, text, stream, { ...more.structuredMetadata, ...more.parsed })),
+  );
+  return numberRepeats(sortLines(lines, direction));
 }
 
 export async function fetchLines(query: string, range: ExactRange, options: ReadOptions): Promise<LinePage> {
-  const { limit, direction, signal, mustBeComplete } = options;
+  const { limit, direction, signal, mustBeComplete, onReport } = options;
   const [start, end] = [range.startNs, range.endNs].map(String);
-  const { data, warnings = [] } = await requestJson<LinesResponse>(`${LOKI_API}/query_range`, {
-    params: { query, start, end, limit, direction, partial_response: mustBeComplete ? false : null },
+  const flags = { partial_response: mustBeComplete ? false : null, progress: onReport ? true : null };
+  const response = await request(`${LOKI_API}/query_range`, {
+    params: { query, start, end, limit, direction, ...flags },
     headers: CATEGORIZE,
     signal,
   });
-  const lines = data.result.flatMap(({ stream, values }) =>
-    values.map(([time, text, more]) => makeLine(time, text, stream, { ...more.structuredMetadata, ...more.parsed })),
-  );
-  return { lines: numberRepeats(sortLines(lines, direction)), warnings };
+
+  let lines: LogLine[] = [];
+  const { data, warnings = [] } = await readSearch<FoundStreams>(response, (progress, found) => {
+    if (found) lines = toLines(found, direction);
+    onReport?.({ ...progress, lines });
+  });
+  return { lines: toLines(data, direction), warnings };
 }
 
 /** Returns the lines of one time, and `limit` lines on each side of them, oldest first. */
