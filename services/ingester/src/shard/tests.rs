@@ -6,7 +6,7 @@ use model::{Signal, TenantId, TimeRange};
 use prost::Message;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
+use wire::batch::{BatchHeader, BodyFormat, ShardBatch, ShardLogEntry, StreamHeader};
 use wire::loki::LokiPushBuilder;
 
 struct TestShardMachine(Arc<LocalShard>);

@@ -1,0 +1,159 @@
+//! Applies log entries to a shard's head, and rebuilds the head from the log.
+
+use super::{LocalShard, ShardState};
+use crate::error::IngesterError;
+use crate::shard_snapshot::FlushPosition;
+use bytes::Bytes;
+use signals::PayloadLocation;
+use std::sync::PoisonError;
+use std::sync::atomic::Ordering;
+use tokio::time::Instant;
+use transport::v1;
+use wire::batch::{ShardBatch, ShardLogEntry};
+
+impl LocalShard {
+    /// Applies one log entry. The reply has the outcome of each batch.
+    pub fn apply(&self, index: u64, data: Bytes, handle: Option<journal::EntryHandle>) -> v1::AppendReply {
+        let mut state = self.lock();
+        let reply = match ShardLogEntry::decode(data.clone()) {
+            Ok(ShardLogEntry::Batches(batches)) => self.apply_batches(&mut state, index, &data, &batches, handle),
+            Ok(ShardLogEntry::Flushed { through, version }) => {
+                self.apply_flushed(&mut state, FlushPosition { through, version });
+                v1::AppendReply::default()
+            }
+            Err(error) => {
+                tracing::error!(shard = %self.id, index, %error, "cannot decode a log entry");
+                v1::AppendReply::default()
+            }
+        };
+        if ShardLogEntry::has_zstd(&data) {
+            state.zstd_through = index;
+        }
+        state.applied = state.applied.max(index);
+        self.freeze_if_full(&mut state, index);
+        reply
+    }
+
+    /// Updates the memory count after entry `index` was applied, and freezes the head if it has enough rows for a
+    /// segment.
+    fn freeze_if_full(&self, state: &mut ShardState, index: u64) {
+        let stats = state.head.stats();
+        self.memory.store(stats.memory_bytes, Ordering::Relaxed);
+        if self.flush.fills_segment(&stats) {
+            state.freeze(index);
+        }
+    }
+
+    fn apply_batches(
+        &self,
+        state: &mut ShardState,
+        index: u64,
+        entry: &Bytes,
+        batches: &[ShardBatch],
+        handle: Option<journal::EntryHandle>,
+    ) -> v1::AppendReply {
+        let mut outcomes = Vec::with_capacity(batches.len());
+        for (n, batch) in batches.iter().enumerate() {
+            let mut outcome = v1::Outcome::default();
+            if !state.recent_batches.add(index, batch.header.id) {
+                outcome.repeated_batch = true;
+                state.repeated_batches.insert((index, n));
+            } else if index > state.flushed.through {
+                let start = batch.payload.as_ptr() as usize - entry.as_ptr() as usize;
+                let location = PayloadLocation { entry: handle.clone(), range: start..start + batch.payload.len() };
+                let decoded = self.decoded.lock().unwrap_or_else(PoisonError::into_inner).remove(&batch.header.id);
+                state.oldest_arrival.get_or_insert_with(Instant::now);
+                state.rows_through = index;
+                if let Err(error) = state.head.apply(index, batch, decoded, location) {
+                    // The distributor has checked the batch, so this is a bug. Report it and keep the other batches.
+                    tracing::error!(shard = %self.id, index, %error, "cannot apply a logged batch");
+                    let text = error.to_string();
+                    outcome.refused.push(v1::Refusal { text, rows: batch.header.rows, reason: String::new() });
+                }
+            }
+            outcomes.push(outcome);
+        }
+        v1::AppendReply { outcomes }
+    }
+
+    fn apply_flushed(&self, state: &mut ShardState, flushed: FlushPosition) {
+        if flushed.through <= state.flushed.through {
+            return;
+        }
+        state.flushed = flushed;
+        state.repeated_batches = state.repeated_batches.split_off(&(flushed.through + 1, 0));
+        self.flushed_through.send_replace(flushed.through);
+        let gone = state.frozen.partition_point(|frozen| frozen.through <= flushed.through);
+        if state.frozen.drain(..gone).next_back().is_some_and(|frozen| frozen.through == flushed.through) {
+            state.head.drop_frozen(flushed.through);
+        } else {
+            // Another leader's flush ended at a different index than this node's frozen rows.
+            self.rebuild_head(state);
+        }
+    }
+
+    /// Whether the head has failed to read a lost entry, or is incomplete. Does not wait for a busy shard.
+    pub fn needs_head_repair(&self) -> bool {
+        let (Ok(group), Ok(state)) = (self.group(), self.state.try_lock()) else { return false };
+        let is_in_head = |index: &u64| *index > state.flushed.through && !state.omitted_entries.contains(index);
+        let misses_entry =
+            group.damage().entries.iter().any(|(index, entry)| entry.is_lost && entry.is_needed && is_in_head(index));
+        state.is_serving && (misses_entry || state.rebuild_failure.is_some())
+    }
+
+    /// Rebuilds the head without lost entries, and requests the flush that removes them from the log. Blocks.
+    pub fn repair_head(&self) {
+        let mut state = self.lock();
+        if state.is_serving {
+            self.rebuild_head(&mut state);
+            self.flush_requested.notify_one();
+        }
+    }
+
+    fn rebuild_head(&self, state: &mut ShardState) {
+        state.rebuild_failure = self.replay_into_new_head(state).err().map(|error| error.to_string());
+        if let Some(error) = &state.rebuild_failure {
+            tracing::error!(shard = %self.id, error, "cannot rebuild the head from the log; will retry");
+        }
+    }
+
+    /// Skips lost entries, and batches that were repeats when they were applied.
+    fn replay_into_new_head(&self, state: &mut ShardState) -> Result<(), IngesterError> {
+        state.head = self.new_head();
+        state.frozen.clear();
+        state.oldest_arrival = None;
+        let group = self.group()?;
+        let damage = group.damage();
+        let mut rows_through = state.flushed.through;
+
+        for index in state.flushed.through + 1..=state.applied {
+            if damage.entries.get(&index).is_some_and(|entry| entry.is_lost) {
+                state.omitted_entries.insert(index);
+                state.recent_batches.forget(index);
+                continue;
+            }
+            let Some(handle) = group.locate_entry(index) else { continue };
+            let unreadable = |why: String| IngesterError::LogEntry { shard: self.id, index, why };
+            let data = handle.read().map_err(|e| unreadable(e.to_string()))?;
+            // Raft's own entries have no data.
+            if data.is_empty() {
+                continue;
+            }
+            let Ok(ShardLogEntry::Batches(batches)) = ShardLogEntry::decode(data.clone()) else { continue };
+            for (n, batch) in batches.iter().enumerate() {
+                if state.repeated_batches.contains(&(index, n)) {
+                    continue;
+                }
+                let start = batch.payload.as_ptr() as usize - data.as_ptr() as usize;
+                let location =
+                    PayloadLocation { entry: Some(handle.clone()), range: start..start + batch.payload.len() };
+                state.oldest_arrival.get_or_insert_with(Instant::now);
+                rows_through = index;
+                state.head.apply(index, batch, None, location)?;
+            }
+            self.freeze_if_full(state, index);
+        }
+        state.rows_through = rows_through;
+        Ok(())
+    }
+}
