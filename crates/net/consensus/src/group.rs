@@ -254,6 +254,22 @@ impl RaftGroup {
         best_successor(&self.progress())
     }
 
+    /// Makes this follower a standby from the next tick on, or ends that. The machine of a standby is fed like that of
+    /// a leader, so it needs no replay when it is elected. That election ends the role. Only for
+    /// `FollowerMode::KeepLog`.
+    pub fn set_standby(&self, is_standby: bool) {
+        self.slot.is_standby.store(is_standby, Relaxed);
+    }
+
+    pub fn is_standby(&self) -> bool {
+        self.slot.is_standby.load(Relaxed)
+    }
+
+    /// Whether the machine of this standby or leader has applied the log up to `index`.
+    pub fn has_replayed(&self, index: u64) -> bool {
+        self.slot.has_replayed(index)
+    }
+
     /// Transfers leadership. Proposals are refused meanwhile, for at most one election timeout.
     pub async fn transfer_leadership(&self, to: NodeId) -> Result<(), ConsensusError> {
         self.check_open()?;

@@ -13,8 +13,8 @@ use bytes::Bytes;
 use model::GroupId;
 use raft::eraftpb::ConfState;
 use std::collections::VecDeque;
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::watch;
 
@@ -24,7 +24,7 @@ pub struct GroupStatus {
     pub leader: Option<NodeId>,
     pub term: u64,
     /// The last entry that the state machine has applied. With `FollowerMode::KeepLog` it changes only while this node
-    /// leads, and starts again at the snapshot when the node becomes leader.
+    /// leads or is a standby, and starts again at the snapshot with each replay.
     pub applied: u64,
     /// The last entry that is known to be committed. It is low after a start, until a leader is heard from.
     pub committed: u64,
@@ -54,8 +54,8 @@ pub(crate) enum ApplyWork {
         next: u64,
         last: u64,
     },
-    /// This node has become leader, and the machine has no state yet: restore the newest snapshot, then apply the
-    /// entries after it up to `last`.
+    /// This node has become leader or standby, and the machine has no state yet: restore the newest snapshot, then
+    /// apply the entries after it up to `last`.
     Replay {
         last: u64,
     },
@@ -93,6 +93,8 @@ pub(crate) struct GroupQueue {
     pub is_scheduled: bool,
     /// Incremented when the queued entries are discarded.
     pub epoch: u64,
+    /// A replay has restored the machine in this epoch. Until then, `applied` is that of an earlier state.
+    pub is_restored: bool,
 }
 
 pub(crate) struct GroupSlot {
@@ -100,6 +102,8 @@ pub(crate) struct GroupSlot {
     pub follow: FollowerMode,
     /// The term for which the machine was told that it leads, or zero.
     pub leading_term: AtomicU64,
+    /// See `RaftGroup::set_standby`.
+    pub is_standby: AtomicBool,
     pub applied: AtomicU64,
     pub committed: AtomicU64,
     pub first: AtomicU64,
@@ -122,6 +126,7 @@ impl GroupSlot {
             group,
             follow,
             leading_term: AtomicU64::new(0),
+            is_standby: AtomicBool::new(false),
             applied: AtomicU64::new(base.index),
             committed: AtomicU64::new(base.index),
             first: AtomicU64::new(base.index + 1),
@@ -172,6 +177,12 @@ impl GroupSlot {
         let committed = self.committed.load(Acquire);
         let applied = self.applied.load(Acquire);
         (leads && is_sole_voter && applied >= committed).then_some(applied)
+    }
+
+    /// Whether a machine of `KeepLog` has a state that includes `index`.
+    pub(crate) fn has_replayed(&self, index: u64) -> bool {
+        let queue = self.queue();
+        queue.is_restored && self.applied.load(Acquire) >= index
     }
 
     pub(crate) fn queue(&self) -> MutexGuard<'_, GroupQueue> {

@@ -11,6 +11,7 @@ mod reads;
 mod ready;
 mod rebuild;
 mod split;
+mod standby;
 mod truncation;
 
 use crate::entry_mark::marked_entry;
@@ -65,6 +66,8 @@ pub(crate) struct RaftReplica {
     campaigns_at_start: bool,
     /// The term for which the machine was told that this node leads.
     announced_term: Option<u64>,
+    /// A machine of `KeepLog` gets the committed entries, as leader or standby.
+    is_feeding: bool,
     /// Seeds election timeouts in simulations. None uses Raft's own randomness.
     seed: Option<u64>,
     /// Followers that were sent a snapshot, and the tick at which it was sent.
@@ -120,6 +123,7 @@ impl RaftReplica {
             is_new,
             campaigns_at_start: true,
             announced_term: None,
+            is_feeding: false,
             seed,
             sent_snapshots: Vec::new(),
             current_tick: 0,
@@ -204,6 +208,7 @@ impl RaftReplica {
     pub(crate) fn tick(&mut self, now: u64, election_ticks: usize) -> bool {
         self.current_tick = now;
         self.seed_election_timeout(election_ticks);
+        self.shorten_standby_timeout(election_ticks);
         // The only effect of ticks on a follower is to start an election.
         let mut wants = match self.is_leader() {
             // A node can be elected with its own removal in its log. Raft lets it lead on, and drops all proposals.

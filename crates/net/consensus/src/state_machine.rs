@@ -40,6 +40,9 @@ pub enum FollowerMode {
     /// replicated at once, and applied and answered after the replay. When the node loses leadership, the machine gets
     /// `on_leadership(None)` and should drop its state: the next call, if any, is `restore`. Proposals that were
     /// committed and not applied yet fail with `LeadershipLost`.
+    ///
+    /// A standby ([`RaftGroup::set_standby`]) gets `restore` and `apply` while it follows. It gets
+    /// `on_leadership(Some(term))` if it is elected, and `on_leadership(None)` if it must drop its state.
     KeepLog,
 }
 
@@ -65,7 +68,7 @@ pub trait StateMachine: Send + 'static {
     /// stored with, if no entry in between has data.
     ///
     /// Called on the opening thread when the group is opened, before any `apply`, and when the leader had to send this
-    /// node a snapshot. With [`FollowerMode::KeepLog`] it is called each time the node becomes leader.
+    /// node a snapshot. With [`FollowerMode::KeepLog`] it is called at the start of each replay.
     fn restore(&mut self, index: u64, snapshot: Bytes);
 
     /// Called with the term when this node has become leader and has applied everything that was committed before;

@@ -19,6 +19,8 @@ use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 
 /// Entries applied for one group before the next group has its turn.
 const MAX_ENTRIES_PER_TURN: usize = 256;
+/// A turn also ends after this many bytes from the journal, so that a replay does not delay the other groups.
+const MAX_READ_BYTES_PER_TURN: usize = 64 << 10;
 
 /// Applies the work of one [`ApplyQueue`].
 pub(crate) struct ApplyWorker {
@@ -217,6 +219,8 @@ impl GroupRunner {
                 self.has_state = true;
                 self.restore(index, data);
                 self.requeue_range(index + 1, last, epoch);
+                let mut queue = self.slot.queue();
+                queue.is_restored = queue.epoch == epoch;
             }
             // The node lost leadership meanwhile, or a snapshot replaced the log.
             Err(_) if self.slot.queue().epoch != epoch => {}
@@ -271,13 +275,19 @@ impl GroupRunner {
 
     fn apply_range(&mut self, next: u64, last: u64, epoch: u64, left: usize) -> usize {
         let end = last.min(next.saturating_add(left as u64 - 1));
+        let mut read_bytes = 0;
         for index in next..=end {
+            if read_bytes >= MAX_READ_BYTES_PER_TURN {
+                self.requeue_range(index, last, epoch);
+                return left;
+            }
             if self.machine.is_none() {
                 self.drop_waiters();
                 return left;
             }
             match self.reader.read_or_empty(self.slot.group, index) {
                 Ok(record) => {
+                    read_bytes += record.payload.len();
                     let entry = entry_from_record(record);
                     self.apply(QueuedEntry { index, term: entry.term, data: machine_data(&entry), charge: None });
                 }

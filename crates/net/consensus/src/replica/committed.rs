@@ -43,15 +43,17 @@ impl RaftReplica {
             // Set before the entry can be applied, because the machine may look it up.
             self.slot.committed.store(index, Release);
             self.note_truncation(index);
-            // On followers, a machine of `KeepLog` is fed nothing, and no proposer waits.
             if self.slot.follow == FollowerMode::Apply || self.announced_term.is_some() {
                 self.queue_waiters(index);
                 self.queue_entry(shared, &entry, &mut range);
+            } else if self.is_feeding {
+                // No proposer waits for a standby, so its backlog stays in the journal.
+                extend_range(&mut range, index);
             }
             if self.is_leader() && term == self.node.raft.term && self.announced_term != Some(term) {
                 // This is the first entry of the leader's term: everything committed earlier comes before it.
                 self.queue_range(shared, range.take());
-                self.start_leading(shared, index);
+                self.start_leading(shared);
             }
             if is_member_change(record_kind(&entry)) {
                 // For member changes Raft returned the full entry, with its data.
@@ -72,8 +74,7 @@ impl RaftReplica {
             _ => None,
         };
         let Some(data) = data else {
-            *range = Some((range.map_or(index, |(first, _)| first), index));
-            return;
+            return extend_range(range, index);
         };
         self.queue_range(shared, range.take());
         let charge = (!data.is_empty()).then(|| ByteCharge::new(&self.slot.unapplied, data.len() as u64));
@@ -81,12 +82,13 @@ impl RaftReplica {
     }
 
     /// Called when this node leads and its first entry is committed.
-    fn start_leading(&mut self, shared: &HostShared, index: u64) {
+    fn start_leading(&mut self, shared: &HostShared) {
         self.stop_leading(shared);
         let term = self.node.raft.term;
         self.announced_term = Some(term);
         if self.slot.follow == FollowerMode::KeepLog {
-            shared.appliers.push(&self.slot, ApplyWork::Replay { last: index });
+            self.slot.is_standby.store(false, Relaxed);
+            self.start_feeding(shared);
         }
         shared.appliers.push(&self.slot, ApplyWork::Leadership(Some(term)));
     }
@@ -95,10 +97,10 @@ impl RaftReplica {
         if self.announced_term.take().is_none() {
             return;
         }
-        if self.slot.follow == FollowerMode::KeepLog {
-            self.discard_queued(&self.leadership_lost_error());
+        match self.slot.follow {
+            FollowerMode::KeepLog => self.stop_feeding(shared),
+            FollowerMode::Apply => shared.appliers.push(&self.slot, ApplyWork::Leadership(None)),
         }
-        shared.appliers.push(&self.slot, ApplyWork::Leadership(None));
     }
 
     /// Discards the queued entries; their proposers receive `why`.
@@ -106,6 +108,7 @@ impl RaftReplica {
         let keeps = self.slot.follow == FollowerMode::KeepLog;
         let mut queue = self.slot.queue();
         queue.epoch += 1;
+        queue.is_restored = false;
         queue.work.retain(|work| match work {
             ApplyWork::Entry(_) | ApplyWork::Range { .. } | ApplyWork::Replay { .. } => false,
             // Without the entries before it, the machine must not become leader. It must still learn that it no longer
@@ -152,4 +155,8 @@ impl RaftReplica {
         };
         self.store_mut().release_through(slowest.min(handed_over));
     }
+}
+
+fn extend_range(range: &mut Option<(u64, u64)>, index: u64) {
+    *range = Some((range.map_or(index, |(first, _)| first), index));
 }

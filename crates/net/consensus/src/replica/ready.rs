@@ -81,6 +81,7 @@ impl RaftReplica {
         let meta = snapshot.get_metadata();
         let base = LogBase { index: meta.index, term: meta.term, members: meta.get_conf_state().clone() };
         shared.files.write(self.slot.group, &base, &snapshot.data)?;
+        self.stop_feeding(shared);
         // The snapshot includes the entries that wait to be applied.
         self.discard_queued(&self.leadership_lost_error());
         Ok(Some((base, snapshot.data.clone())))

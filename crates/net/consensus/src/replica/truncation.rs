@@ -19,6 +19,8 @@ const RETRY_TICKS: u64 = 32;
 pub(crate) struct TruncationState {
     /// The committed truncation entry that is next, and the index that its snapshot covers.
     requested: Option<(u64, u64)>,
+    /// The machine had not reached the previous truncation when this one was requested.
+    pub(super) is_overdue: bool,
     is_running: bool,
     /// Ticks, counted here because Raft's ticks stop while the disk is full.
     ticks: u64,
@@ -34,6 +36,8 @@ impl RaftReplica {
             && through > self.store().state.base.index
             && self.truncations.requested.is_none_or(|(_, waiting)| through >= waiting)
         {
+            self.truncations.is_overdue |=
+                self.truncations.requested.is_some_and(|(_, waiting)| !self.has_applied(waiting));
             self.truncations.requested = Some((index, through));
         }
     }
@@ -61,6 +65,7 @@ impl RaftReplica {
         let (index, through) = self.truncations.requested?;
         if through <= self.store().state.base.index {
             self.truncations.requested = None;
+            self.truncations.is_overdue = false;
             return None;
         }
         let base = self.store().end_of_covered_entries(through, Some(through), self.slot.committed.load(Relaxed));
@@ -88,7 +93,7 @@ impl RaftReplica {
     pub(crate) fn has_applied(&self, index: u64) -> bool {
         let applied = || self.slot.applied.load(Acquire) >= index;
         match (self.slot.follow, self.announced_term) {
-            (FollowerMode::KeepLog, None) => true,
+            (FollowerMode::KeepLog, None) => !self.is_feeding || self.slot.has_replayed(index),
             // `applied` belongs to this term only after the machine knows that it leads.
             (FollowerMode::KeepLog, Some(term)) => self.slot.leading_term.load(Acquire) == term && applied(),
             (FollowerMode::Apply, _) => applied(),

@@ -32,6 +32,7 @@ impl RoundRunner {
                 replica.request_copies(&self.outbox);
                 replica.request_positions(&self.outbox);
             }
+            replica.update_standby(&self.shared);
             replica.give_up_entries(&self.shared);
             if replica.step_down_if_damaged(&self.shared) {
                 schedule(&mut self.scheduled, *group, replica);

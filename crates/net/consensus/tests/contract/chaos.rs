@@ -96,7 +96,9 @@ async fn run_with_faults(follow: FollowerMode, seed: u8) {
     let writers: Vec<_> = (0..4).map(|n| tokio::spawn(write_entries(n, running.clone(), stop.clone()))).collect();
     let reader = tokio::spawn(check_reads(running.clone(), stop.clone()));
     let mut installed = 0;
-    for _ in 0..16 {
+    for turn in 0..16u64 {
+        // Each node is a standby for two turns of three.
+        voters().into_iter().for_each(|node| cluster.group(node).set_standby(!(turn + node.0).is_multiple_of(3)));
         let node = NodeId(1 + u64::from(rng.next_u32() % 3));
         match rng.next_u32() % 5 {
             0 => {

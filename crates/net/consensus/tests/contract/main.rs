@@ -11,5 +11,6 @@ mod removal;
 mod repair;
 mod salvage;
 mod single_node;
+mod standby;
 mod truncation;
 mod world;
