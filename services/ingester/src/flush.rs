@@ -69,10 +69,14 @@ impl HeadFlusher {
                 () = tokio::time::sleep(self.settings.check) => false,
                 () = shard.flush_requested.notified() => true,
             };
+            if !shard.is_serving() {
+                continue;
+            }
+
             // A full segment does not make the rows after it due: they would become a small segment.
             let due_through = match wanted || self.is_due(&shard) {
                 true => Some(shard.rows_through()),
-                false => shard.frozen_through(),
+                false => shard.frozen_through().or_else(|| self.find_unlogged_flush(&shard)),
             };
             let Some(through) = due_through else { continue };
             tokio::select! {
@@ -85,6 +89,12 @@ impl HeadFlusher {
                 },
             }
         }
+    }
+
+    /// The end of a segment that an earlier leader added to the catalog after this head was begun, and did not log.
+    fn find_unlogged_flush(&self, shard: &LocalShard) -> Option<u64> {
+        let through = self.control.catalog().shard(shard.id).through;
+        (through > *shard.flushed_through.borrow()).then_some(through)
     }
 
     /// Whether the rows that are not frozen must be flushed.
@@ -111,7 +121,7 @@ impl HeadFlusher {
     /// Flushes the oldest frozen rows, or everything applied so far. Waits for the object store as long as it takes.
     pub async fn flush_next(&self, shard: &Arc<LocalShard>) -> Result<(), IngesterError> {
         let Some(term) = *shard.leading_term.borrow() else { return Ok(()) };
-        let Some(frozen) = shard.next_to_flush()? else { return Ok(()) };
+        let Some(frozen) = shard.freeze_for_flush().await? else { return Ok(()) };
         fail::fail_point!("flush::after_cut");
         let known = self.control.catalog().shard(shard.id);
         if known.through >= frozen.through {

@@ -15,7 +15,7 @@ use transport::status;
 use transport::v1::groups_server::Groups;
 use transport::v1::{
     Change, ChangeReply, ChangeRequest, DrainReply, DrainRequest, ForceLeaderReply, ForceLeaderRequest, GroupStatus,
-    GroupsReply, GroupsRequest, MemberProgress, RecordRecoveryReply, RecoveryRecord,
+    GroupsReply, GroupsRequest, MemberProgress, RecordRecoveryReply, RecoveryRecord, StandbyReply, StandbyRequest,
 };
 
 /// How long a change may take to be committed.
@@ -44,6 +44,19 @@ fn group_status(group: &RaftGroup, serves: bool) -> GroupStatus {
             .map(|p| MemberProgress { node: p.node.0, matched: p.matched, active: p.is_active })
             .collect(),
     }
+}
+
+/// Does not wait for a successor that has to build a head, because the placement loop has other steps to take.
+pub(crate) async fn begin_transfer(
+    ingester: &Ingester,
+    group: &RaftGroup,
+    successor: NodeId,
+) -> Result<(), consensus::ConsensusError> {
+    let Some(handover) = ingester.handover(group).filter(|handover| handover.needs_preparation(successor)) else {
+        return group.transfer_leadership(successor).await;
+    };
+    handover.request_transfer(successor);
+    Ok(())
 }
 
 pub struct GroupsService {
@@ -87,6 +100,11 @@ impl Groups for GroupsService {
         Ok(Response::new(ForceLeaderReply {}))
     }
 
+    async fn standby(&self, request: Request<StandbyRequest>) -> Result<Response<StandbyReply>, Status> {
+        let reply = self.ingester.standby_heads().answer(request.into_inner()).await;
+        reply.map(Response::new).map_err(|e| e.status())
+    }
+
     async fn drain(&self, request: Request<DrainRequest>) -> Result<Response<DrainReply>, Status> {
         let GroupsService { ingester, mesh, settings, .. } = self;
         let mut warnings = Vec::new();
@@ -118,7 +136,7 @@ impl Groups for GroupsService {
                         why: format!("node {node} cannot read the log until it is flushed (distributor.compression)"),
                     })
                 }
-                Change::Transfer => group.transfer_leadership(node).await,
+                Change::Transfer => begin_transfer(&self.ingester, &group, node).await,
                 Change::Unspecified => Err(consensus::ConsensusError::MemberChange {
                     group: group.id(),
                     why: "the request does not name a change".to_owned(),

@@ -29,8 +29,10 @@ impl PartWorker {
         tokio::join!(self.encode_parts(), self.release_memory());
     }
 
+    /// A standby encodes parts only when it is about to lead.
     fn shards_with_parts(&self) -> impl Iterator<Item = Arc<LocalShard>> + use<> {
-        self.shards.all().into_iter().filter(|shard| shard.profile().encodes_parts)
+        let shards = self.shards.all().into_iter().filter(|shard| shard.profile().encodes_parts);
+        shards.filter(|shard| shard.is_serving() || shard.standby.is_successor())
     }
 
     async fn encode_parts(&self) {
@@ -42,14 +44,24 @@ impl PartWorker {
                 _ = ticks.tick() => self.shards_with_parts().for_each(|shard| shard.head().tick()),
                 () = self.wakeups.notified() => {}
             }
-            for shard in self.shards_with_parts().filter(|_| self.pool.has_room()) {
-                let tasks = shard.head().part_tasks();
-                for task in tasks {
-                    if let Err(error) = self.run_task(task).await {
-                        tracing::warn!(shard = %shard.id, %error, "cannot encode recent rows; queries are slower");
-                    }
-                }
+            for shard in self.shards_with_parts() {
+                self.encode_head(&shard).await;
             }
+        }
+    }
+
+    async fn encode_head(&self, shard: &LocalShard) {
+        let awaited = shard.standby.awaited_parts();
+        let has_awaited_rows = awaited.is_some_and(|index| shard.group().is_ok_and(|group| group.has_replayed(index)));
+
+        let tasks = if self.pool.has_room() { shard.head().part_tasks() } else { Vec::new() };
+        for task in tasks {
+            if let Err(error) = self.run_task(task).await {
+                tracing::warn!(shard = %shard.id, %error, "cannot encode recent rows; queries are slower");
+            }
+        }
+        if has_awaited_rows {
+            shard.standby.finish_parts();
         }
     }
 

@@ -7,6 +7,7 @@ use crate::control::{ControlReplica, SecretRemoval, StateRestore, new_state};
 use crate::damage_watcher::DamageWatcher;
 use crate::error::IngesterError;
 use crate::flush::{self, FlushCounters, HeadFlusher};
+use crate::handover::{HandoverContext, ShardHandover};
 use crate::head_parts::PartWorker;
 use crate::journal_watcher::watch_journal;
 use crate::node_id::{SINGLE_NODE_ID, WAITING_FOR_STORE};
@@ -17,6 +18,7 @@ use crate::select::{self, SelectMessages};
 use crate::settings::{HeadMemorySettings, IngesterSettings};
 use crate::shard::LocalShard;
 use crate::shard_supervisor::ShardSupervisor;
+use crate::standby_heads::StandbyHeads;
 use crate::zstd_readers::ZstdReaders;
 use block::HeadPartPool;
 use consensus::{NoPeers, RaftGroup, RaftHost};
@@ -56,6 +58,7 @@ struct IngesterShared {
     control: ControlReplica,
     signals: SignalRegistry,
     shards: Arc<OpenShards>,
+    handover: HandoverContext,
     head_parts: Arc<HeadPartPool>,
     limits: Arc<LimitTable>,
     compute: ComputePools,
@@ -178,6 +181,11 @@ impl Ingester {
             host: host.clone(),
             me,
             flusher,
+            handover: HandoverContext {
+                peers: peers.clone(),
+                max_replay: settings.max_replay,
+                flush_age: settings.flush.age,
+            },
             node: node.clone(),
             signals: signals.clone(),
             head_context: HeadContext { limits: limits.clone(), pool: pool.clone(), wake_part_worker },
@@ -185,6 +193,7 @@ impl Ingester {
         };
         node.spawn_until_stop("ingester: parts of heads", worker.run());
         let inner = IngesterShared {
+            handover: supervisor.handover.clone(),
             head_parts: pool,
             control,
             signals,
@@ -249,6 +258,16 @@ impl Ingester {
 
     fn has_unflushed_zstd(&self, shard: ShardId) -> bool {
         self.inner.shards.find(shard).is_ok_and(|shard| shard.has_unflushed_zstd())
+    }
+
+    /// None unless the group is a shard on this node.
+    pub(crate) fn handover(&self, group: &RaftGroup) -> Option<ShardHandover> {
+        let shard = self.inner.shards.find(ShardId::from_group(group.id())?).ok()?;
+        Some(ShardHandover { shard, group: group.clone(), context: self.inner.handover.clone() })
+    }
+
+    pub(crate) fn standby_heads(&self) -> StandbyHeads {
+        StandbyHeads { shards: self.inner.shards.clone(), limit: self.inner.memory.heads }
     }
 
     pub(crate) fn zstd_readers(&self) -> Arc<ZstdReaders> {
@@ -352,7 +371,7 @@ impl Ingester {
         let inner = &self.inner;
         let shard = rows::decode_shard(request.shard)
             .map_err(|_| IngesterError::MalformedEntry(encoding::error::DecodeError::Truncated))?;
-        let used = inner.shards.memory_bytes();
+        let used = inner.shards.serving_bytes();
         if used > inner.memory.heads.0 {
             inner.shards.all().iter().for_each(|shard| shard.flush_requested.notify_one());
             return Err(IngesterError::HeadsFull { used: ByteSize(used), limit: inner.memory.heads });
@@ -423,9 +442,11 @@ impl Ingester {
         out.gauge("ouro_head_part_bytes", "Memory of encoded lines in heads.", &[], inner.head_parts.used().0 as f64);
         inner.control.write_metrics(out);
         out.gauge("ouro_ingester_draining", "1 after `ouro drain`.", &[], self.evicts_replicas().into());
+        let help = "Memory of heads that do not serve yet.";
+        out.gauge("ouro_head_standby_bytes", help, &[], inner.shards.standby_bytes() as f64);
         let shards = inner.shards.all();
         for signal in inner.signals.signals() {
-            let own = shards.iter().filter(|shard| shard.id.signal == signal);
+            let own = shards.iter().filter(|shard| shard.id.signal == signal && shard.is_serving());
             crate::own_metrics::write_heads(out, signal, &own.map(|shard| shard.stats()).collect::<Vec<_>>());
         }
     }

@@ -32,7 +32,9 @@ use transport::v1::groups_server::GroupsServer;
 use transport::v1::raft_server::RaftServer;
 
 /// How long a leaving node may take to transfer leadership.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(15);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(25);
+/// How much of that time successors have to build their heads.
+const PREPARE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often it checks whether it still leads groups.
 const DRAIN_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// How long it continues to serve after that, to redirect requests that are on their way.
@@ -135,6 +137,7 @@ impl Ingester {
         let placement = PlacementLoop::new(&ingester, mesh.clone(), settings.placement.clone(), signals, shards);
         let services = member_services(&ingester, &mesh, settings, placement.watch_leaderless_shards());
         node.spawn_until_stop("ingester: steering", placement.run());
+        node.spawn_until_stop("ingester: standby heads", ingester.standby_heads().run());
         node.spawn("ingester: log pressure", ingester.clone().watch_pressure(node.clone()));
         Ok((ingester, services))
     }
@@ -149,6 +152,7 @@ impl Ingester {
     pub async fn leave(&self, mesh: &Mesh) {
         mesh.set_draining(true).await;
         let deadline = Instant::now() + DRAIN_TIMEOUT;
+        let prepare_deadline = Instant::now() + PREPARE_TIMEOUT;
         while Instant::now() < deadline {
             let led = self.led_groups();
             // If no other ingester stays, there is nobody to transfer leadership to.
@@ -157,7 +161,8 @@ impl Ingester {
                 break;
             }
             tracing::info!(groups = led.len(), "transferring leadership");
-            let handed = futures::future::join_all(led.into_iter().map(|group| transfer_leadership(self, group, mesh)));
+            let transfers = led.into_iter().map(|group| transfer_leadership(self, group, mesh, prepare_deadline));
+            let handed = futures::future::join_all(transfers);
             // Failed transfers are tried again.
             let _ = timeout_at(deadline, handed).await;
             sleep(DRAIN_CHECK_INTERVAL).await;
@@ -178,14 +183,21 @@ fn has_remaining_peers(mesh: &Mesh) -> bool {
     members.with_role(Role::Ingester).any(|member| member.id != mesh.me().id && !member.draining)
 }
 
-/// Transfers leadership to the follower with the longest log that is not leaving. Does nothing if there is none.
-async fn transfer_leadership(ingester: &Ingester, group: RaftGroup, mesh: &Mesh) {
+/// Transfers leadership to the standby, or else to the follower with the longest log. Does nothing if all are leaving.
+async fn transfer_leadership(ingester: &Ingester, group: RaftGroup, mesh: &Mesh, prepare_deadline: Instant) {
     let members = mesh.members().borrow().clone();
     let stays = |node: consensus::NodeId| members.by_id(node.0).is_some_and(|member| !member.draining);
     let followers = group.progress().into_iter().filter(|p| p.is_voter && p.is_active && stays(p.node));
     let followers = followers.filter(|progress| ingester.can_replay(group.id(), progress.node));
     let Some(successor) = followers.max_by_key(|progress| progress.matched) else { return };
-    if let Err(error) = group.transfer_leadership(successor.node).await {
+
+    let transferred = match ingester.handover(&group) {
+        Some(handover) => {
+            handover.transfer(handover.find_standby().await.unwrap_or(successor.node), prepare_deadline).await
+        }
+        None => group.transfer_leadership(successor.node).await,
+    };
+    if let Err(error) = transferred {
         tracing::debug!(group = %group.id(), %error, "leadership transfer failed");
     }
 }

@@ -9,6 +9,7 @@
 //! shards as the placement assigns them; on the leader of the control group, `placement_loop` changes the placement,
 //! based on the state that every node's `groups` service reports. `catch_up` decides when the node is ready, and
 //! `stop_guard` when it may stop. `zstd_readers` keeps log entries from versions that cannot read them.
+//! `handover` has a follower build a head before it leads, which `standby_heads` does under a `standby_lease`.
 //!
 //! `bucket_owner` keeps all members from writing to the bucket of another installation. `cluster_identity` ties a disk
 //! to its cluster.
@@ -30,6 +31,7 @@ mod drain_api;
 mod error;
 mod flush;
 mod groups;
+mod handover;
 mod head_parts;
 mod in_process;
 mod ingester;
@@ -52,6 +54,8 @@ mod shard_state_machine;
 mod shard_supervisor;
 #[doc(hidden)]
 pub mod simulated;
+mod standby_heads;
+mod standby_lease;
 mod stop_guard;
 mod zstd_readers;
 

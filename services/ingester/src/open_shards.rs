@@ -28,8 +28,18 @@ impl OpenShards {
         self.0.write().unwrap_or_else(PoisonError::into_inner).remove(&id)
     }
 
-    /// The memory of all heads in bytes.
-    pub fn memory_bytes(&self) -> u64 {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).values().map(|shard| shard.memory_bytes()).sum()
+    /// The memory of the heads that serve, in bytes.
+    pub fn serving_bytes(&self) -> u64 {
+        self.sum_memory(LocalShard::is_serving)
+    }
+
+    /// The memory of the other heads, in bytes.
+    pub fn standby_bytes(&self) -> u64 {
+        self.sum_memory(|shard| !shard.is_serving())
+    }
+
+    fn sum_memory(&self, is_counted: impl Fn(&LocalShard) -> bool) -> u64 {
+        let open = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        open.values().filter(|shard| is_counted(shard)).map(|shard| shard.memory_bytes()).sum()
     }
 }

@@ -3,6 +3,7 @@
 use crate::error::IngesterError;
 use bytes::Bytes;
 use control::catalog::{Catalog, InstallationId};
+use control::state::FeatureVersion;
 use futures::future::join_all;
 use mesh::Mesh;
 use mesh::control_client::{Confirmation, ControlGroupClient, PartCopy, WatchOptions};
@@ -10,13 +11,16 @@ use model::{Role, ShardId};
 use rand::seq::IndexedRandom;
 use std::time::Duration;
 use tokio::time::timeout;
-use transport::v1::{FlushRequest, ingest_client::IngestClient};
+use transport::v1::groups_client::GroupsClient;
+use transport::v1::{FlushRequest, StandbyReply, StandbyRequest, ingest_client::IngestClient};
 use transport::{ServiceLink, link, rows};
 
 /// How long another ingester may take to answer.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long it may wait for a majority to confirm its catalog.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long it may take to report on a standby head.
+const STANDBY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Cheap to clone.
 #[derive(Clone)]
@@ -72,6 +76,21 @@ impl IngesterPeers {
         let options = WatchOptions::confirmed(Confirmation::Required(CONFIRM_TIMEOUT));
         let updated = self.control.with_link(self.link(node)?).update(copy, options).await;
         updated.map_err(|status| IngesterError::PeerFailed { node, why: status.message().to_owned() })
+    }
+
+    /// Whether an ingester is live, is not leaving, and has a release with standby heads.
+    pub fn can_stand_by(&self, node: u64) -> bool {
+        let Some(mesh) = &self.mesh else { return false };
+        let members = mesh.members().borrow().clone();
+        members.by_id(node).is_some_and(|member| {
+            !member.draining && FeatureVersion::from_announcement(&member.version) >= FeatureVersion::STANDBY_HEADS
+        })
+    }
+
+    /// Returns None if the ingester fails to answer.
+    pub async fn ask_standby(&self, node: u64, request: StandbyRequest) -> Option<StandbyReply> {
+        let mut client = GroupsClient::new(self.link(node).ok()?);
+        Some(timeout(STANDBY_TIMEOUT, client.standby(request)).await.ok()?.ok()?.into_inner())
     }
 
     /// Asks the leader of a shard to flush it soon, without waiting for it.

@@ -28,6 +28,10 @@ pub struct IngesterSettings {
     /// ingesters stop and flush. See [Stops](lifecycle.md#stops).
     #[serde(with = "settings::duration")]
     pub stop_timeout: Duration,
+    /// In a cluster: if a new leader would take about this long to replay a shard's log, one follower keeps a head too.
+    /// See [Changes of leader](lifecycle.md#changes-of-leader).
+    #[serde(with = "settings::duration")]
+    pub max_replay: Duration,
     /// The placement of shards in a cluster.
     pub placement: PlacementSettings,
     /// The replicated log.
@@ -175,6 +179,7 @@ impl Default for IngesterSettings {
             reads: 256,
             control_size: ByteSize::mib(1024),
             stop_timeout: Duration::from_secs(20),
+            max_replay: Duration::from_secs(1),
             consensus: consensus::ConsensusSettings::default(),
             logs: logs::LogStoreSettings::default(),
             metrics: metrics::MetricStoreSettings::default(),

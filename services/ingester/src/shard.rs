@@ -5,6 +5,7 @@ mod apply;
 use crate::error::IngesterError;
 use crate::settings::FlushSettings;
 use crate::shard_snapshot::{self, FlushPosition, RecentBatches};
+use crate::standby_lease::StandbyLease;
 use bytes::Bytes;
 use consensus::RaftGroup;
 use model::{BatchId, ShardId};
@@ -17,11 +18,12 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
+use wire::batch::ShardLogEntry;
 
 pub struct LocalShard {
     pub id: ShardId,
     /// This node's id.
-    me: consensus::NodeId,
+    pub me: consensus::NodeId,
     signal: Arc<dyn RegisteredSignal>,
     head_context: HeadContext,
     flush: FlushSettings,
@@ -39,6 +41,12 @@ pub struct LocalShard {
     pub flushed_through: watch::Sender<u64>,
     /// Set when the shard is removed from this node.
     pub is_closed: watch::Sender<bool>,
+    /// Why this node keeps a head while it follows.
+    pub standby: StandbyLease,
+    /// Notified when this node begins to build a head.
+    pub replay_started: Notify,
+    /// The node to which this one is to hand the shard over, until that attempt ends.
+    pub successor: watch::Sender<Option<consensus::NodeId>>,
 }
 
 /// Changes only under the lock, so that a view is consistent.
@@ -94,6 +102,12 @@ impl ShardState {
         }
     }
 
+    fn freeze_if_any(&mut self, through: u64) {
+        if self.head.stats().active_rows > 0 {
+            self.freeze(through);
+        }
+    }
+
     /// Freezes the rows up to `through`, the last entry in the head.
     fn freeze(&mut self, through: u64) {
         let after = self.frozen.back().map_or(self.flushed.through, |frozen| frozen.through);
@@ -126,6 +140,9 @@ impl LocalShard {
             memory: AtomicU64::new(0),
             flushed_through: watch::Sender::new(0),
             is_closed: watch::Sender::new(false),
+            standby: StandbyLease::default(),
+            replay_started: Notify::new(),
+            successor: watch::Sender::new(None),
         })
     }
 
@@ -136,6 +153,11 @@ impl LocalShard {
 
     pub fn group(&self) -> Result<&RaftGroup, IngesterError> {
         self.group.get().ok_or(IngesterError::ShardNotHere { shard: self.id })
+    }
+
+    /// Whether this node leads the shard and has replayed its log.
+    pub fn is_serving(&self) -> bool {
+        self.leading_term.borrow().is_some()
     }
 
     /// Waits until this node serves the shard. Returns `NotLeading` at once if another node leads it, and after
@@ -242,11 +264,25 @@ impl LocalShard {
     pub fn next_to_flush(&self) -> Result<Option<Arc<FrozenRows>>, IngesterError> {
         let mut state = self.lock();
         self.check_serving(&state)?;
-        if state.frozen.is_empty() && state.head.stats().active_rows > 0 {
+        if state.frozen.is_empty() {
             let applied = state.applied;
-            state.freeze(applied);
+            state.freeze_if_any(applied);
         }
         Ok(state.frozen.front().cloned())
+    }
+
+    /// Like `next_to_flush`, but freezes by a log entry if the shard has other voters. A standby then freezes the same
+    /// rows, and can drop them after the flush without rebuilding its head.
+    pub async fn freeze_for_flush(&self) -> Result<Option<Arc<FrozenRows>>, IngesterError> {
+        let group = self.group()?;
+        if group.status().voters.len() > 1 && self.frozen_through().is_none() {
+            if self.stats().active_rows == 0 {
+                return Ok(None);
+            }
+            let logged = group.propose_urgent(ShardLogEntry::encode_batches(&[])).await;
+            logged.map_err(|source| IngesterError::Consensus { shard: self.id, source })?;
+        }
+        self.next_to_flush()
     }
 
     /// The snapshot for a flush: its position, and the ids of the batches before it.
@@ -278,17 +314,23 @@ impl LocalShard {
             }
         }
         self.flushed_through.send_replace(state.flushed.through);
+        self.replay_started.notify_one();
     }
 
     /// With a term: this node leads and its head is complete. With None: it no longer leads, and the head is dropped.
     pub fn change_leadership(&self, term: Option<u64>) {
         let mut state = self.lock();
+        let previous_head = state.head.clone();
         match term {
             Some(_) => state.is_serving = true,
             None => *state = ShardState::empty(self.new_head()),
         }
         self.memory.store(state.head.stats().memory_bytes, Ordering::Relaxed);
         self.leading_term.send_replace(term);
+
+        // Freeing a large head takes long, and requests that are to be redirected need the lock.
+        drop(state);
+        drop(previous_head);
     }
 
     fn check_serving(&self, state: &ShardState) -> Result<(), IngesterError> {

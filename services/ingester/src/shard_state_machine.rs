@@ -14,7 +14,7 @@ pub struct ShardStateMachine {
 }
 
 impl StateMachine for ShardStateMachine {
-    /// Followers keep the log and have no head.
+    /// Followers keep the log and have no head, unless they are standbys.
     fn follower_mode(&self) -> FollowerMode {
         FollowerMode::KeepLog
     }

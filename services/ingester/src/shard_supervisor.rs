@@ -2,6 +2,7 @@
 
 use crate::error::IngesterError;
 use crate::flush::HeadFlusher;
+use crate::handover::{HandoverContext, ShardHandover};
 use crate::leadership;
 use crate::open_shards::OpenShards;
 use crate::shard::LocalShard;
@@ -24,6 +25,7 @@ pub struct ShardSupervisor {
     pub host: RaftHost,
     pub me: consensus::NodeId,
     pub flusher: HeadFlusher,
+    pub handover: HandoverContext,
     pub node: ProcessNode,
     pub signals: SignalRegistry,
     pub head_context: HeadContext,
@@ -96,7 +98,10 @@ impl ShardSupervisor {
             Err(consensus::ConsensusError::Removed { .. }) => self.host.open_group(id.group(), &[], machine()),
             opened => opened,
         };
-        opened.map_err(|source| IngesterError::Consensus { shard: id, source })?;
+        let group = opened.map_err(|source| IngesterError::Consensus { shard: id, source })?;
+
+        let handover = ShardHandover { shard: shard.clone(), group, context: self.handover.clone() };
+        self.node.spawn_until_stop(&format!("ingester: handovers of {id}"), handover.run());
         let flushes = self.flusher.clone().run(shard.clone(), self.node.stop_signal());
         self.node.spawn(format!("ingester: flushes of {id}"), flushes);
         self.shards.add(shard);

@@ -55,6 +55,11 @@ pub async fn flush(ingester: &Ingester) -> Result<(), IngesterError> {
     flushed.filter(|flushed| !flushed.as_ref().is_err_and(is_on_other_node)).collect()
 }
 
+/// Begins a planned transfer of leadership. Does nothing if this node does not lead, or the successor does not answer.
+pub async fn begin_transfer(ingester: Ingester, group: RaftGroup, successor: consensus::NodeId) {
+    let _ = crate::groups::begin_transfer(&ingester, &group, successor).await;
+}
+
 /// The open groups. The flag is true if this node leads the group and has replayed its log.
 pub fn groups(ingester: &Ingester) -> Vec<(RaftGroup, bool)> {
     ingester.groups()

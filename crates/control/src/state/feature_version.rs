@@ -32,6 +32,8 @@ impl FeatureVersion {
     pub const KEPT_TOKENS: FeatureVersion = FeatureVersion(5);
     /// The catalog lists derived objects, and can record that a block has no rows of a delete request.
     pub const DERIVED_OBJECTS: FeatureVersion = FeatureVersion(6);
+    /// An ingester can keep a head of a shard that it follows.
+    pub const STANDBY_HEADS: FeatureVersion = FeatureVersion(6);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion::DERIVED_OBJECTS;
 

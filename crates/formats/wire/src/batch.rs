@@ -22,13 +22,11 @@ const OPAQUE_FORMAT_FLAG: u8 = 0x80;
 /// One entry of a shard's log.
 #[derive(Debug, Clone, PartialEq)]
 pub enum ShardLogEntry {
+    /// Without any batch, it marks where the next segment ends. Older versions ignore such an entry.
     Batches(Vec<ShardBatch>),
     /// All entries up to and including log index `through` are in the object store, since version `version` of the
     /// catalog.
-    Flushed {
-        through: u64,
-        version: u64,
-    },
+    Flushed { through: u64, version: u64 },
 }
 
 /// Rows of one tenant for one shard.

@@ -2607,6 +2607,28 @@ pub struct ForceLeaderRequest {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ForceLeaderReply {}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StandbyRequest {
+    #[prost(uint64, tag = "1")]
+    pub group: u64,
+    /// The memory of the leader's head. Absent: nothing changes.
+    #[prost(uint64, optional, tag = "2")]
+    pub head_bytes: ::core::option::Option<u64>,
+    /// The follower is about to lead, so it builds the head even without spare memory.
+    #[prost(bool, tag = "3")]
+    pub is_successor: bool,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StandbyReply {
+    #[prost(bool, tag = "1")]
+    pub is_standby: bool,
+    /// It could serve at once.
+    #[prost(bool, tag = "2")]
+    pub is_ready: bool,
+    /// Its memory for further standby heads.
+    #[prost(uint64, tag = "3")]
+    pub spare_bytes: u64,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GroupStatus {
     #[prost(uint64, tag = "1")]
@@ -2941,6 +2963,28 @@ pub mod groups_client {
                 .insert(GrpcMethod::new("ouro.v1.Groups", "ForceLeader"));
             self.inner.unary(req, path, codec).await
         }
+        /// Asks a follower to keep a head of a shard for some seconds, and reports its progress.
+        pub async fn standby(
+            &mut self,
+            request: impl tonic::IntoRequest<super::StandbyRequest>,
+        ) -> std::result::Result<tonic::Response<super::StandbyReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Groups/Standby",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.Groups", "Standby"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -2987,6 +3031,11 @@ pub mod groups_server {
             tonic::Response<super::ForceLeaderReply>,
             tonic::Status,
         >;
+        /// Asks a follower to keep a head of a shard for some seconds, and reports its progress.
+        async fn standby(
+            &self,
+            request: tonic::Request<super::StandbyRequest>,
+        ) -> std::result::Result<tonic::Response<super::StandbyReply>, tonic::Status>;
     }
     #[derive(Debug)]
     pub struct GroupsServer<T> {
@@ -3266,6 +3315,49 @@ pub mod groups_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ForceLeaderSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ouro.v1.Groups/Standby" => {
+                    #[allow(non_camel_case_types)]
+                    struct StandbySvc<T: Groups>(pub Arc<T>);
+                    impl<T: Groups> tonic::server::UnaryService<super::StandbyRequest>
+                    for StandbySvc<T> {
+                        type Response = super::StandbyReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::StandbyRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Groups>::standby(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = StandbySvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -5,7 +5,6 @@ use crate::error::IngesterError;
 use crate::shard_snapshot::FlushPosition;
 use bytes::Bytes;
 use signals::PayloadLocation;
-use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 use tokio::time::Instant;
 use transport::v1;
@@ -52,6 +51,10 @@ impl LocalShard {
         batches: &[ShardBatch],
         handle: Option<journal::EntryHandle>,
     ) -> v1::AppendReply {
+        if batches.is_empty() {
+            state.freeze_if_any(index);
+        }
+
         let mut outcomes = Vec::with_capacity(batches.len());
         for (n, batch) in batches.iter().enumerate() {
             let mut outcome = v1::Outcome::default();
@@ -61,7 +64,7 @@ impl LocalShard {
             } else if index > state.flushed.through {
                 let start = batch.payload.as_ptr() as usize - entry.as_ptr() as usize;
                 let location = PayloadLocation { entry: handle.clone(), range: start..start + batch.payload.len() };
-                let decoded = self.decoded.lock().unwrap_or_else(PoisonError::into_inner).remove(&batch.header.id);
+                let decoded = model::lock(&self.decoded).remove(&batch.header.id);
                 state.oldest_arrival.get_or_insert_with(Instant::now);
                 state.rows_through = index;
                 if let Err(error) = state.head.apply(index, batch, decoded, location) {
@@ -86,6 +89,10 @@ impl LocalShard {
         let gone = state.frozen.partition_point(|frozen| frozen.through <= flushed.through);
         if state.frozen.drain(..gone).next_back().is_some_and(|frozen| frozen.through == flushed.through) {
             state.head.drop_frozen(flushed.through);
+            // On a leader the flush does this, outside the lock.
+            if !state.is_serving {
+                state.head.drop_idle_series();
+            }
         } else {
             // Another leader's flush ended at a different index than this node's frozen rows.
             self.rebuild_head(state);
@@ -140,6 +147,9 @@ impl LocalShard {
                 continue;
             }
             let Ok(ShardLogEntry::Batches(batches)) = ShardLogEntry::decode(data.clone()) else { continue };
+            if batches.is_empty() {
+                state.freeze_if_any(index);
+            }
             for (n, batch) in batches.iter().enumerate() {
                 if state.repeated_batches.contains(&(index, n)) {
                     continue;

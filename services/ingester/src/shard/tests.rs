@@ -1,12 +1,14 @@
 //! A shard on a single-node log, with flushes by another leader.
 
+mod standby;
+
 use super::*;
 use consensus::{CommittedEntry, FollowerMode, NoPeers, NodeId, RaftHost, StateMachine};
 use model::{Signal, TenantId, TimeRange};
 use prost::Message;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use wire::batch::{BatchHeader, BodyFormat, ShardBatch, ShardLogEntry, StreamHeader};
+use wire::batch::{BatchHeader, BodyFormat, ShardBatch, StreamHeader};
 use wire::loki::LokiPushBuilder;
 
 struct TestShardMachine(Arc<LocalShard>);
@@ -33,15 +35,20 @@ impl StateMachine for TestShardMachine {
     }
 }
 
-async fn open_shard(dir: &Path, flush: &FlushSettings) -> (RaftHost, Arc<LocalShard>) {
+fn open_replica(host: &RaftHost, me: NodeId, voters: &[NodeId], flush: &FlushSettings) -> Arc<LocalShard> {
     let id = ShardId::new(Signal::Logs, 0);
-    let me = NodeId(1);
-    let host = RaftHost::open(dir, me, consensus::ConsensusSettings::default(), Arc::new(NoPeers)).expect("opens");
     let signal = builtin_signals::default_registry().get(id.signal).expect("built in").clone();
     let pool = Arc::new(block::HeadPartPool::new(model::ByteSize::mib(64)));
     let context = HeadContext { limits: Arc::default(), pool, wake_part_worker: Arc::new(|| ()) };
     let shard = LocalShard::new(id, me, signal, &context, flush);
-    host.open_group(id.group(), &[me], Box::new(TestShardMachine(shard.clone()))).expect("a group");
+    host.open_group(id.group(), voters, Box::new(TestShardMachine(shard.clone()))).expect("a group");
+    shard
+}
+
+async fn open_shard(dir: &Path, flush: &FlushSettings) -> (RaftHost, Arc<LocalShard>) {
+    let me = NodeId(1);
+    let host = RaftHost::open(dir, me, consensus::ConsensusSettings::default(), Arc::new(NoPeers)).expect("opens");
+    let shard = open_replica(&host, me, &[me], flush);
     crate::leadership::wait_for_leadership(shard.group().expect("attached"), &shard.leading_term).await.expect("leads");
     (host, shard)
 }
