@@ -222,8 +222,7 @@ fn transfer_lead(sim: &Simulation, process: Option<SimulatedIngester>) {
     let voters = group.status().voters;
     let Some(to) = sim.random.choose(&voters).copied() else { return };
     sim.trace.add_count("transfers", 1);
-    // This fails if the ingester does not lead the group, or the voter does not answer.
-    tokio::spawn(async move { drop(group.transfer_leadership(to).await) });
+    tokio::spawn(simulated::begin_transfer(process.ingester, group, to));
 }
 
 async fn lose_disk(sim: &Simulation, budget: &mut FaultBudget, process: Option<SimulatedIngester>) {

@@ -31,6 +31,7 @@ impl Simulation {
                         status.term
                     ));
                     self.trace.add_count("elections", 1);
+                    self.trace.add_count("elections of standbys", u64::from(group.is_standby()));
                 }
                 Some(other) if other != process.id.0 => {
                     let group = group.id().0;

@@ -25,6 +25,7 @@ pub mod bucket;
 pub mod clients;
 pub mod entropy;
 pub mod faults;
+pub mod handover;
 pub mod ingester_process;
 pub mod invariants;
 pub mod lifecycle;

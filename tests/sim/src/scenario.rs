@@ -2,7 +2,7 @@
 //! recovery, and checks the result.
 
 use crate::simulation::{self, Simulation, SimulationProfile};
-use crate::{blocking_pool, clients, faults, wall_clock};
+use crate::{blocking_pool, clients, faults, handover, wall_clock};
 use model::Role;
 use querier::simulation::SimulatedQuerier;
 use std::collections::BTreeMap;
@@ -86,6 +86,7 @@ async fn run_scenario(sim: &Simulation) -> anyhow::Result<()> {
     stop.store(true, Relaxed);
     wait_for_clients(sim, clients).await;
     check_all_rows(sim, &clients::new_reader(sim, querier)).await;
+    handover::check_planned_transfer(sim).await;
     Ok(())
 }
 

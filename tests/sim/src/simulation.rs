@@ -156,7 +156,7 @@ pub fn cluster_settings(name: &str) -> cluster::ClusterSettings {
 
 /// Returns the profile of a run with random faults.
 pub fn fault_profile(seed: u64) -> SimulationProfile {
-    let mut settings = ingester_settings();
+    let mut settings = ingester_settings(seed);
     // Few shards make a run cheap, so they grow with the ingesters only in some runs.
     settings.placement.shards_per_ingester = u32::from(seed % 8 == 1);
     let signal = if seed % 8 == 5 { model::Signal::Traces } else { model::Signal::Logs };
@@ -172,8 +172,12 @@ pub fn fault_profile(seed: u64) -> SimulationProfile {
 }
 
 /// Returns settings with small limits and short intervals, so that a short run flushes, cuts logs and moves shards.
-pub fn ingester_settings() -> ingester::IngesterSettings {
+pub fn ingester_settings(seed: u64) -> ingester::IngesterSettings {
     let mut settings = ingester::IngesterSettings::default();
+    // Heads are small, so only this gives them standbys.
+    if seed.is_multiple_of(3) {
+        settings.max_replay = Duration::ZERO;
+    }
     settings.flush.rows = 40;
     settings.traces.group_rows = 16;
     settings.traces.verify = false;

@@ -38,7 +38,17 @@ fn check_seeds(scenario: &str, expected: &[&str]) {
 fn replication_loses_no_row() {
     check_seeds(
         "replication",
-        &["crashes in a write", "disks wiped", "elections", "partitions", "pauses", "segments", "reads"],
+        &[
+            "crashes in a write",
+            "disks wiped",
+            "elections",
+            "elections of standbys",
+            "prepared transfers",
+            "partitions",
+            "pauses",
+            "segments",
+            "reads",
+        ],
     );
 }
 

@@ -93,7 +93,7 @@ fn new_reader(sim: &Simulation, directory: ShardDirectory) -> SimulatedQuerier {
 
 pub fn draw_profile(seed: u64) -> SimulationProfile {
     let random = SeededRandom::new(!seed);
-    let mut settings = simulation::ingester_settings();
+    let mut settings = simulation::ingester_settings(seed);
     settings.placement.shards_per_ingester = 0;
     settings.placement.interval = Duration::from_secs(2);
     settings.consensus.heartbeat_ticks = 4;
