@@ -2,6 +2,7 @@
 
 mod merge;
 mod pushdown;
+mod rollup;
 mod select;
 
 use crate::deleted_rows::has_deleted_lines;
@@ -58,7 +59,7 @@ impl SignalStore for LogSignal {
     type Error = BuiltinSignalError;
 
     fn derived_kinds(&self) -> Vec<Arc<dyn DerivedKind>> {
-        vec![Arc::new(PeriodIndexKind::Logs)]
+        vec![Arc::new(PeriodIndexKind::Logs), Arc::new(rollup::RollupKind)]
     }
 
     fn new_head(&self, context: &HeadContext) -> LogShardHead {

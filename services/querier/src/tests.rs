@@ -17,6 +17,7 @@ mod random_logs;
 #[path = "../../../crates/query/promql/tests/contract/agreement/random.rs"]
 mod random_metrics;
 mod received;
+mod rollups;
 mod shard;
 mod shared_queries;
 mod span_head;
@@ -80,6 +81,7 @@ impl TestChoices {
         }
         if self.choose(2) == 0 {
             world.derive_object(block::period_index::PERIOD_INDEX_KIND);
+            world.derive_object(stored_logs::rollup::ROLLUP_KIND);
         }
     }
 }

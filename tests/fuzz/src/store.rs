@@ -5,6 +5,7 @@ mod log_filters;
 mod log_lines;
 mod log_part;
 mod log_reader;
+mod log_rollup;
 mod metric_reader;
 mod period_index;
 mod span_reader;
@@ -12,4 +13,4 @@ mod span_reader;
 use crate::target::{FuzzTarget, targets};
 
 pub const TARGETS: &[FuzzTarget] =
-    targets![batch_entry, log_filters, log_lines, log_reader, metric_reader, period_index, span_reader];
+    targets![batch_entry, log_filters, log_lines, log_reader, log_rollup, metric_reader, period_index, span_reader];

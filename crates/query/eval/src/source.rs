@@ -4,7 +4,7 @@
 use crate::aggregate::{SeriesGrouping, is_reserved};
 use crate::threads::SpareThreads;
 use log_columns::{ReadFailed, ScanHints, StoredRows};
-use model::{LogPage, Matcher, Reason, SeriesSamples, StreamRowCounts, TimeCutoff, TimeGrid, TimeRange};
+use model::{Labels, LogPage, Matcher, Reason, SeriesSamples, StreamRowCounts, TimeCutoff, TimeGrid, TimeRange};
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -232,8 +232,36 @@ pub enum RowBatch<'r> {
     Stored(&'r mut dyn StoredRows),
     /// Rows that are only counted. Passed only if the selection allows it.
     Counted(StreamRowCounts),
+    /// Passed only if the selection has [`ScanHints::summed_labels`].
+    Summed(SummedRows),
     /// Passed only if the selection has [`LogSelection::partials`].
     Partial(PartialEvent<'r>),
+}
+
+/// Rows of a stream that are equal in all labels that the query uses.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SummedRows {
+    pub stream: Labels,
+    /// A part of their structured metadata.
+    pub metadata: Labels,
+    /// The labels that were derived from them when they were stored.
+    pub class: Labels,
+    pub sums: Vec<RowSum>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RowSum {
+    /// Nanoseconds. No tick of [`LogSelection::time_grid`] separates it from the times of the rows.
+    pub time: i64,
+    pub rows: u64,
+    /// The length of all their lines.
+    pub bytes: u64,
+}
+
+impl SummedRows {
+    pub fn row_count(&self) -> u64 {
+        self.sums.iter().map(|sum| sum.rows).sum()
+    }
 }
 
 /// Lets a source cache the partial results that the engine computes from rows that never change.
@@ -294,7 +322,6 @@ pub enum LogDirection {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::Labels;
 
     #[test]
     fn hints_round_trip_and_unknown_ones_are_ignored() {

@@ -12,9 +12,11 @@ mod silence;
 mod slowdown;
 
 pub use measured::{DurationSample, MeasuredApplication, MeasuredRequests, RequestFigures};
+pub use slowdown::HISTORY_SECONDS as SLOWDOWN_HISTORY_SECONDS;
 
+use crate::application::{ApplicationKey, application_of};
 use crate::summary::{CountSeries, LogSummary, StreamTotals};
-use crate::tally::{ApplicationKey, MAX_APPLICATIONS, application_of};
+use crate::tally::MAX_APPLICATIONS;
 use activity::ApplicationActivity;
 use line_reading::LinePattern;
 use model::{Labels, Matcher};

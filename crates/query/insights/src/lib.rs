@@ -1,12 +1,13 @@
 //! Tells how applications are doing and what changed in their logs, without a query. The crate does no I/O.
 //!
 //! - `summary` counts the patterns (see the crate `line_reading`) of a row group by stream and time. These summaries
-//!   are stored and cached.
+//!   are stored and cached. Those of many row groups can be folded into one by application.
 //! - `health` judges each application by the summaries and metrics of its last days.
 //! - `tally` adds summaries up on the steps of a request (`steps`), and `variants` merges similar patterns.
 //! - `overview` and `changes` build their responses of a tally, with the tests in `statistics`.
 //! - [`traces`] tells from spans where the time of views and tasks goes.
 
+mod application;
 mod changes;
 mod explanation;
 mod health;
@@ -19,6 +20,7 @@ mod tally;
 pub mod traces;
 mod variants;
 
+pub use application::selects_whole_applications;
 pub use changes::{
     ApplicationFinding, ChangeKind, ChangeReport, FieldChange, FieldSampler, PatternChange, SampledChange,
     compare_samples, compare_with_last_week, compared_interval, find_changes, find_error_rise, find_trouble,
@@ -26,10 +28,10 @@ pub use changes::{
 };
 pub use health::{
     ApplicationHealth, DurationSample, HABIT_SECONDS, HealthFinding, HealthInput, HealthVerdict, MeasuredApplication,
-    MeasuredRequests, RequestFigures, TroubleKind, judge_applications,
+    MeasuredRequests, RequestFigures, SLOWDOWN_HISTORY_SECONDS, TroubleKind, judge_applications,
 };
 pub use line_reading::{LineSeverity, fold_event};
 pub use overview::{ErrorReport, OverviewReport, build_overview, list_errors};
 pub use report::{InsightInput, PatternReport};
 pub use steps::{COARSE_RESOLUTION_SECONDS, SecondsInterval};
-pub use summary::{LogSummary, SUMMARY_VERSION, SummaryBuilder};
+pub use summary::{LogSummary, SUMMARY_VERSION, SummaryBuilder, SummaryDetail, SummaryFold};

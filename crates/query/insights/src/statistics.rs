@@ -17,15 +17,12 @@ const MAX_BURST_LINES: f64 = 25.0;
 /// How many lines of a pattern usually come together. A baseline is often too short to show that for rare patterns.
 #[derive(Clone, Copy, Default)]
 pub struct BurstHistory {
-    lines: f64,
-    squares: f64,
+    /// The sum of the counts, and that of their squares.
+    pub lines: f64,
+    pub squares: f64,
 }
 
 impl BurstHistory {
-    pub fn add_count(&mut self, lines: f64) {
-        self.merge(BurstHistory { lines, squares: lines * lines });
-    }
-
     pub fn merge(&mut self, other: BurstHistory) {
         self.lines += other.lines;
         self.squares += other.squares;

@@ -1,14 +1,18 @@
 //! Counts of lines by stream, pattern and time. A summary does not depend on a request, so it can be stored.
 
 mod encoding;
+mod fold;
+mod folded_stream;
 mod stream_totals;
 
 pub use encoding::SUMMARY_VERSION;
+pub use fold::{SummaryDetail, SummaryFold};
 pub(crate) use stream_totals::{PatternRole, RequestsByOutcome, StreamTotals};
 
 use crate::statistics::duration_bucket;
 use crate::steps::to_seconds;
 use eval::source::{RowBatch, SourceError};
+use folded_stream::FoldedStream;
 use hashbrown::HashMap;
 use line_reading::{LinePattern, LineSeverity};
 use model::{Labels, LogPage, TimeRange};
@@ -29,6 +33,8 @@ pub struct LogSummary {
     pub(crate) streams: Vec<StreamSummary>,
     /// One for each stream.
     pub(crate) totals: Vec<StreamTotals>,
+    /// One for each stream if series have the lines of several streams; see [`SummaryFold`]. Otherwise empty.
+    pub(crate) folded: Vec<FoldedStream>,
     memory_bytes: usize,
 }
 
@@ -64,8 +70,14 @@ impl LogSummary {
         let weights: Vec<_> = patterns.iter().map(PatternWeight::new).collect();
         let totals: Vec<_> = streams.iter().map(|stream| StreamTotals::count(&stream.series, &weights)).collect();
         let times = totals.iter().fold(TimeRange::EMPTY, |all, stream| all.union(stream.times));
-        let summary = LogSummary { resolution_seconds, times, patterns, streams, totals, memory_bytes: 0 };
+        let summary =
+            LogSummary { resolution_seconds, times, patterns, streams, totals, folded: Vec::new(), memory_bytes: 0 };
         LogSummary { memory_bytes: summary.measure_memory(), ..summary }
+    }
+
+    fn with_folded(self, folded: Vec<FoldedStream>) -> LogSummary {
+        let memory_bytes = self.memory_bytes + folded.iter().map(FoldedStream::memory_bytes).sum::<usize>();
+        LogSummary { folded, memory_bytes, ..self }
     }
 
     /// From its first to its last line.
@@ -119,7 +131,7 @@ impl SummaryBuilder {
                 let all: Vec<u32> = (0..rows.times().len() as u32).collect();
                 self.add_page(&rows.read_rows(&all)?, resolution_seconds);
             }
-            RowBatch::Counted(_) | RowBatch::Partial(_) => {} // only for metric queries
+            RowBatch::Counted(_) | RowBatch::Summed(_) | RowBatch::Partial(_) => {} // only for metric queries
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! Adds summaries up by application, on the steps of one request.
 
+use crate::application::{ApplicationKey, application_of};
 use crate::statistics::{BurstHistory, DURATION_BUCKETS};
 use crate::steps::{CountSteps, SecondsInterval, add_counts, to_seconds};
 use crate::summary::{CountSeries, LogSummary, RELEASE_LABELS, StreamSummary};
@@ -9,7 +10,6 @@ use line_reading::{LinePattern, LineSeverity, PatternKind};
 use model::{Labels, Matcher, TimeRange};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use wire::discover::SERVICE_NAME;
 
 /// Each of these holds a count for every step. The limit of patterns is for each severity.
 const MAX_PATTERNS: usize = 20_000;
@@ -20,13 +20,6 @@ pub const MAX_APPLICATIONS: usize = 2000;
 /// ends early, and the caller must discard the report.
 pub type MemoryReserver<'a> = &'a dyn Fn(usize) -> bool;
 
-/// The label that names an application, and its value.
-pub type ApplicationKey<'s> = (&'s str, &'s str);
-
-pub fn application_of(stream: &Labels) -> Option<ApplicationKey<'_>> {
-    stream.get(SERVICE_NAME).map(|name| (SERVICE_NAME, name)).or_else(|| stream.iter().next())
-}
-
 /// Summaries, and the time in which their lines are counted.
 #[derive(Clone, Copy)]
 pub struct TallySource<'s> {
@@ -35,6 +28,12 @@ pub struct TallySource<'s> {
     pub counted: SecondsInterval,
     /// Is added to a time to find its step.
     pub shift_seconds: i64,
+}
+
+impl TallySource<'_> {
+    fn step_of(&self, steps: CountSteps, time: i64) -> Option<usize> {
+        steps.index(time + self.shift_seconds).filter(|_| (self.counted.start..self.counted.end).contains(&time))
+    }
 }
 
 pub struct LogTally<'s> {
@@ -98,8 +97,9 @@ impl<'s> LogTally<'s> {
         };
         'sources: for source in sources {
             for summary in source.summaries {
-                for stream in summary.streams.iter().filter(|stream| Matcher::all_match(matchers, &stream.labels)) {
-                    let added_bytes = tally.add_stream(stream, &summary.patterns, *source);
+                let is_selected = |number: &usize| Matcher::all_match(matchers, &summary.streams[*number].labels);
+                for number in (0..summary.streams.len()).filter(is_selected) {
+                    let added_bytes = tally.add_stream(summary, number, *source);
                     if !reserve(added_bytes) {
                         break 'sources;
                     }
@@ -130,8 +130,10 @@ impl<'s> LogTally<'s> {
     }
 
     /// Returns about the bytes by which the tally has grown.
-    fn add_stream(&mut self, stream: &'s StreamSummary, patterns: &[LinePattern], source: TallySource<'s>) -> usize {
+    fn add_stream(&mut self, summary: &'s LogSummary, number: usize, source: TallySource<'s>) -> usize {
         let steps = self.steps;
+        let stream = &summary.streams[number];
+        let folded = summary.folded.get(number);
         let labels = &stream.labels;
         let last_ns = source.counted.nanoseconds().max;
         let Some(key) = application_of(labels) else { return 0 };
@@ -142,9 +144,13 @@ impl<'s> LogTally<'s> {
         let mut added_bytes = 0;
         let mut lines = vec![0; steps.count()];
         let mut times = TimeRange::EMPTY;
-        for series in stream.series.iter().filter(|series| series.times.min <= last_ns) {
+
+        for (position, series) in stream.series.iter().enumerate().filter(|(_, series)| series.times.min <= last_ns) {
             times = times.union(series.times);
-            let example = (if series.times.max <= last_ns { series.times.max } else { series.times.min }, labels);
+            let origin = folded.map(|folded| &folded.series[position]);
+            let first_stream = origin.map_or(labels, |origin| &summary.streams[origin.first_stream].labels);
+            let example =
+                if series.times.max <= last_ns { (series.times.max, labels) } else { (series.times.min, first_stream) };
             let seen = PatternTally {
                 counts: Vec::new(),
                 first_ns: series.times.min,
@@ -152,7 +158,7 @@ impl<'s> LogTally<'s> {
                 example,
                 is_merged: false,
             };
-            let pattern = &patterns[series.pattern as usize];
+            let pattern = &summary.patterns[series.pattern as usize];
             let tally = match application.patterns.get_mut(pattern) {
                 Some(known) => known,
                 None => {
@@ -166,10 +172,20 @@ impl<'s> LogTally<'s> {
                 }
             };
             tally.merge(&seen);
-            add_series(series, steps, source, tally, &mut lines);
+            add_series(series, origin.map(|origin| &origin.squares[..]), steps, source, tally, &mut lines);
             let counted = source.counted.start..source.counted.end;
             for durations in series.durations.iter().filter(|durations| counted.contains(&durations.time.into())) {
                 application.durations[usize::from(durations.bucket)] += u64::from(durations.count);
+            }
+        }
+
+        if let Some(folded) = folded {
+            times = if folded.times.min <= last_ns { folded.times } else { TimeRange::EMPTY };
+            lines.fill(0);
+            for &(time, count) in &folded.lines {
+                if let Some(step) = source.step_of(steps, time.into()) {
+                    lines[step] += u64::from(count);
+                }
             }
         }
         application.add_times(stream, times, last_ns);
@@ -186,19 +202,21 @@ impl<'s> LogTally<'s> {
 
 fn add_series(
     series: &CountSeries,
+    squares: Option<&[u64]>,
     steps: CountSteps,
-    TallySource { counted, shift_seconds, .. }: TallySource<'_>,
+    source: TallySource<'_>,
     pattern: &mut PatternTally<'_>,
     of_stream: &mut [u64],
 ) {
-    if to_seconds(series.times.max) >= counted.start {
+    if to_seconds(series.times.max) >= source.counted.start {
         pattern.counts.resize(of_stream.len(), 0);
     }
-    for &(time, count) in &series.counts {
+    for (position, &(time, count)) in series.counts.iter().enumerate() {
         let time = i64::from(time);
-        if time < counted.start {
-            pattern.bursts.add_count(count.into());
-        } else if let Some(step) = steps.index(time + shift_seconds).filter(|_| time < counted.end) {
+        if time < source.counted.start {
+            let squares = squares.map_or(u64::from(count).pow(2), |squares| squares[position]);
+            pattern.bursts.merge(BurstHistory { lines: count.into(), squares: squares as f64 });
+        } else if let Some(step) = source.step_of(steps, time) {
             pattern.counts[step] += u64::from(count);
             of_stream[step] += u64::from(count);
         }

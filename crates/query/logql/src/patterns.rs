@@ -82,7 +82,7 @@ pub fn mine_patterns(
                 Ok(())
             }
             RowBatch::Stored(part) => mining.add_stored_rows(part),
-            RowBatch::Counted(_) | RowBatch::Partial(_) => Ok(()), // not requested by this selection
+            RowBatch::Counted(_) | RowBatch::Summed(_) | RowBatch::Partial(_) => Ok(()), // not requested by this selection
         });
         if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     })?;

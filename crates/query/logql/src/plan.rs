@@ -12,8 +12,9 @@ use crate::columns::{ColumnProgram, ColumnRunner};
 use crate::error::LogqlParseError;
 use crate::line_filter::required_text;
 use crate::options::LogqlOptions;
-use crate::pipeline::{LogPipeline, PipelineStep};
+use crate::pipeline::{LabelFormatter, LogPipeline, PipelineStep};
 use crate::row::is_error;
+use line_reading::{CLASSIFIED_LABELS, STORED_LABELS};
 use log_columns::{RowFilterFactory, ScanHints, TextCondition};
 use model::RegexBudget;
 use std::sync::Arc;
@@ -88,6 +89,20 @@ impl LogPlan {
         self.stages.iter().take_while(|stage| !changes_line(stage)).filter_map(of_stage).collect()
     }
 
+    /// Whether the stages use nothing of a row but its labels and its stored class.
+    pub(crate) fn reads_only_classes(&self) -> bool {
+        self.pipeline.steps().iter().all(|step| match step {
+            PipelineStep::Label(_) | PipelineStep::Drop(_) | PipelineStep::Keep(_) => true,
+            PipelineStep::LabelFormat(formats) => {
+                formats.iter().all(|(_, format)| matches!(format, LabelFormatter::Rename(_)))
+            }
+            PipelineStep::Classify => {
+                CLASSIFIED_LABELS.iter().all(|name| STORED_LABELS.contains(name) || !self.pipeline.wants_label(name))
+            }
+            _ => false,
+        })
+    }
+
     /// Returns the stages up to the last filter, with the labels that these read. `None` if there is no filter.
     fn filter_program(&self) -> Option<ColumnProgram> {
         let mut labels = Vec::new();
@@ -120,7 +135,12 @@ impl LogPlan {
                 Box::new(move |rows| runner.select_rows(rows))
             })
         });
-        ScanHints { condition: self.condition.clone(), filter, counted_labels: None, stats: options.scan_stats.clone() }
+        ScanHints {
+            condition: self.condition.clone(),
+            filter,
+            stats: options.scan_stats.clone(),
+            ..ScanHints::default()
+        }
     }
 }
 

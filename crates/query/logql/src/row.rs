@@ -38,6 +38,8 @@ pub(crate) struct PipelineRow<'p> {
     /// The labels of the page, and the structured metadata of its row. Stages do not change them.
     pub stored_stream: Option<&'p Labels>,
     pub stored_metadata: Option<&'p Labels>,
+    /// Set for a row that stands for many and has no line: the labels that `classify` adds.
+    pub stored_class: Option<&'p Labels>,
     page_labels: &'p [(&'p str, &'p str)],
     stream: Vec<(&'p str, &'p str)>,
     stream_changed: bool,
@@ -57,6 +59,7 @@ impl<'p> PipelineRow<'p> {
             classifier: LineClassifier::default(),
             stored_stream: None,
             stored_metadata: None,
+            stored_class: None,
             page_labels,
             stream: page_labels.to_vec(),
             stream_changed: false,
@@ -89,6 +92,7 @@ impl<'p> PipelineRow<'p> {
         self.line = Cow::Borrowed(line);
         self.stored_stream = None;
         self.stored_metadata = None;
+        self.stored_class = None;
         if self.stream_changed {
             self.stream.clear();
             self.stream.extend_from_slice(self.page_labels);

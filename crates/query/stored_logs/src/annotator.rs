@@ -13,7 +13,7 @@ use wire::discover::DETECTED_LEVEL;
 pub const MIN_GROUP_ROWS: u64 = 256;
 
 /// The stored levels serve the tenants that have not changed `discover.level_fields`.
-static LEVEL_FIELDS: LazyLock<Vec<String>> = LazyLock::new(|| DiscoverySettings::default().level_fields);
+pub static LEVEL_FIELDS: LazyLock<Vec<String>> = LazyLock::new(|| DiscoverySettings::default().level_fields);
 
 /// Creates the annotator for [`logs::LogHead::with_annotator`] and [`logs::LogMerge::with_annotator`].
 pub fn new_annotator() -> Box<dyn RowAnnotator> {

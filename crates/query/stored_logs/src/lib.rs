@@ -3,8 +3,10 @@
 //! - [`new_annotator`] derives the classes of rows and the summaries of row groups while they are encoded.
 //! - [`row_batches`] passes the rows of a part to an engine as templates and columns.
 //! - [`summaries`] reads the stored summaries for the crate `insights`.
+//! - [`rollup`] keeps the streams, counts and summaries of many parts in one object.
 
 mod annotator;
+pub mod rollup;
 pub mod row_batches;
 pub mod summaries;
 #[cfg(test)]

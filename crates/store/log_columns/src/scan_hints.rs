@@ -14,6 +14,9 @@ pub struct ScanHints {
     pub filter: Option<RowFilterFactory>,
     /// Set if the query only counts rows by their labels and times.
     pub counted_labels: Option<CountedLabels>,
+    /// Set if the query uses only the number and the bytes of rows, by their times, these labels and their stored
+    /// classes. It then accepts such sums instead of rows.
+    pub summed_labels: Option<CountedLabels>,
     pub stats: Arc<ScanStats>,
 }
 

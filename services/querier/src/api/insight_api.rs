@@ -12,7 +12,8 @@ use crate::api::tempo::response::json_bytes;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use crate::execution::{QueryOptions, request_scope};
-use crate::log_rows::summaries::{SummaryRequest, summarize_logs};
+use crate::log_rows::summaries::summarize_logs;
+use crate::log_rows::summary_request::{SummaryRequest, judged_second};
 use crate::querier::Querier;
 use axum::Router;
 use axum::middleware::from_fn;
@@ -22,7 +23,6 @@ use insights::{
     ApplicationFinding, HABIT_SECONDS, HealthInput, HealthVerdict, InsightInput, LogSummary, SecondsInterval,
 };
 use logql::ast::{LogExpr, LogqlExpr};
-use model::clock::unix_nanos;
 use model::{Labels, LogPage, Matcher, Reason, TimeRange};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -88,7 +88,7 @@ impl InsightRequest {
     fn overview(&self, context: &QueryContext) -> Result<Value, QueryError> {
         let interval = self.interval(context)?;
         let matchers = self.matchers()?;
-        let logs = summarize(context, &matchers, interval, interval.end - HABIT_SECONDS)?;
+        let logs = summarize(context, &matchers, interval, interval.start, interval.end - HABIT_SECONDS)?;
         let mut measured = MeasuredApplications::new();
         let mut warnings = Vec::new();
         if let Err(error) = measure_figures(context, interval, &mut measured) {
@@ -112,7 +112,7 @@ impl InsightRequest {
         let interval = self.interval(context)?;
         let matchers = self.matchers()?;
         let limit = self.request.parse_count("limit", DEFAULT_ERRORS, MAX_ERRORS)?;
-        let logs = summarize(context, &matchers, interval, interval.start)?;
+        let logs = summarize(context, &matchers, interval, interval.start, interval.start)?;
         let list = |input: &InsightInput<'_>| insights::list_errors(input, interval, limit);
         charged_json(context, self.with_input(context, &logs, &matchers, interval.start, list)?)
     }
@@ -123,7 +123,7 @@ impl InsightRequest {
         let wants_last_week = self.wants_last_week(interval)?;
         let compared = insights::compared_interval(interval);
         let history_start = compared.start.min(interval.start - HISTORY_SECONDS);
-        let logs = summarize(context, &matchers, compared, history_start.min(interval.end - HABIT_SECONDS))?;
+        let logs = summarize(context, &matchers, compared, history_start, interval.end - HABIT_SECONDS)?;
         let mut warnings = Vec::new();
         let verdicts = judge(context, &logs, &matchers, interval, &mut MeasuredApplications::new(), &mut warnings);
         let findings = ApplicationFinding::list(verdicts);
@@ -136,7 +136,7 @@ impl InsightRequest {
                 return Ok(insights::find_changes(input, selection));
             }
             let baseline = insights::week_earlier(selection);
-            let earlier = summarize(context, &matchers, baseline, baseline.start)?;
+            let earlier = summarize(context, &matchers, baseline, baseline.start, baseline.start)?;
             Ok::<_, QueryError>(insights::compare_with_last_week(input, &earlier.summaries, selection))
         })??;
         report.findings = findings;
@@ -232,14 +232,16 @@ fn charged_json(context: &QueryContext, report: impl Serialize) -> Result<Value,
 }
 
 /// Lines are counted within `interval`. Those since `history_start` are added, unless they are too many.
+/// Reports may use only those since `patterns_start`.
 fn summarize(
     context: &QueryContext,
     matchers: &[Matcher],
     interval: SecondsInterval,
+    patterns_start: i64,
     history_start: i64,
 ) -> Result<SummarizedLogs, QueryError> {
-    let history_start = history_start.min(interval.start);
-    let request = SummaryRequest { matchers: matchers.to_vec(), interval, history_start };
+    let history_start = history_start.min(patterns_start);
+    let request = SummaryRequest { matchers: matchers.to_vec(), interval, patterns_start, history_start };
     let mut logs = SummarizedLogs { summaries: Vec::new(), complete_since: history_start };
     for reader in context.logs.tenants() {
         let (summaries, since) = summarize_logs(reader, &request, &*context.spare_threads)?;
@@ -249,7 +251,6 @@ fn summarize(
     Ok(logs)
 }
 
-/// Judges the applications at the end of an interval, or now if that is earlier.
 fn judge(
     context: &QueryContext,
     logs: &SummarizedLogs,
@@ -258,7 +259,7 @@ fn judge(
     measured: &mut MeasuredApplications,
     warnings: &mut Vec<String>,
 ) -> Vec<HealthVerdict> {
-    let now = (interval.end - 1).min(unix_nanos() / 1_000_000_000 + 1);
+    let now = judged_second(interval);
     if let Err(error) = measure_history(context, now, measured) {
         warnings.push(format!("health is judged without metrics: {error}"));
     }

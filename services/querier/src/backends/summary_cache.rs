@@ -11,13 +11,23 @@ const KEY_BYTES: usize = 256;
 
 pub type SummaryCache = Cache<SummaryKey, Arc<LogSummary>, SummaryWeighter>;
 
-/// A row group of an object or head part, and the seconds by which its lines are counted.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct SummaryKey {
     pub tenant: TenantId,
     pub object: Arc<str>,
-    pub group: usize,
-    pub resolution: i64,
+    pub place: SummaryPlace,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub enum SummaryPlace {
+    /// A row group of an object or head part, and the seconds by which its lines are counted.
+    RowGroup {
+        group: usize,
+        resolution: i64,
+    },
+    RollupFrame {
+        offset: u64,
+    },
 }
 
 #[derive(Clone)]

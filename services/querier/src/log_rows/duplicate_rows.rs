@@ -7,14 +7,14 @@
 //! whole objects show; only the others are indexed by row group.
 
 use crate::error::{QueryError, in_object};
-use crate::log_rows::row_group_ranges::RowGroupRange;
+use crate::log_rows::row_group_ranges::{RowGroupRange, select_row_groups};
 use crate::log_rows::stream_index::StreamIndex;
 use crate::object_cache::object_readers::ObjectReaders;
 use crate::read_control::read_budget::{MemoryCharge, ReadBudget};
 use eval::source::{PageIter, SourceError};
 use hashbrown::HashMap;
-use logs::{GroupTimes, StreamRun};
-use model::{LogPage, TenantId, TimeRange};
+use logs::{GroupTimes, LineSelection, StreamRun};
+use model::{LogPage, Matcher, TenantId, TimeRange};
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
@@ -31,6 +31,9 @@ pub struct RangeWithDuplicates {
     pub duplicates: Arc<HashSet<RowFingerprint>>,
 }
 
+/// The names and times of objects whose rows a query takes from a rollup.
+pub type SummedObjects = Arc<[(String, TimeRange)]>;
+
 /// An index of the objects in which streams have rows.
 pub struct StoredStreams<'s> {
     tenant: TenantId,
@@ -44,7 +47,9 @@ pub struct StoredStreams<'s> {
     /// The newest time of all runs.
     newest: i64,
     group_times: GroupTimesCache,
-    _charge: MemoryCharge,
+    /// These are opened only for late rows of heads.
+    summed: StreamIndex<SummedObjects>,
+    charge: MemoryCharge,
 }
 
 /// A stream by its number in one of the ranges.
@@ -108,8 +113,27 @@ impl<'s> StoredStreams<'s> {
             unordered,
             newest,
             group_times: GroupTimesCache::default(),
-            _charge: charge,
+            summed: StreamIndex::new(),
+            charge,
         })
+    }
+
+    /// Opens objects, and indexes their selected rows. Blocks.
+    pub fn open(
+        tenant: &TenantId,
+        object_readers: &'s ObjectReaders,
+        budget: &Arc<ReadBudget>,
+        objects: &[String],
+        selection: &LineSelection,
+    ) -> Result<StoredStreams<'s>, QueryError> {
+        let row_groups = select_row_groups(object_readers, tenant, objects, selection, budget)?;
+        StoredStreams::new(tenant, object_readers, budget, row_groups, selection.range)
+    }
+
+    /// Adds objects that share no rows with the others, but perhaps with heads.
+    pub fn with_summed(mut self, summed: StreamIndex<SummedObjects>) -> Result<StoredStreams<'s>, QueryError> {
+        self.charge.add(summed.memory_bytes())?;
+        Ok(StoredStreams { summed, ..self })
     }
 
     /// Returns the rows that an earlier row group has too, by range and row group.
@@ -228,12 +252,14 @@ impl<'s> StoredStreams<'s> {
 
     /// Removes rows from a head's page that objects have too.
     pub fn remove_stored(&mut self, page: LogPage) -> Result<LogPage, QueryError> {
-        let oldest = page.times.iter().min().copied().unwrap_or(i64::MAX);
-        if oldest > self.newest {
+        let key = logs::stream_key(page.labels.as_packed());
+        let times = page.times.iter().fold(TimeRange::EMPTY, |all, time| all.union(TimeRange::new(*time, *time)));
+        let page = self.remove_summed(page, key, times)?;
+        if times.min > self.newest {
             return Ok(page);
         }
-        let times = TimeRange::new(oldest, page.times.iter().max().copied().unwrap_or(i64::MIN));
-        let overlapping = self.overlapping_runs(logs::stream_key(page.labels.as_packed()), times);
+
+        let overlapping = self.overlapping_runs(key, times);
         let mut own = page.times.clone();
         own.sort_unstable();
         let mut stored = HashSet::new();
@@ -244,6 +270,19 @@ impl<'s> StoredStreams<'s> {
             }
         }
         Ok(remove_rows(page, &stored))
+    }
+
+    fn remove_summed(&self, page: LogPage, key: u64, range: TimeRange) -> Result<LogPage, QueryError> {
+        let objects = self.summed.overlapping(key, range).flat_map(|objects| objects.iter());
+        let objects = objects.filter(|(_, times)| page.times.iter().any(|time| times.contains(*time)));
+        let objects: Vec<String> = objects.map(|(name, _)| name.clone()).collect();
+        if objects.is_empty() {
+            return Ok(page);
+        }
+
+        let matchers = page.labels.iter().map(|(name, value)| Matcher::equal(name, value)).collect();
+        let selection = LineSelection { matchers, range, ..LineSelection::all() };
+        StoredStreams::open(&self.tenant, self.object_readers, &self.budget, &objects, &selection)?.remove_stored(page)
     }
 }
 

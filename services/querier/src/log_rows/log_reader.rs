@@ -5,8 +5,10 @@ use crate::error::QueryError;
 use crate::log_rows::duplicate_rows::{self, StoredStreams};
 use crate::log_rows::group_share::GroupShare;
 use crate::log_rows::head_pages::head_pages;
+use crate::log_rows::line_counts::count_lines;
 use crate::log_rows::log_pushdown::{self, LogHeadPartials};
 use crate::log_rows::ordered_pages::{ObjectOpener, OrderedPages, PageSelection, PendingObject};
+use crate::log_rows::rollups::{self, SumPlan};
 use crate::log_rows::row_group_ranges::select_row_groups;
 use crate::log_rows::row_group_view::{RowGroupView, split_into_producers};
 use crate::log_rows::shared_search::{SearchQuery, SearchScope, SharedSearch};
@@ -125,6 +127,17 @@ impl LogReader {
         StoredStreams::new(tenant, &backends.object_readers, budget, group_ranges, wanted.range)
     }
 
+    /// Returns the sums of the objects that rollups answer for, and the streams of all others.
+    fn metric_sources(
+        &self,
+        snapshot: &mut RowSnapshot,
+        view: &RowGroupView,
+    ) -> Result<(RowProducer<'_>, StoredStreams<'_>), QueryError> {
+        let (sums, summed) = SumPlan::take_objects(&self.rows, snapshot, view)?;
+        let stored = self.stored_streams(snapshot, &view.selection)?.with_summed(summed)?;
+        Ok((sums.into_producer(&self.rows, view.clone()), stored))
+    }
+
     /// Returns all selected lines without duplicates, in any order.
     fn all_lines(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
         let (snapshot, wanted, _) = self.log_snapshot(selection)?;
@@ -213,22 +226,17 @@ impl SignalReader for LogReader {
         range: TimeRange,
         visit: &mut dyn FnMut(&Labels),
     ) -> Result<(), QueryError> {
-        let selection = LogSelection {
-            matchers: matchers.to_vec(),
-            range,
-            contains: Vec::new(),
-            hints: Default::default(),
-            needs_lines: false,
-            direction: LogDirection::Forward,
-            limit: None,
-            cutoff: None,
-            time_grid: TimeGrid::ALL,
-            partials: None,
-        };
-        for page in self.select(&selection)? {
-            visit(&page?.labels);
-        }
-        Ok(())
+        Ok(count_lines(self, matchers, range, None, |labels, _| visit(labels))?)
+    }
+
+    fn take_derived_series(
+        &self,
+        snapshot: &mut RowSnapshot,
+        matchers: &[Matcher],
+        range: TimeRange,
+        visit: &mut dyn FnMut(Labels) -> Result<(), QueryError>,
+    ) -> Result<(), QueryError> {
+        rollups::visit_streams(&self.rows, snapshot, matchers, range, visit)
     }
 }
 
@@ -288,16 +296,16 @@ impl LogSource for LogReader {
 
     fn select_rows(&self, selection: &LogSelection, ways: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
         let all = LogSelection { limit: None, cutoff: None, ..selection.clone() };
-        let (snapshot, wanted, _) = self.log_snapshot(&all)?;
-        let mut stored = self.stored_streams(&snapshot, &wanted)?;
+        let (mut snapshot, ..) = self.log_snapshot(&all)?;
+        let view = self.metric_view(selection, snapshot.hidden.clone());
+        let (sums, mut stored) = self.metric_sources(&mut snapshot, &view)?;
         let (group_ranges, repeated) = stored.split_duplicates()?;
-        let view = self.metric_view(selection, snapshot.hidden);
         let mut runs = split_into_producers(group_ranges, ways, &view);
         let heads = duplicate_rows::remove_stored_from_pages(stored, head_pages(snapshot.heads, None));
         let rest = produce_pages(Box::new(view.deduplicated_pages(repeated).chain(view.filter_pages(heads))));
         // Heads have few lines outside of row groups, so these share a thread if no other is idle.
         let last = if runs.len() < ways { None } else { runs.pop() };
-        runs.push(chain_producers(last.into_iter().chain([rest]).collect()));
+        runs.push(chain_producers(last.into_iter().chain([sums, rest]).collect()));
         Ok(runs)
     }
 
@@ -311,21 +319,20 @@ impl LogSource for LogReader {
         }
         let query = HeadQuery { argument: task, ..self.line_query(SelectKind::Pushdown, selection) };
         let in_heads = self.rows.budget.run_until_cancelled(log_pushdown::evaluate_in_heads(&self.rows, query));
-        let Some(LogHeadPartials { partials, lines, snapshot }) = self.rows.runtime.block_on(in_heads)? else {
+        let Some(LogHeadPartials { partials, lines, mut snapshot }) = self.rows.runtime.block_on(in_heads)? else {
             return Ok(None);
         };
-        let wanted = self.object_selection(selection, &snapshot.hidden);
-        let mut stored = self.stored_streams(&snapshot, &wanted)?;
+        let view = self.metric_view(selection, snapshot.hidden.clone());
+        let (sums, mut stored) = self.metric_sources(&mut snapshot, &view)?;
         let (group_ranges, repeated) = stored.split_duplicates()?;
         let lines = lines.into_iter().map(|page| stored.remove_stored(page)).collect::<Result<Vec<_>, _>>()?;
         let (own, remote) = log_pushdown::share_with_peers(&self.rows, group_ranges, query.range, task);
-        let view = self.metric_view(selection, snapshot.hidden);
         let divide = move |ways: usize| {
             let lines = view.filter_pages(Box::new(lines.into_iter().map(Ok)));
             let rest = produce_pages(Box::new(view.deduplicated_pages(repeated).chain(lines)));
             let mut all = split_into_producers(own, ways, &view);
             // These are few, so they do not need a thread of their own.
-            let last = all.pop().into_iter().chain([rest]).collect();
+            let last = all.pop().into_iter().chain([sums, rest]).collect();
             all.push(chain_producers(last));
             Ok(all)
         };

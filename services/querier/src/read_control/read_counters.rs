@@ -31,6 +31,10 @@ impl ReadCounters {
                 add_count(&self.pages, 1);
                 add_count(&self.lines, counted.counts.iter().map(|(_, count)| *count as usize).sum());
             }
+            RowBatch::Summed(summed) => {
+                add_count(&self.pages, 1);
+                add_count(&self.lines, summed.row_count() as usize);
+            }
             RowBatch::Stored(part) => {
                 add_count(&self.pages, 1);
                 add_count(&self.lines, part.times().len());

@@ -4,7 +4,7 @@ use crate::backends::shard_heads::HeadQuery;
 use crate::error::{QueryError, in_object};
 use crate::read_control::parallel_reads::{MAX_PARALLEL_ITEMS, map_in_parallel};
 use crate::read_control::read_budget::ReadBudget;
-use crate::rows::tenant_rows::{TenantRows, TenantScope};
+use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
 use model::{Labels, Matcher, PackedLabels, ShardId, TimeRange};
 use std::collections::HashSet;
 use transport::rows;
@@ -51,6 +51,17 @@ pub trait SignalReader: Clone + Send + Sync + 'static {
         range: TimeRange,
         visit: &mut dyn FnMut(&Labels),
     ) -> Result<(), QueryError>;
+
+    /// Removes the objects from a snapshot whose matching label sets a derived object lists, and passes these.
+    fn take_derived_series(
+        &self,
+        _snapshot: &mut RowSnapshot,
+        _matchers: &[Matcher],
+        _range: TimeRange,
+        _visit: &mut dyn FnMut(Labels) -> Result<(), QueryError>,
+    ) -> Result<(), QueryError> {
+        Ok(())
+    }
 
     /// Returns the matching label sets of series that are not stored, but computed from another signal. It charges
     /// them before it builds them.
@@ -102,12 +113,13 @@ pub trait SignalReader: Clone + Send + Sync + 'static {
     fn stored_series(&self, matchers: &[Matcher], range: TimeRange) -> Result<HashSet<Labels>, QueryError> {
         let tenant_rows = self.rows();
         let range = tenant_rows.retention.clip(range);
-        let snapshot = tenant_rows.snapshot(&tenant_rows.head_query(SelectKind::Series, matchers, range))?;
+        let mut snapshot = tenant_rows.snapshot(&tenant_rows.head_query(SelectKind::Series, matchers, range))?;
         let mut all = HashSet::new();
         let mut add = |labels: Labels| {
             let bytes = labels.packed().len() + LABEL_SET_OVERHEAD_BYTES;
             if all.insert(labels) { tenant_rows.budget.hold(bytes) } else { Ok(()) }
         };
+        self.take_derived_series(&mut snapshot, matchers, range, &mut add)?;
         for reply in snapshot.heads {
             if let Reply::Labels(packed) = reply? {
                 add(rows::decode_labels(&packed)?)?;
@@ -158,6 +170,8 @@ pub trait SignalReader: Clone + Send + Sync + 'static {
             values.values.clear();
             self.stored_series(matchers, range)?.iter().try_for_each(|labels| values.add_from_labels(labels.into()))?;
         } else {
+            let mut add = |labels: Labels| values.add_from_labels(labels.as_packed());
+            self.take_derived_series(&mut snapshot, matchers, range, &mut add)?;
             self.visit_objects(&snapshot.objects, |name, object| {
                 Self::add_object_values(name, object, matchers, range, &mut values)
             })?;

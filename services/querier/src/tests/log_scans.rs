@@ -132,7 +132,7 @@ fn rows_are_counted_per_tick_without_reading_times() {
                     }
                     RowBatch::Lines(page) => all.1 += page.len(),
                     RowBatch::Stored(batch) => all.1 += batch.times().len(),
-                    RowBatch::Partial(_) => panic!("nobody asked for these"),
+                    RowBatch::Summed(_) | RowBatch::Partial(_) => panic!("nobody asked for these"),
                 }
                 std::ops::ControlFlow::Continue(())
             };

@@ -9,7 +9,8 @@ use crate::steps::{DAY_SECONDS, to_seconds};
 use crate::summary::CountSeries;
 use std::collections::BTreeMap;
 
-const HISTORY_SECONDS: i64 = DAY_SECONDS + 6 * 3600;
+/// Older durations of requests are not used.
+pub const HISTORY_SECONDS: i64 = DAY_SECONDS + 6 * 3600;
 /// The present is the last three minutes with requests, or the last five requests, within half an hour.
 const PRESENT_SECONDS: i64 = 180;
 const MAX_PRESENT_SECONDS: i64 = 1800;

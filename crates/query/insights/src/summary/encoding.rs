@@ -1,9 +1,11 @@
 //! Encodes summaries, so that they can be stored with their row groups. FORMAT.md of the crate `logs` describes the
 //! bytes.
 
+use super::folded_stream::FoldedStream;
 use super::{CountSeries, DurationCount, LogSummary, StreamSummary};
 use crate::statistics::DURATION_BUCKETS;
 use crate::steps::{SECOND_NS, to_seconds};
+use encoding::cursor::ByteCursor;
 use encoding::protobuf::read_varint;
 use encoding::varint::put_varint;
 use line_reading::{LinePattern, LineSeverity, PatternKind};
@@ -40,17 +42,33 @@ impl LogSummary {
         let mut encoder = SummaryEncoder { out: SummaryColumns::default(), scale: self.time_scale() };
         encoder.add_summary(self);
         let SummaryColumns { texts, structure, times, gaps, counts } = encoder.out;
-        vec![texts, structure, times, gaps, counts]
+        let mut columns = vec![texts, structure, times, gaps, counts];
+
+        if !self.folded.is_empty() {
+            let mut folded = Vec::new();
+            self.folded.iter().for_each(|stream| stream.encode(&mut folded));
+            columns.push(folded);
+        }
+        columns
     }
 
     /// Decodes the columns of a summary with these [`stream_labels`](LogSummary::stream_labels). Returns `None` if they
     /// are malformed.
     pub fn decode(columns: &[Vec<u8>], streams: Vec<Labels>) -> Option<LogSummary> {
-        let [texts, structure, times, gaps, counts] = columns else { return None };
+        let [texts, structure, times, gaps, counts, rest @ ..] = columns else { return None };
         let mut input = SummaryColumns::<&[u8]> { texts, structure, times, gaps, counts };
         let resolution = read_number(&mut input.structure).filter(|seconds| *seconds > 0)?;
         let scale = TimeScale { resolution, first_second: read_number(&mut input.times)? };
-        SummaryDecoder { input, scale }.read_summary(streams)
+        let summary = SummaryDecoder { input, scale }.read_summary(streams)?;
+
+        let [folded] = rest else { return rest.is_empty().then_some(summary) };
+        let mut cursor = ByteCursor::new(folded);
+        let folded = summary.streams.iter().map(|stream| {
+            let count_lengths = stream.series.iter().map(|series| series.counts.len());
+            FoldedStream::decode(&mut cursor, count_lengths, summary.streams.len()).ok()
+        });
+        let folded = folded.collect::<Option<_>>()?;
+        Some(summary.with_folded(folded))
     }
 
     fn time_scale(&self) -> TimeScale {

@@ -188,9 +188,10 @@ impl<'q> RangeSampler<'q> {
     fn scan_hints(&self, options: &LogqlOptions) -> ScanHints {
         // Structured metadata can replace a label of the stream that ends like this.
         let is_counted = |names: &&[String]| !names.iter().any(|name| name.ends_with(EXTRACTED_SUFFIX));
-        let labels = self.plan.pipeline.wanted_labels().filter(is_counted).map(Into::into);
-        let counted = (!self.reads_lines()).then_some(CountedLabels(labels));
-        ScanHints { counted_labels: counted, ..self.plan.scan_hints(options) }
+        let labels = CountedLabels(self.plan.pipeline.wanted_labels().filter(is_counted).map(Into::into));
+        let counted_labels = (!self.reads_lines()).then(|| labels.clone());
+        let summed_labels = (self.aggregation.unwrap.is_none() && self.plan.reads_only_classes()).then_some(labels);
+        ScanHints { counted_labels, summed_labels, ..self.plan.scan_hints(options) }
     }
 
     /// Returns whether the result depends on the order of samples with equal times.

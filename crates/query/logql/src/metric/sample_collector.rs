@@ -10,7 +10,7 @@ use crate::options::LogqlOptions;
 use crate::row::PipelineRow;
 use eval::budget::EvalBudget;
 use eval::column::StepGrid;
-use eval::source::{LocalRows, RowBatch, RowProducer};
+use eval::source::{LocalRows, RowBatch, RowProducer, SummedRows};
 use eval::threads;
 use model::{Labels, LogPage, StreamRowCounts, TimeRange};
 use std::ops::ControlFlow;
@@ -65,6 +65,7 @@ impl SampleCollector<'_> {
         match rows {
             RowBatch::Lines(page) => collector.count_page(&page, set)?,
             RowBatch::Counted(counted) => collector.count_seconds(&counted, set)?,
+            RowBatch::Summed(summed) => collector.add_sums(summed, set)?,
             RowBatch::Stored(batch) => collector.count_stored_rows(batch, runner, set)?,
             RowBatch::Partial(event) => self.handle_partial(event, set)?,
         }
@@ -147,6 +148,35 @@ impl SampleCollector<'_> {
                 None => *series.insert(self.series_of_stream(labels, set)?),
             };
             set.add_rows(series, rows, steps);
+        }
+        Ok(())
+    }
+
+    /// Runs the stages once for rows that they cannot tell apart.
+    fn add_sums(&self, summed: SummedRows, set: &mut SeriesSet) -> Result<(), LogqlError> {
+        let SummedRows { stream, metadata, class, sums } = summed;
+        let mut windows = self.windows;
+        let sums = sums.into_iter().filter(|sum| self.times.contains(sum.time));
+        let mut sums = sums.filter_map(|sum| Some((sum, windows.steps_of(sum.time)?))).peekable();
+        let Some((first, _)) = sums.peek() else { return Ok(()) };
+
+        let mut page = LogPage::new(stream);
+        page.push(first.time, "", metadata);
+        let labels: Vec<(&str, &str)> = page.labels.iter().collect();
+        let mut row = PipelineRow::new(&labels);
+        row.load(&page, 0);
+        row.stored_class = Some(&class);
+        if self.sampler.sample_row(&mut row)?.is_none() {
+            return Ok(());
+        }
+
+        let series = self.series_of_row(&row, set)?;
+        for (sum, steps) in sums {
+            if !self.sampler.counts_bytes() {
+                set.add_rows(series, sum.rows as usize, steps);
+            } else if let Some(bytes) = set.add_sample(series, sum.time, sum.bytes as f64, steps) {
+                self.charge(bytes, set)?;
+            }
         }
         Ok(())
     }

@@ -9,6 +9,7 @@ use crate::api::loki::request::{DataWithWarnings, LokiRequest, align_to_step, fa
 use crate::api::loki_json;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
+use crate::log_rows::line_counts::count_lines;
 use axum::response::Response;
 use eval::source::{LogDirection, LogSelection, LogSource};
 use model::{Labels, Matcher, TimeRange};
@@ -18,6 +19,8 @@ use std::collections::{BTreeMap, HashMap};
 /// The number of newest lines from which the mean length is computed.
 const LENGTH_SAMPLE_LINES: usize = 2000;
 const DEFAULT_VOLUME_LIMIT: usize = 100;
+/// Ouro has no chunks of lines. Their number is that of the pages of this size which the streams would fill.
+const LINES_PER_CHUNK: u64 = 2048;
 
 /// The mean length of lines in bytes.
 #[derive(Default)]
@@ -45,62 +48,38 @@ impl MeanLength {
 
 impl LineLengths {
     fn sample(context: &QueryContext, matchers: &[Matcher], range: TimeRange) -> Result<LineLengths, QueryError> {
+        let selection = LogSelection {
+            matchers: matchers.to_vec(),
+            range,
+            contains: Vec::new(),
+            hints: Default::default(),
+            needs_lines: true,
+            direction: LogDirection::Backward,
+            limit: Some(LENGTH_SAMPLE_LINES),
+            cutoff: None,
+            time_grid: model::TimeGrid::ALL,
+            partials: None,
+        };
+
         let mut lengths = LineLengths::default();
-        for_each_page(context, matchers, range, Some(LENGTH_SAMPLE_LINES), |labels, _, bytes, lines| {
+        // Newer objects come first. Each returns up to as many lines as the sample needs.
+        for page in LogSource::select(&context.logs, &selection)? {
+            let page = page?;
+            let inside = || (0..page.len()).filter(|row| range.contains(page.times[*row]));
+            let bytes = inside().map(|row| page.line(row).len()).sum();
+            let lines = inside().count();
             lengths.all.add(bytes, lines);
-            lengths.by_stream.entry(labels.clone()).or_default().add(bytes, lines);
-        })?;
+            lengths.by_stream.entry(page.labels).or_default().add(bytes, lines);
+            if lengths.all.lines >= LENGTH_SAMPLE_LINES as u64 {
+                break;
+            }
+        }
         Ok(lengths)
     }
 
     fn estimate_bytes(&self, stream: &Labels, lines: u64) -> f64 {
         self.by_stream.get(stream).unwrap_or(&self.all).estimate_bytes(lines)
     }
-}
-
-/// Calls `each` with the labels, times, bytes of lines and number of lines of every page. The bytes are valid only if
-/// `sample` is set, which limits the number of lines.
-fn for_each_page(
-    context: &QueryContext,
-    matchers: &[Matcher],
-    range: TimeRange,
-    sample: Option<usize>,
-    mut each: impl FnMut(&Labels, &[i64], usize, usize),
-) -> Result<(), QueryError> {
-    let selection = LogSelection {
-        matchers: matchers.to_vec(),
-        range,
-        contains: Vec::new(),
-        hints: Default::default(),
-        needs_lines: sample.is_some(),
-        direction: LogDirection::Backward,
-        limit: sample,
-        cutoff: None,
-        time_grid: model::TimeGrid::ALL,
-        partials: None,
-    };
-    let mut left = sample.unwrap_or(usize::MAX);
-    for page in LogSource::select(&context.logs, &selection)? {
-        // Newer segments come first. Each returns up to as many lines as the sample needs.
-        if left == 0 {
-            break;
-        }
-        if (context.cancelled)() {
-            return Err(QueryError::new(model::Reason::Timeout, "the query was cancelled"));
-        }
-        let mut page = page?;
-        left = left.saturating_sub(page.len());
-        if page.times.iter().any(|time| !range.contains(*time)) {
-            let inside: Vec<usize> = (0..page.len()).filter(|row| range.contains(page.times[*row])).collect();
-            let lines = if sample.is_some() { &inside[..] } else { &[] };
-            let bytes = lines.iter().map(|row| page.line(*row).len()).sum();
-            page.times = inside.iter().map(|row| page.times[*row]).collect();
-            each(&page.labels, &page.times, bytes, inside.len());
-        } else {
-            each(&page.labels, &page.times, page.text.len(), page.len());
-        }
-    }
-    Ok(())
 }
 
 pub async fn stats(request: LokiRequest) -> Response {
@@ -117,19 +96,17 @@ async fn answer_stats(request: &LokiRequest) -> Result<DataWithWarnings, QueryEr
         .run_query(move |context| {
             let range = TimeRange::new(start, end.saturating_sub(1));
             let mut streams: HashMap<Labels, u64> = HashMap::new();
-            let mut pages = 0u64;
-            for_each_page(context, &matchers, range, None, |labels, times, _, _| {
-                if !times.is_empty() {
-                    pages += 1;
-                    *streams.entry(labels.clone()).or_default() += times.len() as u64;
-                }
+            count_lines(&context.logs, &matchers, range, None, |labels, counts| {
+                *streams.entry(labels.clone()).or_default() += counts.iter().map(|(_, lines)| lines).sum::<u64>();
             })?;
+
+            let chunks: u64 = streams.values().map(|lines| lines.div_ceil(LINES_PER_CHUNK)).sum();
             let lengths = LineLengths::sample(context, &matchers, range)?;
             let entries: u64 = streams.values().sum();
             let bytes: f64 = streams.iter().map(|(stream, lines)| lengths.estimate_bytes(stream, *lines)).sum();
             let streams = streams.len();
             let bytes = bytes.round() as u64;
-            Ok(format!("{{\"streams\":{streams},\"chunks\":{pages},\"entries\":{entries},\"bytes\":{bytes}}}"))
+            Ok(format!("{{\"streams\":{streams},\"chunks\":{chunks},\"entries\":{entries},\"bytes\":{bytes}}}"))
         })
         .await
 }
@@ -195,19 +172,21 @@ impl VolumeGrouping {
 /// The bytes of each group at each step.
 type GroupVolumes = Vec<(VolumeGroup, BTreeMap<usize, u64>)>;
 
-/// Returns the groups that are among the largest at any step, largest first.
+/// Returns the groups that are among the largest at any step, largest first. Steps begin at multiples of `step`.
 fn compute_volumes(
     context: &QueryContext,
     matchers: &[Matcher],
     range: TimeRange,
     grouping: &VolumeGrouping,
-    step_of: impl Fn(i64) -> usize,
+    step: Option<i64>,
 ) -> Result<GroupVolumes, QueryError> {
     let mut counts: HashMap<Labels, BTreeMap<usize, u64>> = HashMap::new();
-    for_each_page(context, matchers, range, None, |labels, times, _, _| {
+    let step_of = |time: i64| step.map_or(0, |step| (time.div_euclid(step) - range.min.div_euclid(step)) as usize);
+    count_lines(&context.logs, matchers, range, step, |labels, found| {
         let counts = counts.entry(labels.clone()).or_default();
-        times.iter().for_each(|time| *counts.entry(step_of(*time)).or_default() += 1);
+        found.iter().for_each(|(time, lines)| *counts.entry(step_of(*time)).or_default() += lines);
     })?;
+
     let lengths = LineLengths::sample(context, matchers, range)?;
     let mut steps: BTreeMap<usize, HashMap<VolumeGroup, f64>> = BTreeMap::new();
     for (stream, counts) in &counts {
@@ -260,7 +239,7 @@ async fn answer_volume(request: &LokiRequest) -> Result<DataWithWarnings, QueryE
     request
         .run_query(move |context| {
             let range = TimeRange::new(start, end.saturating_sub(1));
-            let found = compute_volumes(context, &matchers, range, &grouping, |_| 0)?;
+            let found = compute_volumes(context, &matchers, range, &grouping, None)?;
             let mut out = String::from("{\"resultType\":\"vector\",\"result\":");
             json::write_list(&mut out, &found, |out, (group, steps)| {
                 write_group_labels(out, group);
@@ -287,7 +266,7 @@ async fn answer_volume_range(request: &LokiRequest) -> Result<DataWithWarnings, 
     request
         .run_query(move |context| {
             let range = TimeRange::new(start, end.saturating_sub(1));
-            let found = compute_volumes(context, &matchers, range, &grouping, |time| ((time - first) / step) as usize)?;
+            let found = compute_volumes(context, &matchers, range, &grouping, Some(step))?;
             let mut out = String::from("{\"resultType\":\"matrix\",\"result\":");
             json::write_list(&mut out, &found, |out, (group, steps)| {
                 write_group_labels(out, group);

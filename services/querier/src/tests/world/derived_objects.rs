@@ -43,6 +43,17 @@ impl TestWorld {
         Some(name)
     }
 
+    /// Flips a bit of an object, at a position modulo its size.
+    pub fn damage_object(&self, name: &str, position: usize) {
+        let _within = RUNTIME.enter();
+        let object = self.store.object(name);
+        let mut data = object.read(0..object.size().expect("a size")).expect("reads").to_vec();
+        let position = position % data.len();
+        data[position] ^= 1;
+        self.lose_object(name);
+        self.write_object(name, data.into());
+    }
+
     /// Removes an object from the store, but not from the catalog.
     pub fn lose_object(&self, name: &str) {
         RUNTIME.block_on(self.store.delete(name)).expect("deleted");

@@ -1,0 +1,239 @@
+//! Folds summaries into one that has a series for each application and pattern, however many streams these have.
+//!
+//! A series is listed under the stream of its last line. The starts of servers stay apart, because a restart loop is
+//! that of one stream.
+
+use super::folded_stream::{FoldedStream, SeriesOrigin};
+use super::stream_totals::{PatternRole, find_role};
+use super::{CountSeries, DurationCount, LogSummary, StreamSummary};
+use crate::application::application_of;
+use crate::steps::to_seconds;
+use hashbrown::HashMap;
+use line_reading::LinePattern;
+use model::{Labels, TimeRange};
+use std::collections::BTreeMap;
+
+/// Estimates for a stream, pattern or series without its texts, and for one of its counts.
+const ITEM_BYTES: usize = 256;
+const COUNT_BYTES: usize = 32;
+
+/// What a folded summary keeps.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SummaryDetail {
+    /// All that any report uses.
+    Full,
+    /// No durations of requests, and no counts by stream. Enough for the history of "What changed?".
+    Patterns,
+    /// Titles only of exceptions, starts and refused hosts. Enough for all verdicts but slowdowns, and for no report.
+    Habits,
+}
+
+pub struct SummaryFold {
+    detail: SummaryDetail,
+    /// The coarsest of all inputs, in seconds.
+    resolution: u32,
+    pattern_ids: HashMap<LinePattern, u32>,
+    stream_ids: HashMap<Labels, usize>,
+    /// The first stream of each application, by the label that names it.
+    applications: HashMap<Labels, usize>,
+    streams: Vec<StreamSums>,
+    /// By a stream, which mostly stands for its application, and a pattern.
+    series: BTreeMap<(usize, u32), SeriesSums>,
+    memory_bytes: usize,
+}
+
+struct StreamSums {
+    labels: Labels,
+    application: usize,
+    times: TimeRange,
+    lines: BTreeMap<u32, u32>,
+    releases: BTreeMap<String, TimeRange>,
+}
+
+struct SeriesSums {
+    /// The time and the stream of a line.
+    first: (i64, usize),
+    last: (i64, usize),
+    /// By time: the sum of the counts, and that of their squares.
+    counts: BTreeMap<u32, (u32, u64)>,
+    /// By time and bucket.
+    durations: BTreeMap<(u32, u8), u64>,
+}
+
+impl SummaryFold {
+    pub fn new(detail: SummaryDetail) -> SummaryFold {
+        SummaryFold {
+            detail,
+            resolution: 1,
+            pattern_ids: HashMap::new(),
+            stream_ids: HashMap::new(),
+            applications: HashMap::new(),
+            streams: Vec::new(),
+            series: BTreeMap::new(),
+            memory_bytes: 0,
+        }
+    }
+
+    pub fn detail(&self) -> SummaryDetail {
+        self.detail
+    }
+
+    pub fn memory_bytes(&self) -> usize {
+        self.memory_bytes + ITEM_BYTES * (self.pattern_ids.len() + self.streams.len() + self.series.len())
+    }
+
+    /// Adds the summary of a row group, or one that was folded with the same detail.
+    pub fn add(&mut self, summary: &LogSummary) {
+        self.resolution = self.resolution.max(summary.resolution_seconds as u32);
+        let patterns: Vec<_> = summary.patterns.iter().map(|pattern| self.add_pattern(pattern)).collect();
+        let ids: Vec<_> = summary.streams.iter().map(|stream| self.add_stream(&stream.labels)).collect();
+
+        for (number, stream) in summary.streams.iter().enumerate() {
+            let id = ids[number];
+            self.memory_bytes += self.streams[id].add(summary, number, self.detail);
+
+            for (position, series) in stream.series.iter().enumerate() {
+                let origin = summary.folded.get(number).map(|folded| &folded.series[position]);
+                let first = (series.times.min, origin.map_or(id, |origin| ids[origin.first_stream]));
+                let last = (series.times.max, id);
+                let (pattern, role) = patterns[series.pattern as usize];
+                let owner = if role == Some(PatternRole::Start) { id } else { self.streams[id].application };
+
+                let empty = SeriesSums { first, last, counts: BTreeMap::new(), durations: BTreeMap::new() };
+                let sums = self.series.entry((owner, pattern)).or_insert(empty);
+                sums.first = sums.first.min(first);
+                sums.last = sums.last.max(last);
+                self.memory_bytes += sums.add_counts(series, origin, self.detail);
+            }
+        }
+    }
+
+    pub fn finish(self) -> LogSummary {
+        let SummaryFold { detail, resolution, .. } = self;
+        let mut patterns = vec![LinePattern::default(); self.pattern_ids.len()];
+        self.pattern_ids.into_iter().for_each(|(pattern, id)| patterns[id as usize] = pattern);
+        let (mut streams, mut folded): (Vec<_>, Vec<_>) =
+            self.streams.into_iter().map(|sums| sums.finish(resolution)).unzip();
+
+        for ((owner, pattern), sums) in self.series {
+            let stream = if detail == SummaryDetail::Habits { owner } else { sums.last.1 };
+            let squares = sums.counts.values().map(|(_, squares)| *squares).collect();
+            folded[stream].series.push(SeriesOrigin { first_stream: sums.first.1, squares });
+            streams[stream].series.push(sums.finish(pattern, resolution));
+        }
+
+        if detail == SummaryDetail::Habits {
+            streams.retain(|stream| !stream.series.is_empty());
+            folded.clear();
+        }
+        LogSummary::new(resolution.into(), patterns, streams).with_folded(folded)
+    }
+
+    fn add_pattern(&mut self, pattern: &LinePattern) -> (u32, Option<PatternRole>) {
+        let role = find_role(pattern);
+        let kept = match pattern.request() {
+            _ if self.detail != SummaryDetail::Habits || role.is_some() => pattern.clone(),
+            Some(_) => pattern.overflow(),
+            None => LinePattern { title: String::new(), ..*pattern },
+        };
+
+        let next_id = self.pattern_ids.len() as u32;
+        let id = self.pattern_ids.entry(kept).or_insert_with_key(|kept| {
+            self.memory_bytes += kept.title.len();
+            next_id
+        });
+        (*id, role)
+    }
+
+    fn add_stream(&mut self, labels: &Labels) -> usize {
+        *self.stream_ids.entry(labels.clone()).or_insert_with(|| {
+            let id = self.streams.len();
+            self.memory_bytes += labels.packed().len();
+            self.streams.push(StreamSums {
+                labels: labels.clone(),
+                application: *self.applications.entry(Labels::from_pairs(application_of(labels))).or_insert(id),
+                times: TimeRange::EMPTY,
+                lines: BTreeMap::new(),
+                releases: BTreeMap::new(),
+            });
+            id
+        })
+    }
+}
+
+impl StreamSums {
+    /// Adds a stream of a summary without its patterns. Returns about the bytes by which the sums have grown.
+    fn add(&mut self, summary: &LogSummary, number: usize, detail: SummaryDetail) -> usize {
+        let bytes_before = self.memory_bytes();
+        let stream = &summary.streams[number];
+        let folded = summary.folded.get(number);
+        self.times = self.times.union(folded.map_or(summary.totals[number].times, |folded| folded.times));
+
+        if detail != SummaryDetail::Habits {
+            for (name, times) in &stream.releases {
+                self.releases.entry(name.clone()).and_modify(|known| *known = known.union(*times)).or_insert(*times);
+            }
+        }
+        match folded {
+            _ if detail != SummaryDetail::Full => {}
+            Some(folded) => self.add_lines(&folded.lines),
+            None => stream.series.iter().for_each(|series| self.add_lines(&series.counts)),
+        }
+        self.memory_bytes() - bytes_before
+    }
+
+    fn add_lines(&mut self, counts: &[(u32, u32)]) {
+        for &(time, count) in counts {
+            let sum = self.lines.entry(time).or_default();
+            *sum = sum.saturating_add(count);
+        }
+    }
+
+    fn memory_bytes(&self) -> usize {
+        COUNT_BYTES * self.lines.len() + ITEM_BYTES * self.releases.len()
+    }
+
+    fn finish(self, resolution: u32) -> (StreamSummary, FoldedStream) {
+        let lines = self.lines.into_iter().map(|(time, count)| (time - time % resolution, count)).collect();
+        let stream = StreamSummary { labels: self.labels, series: Vec::new(), releases: Vec::from_iter(self.releases) };
+        (stream, FoldedStream { times: self.times, lines, series: Vec::new() })
+    }
+}
+
+impl SeriesSums {
+    /// Returns about the bytes by which the sums have grown.
+    fn add_counts(&mut self, series: &CountSeries, origin: Option<&SeriesOrigin>, detail: SummaryDetail) -> usize {
+        let counts_before = self.counts.len() + self.durations.len();
+        for (position, &(time, count)) in series.counts.iter().enumerate() {
+            let (sum, squares) = self.counts.entry(time).or_default();
+            *sum = sum.saturating_add(count);
+            *squares =
+                squares.saturating_add(origin.map_or(u64::from(count).pow(2), |origin| origin.squares[position]));
+        }
+
+        if detail == SummaryDetail::Full {
+            for duration in &series.durations {
+                *self.durations.entry((duration.time, duration.bucket)).or_default() += u64::from(duration.count);
+            }
+        }
+        COUNT_BYTES * (self.counts.len() + self.durations.len() - counts_before)
+    }
+
+    fn finish(self, pattern: u32, resolution: u32) -> CountSeries {
+        let times = TimeRange::new(self.first.0, self.last.0);
+        // Only a malformed input has times before its first line, which could not be encoded.
+        let first_second = to_seconds(times.min) as u32;
+        let round = |time: u32| time.max(first_second) / resolution * resolution;
+
+        let mut durations = Vec::with_capacity(self.durations.len());
+        for ((time, bucket), mut left) in self.durations {
+            while left > 0 {
+                let count = u16::try_from(left).unwrap_or(u16::MAX);
+                durations.push(DurationCount { time: round(time), bucket, count });
+                left -= u64::from(count);
+            }
+        }
+        let counts = self.counts.into_iter().map(|(time, (count, _))| (round(time), count)).collect();
+        CountSeries { pattern, times, counts, durations }
+    }
+}

@@ -1,0 +1,247 @@
+//! Finds the extents and sums of a source in one pass over the stored times, classes and lengths of its rows.
+//!
+//! Lines are built only where another row group or source can have the same row, and in parts without classes.
+
+use super::frame::MAX_SOURCE_BYTES;
+use super::streams::{MAX_EDGE_ROWS, StreamExtent, StreamList};
+use super::sums::SumInterval;
+use crate::annotator::LEVEL_FIELDS;
+use eval::source::{RowSum, SummedRows};
+use hashbrown::{HashMap, HashSet};
+use line_reading::{CLASS_VERSION, LineClassifier, STORED_LABELS};
+use log_columns::{ReadFailed, StoredRows, TextColumn};
+use logs::{LineSelection, LogPartReader, LogStoreError, VisitedRows};
+use model::{Labels, LogPage, TimeRange};
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+use wire::discover::DETECTED_LEVEL;
+
+/// The structured metadata by which rows are summed. Grafana's histogram groups by both.
+const SUMMED_METADATA: [&str; 2] = [DETECTED_LEVEL, "level"];
+const MAX_METADATA_NAMES: usize = 4096;
+/// Bounds the memory for finding duplicates. Streams with further rows to compare are marked instead.
+const MAX_COMPARED_ROWS: usize = 1_500_000;
+/// An estimate for a series without its texts and sums.
+const SERIES_BYTES: usize = 320;
+
+/// Returns the streams of a part, and its sums.
+pub fn scan_rows(reader: &LogPartReader) -> Result<(StreamList, SumTable), LogStoreError> {
+    let mut streams = list_streams(reader);
+    let mut other_metadata = Some(BTreeSet::new());
+    let mut numbering = None;
+    let mut compared_rows = HashSet::new();
+    let mut table = SumTable::default();
+
+    let selection = LineSelection { level_fields: Some(LEVEL_FIELDS.as_slice().into()), ..LineSelection::all() };
+    reader.pages(&selection).visit(|visited| {
+        let VisitedRows::Stored(batch) = visited else { return ControlFlow::Continue(()) };
+        let Some(stream) = streams.get_mut(batch.labels()) else { return ControlFlow::Continue(()) };
+        if numbering.replace(batch.numbering()) != numbering {
+            other_metadata = other_metadata.take().and_then(|names| add_metadata_names(names, batch));
+        }
+
+        // If rows cannot be read, the scan fails with the cause.
+        let added = stream.find_new_rows(batch, &mut compared_rows).and_then(|rows| table.add_rows(batch, &rows));
+        added.map_or(ControlFlow::Break(()), ControlFlow::Continue)
+    })?;
+
+    let streams = streams.into_iter().map(|(labels, stream)| (labels, stream.finish())).collect();
+    Ok((StreamList { streams, other_metadata }, table))
+}
+
+fn add_metadata_names(names: BTreeSet<String>, batch: &dyn StoredRows) -> Option<BTreeSet<String>> {
+    let names = RefCell::new(names);
+    let are_unknown = batch.may_have_metadata(&|name| {
+        let mut names = names.borrow_mut();
+        if !SUMMED_METADATA.contains(&name) {
+            names.insert(name.to_owned());
+        }
+        names.len() > MAX_METADATA_NAMES
+    });
+    (!are_unknown).then(|| names.into_inner())
+}
+
+struct ScannedStream {
+    extent: StreamExtent,
+    /// Its first and last time, and those that several of its row groups span.
+    shared_times: Vec<TimeRange>,
+}
+
+fn list_streams(reader: &LogPartReader) -> HashMap<Labels, ScannedStream> {
+    let mut runs = vec![Vec::new(); reader.streams().len()];
+    for run in reader.runs(&reader.match_streams(&[]), TimeRange::ALL, 0..reader.group_count()) {
+        runs[run.stream as usize].push(run.times);
+    }
+    let streams = reader.streams().iter().zip(runs).filter(|(_, runs)| !runs.is_empty());
+    streams.map(|(labels, runs)| (labels.to_labels(), ScannedStream::new(runs))).collect()
+}
+
+impl ScannedStream {
+    fn new(mut runs: Vec<TimeRange>) -> ScannedStream {
+        runs.sort_unstable_by_key(|run| run.min);
+        let mut times = TimeRange::EMPTY;
+        let mut shared_times = Vec::new();
+        for run in runs {
+            shared_times.extend(Some(times.intersect(run)).filter(|shared| !shared.is_empty()));
+            times = times.union(run);
+        }
+        shared_times.extend([times.min, times.max].map(|time| TimeRange::new(time, time)));
+        ScannedStream { extent: StreamExtent::new(times), shared_times }
+    }
+
+    /// Returns the rows of a batch that no earlier batch has.
+    fn find_new_rows(
+        &mut self,
+        batch: &mut dyn StoredRows,
+        compared_rows: &mut HashSet<u128>,
+    ) -> Result<Vec<u32>, ReadFailed> {
+        let extent = &mut self.extent;
+        let mut rows: Vec<u32> = (0..batch.times().len() as u32).collect();
+        let times = batch.times();
+        let is_shared = |row: &u32| self.shared_times.iter().any(|shared| shared.contains(times[*row as usize]));
+        let shared: Vec<u32> = rows.iter().copied().filter(is_shared).collect();
+        extent.rows += rows.len() as u64;
+        extent.may_repeat |= compared_rows.len() + shared.len() > MAX_COMPARED_ROWS;
+        if shared.is_empty() || extent.may_repeat {
+            return Ok(rows);
+        }
+
+        let page = read_stored_page(batch, &shared)?;
+        let stream_id = page.labels.id().0;
+        let mut duplicates = Vec::new();
+        for (position, &time) in page.times.iter().enumerate() {
+            let hash = page.line_hash(position);
+            if !compared_rows.insert(stream_id ^ hash ^ time as u128) {
+                duplicates.push(shared[position]);
+                continue;
+            }
+            for (edge, hashes) in
+                [(extent.times.min, &mut extent.first_rows), (extent.times.max, &mut extent.last_rows)]
+            {
+                hashes.extend((time == edge).then_some(hash as u32));
+            }
+        }
+        rows.retain(|row| duplicates.binary_search(row).is_err());
+        Ok(rows)
+    }
+
+    fn finish(self) -> StreamExtent {
+        let mut extent = self.extent;
+        for hashes in [&mut extent.first_rows, &mut extent.last_rows] {
+            if extent.may_repeat || hashes.len() > MAX_EDGE_ROWS {
+                hashes.clear();
+            }
+            hashes.sort_unstable();
+        }
+        extent
+    }
+}
+
+/// Like [`StoredRows::read_rows`], without detected levels.
+fn read_stored_page(batch: &mut dyn StoredRows, rows: &[u32]) -> Result<LogPage, ReadFailed> {
+    let lines = batch.read_lines(rows)?;
+    let mut metadata = batch.read_metadata(rows)?.into_iter();
+    let mut page = LogPage::new(batch.labels().clone());
+    for (row, code) in rows.iter().zip(&lines.codes) {
+        page.push(batch.times()[*row as usize], lines.get(*code), metadata.next().unwrap_or_else(Labels::empty));
+    }
+    Ok(page)
+}
+
+/// Sums rows by the second while these sums are few, then by the minute, and gives up if those are too many.
+#[derive(Default)]
+pub struct SumTable {
+    pub series: Vec<SummedRows>,
+    /// By stream, metadata and class.
+    positions: HashMap<[Labels; 3], usize>,
+    memory_bytes: usize,
+}
+
+impl SumTable {
+    /// The intervals by which the sums are exact, the finest first.
+    pub fn intervals(&self) -> &'static [SumInterval] {
+        match self.memory_bytes / MAX_SOURCE_BYTES {
+            0 => &[SumInterval::Second, SumInterval::Minute],
+            1 => &[SumInterval::Minute],
+            _ => &[],
+        }
+    }
+
+    fn add_rows(&mut self, batch: &mut dyn StoredRows, rows: &[u32]) -> Result<(), ReadFailed> {
+        let Some(interval) = self.intervals().first().filter(|_| !rows.is_empty()) else { return Ok(()) };
+        let [line_level, line_kind, status] = read_classes(batch, rows)?;
+        let [stated_level, level] = read_summed_metadata(batch, rows)?;
+        let columns = [stated_level, level, line_level, line_kind, status, batch.detect_levels(CLASS_VERSION, rows)?];
+        let lengths = read_lengths(batch, rows)?;
+        let times = batch.times();
+
+        let mut positions = HashMap::new();
+        for (at, (row, bytes)) in rows.iter().zip(lengths).enumerate() {
+            let position = *positions.entry(columns.each_ref().map(|column| column.codes[at])).or_insert_with(|| {
+                self.find_series(batch.labels(), &columns.each_ref().map(|column| column.get(column.codes[at])))
+            });
+            let time = interval.round_up(times[*row as usize]);
+            let sums = &mut self.series[position].sums;
+            if let Some(last) = sums.last_mut().filter(|last| last.time == time) {
+                last.rows += 1;
+                last.bytes += bytes;
+            } else {
+                sums.push(RowSum { time, rows: 1, bytes });
+                self.memory_bytes += size_of::<RowSum>();
+            }
+        }
+        Ok(())
+    }
+
+    /// `values` are those of [`SUMMED_METADATA`], of [`STORED_LABELS`], and the detected level.
+    fn find_series(&mut self, stream: &Labels, values: &[&str]) -> usize {
+        let (metadata, class) = values.split_at(SUMMED_METADATA.len());
+        let metadata = Labels::from_pairs(SUMMED_METADATA.into_iter().zip(metadata.iter().copied()));
+        let class = Labels::from_pairs(STORED_LABELS.into_iter().chain([DETECTED_LEVEL]).zip(class.iter().copied()));
+
+        *self.positions.entry([stream.clone(), metadata, class]).or_insert_with_key(|key| {
+            self.memory_bytes += SERIES_BYTES + key.iter().map(|labels| labels.packed().len()).sum::<usize>();
+            let [stream, metadata, class] = key.clone();
+            self.series.push(SummedRows { stream, metadata, class, sums: Vec::new() });
+            self.series.len() - 1
+        })
+    }
+}
+
+/// Returns the values of [`STORED_LABELS`].
+fn read_classes(batch: &mut dyn StoredRows, rows: &[u32]) -> Result<[TextColumn; 3], ReadFailed> {
+    if let Some(classes) = batch.classes(CLASS_VERSION)? {
+        let codes = || rows.iter().map(|row| classes.rows[*row as usize]).collect();
+        return Ok(STORED_LABELS.map(|name| TextColumn::of_label(name, classes.labels, codes())));
+    }
+
+    let page = read_stored_page(batch, rows)?;
+    let mut classifier = LineClassifier::default();
+    let mut classes = Vec::with_capacity(rows.len());
+    for row in 0..page.len() {
+        let mut pairs = Vec::new();
+        classifier.classify(page.line(row), page.metadata(row), &page.labels, |name, value| {
+            pairs.extend(STORED_LABELS.contains(&name).then(|| (name, value.to_owned())));
+        });
+        classes.push(Labels::from_pairs(pairs));
+    }
+    Ok(STORED_LABELS.map(|name| TextColumn::of_label(name, &classes, (0..rows.len() as u32).collect())))
+}
+
+fn read_summed_metadata(batch: &mut dyn StoredRows, rows: &[u32]) -> Result<[TextColumn; 2], ReadFailed> {
+    if !batch.may_have_metadata(&|name| SUMMED_METADATA.contains(&name)) {
+        return Ok(SUMMED_METADATA.map(|name| TextColumn::of_label(name, &[Labels::empty()], vec![0; rows.len()])));
+    }
+    let mut metadata = batch.read_metadata(rows)?;
+    metadata.resize(rows.len(), Labels::empty());
+    Ok(SUMMED_METADATA.map(|name| TextColumn::of_label(name, &metadata, (0..rows.len() as u32).collect())))
+}
+
+fn read_lengths(batch: &mut dyn StoredRows, rows: &[u32]) -> Result<Vec<u64>, ReadFailed> {
+    if let Some(lengths) = batch.line_lengths()? {
+        return Ok(rows.iter().map(|row| u64::from(lengths[*row as usize])).collect());
+    }
+    let lines = batch.read_lines(rows)?;
+    Ok(lines.codes.iter().map(|code| lines.get(*code).len() as u64).collect())
+}

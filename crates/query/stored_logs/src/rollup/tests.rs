@@ -1,0 +1,180 @@
+//! Rollups of parts with stored classes and summaries have what their rows say.
+
+use super::*;
+use crate::summaries::read_or_compute_summary;
+use crate::test_parts::{TestRow, fill_head, flush_head, noise};
+use block::MemorySections;
+use insights::{HealthInput, InsightInput, LogSummary, SecondsInterval, SummaryDetail};
+use logs::{LineSelection, LogPartReader, LogStoreError};
+use model::{Labels, TimeGrid, TimeRange};
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+const SECOND: i64 = 1_000_000_000;
+const STREAMS: [&str; 3] = [r#"{app="a", pod="1"}"#, r#"{app="a", pod="2", version="v2"}"#, r#"{app="b"}"#];
+
+/// Returns two rows for each second. From row 13,000 on, there are errors, and a message becomes more frequent.
+fn test_rows(numbers: Range<u64>) -> Vec<TestRow> {
+    let row = |at: u64| {
+        let line = match noise(at) % 40 {
+            0..10 if at >= 13_000 => "KeyError: 'A'".to_owned(),
+            10..20 if at >= 13_000 => "cache miss".to_owned(),
+            _ if at % 900 < 12 => "cache miss".to_owned(),
+            other => format!("GET /a/{:x} {} {other}ms", noise(!at), [200, 404][other as usize % 2]),
+        };
+        let metadata =
+            Labels::from_pairs([[("user", "u"), ("level", "warn"), ("detected_level", "mine")][at as usize % 7 / 3]]);
+        (STREAMS[noise(at) as usize % 3], at as i64 * SECOND / 2, line, metadata)
+    };
+    numbers.map(row).collect()
+}
+
+fn open_part(rows: &[TestRow]) -> LogPartReader {
+    let part = flush_head(&fill_head(rows, crate::new_annotator));
+    LogPartReader::open(Arc::new(MemorySections(part.sections))).expect("opens")
+}
+
+fn write_rollup(sources: impl Iterator<Item = Result<RollupSource, LogStoreError>>) -> Result<Vec<u8>, LogStoreError> {
+    let mut writer = RollupWriter::default();
+    let mut bytes = Vec::new();
+    for source in sources {
+        bytes.extend(writer.add_source(source?)?);
+    }
+    Ok([bytes, writer.finish()?].concat())
+}
+
+fn read(rollup: &[u8], range: Range<u64>) -> Result<Vec<u8>, LogStoreError> {
+    Ok(rollup[range.start as usize..range.end as usize].to_vec())
+}
+
+fn read_directory(rollup: &[u8], sources: usize) -> Result<RollupDirectory, LogStoreError> {
+    RollupDirectory::read(rollup.len() as u64, sources, |range| read(rollup, range))
+}
+
+fn read_frame(rollup: &[u8], span: &RollupSpan, section: RollupSection) -> Vec<u8> {
+    read(rollup, span.frame(section).expect("a frame").range.clone()).expect("reads")
+}
+
+#[test]
+fn sums_are_those_of_the_distinct_rows() {
+    let rows = test_rows(12_000..14_000);
+    let parts = [open_part(&[&rows[..1500], &rows[..9]].concat()), open_part(&rows[1500..])];
+    assert_eq!(parts[0].rows(), 1509);
+    let rollup = write_rollup(parts.iter().map(RollupSource::compute)).expect("writes");
+    let total = &read_directory(&rollup, 2).expect("a directory").totals[0];
+
+    let mut expected = BTreeMap::<_, [u64; 2]>::new();
+    for page in open_part(&rows).pages(&LineSelection::all()) {
+        let mut page = page.expect("a page");
+        logs::add_detected_levels(&mut page, &crate::annotator::LEVEL_FIELDS);
+        for row in 0..page.len() {
+            let metadata = page.metadata[row].without(|name| name == "user");
+            let is_exception = page.line(row).starts_with("KeyError");
+            let sums = expected
+                .entry((page.labels.clone(), metadata, is_exception, page.times[row] / (60 * SECOND)))
+                .or_default();
+            *sums = [sums[0] + 1, sums[1] + page.line(row).len() as u64];
+        }
+    }
+
+    let selection = LineSelection { level_fields: Some(Arc::default()), ..LineSelection::all() };
+    let frame = read_frame(&rollup, total, RollupSection::Sums(SumInterval::Minute));
+    let mut found = BTreeMap::<_, [u64; 2]>::new();
+    for series in decode_sums(&frame, SumInterval::Minute).expect("decodes") {
+        let series = select_sums(series, total.times, &selection).expect("selected");
+        let is_exception = series.class.value("line_kind") == "exception";
+        for sum in series.sums {
+            let sums = found
+                .entry((series.stream.clone(), series.metadata.clone(), is_exception, sum.time / (60 * SECOND)))
+                .or_default();
+            *sums = [sums[0] + sum.rows, sums[1] + sum.bytes];
+        }
+    }
+    assert_eq!(found, expected);
+
+    let list = StreamList::decode(&read_frame(&rollup, total, RollupSection::Streams)).expect("decodes");
+    let sums_by = |name: &str| list.sums_by(&list.streams[0].0, Some(&[name.to_owned()]));
+    assert_eq!(["app", "level", "absent", "user"].map(sums_by), [true, true, true, false]);
+}
+
+#[test]
+fn each_detail_gives_the_answers_that_it_is_for() {
+    let parts = [0..10_100, 10_100..10_800, 10_800..14_400].map(|numbers| open_part(&test_rows(numbers)));
+    let rollup = write_rollup(parts[..2].iter().map(RollupSource::compute)).expect("writes");
+    let total = &read_directory(&rollup, 2).expect("a directory").totals[0];
+    let of_groups = parts.each_ref().map(|part| {
+        Vec::from_iter(
+            (0..part.group_count()).map(|group| Arc::new(read_or_compute_summary(part, group).expect("a summary"))),
+        )
+    });
+    let folded = |detail| {
+        let summary = decode_summary(&read_frame(&rollup, total, RollupSection::Summary(detail))).expect("decodes");
+        [&[Arc::new(summary)][..], &of_groups[2]].concat()
+    };
+
+    let answers = |summaries: &[Arc<LogSummary>]| {
+        let measured = &BTreeMap::new();
+        let verdicts = insights::judge_applications(&HealthInput { summaries, matchers: &[], measured, now: 7199 });
+        let input = InsightInput {
+            summaries,
+            complete_since: 0,
+            matchers: &[],
+            settings_url: "",
+            read_event: &|_, _, _| None,
+            reserve: &|_| true,
+        };
+        assert!(verdicts.iter().all(|verdict| verdict.finding.is_some()));
+        let since = |start| SecondsInterval { start, end: 7200 };
+        [
+            format!("{verdicts:?}"),
+            format!("{:?}", insights::find_changes(&input, since(6900)).patterns),
+            format!("{:?}", insights::find_changes(&input, since(6480))),
+            format!("{:?}", insights::build_overview(&input, since(600), measured, verdicts)),
+        ]
+    };
+    let expected = answers(&of_groups.concat());
+    for (detail, count) in [(SummaryDetail::Habits, 1), (SummaryDetail::Patterns, 2), (SummaryDetail::Full, 4)] {
+        assert_eq!(answers(&folded(detail))[..count], expected[..count], "{detail:?}");
+    }
+}
+
+#[test]
+fn a_copy_equals_a_new_rollup_and_detects_all_damage() {
+    let parts = [0..3, 3..6, 6..9].map(|numbers| open_part(&test_rows(numbers)));
+    let build = |first: usize| write_rollup(parts[first..].iter().map(RollupSource::compute)).expect("writes");
+    let copy = |rollup: &[u8], sources: usize, first: usize| {
+        let directory = read_directory(rollup, sources)?;
+        write_rollup(
+            directory.sources[first..].iter().map(|span| RollupSource::copy(span, |_, range| read(rollup, range))),
+        )
+    };
+    assert_eq!(copy(&build(0), 3, 1).expect("copies"), build(1));
+    assert!([2, 4].iter().all(|sources| read_directory(&build(0), *sources).is_err()));
+
+    let rollup = build(2);
+    for position in 0..rollup.len() {
+        let mut damaged = rollup.clone();
+        damaged[position] ^= 4;
+        assert!(copy(&damaged, 1, 0).is_err() && copy(&rollup[..position], 1, 0).is_err(), "byte {position}");
+    }
+}
+
+#[test]
+fn exact_sums_are_cut_by_no_tick_and_no_end_of_the_range() {
+    let times: Vec<i64> = (-4..8).flat_map(|half| [-1, 0, 1].map(|nanos| half * SECOND / 2 + nanos)).collect();
+    let mut exact = 0;
+    for seed in 0..5000 {
+        let pick = |at: u64| times[noise(8 * seed + at) as usize % times.len()];
+        let [rows, range] = [0, 2].map(|at| TimeRange::new(pick(at).min(pick(at + 1)), pick(at).max(pick(at + 1))));
+        let grid = TimeGrid { step: pick(4).abs().max(1), phase: pick(5) };
+        if SumInterval::Second.is_exact(rows, range, grid) {
+            exact += 1;
+            let window = |time| range.contains(time).then(|| grid.next_tick(time));
+            for &time in times.iter().filter(|time| rows.contains(**time)) {
+                assert_eq!(window(SumInterval::Second.round_up(time).min(rows.max)), window(time), "seed {seed}");
+            }
+        }
+    }
+    assert!(exact > 300, "{exact}");
+}

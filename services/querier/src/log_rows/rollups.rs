@@ -1,0 +1,13 @@
+//! Answers from a tenant's rollups (`stored_logs::rollup`), so that their sources are not opened.
+//!
+//! Each use removes from a query's objects those for which a rollup has the exact answer. The rest is read as usual,
+//! and so are the sources of whatever cannot be read.
+
+mod source_runs;
+mod streams;
+mod sum_plan;
+mod summaries;
+
+pub use streams::visit_streams;
+pub use sum_plan::SumPlan;
+pub use summaries::{FoldedSummary, take_summaries};

@@ -1,0 +1,141 @@
+//! Replaces objects by their folded summaries, with less detail for older ones.
+
+use super::source_runs::{SourceRun, keep_usable, read_frames, read_stream_lists, remove_sources};
+use crate::backends::summary_cache::{SummaryKey, SummaryPlace};
+use crate::error::QueryError;
+use crate::log_rows::summary_request::{MAX_HISTORY_ROWS, SummaryRequest, judged_second};
+use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
+use delete_filter::HiddenRows;
+use insights::{LogSummary, SLOWDOWN_HISTORY_SECONDS, SummaryDetail, selects_whole_applications};
+use model::{Matcher, TimeRange};
+use std::cmp::Reverse;
+use std::sync::Arc;
+use stored_logs::rollup::{RollupSection, decode_summary};
+
+/// The history ends where its summaries take this much, or this part of `limits.query_memory`.
+const MAX_HISTORY_BYTES: u64 = 256 << 20;
+const HISTORY_MEMORY_DIVISOR: u64 = 4;
+
+pub struct FoldedSummary {
+    pub times: TimeRange,
+    /// Of the selected streams.
+    pub rows: u64,
+    /// `None` if it does not fit into the history.
+    pub summary: Option<Arc<LogSummary>>,
+}
+
+struct PlannedSummary {
+    run: SourceRun,
+    section: RollupSection,
+    key: SummaryKey,
+    folded: FoldedSummary,
+    is_needed: bool,
+}
+
+/// Returns the summaries of the objects that it removes from the snapshot, and charges them. Blocks.
+pub fn take_summaries(
+    rows: &TenantRows,
+    snapshot: &mut RowSnapshot,
+    request: &SummaryRequest,
+) -> Result<Vec<FoldedSummary>, QueryError> {
+    let patterns_start = request.minutes_since(request.patterns_start).min;
+    let runs = keep_usable(SourceRun::find(rows, &snapshot.catalog, &snapshot.objects)?, |run| {
+        // At both ends, the row groups decide which first and last lines a report names.
+        let times = run.span.times;
+        let is_cut = (times.min < patterns_start && patterns_start <= times.max)
+            || times.max > request.interval.nanoseconds().max;
+        let detail = if times.max < patterns_start { SummaryDetail::Habits } else { SummaryDetail::Full };
+        !is_cut
+            && !request.zooms_into(times)
+            && rows.retention.clip(times) == times
+            && run.has(RollupSection::Summary(detail))
+    });
+
+    let runs = count_selected_rows(rows, runs, &request.matchers, &snapshot.hidden)?;
+    let mut plan = plan_summaries(rows, runs, request)?;
+    read_missing(rows, &mut plan)?;
+    plan.retain(|planned| !planned.is_missing());
+    remove_sources(&mut snapshot.objects, plan.iter().map(|planned| &planned.run));
+    Ok(plan.into_iter().map(|planned| planned.folded).filter(|folded| folded.rows > 0).collect())
+}
+
+/// Leaves out the runs whose summaries mix selected rows with hidden or other ones.
+fn count_selected_rows(
+    rows: &TenantRows,
+    runs: Vec<SourceRun>,
+    matchers: &[Matcher],
+    hidden: &HiddenRows,
+) -> Result<Vec<(u64, SourceRun)>, QueryError> {
+    if matchers.is_empty() && hidden.is_empty() {
+        return Ok(runs.into_iter().map(|run| (run.span.rows, run)).collect());
+    }
+
+    let mut counted = Vec::new();
+    for frame in read_stream_lists(rows, &runs) {
+        let (position, Some(mut list)) = frame? else { continue };
+        let is_whole = selects_whole_applications(matchers, list.streams.iter().map(|(labels, _)| labels));
+        list.streams.retain(|(labels, _)| Matcher::all_match(matchers, labels));
+        if is_whole && !list.streams.iter().any(|(labels, extent)| hidden.may_hide(labels, extent.times)) {
+            counted.push((list.streams.iter().map(|(_, extent)| extent.rows).sum(), runs[position].clone()));
+        }
+    }
+    Ok(counted)
+}
+
+/// Chooses the frame of each run, charges it, and looks for it in the cache.
+fn plan_summaries(
+    rows: &TenantRows,
+    mut runs: Vec<(u64, SourceRun)>,
+    request: &SummaryRequest,
+) -> Result<Vec<PlannedSummary>, QueryError> {
+    runs.sort_by_key(|(_, run)| Reverse(run.span.times.max));
+    let max_history_bytes = MAX_HISTORY_BYTES.min(rows.budget.limit() / HISTORY_MEMORY_DIVISOR);
+    let durations = request.minutes_since(judged_second(request.interval) - SLOWDOWN_HISTORY_SECONDS);
+    let mut history_rows = 0;
+    let mut history_bytes = 0;
+    let mut plan = Vec::new();
+
+    for (selected_rows, run) in runs {
+        let times = run.span.times;
+        let needs_durations = history_rows <= MAX_HISTORY_ROWS && times.overlaps(durations);
+        let section = RollupSection::Summary(match request.is_history(times) && !needs_durations {
+            false => SummaryDetail::Full,
+            true if times.overlaps(request.minutes_since(request.patterns_start)) => SummaryDetail::Patterns,
+            true => SummaryDetail::Habits,
+        });
+        let is_history = request.is_history(times) && selected_rows > 0;
+        history_rows += if is_history { selected_rows } else { 0 };
+        let Some(frame) = run.span.frame(section) else { continue };
+        history_bytes += if is_history { frame.memory_bytes as u64 } else { 0 };
+
+        let is_needed = selected_rows > 0 && history_bytes <= max_history_bytes;
+        let place = SummaryPlace::RollupFrame { offset: frame.range.start };
+        let key = SummaryKey { tenant: rows.tenant.clone(), object: run.rollup.name.as_str().into(), place };
+        let mut folded = FoldedSummary { times, rows: selected_rows, summary: None };
+        if is_needed {
+            rows.budget.hold(frame.memory_bytes)?;
+            folded.summary = rows.backends.summaries.get(&key);
+        }
+        plan.push(PlannedSummary { run, section, key, folded, is_needed });
+    }
+    Ok(plan)
+}
+
+fn read_missing(rows: &TenantRows, plan: &mut [PlannedSummary]) -> Result<(), QueryError> {
+    let mut missing: Vec<_> = plan.iter_mut().filter(|planned| planned.is_missing()).collect();
+    let wanted = missing.iter().map(|planned| (&planned.run, planned.section)).collect();
+    let frames: Result<Vec<_>, _> = read_frames(rows, wanted, |_, frame| decode_summary(frame).map(Arc::new)).collect();
+
+    for (position, summary) in frames? {
+        let Some(summary) = summary else { continue };
+        rows.backends.summaries.insert(missing[position].key.clone(), summary.clone());
+        missing[position].folded.summary = Some(summary);
+    }
+    Ok(())
+}
+
+impl PlannedSummary {
+    fn is_missing(&self) -> bool {
+        self.is_needed && self.folded.summary.is_none()
+    }
+}

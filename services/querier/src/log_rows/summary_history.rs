@@ -1,0 +1,160 @@
+//! Decides how far back a request's history reaches, and opens no objects beyond that.
+
+use crate::error::QueryError;
+use crate::log_rows::rollups::{FoldedSummary, take_summaries};
+use crate::log_rows::row_group_ranges::{RowGroupRange, select_row_groups};
+use crate::log_rows::summary_request::{MAX_HISTORY_ROWS, SummaryRequest};
+use crate::read_control::parallel_reads::MAX_PARALLEL_ITEMS;
+use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
+use delete_filter::HiddenRows;
+use insights::{LogSummary, SecondsInterval};
+use logs::LineSelection;
+use model::TimeRange;
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+/// Together, these have all selected rows of objects since `complete_since`, in Unix seconds.
+pub struct SummaryInputs {
+    pub folded: Vec<Arc<LogSummary>>,
+    pub groups: Vec<SummarizedGroup>,
+    pub complete_since: i64,
+}
+
+pub struct SummarizedGroup {
+    pub rows: RowGroupRange,
+    /// The times of the selected streams.
+    pub times: TimeRange,
+    pub may_hide_rows: bool,
+}
+
+/// What the summary of some rows costs.
+#[derive(Clone, Copy, PartialEq)]
+enum SummaryCost {
+    Folded,
+    RowGroup,
+    /// The lines are read for each request.
+    HiddenRows,
+    TooLarge,
+}
+
+struct HistoryItem {
+    times: TimeRange,
+    rows: u64,
+    cost: SummaryCost,
+}
+
+/// Blocks.
+pub fn find_inputs(
+    rows: &TenantRows,
+    snapshot: &mut RowSnapshot,
+    request: &SummaryRequest,
+    wanted: &LineSelection,
+) -> Result<SummaryInputs, QueryError> {
+    let folded = take_summaries(rows, snapshot, request)?;
+    let mut history: Vec<_> = folded.iter().map(HistoryItem::of_folded).collect();
+    let mut excess = find_excess(&mut history, request);
+    let is_kept = |times: TimeRange, excess: Option<TimeRange>| excess.is_none_or(|excess| times.max > excess.max);
+
+    let mut objects = std::mem::take(&mut snapshot.objects);
+    let times_of = |name: &String| snapshot.object_times(name, &rows.tenant);
+    objects.sort_by_cached_key(|name| Reverse(times_of(name).max));
+    let mut groups = Vec::new();
+    for round in objects.chunks(MAX_PARALLEL_ITEMS) {
+        let round = &round[..round.partition_point(|name| is_kept(times_of(name), excess))];
+        if round.is_empty() {
+            break;
+        }
+        for range in select_row_groups(&rows.backends.object_readers, &rows.tenant, round, wanted, &rows.budget)? {
+            for group in range.groups().filter_map(|group| select_group(rows, &range, group, &snapshot.hidden)) {
+                history.push(HistoryItem::of_group(&group));
+                groups.push(group);
+            }
+        }
+        excess = find_excess(&mut history, request);
+    }
+
+    groups.retain(|group| is_kept(group.times, excess));
+    let folded = folded.into_iter().filter(|folded| is_kept(folded.times, excess)).filter_map(|folded| folded.summary);
+    let complete_since = excess.map_or(request.history_start, |times| SecondsInterval::covering(times).end);
+    Ok(SummaryInputs { folded: folded.collect(), groups, complete_since })
+}
+
+fn select_group(
+    tenant_rows: &TenantRows,
+    range: &RowGroupRange,
+    group: usize,
+    hidden: &HiddenRows,
+) -> Option<SummarizedGroup> {
+    let rows = range.intersect_groups(group..group + 1).filter(|rows| rows.row_count() > 0)?;
+    let reader = &range.reader;
+    let times = reader.stream_times(&range.selected_streams, group);
+    let has_hidden_run = !hidden.is_empty()
+        && reader.runs(&range.selected_streams, TimeRange::ALL, rows.groups()).any(|run| {
+            reader
+                .streams()
+                .get(run.stream as usize)
+                .is_some_and(|labels| hidden.may_hide(&labels.to_labels(), run.times))
+        });
+    Some(SummarizedGroup { rows, times, may_hide_rows: has_hidden_run || tenant_rows.retention.clip(times) != times })
+}
+
+impl HistoryItem {
+    fn of_folded(folded: &FoldedSummary) -> HistoryItem {
+        let cost = if folded.summary.is_some() { SummaryCost::Folded } else { SummaryCost::TooLarge };
+        HistoryItem { times: folded.times, rows: folded.rows, cost }
+    }
+
+    fn of_group(group: &SummarizedGroup) -> HistoryItem {
+        let cost = if group.may_hide_rows { SummaryCost::HiddenRows } else { SummaryCost::RowGroup };
+        HistoryItem { times: group.times, rows: group.rows.row_count(), cost }
+    }
+}
+
+/// Returns the times of the newest item that makes the history too expensive.
+fn find_excess(items: &mut Vec<HistoryItem>, request: &SummaryRequest) -> Option<TimeRange> {
+    items.retain(|item| request.is_history(item.times));
+    items.sort_by_key(|item| Reverse(item.times.max));
+    let mut all_rows = 0;
+    let mut unfolded_rows = 0;
+
+    let excess = items.iter().find(|item| {
+        all_rows += item.rows;
+        unfolded_rows += if item.cost == SummaryCost::Folded { 0 } else { item.rows };
+        match item.cost {
+            SummaryCost::Folded => false,
+            SummaryCost::RowGroup => unfolded_rows > MAX_HISTORY_ROWS,
+            SummaryCost::HiddenRows => all_rows > MAX_HISTORY_ROWS,
+            SummaryCost::TooLarge => true,
+        }
+    });
+    excess.map(|item| item.times)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::SummaryCost::{Folded, HiddenRows, RowGroup, TooLarge};
+    use super::*;
+
+    #[test]
+    fn only_rollups_extend_the_history() {
+        let interval = SecondsInterval { start: 0, end: 3600 };
+        let request = SummaryRequest { matchers: Vec::new(), interval, patterns_start: 0, history_start: -60 };
+        // The first item is within the interval, and each other has half of the rows of a history.
+        for (costs, first_excess) in [
+            (&[RowGroup, RowGroup, HiddenRows][..], None),
+            (&[RowGroup, RowGroup, RowGroup, RowGroup, Folded], Some(3)),
+            (&[HiddenRows, Folded, RowGroup, Folded, Folded, RowGroup], None),
+            (&[Folded, Folded, Folded, HiddenRows, Folded], Some(3)),
+            (&[Folded, TooLarge, RowGroup], Some(1)),
+        ] {
+            let item = |(age, cost): (i64, &SummaryCost)| HistoryItem {
+                times: TimeRange::new(-age, -age),
+                rows: MAX_HISTORY_ROWS / 2,
+                cost: *cost,
+            };
+            let mut items: Vec<_> = (0..).zip(costs).map(item).collect();
+            items.reverse();
+            assert_eq!(find_excess(&mut items, &request).map(|times| -times.max), first_excess);
+        }
+    }
+}

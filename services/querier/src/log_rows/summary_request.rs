@@ -1,0 +1,44 @@
+//! Which lines a request of the crate `insights` needs, and in which detail.
+
+use insights::{COARSE_RESOLUTION_SECONDS, SecondsInterval};
+use model::clock::unix_nanos;
+use model::{Matcher, TimeRange};
+
+/// Lines are counted by the second for requests up to this length.
+const MAX_FINE_SECONDS: i64 = 20 * 60;
+/// The most rows of history that come from the summaries of row groups. Only rollups give a longer one.
+pub const MAX_HISTORY_ROWS: u64 = 50_000_000;
+
+/// Applications are judged at the end of an interval, or now if that is earlier.
+pub fn judged_second(interval: SecondsInterval) -> i64 {
+    (interval.end - 1).min(unix_nanos() / 1_000_000_000 + 1)
+}
+
+/// Times are Unix seconds.
+#[derive(Clone)]
+pub struct SummaryRequest {
+    pub matchers: Vec<Matcher>,
+    /// The time in which lines are counted.
+    pub interval: SecondsInterval,
+    /// Earlier lines since then show which patterns are new.
+    pub patterns_start: i64,
+    /// Lines since then show the habits of applications. Not after `patterns_start`.
+    pub history_start: i64,
+}
+
+impl SummaryRequest {
+    /// The whole minutes from a second to the end of the interval, in nanoseconds.
+    pub fn minutes_since(&self, start: i64) -> TimeRange {
+        SecondsInterval { start, ..self.interval }.aligned(COARSE_RESOLUTION_SECONDS).nanoseconds()
+    }
+
+    /// Whether lines with these times are counted by the second, however many they are.
+    pub fn zooms_into(&self, times: TimeRange) -> bool {
+        self.interval.seconds() <= MAX_FINE_SECONDS && times.overlaps(self.interval.nanoseconds())
+    }
+
+    /// Whether lines with these times are all before those that are counted.
+    pub fn is_history(&self, times: TimeRange) -> bool {
+        times.max < self.minutes_since(self.interval.start).min
+    }
+}

@@ -1,0 +1,178 @@
+//! Rollups change no answer, and their sources are not opened.
+
+use super::*;
+use crate::log_rows::line_counts::count_lines;
+use crate::log_rows::summaries::summarize_logs;
+use crate::log_rows::summary_request::SummaryRequest;
+use insights::{HealthInput, InsightInput, SecondsInterval};
+use stored_logs::rollup::ROLLUP_KIND;
+use tenancy::{RetentionSettings, ShorterRetention};
+
+const MINUTE: i64 = 60 * SECOND;
+const LINES: [&str; 6] = ["GET /a 200 9ms", "GET /b 500 700ms", "level=warn msg=slow", "KeyError: 'A'", "", "done"];
+
+/// Each is completed with a range.
+const SUMMED_QUERIES: [&str; 7] = [
+    r#"sum(count_over_time({app=~".+"}"#,
+    r#"sum by (pod) (bytes_over_time({app="api"}"#,
+    r#"sum by (line_level) (count_over_time({app=~".+"} | classify"#,
+    r#"sum by (level, detected_level) (count_over_time({app=~".+"} |= "" | drop __error__"#,
+    r#"sum by (app) (bytes_rate({app=~".+"} | classify | request_status >= 500"#,
+    r#"sum by (name) (rate({app=~".+"} | detected_level!="warn" | label_format name=pod"#,
+    r#"sum(absent_over_time({pod="a"}"#,
+];
+const OTHER_QUERIES: [&str; 4] = [
+    r#"sum by (trace) (count_over_time({app=~".+"}"#,
+    r#"sum without (pod) (count_over_time({app=~".+"}"#,
+    r#"sum by (line_pattern) (count_over_time({app=~".+"} | classify"#,
+    r#"sum by (level) (count_over_time({app=~".+"} | logfmt"#,
+];
+
+fn seeded_choices(seed: u8) -> TestChoices {
+    let bytes = (0..=255).flat_map(|at| model::labels::batch_id("", &[seed, at]).0.to_le_bytes());
+    TestChoices { bytes: bytes.collect(), at: 0 }
+}
+
+/// Returns rows of two hours in order. Those of a stream come in threes with one time.
+fn ordered_rows(chance: &mut TestChoices) -> Vec<Row> {
+    let mut rows = Vec::new();
+    for at in 1..240 {
+        let stream = chance.choose(3);
+        let time = at * 30 * SECOND + [0, 0, 1, -1, SECOND / 2][chance.choose(5)];
+        let first = chance.choose(4);
+        let trace = (chance.choose(40) == 0).then_some("t");
+        rows.extend(LINES[first..first + 3].iter().map(|line| Row { stream, time, line: (*line).to_owned(), trace }));
+    }
+    rows
+}
+
+fn flush_rows(world: &TestWorld, rows: &[&Row]) {
+    rows.chunks(20).for_each(|batch| append_lines(world, 0, batch));
+    world.write_segment(0);
+    world.drop_flushed(0);
+}
+
+fn evaluate(reader: &LogReader, query: &str, range: TimeRange, step: i64) -> PointMap {
+    let expr = logql::parse(&format!("{query} [{}ms]))", step / 1_000_000)).expect("a query");
+    let reader = if query.contains("detected_level") { reader.clone().with_levels() } else { reader.clone() };
+    let options = logql::LogqlOptions::default();
+    collect_points(logql::evaluate_range(&reader, &expr, range.min, range.max, step, &options).expect("evaluates"))
+}
+
+fn count_by_step(reader: &LogReader, range: TimeRange, step: Option<i64>) -> BTreeMap<(Labels, i64), u64> {
+    let mut all = BTreeMap::new();
+    let add = |labels: &Labels, counts: &[(i64, u64)]| {
+        for (time, lines) in counts {
+            *all.entry((labels.clone(), step.map_or(0, |step| time / step))).or_default() += lines;
+        }
+    };
+    count_lines(reader, &[], range, step, add).expect("counts");
+    all
+}
+
+/// Returns the home page, the errors and the changes.
+fn reports(reader: &LogReader, matchers: &[Matcher], interval: SecondsInterval) -> serde_json::Value {
+    let request = SummaryRequest { matchers: matchers.to_vec(), interval, patterns_start: 0, history_start: 0 };
+    let (summaries, complete_since) = summarize_logs(reader, &request, &|| None).expect("summaries");
+    let summaries = &summaries[..];
+    let measured = &BTreeMap::new();
+    let verdicts = insights::judge_applications(&HealthInput { summaries, matchers, measured, now: interval.end - 1 });
+    let input = InsightInput {
+        summaries,
+        complete_since,
+        matchers,
+        settings_url: "",
+        read_event: &|_, _, _| None,
+        reserve: &|_| true,
+    };
+
+    let overview = insights::build_overview(&input, interval, measured, verdicts);
+    let changes = insights::find_changes(&input, SecondsInterval { start: interval.end - 240, ..interval });
+    serde_json::json!([overview, insights::list_errors(&input, interval, 20), changes])
+}
+
+#[test]
+fn sources_are_not_opened() {
+    let world = TestWorld::new(Signal::Logs, 1);
+    let rows = ordered_rows(&mut seeded_choices(0));
+    Vec::from_iter(&rows).chunks(20).for_each(|segment| flush_rows(&world, segment));
+    world.derive_object(ROLLUP_KIND).expect("a rollup");
+    world.request_delete(r#"{app="absent"}"#, TimeRange::ALL);
+
+    let _within = RUNTIME.enter();
+    let reader = world.log_reader();
+    let range = TimeRange::new(21 * MINUTE, 100 * MINUTE - 1);
+    let counted = rows.iter().filter(|row| range.contains(row.time)).count() as u64;
+    for step in [7 * SECOND, 5 * MINUTE] {
+        SUMMED_QUERIES.iter().for_each(|query| drop(evaluate(&reader, query, range, step)));
+        assert_eq!(count_by_step(&reader, range, Some(step)).values().sum::<u64>(), counted);
+    }
+    assert_eq!(reader.label_values("pod", &[], range).expect("values").join(" "), "a b");
+    let home = reports(&reader, &[Matcher::equal("app", "web")], SecondsInterval { start: 0, end: 7200 });
+    assert_eq!(home[0]["applications"][0]["lines"], rows.iter().filter(|row| row.stream == 2).count());
+    assert!(world.scope().backends.object_readers.is_empty());
+}
+
+/// Stores rows, of which some are late or sent twice. The choices do not depend on `has_rollups`.
+fn random_world(mut chance: TestChoices, has_rollups: bool) -> TestWorld {
+    let world = TestWorld::new(Signal::Logs, 1);
+    let rows = ordered_rows(&mut chance);
+    let size = [40, 130][chance.choose(2)];
+    for start in (0..rows.len()).step_by(size) {
+        let mut segment: Vec<&Row> = rows[start..].iter().take(size).collect();
+        if chance.choose(4) == 0 {
+            segment.push(&rows[start.saturating_sub([0, 1, 1, 30][chance.choose(4)])]);
+        }
+        flush_rows(&world, &segment);
+
+        let damage = (chance.choose(4) == 0).then(|| 37 * chance.choose(256));
+        if chance.choose(3) == 0 && has_rollups {
+            let rollup = world.derive_object(ROLLUP_KIND).expect("a rollup");
+            damage.into_iter().for_each(|position| world.damage_object(&rollup, position));
+        }
+        if chance.choose(8) == 0 {
+            world.merge_objects(chance.choose(9), 2, u64::MAX);
+        }
+    }
+
+    let again = &rows[2 * chance.choose(256)];
+    append_lines(&world, 0, &[again, &Row { line: "late".into(), ..again.clone() }]);
+    if chance.choose(3) == 0 {
+        world.request_delete(r#"{pod="a"} |= "GET""#, TimeRange::new(50 * MINUTE, 70 * MINUTE));
+    }
+    world
+}
+
+#[test]
+fn answers_equal_those_without_rollups() {
+    for seed in 0..12 {
+        let mut chance = seeded_choices(seed);
+        let worlds = [true, false].map(|has_rollups| random_world(chance.clone(), has_rollups));
+        let mut keep = || std::time::Duration::from_millis([0, 0, 5_000_001, 6_000_000][chance.choose(4)]);
+        let shorter = vec![ShorterRetention::new(Signal::Logs, r#"{pod="b"}"#, keep())];
+        let retention = RetentionSettings { periods: [(Signal::Logs, keep())].into_iter().collect(), shorter };
+        let [rolled, plain] =
+            worlds.each_ref().map(|world| LogReader::new(world.scope_with_retention(retention.clone(), 7_200_000)));
+
+        let _within = RUNTIME.enter();
+        for query in SUMMED_QUERIES.iter().chain(&OTHER_QUERIES) {
+            let start = chance.choose(60) as i64 * MINUTE + [0, 0, 30 * SECOND, 1, SECOND / 4][chance.choose(5)];
+            let range = TimeRange::new(start, start + [1, 30, 120][chance.choose(3)] * MINUTE - 1);
+            let step = [15 * SECOND, MINUTE, 40 * MINUTE, 20 * MINUTE + SECOND / 2][chance.choose(4)];
+            let matchers = [vec![], vec![Matcher::equal("app", "api")], vec![Matcher::equal("pod", "a")]];
+            let matchers = &matchers[chance.choose(3)];
+
+            let case = format!("seed {seed}: {query}, {matchers:?}, {range:?}, step {step}");
+            assert_eq!(evaluate(&rolled, query, range, step), evaluate(&plain, query, range, step), "{case}");
+            let step = Some(step).filter(|_| chance.choose(2) == 0);
+            assert_eq!(count_by_step(&rolled, range, step), count_by_step(&plain, range, step), "{case}");
+            assert_eq!(
+                rolled.series(matchers, range).expect("series"),
+                plain.series(matchers, range).expect("series"),
+                "{case}"
+            );
+            let interval = SecondsInterval::covering(range);
+            assert_eq!(reports(&rolled, matchers, interval), reports(&plain, matchers, interval), "{case}");
+        }
+    }
+}
