@@ -85,6 +85,7 @@ impl BinaryOperator {
     }
 
     /// Applies the operator to two numbers. Comparisons return 1 or 0.
+    #[inline]
     pub fn apply_to_floats(self, a: f64, b: f64) -> f64 {
         let truth = |t: bool| if t { 1.0 } else { 0.0 };
         match self {

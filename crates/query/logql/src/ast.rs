@@ -1,5 +1,6 @@
 //! The syntax tree of a LogQL query.
 
+use eval::binary::BinaryOperator;
 use model::Matcher;
 use serde::{Deserialize, Serialize};
 
@@ -387,59 +388,17 @@ pub struct VectorAggregation {
     pub inner: MetricExpr,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BinaryOp {
-    Add,
-    Sub,
-    Mul,
-    Div,
-    Mod,
-    Pow,
-    Compare(ComparisonOp),
-    And,
-    Or,
-    Unless,
-}
-
-impl BinaryOp {
-    pub fn symbol(self) -> &'static str {
-        match self {
-            BinaryOp::Add => "+",
-            BinaryOp::Sub => "-",
-            BinaryOp::Mul => "*",
-            BinaryOp::Div => "/",
-            BinaryOp::Mod => "%",
-            BinaryOp::Pow => "^",
-            BinaryOp::Compare(comparison) => comparison.symbol(),
-            BinaryOp::And => "and",
-            BinaryOp::Or => "or",
-            BinaryOp::Unless => "unless",
-        }
-    }
-
-    pub fn is_set_operator(self) -> bool {
-        matches!(self, BinaryOp::And | BinaryOp::Or | BinaryOp::Unless)
-    }
-
-    /// Applies the operator to two numbers. A comparison returns 1 or 0. Division by zero returns NaN.
-    pub fn apply(self, left: f64, right: f64) -> f64 {
-        match self {
-            BinaryOp::Add => left + right,
-            BinaryOp::Sub => left - right,
-            BinaryOp::Mul => left * right,
-            BinaryOp::Div | BinaryOp::Mod if right == 0.0 => f64::NAN,
-            BinaryOp::Div => left / right,
-            BinaryOp::Mod => left % right,
-            BinaryOp::Pow => left.powf(right),
-            BinaryOp::Compare(comparison) => f64::from(comparison.holds(left, right)),
-            BinaryOp::And | BinaryOp::Or | BinaryOp::Unless => f64::NAN,
-        }
+/// Applies an operator to two numbers. A comparison returns 1 or 0. Unlike in PromQL, division by zero returns NaN.
+pub(crate) fn apply_to_numbers(op: BinaryOperator, left: f64, right: f64) -> f64 {
+    match op {
+        BinaryOperator::Div | BinaryOperator::Mod if right == 0.0 => f64::NAN,
+        _ => op.apply_to_floats(left, right),
     }
 }
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct BinaryExpr {
-    pub op: BinaryOp,
+    pub op: BinaryOperator,
     /// Whether a comparison returns 1 or 0 instead of dropping series.
     pub returns_bool: bool,
     pub matching: Option<MatchingClause>,

@@ -1,12 +1,12 @@
 //! Evaluates binary operators.
 
 use super::{MetricEvaluation, MetricOutput};
-use crate::ast::{BinaryExpr, BinaryOp, ComparisonOp, MatchingClause};
+use crate::ast::{BinaryExpr, MatchingClause, apply_to_numbers};
 use crate::error::LogqlError;
 use eval::EvalError;
 use eval::binary::set_operators::SignatureSteps;
 use eval::binary::vector_join::{JoinOptions, VectorJoin};
-use eval::binary::{self, MatchCardinality};
+use eval::binary::{self, BinaryOperator, MatchCardinality};
 use eval::column::SeriesColumn;
 use eval::merged_columns::MergedColumns;
 
@@ -20,13 +20,17 @@ pub(super) struct NumberOperation<'q> {
 
 impl NumberOperation<'_> {
     pub(super) fn is_comparison(&self) -> bool {
-        matches!(self.binary.op, BinaryOp::Compare(_))
+        self.binary.op.is_comparison()
     }
 
     /// Returns `None` if a comparison drops the value.
     pub(super) fn apply(&self, value: f64) -> Option<f64> {
         let op = self.binary.op;
-        let result = if self.is_left { op.apply(self.number, value) } else { op.apply(value, self.number) };
+        let result = if self.is_left {
+            apply_to_numbers(op, self.number, value)
+        } else {
+            apply_to_numbers(op, value, self.number)
+        };
         if self.is_comparison() && !self.binary.returns_bool { (result != 0.0).then_some(value) } else { Some(result) }
     }
 }
@@ -47,7 +51,7 @@ impl MetricEvaluation<'_> {
                 self.apply_number(&NumberOperation { binary, number, is_left: true }, columns)
             }
             (MetricOutput::Number(left), MetricOutput::Number(right)) => {
-                let value = binary.op.apply(left, right);
+                let value = apply_to_numbers(binary.op, left, right);
                 self.eval_columns(&crate::ast::MetricExpr::Literal(value))
             }
         }
@@ -62,9 +66,9 @@ impl MetricEvaluation<'_> {
         let matching = to_eval_matching(binary.matching.as_ref(), true);
         let mut present = SignatureSteps::new(&matching, self.budget);
         let (recorded, mut filtered, op) = match binary.op {
-            BinaryOp::And => (right, left, binary::BinaryOperator::And),
-            BinaryOp::Unless => (right, left, binary::BinaryOperator::Unless),
-            _ => (left, right, binary::BinaryOperator::Or),
+            BinaryOperator::And => (right, left, BinaryOperator::And),
+            BinaryOperator::Unless => (right, left, BinaryOperator::Unless),
+            _ => (left, right, BinaryOperator::Or),
         };
         for column in &recorded {
             present.add(column)?;
@@ -74,7 +78,7 @@ impl MetricEvaluation<'_> {
             present.filter(op, column);
         }
         filtered.retain(|column| !column.is_empty());
-        if op != binary::BinaryOperator::Or {
+        if op != BinaryOperator::Or {
             return Ok(filtered);
         }
         // A series of the right side can fill the gaps of one with the same labels, as in `… or vector(0)`.
@@ -91,7 +95,7 @@ impl MetricEvaluation<'_> {
         left: Vec<SeriesColumn>,
         mut right: Vec<SeriesColumn>,
     ) -> Result<Vec<SeriesColumn>, LogqlError> {
-        if matches!(binary.op, BinaryOp::Div | BinaryOp::Mod) {
+        if matches!(binary.op, BinaryOperator::Div | BinaryOperator::Mod) {
             // LogQL returns NaN for division by zero, and division by NaN also returns NaN.
             for column in &mut right {
                 self.budget.check_cancelled()?;
@@ -99,7 +103,7 @@ impl MetricEvaluation<'_> {
             }
         }
         let matching = to_eval_matching(binary.matching.as_ref(), false);
-        let style = JoinOptions { op: to_eval_op(binary.op), return_bool: binary.returns_bool, delay_names: false };
+        let style = JoinOptions { op: binary.op, return_bool: binary.returns_bool, delay_names: false };
         let mut join = VectorJoin::new(style, &matching, self.grid.steps, self.budget);
         let mut merged = MergedColumns::new(self.budget);
         let (one, many) = if matching.one_is_left() { (left, right) } else { (right, left) };
@@ -164,25 +168,5 @@ fn to_eval_matching(matching: Option<&MatchingClause>, set: bool) -> binary::Vec
         labels: matching.labels.clone(),
         include: matching.group.as_ref().map(|group| group.include.clone()).unwrap_or_default(),
         ..binary::VectorMatching::default()
-    }
-}
-
-fn to_eval_op(op: BinaryOp) -> binary::BinaryOperator {
-    match op {
-        BinaryOp::Add => binary::BinaryOperator::Add,
-        BinaryOp::Sub => binary::BinaryOperator::Sub,
-        BinaryOp::Mul => binary::BinaryOperator::Mul,
-        BinaryOp::Div => binary::BinaryOperator::Div,
-        BinaryOp::Mod => binary::BinaryOperator::Mod,
-        BinaryOp::Pow => binary::BinaryOperator::Pow,
-        BinaryOp::Compare(ComparisonOp::Equal) => binary::BinaryOperator::Equal,
-        BinaryOp::Compare(ComparisonOp::NotEqual) => binary::BinaryOperator::NotEqual,
-        BinaryOp::Compare(ComparisonOp::Greater) => binary::BinaryOperator::Greater,
-        BinaryOp::Compare(ComparisonOp::GreaterEqual) => binary::BinaryOperator::GreaterEqual,
-        BinaryOp::Compare(ComparisonOp::Less) => binary::BinaryOperator::Less,
-        BinaryOp::Compare(ComparisonOp::LessEqual) => binary::BinaryOperator::LessEqual,
-        BinaryOp::And => binary::BinaryOperator::And,
-        BinaryOp::Or => binary::BinaryOperator::Or,
-        BinaryOp::Unless => binary::BinaryOperator::Unless,
     }
 }

@@ -5,6 +5,7 @@ use super::{LogqlParseResult, LogqlParser};
 use crate::ast::*;
 use crate::error::LogqlParseError;
 use crate::lexer::LogqlToken;
+use eval::binary::BinaryOperator;
 use eval::number::format_float;
 
 impl LogqlParser<'_> {
@@ -17,7 +18,7 @@ impl LogqlParser<'_> {
             self.count_operator()?;
             let (returns_bool, matching) = self.binary_modifiers()?;
             // Only `^` is right-associative.
-            let right = self.expr(if op == BinaryOp::Pow { power } else { power + 1 })?;
+            let right = self.expr(if op == BinaryOperator::Pow { power } else { power + 1 })?;
             left = LogqlExpr::Metric(build_binary(op, returns_bool, matching, left, right)?);
         }
         self.depth -= 1;
@@ -221,30 +222,30 @@ fn vector_param(op: VectorOp, text: Option<String>) -> LogqlParseResult<Option<u
     }
 }
 
-fn binary_op(tok: &LogqlToken) -> Option<(BinaryOp, u8)> {
+fn binary_op(tok: &LogqlToken) -> Option<(BinaryOperator, u8)> {
     Some(match tok {
-        LogqlToken::Keyword("or") => (BinaryOp::Or, 1),
-        LogqlToken::Keyword("and") => (BinaryOp::And, 2),
-        LogqlToken::Keyword("unless") => (BinaryOp::Unless, 2),
-        LogqlToken::Sym("==") => (BinaryOp::Compare(ComparisonOp::Equal), 3),
-        LogqlToken::Sym("!=") => (BinaryOp::Compare(ComparisonOp::NotEqual), 3),
-        LogqlToken::Sym(">") => (BinaryOp::Compare(ComparisonOp::Greater), 3),
-        LogqlToken::Sym(">=") => (BinaryOp::Compare(ComparisonOp::GreaterEqual), 3),
-        LogqlToken::Sym("<") => (BinaryOp::Compare(ComparisonOp::Less), 3),
-        LogqlToken::Sym("<=") => (BinaryOp::Compare(ComparisonOp::LessEqual), 3),
-        LogqlToken::Sym("+") => (BinaryOp::Add, 4),
-        LogqlToken::Sym("-") => (BinaryOp::Sub, 4),
-        LogqlToken::Sym("*") => (BinaryOp::Mul, 5),
-        LogqlToken::Sym("/") => (BinaryOp::Div, 5),
-        LogqlToken::Sym("%") => (BinaryOp::Mod, 5),
-        LogqlToken::Sym("^") => (BinaryOp::Pow, 6),
+        LogqlToken::Keyword("or") => (BinaryOperator::Or, 1),
+        LogqlToken::Keyword("and") => (BinaryOperator::And, 2),
+        LogqlToken::Keyword("unless") => (BinaryOperator::Unless, 2),
+        LogqlToken::Sym("==") => (BinaryOperator::Equal, 3),
+        LogqlToken::Sym("!=") => (BinaryOperator::NotEqual, 3),
+        LogqlToken::Sym(">") => (BinaryOperator::Greater, 3),
+        LogqlToken::Sym(">=") => (BinaryOperator::GreaterEqual, 3),
+        LogqlToken::Sym("<") => (BinaryOperator::Less, 3),
+        LogqlToken::Sym("<=") => (BinaryOperator::LessEqual, 3),
+        LogqlToken::Sym("+") => (BinaryOperator::Add, 4),
+        LogqlToken::Sym("-") => (BinaryOperator::Sub, 4),
+        LogqlToken::Sym("*") => (BinaryOperator::Mul, 5),
+        LogqlToken::Sym("/") => (BinaryOperator::Div, 5),
+        LogqlToken::Sym("%") => (BinaryOperator::Mod, 5),
+        LogqlToken::Sym("^") => (BinaryOperator::Pow, 6),
         _ => return None,
     })
 }
 
 /// Builds a binary expression. Two literals are evaluated.
 fn build_binary(
-    op: BinaryOp,
+    op: BinaryOperator,
     returns_bool: bool,
     matching: Option<MatchingClause>,
     left: LogqlExpr,
@@ -273,7 +274,9 @@ fn build_binary(
         }
     }
     Ok(match (&left, &right) {
-        (MetricExpr::Literal(left), MetricExpr::Literal(right)) => MetricExpr::Literal(op.apply(*left, *right)),
+        (MetricExpr::Literal(left), MetricExpr::Literal(right)) => {
+            MetricExpr::Literal(apply_to_numbers(op, *left, *right))
+        }
         _ => MetricExpr::Binary(Box::new(BinaryExpr { op, returns_bool, matching, left, right })),
     })
 }

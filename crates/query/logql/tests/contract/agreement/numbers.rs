@@ -4,10 +4,11 @@ use crate::agreement::needed::needed_labels;
 use crate::agreement::obvious::{ERROR, LabelMap, PRESERVE, label_filter, run};
 use crate::agreement::quantities::{bytes, duration};
 use crate::agreement::random::Row;
+use eval::binary::BinaryOperator;
 use model::MatchOp;
 use ouro_logql::ast::{
-    BinaryExpr, BinaryOp, ComparisonOp, GroupingClause, LabelReplace, MatchingClause, MetricExpr, RangeAggregation,
-    RangeOp, UnwrapConversion, VectorAggregation, VectorOp,
+    BinaryExpr, GroupingClause, LabelReplace, MatchingClause, MetricExpr, RangeAggregation, RangeOp, UnwrapConversion,
+    VectorAggregation, VectorOp,
 };
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -94,9 +95,9 @@ fn eval_binary(rows: &[Row], binary: &BinaryExpr, time: i64) -> Result<LabeledVa
         vector.keys().any(|other| signature(other, matching) == signature(labels, matching))
     };
     Ok(match binary.op {
-        BinaryOp::And => left.into_iter().filter(|(labels, _)| has(&right, labels)).collect(),
-        BinaryOp::Unless => left.into_iter().filter(|(labels, _)| !has(&right, labels)).collect(),
-        BinaryOp::Or => {
+        BinaryOperator::And => left.into_iter().filter(|(labels, _)| has(&right, labels)).collect(),
+        BinaryOperator::Unless => left.into_iter().filter(|(labels, _)| !has(&right, labels)).collect(),
+        BinaryOperator::Or => {
             let more: Vec<_> = right.into_iter().filter(|(labels, _)| !has(&left, labels)).collect();
             left.into_iter().chain(more).collect()
         }
@@ -157,19 +158,19 @@ fn join_vectors(
 /// Returns `None` if a comparison does not hold. `kept` is the value that a comparison without `bool` returns.
 fn apply_operator(binary: &BinaryExpr, left: f64, right: f64, kept: f64) -> Option<f64> {
     let holds = match binary.op {
-        BinaryOp::Add => return Some(left + right),
-        BinaryOp::Sub => return Some(left - right),
-        BinaryOp::Mul => return Some(left * right),
-        BinaryOp::Div => return Some(if right == 0.0 { f64::NAN } else { left / right }),
-        BinaryOp::Mod => return Some(if right == 0.0 { f64::NAN } else { left % right }),
-        BinaryOp::Pow => return Some(left.powf(right)),
-        BinaryOp::Compare(ComparisonOp::Equal) => left == right,
-        BinaryOp::Compare(ComparisonOp::NotEqual) => left != right,
-        BinaryOp::Compare(ComparisonOp::Greater) => left > right,
-        BinaryOp::Compare(ComparisonOp::GreaterEqual) => left >= right,
-        BinaryOp::Compare(ComparisonOp::Less) => left < right,
-        BinaryOp::Compare(ComparisonOp::LessEqual) => left <= right,
-        BinaryOp::And | BinaryOp::Or | BinaryOp::Unless => panic!("{:?} is of vectors", binary.op),
+        BinaryOperator::Add => return Some(left + right),
+        BinaryOperator::Sub => return Some(left - right),
+        BinaryOperator::Mul => return Some(left * right),
+        BinaryOperator::Div => return Some(if right == 0.0 { f64::NAN } else { left / right }),
+        BinaryOperator::Mod => return Some(if right == 0.0 { f64::NAN } else { left % right }),
+        BinaryOperator::Pow => return Some(left.powf(right)),
+        BinaryOperator::Equal => left == right,
+        BinaryOperator::NotEqual => left != right,
+        BinaryOperator::Greater => left > right,
+        BinaryOperator::GreaterEqual => left >= right,
+        BinaryOperator::Less => left < right,
+        BinaryOperator::LessEqual => left <= right,
+        other => panic!("{other:?} does not apply to numbers"),
     };
     match binary.returns_bool {
         true => Some(f64::from(holds)),
