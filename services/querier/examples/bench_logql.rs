@@ -6,11 +6,11 @@ use block::MemorySections;
 use bytes::Bytes;
 use eval::source::{LogDirection, LogSelection, LogSource, PageIter, RowProducer, RowSink, SourceError};
 use logql::{LogqlOptions, evaluate_range, parse, select_entries};
-use logs::{LogHead, LogPartReader, LogStoreSettings, StoredPayload};
-use model::{BatchId, TenantId, TimeRange};
+use logs::{LogHead, LogPartReader, LogStoreSettings};
+use model::{BatchId, TenantId};
 use std::sync::Arc;
 use stored_logs::row_batches::{line_selection, produce_rows};
-use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
+use wire::batch::BatchHeader;
 
 const SECOND_NS: i64 = 1_000_000_000;
 const SEGMENT_COUNT: usize = 4;
@@ -18,14 +18,6 @@ const BATCHES_PER_SEGMENT: usize = 250;
 const ROWS_PER_BATCH: usize = 1_000;
 /// Each query is repeated until it has used this much CPU time, in seconds.
 const MIN_CPU_SECONDS: f64 = 1.0;
-
-struct MemoryPayload(Bytes);
-
-impl StoredPayload for MemoryPayload {
-    fn read(&self) -> std::io::Result<Bytes> {
-        Ok(self.0.clone())
-    }
-}
 
 /// Returns a JSON access log line. `n` is the number of the line among all lines.
 fn access_log_line(n: usize) -> String {
@@ -49,27 +41,17 @@ fn build_segment(number: usize) -> (LogPartReader, usize) {
         let labels = format!("{{app=\"web\", pod=\"web-{}\"}}", batch % 20);
         let mut builder = wire::loki::LokiPushBuilder::new();
         builder.begin_stream(&labels);
-        let mut times = TimeRange::EMPTY;
         let first = (number * BATCHES_PER_SEGMENT + batch) * ROWS_PER_BATCH;
         for n in first..first + ROWS_PER_BATCH {
             let time = n as i64 * SECOND_NS / 1_000;
             let text = access_log_line(n);
             builder.entry(time, &text, std::iter::empty());
-            times.include(time);
             raw += text.len();
         }
         let body = builder.finish();
-        let header = BatchHeader {
-            id: BatchId(batch as u128),
-            tenant: TenantId::anonymous(),
-            format: BodyFormat::LokiPush,
-            rows: ROWS_PER_BATCH as u32,
-            body_len: body.len() as u32,
-            times,
-            streams: vec![StreamHeader { key: wire::loki::stream_key(&labels), rows: ROWS_PER_BATCH as u32, times }],
-        };
+        let header = BatchHeader::of_loki_push(BatchId(batch as u128), TenantId::anonymous(), &body).expect("a push");
         let payload: Bytes = encoding::snappy::compress(&body).into();
-        head.apply(batch as u64 + 1, &header, &payload, Arc::new(MemoryPayload(payload.clone()))).expect("applies");
+        head.apply(batch as u64 + 1, &header, &payload, Arc::new(payload.clone())).expect("applies");
     }
     let part = head.freeze(BATCHES_PER_SEGMENT as u64).encode().next().expect("a part").expect("encodes");
     (LogPartReader::open(Arc::new(MemorySections(part.sections))).expect("opens"), raw)

@@ -180,6 +180,25 @@ impl ShardBatch {
 }
 
 impl BatchHeader {
+    /// Describes all entries of an uncompressed Loki push, without applying any limit. For tests and benchmarks.
+    pub fn of_loki_push(id: BatchId, tenant: TenantId, body: &[u8]) -> Result<BatchHeader, DecodeError> {
+        let mut streams = Vec::new();
+        for stream in crate::loki::streams(body) {
+            let stream = stream?;
+            let mut header =
+                StreamHeader { key: crate::loki::stream_key(stream.labels), rows: 0, times: TimeRange::EMPTY };
+            for entry in stream.entries() {
+                header.times.include(entry?.time);
+                header.rows += 1;
+            }
+            streams.push(header);
+        }
+
+        let rows = streams.iter().map(|stream| stream.rows).sum();
+        let times = streams.iter().fold(TimeRange::EMPTY, |all, stream| all.union(stream.times));
+        Ok(BatchHeader { id, tenant, format: BodyFormat::LokiPush, rows, body_len: body.len() as u32, times, streams })
+    }
+
     fn encode(&self) -> Vec<u8> {
         let tenant = self.tenant.as_str().as_bytes();
         let mut out = Vec::with_capacity(64 + tenant.len() + 36 * self.streams.len());

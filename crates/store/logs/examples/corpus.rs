@@ -6,21 +6,13 @@
 
 use block::{MemorySections, PartSections};
 use bytes::{Buf, Bytes};
-use model::{BatchId, LogPage, Matcher, TenantId, TimeRange};
-use ouro_logs::{LineSelection, LogHead, LogPartReader, LogStoreSettings, StoredPayload};
+use model::{BatchId, LogPage, Matcher, TenantId};
+use ouro_logs::{LineSelection, LogHead, LogPartReader, LogStoreSettings};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Instant;
-use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
+use wire::batch::BatchHeader;
 use xxhash_rust::xxh3::xxh3_128;
-
-struct CorpusPayload(Bytes);
-
-impl StoredPayload for CorpusPayload {
-    fn read(&self) -> std::io::Result<Bytes> {
-        Ok(self.0.clone())
-    }
-}
 
 /// User and system time of this process, in seconds.
 fn cpu_seconds() -> f64 {
@@ -60,28 +52,8 @@ fn load(dir: &str) -> LogCorpus {
             let payload = file.split_to(len as usize);
             let tenant = std::str::from_utf8(&tenant).ok().and_then(|name| TenantId::new(name).ok());
             let body = encoding::snappy::decompress(&payload, 1 << 30).expect("snappy");
-            let mut times = TimeRange::EMPTY;
-            let mut streams = Vec::new();
-            for stream in wire::loki::streams(&body) {
-                let stream = stream.expect("a stream");
-                let mut range = TimeRange::EMPTY;
-                let mut rows = 0;
-                for entry in stream.entries() {
-                    range.include(entry.expect("an entry").time);
-                    rows += 1;
-                }
-                times = times.union(range);
-                streams.push(StreamHeader { key: wire::loki::stream_key(stream.labels), rows, times: range });
-            }
-            let header = BatchHeader {
-                id: BatchId(xxh3_128(&payload)),
-                tenant: tenant.unwrap_or_else(TenantId::anonymous),
-                format: BodyFormat::LokiPush,
-                rows: entries,
-                body_len: body.len() as u32,
-                times,
-                streams,
-            };
+            let tenant = tenant.unwrap_or_else(TenantId::anonymous);
+            let header = BatchHeader::of_loki_push(BatchId(xxh3_128(&payload)), tenant, &body).expect("a push");
             corpus.raw += u64::from(raw);
             corpus.rows += u64::from(entries);
             corpus.compressed += payload.len() as u64;
@@ -115,7 +87,7 @@ fn main() {
     let head = LogHead::new(settings);
     let start = cpu_seconds();
     for (index, (header, payload)) in corpus.batches.iter().enumerate() {
-        head.apply(index as u64, header, payload, Arc::new(CorpusPayload(payload.clone()))).expect("applies");
+        head.apply(index as u64, header, payload, Arc::new(payload.clone())).expect("applies");
     }
     println!("apply: {:.3} CPU-s/GB; {:?}", (cpu_seconds() - start) / gb, head.stats().active);
     let peak_before = peak_memory();

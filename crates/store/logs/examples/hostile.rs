@@ -2,19 +2,11 @@
 //! as usual logs.
 
 use bytes::Bytes;
-use model::{BatchId, TenantId, TimeRange};
-use ouro_logs::{LogHead, LogStoreSettings, StoredPayload};
+use model::{BatchId, TenantId};
+use ouro_logs::{LogHead, LogStoreSettings};
 use std::fmt::Write;
 use std::sync::Arc;
-use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
-
-struct HostilePayload(Bytes);
-
-impl StoredPayload for HostilePayload {
-    fn read(&self) -> std::io::Result<Bytes> {
-        Ok(self.0.clone())
-    }
-}
+use wire::batch::BatchHeader;
 
 struct RandomNumbers(u64);
 
@@ -160,17 +152,11 @@ fn run(name: &str, make: MakeLine, rows: u64, tenants: u64) {
             builder.entry((at * per_batch + n) as i64 * 1_000_003, &line, []);
         }
         let body = builder.finish();
-        let times =
-            TimeRange::new((at * per_batch) as i64 * 1_000_003, (at * per_batch + per_batch) as i64 * 1_000_003);
-        let streams = vec![StreamHeader { key: wire::loki::stream_key(&labels), rows: per_batch as u32, times }];
         let tenant = TenantId::new(&format!("tenant-{}", at % tenants)).expect("a tenant");
-        let rows = per_batch as u32;
-        let body_len = body.len() as u32;
-        let header =
-            BatchHeader { id: BatchId(0), tenant, format: BodyFormat::LokiPush, rows, body_len, times, streams };
+        let header = BatchHeader::of_loki_push(BatchId(0), tenant, &body).expect("a push");
         let payload: Bytes = encoding::snappy::compress(&body).into();
         compressed += payload.len();
-        head.apply(at, &header, &payload, Arc::new(HostilePayload(payload.clone()))).expect("applies");
+        head.apply(at, &header, &payload, Arc::new(payload.clone())).expect("applies");
     }
     let start = cpu_seconds();
     let mut bytes = 0u64;

@@ -6,18 +6,10 @@
 use block::{MemorySections, TenantPart};
 use bytes::Bytes;
 use model::{BatchId, TenantId, TimeRange};
-use ouro_logs::{LineSelection, LogHead, LogMerge, LogPartReader, LogStoreSettings, StoredPayload};
+use ouro_logs::{LineSelection, LogHead, LogMerge, LogPartReader, LogStoreSettings};
 use std::sync::Arc;
-use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
+use wire::batch::BatchHeader;
 use xxhash_rust::xxh3::xxh3_128;
-
-struct MergePayload(Bytes);
-
-impl StoredPayload for MergePayload {
-    fn read(&self) -> std::io::Result<Bytes> {
-        Ok(self.0.clone())
-    }
-}
 
 /// User and system time of this process, in seconds.
 fn cpu_seconds() -> f64 {
@@ -78,25 +70,15 @@ fn batch(stream: u64, first: u64, base: i64) -> (BatchHeader, Bytes, u64) {
     let labels = format!("{{app=\"app-{}\", pod=\"pod-{stream}\", namespace=\"shop\"}}", stream % 12);
     let mut builder = wire::loki::LokiPushBuilder::new();
     builder.begin_stream(&labels);
-    let mut times = TimeRange::EMPTY;
     let mut raw = 0;
     for n in first..first + 400 {
         let time = base + (n - first) as i64 * 2_000_000 + (mix(n) % 1_000_000) as i64;
         let text = line(stream, n);
         builder.entry(time, &text, []);
-        times.include(time);
         raw += text.len() as u64;
     }
     let body = builder.finish();
-    let header = BatchHeader {
-        id: BatchId(xxh3_128(&body)),
-        tenant: TenantId::anonymous(),
-        format: BodyFormat::LokiPush,
-        rows: 400,
-        body_len: body.len() as u32,
-        times,
-        streams: vec![StreamHeader { key: wire::loki::stream_key(&labels), rows: 400, times }],
-    };
+    let header = BatchHeader::of_loki_push(BatchId(xxh3_128(&body)), TenantId::anonymous(), &body).expect("a push");
     (header, encoding::snappy::compress(&body).into(), raw)
 }
 
@@ -110,7 +92,7 @@ fn flush(number: u64, bytes: u64, settings: &LogStoreSettings) -> (TenantPart, u
         let (header, payload, own) = batch(mix(n) % 60, n * 400, base);
         index += 1;
         raw += own;
-        head.apply(index, &header, &payload, Arc::new(MergePayload(payload.clone()))).expect("applies");
+        head.apply(index, &header, &payload, Arc::new(payload.clone())).expect("applies");
     }
     (head.freeze(index).encode().next().expect("a part").expect("encodes"), raw)
 }

@@ -6,24 +6,16 @@
 use block::MemorySections;
 use bytes::Bytes;
 use model::{BatchId, TenantId, TimeRange};
-use ouro_logs::{LineSelection, LogHead, LogMerge, LogPartReader, LogStoreSettings, StoredPayload};
+use ouro_logs::{LineSelection, LogHead, LogMerge, LogPartReader, LogStoreSettings};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
+use wire::batch::BatchHeader;
 
 const MILLI: i64 = 1_000_000;
 const BATCHES: i64 = 400;
 const ROWS: i64 = 500;
 const STREAMS: i64 = 10;
 const RUNS: usize = 5;
-
-struct DuplicatePayload(Bytes);
-
-impl StoredPayload for DuplicatePayload {
-    fn read(&self) -> std::io::Result<Bytes> {
-        Ok(self.0.clone())
-    }
-}
 
 /// A head with lines of `agents` agents per stream, whose batches cover the same times.
 fn head(agents: i64, settings: &LogStoreSettings) -> LogHead {
@@ -33,7 +25,6 @@ fn head(agents: i64, settings: &LogStoreSettings) -> LogHead {
         let mut builder = wire::loki::LokiPushBuilder::new();
         builder.begin_stream(&labels);
         let turn = batch / STREAMS;
-        let mut times = TimeRange::EMPTY;
         let start = turn / agents * agents * ROWS * MILLI;
         for row in 0..ROWS {
             let time = start + row * agents * MILLI + turn % agents * 1_000;
@@ -43,20 +34,11 @@ fn head(agents: i64, settings: &LogStoreSettings) -> LogHead {
                 row % 977
             );
             builder.entry(time, &text, std::iter::empty());
-            times.include(time);
         }
         let body = builder.finish();
-        let header = BatchHeader {
-            id: BatchId(batch as u128),
-            tenant: TenantId::anonymous(),
-            format: BodyFormat::LokiPush,
-            rows: ROWS as u32,
-            body_len: body.len() as u32,
-            times,
-            streams: vec![StreamHeader { key: wire::loki::stream_key(&labels), rows: ROWS as u32, times }],
-        };
+        let header = BatchHeader::of_loki_push(BatchId(batch as u128), TenantId::anonymous(), &body).expect("a push");
         let payload: Bytes = encoding::snappy::compress(&body).into();
-        head.apply(batch as u64 + 1, &header, &payload, Arc::new(DuplicatePayload(payload.clone()))).expect("applies");
+        head.apply(batch as u64 + 1, &header, &payload, Arc::new(payload.clone())).expect("applies");
     }
     head
 }

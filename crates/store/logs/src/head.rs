@@ -23,15 +23,22 @@ use crate::settings::LogStoreSettings;
 use crate::view::LogHeadView;
 use block::HeadPartPool;
 use bytes::Bytes;
-use model::{ByteSize, Labels, TimeRange};
+use model::{ByteSize, Labels, TimeRange, lock};
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use tenancy::LimitTable;
 use wire::batch::{BatchHeader, BodyFormat};
 
 /// Access to the snappy-compressed body of a stored batch. Reads may block.
 pub trait StoredPayload: Send + Sync {
     fn read(&self) -> std::io::Result<Bytes>;
+}
+
+/// A body that stays in memory.
+impl StoredPayload for Bytes {
+    fn read(&self) -> std::io::Result<Bytes> {
+        Ok(self.clone())
+    }
 }
 
 /// The batches since the last flush, by tenant and stream. The index costs about a hundred bytes per batch and per stream
@@ -231,7 +238,7 @@ impl LogHead {
 
     fn lock(&self) -> MutexGuard<'_, LogHeadState> {
         // No code panics while it holds the lock with a half-finished change.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 }
 

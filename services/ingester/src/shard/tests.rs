@@ -2,11 +2,11 @@
 
 use super::*;
 use consensus::{CommittedEntry, FollowerMode, NoPeers, NodeId, RaftHost, StateMachine};
-use model::{Signal, TenantId, TimeRange};
+use model::{Signal, TenantId};
 use prost::Message;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
+use wire::batch::BatchHeader;
 use wire::loki::LokiPushBuilder;
 
 struct TestShardMachine(Arc<LocalShard>);
@@ -53,20 +53,12 @@ fn count_rows(frozen: &FrozenRows) -> u64 {
 /// A batch with one line.
 fn one_line_batch(n: u8) -> ShardBatch {
     let labels = "{a=\"b\"}";
-    let times = TimeRange::new(i64::from(n), i64::from(n));
     let mut builder = LokiPushBuilder::new();
     builder.begin_stream(labels);
     builder.entry(i64::from(n), &format!("line {n}"), []);
     let body = builder.finish();
-    let header = BatchHeader {
-        id: BatchId(n.into()),
-        tenant: TenantId::new("t").expect("a tenant"),
-        format: BodyFormat::LokiPush,
-        rows: 1,
-        body_len: body.len() as u32,
-        times,
-        streams: vec![StreamHeader { key: wire::loki::stream_key(labels), rows: 1, times }],
-    };
+    let tenant = TenantId::new("t").expect("a tenant");
+    let header = BatchHeader::of_loki_push(BatchId(n.into()), tenant, &body).expect("a push");
     ShardBatch { header, payload: encoding::snappy::compress(&body).into() }
 }
 

@@ -20,6 +20,21 @@ fn any_delete_requests() -> impl Strategy<Value = Vec<(usize, i64, i64)>> {
     prop::collection::vec((0..5usize, 0..100i64, 0..60i64), 1..4)
 }
 
+/// Takes delete requests from the previous state to `state`.
+fn advance_deletion(world: &TestWorld, shards: u32, requests: &[u64], state: &str) {
+    match state {
+        "hidden" => {}
+        "rewritten" => {
+            for shard in 0..shards {
+                world.write_segment(shard);
+                world.drop_flushed(shard);
+            }
+            world.rewrite_objects();
+        }
+        _ => requests.iter().for_each(|request| world.finish_delete(*request)),
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 30, ..ProptestConfig::default() })]
 
@@ -50,17 +65,7 @@ proptest! {
         let one_place = single_log_source(&left);
         let order = if newest { LogDirection::Backward } else { LogDirection::Forward };
         for state in ["hidden", "rewritten", "processed"] {
-            match state {
-                "hidden" => {}
-                "rewritten" => {
-                    (0..shards).for_each(|shard| {
-                        world.write_segment(shard);
-                        world.drop_flushed(shard);
-                    });
-                    world.rewrite_objects();
-                }
-                _ => requests.iter().for_each(|request| world.finish_delete(*request)),
-            }
+            advance_deletion(&world, shards, &requests, state);
             let everywhere = world.log_reader();
             let start = 0;
             let end = 110 * SECOND;
@@ -153,17 +158,7 @@ proptest! {
         let options = promql::PromqlOptions::default();
         let one_place = SingleSource(left);
         for state in ["hidden", "rewritten", "processed"] {
-            match state {
-                "hidden" => {}
-                "rewritten" => {
-                    (0..shards).for_each(|shard| {
-                        world.write_segment(shard);
-                        world.drop_flushed(shard);
-                    });
-                    world.rewrite_objects();
-                }
-                _ => requests.iter().for_each(|request| world.finish_delete(*request)),
-            }
+            advance_deletion(&world, shards, &requests, state);
             let everywhere = world.series_reader();
             for text in &texts {
                 let expr = promql::parse(text).expect("a query");

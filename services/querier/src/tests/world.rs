@@ -99,14 +99,6 @@ fn metrics_settings() -> metrics::MetricStoreSettings {
     metrics::MetricStoreSettings { page_samples: 20, ..metrics::MetricStoreSettings::default() }
 }
 
-struct FakePayload(Bytes);
-
-impl logs::StoredPayload for FakePayload {
-    fn read(&self) -> std::io::Result<Bytes> {
-        Ok(self.0.clone())
-    }
-}
-
 impl TestWorld {
     pub fn new(signal: Signal, shards: u32) -> TestWorld {
         let pool = Arc::new(HeadPartPool::new(ByteSize(u64::MAX)));
@@ -221,7 +213,7 @@ impl TestWorld {
         match &shard.head {
             TestHead::Logs(head) => {
                 let payload: Bytes = encoding::snappy::compress(body).into();
-                let rest = Arc::new(FakePayload(payload.clone()));
+                let rest = Arc::new(payload.clone());
                 head.apply(shard.applied, header, &payload, rest).expect("applies");
             }
             TestHead::Metrics(head) => drop(head.apply(shard.applied, header, body).expect("applies")),

@@ -1,18 +1,14 @@
 //! Machines with `FollowerMode::KeepLog`, which see the log only while their node leads.
 
 use crate::world::{
-    GROUP, ME, RaftTestCluster, SingleNode, TEST_TIMEOUT, deadline, open_recorded_as, propose, settings,
-    truncate_at_applied, voters, wait_for_leadership, wait_until,
+    GROUP, ME, RaftTestCluster, SingleNode, TEST_TIMEOUT, deadline, numbered_entries, open_recorded_as, propose,
+    settings, truncate_at_applied, voters, wait_for_leadership, wait_until,
 };
 use bytes::Bytes;
 use ouro_consensus::{ConsensusError, FollowerMode, NodeId};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
-
-fn numbered_entries(range: std::ops::Range<usize>) -> Vec<Bytes> {
-    range.map(|n| Bytes::from(format!("entry {n}"))).collect()
-}
 
 fn other_voters(node: NodeId) -> impl Iterator<Item = NodeId> {
     voters().into_iter().filter(move |other| *other != node)

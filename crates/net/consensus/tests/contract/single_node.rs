@@ -1,17 +1,14 @@
 //! A single node.
 
 use crate::world::{
-    GROUP, ME, SingleNode, deadline, open_recorded, propose, settings, wait_for_leadership, wait_for_status, wait_until,
+    GROUP, ME, SingleNode, deadline, numbered_entries, open_recorded, propose, settings, wait_for_leadership,
+    wait_for_status, wait_until,
 };
 use bytes::Bytes;
 use model::{ByteSize, GroupId};
 use ouro_consensus::{ConsensusError, ConsensusSettings, NodeId};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-
-fn numbered_entries(range: std::ops::Range<usize>) -> Vec<Bytes> {
-    range.map(|n| Bytes::from(format!("entry {n}"))).collect()
-}
 
 #[tokio::test]
 async fn entries_are_acknowledged_applied_and_there_again_after_a_restart() {

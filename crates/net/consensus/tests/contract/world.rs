@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 use journal::faults::DiskFaults;
-use model::{ByteSize, GroupId};
+use model::{ByteSize, GroupId, lock};
 use ouro_consensus::{
     CommittedEntry, ConsensusError, ConsensusSettings, FollowerMode, GroupStatus, NoPeers, NodeId, RaftGroup, RaftHost,
     RaftTransport, StateMachine,
 };
 use std::collections::{BTreeMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::time::Instant;
@@ -67,7 +67,7 @@ pub struct CallRecorder {
 
 impl CallRecorder {
     pub fn calls(&self) -> MutexGuard<'_, RecordedCalls> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.seen)
     }
 
     pub fn entries(&self) -> Vec<Bytes> {
@@ -231,6 +231,10 @@ pub async fn wait_for_leadership(group: &RaftGroup) -> GroupStatus {
 
 pub async fn propose(group: &RaftGroup, data: impl Into<Bytes>) -> u64 {
     group.propose(data.into()).await.expect("is logged").index
+}
+
+pub fn numbered_entries(range: std::ops::Range<usize>) -> Vec<Bytes> {
+    range.map(|n| Bytes::from(format!("entry {n}"))).collect()
 }
 
 pub fn deadline() -> Instant {

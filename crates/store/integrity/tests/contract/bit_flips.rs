@@ -4,7 +4,7 @@
 use block::{MemorySections, PartSections, SegmentMeta, TenantPart};
 use bytes::Bytes;
 use control::catalog::ObjectName;
-use logs::{LineSelection, LogHead, LogPartReader, LogStoreSettings, StoredPayload};
+use logs::{LineSelection, LogHead, LogPartReader, LogStoreSettings};
 use metrics::{MetricEncoder, MetricPartReader, MetricStoreSettings};
 use model::{BatchId, Labels, SeriesSamples, ShardId, Signal, TenantId, TimeRange};
 use ouro_integrity::{LoadedObject, PartCondition, PartFinding, SalvagedObject, verify_object};
@@ -13,7 +13,7 @@ use spans::fixture::{PlainSpan, table_of};
 use spans::{NumberField, SpanColumns, SpanTable};
 use std::sync::Arc;
 use traces::{TracePartReader, TracePartWriter, encode_row_group};
-use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
+use wire::batch::BatchHeader;
 
 const GROUP_ROWS: usize = 20;
 const FLIPS: u64 = 200;
@@ -31,14 +31,6 @@ fn scatter(seed: u64) -> u64 {
     (seed + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 24
 }
 
-struct MemoryPayload(Bytes);
-
-impl StoredPayload for MemoryPayload {
-    fn read(&self) -> std::io::Result<Bytes> {
-        Ok(self.0.clone())
-    }
-}
-
 fn encode_lines(rows: &[PlainRow]) -> TenantPart {
     let labels = r#"{app="a"}"#;
     let mut builder = wire::loki::LokiPushBuilder::new();
@@ -47,21 +39,11 @@ fn encode_lines(rows: &[PlainRow]) -> TenantPart {
         builder.entry(*time, &format!("the stored value {value}"), None::<(&str, &str)>);
     }
     let body = builder.finish();
-    let times = TimeRange::new(rows[0].0, rows[rows.len() - 1].0);
-    let rows = rows.len() as u32;
-    let header = BatchHeader {
-        id: BatchId(1),
-        tenant: TenantId::anonymous(),
-        format: BodyFormat::LokiPush,
-        rows,
-        body_len: body.len() as u32,
-        times,
-        streams: vec![StreamHeader { key: wire::loki::stream_key(labels), rows, times }],
-    };
+    let header = BatchHeader::of_loki_push(BatchId(1), TenantId::anonymous(), &body).expect("a push");
 
     let payload = Bytes::from(encoding::snappy::compress(&body));
     let head = LogHead::new(LogStoreSettings::default());
-    head.apply(1, &header, &payload, Arc::new(MemoryPayload(payload.clone()))).expect("applies");
+    head.apply(1, &header, &payload, Arc::new(payload.clone())).expect("applies");
     let part = head.freeze(1).encode().next().expect("a part").expect("encodes");
 
     // A flush does not divide a batch, and a merge does.

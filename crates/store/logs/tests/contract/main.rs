@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
+use wire::batch::{BatchHeader, BodyFormat};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct TestLine {
@@ -42,29 +42,16 @@ impl StoredPayload for CountingPayload {
 /// A batch with a stream for each run of lines with the same labels.
 fn batch(tenant: &str, lines: &[TestLine]) -> (BatchHeader, Bytes) {
     let mut builder = wire::loki::LokiPushBuilder::new();
-    let mut all = TimeRange::EMPTY;
-    let mut streams = Vec::new();
     for run in lines.chunk_by(|a, b| a.labels == b.labels) {
         builder.begin_stream(&run[0].labels);
-        let mut times = TimeRange::EMPTY;
         for line in run {
             let metadata = line.metadata.iter().map(|(n, v)| (n.as_str(), v.as_str()));
             builder.entry(line.time, &line.text, metadata);
-            times.include(line.time);
         }
-        all = all.union(times);
-        streams.push(StreamHeader { key: wire::loki::stream_key(&run[0].labels), rows: run.len() as u32, times });
     }
     let body = builder.finish();
-    let header = BatchHeader {
-        id: BatchId(1),
-        tenant: TenantId::new(tenant).expect("a tenant"),
-        format: BodyFormat::LokiPush,
-        rows: lines.len() as u32,
-        body_len: body.len() as u32,
-        times: all,
-        streams,
-    };
+    let tenant = TenantId::new(tenant).expect("a tenant");
+    let header = BatchHeader::of_loki_push(BatchId(1), tenant, &body).expect("a push");
     (header, encoding::snappy::compress(&body).into())
 }
 

@@ -3,48 +3,26 @@
 use block::{MemorySections, TenantPart};
 use bytes::Bytes;
 use model::{BatchId, ByteSize, TenantId, TimeRange};
-use ouro_logs::{LineSelection, LogHead, LogMerge, LogPartReader, LogStoreSettings, StoredPayload};
+use ouro_logs::{LineSelection, LogHead, LogMerge, LogPartReader, LogStoreSettings};
 use proptest::prelude::*;
 use std::collections::HashSet;
 use std::sync::Arc;
-use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
+use wire::batch::BatchHeader;
 
 /// App, time, text, and a value of structured metadata, if there is one.
 type LineTuple = (String, i64, String, String);
 
-struct InMemoryPayload(Bytes);
-
-impl StoredPayload for InMemoryPayload {
-    fn read(&self) -> std::io::Result<Bytes> {
-        Ok(self.0.clone())
-    }
-}
-
 fn batch(lines: &[LineTuple]) -> (BatchHeader, Bytes) {
     let mut builder = wire::loki::LokiPushBuilder::new();
-    let mut all = TimeRange::EMPTY;
-    let mut streams = Vec::new();
     for run in lines.chunk_by(|a, b| a.0 == b.0) {
         let labels = format!("{{app={:?}}}", run[0].0);
         builder.begin_stream(&labels);
-        let mut times = TimeRange::EMPTY;
         for (_, time, text, metadata) in run {
             builder.entry(*time, text, (!metadata.is_empty()).then_some(("trace", metadata.as_str())));
-            times.include(*time);
         }
-        all = all.union(times);
-        streams.push(StreamHeader { key: wire::loki::stream_key(&labels), rows: run.len() as u32, times });
     }
     let body = builder.finish();
-    let header = BatchHeader {
-        id: BatchId(1),
-        tenant: TenantId::anonymous(),
-        format: BodyFormat::LokiPush,
-        rows: lines.len() as u32,
-        body_len: body.len() as u32,
-        times: all,
-        streams,
-    };
+    let header = BatchHeader::of_loki_push(BatchId(1), TenantId::anonymous(), &body).expect("a push");
     (header, encoding::snappy::compress(&body).into())
 }
 
@@ -57,7 +35,7 @@ fn flushed(batches: &[Vec<LineTuple>]) -> Option<LogPartReader> {
     let head = LogHead::new(settings());
     for (index, lines) in batches.iter().enumerate() {
         let (header, payload) = batch(lines);
-        head.apply(index as u64 + 1, &header, &payload, Arc::new(InMemoryPayload(payload.clone()))).expect("applies");
+        head.apply(index as u64 + 1, &header, &payload, Arc::new(payload.clone())).expect("applies");
     }
     let part = head.freeze(batches.len() as u64).encode().next()?.expect("encodes");
     Some(open(part))
@@ -154,7 +132,7 @@ fn damage_is_an_error() {
     let input: Vec<LineTuple> = (0..200).map(line).collect();
     let head = LogHead::new(settings());
     let (header, payload) = batch(&input);
-    head.apply(1, &header, &payload, Arc::new(InMemoryPayload(payload.clone()))).expect("applies");
+    head.apply(1, &header, &payload, Arc::new(payload.clone())).expect("applies");
     let mut part = head.freeze(1).encode().next().expect("a part").expect("encodes");
     for (_, data) in part.sections.iter_mut().filter(|(kind, _)| *kind == 3) {
         let mut bytes = data.to_vec();
