@@ -233,7 +233,7 @@ impl SeriesSamples {
 }
 
 /// Keeps the elements whose flag is set; an empty vector stays empty.
-fn retain_flagged<T>(all: &mut Vec<T>, keep: &[bool]) {
+pub fn retain_flagged<T>(all: &mut Vec<T>, keep: &[bool]) {
     let mut places = keep.iter();
     all.retain(|_| places.next().copied().unwrap_or(false));
 }

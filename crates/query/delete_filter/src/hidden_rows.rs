@@ -3,6 +3,7 @@
 use crate::error::SelectorError;
 use crate::selector::DeleteSelector;
 use control::deletes::DeleteRequest;
+use model::rows::retain_flagged;
 use model::{Exemplar, Labels, LogPage, MatchOp, Matcher, SeriesSamples, TimeRange};
 
 /// Rows that must not be returned by queries or written by merges.
@@ -76,9 +77,9 @@ impl HiddenRows {
         }
         let is_shown = |time: i64| !own.iter().any(|(_, range)| range.contains(time));
         let shown: Vec<bool> = series.times.iter().map(|time| is_shown(*time)).collect();
-        retain_marked(series.times.to_mut(), &shown);
-        retain_marked(&mut series.values, &shown);
-        retain_marked(&mut series.starts, &shown);
+        retain_flagged(series.times.to_mut(), &shown);
+        retain_flagged(&mut series.values, &shown);
+        retain_flagged(&mut series.starts, &shown);
         series.histograms.retain(|sample| is_shown(sample.time));
     }
 
@@ -87,12 +88,6 @@ impl HiddenRows {
         let own = self.selections_for(labels);
         exemplars.retain(|exemplar| !own.iter().any(|(_, range)| range.contains(exemplar.time)));
     }
-}
-
-/// Keeps the elements whose entry in `keep` is true. An empty vector stays empty.
-fn retain_marked<T>(all: &mut Vec<T>, keep: &[bool]) {
-    let mut places = keep.iter();
-    all.retain(|_| places.next().copied().unwrap_or(false));
 }
 
 #[cfg(test)]

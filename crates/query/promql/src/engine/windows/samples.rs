@@ -11,6 +11,7 @@ use eval::{
     column::{ColumnCell, SeriesColumn, StepGrid, is_absent},
     histogram::NativeHistogram,
 };
+use model::rows::retain_flagged;
 use model::{SeriesSamples, SharedTimes, histogram::ResetHint, rows::HistogramSample};
 use std::{cell::OnceCell, ops::Range, sync::Arc};
 
@@ -35,9 +36,9 @@ impl WindowedSamples {
         // Most series have none. This loop has no branches, so it is vectorized.
         if values.iter().fold(false, |found, value| found | is_absent(*value)) {
             let live: Vec<bool> = values.iter().map(|value| !is_absent(*value)).collect();
-            retain_marked(times.to_mut(), &live);
-            retain_marked(&mut values, &live);
-            retain_marked(&mut starts, &live);
+            retain_flagged(times.to_mut(), &live);
+            retain_flagged(&mut values, &live);
+            retain_flagged(&mut starts, &live);
         }
         histograms.retain(|sample| !is_stale(&sample.value));
         WindowedSamples {
@@ -139,12 +140,6 @@ impl WindowedSamples {
             end: bounds.1,
         }
     }
-}
-
-/// Keeps the elements that are marked in `keep`. An empty vector stays empty.
-fn retain_marked<T>(all: &mut Vec<T>, keep: &[bool]) {
-    let mut places = keep.iter();
-    all.retain(|_| places.next().copied().unwrap_or(false));
 }
 
 /// Removes the reset hint, since a subquery repeats and skips samples and the hint refers to the previous stored
