@@ -2,10 +2,10 @@
 
 use crate::merger::MergeSummary;
 use control::catalog::Catalog;
-use model::PerSignal;
+use model::{PerSignal, lock};
 use serde::Serialize;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use telemetry::{Exposition, TenantMetrics};
 
@@ -83,12 +83,12 @@ impl CompactorCounters {
                 }
             });
         }
-        *self.stored_bytes.lock().unwrap_or_else(PoisonError::into_inner) = bounded.snapshot();
+        *lock(&self.stored_bytes) = bounded.snapshot();
     }
 
     fn write_stored_bytes(&self, out: &mut Exposition) {
         let help = "Bytes in segments and blocks. Only the holder of the janitor lease reports them.";
-        for (tenant, by_signal) in self.stored_bytes.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+        for (tenant, by_signal) in lock(&self.stored_bytes).iter() {
             for (signal, bytes) in by_signal.iter() {
                 let labels = [("tenant", tenant.as_str()), ("signal", signal.name())];
                 out.gauge("ouro_tenant_stored_bytes", help, &labels, *bytes as f64);

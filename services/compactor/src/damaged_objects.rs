@@ -4,11 +4,12 @@ use crate::error::CompactorError;
 use bytes::Bytes;
 use control::catalog::Catalog;
 use integrity::{IntegrityError, LoadedObject, PartCondition, PartFinding, SalvagedObject};
+use model::lock;
 use node::{ComputePools, WorkKind};
 use objects::{ObjectStorage, ObjectStorageError};
 use signals::SignalRegistry;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use telemetry::Exposition;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
@@ -45,37 +46,42 @@ impl DamagedObjects {
     }
 
     pub fn list(&self) -> Vec<Arc<DamagedObject>> {
-        self.known().values().cloned().collect()
+        lock(&self.known).values().cloned().collect()
     }
 
     pub fn names(&self) -> Vec<String> {
-        self.known().keys().cloned().collect()
+        lock(&self.known).keys().cloned().collect()
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {
-        integrity::write_damage_metric(self.known().values().flat_map(|object| &object.findings), "compactor", out);
+        integrity::write_damage_metric(
+            lock(&self.known).values().flat_map(|object| &object.findings),
+            "compactor",
+            out,
+        );
     }
 
     /// Reads the loss markers that are new in a catalog, and forgets the objects that have left it.
     pub async fn follow_catalog(&self, catalog: &Catalog) -> Result<(), CompactorError> {
         let empty_blocks = catalog.blocks().filter(|block| block.rows == 0).map(|block| &block.name);
-        let is_new = |name: &&String| integrity::loss_marker::is_loss_marker(name) && !self.known().contains_key(*name);
+        let is_new =
+            |name: &&String| integrity::loss_marker::is_loss_marker(name) && !lock(&self.known).contains_key(*name);
         let markers: Vec<&String> = empty_blocks.filter(is_new).collect();
         for name in markers {
             self.check(catalog, name).await?;
         }
-        self.known().retain(|name, _| catalog.contains(name));
+        lock(&self.known).retain(|name, _| catalog.contains(name));
         Ok(())
     }
 
     /// Reads a whole object, and records whether it is damaged. It is only if a second read returns the same bytes.
     pub async fn check(&self, catalog: &Catalog, name: &str) -> Result<bool, CompactorError> {
         let (data, hash) = self.read(name).await?;
-        if self.known().get(name).is_some_and(|known| known.hash == hash) {
+        if lock(&self.known).get(name).is_some_and(|known| known.hash == hash) {
             return Ok(true);
         }
         if self.is_intact(name, data).await? {
-            self.known().remove(name);
+            lock(&self.known).remove(name);
             return Ok(false);
         }
 
@@ -91,7 +97,7 @@ impl DamagedObjects {
         }
 
         let damaged = DamagedObject { name: name.to_owned(), listed, findings, hash, since: Instant::now() };
-        self.known().insert(name.to_owned(), Arc::new(damaged));
+        lock(&self.known).insert(name.to_owned(), Arc::new(damaged));
         Ok(true)
     }
 
@@ -148,10 +154,6 @@ impl DamagedObjects {
         let hashed = data.clone();
         let hash = self.compute.run(WorkKind::Compactions, move || xxh3_64(&hashed)).await;
         Ok((Some(data), Some(hash)))
-    }
-
-    fn known(&self) -> MutexGuard<'_, BTreeMap<String, Arc<DamagedObject>>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -7,8 +7,9 @@
 use crate::control_group::ControlGroup;
 use crate::error::CompactorError;
 use control::catalog::{CatalogCommand, CatalogReply, CompactionLease};
+use model::lock;
 use std::hash::{BuildHasher, Hasher, RandomState};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -135,7 +136,7 @@ impl HeldLease {
     pub async fn renew(&self) -> Result<u64, CompactorError> {
         let requested_at = Instant::now();
         let answer = propose_lease(&self.control, self.lease.clone()).await;
-        let mut until = self.valid_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut until = lock(&self.valid_until);
         match answer {
             Ok((lease, version)) if lease.holder == self.lease.holder && lease.epoch == self.epoch => {
                 *until = (requested_at + self.ttl).max(*until);
@@ -152,7 +153,7 @@ impl HeldLease {
 
     /// Returns an error if another compactor may hold the lease. Nothing may be written then.
     pub fn check_valid(&self) -> Result<(), CompactorError> {
-        match Instant::now() < *self.valid_until.lock().unwrap_or_else(PoisonError::into_inner) {
+        match Instant::now() < *lock(&self.valid_until) {
             true => Ok(()),
             false => Err(CompactorError::LeaseLost { epoch: self.epoch }),
         }

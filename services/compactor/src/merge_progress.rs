@@ -1,10 +1,10 @@
 //! Tracks the progress of running merges for the status API.
 
 use crate::merge_planner::MergeJob;
-use model::TenantId;
+use model::{TenantId, lock};
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use tokio::time::Instant;
 
 /// The running merges of one compactor by the epoch of their lease: one job, and possibly the rebuild of damaged
@@ -56,13 +56,13 @@ impl MergeProgress {
 
     /// Returns the merge that has been running longest.
     pub fn oldest_merge(&self) -> Option<MergeStatus> {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = lock(&self.0);
         let (_, running) = all.first_key_value()?;
         Some(MergeStatus { seconds: running.since.elapsed().as_secs(), ..running.merge.clone() })
     }
 
     fn update(&self, change: impl FnOnce(&mut BTreeMap<u64, RunningMerge>)) {
-        change(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        change(&mut lock(&self.0));
     }
 }
 

@@ -32,8 +32,8 @@ use control::placement::PlacementTable;
 use control::state::{
     ChangeLog, ClusterCommand, ClusterReply, ControlPart, ControlState, FeatureVersion, encode_entry,
 };
-use model::{ByteSize, GroupId, ShardId};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use model::{ByteSize, GroupId, ShardId, lock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 use telemetry::Exposition;
 use tokio::sync::watch::{Receiver, Sender};
@@ -126,7 +126,7 @@ impl StateMachine for ControlStateMachine {
 
 impl ControlReplicaState {
     fn lock(&self) -> MutexGuard<'_, AppliedState> {
-        self.applied_state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.applied_state)
     }
 
     fn publish(&self, state: &ControlState) {

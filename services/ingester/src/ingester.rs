@@ -22,13 +22,13 @@ use block::HeadPartPool;
 use consensus::{NoPeers, RaftGroup, RaftHost};
 use control::state::{ClusterCommand, FeatureVersion};
 use integrity::ownership::HeartbeatWatch;
-use model::{ByteSize, GroupId, ShardCounts, ShardId, TenantId, TimeRange};
+use model::{ByteSize, GroupId, ShardCounts, ShardId, TenantId, TimeRange, lock};
 use node::{ComputePools, ProcessFault, ProcessHealth, ProcessNode};
 use objects::ObjectStorage;
 use signals::{HeadContext, ShardQuery, SignalRegistry};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use telemetry::Exposition;
 use tenancy::LimitTable;
@@ -324,11 +324,11 @@ impl Ingester {
     }
 
     pub(crate) fn stop_phase(&self) -> StopPhase {
-        *self.inner.stop_phase.lock().unwrap_or_else(PoisonError::into_inner)
+        *lock(&self.inner.stop_phase)
     }
 
     pub(crate) fn set_stop_phase(&self, phase: StopPhase) {
-        *self.inner.stop_phase.lock().unwrap_or_else(PoisonError::into_inner) = phase;
+        *lock(&self.inner.stop_phase) = phase;
     }
 
     /// The phase for other ingesters. This one is closed only once the appends that it had accepted are over.

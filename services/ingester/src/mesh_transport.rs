@@ -6,9 +6,10 @@ use crate::zstd_readers::ZstdReaders;
 use bytes::Bytes;
 use consensus::{NodeId, RaftHost, RaftTransport};
 use mesh::{Mesh, PeerIdentity};
+use model::lock;
 use node::StopSignal;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -56,7 +57,7 @@ impl MeshTransport {
 impl RaftTransport for MeshTransport {
     /// Drops messages if the queue is full; Raft sends them again.
     fn send(&self, to: NodeId, messages: Bytes) {
-        let mut peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = lock(&self.peers);
         let sender = peers.entry(to.0).or_insert_with(|| self.start_stream(to));
         if sender.try_send(messages).is_err() {
             let _ = self.unreached.try_send(to);

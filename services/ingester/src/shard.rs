@@ -5,14 +5,14 @@ use crate::settings::FlushSettings;
 use crate::shard_snapshot::{self, FlushPosition, RecentBatches};
 use bytes::Bytes;
 use consensus::RaftGroup;
-use model::{BatchId, ShardId};
+use model::{BatchId, ShardId, lock};
 use signals::{
     DecodedBatch, FrozenHead, HeadContext, HeadView, PayloadLocation, RegisteredSignal, ShardHead, ShardHeadStats,
     SignalProfile,
 };
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
@@ -257,11 +257,11 @@ impl LocalShard {
 
     /// Stores decoded batches until they are applied.
     pub fn store_decoded(&self, decoded: Vec<(BatchId, DecodedBatch)>) {
-        self.decoded.lock().unwrap_or_else(PoisonError::into_inner).extend(decoded);
+        lock(&self.decoded).extend(decoded);
     }
 
     pub fn drop_decoded(&self, ids: &[BatchId]) {
-        let mut decoded = self.decoded.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut decoded = lock(&self.decoded);
         ids.iter().for_each(|id| drop(decoded.remove(id)));
     }
 
@@ -314,7 +314,7 @@ impl LocalShard {
             } else if index > state.flushed.through {
                 let start = batch.payload.as_ptr() as usize - entry.as_ptr() as usize;
                 let location = PayloadLocation { entry: handle.clone(), range: start..start + batch.payload.len() };
-                let decoded = self.decoded.lock().unwrap_or_else(PoisonError::into_inner).remove(&batch.header.id);
+                let decoded = lock(&self.decoded).remove(&batch.header.id);
                 state.oldest_arrival.get_or_insert_with(Instant::now);
                 state.rows_through = index;
                 if let Err(error) = state.head.apply(index, batch, decoded, location) {
@@ -446,7 +446,7 @@ impl LocalShard {
     }
 
     fn lock(&self) -> MutexGuard<'_, ShardState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 }
 

@@ -5,8 +5,9 @@
 //! announcement belongs to the running process, and a downgrade takes it back.
 
 use consensus::{NodeId, RaftGroup};
+use model::lock;
 use std::collections::HashSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use tonic::metadata::{MetadataMap, MetadataValue};
 
 const ANNOUNCEMENT_KEY: &str = "ouro-reads-zstd";
@@ -26,23 +27,19 @@ impl ZstdReaders {
     /// Records what the metadata of a peer's Raft stream announces.
     pub fn record_stream(&self, peer: NodeId, metadata: &MetadataMap) {
         match metadata.contains_key(ANNOUNCEMENT_KEY) {
-            true => self.nodes().insert(peer),
-            false => self.nodes().remove(&peer),
+            true => lock(&self.0).insert(peer),
+            false => lock(&self.0).remove(&peer),
         };
     }
 
     pub fn contains(&self, node: NodeId) -> bool {
-        self.nodes().contains(&node)
+        lock(&self.0).contains(&node)
     }
 
     /// Whether all voters and learners of the group read Zstandard.
     pub fn contains_members(&self, group: &RaftGroup) -> bool {
         let status = group.status();
         status.voters.iter().chain(status.learners.iter()).all(|node| self.contains(*node))
-    }
-
-    fn nodes(&self) -> MutexGuard<'_, HashSet<NodeId>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

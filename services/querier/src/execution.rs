@@ -19,12 +19,12 @@ use crate::read_control::read_budget::ReadBudget;
 use crate::read_control::read_counters::ReadCounters;
 use crate::rows::tenant_rows::TenantScope;
 use crate::trace_rows::TraceRows;
-use model::Reason;
 use model::clock::unix_millis;
+use model::{Reason, lock};
 use node::{ComputePools, ReadPermit};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use telemetry::child_span;
 use tenancy::{ReadAccess, TenantAccess, TenantLimits};
@@ -105,12 +105,12 @@ impl QueryExecutor {
             let slot = slot.clone();
             Box::new(move |context| {
                 let answer = work(context)?;
-                *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(answer);
+                *lock(&slot) = Some(answer);
                 Ok(())
             })
         };
         let warnings = self.run_query_work(admitted, options, Box::new(repeatable)).await?;
-        let answer = answer.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let answer = lock(&answer).take();
         answer
             .map(|answer| (answer, warnings))
             .ok_or_else(|| QueryError::new(Reason::Internal, "the query returned no result"))

@@ -11,9 +11,9 @@ use crate::rows::tenant_rows::TenantScope;
 use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::SpareThreads;
-use model::TimeRange;
+use model::{TimeRange, lock};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use stored_traces::{TraceBudget, TracePart, TraceSource};
 use trace_reader::TraceReader;
@@ -42,11 +42,7 @@ impl TraceRows {
 
     /// Must be called before a query runs again, since one of its parts could not be read.
     pub fn forget_parts(&self) {
-        *self.opened() = None;
-    }
-
-    fn opened(&self) -> MutexGuard<'_, Option<OpenedParts>> {
-        self.opened.lock().unwrap_or_else(PoisonError::into_inner)
+        *lock(&self.opened) = None;
     }
 
     pub fn tenants(&self) -> &[TraceReader] {
@@ -62,13 +58,13 @@ impl TraceRows {
 
 impl TraceSource for TraceRows {
     fn parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError> {
-        let opened = self.opened().clone();
+        let opened = lock(&self.opened).clone();
         let starts = opened.as_ref().map_or(starts, |opened| opened.starts.union(starts));
         if let Some(opened) = opened.filter(|opened| opened.starts == starts) {
             return Ok(opened.parts);
         }
         let parts = map_in_parallel(self.tenants(), |_| true, |tenant| tenant.open_parts(starts))?.concat();
-        *self.opened() = Some(OpenedParts { starts, parts: parts.clone() });
+        *lock(&self.opened) = Some(OpenedParts { starts, parts: parts.clone() });
         Ok(parts)
     }
 

@@ -1,12 +1,13 @@
 //! Fault injection for tests: a disk of limited size, failing writes and syncs, and crashes that revert unsynced
 //! writes.
 
+use model::lock;
 use rustix::io::Errno;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 /// A disk writes a sector completely or not at all.
 const SECTOR_BYTES: usize = 512;
@@ -75,7 +76,7 @@ impl DiskFaults {
     }
 
     fn unsynced(&self) -> Option<MutexGuard<'_, Vec<UnsyncedWrite>>> {
-        self.unsynced.as_ref().map(|all| all.lock().unwrap_or_else(PoisonError::into_inner))
+        self.unsynced.as_ref().map(lock)
     }
 
     /// Records the old content of a range that is about to be written.

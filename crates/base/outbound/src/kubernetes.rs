@@ -7,11 +7,12 @@ use crate::error::OutboundError;
 use crate::json_api::{JsonApiError, REQUEST_TIMEOUT, read_body, send_request};
 use crate::secret::SecretSource;
 use crate::tls::TlsClientConfig;
+use model::lock;
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use std::fmt;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 /// Where Kubernetes mounts the credentials of a pod.
@@ -51,7 +52,7 @@ impl KubernetesClient {
     /// Send the request with [`call`], or with [`send_request`] to read the response as a stream.
     pub fn request(&self, endpoint: ApiEndpoint, method: Method, path: &str) -> Result<OutboundRequest, OutboundError> {
         let url = format!("{}{path}", endpoint.url.trim_end_matches('/'));
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = lock(&self.current);
         current.take_if(|(known, _)| *known != endpoint);
         let (_, client) = current.get_or_insert_with(|| (endpoint.clone(), HttpClient::new(endpoint.client)));
         Ok(client.request(method, &url)?.header("accept", "application/json"))

@@ -12,10 +12,11 @@ use figment::error::{Actual, Kind};
 use figment::providers::Serialized;
 use figment::value::{Dict, Map, Value};
 use figment::{Figment, Metadata, Profile, Provider};
+use model::lock;
 use serde::{Serialize, de::DeserializeOwned};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 /// The sources of settings besides the defaults, weakest first: file, environment, flags.
 #[derive(Debug, Clone, Default)]
@@ -144,7 +145,7 @@ impl SettingsSources {
 
     /// Warnings of all loads so far: variables that match no setting.
     pub fn warnings(&self) -> Vec<String> {
-        self.warnings.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
+        lock(&self.warnings).iter().cloned().collect()
     }
 
     /// Loads settings over their defaults.
@@ -246,7 +247,7 @@ impl SettingsSources {
         if let Some(key) = find_nearest(&variable.key(), &list_keys(known)) {
             text.push_str(&format!("; did you mean {}?", variable_name(key)));
         }
-        self.warnings.lock().unwrap_or_else(PoisonError::into_inner).insert(text);
+        lock(&self.warnings).insert(text);
     }
 }
 

@@ -3,11 +3,11 @@
 use crate::limits::TenantLimits;
 use crate::retention::RetentionSettings;
 use arc_swap::ArcSwap;
-use model::{InvalidSetting, Signal, TenantId};
+use model::{InvalidSetting, Signal, TenantId, lock};
 use serde::{Deserialize, Serialize, de::Error};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 /// The limits of all tenants as written in settings: defaults, and for each tenant what differs.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
@@ -240,18 +240,18 @@ impl LimitTable {
 
     /// The current limits as they are written, with the templates that the API has given to tenants.
     pub fn overrides(&self) -> LimitOverrides {
-        let sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        let sources = lock(&self.sources);
         let mut overrides = sources.overrides.clone();
         overrides.assignments = sources.assignments.clone().into_iter().chain(overrides.assignments).collect();
         overrides
     }
 
     pub fn has_template(&self, name: &str) -> bool {
-        self.sources.lock().unwrap_or_else(PoisonError::into_inner).overrides.templates.contains_key(name)
+        lock(&self.sources).overrides.templates.contains_key(name)
     }
 
     fn change_sources(&self, change: impl FnOnce(&mut LimitSources)) {
-        let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sources = lock(&self.sources);
         change(&mut sources);
         self.resolved.store(Arc::new(sources.resolve()));
     }

@@ -1,11 +1,11 @@
 //! Why pushes and rows of each tenant were refused in the last hours. Kept in memory, in a bounded size.
 
 use crate::admit::{ReadAccess, TenantAccess};
-use model::TenantId;
 use model::clock::since_epoch;
+use model::{TenantId, lock};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::SystemTime;
 
 /// Refusals are counted for the current hour and this many before it.
@@ -42,7 +42,7 @@ struct ReasonHistory {
 impl RefusalLog {
     /// Records one push. Whoever may read the tenant sees `example`.
     pub fn record(&self, tenant: &TenantId, reason: &'static str, rows: u64, example: &str, now: SystemTime) {
-        let mut tenants = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tenants = lock(&self.0);
         if tenants.len() >= MAX_TENANTS && !tenants.contains_key(tenant) {
             let oldest = tenants.iter().min_by_key(|(_, reasons)| reasons.values().map(|one| one.last_seen).max());
             if let Some(oldest) = oldest.map(|(tenant, _)| tenant.clone()) {
@@ -59,17 +59,17 @@ impl RefusalLog {
 
     /// For a deleted tenant: the next one of its name must not see the examples.
     pub fn forget(&self, tenant: &TenantId) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(tenant);
+        lock(&self.0).remove(tenant);
     }
 
     /// The tenants that may have refusals, in no order.
     pub fn tenants(&self) -> Vec<TenantId> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).keys().cloned().collect()
+        lock(&self.0).keys().cloned().collect()
     }
 
     /// Returns a tenant's refusals by reason.
     pub fn list(&self, admitted: &TenantAccess<ReadAccess>, now: SystemTime) -> Vec<RefusalEntry> {
-        let tenants = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let tenants = lock(&self.0);
         let entries = tenants.get(admitted.tenant()).into_iter().flatten().map(|(reason, history)| {
             let recent = history.hours.range(first_hour(now)..);
             let (pushes, rows) = recent.fold((0, 0), |sum, (_, counts)| (sum.0 + counts.0, sum.1 + counts.1));

@@ -4,7 +4,7 @@ use crate::error::BuiltinSignalError;
 use eval::EvalError;
 use eval::source::{SelectHints, SeriesIter, SeriesSource, SourceError};
 use metrics::{LabelFilter, SeriesProjection};
-use model::{Matcher, TenantId, TimeRange};
+use model::{Matcher, TenantId, TimeRange, lock};
 use promql::PromqlOptions;
 use signals::{EmitReply, HeadReply, QueryResources, ShardQuery};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -39,7 +39,7 @@ impl PushdownSeries<'_> {
     ) -> metrics::HeadSeriesIter<'_> {
         let series =
             self.view.select_projected(self.tenant, matchers, range.intersect(self.range), &series_projection(hints));
-        self.ids.lock().unwrap_or_else(PoisonError::into_inner).extend(series.short_ids());
+        lock(&self.ids).extend(series.short_ids());
         series
     }
 }

@@ -10,12 +10,12 @@ use crate::replica_state::LogBase;
 use crate::settings::ConsensusSettings;
 use crate::state_machine::{FollowerMode, NodeId, StateMachine};
 use bytes::Bytes;
-use model::GroupId;
+use model::{GroupId, lock};
 use raft::eraftpb::ConfState;
 use std::collections::VecDeque;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use tokio::sync::watch;
 
 /// The state of a group, as this node knows it.
@@ -175,7 +175,7 @@ impl GroupSlot {
     }
 
     pub(crate) fn queue(&self) -> MutexGuard<'_, GroupQueue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.queue)
     }
 
     /// The membership as of `index`. None if that is before all that is known.
@@ -226,11 +226,11 @@ impl GroupSlot {
     }
 
     pub(crate) fn follower_progress(&self) -> MutexGuard<'_, Vec<ObservedProgress>> {
-        self.heard.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.heard)
     }
 
     fn members(&self) -> MutexGuard<'_, VecDeque<(u64, ConfState)>> {
-        self.members.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.members)
     }
 
     /// Marks the group as failed on this node.

@@ -10,7 +10,7 @@ use crate::replica::RaftReplica;
 use crate::replica_state::LogBase;
 use crate::state_machine::NodeId;
 use bytes::Bytes;
-use model::GroupId;
+use model::{GroupId, lock};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -231,6 +231,6 @@ impl Inbox {
     }
 
     fn lock(&self) -> MutexGuard<'_, InboxState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 }

@@ -2,7 +2,8 @@
 
 use crate::request_target::RequestPhase;
 use crate::settings::HttpSettings;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use model::lock;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -97,20 +98,16 @@ impl Default for ConnectionState {
 }
 
 impl ConnectionState {
-    fn progress(&self) -> MutexGuard<'_, ConnectionProgress> {
-        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records that data was read; the connection is in `phase` now.
     pub fn on_read(&self, phase: RequestPhase) {
-        let mut progress = self.progress();
+        let mut progress = lock(&self.progress);
         if phase != progress.phase || phase == RequestPhase::Body {
             (progress.phase, progress.since) = (phase, Instant::now());
         }
     }
 
     pub fn on_write(&self, is_blocked: bool) {
-        let mut progress = self.progress();
+        let mut progress = lock(&self.progress);
         match is_blocked {
             true => _ = progress.blocked_since.get_or_insert_with(Instant::now),
             false => progress.blocked_since = None,
@@ -119,12 +116,12 @@ impl ConnectionState {
 
     /// Records the upgrade to a WebSocket, whose handler has its own timeouts.
     pub fn on_upgrade(&self) {
-        self.progress().is_upgraded = true;
+        lock(&self.progress).is_upgraded = true;
     }
 
     /// Records a complete request head. The response counts as sent when the returned guard is dropped.
     pub fn begin_request(self: &Arc<ConnectionState>) -> PendingRequest {
-        let mut progress = self.progress();
+        let mut progress = lock(&self.progress);
         progress.has_request = true;
         progress.pending_requests += 1;
         PendingRequest(self.clone())
@@ -132,7 +129,7 @@ impl ConnectionState {
 
     /// Why the connection has to be closed now, if it has exceeded a timeout.
     pub fn overdue(&self, timeouts: ConnectionTimeouts, now: Instant) -> Option<CloseReason> {
-        let progress = self.progress();
+        let progress = lock(&self.progress);
         let has_passed = |since: Instant, limit: Duration| now.saturating_duration_since(since) >= limit;
         let is_blocked = progress.blocked_since.is_some_and(|since| has_passed(since, timeouts.stall));
         if progress.is_upgraded || progress.is_closing {
@@ -151,7 +148,7 @@ impl ConnectionState {
     /// The order in which connections are closed when there are too many: half-open ones first, then the longest idle
     /// one. `None` for connections in use.
     pub fn waiting_rank(&self, now: Instant) -> Option<(bool, Instant)> {
-        let progress = self.progress();
+        let progress = lock(&self.progress);
         let is_waiting = !progress.is_upgraded && !progress.is_closing && progress.pending_requests == 0;
         let is_old = now.saturating_duration_since(progress.since) >= MIN_WAIT;
         (is_waiting && is_old).then_some((!progress.is_half_open(), progress.since))
@@ -159,7 +156,7 @@ impl ConnectionState {
 
     /// Makes [`closed`](ConnectionState::closed) resolve.
     pub fn close(&self) {
-        self.progress().is_closing = true;
+        lock(&self.progress).is_closing = true;
         self.close.notify_one();
     }
 
@@ -186,7 +183,7 @@ pub struct PendingRequest(Arc<ConnectionState>);
 
 impl Drop for PendingRequest {
     fn drop(&mut self) {
-        let mut progress = self.0.progress();
+        let mut progress = lock(&self.0.progress);
         progress.pending_requests -= 1;
         progress.since = Instant::now();
     }

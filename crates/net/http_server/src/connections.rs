@@ -1,9 +1,10 @@
 //! All open connections: limits their number, and closes those that exceed a timeout.
 
 use crate::connection::{CloseReason, ConnectionState, ConnectionTimeouts};
+use model::lock;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use telemetry::Exposition;
 use tokio::sync::watch;
@@ -53,15 +54,11 @@ impl ConnectionTable {
         let _ = count.wait_for(|count| *count < self.limit).await;
     }
 
-    fn open(&self) -> MutexGuard<'_, HashMap<u64, Arc<ConnectionState>>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Counts a connection until the returned guard is dropped.
     pub fn register(self: &Arc<ConnectionTable>) -> OpenConnection {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let state = Arc::<ConnectionState>::default();
-        self.open().insert(id, state.clone());
+        lock(&self.open).insert(id, state.clone());
         self.count.send_modify(|count| *count += 1);
         OpenConnection { connections: self.clone(), id, state }
     }
@@ -69,7 +66,7 @@ impl ConnectionTable {
     /// Closes the connection that has waited longest for a request, if there is one.
     pub fn make_room(&self) {
         let now = Instant::now();
-        let open = self.open();
+        let open = lock(&self.open);
         let ranked = open.values().filter_map(|state| Some((state.waiting_rank(now)?, state)));
         if let Some((_, state)) = ranked.min_by_key(|(rank, _)| *rank) {
             self.close(state, CloseReason::Full);
@@ -94,7 +91,7 @@ impl ConnectionTable {
             let is_stopping = self.is_stopping.load(Ordering::Relaxed);
             let timeouts = if is_stopping { self.timeouts.when_stopping() } else { self.timeouts };
             let now = Instant::now();
-            for state in self.open().values() {
+            for state in lock(&self.open).values() {
                 if let Some(reason) = state.overdue(timeouts, now) {
                     self.close(state, reason);
                 }
@@ -127,7 +124,7 @@ pub struct OpenConnection {
 
 impl Drop for OpenConnection {
     fn drop(&mut self) {
-        self.connections.open().remove(&self.id);
+        lock(&self.connections.open).remove(&self.id);
         self.connections.count.send_modify(|count| *count -= 1);
     }
 }

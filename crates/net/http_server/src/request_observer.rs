@@ -7,9 +7,10 @@ use axum::routing::Route;
 use futures::TryFutureExt;
 use futures::future::BoxFuture;
 use http::{HeaderName, HeaderValue};
+use model::lock;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 use telemetry::traces::{REQUEST_ID_HEADER, TRACEPARENT_HEADER, TraceContext, UNTRACED_HEADER};
@@ -57,8 +58,8 @@ impl RequestObserver {
 
     pub fn write_metrics(&self, out: &mut Exposition) {
         let help = "Time from the head of an HTTP request to the head of its response.";
-        for route in self.0.lock().unwrap_or_else(PoisonError::into_inner).values() {
-            let by_status = route.by_status.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        for route in lock(&self.0).values() {
+            let by_status = lock(&route.by_status).clone();
             for (status, histogram) in by_status {
                 let RouteClass { kind, signal } = route.class;
                 let status = status.to_string();
@@ -71,13 +72,13 @@ impl RequestObserver {
     fn register(&self, pattern: &str, class: RouteClass) -> Arc<RouteMetrics> {
         let (by_status, failure_logged) = Default::default();
         let new = Arc::new(RouteMetrics { pattern: pattern.to_owned(), class, by_status, failure_logged });
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(pattern.to_owned()).or_insert(new).clone()
+        lock(&self.0).entry(pattern.to_owned()).or_insert(new).clone()
     }
 }
 
 impl RouteMetrics {
     fn should_log_failure(&self) -> bool {
-        let mut logged = self.failure_logged.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logged = lock(&self.failure_logged);
         let is_due = logged.is_none_or(|at| at.elapsed() >= FAILURE_LOG_INTERVAL);
         if is_due {
             *logged = Some(Instant::now());
@@ -154,7 +155,7 @@ impl Drop for ObservedRequest {
         let route = &self.route;
         let status = self.status;
         let took = self.started.elapsed();
-        route.by_status.lock().unwrap_or_else(PoisonError::into_inner).entry(status).or_default().observe(took);
+        lock(&route.by_status).entry(status).or_default().observe(took);
         let request_id = self.id.to_str().ok();
         tracing::record_all!(self.span, request_id, http.response.status_code = status);
         if status >= 500 && route.should_log_failure() {

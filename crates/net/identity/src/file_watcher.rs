@@ -3,8 +3,8 @@
 use crate::certificate_files::CertificateFiles;
 use crate::own_identity::OwnIdentity;
 use crate::tls_configs::TlsConfigs;
+use model::lock;
 use std::pin::pin;
-use std::sync::PoisonError;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The result of a check of the files.
@@ -69,7 +69,7 @@ impl OwnIdentity {
     /// Checks the files once. Blocks for about a millisecond.
     pub fn reload_files(&self) -> ReloadResult {
         let inner = self.inner();
-        let mut watched = inner.watched.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut watched = lock(&inner.watched);
         let (files, error) = match CertificateFiles::read(&inner.settings) {
             Ok(files) if files == watched.loaded => {
                 watched.bad = None;

@@ -1,10 +1,11 @@
 //! Counts rejected connections, and limits their log lines.
 
 use crate::peer_rejection::RejectionCause;
+use model::lock;
 use std::collections::HashMap;
 use std::net::IpAddr;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// Minimum time between log lines with the same cause and address.
@@ -32,7 +33,7 @@ impl RejectionLog {
     /// logged since the previous line.
     pub(crate) fn count(&self, cause: RejectionCause, from: IpAddr, now: Instant) -> Option<u64> {
         self.counts[cause as usize].fetch_add(1, Relaxed);
-        let mut lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lines = lock(&self.lines);
         let mut key = (cause, Some(from));
         if lines.len() >= MAX_REMEMBERED && !lines.contains_key(&key) {
             lines.retain(|_, line| now.saturating_duration_since(line.at) < MIN_LOG_INTERVAL);

@@ -3,9 +3,10 @@
 use futures::TryFutureExt;
 use hyper_util::rt::TokioIo;
 use identity::{ExpectedPeer, PeerConnector};
+use model::lock;
 use std::collections::HashMap;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -49,7 +50,7 @@ impl LinkPool {
 
     pub fn link_to(&self, to: &LinkTarget) -> ServiceLink {
         let now = Instant::now();
-        let mut made = self.made.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut made = lock(&self.made);
         if let Some(found) = made.get_mut(to) {
             found.used = now;
             return found.link.clone();

@@ -7,10 +7,10 @@ use crate::leader_lookup;
 use crate::mesh::Mesh;
 use control::placement::PlacementTable;
 use model::clock::unix_millis;
-use model::{GroupId, Role, ShardId};
+use model::{GroupId, Role, ShardId, lock};
 use outbound::backoff::RetryBackoff;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout_at};
@@ -223,7 +223,7 @@ impl ShardDirectory {
     }
 
     fn leaders(&self) -> MutexGuard<'_, HashMap<ShardId, u64>> {
-        self.inner.leaders.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.inner.leaders)
     }
 }
 

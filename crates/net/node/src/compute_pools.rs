@@ -5,8 +5,8 @@ mod request_pool;
 mod work_pool;
 
 use crate::read_permits::{ReadPermit, ReadPermits};
-use model::MemoryPool;
-use std::sync::{Arc, Mutex, PoisonError};
+use model::{MemoryPool, lock};
+use std::sync::{Arc, Mutex};
 use telemetry::Exposition;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use work_pool::WorkPool;
@@ -134,10 +134,10 @@ impl ComputePools {
         run_blocking(Box::new(move || {
             // Held until the work ends, even if the caller no longer waits.
             let _held = held;
-            *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(work());
+            *lock(&slot) = Some(work());
         }))
         .await;
-        let result = result.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let result = lock(&result).take();
         match result {
             Some(result) => result,
             // The runtime is shutting down, so no caller waits for the result.

@@ -1,8 +1,9 @@
 //! The current faults of a process, and whether it is ready. Each fault appears in the log, in the metric `ouro_fault`
 //! and in the answer of `/ready`.
 
+use model::lock;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use telemetry::Exposition;
 use tokio::time::Instant;
@@ -116,13 +117,9 @@ struct RaisedFault {
 }
 
 impl ProcessHealth {
-    fn lock(&self) -> MutexGuard<'_, HealthState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Raises a fault with this cause, or clears it if there is none.
     pub fn report(&self, fault: ProcessFault, cause: Option<String>) {
-        let faults = &mut self.lock().faults;
+        let faults = &mut lock(&self.0).faults;
         let now = Instant::now();
         let Some(cause) = cause else {
             if let Some(raised) = faults.remove(&fault) {
@@ -140,12 +137,12 @@ impl ProcessHealth {
     }
 
     pub fn has_fault(&self, fault: ProcessFault) -> bool {
-        self.lock().faults.contains_key(&fault)
+        lock(&self.0).faults.contains_key(&fault)
     }
 
     /// Sets what the process waits for after its start. Anyone can read the text.
     pub fn set_unready_reason(&self, reason: Option<String>) {
-        self.lock().unready_reason = reason;
+        lock(&self.0).unready_reason = reason;
     }
 
     /// Why the process should get no requests. Most faults are no reason: they hit all members alike, and each can
@@ -153,7 +150,7 @@ impl ProcessHealth {
     pub fn unready_reason(&self) -> Option<String> {
         match self.has_fault(ProcessFault::JournalFailed) {
             true => Some("rows cannot be stored".to_owned()),
-            false => self.lock().unready_reason.clone(),
+            false => lock(&self.0).unready_reason.clone(),
         }
     }
 
@@ -163,7 +160,7 @@ impl ProcessHealth {
             summary: fault.summary(),
             cause: raised.cause.clone(),
         };
-        self.lock().faults.iter().map(describe).collect()
+        lock(&self.0).faults.iter().map(describe).collect()
     }
 
     /// Returns a line for each fault. Causes name buckets, files and addresses.
@@ -172,7 +169,7 @@ impl ProcessHealth {
             let cause = if shows_causes || fault.has_public_cause() { &raised.cause } else { "see the log" };
             format!("{} (for {} s): {cause}\n", fault.summary(), raised.since.elapsed().as_secs())
         };
-        self.lock().faults.iter().map(describe).collect()
+        lock(&self.0).faults.iter().map(describe).collect()
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {

@@ -5,9 +5,10 @@ use crate::health::ProcessHealth;
 use crate::memory_watcher;
 use crate::stop_signal::StopSignal;
 use crate::task_gate::TaskGate;
+use model::lock;
 use settings::SettingsSources;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -116,7 +117,7 @@ impl ProcessNode {
                 stop.send_replace(true);
             }
         });
-        self.inner.tasks.lock().unwrap_or_else(PoisonError::into_inner).push((name, watched));
+        lock(&self.inner.tasks).push((name, watched));
     }
 
     /// Runs `preparation` between a request to stop and the stop signal, while all other tasks still work. A process has
@@ -160,7 +161,7 @@ impl ProcessNode {
         let end = tokio::time::Instant::now() + deadline;
         let mut late = Vec::new();
         loop {
-            let task = self.inner.tasks.lock().unwrap_or_else(PoisonError::into_inner).pop();
+            let task = lock(&self.inner.tasks).pop();
             let Some((name, mut task)) = task else { return late };
             if tokio::time::timeout_at(end, &mut task).await.is_err() {
                 task.abort();

@@ -5,8 +5,9 @@
 //! Waiting queries are served in this order: first the tenant with the fewest permits, then the one that was served
 //! least recently.
 
+use model::lock;
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use tokio::sync::oneshot;
 
 /// Cheap to clone.
@@ -59,7 +60,7 @@ impl ReadPermits {
     pub async fn acquire(&self, holder: &str) -> ReadPermit {
         loop {
             let turn = {
-                let mut state = self.lock();
+                let mut state = lock(&self.0);
                 if state.may_start(holder) {
                     return self.grant(&mut state, holder.into());
                 }
@@ -78,12 +79,12 @@ impl ReadPermits {
 
     /// Returns one of the shared permits if one is free now. For work that another member could do instead.
     pub fn try_acquire(&self, holder: &str) -> Option<ReadPermit> {
-        let mut state = self.lock();
+        let mut state = lock(&self.0);
         (state.taken < state.shared).then(|| self.grant(&mut state, holder.into()))
     }
 
     pub fn counts(&self) -> ReadCounts {
-        let state = self.lock();
+        let state = lock(&self.0);
         let waiting = |holder: &PermitHolder| holder.waiting.iter().filter(|waiter| !waiter.is_closed()).count();
         ReadCounts { running: state.taken, waiting: state.holders.values().map(waiting).sum() }
     }
@@ -96,7 +97,7 @@ impl ReadPermits {
 
     fn release(&self, holder: &Arc<str>) {
         let mut served = Vec::new();
-        let mut state = self.lock();
+        let mut state = lock(&self.0);
         state.taken -= 1;
         state.turns += 1;
         let turn = state.turns;
@@ -112,10 +113,6 @@ impl ReadPermits {
             // If the waiter is gone, this drops the permit, and the next waiter gets it.
             drop(waiter.send(place));
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, ReadPermitsState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -170,7 +167,7 @@ mod tests {
         assert_eq!(places.counts(), ReadCounts { running: 3, waiting: 0 });
         drop((heavy, cheap));
         assert_eq!(places.counts(), ReadCounts::default());
-        assert!(places.lock().holders.is_empty(), "tenants without permits are removed");
+        assert!(lock(&places.0).holders.is_empty(), "tenants without permits are removed");
     }
 
     #[tokio::test]

@@ -1,8 +1,9 @@
 //! Suspends the tasks of a simulated process: while the gate is shut, they are not polled.
 
+use model::lock;
 use std::cell::RefCell;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
 thread_local! {
@@ -37,11 +38,11 @@ impl TaskGate {
     }
 
     pub fn shut(&self) {
-        self.lock().shut = true;
+        lock(&self.0).shut = true;
     }
 
     pub fn open(&self) {
-        let mut state = self.lock();
+        let mut state = lock(&self.0);
         state.shut = false;
         let waiting = std::mem::take(&mut state.waiting);
         drop(state);
@@ -51,17 +52,13 @@ impl TaskGate {
     pub fn wrap_future<F: Future>(&self, future: F) -> GatedFuture<F> {
         GatedFuture { gate: self.clone(), future: Box::pin(future) }
     }
-
-    fn lock(&self) -> MutexGuard<'_, TaskGateState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl<F: Future> Future for GatedFuture<F> {
     type Output = F::Output;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
-        let mut state = self.gate.lock();
+        let mut state = lock(&self.gate.0);
         if state.shut {
             state.waiting.push(context.waker().clone());
             return Poll::Pending;

@@ -8,7 +8,7 @@ use crate::scan::part_set::{PartSet, TraceScanStats};
 use crate::scan::whole_traces::WholeTraceScan;
 use crate::source::TraceSource;
 use eval::source::SourceError;
-use model::TimeRange;
+use model::{TimeRange, lock};
 use spans::{SpanTable, TraceId};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::{Mutex, PoisonError};
@@ -81,7 +81,7 @@ impl NewestTraces<'_> {
     fn insert(&self, trace: TraceMatch) -> ReadResult<()> {
         let memory = self.parts.new_charge();
         memory.add(trace.memory_bytes())?;
-        let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut found = lock(&self.found);
         found.insert((trace.summary.times.min, trace.summary.id), (trace, memory));
         if found.len() > self.options.limit {
             found.pop_first();

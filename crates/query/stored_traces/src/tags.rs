@@ -9,7 +9,7 @@ use crate::scan::part_set::PartSet;
 use crate::source::TraceSource;
 use crate::visit::{SpanVisitor, scan_spans, scan_spans_of_traces};
 use eval::source::SourceError;
-use model::TimeRange;
+use model::{TimeRange, lock};
 use spans::{ColumnResult, NumberField, RowLevel, SpanTable, row_starts};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
@@ -61,17 +61,16 @@ pub fn tag_names(
 ) -> Result<BTreeMap<RowLevel, BTreeSet<String>>, SourceError> {
     let scan = TagScan::open(source, options, false)?;
     let list = Mutex::new(TagNameList { limit: options.limit, names: BTreeMap::new(), bytes: 0 });
-    let lock = || list.lock().unwrap_or_else(PoisonError::into_inner);
     scan.run(&|table, spans| {
         let keys = table.attribute_keys();
         // Most row groups have no new name, and none of their columns is read.
         let new_levels: BTreeSet<RowLevel> = {
-            let list = lock();
+            let list = lock(&list);
             keys.iter().filter(|key| list.wants(key.level, &key.name)).map(|key| key.level).collect()
         };
         for level in new_levels {
             let used = used_keys(table, level, spans).map_err(column_error)?;
-            let mut list = lock();
+            let mut list = lock(&list);
             used.into_iter().for_each(|key| list.add(level, &keys[key as usize].name));
         }
         Ok(())

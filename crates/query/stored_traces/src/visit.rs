@@ -8,7 +8,7 @@ use crate::scan::part_set::PartSet;
 use crate::scan::whole_traces::WholeTraceScan;
 use crate::source::TraceSource;
 use eval::source::SourceError;
-use model::TimeRange;
+use model::{TimeRange, lock};
 use spans::{NumberField, RowLevel, SpanTable};
 use std::sync::{Arc, Mutex, PoisonError};
 use traceql::SpansetPipeline;
@@ -81,10 +81,10 @@ fn with_states<S: Send>(
 ) -> ReadResult<Vec<S>> {
     let states = Mutex::new(vec![new_state()]);
     scan(&|table, rows| {
-        let idle = states.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        let idle = lock(&states).pop();
         let mut state = idle.unwrap_or_else(&new_state);
         visit(&mut state, table, rows)?;
-        states.lock().unwrap_or_else(PoisonError::into_inner).push(state);
+        lock(&states).push(state);
         Ok(())
     })?;
     Ok(states.into_inner().unwrap_or_else(PoisonError::into_inner))

@@ -7,11 +7,11 @@
 use crate::directory::{BlockMeta, SectionEntry};
 use crate::part::TenantPart;
 use bytes::Bytes;
-use model::{ByteSize, Signal, TenantId, TimeRange};
+use model::{ByteSize, Signal, TenantId, TimeRange, lock};
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -110,13 +110,13 @@ impl HeadPartPool {
 
     /// Makes parts readable by their ids, before they are listed for a querier.
     pub fn lease(&self, parts: &[Arc<HeadPart>]) {
-        self.lock_leases().extend(parts.iter().map(|part| (part.id, PartLease::new(part))));
+        lock(&self.leases).extend(parts.iter().map(|part| (part.id, PartLease::new(part))));
     }
 
     /// Returns a range of a leased part and renews the lease. `None` if the tenant has no such part any more, or if the
     /// part has no such range.
     pub fn read(&self, tenant: &TenantId, id: u128, range: Range<u64>) -> Option<Bytes> {
-        let mut leases = self.lock_leases();
+        let mut leases = lock(&self.leases);
         let lease = leases.get_mut(&id)?;
         let part = lease.part.upgrade().filter(|part| part.tenant == *tenant)?;
         *lease = PartLease::new(&part);
@@ -126,16 +126,12 @@ impl HeadPartPool {
 
     /// Ends the leases that were not renewed since the last call. Call it every [`HEAD_PART_LEASE`].
     pub fn expire_leases(&self) {
-        self.lock_leases().retain(|_, lease| {
+        lock(&self.leases).retain(|_, lease| {
             if !std::mem::take(&mut lease.is_renewed) {
                 lease.held = None;
             }
             lease.part.strong_count() > 0
         });
-    }
-
-    fn lock_leases(&self) -> MutexGuard<'_, HashMap<u128, PartLease>> {
-        self.leases.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

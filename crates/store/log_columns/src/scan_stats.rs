@@ -1,6 +1,7 @@
 //! Counts what scans of stored rows read and skip.
 
-use std::sync::{Mutex, PoisonError};
+use model::lock;
+use std::sync::Mutex;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ScanCounts {
@@ -25,10 +26,10 @@ pub struct ScanStats(Mutex<ScanCounts>);
 
 impl ScanStats {
     pub fn record(&self, change: impl FnOnce(&mut ScanCounts)) {
-        change(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        change(&mut lock(&self.0));
     }
 
     pub fn counts(&self) -> ScanCounts {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *lock(&self.0)
     }
 }

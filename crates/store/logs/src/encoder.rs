@@ -12,8 +12,8 @@ use crate::sorted_streams::SortedStreams;
 use crate::summary_section::SummarySectionBuilder;
 use block::codecs::frame::FrameCompressor;
 use block::{MemorySections, TenantPart};
-use model::{Labels, PackedLabels, TenantId, TimeRange};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use model::{Labels, PackedLabels, TenantId, TimeRange, lock};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 /// Buffers and learned templates, reused for every row group and tenant of a flush or merge.
 pub struct LogEncoder {
@@ -31,7 +31,7 @@ const TYPICAL_COMPRESSION_RATIO: u64 = 12;
 static IDLE_ENCODER: Mutex<Option<LogEncoder>> = Mutex::new(None);
 
 fn lock_idle_encoder() -> MutexGuard<'static, Option<LogEncoder>> {
-    IDLE_ENCODER.lock().unwrap_or_else(PoisonError::into_inner)
+    lock(&IDLE_ENCODER)
 }
 
 /// Frees the buffers that a [`crate::PartTask`] left for the next one, if none has run since the last call.

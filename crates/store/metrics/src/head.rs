@@ -13,7 +13,7 @@ use crate::generation::MetricGeneration;
 use crate::registry::SeriesRegistry;
 use crate::settings::MetricStoreSettings;
 use crate::view::{LabelIndex, MetricHeadView};
-use model::TimeRange;
+use model::{TimeRange, lock};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, Weak};
 
@@ -104,7 +104,7 @@ impl MetricHead {
     }
 
     fn writer(&self) -> MutexGuard<'_, apply::ApplyBuffers> {
-        self.writer.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.writer)
     }
 
     /// Freezes all samples applied so far; `through` must be the last applied log index. They stay readable until they

@@ -1,6 +1,7 @@
 //! Tracks the latency of reads, to decide when a hedged request is worth it.
 
-use std::sync::{Mutex, PoisonError};
+use model::lock;
+use std::sync::Mutex;
 use std::time::Duration;
 
 /// The number of recent reads that are kept.
@@ -26,7 +27,7 @@ struct LatencySamples {
 impl ReadLatency {
     /// Records the duration of a read.
     pub fn record(&self, took: Duration) {
-        let mut recent = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = lock(&self.0);
         let at = recent.next % SAMPLE_COUNT;
         match recent.times.get_mut(at) {
             Some(place) => *place = took,
@@ -42,7 +43,7 @@ impl ReadLatency {
 
     /// The delay before a hedged request: twice the 95th percentile. None while there are too few reads.
     pub fn hedge_delay(&self) -> Option<Duration> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).hedge_delay
+        lock(&self.0).hedge_delay
     }
 }
 

@@ -1,7 +1,8 @@
 //! Limits retries and hedged requests to a share of the regular requests, so that a failing store does not get a
 //! multiple of the load.
 
-use std::sync::{Mutex, PoisonError};
+use model::lock;
+use std::sync::Mutex;
 use tokio::time::Instant;
 
 /// A token bucket. Each regular request adds a part of a token, each extra request takes one.
@@ -40,7 +41,7 @@ impl RequestBudget {
     }
 
     fn update(&self, change: impl FnOnce(f64) -> f64) {
-        let mut now = self.tokens.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut now = lock(&self.tokens);
         let since = now.1.elapsed().as_secs_f64();
         let tokens = (now.0 + since * self.tokens_per_second).min(self.max_tokens);
         *now = (change(tokens).min(self.max_tokens), Instant::now());

@@ -14,11 +14,11 @@ use control::catalog::Catalog;
 use integrity::IntegrityError;
 use integrity::compression::{compress_json, decompress};
 use mesh::ShardDirectory;
-use model::TenantId;
+use model::{TenantId, lock};
 use node::ClockJumpLimits;
 use objects::{ObjectStorage, ObjectStorageError};
 use signals::SignalRegistry;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use telemetry::Exposition;
 use tenancy::LimitTable;
@@ -116,7 +116,7 @@ impl RetentionGuard {
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {
-        let held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let held = lock(&self.held);
 
         let help = "At most this many rows have expired early, and wait for compactor.retention_delay.";
         out.gauge("ouro_compactor_held_rows", help, &[], held.iter().map(|held| held.rows).sum::<u64>() as f64);
@@ -129,7 +129,7 @@ impl RetentionGuard {
 
     fn count_held_rows(&self, catalog: &Catalog, ledger: &RetentionLedger) -> Vec<HeldRows> {
         let found = node::run_blocking(|| find_held_rows(catalog, ledger));
-        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = lock(&self.held);
         if found.len() > held.len() {
             let rows: u64 = found.iter().map(|held| held.rows).sum();
             tracing::warn!(rows, "rows have expired early and will be destroyed; see `ouro compactor expired`");

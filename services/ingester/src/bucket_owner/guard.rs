@@ -11,9 +11,10 @@ use futures::FutureExt;
 use integrity::ownership::{BucketSurvey, OwnerConflict, OwnerMarker};
 use mesh::Mesh;
 use mesh::control_client::PartCopy;
+use model::lock;
 use node::{ProcessFault, ProcessHealth, ProcessNode};
 use objects::{ObjectStorage, ObjectStorageError};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
@@ -95,13 +96,9 @@ impl BucketGuard {
         refusal.map_or(Ok(marker), |why| Err(ObjectStorageError::NotOwned { why }))
     }
 
-    fn lock_verdict(&self) -> MutexGuard<'_, Option<OwnerVerdict>> {
-        self.verdict.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The outer `None` means that there is no verdict on this marker.
     fn known_refusal(&self, marker: &OwnerMarker) -> Option<Option<String>> {
-        let verdict = self.lock_verdict();
+        let verdict = lock(&self.verdict);
         let verdict = verdict.as_ref().filter(|verdict| verdict.marker == *marker)?;
         (verdict.refusal.is_none() || verdict.at.elapsed() < CHECK_INTERVAL).then(|| verdict.refusal.clone())
     }
@@ -111,7 +108,7 @@ impl BucketGuard {
         let refusal = node::poll_blocking(self.find_refusal(marker)).await?;
         // This installation may have claimed the bucket meanwhile.
         self.check_marker_is(marker).await?;
-        *self.lock_verdict() =
+        *lock(&self.verdict) =
             Some(OwnerVerdict { marker: marker.clone(), refusal: refusal.clone(), at: Instant::now() });
         self.health.report(ProcessFault::BucketOwner, refusal.clone());
         Ok(refusal)

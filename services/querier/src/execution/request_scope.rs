@@ -8,8 +8,8 @@ use axum::http::{HeaderMap, HeaderValue, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use http_body_util::BodyExt;
-use model::{QueryMemory, RegexBudget};
-use std::sync::{Arc, Mutex, PoisonError};
+use model::{QueryMemory, RegexBudget, lock};
+use std::sync::{Arc, Mutex};
 
 /// The kinds of requests, which have separate read permits. Long queries of a tenant therefore do not delay its rules,
 /// or the label lists in its users' query editors.
@@ -62,12 +62,12 @@ pub fn request_kind() -> RequestKind {
 }
 
 pub fn set_request_origin(origin: RequestOrigin) {
-    let _ = SCOPE.try_with(|scope| *scope.origin.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(origin));
+    let _ = SCOPE.try_with(|scope| *lock(&scope.origin) = Arc::new(origin));
 }
 
 /// Returns the origin of the current request, or an empty one outside of requests.
 pub fn request_origin() -> Arc<RequestOrigin> {
-    SCOPE.try_with(|scope| scope.origin.lock().unwrap_or_else(PoisonError::into_inner).clone()).unwrap_or_default()
+    SCOPE.try_with(|scope| lock(&scope.origin).clone()).unwrap_or_default()
 }
 
 /// Runs a parser over `bytes` of the current request. All its queries have one limit for regular expressions, and stay
@@ -80,7 +80,7 @@ pub fn parse_in_scope<T>(
         return parse(&mut RegexBudget::default());
     }
     SCOPE.with(|scope| {
-        let mut regexes = scope.regexes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut regexes = lock(&scope.regexes);
         let before = regexes.used();
         let parsed = parse(&mut regexes)?;
         let parsed_bytes = regexes.used().0 - before.0 + MAX_TREE_BYTES.min(bytes * TREE_BYTES_PER_BYTE) as u64;
@@ -91,7 +91,7 @@ pub fn parse_in_scope<T>(
 
 /// Keeps the memory of an answer charged until the response is sent. Outside of a request, it is released at once.
 pub fn hold_answer_memory(memory: Arc<QueryMemory>) {
-    let _ = SCOPE.try_with(|scope| scope.answer_memory.lock().unwrap_or_else(PoisonError::into_inner).push(memory));
+    let _ = SCOPE.try_with(|scope| lock(&scope.answer_memory).push(memory));
 }
 
 /// Handles a request in its own scope.
@@ -106,7 +106,7 @@ pub async fn run_in_scope(request: Request, next: Next) -> Response {
         request_memory: request.extensions().get().cloned(),
     };
     let response = SCOPE.scope(scope, next.run(request)).await;
-    let held = std::mem::take(&mut *answers.lock().unwrap_or_else(PoisonError::into_inner));
+    let held = std::mem::take(&mut *lock(&answers));
     if held.iter().all(|memory| memory.held() == 0) { response } else { hold_until_sent(held, response) }
 }
 

@@ -4,9 +4,9 @@
 use crate::log_rows::seen_rows::SeenRows;
 use crate::rows::retention_filter::RetentionFilter;
 use eval::source::PageIter;
-use model::{LogPage, ShardId, TimeRange};
+use model::{LogPage, ShardId, TimeRange, lock};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 #[derive(Default)]
 pub struct TailStart(Mutex<TailStartState>);
@@ -21,13 +21,13 @@ struct TailStartState {
 impl TailStart {
     /// Sets the log positions up to which the heads have answered.
     pub fn set_positions(&self, positions: impl Iterator<Item = (ShardId, u64)>) {
-        self.lock().log_positions = positions.collect();
+        lock(&self.0).log_positions = positions.collect();
     }
 
     /// Records all rows of `pages`. The query needs only the newest `limit` rows of each head and object.
     pub fn record_pages<'a>(self: &Arc<TailStart>, pages: PageIter<'a>, limit: Option<usize>) -> PageIter<'a> {
         let start = self.clone();
-        start.lock().limit = limit;
+        lock(&start.0).limit = limit;
         Box::new(pages.inspect(move |page| {
             if let Ok(page) = page {
                 start.record_page(page);
@@ -36,22 +36,18 @@ impl TailStart {
     }
 
     fn record_page(&self, page: &LogPage) {
-        let mut state = self.lock();
+        let mut state = lock(&self.0);
         state.seen_rows.record(page);
         state.seen_rows.commit();
     }
 
     /// Returns what a query for the newest rows since `start` recorded.
     pub fn finish(&self, start: i64, retention: &RetentionFilter) -> (BTreeMap<ShardId, u64>, SeenRows) {
-        let TailStartState { log_positions, seen_rows: mut seen, limit } = std::mem::take(&mut *self.lock());
+        let TailStartState { log_positions, seen_rows: mut seen, limit } = std::mem::take(&mut *lock(&self.0));
         if let Some(limit) = limit {
             seen.keep_newest(limit);
         }
         seen.forget_before(retention.clip(TimeRange::new(start, i64::MAX)).min);
         (log_positions, seen)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, TailStartState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

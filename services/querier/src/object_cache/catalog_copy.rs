@@ -6,8 +6,8 @@ use control::catalog::Catalog;
 use futures::future::select_ok;
 use mesh::ShardDirectory;
 use mesh::control_client::{ControlGroupClient, PartCopy, PartUpdate, WatchOptions};
-use model::Reason;
-use std::sync::{Arc, Mutex, PoisonError};
+use model::{Reason, lock};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::{Instant, timeout_at};
@@ -86,7 +86,7 @@ impl CatalogCopy {
         let update = select_ok(tries).await?.0;
         let catalog = update.finish().await?;
         let newest = catalog.part.clone();
-        *self.state.lock().unwrap_or_else(PoisonError::into_inner) = CatalogCopyState { catalog, checked_at };
+        *lock(&self.state) = CatalogCopyState { catalog, checked_at };
         if newest.version() < at_least { Err(timeout_error(at_least)) } else { Ok(newest) }
     }
 
@@ -110,7 +110,7 @@ impl CatalogCopy {
     }
 
     fn copy(&self) -> CatalogCopyState {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.state).clone()
     }
 }
 

@@ -8,12 +8,12 @@ use crate::read_control::read_budget::ReadBudget;
 use block::{HEAD_PART_LEASE, HeadPartPool, ObjectSource};
 use bytes::Bytes;
 use mesh::ShardDirectory;
-use model::{Reason, ShardId, Signal, TenantId, TimeRange};
+use model::{Reason, ShardId, Signal, TenantId, TimeRange, lock};
 use objects::{ObjectStorageError, ReadCosts};
 use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use transport::link::MAX_MESSAGE_BYTES;
@@ -106,7 +106,7 @@ impl HeadPartClient {
 
     /// Records a leader's parts. Returns those that it listed before and has dropped since.
     pub fn replace_listing(&self, tenant: &TenantId, shard: ShardId, parts: &[ListedPart]) -> Vec<HeadPartName> {
-        let mut listings = self.listings.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut listings = lock(&self.listings);
         let key = (tenant.clone(), shard);
         let mut before = listings.remove(&key).unwrap_or_default();
         before.retain(|name| parts.iter().all(|part| part.name.id != name.id));
@@ -118,7 +118,7 @@ impl HeadPartClient {
 
     /// Returns the names of all parts that leaders listed last.
     pub fn listed_names(&self) -> HashSet<String> {
-        let listings = self.listings.lock().unwrap_or_else(PoisonError::into_inner);
+        let listings = lock(&self.listings);
         listings.values().flatten().map(HeadPartName::to_string).collect()
     }
 

@@ -7,9 +7,9 @@ use crate::object_cache::subrange_cache::cached_object::CachedObject;
 use block::SegmentReader;
 use control::catalog::Catalog;
 use integrity::{PartCondition, PartFinding, SalvagedObject};
-use model::TenantId;
+use model::{TenantId, lock};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use telemetry::Exposition;
 use tokio::time::Instant;
@@ -43,16 +43,16 @@ impl SalvagedParts {
     }
 
     pub fn get(&self, key: &StoredPartKey) -> Option<SalvagedPart> {
-        self.known().get(key).cloned()
+        lock(&self.known).get(key).cloned()
     }
 
     /// Returns `None` if the part has got another alias since.
     pub fn open_alias(&self, alias: &str) -> Option<Arc<SegmentReader>> {
-        self.known().values().find(|part| part.alias == alias)?.reader.clone()
+        lock(&self.known).values().find(|part| part.alias == alias)?.reader.clone()
     }
 
     pub fn forget(&self, key: &StoredPartKey) {
-        self.known().remove(key);
+        lock(&self.known).remove(key);
     }
 
     /// Reads a whole part from the store, unless another query has done so meanwhile. Returns `None` if the catalog does
@@ -64,7 +64,7 @@ impl SalvagedParts {
         if listed.is_empty() {
             return Ok(None);
         }
-        let mut serial = self.last_serial.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut serial = lock(&self.last_serial);
         let before = self.get(key);
         if before.as_ref().is_some_and(|part| Instant::now() < part.recheck_at) {
             return Ok(before);
@@ -89,7 +89,7 @@ impl SalvagedParts {
                 SalvagedPart { alias, reader, finding, recheck_at }
             }
         };
-        self.known().insert(key.clone(), part.clone());
+        lock(&self.known).insert(key.clone(), part.clone());
         Ok(Some(part))
     }
 
@@ -97,7 +97,7 @@ impl SalvagedParts {
     pub fn next_recheck(&self, catalog: &Catalog) -> Option<StoredPartKey> {
         let is_due = |part: &SalvagedPart| part.recheck_at <= Instant::now();
         let is_settled = |part: &SalvagedPart| is_due(part) && part.finding.condition == PartCondition::Intact;
-        let mut known = self.known();
+        let mut known = lock(&self.known);
         known.retain(|(name, _), part| catalog.contains(name) && !is_settled(part));
         known
             .iter()
@@ -107,17 +107,13 @@ impl SalvagedParts {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.known().is_empty()
+        lock(&self.known).is_empty()
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {
         // For a moment, a loss marker and the one that has replaced it may both be known.
-        let known = self.known();
+        let known = lock(&self.known);
         let findings = known.values().map(|part| ((&part.finding.object, &part.finding.tenant), &part.finding));
         integrity::write_damage_metric(BTreeMap::from_iter(findings).into_values(), "querier", out);
-    }
-
-    fn known(&self) -> MutexGuard<'_, BTreeMap<StoredPartKey, SalvagedPart>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

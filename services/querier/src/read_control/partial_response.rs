@@ -2,9 +2,9 @@
 //! an error if it requires a complete answer.
 
 use crate::error::QueryError;
-use model::{Reason, ShardId};
+use model::{Reason, ShardId, lock};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 /// The shards and objects that one query skipped.
 #[derive(Debug, Default)]
@@ -35,7 +35,7 @@ impl PartialResponse {
         if self.require_complete || !error.is_transient() {
             return Err(error);
         }
-        lock_map(&self.missing_shards).insert(shard, error.text);
+        lock(&self.missing_shards).insert(shard, error.text);
         Ok(())
     }
 
@@ -46,28 +46,28 @@ impl PartialResponse {
             return Err(QueryError::new(Reason::Unavailable, loss));
         }
         let failed_reads = self.failed_reads(name) + 1;
-        lock_map(&self.unreadable_objects).insert(name.to_owned(), UnreadableObject { alias, loss, failed_reads });
+        lock(&self.unreadable_objects).insert(name.to_owned(), UnreadableObject { alias, loss, failed_reads });
         Ok(())
     }
 
     /// How often an object was replaced.
     pub fn failed_reads(&self, name: &str) -> usize {
-        lock_map(&self.unreadable_objects).get(name).map_or(0, |object| object.failed_reads)
+        lock(&self.unreadable_objects).get(name).map_or(0, |object| object.failed_reads)
     }
 
     /// Returns the name under which an object is read, or `None` if it is skipped.
     pub fn readable_name(&self, name: String) -> Option<String> {
-        lock_map(&self.unreadable_objects).get(&name).map_or(Some(name), |object| object.alias.clone())
+        lock(&self.unreadable_objects).get(&name).map_or(Some(name), |object| object.alias.clone())
     }
 
     /// Whether anything was skipped or replaced.
     pub fn is_partial(&self) -> bool {
-        !lock_map(&self.missing_shards).is_empty() || !lock_map(&self.unreadable_objects).is_empty()
+        !lock(&self.missing_shards).is_empty() || !lock(&self.unreadable_objects).is_empty()
     }
 
     /// Returns the skipped shards.
     pub fn skipped_shards(&self) -> Vec<ShardId> {
-        lock_map(&self.missing_shards).keys().copied().collect()
+        lock(&self.missing_shards).keys().copied().collect()
     }
 
     /// Returns a warning for each skipped shard and object.
@@ -76,14 +76,9 @@ impl PartialResponse {
             format!("the answer is partial: rows of shard {shard} that are not flushed yet are missing: {why}")
         };
         let unreadable = |why: &String| format!("the answer is partial: rows of one object are missing: {why}");
-        let losses: Vec<String> =
-            lock_map(&self.unreadable_objects).values().filter_map(|own| own.loss.clone()).collect();
-        lock_map(&self.missing_shards).iter().map(warning).chain(losses.iter().map(unreadable)).collect()
+        let losses: Vec<String> = lock(&self.unreadable_objects).values().filter_map(|own| own.loss.clone()).collect();
+        lock(&self.missing_shards).iter().map(warning).chain(losses.iter().map(unreadable)).collect()
     }
-}
-
-fn lock_map<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -6,10 +6,10 @@ use crate::read_control::read_budget::MemoryCharge;
 use crate::rows::tenant_rows::TenantScope;
 use crate::trace_rows::trace_reader::TraceReader;
 use eval::source::{SeriesIter, SourceError};
-use model::{Matcher, SeriesSamples, TimeRange};
+use model::{Matcher, SeriesSamples, TimeRange, lock};
 use span_metrics::{CounterFamily, SpanCounterSelector};
 use std::ops::Deref;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 /// Lists of series and labels are often requested without a range, and must not read all counts that there are.
 const MAX_LISTED_MILLIS: i64 = 7 * 86_400_000;
@@ -105,7 +105,7 @@ impl SpanCounterReader {
         range: TimeRange,
     ) -> Result<Arc<LoadedSpanCounts>, QueryError> {
         let starts = selector.counted_starts(self.until_now(range));
-        let mut loaded = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut loaded = lock(&self.loaded);
         if let Some((_, counts)) = loaded.iter().find(|(range, _)| range.intersect(starts) == starts) {
             return Ok(counts.clone());
         }

@@ -1,9 +1,9 @@
 //! Limits the number of open tails per tenant.
 
 use crate::error::QueryError;
-use model::{Reason, TenantId};
+use model::{Reason, TenantId, lock};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 #[derive(Default)]
 pub struct OpenTails(Mutex<HashMap<TenantId, u32>>);
@@ -16,7 +16,7 @@ pub struct TailPermit {
 
 impl OpenTails {
     pub fn acquire(self: &Arc<OpenTails>, tenant: &TenantId, limit: u32) -> Result<TailPermit, QueryError> {
-        let mut open = self.lock();
+        let mut open = lock(&self.0);
         let count = open.get(tenant).copied().unwrap_or(0);
         if count >= limit {
             let text = format!(
@@ -28,15 +28,11 @@ impl OpenTails {
         open.insert(tenant.clone(), count + 1);
         Ok(TailPermit { tails: self.clone(), tenant: tenant.clone() })
     }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<TenantId, u32>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Drop for TailPermit {
     fn drop(&mut self) {
-        let mut open = self.tails.lock();
+        let mut open = lock(&self.tails.0);
         match open.get_mut(&self.tenant) {
             Some(count) if *count > 1 => *count -= 1,
             _ => drop(open.remove(&self.tenant)),
@@ -57,6 +53,6 @@ mod tests {
         assert!(error.text.contains("(3 > 2)") && error.text.contains("limits.max_tails"), "{}", error.text);
         assert!(tails.acquire(&b, 1).is_ok());
         drop(held);
-        assert!(tails.lock().is_empty());
+        assert!(lock(&tails.0).is_empty());
     }
 }

@@ -6,9 +6,9 @@ use crate::error::JournalError;
 use crate::reader::{JournalEntry, JournalReader};
 use crate::record::{HEADER_BYTES, JournalRecordHeader};
 use bytes::Bytes;
-use model::GroupId;
+use model::{GroupId, lock};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 /// What is known about an entry that cannot be read.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -33,7 +33,7 @@ pub(crate) struct DamageMarks(Mutex<BTreeMap<u32, EntryDamage>>);
 
 impl DamageMarks {
     pub(crate) fn lock(&self) -> MutexGuard<'_, BTreeMap<u32, EntryDamage>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

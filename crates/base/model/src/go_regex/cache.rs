@@ -1,8 +1,9 @@
 //! Recently compiled expressions. Rules and dashboards repeat theirs, each shard compiles a query's matchers again, and
 //! compiling `5..` takes longer than the rest of a small query.
 
+use crate::lock;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 /// By their estimated cost. When they exceed it, the cache starts again.
 const MAX_CACHED_BYTES: u64 = 16 << 20;
@@ -21,19 +22,15 @@ impl<K: Ord, T: Clone> CompileCache<K, T> {
     }
 
     pub fn get(&self, key: &K) -> Option<(T, u64)> {
-        self.lock().values.get(key).cloned()
+        lock(&self.0).values.get(key).cloned()
     }
 
     pub fn insert(&self, key: K, value: T, bytes: u64) {
-        let mut cached = self.lock();
+        let mut cached = lock(&self.0);
         cached.bytes += bytes;
         if cached.bytes > MAX_CACHED_BYTES {
             *cached = CachedValues { values: BTreeMap::new(), bytes };
         }
         cached.values.insert(key, (value, bytes));
-    }
-
-    fn lock(&self) -> MutexGuard<'_, CachedValues<K, T>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -8,9 +8,10 @@ use crate::error::{OutboundError, invalid};
 use crate::network::AddressPolicy;
 use crate::redaction::SentSecrets;
 use crate::tls::LoadedTls;
+use model::lock;
 use reqwest::header::{AUTHORIZATION, COOKIE, HOST, HeaderMap, PROXY_AUTHORIZATION};
 use reqwest::{Method, Response};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 use url::{Host, Position, Url};
 
@@ -75,14 +76,13 @@ impl RequestConnector {
     }
 
     async fn current_credentials(&self) -> Result<LoadedCredentials, OutboundError> {
-        let lock = || self.recent_credentials.lock().unwrap_or_else(PoisonError::into_inner);
-        let recent = lock().clone();
+        let recent = lock(&self.recent_credentials).clone();
         if let Some(recent) = recent.filter(|recent| recent.read_at.elapsed() < FILE_LIFETIME) {
             return Ok(recent);
         }
         let credentials = LoadedCredentials::load(&self.config).await?;
         if self.purpose == ClientPurpose::General {
-            *lock() = Some(credentials.clone());
+            *lock(&self.recent_credentials) = Some(credentials.clone());
         }
         Ok(credentials)
     }

@@ -7,12 +7,13 @@ use crate::error::OutboundError;
 use crate::network::AddressPolicy;
 use crate::response::EndpointResponse;
 use crate::secret::SecretSource;
+use model::lock;
 use model::percent::encode_query;
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
@@ -82,7 +83,7 @@ impl AccessTokenSource {
 
     /// Returns whether the next request gets another token.
     pub fn discard(&self, slot: &Arc<TokenSlot>) -> bool {
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = lock(&self.current);
         if Arc::ptr_eq(&current, slot) && slot.keep_until.is_none_or(|until| until <= Instant::now()) {
             let is_shared = self.connector.purpose == ClientPurpose::General;
             let keep_until = is_shared.then(|| Instant::now() + MIN_DISCARD_INTERVAL);
@@ -93,7 +94,7 @@ impl AccessTokenSource {
     }
 
     fn slot_for(&self, client_secret: String) -> Arc<TokenSlot> {
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = lock(&self.current);
         let is_due = current.token.get().and_then(|token| token.renew_at).is_some_and(|at| at <= Instant::now());
         if is_due || current.client_secret != client_secret {
             *current = Arc::new(TokenSlot { client_secret, ..TokenSlot::default() });

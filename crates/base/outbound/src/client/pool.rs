@@ -6,6 +6,7 @@
 use crate::error::OutboundError;
 use crate::network::AddressPolicy;
 use crate::tls::{LoadedTls, TlsClientConfig};
+use model::lock;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::header::{HeaderName, HeaderValue};
 use reqwest::redirect::Policy;
@@ -14,7 +15,7 @@ use rustls::ClientConfig;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 use url::{Origin, Url};
 
@@ -111,14 +112,14 @@ impl ClientPool {
     }
 
     pub fn client_for(&self, plan: ConnectionPlan) -> Result<Client, OutboundError> {
-        let mut clients = self.lock_clients();
+        let mut clients = lock(&self.clients);
         let mut pooled = match take_client(&mut clients, &plan) {
             Some(pooled) => pooled,
             None => {
                 // Parsing certificates can take long. Meanwhile, another request may add the same client.
                 drop(clients);
                 let built = self.build_client(plan)?;
-                clients = self.lock_clients();
+                clients = lock(&self.clients);
                 take_client(&mut clients, &built.plan).unwrap_or(built)
             }
         };
@@ -137,7 +138,7 @@ impl ClientPool {
     fn build_client(&self, mut plan: ConnectionPlan) -> Result<PooledClient, OutboundError> {
         // Clients with the same certificates share their memory.
         let mut shared_tls = None;
-        if let Some(similar) = self.lock_clients().iter().rfind(|pooled| pooled.plan.tls == plan.tls) {
+        if let Some(similar) = lock(&self.clients).iter().rfind(|pooled| pooled.plan.tls == plan.tls) {
             plan.tls = similar.plan.tls.clone();
             shared_tls = Some(similar.tls.clone());
         }
@@ -157,10 +158,6 @@ impl ClientPool {
             builder = builder.proxy(Proxy::all(url.clone())?.headers(headers.iter().cloned().collect()));
         }
         Ok(PooledClient { plan, tls, client: builder.build()?, used_at: Instant::now() })
-    }
-
-    fn lock_clients(&self) -> MutexGuard<'_, VecDeque<PooledClient>> {
-        self.clients.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -201,6 +198,6 @@ mod tests {
             let plan = ConnectionPlan { route: route(host), proxy: None, tls: LoadedTls::default() };
             pool.client_for(plan).expect("a client");
         }
-        assert!(pool.lock_clients().iter().map(|pooled| pooled.plan.route.clone()).eq([0, 2, 3].map(route)));
+        assert!(lock(&pool.clients).iter().map(|pooled| pooled.plan.route.clone()).eq([0, 2, 3].map(route)));
     }
 }

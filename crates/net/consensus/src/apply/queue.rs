@@ -1,6 +1,7 @@
 //! The queue of groups that wait for one apply thread.
 
 use crate::group_slot::GroupSlot;
+use model::lock;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -49,6 +50,6 @@ impl ApplyQueue {
     }
 
     fn lock_slots(&self) -> MutexGuard<'_, VecDeque<Arc<GroupSlot>>> {
-        self.slots.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.slots)
     }
 }

@@ -4,8 +4,8 @@ use crate::control_client::part_copy::{PartCopy, SharedPart, WatchOptions};
 use crate::control_client::released_calls;
 use bytes::Bytes;
 use control::state::{ControlPart, apply_page};
-use model::Reason;
-use std::sync::{Arc, Mutex, PoisonError};
+use model::{Reason, lock};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 use tonic::{Code, Status, Streaming};
@@ -115,7 +115,7 @@ impl ControlGroupClient {
     }
 
     fn has_older_ingesters(&self) -> bool {
-        let seen_at = *self.older_ingester_seen_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let seen_at = *lock(&self.older_ingester_seen_at);
         seen_at.is_some_and(|seen_at| seen_at.elapsed() < RELEASED_CALLS_PERIOD)
     }
 
@@ -124,7 +124,7 @@ impl ControlGroupClient {
         let is_older = matches!(status.code(), Code::PermissionDenied | Code::Unimplemented)
             && retry_advice(status) == RetryAdvice::Unreached;
         if is_older {
-            *self.older_ingester_seen_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+            *lock(&self.older_ingester_seen_at) = Some(Instant::now());
         }
         is_older
     }

@@ -1,6 +1,7 @@
 //! The permits for one kind of work, and how much they are used.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use model::lock;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use telemetry::Exposition;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -61,7 +62,7 @@ impl TaskMeter {
     }
 
     fn advance(&self) -> MutexGuard<'_, TaskMeterState> {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = lock(&self.0);
         let now = Instant::now();
         let added = (now - state.updated_at.replace(now).unwrap_or(now)) * state.tasks;
         state.total += added;

@@ -11,9 +11,9 @@ use eval::{
     budget::EvalBudget,
     column::{SeriesColumn, StepGrid},
 };
-use model::{Labels, Matcher, TimeRange};
+use model::{Labels, Matcher, TimeRange, lock};
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 /// A call of a range function that is evaluated in slices.
 pub(super) struct LongWindow<'e> {
@@ -49,19 +49,15 @@ struct SeriesFoldsState {
 }
 
 impl SeriesFolds {
-    fn lock(&self) -> MutexGuard<'_, SeriesFoldsState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn add(&self, key: FoldKey, samples: &WindowedSamples, budget: &EvalBudget<'_>) -> Result<(), EvalError> {
         let part = samples.whole_window();
-        let known = self.lock().by_series.get(&key).copied();
+        let known = lock(&self.state).by_series.get(&key).copied();
         let mut fold = known.unwrap_or(self.empty_fold);
         fold.add(&part);
 
         let added_bytes = if known.is_some() { 0 } else { ENTRY_BYTES + key.0.packed().len() };
         budget.charge(added_bytes)?;
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         state.charged_bytes += added_bytes;
         state.has_histograms |= !part.histograms.is_empty();
         state.by_series.insert(key, fold);
@@ -125,7 +121,7 @@ impl PromqlEngine<'_> {
             WindowInput::Subquery(expr, inner) => self.fold_subquery(expr, inner, &folds)?,
         }
 
-        let SeriesFoldsState { by_series, charged_bytes, has_histograms } = std::mem::take(&mut *folds.lock());
+        let SeriesFoldsState { by_series, charged_bytes, has_histograms } = std::mem::take(&mut *lock(&folds.state));
         if !has_histograms {
             // The last digits of sums depend on the order of series.
             let mut sorted = Vec::from_iter(&by_series);
@@ -140,7 +136,7 @@ impl PromqlEngine<'_> {
     }
 
     fn fold_selector(&self, matchers: &[Matcher], mut rest: TimeRange, folds: &SeriesFolds) -> Result<(), EvalError> {
-        while !folds.lock().has_histograms {
+        while !lock(&folds.state).has_histograms {
             let end = self.source.slice_end(matchers, rest)?.unwrap_or(rest.max);
             let slice = TimeRange::new(rest.min, end);
             let fold_run = |engine: &PromqlEngine<'_>| {
@@ -160,9 +156,9 @@ impl PromqlEngine<'_> {
 
     fn fold_subquery(&self, expr: &PromqlExpr, grid: StepGrid, folds: &SeriesFolds) -> Result<(), EvalError> {
         let mut first_step = 0;
-        while first_step < grid.steps && !folds.lock().has_histograms {
+        while first_step < grid.steps && !lock(&folds.state).has_histograms {
             let slice = self.next_slice(expr, grid, first_step)?;
-            let charged_before = folds.lock().charged_bytes;
+            let charged_before = lock(&folds.state).charged_bytes;
             self.evaluate_slice(expr, self.counted_grid, |engine| {
                 engine.budget.charge(PromqlEngine::size_of_steps(expr, slice))?;
                 engine.stream_subquery(expr, slice, &mut |column| {
@@ -172,7 +168,7 @@ impl PromqlEngine<'_> {
             })?;
 
             // The new folds outlive their slice, whose charges were released.
-            self.budget.charge(folds.lock().charged_bytes - charged_before)?;
+            self.budget.charge(lock(&folds.state).charged_bytes - charged_before)?;
             first_step += slice.steps;
         }
         Ok(())

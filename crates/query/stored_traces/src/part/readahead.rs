@@ -3,8 +3,9 @@
 //! Which columns a query reads depends on the text filters, the cache and the spans. So a scan announces its next row
 //! groups, and a section is prefetched for all of them once half of those opened so far had to read it.
 
+use model::lock;
 use std::ops::Range;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use traces::{SpanSection, TracePartReader};
 
 const SECTIONS: usize = SpanSection::ALL.len();
@@ -34,7 +35,7 @@ impl AnnouncedGroups {
 impl SectionReadahead {
     /// Replaces the announced row groups, and prefetches of them what the previous ones have needed.
     pub fn announce(&self, groups: Vec<(TracePartReader, Range<usize>)>) {
-        let mut announced = self.lock();
+        let mut announced = lock(&self.0);
         announced.groups = groups;
         announced.is_prefetched = [false; SECTIONS];
         SpanSection::ALL.into_iter().for_each(|section| announced.prefetch_if_common(section));
@@ -43,16 +44,12 @@ impl SectionReadahead {
     }
 
     pub(super) fn count_row_group(&self) {
-        self.lock().opened += 1;
+        lock(&self.0).opened += 1;
     }
 
     pub(super) fn count_read(&self, section: SpanSection) {
-        let mut announced = self.lock();
+        let mut announced = lock(&self.0);
         announced.reads[section as usize] += 1;
         announced.prefetch_if_common(section);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, AnnouncedGroups> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -9,11 +9,11 @@ use crate::source::{TraceJoinLimits, TraceSource};
 use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::run_parallel;
-use model::TimeRange;
+use model::{TimeRange, lock};
 use spans::{SpanTable, TraceId};
 use std::cmp::Reverse;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use traces::SpanGroupMeta;
 
@@ -104,7 +104,7 @@ impl<'s> PartSet<'s> {
     }
 
     pub fn stats(&self) -> TraceScanStats {
-        *self.stats.lock().unwrap_or_else(PoisonError::into_inner)
+        *lock(&self.stats)
     }
 
     pub fn meta(&self, id: SpanGroupId) -> &SpanGroupMeta {
@@ -141,7 +141,7 @@ impl<'s> PartSet<'s> {
     }
 
     fn count_inspected(&self, groups: &[SpanGroupId]) {
-        let mut stats = self.stats.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut stats = lock(&self.stats);
         stats.row_groups += groups.len() as u64;
         stats.traces += groups.iter().map(|id| u64::from(self.meta(*id).traces)).sum::<u64>();
         stats.spans += self.count_spans(groups) as u64;

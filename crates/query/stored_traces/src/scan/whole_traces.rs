@@ -10,7 +10,7 @@ use super::join_plan::{JoinBatch, LocatedTrace, plan_joins};
 use super::part_set::{BATCH_GROWTH, MAX_BATCH_GROUPS, PartSet, SpanGroupId};
 use crate::budget::HeldBytes;
 use crate::error::{ReadResult, column_error, traceql_error};
-use model::TimeRange;
+use model::{TimeRange, lock};
 use spans::{NumberField, SpanTable, TraceFragment, TraceId};
 use std::cmp::Reverse;
 use std::collections::HashSet;
@@ -119,7 +119,7 @@ impl<'s> WholeTraceScan<'s> {
             parts.run_tasks(groups.len(), &|task| {
                 let found = self.find_candidates(groups[task], rule)?;
                 memory.add(found.len() * CANDIDATE_BYTES)?;
-                candidates.lock().unwrap_or_else(PoisonError::into_inner).extend(found);
+                lock(&candidates).extend(found);
                 Ok(())
             })?;
             self.visit_newest(candidates.into_inner().unwrap_or_else(PoisonError::into_inner), rule)?;

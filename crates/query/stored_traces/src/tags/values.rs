@@ -5,6 +5,7 @@ use crate::error::traceql_error;
 use crate::source::TraceSource;
 use eval::budget::EvalBudget;
 use eval::source::SourceError;
+use model::lock;
 use spans::{AttributeColumn, AttributeValue, AttributeValues, ColumnResult, RowLevel, SpanTable};
 use std::collections::{BTreeSet, HashSet};
 use std::sync::{Mutex, PoisonError};
@@ -27,7 +28,7 @@ pub fn tag_values(
     let list = Mutex::new(TagValueList { limit: options.limit, values: BTreeSet::new(), bytes: 0 });
     scan.run(&|table, spans| {
         let values = distinct_values(table, tag, spans, &scan.parts.eval_budget).map_err(traceql_error)?;
-        let mut list = list.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut list = lock(&list);
         for value in values {
             if list.is_full() {
                 break;

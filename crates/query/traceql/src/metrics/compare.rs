@@ -6,6 +6,7 @@ use crate::{FieldValue, Intrinsic, RowSet, SpanField, SpanFieldReader, SpanFilte
 use eval::EvalError;
 use eval::budget::EvalBudget;
 use hashbrown::HashMap;
+use model::lock;
 use spans::{NumberField, RowLevel, SpanTable};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -105,7 +106,7 @@ impl ComparedValues {
         if order.is_empty() {
             return Ok(numbers);
         }
-        let mut shared = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shared = lock(&self.0);
         let ValueNumbers { fields, count } = &mut *shared;
         if !fields.contains_key(&field) {
             budget.charge(field.to_string().len())?;

@@ -6,6 +6,7 @@ use crate::{FieldValue, SpanField, TraceqlResult, TraceqlValue};
 use eval::EvalError;
 use eval::budget::EvalBudget;
 use hashbrown::HashMap;
+use model::lock;
 use spans::SpanTable;
 use std::sync::{Mutex, PoisonError};
 
@@ -55,7 +56,7 @@ impl GroupNumbers {
             refinements.push(pairs.into_iter().map(|(earlier, value)| (earlier, values[value])).collect());
         }
         let keys = (0..code_count).map(|code| group_key(code, &first_values, &refinements));
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = lock(&self.known);
         let numbers = keys.map(|key| known.number_of(key, self.max_groups, budget));
         let numbers: Vec<u32> = numbers.collect::<Result<_, _>>()?;
         drop(known);

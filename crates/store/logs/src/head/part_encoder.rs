@@ -8,9 +8,9 @@ use crate::error::LogStoreError;
 use crate::settings::LogStoreSettings;
 use crate::sorted_streams::SortedStreams;
 use block::HeadPartPool;
-use model::Signal;
+use model::{Signal, lock};
 use std::ops::Range;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 /// The largest part that a query encodes. That takes about 50 ms and 25 MiB.
 const MAX_QUERY_PART_COST: u64 = 8 << 20;
@@ -114,7 +114,7 @@ impl PartEncoder {
     fn encode_with_query_buffers(&self, batches: &TenantBatches, positions: Range<usize>) -> Result<(), LogStoreError> {
         let idle = QUERY_ENCODERS.iter().find_map(|slot| slot.try_lock().ok());
         let awaited = &QUERY_ENCODERS[positions.end % QUERY_ENCODERS.len()];
-        let mut slot = idle.unwrap_or_else(|| awaited.lock().unwrap_or_else(PoisonError::into_inner));
+        let mut slot = idle.unwrap_or_else(|| lock(awaited));
         let mut buffers = slot.take().map_or_else(LogEncoder::new, Ok)?;
         self.encode(&mut buffers, batches, positions)?;
         buffers.release_memory();

@@ -3,9 +3,9 @@
 use super::parts::{ArrivalTicks, EncodedBatches, PartList, read_cost};
 use super::{StoredPayload, TenantStreams};
 use crate::settings::LogStoreSettings;
-use model::{TenantId, TimeRange};
+use model::{TenantId, TimeRange, lock};
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 const BATCHES_PER_CHUNK: usize = 64;
 
@@ -149,7 +149,7 @@ impl TenantBatches {
     }
 
     pub fn progress(&self) -> MutexGuard<'_, EncodingProgress> {
-        self.encoding.progress.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.encoding.progress)
     }
 
     pub fn add_part(&self, part: EncodedBatches) {
@@ -160,11 +160,11 @@ impl TenantBatches {
 
     /// Waits until nobody else encodes this tenant's pending batches.
     pub fn lock_pending(&self) -> MutexGuard<'_, ()> {
-        self.encoding.pending_lock.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.encoding.pending_lock)
     }
 
     /// Waits until nobody else encodes one of this tenant's full row groups.
     pub fn lock_full_group(&self) -> MutexGuard<'_, ()> {
-        self.encoding.full_group_lock.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.encoding.full_group_lock)
     }
 }

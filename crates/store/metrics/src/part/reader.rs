@@ -16,9 +16,9 @@ use super::time_vectors;
 use crate::error::{MetricStoreError, corrupt};
 use block::PartSections;
 use hashbrown::HashMap;
-use model::{Exemplar, Labels, Matcher, MetricMetadata, TimeRange};
+use model::{Exemplar, Labels, Matcher, MetricMetadata, TimeRange, lock};
 use std::ops::{Deref, Range};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 /// At most this much of the labels is prefetched when a part is opened, because most queries need it.
 pub(super) const LABELS_PREFETCH_BYTES: u64 = 2 << 20;
@@ -374,7 +374,7 @@ impl MetricPartReader {
         let mut wanted = self.directory.columns.iter().enumerate().filter(|(_, column)| keep(&column.name));
         let done = wanted.try_for_each(|(at, _)| self.column(at).map(|column| take(&column)));
         // All columns of the frame are decoded now.
-        *self.last_frame.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *lock(&self.last_frame) = None;
         done
     }
 
@@ -399,7 +399,7 @@ impl MetricPartReader {
     }
 
     pub(super) fn times_page(&self, at: usize) -> Result<Arc<TimeVectorPage>, MetricStoreError> {
-        let used = || self.times_pages.lock().unwrap_or_else(PoisonError::into_inner);
+        let used = || lock(&self.times_pages);
         let piece = PagePiece::Times { page: at };
         if let Some(page) = self.pieces.get(piece).or_else(|| used().get(&at).and_then(Weak::upgrade)) {
             return Ok(page);
@@ -418,7 +418,7 @@ impl MetricPartReader {
     }
 
     fn frame(&self, number: u32) -> Result<Arc<Vec<u8>>, MetricStoreError> {
-        let mut last = self.last_frame.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = lock(&self.last_frame);
         if let Some((_, frame)) = last.as_ref().filter(|(known, _)| *known == number) {
             return Ok(frame.clone());
         }

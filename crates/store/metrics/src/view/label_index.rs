@@ -7,9 +7,9 @@ use super::SERIES_PER_LOCK;
 use super::selector::SeriesSelector;
 use crate::registry::{RegistryEpoch, SeriesRegistry};
 use hashbrown::{HashMap, HashSet};
-use model::TenantId;
+use model::{TenantId, lock};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 /// The index is cleared when it takes more than this for each series of the head, plus [`MAX_SPARE_BYTES`].
 const MAX_BYTES_PER_SERIES: usize = 128;
@@ -154,8 +154,4 @@ impl SeriesGroups {
         self.by_symbols.insert(symbols.into(), vec![series]);
         GROUP_BYTES + size_of_val(symbols)
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -4,13 +4,14 @@ use crate::cache::cache_files;
 use crate::cache::record::{self, HEADER_BYTES, RecordHeader};
 use bytes::Bytes;
 use hashbrown::HashMap;
+use model::lock;
 use std::collections::VecDeque;
 use std::fs::{self, File};
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 /// The number of files into which the limit is divided.
@@ -90,7 +91,7 @@ impl DiskCache {
     /// Returns a cached range.
     pub fn get(&self, name: &str, range: Range<u64>) -> Option<Bytes> {
         let (place, file) = {
-            let state = self.lock_state();
+            let state = lock(&self.state);
             let place = *state.locations.get(&range_key(name, &range))?;
             let at = state.files.binary_search_by_key(&place.file, |file| file.number).ok()?;
             (place, state.files[at].file.clone())
@@ -108,18 +109,18 @@ impl DiskCache {
             return Some(Bytes::from(bytes).slice(skip..));
         }
         // The record is damaged, or another range has the same key.
-        self.lock_state().locations.remove(&range_key(name, &range));
+        lock(&self.state).locations.remove(&range_key(name, &range));
         None
     }
 
     /// Whether the index has a range. Does not read the disk.
     pub fn contains(&self, name: &str, range: &Range<u64>) -> bool {
-        self.lock_state().locations.contains_key(&range_key(name, range))
+        lock(&self.state).locations.contains_key(&range_key(name, range))
     }
 
     /// Whether a cached range will be evicted soon: its file is in the oldest quarter. Write it again to keep it.
     pub fn is_evicted_soon(&self, name: &str, range: &Range<u64>) -> bool {
-        let state = self.lock_state();
+        let state = lock(&self.state);
         let oldest = state.files.get(state.files.len() / 4).map_or(0, |file| file.number);
         let is_full = state.bytes + 2 * self.max_file_bytes > self.limit;
         is_full && state.locations.get(&range_key(name, range)).is_some_and(|place| place.file < oldest)
@@ -135,40 +136,40 @@ impl DiskCache {
         else {
             return Ok(());
         };
-        let _turn = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let _turn = lock(&self.write_lock);
         if self.disabled_reason().is_some() {
             return Ok(());
         }
         let place = self.append(&record).map_err(|error| io::Error::new(error.kind(), self.disable(&error)))?;
-        self.lock_state().locations.insert(range_key(name, &(start..start + data.len() as u64)), place);
+        lock(&self.state).locations.insert(range_key(name, &(start..start + data.len() as u64)), place);
         Ok(())
     }
 
     /// The size of all files in bytes.
     pub fn bytes(&self) -> u64 {
-        self.lock_state().bytes
+        lock(&self.state).bytes
     }
 
     /// Why the cache is disabled. None if it works.
     pub fn disabled_reason(&self) -> Option<String> {
-        self.lock_state().disabled_reason.clone()
+        lock(&self.state).disabled_reason.clone()
     }
 
     fn append(&self, record: &[u8]) -> io::Result<CachedRecord> {
         let len = record.len() as u64;
         let has_room = |file: &CacheFile| file.is_open && file.len + len <= self.max_file_bytes;
-        if !self.lock_state().files.back().is_some_and(has_room) {
+        if !lock(&self.state).files.back().is_some_and(has_room) {
             self.evict_until_fits(self.max_file_bytes)?;
-            let number = self.lock_state().next;
+            let number = lock(&self.state).next;
             let file = Arc::new(cache_files::create_file(&self.folder, number)?);
-            let mut state = self.lock_state();
+            let mut state = lock(&self.state);
             state.next += 1;
             state.files.push_back(CacheFile { number, file, len: 0, is_open: true });
         }
-        let last = self.lock_state().files.back().map(|last| (last.file.clone(), last.number, last.len));
+        let last = lock(&self.state).files.back().map(|last| (last.file.clone(), last.number, last.len));
         let Some((file, number, offset)) = last else { return Err(io::Error::other("there is no file")) };
         file.write_all_at(record, offset)?;
-        let mut state = self.lock_state();
+        let mut state = lock(&self.state);
         state.bytes += len;
         state.files.back_mut().into_iter().for_each(|last| last.len += len);
         Ok(CachedRecord { file: number, offset })
@@ -178,7 +179,7 @@ impl DiskCache {
     fn evict_until_fits(&self, bytes: u64) -> io::Result<()> {
         let mut dropped = Vec::new();
         {
-            let mut state = self.lock_state();
+            let mut state = lock(&self.state);
             while state.bytes + bytes > self.limit
                 && let Some(oldest) = state.files.pop_front()
             {
@@ -196,7 +197,7 @@ impl DiskCache {
     fn disable(&self, error: &io::Error) -> String {
         let why = format!("{}: {error}", self.folder.display());
         let given_up = std::mem::replace(
-            &mut *self.lock_state(),
+            &mut *lock(&self.state),
             CacheState { disabled_reason: Some(why.clone()), ..CacheState::default() },
         );
         // Frees the disk for others. Files that cannot be deleted now are handled at the next start.
@@ -204,9 +205,5 @@ impl DiskCache {
             let _ = fs::remove_file(cache_files::file_path(&self.folder, file.number));
         }
         why
-    }
-
-    fn lock_state(&self) -> MutexGuard<'_, CacheState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

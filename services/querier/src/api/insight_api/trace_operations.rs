@@ -4,7 +4,7 @@ use super::charged_json;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use insights::traces::OperationAnalysis;
-use model::TimeRange;
+use model::{TimeRange, lock};
 use serde_json::{Value, json};
 use spans::SpanTable;
 use std::cmp::Reverse;
@@ -23,7 +23,7 @@ pub fn report_operations(context: &QueryContext, range: TimeRange, service: Opti
     let budget = context.traces.budget();
     let add_traces = |_: &mut (), table: &dyn SpanTable, positions: &[usize]| {
         let fragments = table.fragments().map_err(column_error)?;
-        let mut analysis = analysis.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut analysis = lock(&analysis);
         let bytes_before = analysis.memory_bytes();
         analysis.add_traces(table, positions.iter().map(|position| &fragments[*position])).map_err(column_error)?;
         budget.hold(analysis.memory_bytes() - bytes_before)

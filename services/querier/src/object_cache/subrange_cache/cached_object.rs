@@ -7,10 +7,11 @@ use crate::object_cache::head_parts::{HeadPartClient, HeadPartName};
 use crate::object_cache::object_alias::{is_alias, stored_name};
 use block::ObjectSource;
 use bytes::Bytes;
+use model::lock;
 use objects::{ObjectHandle, ObjectStorageError, ReadCosts};
 use std::collections::HashSet;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use tracing::Instrument;
 
 /// Reads block the thread.
@@ -66,7 +67,7 @@ impl CachedObject {
         if self.is_head_part() {
             return;
         }
-        let mut reads = self.reads.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reads = lock(&self.reads);
         for index in around.start / SUBRANGE_BYTES..around.end.div_ceil(SUBRANGE_BYTES) {
             if reads.counted_subranges.insert(index) {
                 self.tally.add_needed(around.end.min((index + 1) * SUBRANGE_BYTES) - index * SUBRANGE_BYTES);
@@ -114,7 +115,7 @@ impl ObjectSource for CachedObject {
         if self.has_cheap_reads() {
             return self.object.read_counted(range, &self.tally);
         }
-        let more = self.reads.lock().unwrap_or_else(PoisonError::into_inner).readahead.record_read(&range);
+        let more = lock(&self.reads).readahead.record_read(&range);
         let around = self.align_to_subranges(&range)?;
         self.count_subranges(&around);
         more.into_iter().for_each(|more| self.prefetch(more));
