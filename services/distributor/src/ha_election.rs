@@ -11,9 +11,9 @@ use control::ha_tracker::{
     ElectedReplica, ElectionChanges, ElectionCommand, ElectionReply, MAX_NAME_BYTES, ReplicaElections,
 };
 use mesh::control_client::{ControlGroupClient, PartCopy, WatchOptions};
-use model::TenantId;
+use model::{TenantId, lock};
 use std::collections::{HashMap, HashSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 use tenancy::{HaSettings, LimitTable};
 use tokio::sync::{Mutex as Turn, Notify};
@@ -154,13 +154,9 @@ impl ReplicaElector {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, ElectionsCopy> {
-        self.elections.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Decides by the local copy; `None` if a new election is needed.
     pub fn decide_locally(&self, tenant: &TenantId, from: HaReplica<'_>, ha: &HaSettings) -> Option<ReplicaDecision> {
-        let mut known = self.lock();
+        let mut known = lock(&self.elections);
         let watched = known.tenants.get_mut(tenant)?.get_mut(from.cluster)?;
         if watched.elected.replica == from.replica {
             (watched.last_seen, watched.seen_since_heartbeat) = (Instant::now(), true);
@@ -206,7 +202,7 @@ impl ReplicaElector {
                 if elected.replica != from.replica || seen != 0 {
                     tracing::info!(%tenant, cluster = from.cluster, replica = %elected.replica, "elected");
                 }
-                self.lock().insert_newer(tenant, from.cluster, elected);
+                lock(&self.elections).insert_newer(tenant, from.cluster, elected);
                 // Decide by the local copy, which may be newer than the reply.
                 self.decide_locally(tenant, from, ha)
                     .ok_or(PushError::ElectionFailed { why: "the election's result arrived too late".into() })
@@ -222,7 +218,7 @@ impl ReplicaElector {
     /// Returns the last heartbeat of the elected replica, or 0 for a new cluster. Fails if a new cluster would exceed
     /// the limit.
     fn last_heartbeat(&self, tenant: &TenantId, cluster: &str, ha: &HaSettings) -> Result<u64, PushError> {
-        let known = self.lock();
+        let known = lock(&self.elections);
         let own = known.tenants.get(tenant);
         let clusters = own.map_or(0, HashMap::len);
         match own.and_then(|own| own.get(cluster)) {
@@ -262,7 +258,7 @@ impl ReplicaElector {
             match self.control.update(&copy, WatchOptions::at_least(known + 1, MAX_CHANGES_WAIT)).await {
                 Ok(updated) => {
                     copy = updated;
-                    self.lock().apply_changes(copy.part.elected_since(known));
+                    lock(&self.elections).apply_changes(copy.part.elected_since(known));
                 }
                 Err(_) => sleep(RETRY_PAUSE).await,
             }
@@ -273,14 +269,14 @@ impl ReplicaElector {
         let mut tick = interval(HEARTBEAT_CHECK_INTERVAL);
         loop {
             tick.tick().await;
-            let DueUpdates { active, silent } = self.lock().due_updates(limits);
+            let DueUpdates { active, silent } = lock(&self.elections).due_updates(limits);
             if !active.is_empty() {
                 let reply = self.commit(&ElectionCommand::Heartbeat { active: active.clone() }).await;
                 if !matches!(reply, Ok(ElectionReply::Done)) {
                     sleep(RETRY_PAUSE).await;
                     continue;
                 }
-                let mut known = self.lock();
+                let mut known = lock(&self.elections);
                 for (tenant, cluster, replica) in &active {
                     let watched = known.tenants.get_mut(tenant).and_then(|own| own.get_mut(cluster));
                     if let Some(watched) = watched.filter(|watched| watched.elected.replica == *replica) {

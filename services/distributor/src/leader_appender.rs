@@ -3,9 +3,9 @@
 use crate::shard_queues::{AppendError, AppendOutcome, RefusedRows, ShardAppender};
 use futures::future::BoxFuture;
 use mesh::ShardDirectory;
-use model::{Reason, ShardCounts, ShardId};
+use model::{Reason, ShardCounts, ShardId, lock};
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
 use transport::v1::{AppendReply, AppendRequest, ingest_client::IngestClient};
@@ -40,17 +40,13 @@ impl LeaderAppender {
         let has_zstd = batches.iter().any(|batch| payload::is_zstd(&batch.payload));
         match self.send_batches(shard, &batches, deadline).await {
             Err(error) if has_zstd && error.reason == Reason::BadInput => {
-                if self.zstd_refusals().insert(shard, Instant::now()).is_none() {
+                if lock(&self.zstd_refusals).insert(shard, Instant::now()).is_none() {
                     tracing::info!(%shard, %error, "sending snappy until all replicas of the shard read zstd");
                 }
                 self.send_batches(shard, &convert_to_snappy(batches).await?, deadline).await
             }
             result => result,
         }
-    }
-
-    fn zstd_refusals(&self) -> MutexGuard<'_, HashMap<ShardId, Instant>> {
-        self.zstd_refusals.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Sends the batches to the shard's leader. Retries are safe: the leader recognizes batches by their content hash.
@@ -117,7 +113,7 @@ impl ShardAppender for LeaderAppender {
     }
 
     fn accepts_zstd(&self, shard: ShardId) -> bool {
-        self.zstd_refusals().get(&shard).is_none_or(|refused| refused.elapsed() >= ZSTD_RETRY_DELAY)
+        lock(&self.zstd_refusals).get(&shard).is_none_or(|refused| refused.elapsed() >= ZSTD_RETRY_DELAY)
     }
 
     fn append(

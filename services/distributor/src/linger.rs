@@ -8,7 +8,8 @@
 //! window, those of waiting clients only at its beginning, after the answers.
 
 use model::clock::unix_time;
-use std::sync::{Mutex, PoisonError};
+use model::lock;
+use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -55,7 +56,7 @@ impl LingerSchedule {
     pub fn schedule_push(&self, now: Instant) -> Option<Instant> {
         let elapsed = Duration::from_nanos(((now - self.origin).as_nanos() % self.window.as_nanos()) as u64);
         let left = self.window - elapsed;
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = lock(&self.state);
         state.pushes += 1;
         state.late_pushes += u32::from(left <= self.window / 3);
         let sampled = now - state.sample_start;

@@ -1,9 +1,10 @@
 //! The time against which the rows of a push are checked.
 
 use model::clock::unix_time;
+use model::lock;
 use node::{ClockJumpLimits, SteadyClock};
 use std::ops::RangeInclusive;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -26,7 +27,7 @@ impl PushClock {
 
     /// Returns the earliest and the latest time since 1970 that it can be.
     pub fn now(&self) -> RangeInclusive<Duration> {
-        let (steady, last_ms) = &mut *self.steady.lock().unwrap_or_else(PoisonError::into_inner);
+        let (steady, last_ms) = &mut *lock(&self.steady);
         let wall = unix_time();
         let running_ms = self.started.elapsed().as_millis() as u64;
         let elapsed_ms = running_ms.saturating_sub(std::mem::replace(last_ms, running_ms));

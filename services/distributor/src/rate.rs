@@ -1,6 +1,7 @@
 //! Limits a tenant's bytes per second, with a burst.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use model::lock;
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -51,7 +52,7 @@ impl TokenBucket {
     }
 
     pub fn take_unreported(&self) -> u64 {
-        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner).unreported) as u64
+        std::mem::take(&mut lock(&self.0).unreported) as u64
     }
 
     /// Removes the tokens that another one of `distributors` took. The debt is limited to what all of them can take at
@@ -68,7 +69,7 @@ impl TokenBucket {
     }
 
     fn refill(&self, rate: f64, burst: f64) -> MutexGuard<'_, TokenBucketState> {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = lock(&self.0);
         let now = Instant::now();
         let tokens = state.tokens + rate * now.duration_since(state.updated_at).as_secs_f64();
         state.tokens = tokens.min(burst);

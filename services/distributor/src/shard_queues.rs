@@ -5,9 +5,9 @@ use crate::counters::{DistributorCounters, add_to_counter};
 use crate::linger::LingerSchedule;
 use crate::settings::DistributorSettings;
 use futures::future::BoxFuture;
-use model::{Reason, ShardCounts, ShardId};
+use model::{Reason, ShardCounts, ShardId, lock};
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -144,7 +144,7 @@ impl ShardQueues {
 
     pub fn count_waiting(&self) -> usize {
         let queues = self.queues.read().unwrap_or_else(PoisonError::into_inner);
-        queues.values().map(|queue| queue.lock()).map(|queue| queue.lingering.len() + queue.pending.len()).sum()
+        queues.values().map(|queue| lock(&queue.0)).map(|queue| queue.lingering.len() + queue.pending.len()).sum()
     }
 
     fn queue(&self, shard: ShardId) -> Arc<ShardQueue> {
@@ -187,11 +187,11 @@ impl ShardQueues {
     fn enqueue(self: &Arc<Self>, shard: ShardId, queued: QueuedBatch, send_at: Option<Instant>) {
         let queue = self.queue(shard);
         let bytes = queued.batch.payload.len();
-        if queue.lock().lingering_bytes + bytes > self.max_entry_bytes {
+        if lock(&queue.0).lingering_bytes + bytes > self.max_entry_bytes {
             self.send_lingering(shard, &queue);
         }
         let is_first = {
-            let mut state = queue.lock();
+            let mut state = lock(&queue.0);
             state.lingering.push(queued);
             state.lingering_bytes += bytes;
             state.lingering.len() == 1
@@ -212,7 +212,7 @@ impl ShardQueues {
 
     /// Ends the wait of the lingering batches, and starts an entry if the limit allows it.
     fn send_lingering(self: &Arc<Self>, shard: ShardId, queue: &Arc<ShardQueue>) {
-        let mut state = queue.lock();
+        let mut state = lock(&queue.0);
         let ShardQueueState { lingering, lingering_bytes, pending, in_flight } = &mut *state;
         let begins = !lingering.is_empty() && *in_flight < self.max_in_flight;
         pending.extend(lingering.drain(..));
@@ -260,12 +260,6 @@ impl ShardQueues {
 
 type ReplySlot = (oneshot::Sender<Result<AppendOutcome, AppendError>>, Arc<InflightClaim>, Span);
 
-impl ShardQueue {
-    fn lock(&self) -> MutexGuard<'_, ShardQueueState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 /// One of the allowed entries in flight. Dropping it releases the slot, also if the sending task panics.
 struct SendSlot {
     queue: Arc<ShardQueue>,
@@ -280,7 +274,7 @@ impl SendSlot {
         let mut batches = Vec::new();
         let mut replies = Vec::new();
         let mut deadline = Instant::now();
-        let mut queue = self.queue.lock();
+        let mut queue = lock(&self.queue.0);
         let mut size = 0;
         while let Some(next) = queue.pending.front() {
             if !batches.is_empty() && size + next.batch.payload.len() > bytes {
@@ -306,7 +300,7 @@ impl SendSlot {
 impl Drop for SendSlot {
     fn drop(&mut self) {
         if self.is_held {
-            self.queue.lock().in_flight -= 1;
+            lock(&self.queue.0).in_flight -= 1;
         }
     }
 }

@@ -29,11 +29,11 @@ use error::CostError;
 use http::request::Parts;
 use http_server::ClientConnection;
 use ipnet::IpNet;
-use model::{MemoryPool, TenantId};
+use model::{MemoryPool, TenantId, lock};
 use node::ComputePools;
 use shares::RequestShares;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 use telemetry::Exposition;
 use tenancy::{LimitTable, RefusalLog, RequestCaller, TenantLimits};
@@ -78,7 +78,7 @@ impl CostGuard {
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {
-        let refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
+        let refused = lock(&self.refused);
         for limit in CostError::LIMIT_NAMES {
             let help = "Requests that were refused for their size, number, duration or memory.";
             let count = refused.get(limit).copied().unwrap_or(0);
@@ -146,7 +146,7 @@ impl CostGuard {
     }
 
     fn record_refusal(&self, error: &CostError) {
-        *self.refused.lock().unwrap_or_else(PoisonError::into_inner).entry(error.limit_name()).or_default() += 1;
+        *lock(&self.refused).entry(error.limit_name()).or_default() += 1;
         if let CostError::TooManyRequests { holder: ShareHolder::Tenant(tenant), work: RouteWork::Push, .. } = error {
             self.refusals.record(tenant, "too_many_pushes", 0, &error.to_string(), SystemTime::now());
         }

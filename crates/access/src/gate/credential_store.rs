@@ -9,8 +9,9 @@ use arc_swap::ArcSwap;
 use control::credentials::{CredentialCommand, CredentialState};
 use mesh::control_client::PartCopy;
 use model::clock::unix_seconds;
+use model::lock;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenancy::{LimitTable, RefusalLog};
 use tokio::sync::{Notify, watch};
@@ -92,13 +93,13 @@ impl CredentialStore {
     }
 
     pub(crate) fn record_use(&self, id: &str) {
-        self.0.unreported_uses.lock().unwrap_or_else(PoisonError::into_inner).insert(id.to_owned());
+        lock(&self.0.unreported_uses).insert(id.to_owned());
     }
 
     pub(crate) async fn report_uses(self) {
         loop {
             sleep(REPORT_INTERVAL).await;
-            let ids = std::mem::take(&mut *self.0.unreported_uses.lock().unwrap_or_else(PoisonError::into_inner));
+            let ids = std::mem::take(&mut *lock(&self.0.unreported_uses));
             if !ids.is_empty() {
                 self.0.control.record_use(ids.into_iter().collect(), unix_seconds()).await;
             }
@@ -139,7 +140,7 @@ impl CredentialStore {
     }
 
     fn rebuild(&self, stored: Option<Arc<CredentialState>>, configured: Option<ConfiguredAccess>) {
-        let _rebuilding = self.0.rebuilding.lock().unwrap_or_else(PoisonError::into_inner);
+        let _rebuilding = lock(&self.0.rebuilding);
         let old = self.table();
         let stored = stored.unwrap_or_else(|| old.stored.clone());
         let configured = configured.map_or_else(|| old.configured.clone(), Arc::new);

@@ -6,11 +6,11 @@
 use crate::gate::error::AccessError;
 use http::HeaderMap;
 use ipnet::IpNet;
-use model::Reason;
+use model::{Reason, lock};
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use telemetry::Exposition;
 use tokio::time::Instant;
@@ -59,7 +59,7 @@ impl FailureTracker {
             IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
             address => address,
         };
-        let (start, counts) = &mut *self.window.lock().unwrap_or_else(PoisonError::into_inner);
+        let (start, counts) = &mut *lock(&self.window);
         if start.elapsed() >= COUNT_WINDOW {
             (*start, *counts) = (Instant::now(), HashMap::new());
         }

@@ -1,8 +1,8 @@
 //! The targets of a job, merged from all its discoveries.
 
 use agent_core::status::{SourceStatus, StatusBoard};
-use model::Labels;
-use std::sync::{Arc, Mutex, PoisonError};
+use model::{Labels, lock};
+use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
 /// The kind of all entries that this crate puts on the status board.
@@ -47,7 +47,7 @@ impl TargetMerger {
 
     /// All parts must be added before the first one publishes.
     pub fn add_part(self: &Arc<Self>) -> TargetPublisher {
-        let mut parts = self.parts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut parts = lock(&self.parts);
         parts.push(TargetSet::default());
         TargetPublisher { merger: Arc::clone(self), index: parts.len() - 1 }
     }
@@ -62,7 +62,7 @@ impl TargetPublisher {
     /// Replaces the targets of this discovery. The job is only woken by a change.
     pub fn publish(&self, mut targets: Vec<Labels>, is_synced: bool) {
         targets.sort_unstable();
-        let mut parts = self.merger.parts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut parts = lock(&self.merger.parts);
         let previous = &parts[self.index].targets;
         // An unchanged target keeps its buffer, which the job may hold too.
         for target in &mut targets {

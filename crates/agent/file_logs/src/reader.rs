@@ -16,8 +16,9 @@ use crate::finder::{FolderScan, FolderWatch};
 use crate::limits::FileLimits;
 use agent_core::outbox::OutboxError;
 use log_context::ReadResources;
+use model::lock;
 use node::StopSignal;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
@@ -71,7 +72,7 @@ impl ReaderThread {
     pub fn run(mut self, inbox: &Arc<Mutex<ReaderInbox>>) -> Result<(), OutboxError> {
         loop {
             let is_closed = Arc::strong_count(inbox) == 1;
-            let news = std::mem::take(&mut *inbox.lock().unwrap_or_else(PoisonError::into_inner));
+            let news = std::mem::take(&mut *lock(inbox));
             self.start_jobs(news)?;
             self.finish_stopped_jobs()?;
             if is_closed && self.jobs.is_empty() {

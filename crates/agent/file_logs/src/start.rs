@@ -10,11 +10,12 @@ use crate::saved_log::SavedLog;
 use agent_core::context::SourceContext;
 use agent_core::outbox::OverflowPolicy;
 use discovery::DiscoveryHub;
+use model::lock;
 use node::StopSignal;
 use std::collections::HashMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use tokio::sync::{oneshot, watch};
 
 #[derive(Debug, thiserror::Error)]
@@ -79,7 +80,7 @@ impl FileJobs {
             running.push(RunningJob { logs: JobLogs::new(name, &job, context, finder, own, &self.limits), stop, end });
         }
 
-        let mut inbox = reader.inbox.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut inbox = lock(&reader.inbox);
         inbox.jobs.append(&mut running);
         inbox.spare = Some(SparePositions::new(saved, writer));
         reader.watch.wake();

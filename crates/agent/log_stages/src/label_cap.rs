@@ -1,9 +1,9 @@
 //! Limits how many values the content of lines can give a label, since each value makes new streams.
 
-use model::TenantId;
+use model::{TenantId, lock};
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 pub(crate) const DEFAULT_MAX_LABEL_VALUES: usize = 1000;
@@ -44,7 +44,7 @@ impl LabelValueCap {
         }
         let label_hash = self.hasher.hash_one((tenant, name));
         let value_hash = self.hasher.hash_one(value);
-        let admitted = &mut *self.admitted.lock().unwrap_or_else(PoisonError::into_inner);
+        let admitted = &mut *lock(&self.admitted);
         admitted.sweep_if_due(now);
         let is_job_full = admitted.total >= self.limit.saturating_mul(TOTAL_LIMIT_FACTOR);
         let limit = if is_job_full { self.limit.min(GUARANTEED_VALUES) } else { self.limit };

@@ -4,7 +4,8 @@
 //! reading, and the sources need no common position. Two sources can still arrive at the same time by chance. A table of
 //! recent lines finds that, and the later line then takes another offset.
 
-use std::sync::{Mutex, PoisonError};
+use model::lock;
+use std::sync::Mutex;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 const MILLISECOND: i64 = 1_000_000;
@@ -41,7 +42,7 @@ impl SourceOffsets {
         // Finer times rarely repeat, and an offset would change their order.
         let mut time = if written_time % MILLISECOND == 0 { shift(source) } else { distinct_time };
 
-        let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = lock(&self.recent);
         recent.resize(RECENT_LINES, RecentLine::default());
         for attempt in 0..MAX_ATTEMPTS {
             let row = xxh3_64_with_seed(line.as_bytes(), time as u64);

@@ -1,10 +1,10 @@
 //! Shows on the status board why input of a tenant was refused.
 
 use agent_core::status::{SourceStatus, StatusBoard};
-use model::TenantId;
+use model::{TenantId, lock};
 use std::collections::HashMap;
 use std::fmt::Display;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -29,7 +29,7 @@ impl TenantProblems {
     /// The tenant gets to see the text.
     pub fn report(&self, tenant: Option<&TenantId>, problem: impl Display) {
         let tenant = tenant.cloned();
-        let mut open = self.lock();
+        let mut open = lock(&self.open);
         let status = match open.get(&tenant) {
             Some((_, updated)) if updated.elapsed() < MIN_UPDATE_INTERVAL => return,
             Some((status, _)) => status.clone(),
@@ -41,11 +41,7 @@ impl TenantProblems {
     }
 
     pub fn remove_old(&self) {
-        self.lock().retain(|_, (_, updated)| updated.elapsed() < PROBLEM_LIFETIME);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<Option<TenantId>, (SourceStatus, Instant)>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.open).retain(|_, (_, updated)| updated.elapsed() < PROBLEM_LIFETIME);
     }
 }
 

@@ -6,10 +6,10 @@ use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use bytes::Bytes;
-use model::{Histogram, Labels};
+use model::{Histogram, Labels, lock};
 use std::collections::HashSet;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use wire::prometheus::RemoteWriteVersion;
 
 #[derive(Debug, Clone)]
@@ -72,11 +72,11 @@ impl PushRecorder {
 
     /// Sets the status for each further push. Only those that get 204 are recorded; OTLP then gets 200, as from Ouro.
     pub fn answer_with(&self, rule: impl FnMut(&RecordedPush) -> u16 + Send + 'static) {
-        self.lock().answer = Some(Box::new(rule));
+        lock(&self.state).answer = Some(Box::new(rule));
     }
 
     pub fn pushes(&self) -> Vec<RecordedPush> {
-        self.lock().pushes.clone()
+        lock(&self.state).pushes.clone()
     }
 
     /// The lines by time, as a query returns them: those that are equal in everything count once.
@@ -134,16 +134,12 @@ impl PushRecorder {
             |push: RecordedPush| (push.tenant, encoding::snappy::decompress(&push.body, usize::MAX).expect("snappy"));
         self.pushes().into_iter().filter(|push| push.path == path).map(inflate).collect()
     }
-
-    fn lock(&self) -> MutexGuard<'_, RecorderState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 async fn record(State(recorder): State<PushRecorder>, uri: Uri, headers: HeaderMap, body: Bytes) -> Response {
     let tenant = headers.get(tenancy::TENANT_HEADER).and_then(|name| name.to_str().ok()).unwrap_or("").to_owned();
     let push = RecordedPush { path: uri.path().to_owned(), tenant, headers, body };
-    let mut state = recorder.lock();
+    let mut state = lock(&recorder.state);
     let status = state.answer.as_mut().map_or(204, |answer| answer(&push));
     if status == 204 && state.known.insert((push.tenant.clone(), push.body.clone())) {
         state.pushes.push(push);

@@ -1,9 +1,10 @@
 //! Remembers the names in large folders, which each of their thousands of logs would otherwise list for itself.
 
 use crate::path_stamp::PathStamp;
+use model::lock;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 /// Smaller folders are listed each time.
@@ -27,7 +28,7 @@ impl FolderCache {
     pub(crate) fn find_names(&self, folder: &Path, prefix: &str) -> Vec<String> {
         let Ok(about) = std::fs::metadata(folder) else { return Vec::new() };
         let stamp = PathStamp::new(&about);
-        let mut listings = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut listings = lock(&self.0);
         listings.retain(|_, listing| listing.listed_at.elapsed() < MAX_AGE);
         if let Some(listing) = listings.get(folder).filter(|listing| listing.stamp == stamp) {
             return select_names(&listing.names, prefix);

@@ -6,8 +6,9 @@
 use bytes::Bytes;
 use encoding::error::DecodeError;
 use encoding::snappy;
+use model::lock;
 use serde::{Deserialize, Serialize};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 /// On pushes of about 100 KB, levels 2 to 4 are slower and no smaller.
@@ -57,19 +58,15 @@ impl BodyCompressor {
     }
 }
 
-fn idle_compressors() -> MutexGuard<'static, Vec<BodyCompressor>> {
-    IDLE_COMPRESSORS.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Compresses a body of less than 4 GiB.
 pub fn compress(body: &[u8], compression: PayloadCompression) -> Bytes {
     let new = || BodyCompressor { snappy: snap::raw::Encoder::new(), zstd: None, buffer: Vec::new() };
-    let mut compressor = idle_compressors().pop().unwrap_or_else(new);
+    let mut compressor = lock(&IDLE_COMPRESSORS).pop().unwrap_or_else(new);
     let payload = compressor.compress(body, compression);
     if compressor.buffer.len() > MAX_KEPT_BUFFER_BYTES {
         compressor.buffer = Vec::new();
     }
-    idle_compressors().push(compressor);
+    lock(&IDLE_COMPRESSORS).push(compressor);
     // Zstandard fails only if it cannot allocate its tables.
     payload.unwrap_or_else(|| snappy::compress(body).into())
 }

@@ -9,10 +9,11 @@ use history::MetricHistory;
 use http_server::HttpTlsSettings;
 use identity::TlsSettings;
 use mesh::{ReportEncoder, StatusPages};
+use model::lock;
 use node::{CurrentFault, ProcessHealth, ProcessNode};
 use std::cmp::Reverse;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 use telemetry::Exposition;
 use tenancy::{RefusalEntry, RequestCaller};
@@ -72,7 +73,7 @@ impl ProcessReporter {
         node.spawn_until_stop("doctor: history", async move {
             loop {
                 let values = select_metrics(&(sampler.sources.exposition)());
-                sampler.history().record(values);
+                lock(&sampler.history).record(values);
                 tokio::time::sleep(history::SAMPLE_INTERVAL).await;
             }
         });
@@ -91,8 +92,8 @@ impl ProcessReporter {
         let sources = &self.sources;
         let exposition = (sources.exposition)();
         let metrics = select_metrics(&exposition);
-        let increases = self.history().increases(&metrics);
-        let is_flush_stalled = self.history().is_flush_stalled(&metrics);
+        let increases = lock(&self.history).increases(&metrics);
+        let is_flush_stalled = lock(&self.history).is_flush_stalled(&metrics);
         ProcessReport {
             release: env!("CARGO_PKG_VERSION").to_owned(),
             unready_reason: self.unready_reason(),
@@ -114,10 +115,6 @@ impl ProcessReporter {
         let lacks_shards = |pages: &&StatusPages| pages.table.borrow().writable().total() == 0;
         let waits = self.sources.member.as_ref().filter(lacks_shards).map(|_| "no shard is known yet".to_owned());
         self.health.unready_reason().or(waits)
-    }
-
-    fn history(&self) -> MutexGuard<'_, MetricHistory> {
-        self.history.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

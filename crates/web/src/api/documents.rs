@@ -5,13 +5,13 @@ use axum::body::Bytes;
 use control::catalog::object_name::document_folder;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::clock::since_epoch;
-use model::{QueryMemory, TenantId};
+use model::{QueryMemory, TenantId, lock};
 use objects::{ListedObject, ObjectStorage, ObjectStorageError};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use tokio::sync::Semaphore;
 
 /// A listing reads all documents.
@@ -46,7 +46,7 @@ pub struct WriteLocks(Mutex<HashMap<String, Weak<tokio::sync::Mutex<()>>>>);
 
 impl WriteLocks {
     pub(crate) fn for_folder(&self, folder: String) -> Arc<tokio::sync::Mutex<()>> {
-        let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut locks = lock(&self.0);
         locks.retain(|_, lock| lock.strong_count() > 0);
         let entry = locks.entry(folder).or_default();
         let lock = entry.upgrade().unwrap_or_default();

@@ -6,9 +6,9 @@
 //! nothing even where all this is unknown: each of its lines gets its own entry again, or that of the equal line.
 
 use super::body_identity::{BodyIdentity, combine_hashes};
-use model::TenantId;
+use model::{TenantId, lock};
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
 use wire::lines::{LineEntry, REPEAT_METADATA, spare_nanos};
@@ -73,7 +73,7 @@ impl RecentLines {
     pub fn separate_entries(&self, tenant: &TenantId, body: &mut BodyProgress, entries: &mut [LineEntry]) {
         let contents: Vec<u64> =
             entries.iter().map(|entry| combine_hashes(body.stream, entry.content_hash())).collect();
-        let mut recent = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = lock(&self.0);
         recent.expire_generations();
         recent.update(tenant, |owners| {
             if owners.newer.len() >= GENERATION_LINES {

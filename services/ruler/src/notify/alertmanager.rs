@@ -6,15 +6,15 @@ use crate::error::RulerError;
 use crate::settings::AlertmanagerSettings;
 use alerting::notifications::PostedAlert;
 use http::Method;
-use model::TenantId;
+use model::{TenantId, lock};
 use node::StopSignal;
 use outbound::{
     ConnectionConfig, EndpointResponse, HttpAuthorization, HttpClient, OutboundError, SecretSource, TlsClientConfig,
 };
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use telemetry::Exposition;
 use tenancy::RelabelRules;
 use tokio::sync::Notify;
@@ -78,15 +78,11 @@ impl AlertmanagerClient {
         &self.settings.alert_relabel_configs
     }
 
-    fn queue(&self) -> MutexGuard<'_, VecDeque<QueuedAlert>> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// When the queue is full, drops the oldest alerts of the tenants that have the most.
     pub fn enqueue(&self, tenant: &TenantId, alerts: Vec<PostedAlert>) {
         let queued = |alert: PostedAlert| QueuedAlert { tenant: tenant.clone(), size_bytes: alert.size_bytes(), alert };
         let alerts = Vec::from_iter(alerts.into_iter().map(queued));
-        let mut queue = self.queue();
+        let mut queue = lock(&self.queue);
         queue.extend(alerts);
         let count = queue.len();
         limit_bytes(&mut queue, tenant);
@@ -98,7 +94,7 @@ impl AlertmanagerClient {
     /// Takes the alerts of the next requests from the queue.
     pub fn next_batches(&self) -> Vec<AlertBatch> {
         let mut batches: BTreeMap<TenantId, Vec<PostedAlert>> = BTreeMap::new();
-        let mut queue = self.queue();
+        let mut queue = lock(&self.queue);
         let mut rest = VecDeque::new();
         for queued in queue.drain(..) {
             let is_full = batches.len() == MAX_REQUESTS;
@@ -158,7 +154,7 @@ impl AlertmanagerClient {
             let labels = [("alertmanager", self.name()), ("outcome", outcome)];
             out.counter("ouro_notifications_total", "Alerts for an Alertmanager.", &labels, load(count));
         }
-        let waiting = self.queue().len() as f64;
+        let waiting = lock(&self.queue).len() as f64;
         out.gauge("ouro_notifications_waiting", "Alerts to be sent.", &[("alertmanager", self.name())], waiting);
     }
 }

@@ -6,10 +6,11 @@ use axum::Json;
 use axum::response::{IntoResponse, Response};
 use control::credentials::{AccessScope, CredentialCommand, CredentialKind, CredentialRecord, SecretHash, SecretToken};
 use model::clock::unix_seconds;
+use model::lock;
 use serde_json::json;
 use std::cmp::Reverse;
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use tenancy::TenantRight;
 
 /// With 100 tokens, a tenant has 1,000 of the 20,000 sessions that all tenants share.
@@ -25,7 +26,7 @@ pub struct SignInCounter(Mutex<(u64, HashMap<SecretHash, u32>)>);
 
 impl SignInCounter {
     fn admit(&self, token: SecretHash, now: u64) -> Result<(), AccessError> {
-        let (minute, counts) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (minute, counts) = &mut *lock(&self.0);
         if *minute != now / 60 {
             *minute = now / 60;
             counts.clear();

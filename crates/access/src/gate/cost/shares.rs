@@ -6,8 +6,9 @@
 use super::error::CostError;
 use super::share_holder::ShareHolder;
 use crate::gate::route_policy::RouteWork;
+use model::lock;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use tenancy::TenantLimits;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -60,7 +61,7 @@ impl RequestShares {
             _ => limits.max_concurrent_requests.map(|limit| (limit as usize, "limits.max_concurrent_requests")),
         };
         let total_limit = max_connections.map(|limit| (limit.div_ceil(2), "half of http.max_connections"));
-        let mut holders = self.lock();
+        let mut holders = lock(&self.holders);
         let held = holders.get(&holder);
         let own = held.and_then(|kinds| kinds.get(&work)).map_or(0, |share| share.requests);
         let total = held.map_or(0, |kinds| kinds.values().map(|share| share.requests).sum());
@@ -77,13 +78,9 @@ impl RequestShares {
         Ok(ShareClaim { shares: self.clone(), holder, work, turns: share.turns.clone(), _turn: None })
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<ShareHolder, HashMap<RouteWork, WorkShare>>> {
-        self.holders.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     #[cfg(test)]
     pub fn is_idle(&self) -> bool {
-        self.lock().is_empty()
+        lock(&self.holders).is_empty()
     }
 }
 
@@ -103,7 +100,7 @@ impl ShareClaim {
 
 impl Drop for ShareClaim {
     fn drop(&mut self) {
-        let mut holders = self.shares.lock();
+        let mut holders = lock(&self.shares.holders);
         let Some(kinds) = holders.get_mut(&self.holder) else { return };
         kinds.entry(self.work).and_modify(|share| share.requests -= 1);
         if kinds.values().all(|share| share.requests == 0) {

@@ -13,10 +13,11 @@ use bytes::Bytes;
 use futures::future::join_all;
 use journal::JournalError;
 use model::clock::unix_seconds;
+use model::lock;
 use outbound::backoff::RetryBackoff;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
@@ -134,7 +135,7 @@ impl DeliveryContext {
     }
 
     fn should_log_refusal(&self) -> bool {
-        let mut last = self.last_refusal_log.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = lock(&self.last_refusal_log);
         last.take_if(|last| last.elapsed() >= REFUSAL_LOG_INTERVAL);
         let is_due = last.is_none();
         last.get_or_insert_with(Instant::now);

@@ -6,10 +6,10 @@ use crate::outbox::queue_table::{QueueTable, QueuedBodyId};
 use crate::status::{SourceStatus, StatusBoard};
 use bytes::Bytes;
 use journal::JournalReader;
-use model::ByteSize;
+use model::{ByteSize, lock};
 use serde::Serialize;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 /// The memory for bodies while the disk fails is this fraction of `queue.max_size`, up to `MAX_MEMORY_BYTES`.
 const MEMORY_DIVISOR: u64 = 10;
@@ -60,7 +60,7 @@ impl SharedState {
     }
 
     pub fn lock(&self) -> MutexGuard<'_, OutboxState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 
     /// Adds a commit in memory. `now` is in Unix seconds.

@@ -7,11 +7,12 @@ use crate::outbox::body::{BodyFormat, QueueKey, RequestEncoding};
 use crate::outbox::destination::{Destination, DestinationUrl};
 use crate::outbox::reply::{PushReply, ReplyHead, ReplyOrigin, ReplyOutcome};
 use bytes::Bytes;
+use model::lock;
 use outbound::backoff::retry_after;
 use outbound::{HttpClient, OutboundError};
 use reqwest::{Method, StatusCode};
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
@@ -69,7 +70,7 @@ impl StoreClient {
     }
 
     async fn try_push(&self, queue: &QueueKey, encoding: RequestEncoding, body: Bytes) -> Result<ReplyOutcome, String> {
-        let last_probe = self.last_probes().get(&queue.format).cloned();
+        let last_probe = lock(&self.last_probes).get(&queue.format).cloned();
         let reply = self.send(Method::POST, queue, encoding, body).await?;
         let outcome = reply.outcome(queue.format);
         if matches!(outcome, ReplyOutcome::Retry { .. }) {
@@ -110,7 +111,7 @@ impl StoreClient {
         };
         // A route that was wrong may have been corrected between the push and the probe, so that push is repeated.
         let was_wrong = last_probe == Some(ProbeResult::Failed);
-        let mut probes = self.last_probes();
+        let mut probes = lock(&self.last_probes);
         match (has_passed, was_wrong) {
             (false, _) => probes.insert(queue.format, ProbeResult::Failed),
             (true, true) => probes.remove(&queue.format),
@@ -177,9 +178,5 @@ impl StoreClient {
             has_request_id: id.len() == REQUEST_ID_DIGITS && id.bytes().all(|byte| byte.is_ascii_hexdigit()),
         };
         Ok(PushReply { head, retry_after: retry_after(response.headers()), body })
-    }
-
-    fn last_probes(&self) -> MutexGuard<'_, HashMap<BodyFormat, ProbeResult>> {
-        self.last_probes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

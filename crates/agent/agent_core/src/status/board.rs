@@ -1,10 +1,10 @@
 //! The list of all sources, and the counts of lost rows.
 
 use crate::status::source::{SourceReport, SourceStatus};
-use model::TenantId;
+use model::{TenantId, lock};
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
 /// Above this many counts, the losses of further tenants are counted for the default tenant.
 const MAX_LOSS_COUNTS: usize = 10_000;
@@ -39,7 +39,7 @@ impl StatusBoard {
     pub fn register(&self, kind: &'static str, job: &str, name: &str, tenant: Option<TenantId>) -> SourceStatus {
         let report = SourceReport { kind, job: job.into(), name: name.into(), tenant, ..SourceReport::default() };
         let status = SourceStatus(Arc::new(Mutex::new(report)));
-        let sources = &mut self.lock().sources;
+        let sources = &mut lock(&self.0).sources;
         if sources.len() == sources.capacity() {
             sources.retain(|source| source.strong_count() > 0);
         }
@@ -59,27 +59,27 @@ impl StatusBoard {
 
     /// Counts a line that was dropped on purpose, which is no loss.
     pub fn count_filtered_line(&self) {
-        self.lock().filtered_lines += 1;
+        lock(&self.0).filtered_lines += 1;
     }
 
     pub fn filtered_lines(&self) -> u64 {
-        self.lock().filtered_lines
+        lock(&self.0).filtered_lines
     }
 
     /// All sources, by kind, job and name.
     pub fn sources(&self) -> Vec<SourceReport> {
-        let sources: Vec<_> = self.lock().sources.iter().filter_map(Weak::upgrade).collect();
+        let sources: Vec<_> = lock(&self.0).sources.iter().filter_map(Weak::upgrade).collect();
         let mut reports: Vec<_> = sources.into_iter().map(|source| SourceStatus(source).report()).collect();
         reports.sort_by(|a, b| (a.kind, &a.job, &a.name).cmp(&(b.kind, &b.job, &b.name)));
         reports
     }
 
     pub fn losses(&self) -> Vec<LossCount> {
-        self.lock().losses.values().cloned().collect()
+        lock(&self.0).losses.values().cloned().collect()
     }
 
     fn count_loss(&self, tenant: Option<&TenantId>, reason: &'static str, rows: u64, bytes: u64) {
-        let losses = &mut self.lock().losses;
+        let losses = &mut lock(&self.0).losses;
         let mut tenant = tenant.cloned();
         if losses.len() >= MAX_LOSS_COUNTS && !losses.contains_key(&(tenant.clone(), reason)) {
             tenant = None;
@@ -89,10 +89,6 @@ impl StatusBoard {
         count.events += 1;
         count.rows += rows;
         count.bytes += bytes;
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BoardState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

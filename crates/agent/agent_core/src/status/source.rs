@@ -1,10 +1,10 @@
 //! The state of one source.
 
-use model::TenantId;
 use model::clock::unix_millis;
+use model::{TenantId, lock};
 use serde::Serialize;
 use std::fmt::Display;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 /// Longest error text in bytes. A target may put its own text into it.
 const MAX_ERROR_BYTES: usize = 500;
@@ -54,7 +54,7 @@ pub struct SourceStatus(pub(crate) Arc<Mutex<SourceReport>>);
 impl SourceStatus {
     /// Records that the source works, and has read `rows` more. Call it for a batch, not for each row.
     pub fn record_success(&self, rows: u64) {
-        let report = &mut *self.lock();
+        let report = &mut *lock(&self.0);
         report.rows += rows;
         report.last_success = Some(unix_millis());
         if let Some(error) = report.last_error.as_mut().filter(|error| !error.is_resolved) {
@@ -69,7 +69,7 @@ impl SourceStatus {
     pub fn record_error(&self, error: impl Display) {
         let mut text = error.to_string();
         text.truncate(text.floor_char_boundary(MAX_ERROR_BYTES));
-        let mut report = self.lock();
+        let mut report = lock(&self.0);
         let since = report.current_error().map_or_else(unix_millis, |error| error.since);
         if report.logged_at.is_none_or(|logged_at| since - logged_at >= LOG_INTERVAL_MILLIS) {
             tracing::warn!(kind = report.kind, job = report.job, name = report.name, error = text, "source failed");
@@ -79,19 +79,15 @@ impl SourceStatus {
     }
 
     pub fn set_lag_bytes(&self, bytes: u64) {
-        self.lock().lag_bytes = bytes;
+        lock(&self.0).lag_bytes = bytes;
     }
 
     /// For a source whose tenant becomes known later.
     pub fn set_tenant(&self, tenant: Option<TenantId>) {
-        self.lock().tenant = tenant;
+        lock(&self.0).tenant = tenant;
     }
 
     pub fn report(&self) -> SourceReport {
-        self.lock().clone()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, SourceReport> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0).clone()
     }
 }

@@ -11,10 +11,11 @@ use crate::timing::DiscoveryTiming;
 use agent_core::status::StatusBoard;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use model::lock;
 use node::ProcessNode;
 use serde::de::DeserializeOwned;
 use std::any::Any;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -54,7 +55,7 @@ impl WatchRegistry {
         query: ObjectQuery,
     ) -> watch::Receiver<ObjectSet<T>> {
         let location = location.unwrap_or(&self.access.location);
-        let mut watches = self.watches.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut watches = lock(&self.watches);
         let of_server = || watches.iter().filter(|shared| shared.server.location == *location);
         let mut of_query = of_server().filter(|shared| shared.query == query);
         if let Some(receiver) = of_query.find_map(|shared| shared.receiver.downcast_ref()) {
@@ -92,7 +93,7 @@ impl WatchRegistry {
 async fn remove_when_unused<T: 'static>(watches: Arc<Mutex<Vec<SharedWatch>>>, sender: watch::Sender<T>) {
     loop {
         tokio::time::sleep(USE_CHECK_INTERVAL).await;
-        let mut watches = watches.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut watches = lock(&watches);
         if sender.receiver_count() == 1 {
             let own = sender.subscribe();
             return watches

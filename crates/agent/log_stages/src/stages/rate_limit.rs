@@ -3,9 +3,10 @@
 use super::keys::read_required;
 use crate::entry::StageEntry;
 use agent_core::config::ConfigValue;
+use model::lock;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Instant;
 
 const DEFAULT_MAX_BUCKETS: usize = 10_000;
@@ -59,7 +60,7 @@ impl LimitStage {
     }
 
     fn take_token(&self, key: u64, now: Instant) -> bool {
-        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buckets = lock(&self.buckets);
         if buckets.len() >= self.max_buckets && !buckets.contains_key(&key) {
             buckets.clear();
         }

@@ -27,9 +27,10 @@ use container_series::default_names;
 use discovery::{DiscoveryHub, PodIndex};
 use kubelet::{KubeletClient, KubeletConfig};
 use model::clock::unix_millis;
+use model::lock;
 use std::collections::HashSet;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
 use tracker::CgroupTracker;
@@ -139,10 +140,6 @@ async fn follow_cgroups(tracker: Arc<Mutex<CgroupTracker>>, mut pods: watch::Rec
             () = polls => {}
         }
     }
-}
-
-fn lock(tracker: &Mutex<CgroupTracker>) -> MutexGuard<'_, CgroupTracker> {
-    tracker.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

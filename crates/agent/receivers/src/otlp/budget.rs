@@ -1,9 +1,9 @@
 //! Shares the memory for requests, and the time for checking them, between tenants.
 
 use super::error::OtlpError;
-use model::TenantId;
+use model::{TenantId, lock};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
 /// For all requests that are being read or stored. One tenant gets at most half.
@@ -42,16 +42,12 @@ impl OtlpBudget {
         claim.grow(REQUEST_BYTES)?;
         Ok(claim)
     }
-
-    fn lock(&self) -> MutexGuard<'_, BudgetState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl BudgetClaim<'_> {
     /// A tenant never gets more than it leaves free, so slow senders cannot take all of the budget.
     pub fn grow(&mut self, bytes: usize) -> Result<(), OtlpError> {
-        let state = &mut *self.budget.lock();
+        let state = &mut *lock(&self.budget.state);
         let share = state.tenants.entry(self.tenant.clone()).or_default();
         if share.used_bytes + bytes > BUDGET_BYTES.saturating_sub(state.used_bytes + bytes) {
             return Err(OtlpError::Busy);
@@ -64,14 +60,14 @@ impl BudgetClaim<'_> {
 
     /// Only one body is decompressed at a time. Each tenant has one place in the queue for that.
     pub async fn wait_for_check_turn(&self) -> [OwnedMutexGuard<()>; 2] {
-        let own = Arc::clone(&self.budget.lock().tenants.entry(self.tenant.clone()).or_default().check_turn);
+        let own = Arc::clone(&lock(&self.budget.state).tenants.entry(self.tenant.clone()).or_default().check_turn);
         [own.lock_owned().await, Arc::clone(&self.budget.check_turn).lock_owned().await]
     }
 }
 
 impl Drop for BudgetClaim<'_> {
     fn drop(&mut self) {
-        let state = &mut *self.budget.lock();
+        let state = &mut *lock(&self.budget.state);
         state.used_bytes -= self.bytes;
         if let Some(share) = state.tenants.get_mut(&self.tenant) {
             share.used_bytes -= self.bytes;
@@ -96,7 +92,7 @@ mod tests {
         let claims = ["a", "b", "c", "d"].map(fill);
         assert_eq!(claims.each_ref().map(Vec::len), [192, 96, 48, 24]);
         drop(claims);
-        assert!(budget.lock().tenants.is_empty());
+        assert!(lock(&budget.state).tenants.is_empty());
         assert_eq!(budget.claim(None).unwrap().grow(2 * agent_core::outbox::MAX_BODY_BYTES), Ok(()));
     }
 }

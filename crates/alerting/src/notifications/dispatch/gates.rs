@@ -5,9 +5,10 @@ use super::log_entry::SendLane;
 use crate::notifications::config::NotificationConfig;
 use crate::notifications::error::NotificationError;
 use crate::notifications::planned::{IntegrationId, PlannedNotification};
+use model::lock;
 use outbound::backoff::RetryBackoff;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 const MIN_RETRY_DELAY_MS: i64 = 1000;
@@ -93,7 +94,7 @@ impl IntegrationGates {
     ) {
         if let NotificationError::Throttled { retry_after, .. } = error {
             let ticket = self.ticket(config, &planned.integration_id(), SendLane::First);
-            let mut closed = self.lock();
+            let mut closed = lock(&self.closed);
             let gate = close_gate(&mut closed, &ticket, now);
             gate.follow_config(config.digest);
             gate.pause(*retry_after, false, now);
@@ -119,7 +120,7 @@ impl IntegrationGates {
         now: i64,
     ) -> Result<GateTicket, i64> {
         let ticket = self.ticket(config, integration, lane);
-        let mut closed = self.lock();
+        let mut closed = lock(&self.closed);
         let Some(gate) = closed.get_mut(&ticket.key) else { return Ok(ticket) };
         gate.follow_config(config.digest);
         gate.follow_clock(now);
@@ -135,7 +136,7 @@ impl IntegrationGates {
     }
 
     pub(super) fn record(&self, ticket: &GateTicket, outcome: &Result<(), NotificationError>, now: i64) {
-        let mut closed = self.lock();
+        let mut closed = lock(&self.closed);
         let known = closed.get(&ticket.key);
         if known.is_some_and(|gate| gate.config_digest != ticket.config_digest) {
             return;
@@ -169,11 +170,10 @@ impl IntegrationGates {
         integration: &IntegrationId,
         read: impl FnOnce(&ClosedGate) -> T,
     ) -> Option<T> {
-        self.lock().get(&self.key(config, integration)).filter(|gate| gate.config_digest == config.digest).map(read)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<GateKey, ClosedGate>> {
-        self.closed.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.closed)
+            .get(&self.key(config, integration))
+            .filter(|gate| gate.config_digest == config.digest)
+            .map(read)
     }
 }
 

@@ -8,11 +8,12 @@ use super::text::{FieldExpander, TextLimit, TextMarkup};
 use crate::notifications::error::{NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField};
+use model::lock;
 use outbound::{AddressPolicy, EndpointResponse, HttpClientConfig, SecretSource};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::path::PathBuf;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 const DEFAULT_URL: &str = "https://qyapi.weixin.qq.com/cgi-bin/";
 const CONTENT_LIMIT: TextLimit = TextLimit::Bytes(2048);
@@ -100,7 +101,7 @@ impl IntegrationKind for WeChatIntegration {
         let corp_id = expand_secret("corp_id", &self.corp_id, message).await?;
         let login = [corp_id, expand_secret("api_secret", &self.api_secret, message).await?];
         let body = self.config.body(message);
-        let known = self.session.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let known = lock(&self.session).clone();
         if let Some(session) = known.filter(|session| session.login == login) {
             let response = self.post(&body, &session, policy).await?;
             if !STALE_TOKEN_CODES.contains(&error_code(&response)) {
@@ -108,7 +109,7 @@ impl IntegrationKind for WeChatIntegration {
             }
         }
         let session = self.log_in(login, policy).await?;
-        *self.session.lock().unwrap_or_else(PoisonError::into_inner) = Some(session.clone());
+        *lock(&self.session) = Some(session.clone());
         classify(self.post(&body, &session, policy).await?)
     }
 }

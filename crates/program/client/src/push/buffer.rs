@@ -1,9 +1,9 @@
 //! Buffers lines of a running program while the server is unreachable, up to a limit.
 
 use super::batch::PushBatch;
-use model::ByteSize;
+use model::{ByteSize, lock};
 use std::collections::VecDeque;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 
@@ -36,17 +36,13 @@ impl LineBuffer {
         LineBuffer { state: Mutex::default(), filled: Notify::new(), emptied: Condvar::new(), limit, max_block_time }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BufferState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Adds a batch. Returns false if it was dropped.
     ///
     /// Waits for space while batches are being stored. So a program that writes faster than the server stores is
     /// slowed down, but an unreachable server does not block it.
     pub fn offer(&self, batch: PushBatch) -> bool {
         let size = batch.body.len() + BATCH_OVERHEAD;
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         while state.bytes + size > self.limit.as_usize() && !state.batches.is_empty() {
             let left = state.last_stored.and_then(|stored| self.max_block_time.checked_sub(stored.elapsed()));
             let Some(left) = left.filter(|left| !left.is_zero()) else {
@@ -63,7 +59,7 @@ impl LineBuffer {
 
     /// Marks the end of the input.
     pub fn end(&self) {
-        self.lock().ended = true;
+        lock(&self.state).ended = true;
         self.filled.notify_one();
     }
 
@@ -71,7 +67,7 @@ impl LineBuffer {
     pub async fn next(&self) -> Option<PushBatch> {
         loop {
             {
-                let state = self.lock();
+                let state = lock(&self.state);
                 if let Some(batch) = state.batches.front() {
                     return Some(batch.clone());
                 }
@@ -85,7 +81,7 @@ impl LineBuffer {
 
     /// Removes the oldest batch after it was stored.
     pub fn remove_first(&self) {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         if let Some(batch) = state.batches.pop_front() {
             state.bytes -= batch.body.len() + BATCH_OVERHEAD;
         }
@@ -95,12 +91,12 @@ impl LineBuffer {
 
     /// Returns the number of dropped entries.
     pub fn dropped(&self) -> u64 {
-        self.lock().dropped
+        lock(&self.state).dropped
     }
 
     /// Returns the number of buffered entries, and their size.
     pub fn kept(&self) -> (u64, ByteSize) {
-        let state = self.lock();
+        let state = lock(&self.state);
         (state.batches.iter().map(|batch| batch.entries).sum(), ByteSize(state.bytes as u64))
     }
 }
