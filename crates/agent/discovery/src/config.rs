@@ -34,14 +34,10 @@ impl DiscoveryConfig {
         }
     }
 
-    /// The role `pod`. Like `own_node`, it covers the whole cluster if the agent has no node name.
+    /// The role `pod`. It covers the whole cluster if the agent has no node name.
     pub fn node_pods() -> DiscoveryConfig {
-        DiscoveryConfig::with_role(KubernetesRole::Pod)
-    }
-
-    /// The role `node`.
-    pub fn own_node() -> DiscoveryConfig {
-        DiscoveryConfig::with_role(KubernetesRole::Node)
+        let kubernetes = vec![KubernetesDiscovery::of_role(KubernetesRole::Pod)];
+        DiscoveryConfig { kubernetes, ..DiscoveryConfig::default() }
     }
 
     /// All containers of a daemon. Without `host`, it uses the default socket and is silent while that is missing.
@@ -93,9 +89,5 @@ impl DiscoveryConfig {
 
     fn has_target_lists(&self) -> bool {
         !(self.files.is_empty() && self.dns.is_empty() && self.http.is_empty())
-    }
-
-    fn with_role(role: KubernetesRole) -> DiscoveryConfig {
-        DiscoveryConfig { kubernetes: vec![KubernetesDiscovery::of_role(role)], ..DiscoveryConfig::default() }
     }
 }

@@ -11,11 +11,10 @@ mod watches;
 
 use crate::timing::DiscoveryTiming;
 use crate::{DiscoveryConfig, DiscoveryHub, KubernetesAccess, TargetSet};
-use agent_core::config::ConfigFile;
 use agent_core::status::StatusBoard;
 use node::ProcessNode;
 use serde_json::{Value, json};
-use source_fixture::wait_for;
+use source_fixture::{read_settings, wait_for};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -62,10 +61,7 @@ impl HubFixture {
 }
 
 fn read_job(yaml: &str) -> DiscoveryConfig {
-    let file = ConfigFile::parse("job.yml", yaml);
-    let config = DiscoveryConfig::read(&file.root());
-    assert_eq!(file.finish(), []);
-    config
+    read_settings(yaml, DiscoveryConfig::read)
 }
 
 async fn wait_until<T: Clone>(receiver: &watch::Receiver<T>, condition: impl Fn(&T) -> bool) -> T {

@@ -2,14 +2,11 @@
 
 use crate::SourceJob;
 use agent_core::config::{ConfigFile, FindingLevel};
-use source_fixture::{AgentFixture, RecordedLine, wait_for};
+use source_fixture::{AgentFixture, RecordedLine, read_settings, wait_for};
 
 /// Reads a job that has no mistakes.
 pub fn read_job(text: &str) -> SourceJob {
-    let file = ConfigFile::parse("job.yaml", text);
-    let job = SourceJob::read(&file.root());
-    assert_eq!(file.finish(), []);
-    job.expect("the job has a source")
+    read_settings(text, SourceJob::read).expect("the job has a source")
 }
 
 pub fn texts(lines: &[RecordedLine]) -> Vec<&str> {

@@ -4,6 +4,7 @@ mod recorder;
 
 pub use recorder::{PushRecorder, RecordedLine, RecordedPush, RecordedSample};
 
+use agent_core::config::{ConfigFile, ConfigValue};
 use agent_core::context::{OutputRoute, SampleWriter, SourceContext, TenantPolicy};
 use agent_core::outbox::{Destination, DestinationUrl, MIN_MAX_SIZE, Outbox};
 use agent_core::status::StatusBoard;
@@ -85,6 +86,22 @@ pub async fn wait_for<T>(what: &str, mut find: impl FnMut() -> Option<T>) -> T {
         assert!(std::time::Instant::now() < deadline, "gave up waiting for {what}");
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Reads settings that must have no finding.
+pub fn read_settings<T>(text: &str, read: impl FnOnce(&ConfigValue<'_>) -> T) -> T {
+    let file = ConfigFile::parse("agent.yaml", text);
+    let settings = read(&file.root());
+    assert_eq!(file.finish(), [], "{text}");
+    settings
+}
+
+/// Starts a server on a free port, and returns its URL.
+pub async fn serve_routes(routes: axum::Router) -> String {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let url = format!("http://{}", listener.local_addr().expect("an address"));
+    tokio::spawn(async move { axum::serve(listener, routes).await });
+    url
 }
 
 fn open_context(folder: &Path, server: &PushRecorder, disk: &Arc<DiskFaults>) -> SourceContext {

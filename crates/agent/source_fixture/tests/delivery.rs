@@ -5,7 +5,7 @@ use agent_core::outbox::{Destination, DestinationUrl, MIN_MAX_SIZE, OverflowPoli
 use axum::http::StatusCode;
 use bytes::Bytes;
 use model::{Labels, TenantId};
-use ouro_source_fixture::{AgentFixture, wait_for};
+use ouro_source_fixture::{AgentFixture, serve_routes, wait_for};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -186,14 +186,11 @@ async fn a_damaged_queue_is_set_aside() {
 
 /// Starts a server that answers by the body alone. Returns its URL.
 async fn serve(answer: impl Fn(&[u8]) -> (u16, &'static str) + Clone + Send + Sync + 'static) -> String {
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-    let url = format!("http://{}", listener.local_addr().expect("an address"));
     let routes = axum::Router::new().fallback(move |body: Bytes| {
         let (status, text) = answer(&body);
         std::future::ready((StatusCode::from_u16(status).expect("a status"), text))
     });
-    tokio::spawn(async move { axum::serve(listener, routes).await });
-    url
+    serve_routes(routes).await
 }
 
 fn send_to(agent: &AgentFixture, url: DestinationUrl) {

@@ -45,7 +45,9 @@ pub(crate) trait IntegrationKind: Sized {
     fn sends_resolved(&self) -> bool;
 
     /// A failure or a pause holds back only the messages for which these fields are equal.
-    fn destination_fields(&self) -> DestinationFields<'_>;
+    fn destination_fields(&self) -> DestinationFields<'_> {
+        DestinationFields::default()
+    }
 
     /// Makes one attempt.
     async fn notify(

@@ -46,13 +46,7 @@ mod tests {
 
     #[test]
     fn the_total_length_is_limited() {
-        let packed = compress(&[7u8; 100_000]);
-        assert_eq!(decompress(&packed, 100_000).map(|d| d.len()), Ok(100_000));
-        let limit = 99_999;
-        assert_eq!(decompress(&packed, limit), Err(DecodeError::TooLarge { len: 100_000, limit }));
-        let twice = [packed.as_slice(), &packed].concat();
-        assert_eq!(decompress(&twice, 200_000).map(|d| d.len()), Ok(200_000));
-        assert!(matches!(decompress(&twice, 150_000), Err(DecodeError::TooLarge { .. })));
+        crate::limited_read::assert_total_is_limited(compress, decompress);
     }
 
     #[test]

@@ -19,3 +19,17 @@ pub(crate) fn read_limited(
     decoder.take(most).read_to_end(out).map_err(to_error)?;
     if out.len() > limit { Err(DecodeError::TooLarge { len: out.len(), limit }) } else { Ok(()) }
 }
+
+/// Checks that the limit holds for one frame, and for the sum of two.
+#[cfg(test)]
+pub(crate) fn assert_total_is_limited(
+    compress: impl Fn(&[u8]) -> Vec<u8>,
+    decompress: impl Fn(&[u8], usize) -> Result<Vec<u8>, DecodeError>,
+) {
+    let packed = compress(&[7u8; 100_000]);
+    assert_eq!(decompress(&packed, 100_000).map(|data| data.len()), Ok(100_000));
+    assert_eq!(decompress(&packed, 99_999), Err(DecodeError::TooLarge { len: 100_000, limit: 99_999 }));
+    let twice = [packed.as_slice(), &packed].concat();
+    assert_eq!(decompress(&twice, 200_000).map(|data| data.len()), Ok(200_000));
+    assert!(matches!(decompress(&twice, 150_000), Err(DecodeError::TooLarge { .. })));
+}

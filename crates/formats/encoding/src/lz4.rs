@@ -47,12 +47,7 @@ mod tests {
 
     #[test]
     fn the_total_length_is_limited() {
-        let packed = compress(&[7u8; 100_000]);
-        assert_eq!(decompress(&packed, 100_000).map(|data| data.len()), Ok(100_000));
-        assert_eq!(decompress(&packed, 99_999), Err(DecodeError::TooLarge { len: 100_000, limit: 99_999 }));
-        let twice = [packed.as_slice(), &packed].concat();
-        assert_eq!(decompress(&twice, 200_000).map(|data| data.len()), Ok(200_000));
-        assert!(matches!(decompress(&twice, 150_000), Err(DecodeError::TooLarge { .. })));
+        crate::limited_read::assert_total_is_limited(compress, decompress);
     }
 
     #[test]

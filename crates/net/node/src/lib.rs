@@ -21,7 +21,7 @@ pub use blocking::{poll_blocking, run_blocking};
 pub use compute_pools::{ComputePools, WorkKind};
 pub use health::{CurrentFault, ProcessFault, ProcessHealth};
 pub use limit_watcher::FileCheck;
-pub use listen::{bind_tcp, bind_udp};
+pub use listen::{bind_tcp, bind_udp, read_udp_drops};
 pub use node::ProcessNode;
 pub use read_permits::{ReadCounts, ReadPermit, ReadPermits};
 pub use steady_clock::{ClockJumpLimits, SteadyClock};

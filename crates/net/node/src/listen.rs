@@ -30,6 +30,16 @@ pub fn bind_udp(address: SocketAddr) -> io::Result<UdpSocket> {
     Ok(socket.into())
 }
 
+/// Returns Linux's counter of the datagrams for which the socket's buffer had no room.
+pub fn read_udp_drops(socket: &tokio::net::UdpSocket) -> Option<u32> {
+    const INODE_COLUMN: usize = 9;
+    let inode = rustix::fs::fstat(socket).ok()?.st_ino.to_string();
+    let table = if socket.local_addr().ok()?.is_ipv4() { "/proc/self/net/udp" } else { "/proc/self/net/udp6" };
+    let table = std::fs::read_to_string(table).ok()?;
+    let row = table.lines().find(|row| row.split_whitespace().nth(INODE_COLUMN) == Some(&inode))?;
+    row.split_whitespace().next_back()?.parse().ok()
+}
+
 type SocketFactory = fn(AddressFamily, SocketType) -> Result<OwnedFd, Errno>;
 
 /// Returns a socket, and the address to bind it to.

@@ -7,6 +7,7 @@ use axum::extract::Query;
 use http::{HeaderMap, Uri, header};
 use std::collections::BTreeMap;
 use wire::lines::{InputCompression, LineOptions, TextCharset};
+use wire::loki::is_label_name;
 
 const LABELS_HEADER: &str = "x-ouro-labels";
 const SUPPORTED_PARAMETERS: &str = "label, time_field, times, time_format, timezone, encoding and detect are supported";
@@ -69,11 +70,6 @@ fn add_label(labels: &mut BTreeMap<String, String>, pair: &str) -> Result<(), St
         Some(_) => Err(format!("the label {name:?} is given twice")),
         None => Ok(()),
     }
-}
-
-fn is_label_name(name: &str) -> bool {
-    let first = name.bytes().next().is_some_and(|byte| byte.is_ascii_alphabetic() || byte == b'_');
-    first && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
 /// The `charset` of the content type. UTF-8 is ignored and detected instead, because many programs declare it whatever

@@ -51,7 +51,6 @@ pub struct ObjectCondition {
     /// `True`, `False` or `Unknown`.
     pub status: String,
     pub reason: String,
-    pub last_transition_time: Option<ObjectTime>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

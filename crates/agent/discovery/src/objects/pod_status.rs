@@ -16,8 +16,6 @@ pub struct PodStatus {
     pub pod_ips: Vec<PodIp>,
     #[serde(rename = "hostIP")]
     pub host_ip: String,
-    /// `Guaranteed`, `Burstable` or `BestEffort`.
-    pub qos_class: String,
     pub start_time: Option<ObjectTime>,
     pub conditions: Vec<ObjectCondition>,
     pub container_statuses: Vec<ContainerStatus>,
@@ -72,7 +70,6 @@ pub struct RunningState {
 #[serde(default, rename_all = "camelCase")]
 pub struct TerminatedState {
     pub reason: String,
-    pub exit_code: i32,
     pub started_at: Option<ObjectTime>,
     pub finished_at: Option<ObjectTime>,
     #[serde(rename = "containerID")]

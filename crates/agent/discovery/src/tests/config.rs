@@ -2,6 +2,7 @@
 
 use super::mock_server::MockServer;
 use super::*;
+use agent_core::config::ConfigFile;
 
 #[test]
 fn mistakes_are_reported_with_their_key() {

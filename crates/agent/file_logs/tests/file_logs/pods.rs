@@ -18,10 +18,7 @@ async fn serve_pods(pods: &[Value]) -> Option<String> {
         true => Body::from_stream(futures::stream::pending::<Result<String, Infallible>>()),
         false => Body::from(list),
     };
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let url = format!("http://{}", listener.local_addr().expect("an address"));
-    tokio::spawn(async move { axum::serve(listener, axum::Router::new().fallback(respond)).await });
-    Some(url)
+    Some(source_fixture::serve_routes(axum::Router::new().fallback(respond)).await)
 }
 
 fn pod(image: &str, more_metadata: Value) -> Value {

@@ -5,7 +5,7 @@ use super::framing::SyslogFrame;
 use super::intake::{MAX_FINAL_READ_TIME, SyslogBatch};
 use agent_core::context::SourceContext;
 use agent_core::status::{SourceStatus, StatusBoard};
-use node::StopSignal;
+use node::{StopSignal, read_udp_drops};
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -103,20 +103,10 @@ impl UdpReceiver {
     }
 
     fn count_drops(&mut self) {
-        let Some(drops) = read_drops(&self.socket).filter(|drops| *drops != self.counted_drops) else { return };
+        let Some(drops) = read_udp_drops(&self.socket).filter(|drops| *drops != self.counted_drops) else { return };
         let new_drops = drops.wrapping_sub(std::mem::replace(&mut self.counted_drops, drops));
         self.board.count_lost_rows(None, "datagram_dropped", new_drops.into());
         self.status
             .record_error(format!("the kernel dropped {new_drops} datagrams; raise net.core.rmem_max, or use TCP"));
     }
-}
-
-/// Returns Linux's counter of the datagrams for which the socket's buffer had no room.
-fn read_drops(socket: &UdpSocket) -> Option<u32> {
-    const INODE_COLUMN: usize = 9;
-    let inode = rustix::fs::fstat(socket).ok()?.st_ino.to_string();
-    let table = if socket.local_addr().ok()?.is_ipv4() { "/proc/net/udp" } else { "/proc/net/udp6" };
-    let table = std::fs::read_to_string(table).ok()?;
-    let row = table.lines().find(|row| row.split_whitespace().nth(INODE_COLUMN) == Some(&inode))?;
-    row.split_whitespace().next_back()?.parse().ok()
 }

@@ -10,7 +10,7 @@ use agent_core::config::ConfigFile;
 use model::Labels;
 use model::rows::STALE_NAN_BITS;
 use proptest::prelude::*;
-use source_fixture::{AgentFixture, wait_for};
+use source_fixture::{AgentFixture, read_settings, wait_for};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -63,11 +63,8 @@ fn write_files(root: &Path, files: &[(&str, &str)]) {
     }
 }
 
-fn read_settings(text: &str) -> HostMetrics {
-    let file = ConfigFile::parse("agent.yaml", text);
-    let settings = HostMetrics::read(&file.root());
-    assert_eq!(file.finish(), []);
-    settings
+fn read_host_metrics(text: &str) -> HostMetrics {
+    read_settings(text, HostMetrics::read)
 }
 
 fn open_host(root: &Path) -> HostCollectors {
@@ -76,7 +73,7 @@ fn open_host(root: &Path) -> HostCollectors {
 
 fn open_host_with(root: &Path, keys: &str) -> HostCollectors {
     write_files(root, HOST);
-    read_settings(&format!("root: {}\n{keys}", root.display())).collectors()
+    read_host_metrics(&format!("root: {}\n{keys}", root.display())).collectors()
 }
 
 /// The values by series, which are written as in PromQL.
@@ -163,7 +160,9 @@ async fn only_a_device_that_vanishes_gets_staleness_markers() {
     let root = agent.folder().join("host");
     write_files(&root, HOST);
     let rules = "metric_relabel_configs: [{source_labels: [__name__], regex: 'node_load.*|up', action: drop}]";
-    read_settings(&format!("{{root: {}, interval: 100ms, {rules}}}", root.display())).start(&agent.context).unwrap();
+    read_host_metrics(&format!("{{root: {}, interval: 100ms, {rules}}}", root.display()))
+        .start(&agent.context)
+        .unwrap();
     let up = wait_for("up", || agent.server.samples().into_iter().find(|it| it.labels.metric_name() == "up")).await;
     assert_eq!(up.labels.to_string(), r#"{__name__="up", cluster="a", instance="web-1", job="node"}"#);
     assert_eq!(up.value, 1.0);
@@ -180,7 +179,7 @@ async fn only_a_device_that_vanishes_gets_staleness_markers() {
 #[tokio::test]
 async fn a_wrong_root_is_down_and_says_why() {
     let agent = AgentFixture::start().await;
-    let settings = read_settings(&format!("root: {}/none", agent.folder().display()));
+    let settings = read_host_metrics(&format!("root: {}/none", agent.folder().display()));
     settings.on_node(Some("node-7")).start(&agent.context).unwrap();
     let up = wait_for("up", || agent.server.samples().into_iter().find(|it| it.labels.metric_name() == "up")).await;
     assert_eq!((up.value, up.labels.value("instance")), (0.0, "node-7"));

@@ -1,10 +1,10 @@
 //! Objects and settings for tests, in the form in which the API server and the operator write them.
 
-use agent_core::config::{ConfigFile, ConfigValue};
 use agent_core::context::TenantPolicy;
 use discovery::{Pod, PodIndex};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use source_fixture::read_settings;
 
 pub const POD_IP: &str = "10.0.1.5";
 
@@ -36,14 +36,6 @@ pub fn merge(base: Value, patch: Value) -> Value {
 
 pub fn index_of(pods: &[Value]) -> PodIndex {
     PodIndex::from_pods(pods.iter().map(|pod| Pod::deserialize(pod).unwrap()))
-}
-
-/// Reads settings that must have no error.
-pub fn read_settings<T>(text: &str, read: impl FnOnce(&ConfigValue<'_>) -> T) -> T {
-    let file = ConfigFile::parse("agent.yaml", text);
-    let value = read(&file.root());
-    assert_eq!(file.finish(), []);
-    value
 }
 
 /// Pods with the label `team: a` belong to the tenant of their namespace, all others to `infra`.

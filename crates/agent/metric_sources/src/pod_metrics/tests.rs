@@ -1,7 +1,7 @@
 //! The whole section, against a stand-in for the API server and the kubelet.
 
 use crate::pod_metrics::PodMetrics;
-use crate::pod_metrics::test_objects::{pod, read_settings};
+use crate::pod_metrics::test_objects::pod;
 use crate::scraper::ScrapeDefaults;
 use agent_core::config::ConfigFile;
 use axum::Router;
@@ -10,17 +10,9 @@ use axum::routing::get;
 use discovery::{DiscoveryHub, KubernetesAccess};
 use model::rows::STALE_NAN_BITS;
 use serde_json::json;
-use source_fixture::{AgentFixture, RecordedSample, wait_for};
+use source_fixture::{AgentFixture, RecordedSample, read_settings, serve_routes, wait_for};
 use std::sync::Arc;
 use tokio::sync::watch;
-
-/// Returns the URL of the server.
-pub async fn serve(routes: Router) -> String {
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    tokio::spawn(async move { axum::serve(listener, routes).await });
-    url
-}
 
 /// Lists a pod, a deployment and an unreadable monitor. The pod is deleted when the channel changes.
 async fn answer_api(uri: Uri, mut deletion: watch::Receiver<()>) -> String {
@@ -58,7 +50,7 @@ async fn a_pod_has_usage_and_state_under_its_tenant_until_it_is_deleted() {
              container_threads{namespace=\"docs\",pod=\"web-1\"} 1\n",
         )
     };
-    let url = serve(
+    let url = serve_routes(
         Router::new().route("/metrics/cadvisor", get(cadvisor)).fallback(move |uri| answer_api(uri, deletion.clone())),
     )
     .await;

@@ -10,29 +10,22 @@ mod staleness;
 use crate::scraper::fetch::TargetFetcher;
 use crate::scraper::series::ScrapedSeries;
 use crate::scraper::{ScrapeDefaults, ScrapeJob, ScrapeTarget};
-use agent_core::config::ConfigFile;
 use agent_core::context::TenantPolicy;
 use model::Labels;
 use model::rows::STALE_NAN_BITS;
 use outbound::HttpClient;
 use scripted_target::{ScriptedResponse, ScriptedTarget};
-use source_fixture::{AgentFixture, RecordedSample};
+use source_fixture::{AgentFixture, RecordedSample, read_settings};
 use std::sync::Arc;
 use std::time::Duration;
 
 fn read_defaults(global: &str) -> ScrapeDefaults {
-    let file = ConfigFile::parse("prometheus.yml", global);
-    let defaults = ScrapeDefaults::read(&file.root());
-    assert_eq!(file.finish(), []);
-    defaults
+    read_settings(global, ScrapeDefaults::read)
 }
 
 /// Reads a job `j` with further keys.
 fn read_job(keys: &str, defaults: &ScrapeDefaults) -> ScrapeJob {
-    let file = ConfigFile::parse("prometheus.yml", &format!("{{job_name: j, {keys}}}"));
-    let job = ScrapeJob::read(&file.root(), defaults);
-    assert_eq!(file.finish(), []);
-    job
+    read_settings(&format!("{{job_name: j, {keys}}}"), |job| ScrapeJob::read(job, defaults))
 }
 
 struct ScrapeTest {

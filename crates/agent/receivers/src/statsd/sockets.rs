@@ -69,7 +69,7 @@ impl StatsdSockets {
 
     /// How many datagrams the kernel has dropped since the last call, because the receive buffer was full.
     pub fn take_drops(&mut self) -> u64 {
-        let drops = self.udp.as_ref().and_then(read_drops).unwrap_or(self.reported_drops);
+        let drops = self.udp.as_ref().and_then(node::read_udp_drops).map_or(self.reported_drops, u64::from);
         drops.saturating_sub(std::mem::replace(&mut self.reported_drops, drops))
     }
 
@@ -104,15 +104,6 @@ fn bind_unix(path: &Path) -> io::Result<UnixDatagram> {
     let socket = UnixDatagram::bind(path)?;
     std::fs::set_permissions(path, Permissions::from_mode(SOCKET_MODE))?;
     Ok(socket)
-}
-
-/// In the kernel's table of sockets, the inode is the tenth column and the drops are the last.
-fn read_drops(socket: &UdpSocket) -> Option<u64> {
-    let inode = rustix::fs::fstat(socket).ok()?.st_ino.to_string();
-    let table = if socket.local_addr().ok()?.is_ipv4() { "/proc/self/net/udp" } else { "/proc/self/net/udp6" };
-    let table = std::fs::read_to_string(table).ok()?;
-    let line = table.lines().find(|line| line.split_ascii_whitespace().nth(9) == Some(&inode))?;
-    line.split_ascii_whitespace().next_back()?.parse().ok()
 }
 
 #[cfg(test)]

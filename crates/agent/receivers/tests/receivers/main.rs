@@ -3,17 +3,9 @@
 mod otlp;
 mod statsd;
 
-use agent_core::config::{ConfigFile, ConfigValue};
 use discovery::{Pod, PodIndex};
 use source_fixture::AgentFixture;
 use std::net::SocketAddr;
-
-fn read_section<T>(text: &str, read: fn(&ConfigValue<'_>) -> T) -> T {
-    let file = ConfigFile::parse("agent.yaml", text);
-    let settings = read(&file.root());
-    assert_eq!(file.finish(), []);
-    settings
-}
 
 /// A pod `web` for each namespace and address.
 fn pod_index(pods: &[(&str, &str)]) -> PodIndex {

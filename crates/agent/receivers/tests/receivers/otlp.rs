@@ -1,10 +1,10 @@
 //! OTLP. tests/real/agent/applications.py has gRPC over HTTP/2, with the real SDK.
 
-use crate::{bound_address, pod_index, problem_of, read_section};
+use crate::{bound_address, pod_index, problem_of};
 use discovery::PodIndex;
 use http::HeaderMap;
 use ouro_receivers::OtlpReceiver;
-use source_fixture::{AgentFixture, RecordedPush, wait_for};
+use source_fixture::{AgentFixture, RecordedPush, read_settings, wait_for};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpSocket;
 use tokio::sync::watch;
@@ -18,7 +18,7 @@ const GRPC_LOGS: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Expo
 
 async fn start(agent: &AgentFixture, settings: &str, pods: Option<watch::Receiver<PodIndex>>) {
     let text = format!("{{listen: '127.0.0.1:0', grpc_listen: false, {settings}}}");
-    read_section(&text, OtlpReceiver::read).start(&agent.context, pods).await.expect("it binds");
+    read_settings(&text, OtlpReceiver::read).start(&agent.context, pods).await.expect("it binds");
 }
 
 fn json_logs(line: &str) -> Vec<u8> {

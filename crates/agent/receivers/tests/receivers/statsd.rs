@@ -1,11 +1,11 @@
 //! StatsD.
 
-use crate::{bound_address, pod_index, problem_of, read_section};
+use crate::{bound_address, pod_index, problem_of};
 use discovery::PodIndex;
 use model::Labels;
 use model::rows::STALE_NAN_BITS;
 use ouro_receivers::StatsdReceiver;
-use source_fixture::{AgentFixture, RecordedSample, wait_for};
+use source_fixture::{AgentFixture, RecordedSample, read_settings, wait_for};
 use std::net::UdpSocket;
 use std::os::unix::net::UnixDatagram;
 use tokio::sync::watch;
@@ -13,7 +13,7 @@ use tokio::sync::watch;
 fn start(agent: &AgentFixture, settings: &str, pods: Option<watch::Receiver<PodIndex>>) {
     let socket = agent.folder().join("statsd.sock");
     let text = format!("{{listen: '127.0.0.1:0', socket: {}, {settings}}}", socket.display());
-    read_section(&text, StatsdReceiver::read).on_node(Some("n1")).start(&agent.context, pods).expect("it binds");
+    read_settings(&text, StatsdReceiver::read).on_node(Some("n1")).start(&agent.context, pods).expect("it binds");
 }
 
 fn send(agent: &AgentFixture, from: &str, lines: &str) {
@@ -87,6 +87,6 @@ async fn lines_wait_for_their_pod_and_series_end_with_it() {
 async fn a_port_in_use_is_an_error_that_names_its_key() {
     let agent = AgentFixture::start().await;
     let taken = UdpSocket::bind("127.0.0.1:0").unwrap();
-    let receiver = read_section(&format!("listen: {}", taken.local_addr().unwrap()), StatsdReceiver::read);
+    let receiver = read_settings(&format!("listen: {}", taken.local_addr().unwrap()), StatsdReceiver::read);
     assert!(receiver.start(&agent.context, None).unwrap_err().to_string().contains("statsd.listen"));
 }

@@ -1,7 +1,6 @@
 //! Messages for Discord's webhooks, <https://discord.com/developers/docs/resources/webhook#execute-webhook>.
 
 use super::IntegrationKind;
-use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
 use super::service_api::{is_firing, json_body, required_secret, throttled};
 use super::text::{FieldExpander, TextLimit, TextMarkup};
@@ -51,10 +50,6 @@ impl IntegrationKind for DiscordIntegration {
 
     fn sends_resolved(&self) -> bool {
         self.config.send_resolved.unwrap_or(true)
-    }
-
-    fn destination_fields(&self) -> DestinationFields<'_> {
-        DestinationFields::default()
     }
 
     async fn notify(

@@ -1,7 +1,6 @@
 //! Cards for Microsoft Teams: `msteams_configs` for the older connectors, `msteamsv2_configs` for workflows.
 
 use super::IntegrationKind;
-use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, HttpEndpoint};
 use super::service_api::{is_firing, required_secret};
 use super::text::{FieldExpander, TextMarkup, shrink_json};
@@ -47,10 +46,6 @@ impl IntegrationKind for TeamsConnectorIntegration {
 
     fn sends_resolved(&self) -> bool {
         self.config.send_resolved.unwrap_or(true)
-    }
-
-    fn destination_fields(&self) -> DestinationFields<'_> {
-        DestinationFields::default()
     }
 
     async fn notify(
@@ -100,10 +95,6 @@ impl IntegrationKind for TeamsWorkflowIntegration {
 
     fn sends_resolved(&self) -> bool {
         self.config.send_resolved.unwrap_or(true)
-    }
-
-    fn destination_fields(&self) -> DestinationFields<'_> {
-        DestinationFields::default()
     }
 
     async fn notify(

@@ -1,7 +1,6 @@
 //! Messages of a Telegram bot, <https://core.telegram.org/bots/api#sendmessage>.
 
 use super::IntegrationKind;
-use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
 use super::service_api::{api_endpoint, api_url, check_answer, json_body, required_secret, throttled};
 use super::text::{FieldExpander, NestedSyntax, TextLimit, TextMarkup, cut_balanced, html_to_text};
@@ -80,10 +79,6 @@ impl IntegrationKind for TelegramIntegration {
 
     fn sends_resolved(&self) -> bool {
         self.config.send_resolved.unwrap_or(true)
-    }
-
-    fn destination_fields(&self) -> DestinationFields<'_> {
-        DestinationFields::default()
     }
 
     async fn notify(

@@ -4,11 +4,12 @@ use super::election::{PeerPod, PodName};
 use super::nodes::add_nodes;
 use super::workloads::{Workload, WorkloadResource};
 use super::*;
-use crate::pod_metrics::test_objects::{pod, read_settings, tenants_by_label};
+use crate::pod_metrics::test_objects::{pod, tenants_by_label};
 use agent_core::context::TenantPolicy;
 use discovery::{Node, Pod};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use source_fixture::read_settings;
 
 const SHARED_LABELS: [&str; 4] = ["job", "namespace", "pod", "uid"];
 

@@ -3,9 +3,10 @@
 mod guards;
 
 use super::*;
-use crate::pod_metrics::test_objects::{merge, pod, read_settings};
+use crate::pod_metrics::test_objects::{merge, pod};
 use crate::scraper::ScrapeSettings;
 use serde_json::json;
+use source_fixture::read_settings;
 use std::time::Duration;
 
 fn policy(settings: &str) -> TargetPolicy {

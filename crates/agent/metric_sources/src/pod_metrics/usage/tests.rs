@@ -4,12 +4,12 @@ use super::cadvisor::CadvisorResponse;
 use super::cgroups::tests::write_v2;
 use super::container_series::{CPU_SERIES, MEMORY_SERIES};
 use super::*;
-use crate::pod_metrics::test_objects::{index_of, pod, read_settings, tenants_by_label};
+use crate::pod_metrics::test_objects::{index_of, pod, tenants_by_label};
 use crate::scraper::SeriesTenant;
 use exposition::{ExpositionFormat, ExpositionParser};
 use outbound::{HttpAuthorization, SecretSource};
 use serde_json::{Value, json};
-use source_fixture::AgentFixture;
+use source_fixture::{AgentFixture, read_settings};
 
 const POD_CGROUP: &str = "kubepods/pod12ab-34cd";
 const NODE_LABELS: [&str; 5] = ["job", "instance", "node", "namespace", "pod"];

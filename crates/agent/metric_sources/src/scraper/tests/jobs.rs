@@ -1,6 +1,7 @@
 //! The keys of a job, and the targets that it makes.
 
 use super::*;
+use agent_core::config::ConfigFile;
 
 /// Returns the URL, the labels, the interval, the timeout and the tenant.
 fn preview(keys: &str, discovered: &[(&str, &str)]) -> String {

@@ -223,12 +223,12 @@ async fn what_a_pod_serves_changes_neither_host_nor_tenant() {
     let requests_elsewhere = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&requests_elsewhere);
     let count = move || async move { counter.fetch_add(1, Ordering::Relaxed).to_string() };
-    let elsewhere = crate::pod_metrics::tests::serve(axum::Router::new().fallback(count)).await;
+    let elsewhere = source_fixture::serve_routes(axum::Router::new().fallback(count)).await;
     let metrics = |headers: HeaderMap| async move {
         format!("served{{namespace=\"b\",__tenant_id__=\"b\"}} {}\n", u8::from(headers.contains_key("authorization")))
     };
     let redirect = move || async move { (StatusCode::FOUND, [("location", elsewhere)]) };
-    let pod_url = crate::pod_metrics::tests::serve(
+    let pod_url = source_fixture::serve_routes(
         axum::Router::new().route("/metrics", get(metrics)).route("/moved", get(redirect)),
     )
     .await;
