@@ -2,10 +2,29 @@
 //! `prometheus.QueryResult`.
 
 use encoding::protobuf::{put_bytes, put_double, put_doubles, put_header, put_sint, put_uint, varint_len};
+use encoding::varint::put_signed;
+use model::histogram::BucketSpan;
 use model::{Histogram, Labels};
 
 /// The media type of a `prometheus.QueryResult`, which is encoded like a remote write 1.0 with the same series.
 pub const QUERY_RESULT_TYPE: &str = "application/x-protobuf;proto=prometheus.QueryResult";
+
+const SERIES_HISTOGRAM: u32 = 4;
+const INTEGER_COUNT: u32 = 1;
+const FLOAT_COUNT: u32 = 2;
+const SUM: u32 = 3;
+const SCHEMA: u32 = 4;
+const ZERO_THRESHOLD: u32 = 5;
+const INTEGER_ZERO_COUNT: u32 = 6;
+const FLOAT_ZERO_COUNT: u32 = 7;
+/// The spans, integer deltas and float counts of each side.
+const NEGATIVE_FIELDS: [u32; 3] = [8, 9, 10];
+const POSITIVE_FIELDS: [u32; 3] = [11, 12, 13];
+const RESET_HINT: u32 = 14;
+const TIME: u32 = 15;
+const CUSTOM_VALUES: u32 = 16;
+const SPAN_OFFSET: u32 = 1;
+const SPAN_LENGTH: u32 = 2;
 
 pub fn put_labels(out: &mut Vec<u8>, labels: &Labels) {
     for (name, value) in labels {
@@ -25,34 +44,55 @@ pub fn put_sample(out: &mut Vec<u8>, time: i64, value: f64) {
 
 /// Writes a histogram with float counts, which can represent integer counts as well. `time` is in Unix milliseconds.
 pub fn put_histogram(out: &mut Vec<u8>, time: i64, value: &Histogram) {
-    let mut message = Vec::new();
-    put_double(&mut message, 2, value.count);
-    put_double(&mut message, 3, value.sum);
-    put_sint(&mut message, 4, value.schema.into());
-    put_double(&mut message, 5, value.zero_threshold);
-    put_double(&mut message, 7, value.zero_count);
-    for (spans, counts, of_spans, of_counts) in
-        [(&value.negative_spans, &value.negative, 8, 10), (&value.positive_spans, &value.positive, 11, 13)]
-    {
-        for span in spans {
-            let mut part = Vec::new();
-            put_sint(&mut part, 1, span.offset.into());
-            put_uint(&mut part, 2, u64::from(span.length));
-            put_bytes(&mut message, of_spans, &part);
-        }
-        put_doubles(&mut message, of_counts, counts);
+    put_histogram_as(out, time, value, false);
+}
+
+/// Like [`put_histogram`], with a choice between integer and float counts.
+pub fn put_histogram_as(out: &mut Vec<u8>, time: i64, value: &Histogram, is_integer: bool) {
+    let put_count = |out: &mut Vec<u8>, integer_field, float_field, count: f64| match is_integer {
+        true => put_uint(out, integer_field, count as u64),
+        false => put_double(out, float_field, count),
+    };
+
+    let mut message = Vec::with_capacity(256);
+    put_count(&mut message, INTEGER_COUNT, FLOAT_COUNT, value.count);
+    put_double(&mut message, SUM, value.sum);
+    put_sint(&mut message, SCHEMA, value.schema.into());
+    put_double(&mut message, ZERO_THRESHOLD, value.zero_threshold);
+    put_count(&mut message, INTEGER_ZERO_COUNT, FLOAT_ZERO_COUNT, value.zero_count);
+    put_side(&mut message, NEGATIVE_FIELDS, &value.negative_spans, &value.negative, is_integer);
+    put_side(&mut message, POSITIVE_FIELDS, &value.positive_spans, &value.positive, is_integer);
+    put_uint(&mut message, RESET_HINT, value.reset.code().into());
+    put_uint(&mut message, TIME, time as u64);
+    put_doubles(&mut message, CUSTOM_VALUES, &value.custom_values);
+    put_bytes(out, SERIES_HISTOGRAM, &message);
+}
+
+fn put_side(out: &mut Vec<u8>, fields: [u32; 3], spans: &[BucketSpan], counts: &[f64], is_integer: bool) {
+    let [span_field, delta_field, count_field] = fields;
+    let mut part = Vec::new();
+    for span in spans {
+        put_sint(&mut part, SPAN_OFFSET, span.offset.into());
+        put_uint(&mut part, SPAN_LENGTH, span.length.into());
+        put_bytes(out, span_field, &part);
+        part.clear();
     }
-    put_uint(&mut message, 14, u64::from(value.reset.code()));
-    put_uint(&mut message, 15, time as u64);
-    put_doubles(&mut message, 16, &value.custom_values);
-    put_bytes(out, 4, &message);
+    if !is_integer || counts.is_empty() {
+        return put_doubles(out, count_field, counts);
+    }
+    let mut previous = 0;
+    for count in counts.iter().map(|count| *count as i64) {
+        put_signed(&mut part, count.wrapping_sub(previous));
+        previous = count;
+    }
+    put_bytes(out, delta_field, &part);
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::prometheus::{RemoteWriteVersion, series};
-    use model::histogram::{BucketSpan, CUSTOM_BUCKETS, ResetHint};
+    use model::histogram::{CUSTOM_BUCKETS, ResetHint};
 
     fn check(value: Histogram) {
         let labels = Labels::from_pairs([("__name__", "h"), ("a", "")]);

@@ -2,30 +2,12 @@
 
 use crate::scraper::config::ScrapeSettings;
 use crate::scraper::error::ScrapeError;
-use encoding::protobuf::{put_bytes, put_double, put_doubles, put_sint, put_uint};
-use encoding::varint::put_signed;
 use model::Histogram;
-use model::histogram::BucketSpan;
 use std::borrow::Cow;
+use wire::prometheus::write::put_histogram_as;
 
 const MIN_SCHEMA: i32 = -4;
 const MAX_SCHEMA: i32 = 8;
-
-const SERIES_HISTOGRAM: u32 = 4;
-const INTEGER_COUNT: u32 = 1;
-const FLOAT_COUNT: u32 = 2;
-const SUM: u32 = 3;
-const SCHEMA: u32 = 4;
-const ZERO_THRESHOLD: u32 = 5;
-const INTEGER_ZERO_COUNT: u32 = 6;
-const FLOAT_ZERO_COUNT: u32 = 7;
-/// The spans, integer deltas and float counts of each side.
-const NEGATIVE_FIELDS: [u32; 3] = [8, 9, 10];
-const POSITIVE_FIELDS: [u32; 3] = [11, 12, 13];
-const RESET_HINT: u32 = 14;
-const TIME: u32 = 15;
-const SPAN_OFFSET: u32 = 1;
-const SPAN_LENGTH: u32 = 2;
 
 /// Appends a field of `TimeSeries`. `time` is in Unix milliseconds.
 pub fn put_histogram(
@@ -35,43 +17,8 @@ pub fn put_histogram(
     settings: &ScrapeSettings,
 ) -> Result<(), ScrapeError> {
     let histogram = limit_resolution(histogram, settings)?;
-    let mut message = Vec::with_capacity(256);
-    if histogram.integer {
-        put_uint(&mut message, INTEGER_COUNT, histogram.count as u64);
-        put_uint(&mut message, INTEGER_ZERO_COUNT, histogram.zero_count as u64);
-    } else {
-        put_double(&mut message, FLOAT_COUNT, histogram.count);
-        put_double(&mut message, FLOAT_ZERO_COUNT, histogram.zero_count);
-    }
-    put_double(&mut message, SUM, histogram.sum);
-    put_sint(&mut message, SCHEMA, histogram.schema.into());
-    put_double(&mut message, ZERO_THRESHOLD, histogram.zero_threshold);
-    put_side(&mut message, NEGATIVE_FIELDS, &histogram.negative_spans, &histogram.negative, histogram.integer);
-    put_side(&mut message, POSITIVE_FIELDS, &histogram.positive_spans, &histogram.positive, histogram.integer);
-    put_uint(&mut message, RESET_HINT, histogram.reset.code().into());
-    put_uint(&mut message, TIME, time as u64);
-    put_bytes(out, SERIES_HISTOGRAM, &message);
+    put_histogram_as(out, time, &histogram, histogram.integer);
     Ok(())
-}
-
-fn put_side(out: &mut Vec<u8>, fields: [u32; 3], spans: &[BucketSpan], counts: &[f64], is_integer: bool) {
-    let [span_field, delta_field, count_field] = fields;
-    let mut part = Vec::new();
-    for span in spans {
-        put_sint(&mut part, SPAN_OFFSET, span.offset.into());
-        put_uint(&mut part, SPAN_LENGTH, span.length.into());
-        put_bytes(out, span_field, &part);
-        part.clear();
-    }
-    if !is_integer || counts.is_empty() {
-        return put_doubles(out, count_field, counts);
-    }
-    let mut previous = 0;
-    for count in counts.iter().map(|count| *count as i64) {
-        put_signed(&mut part, count.wrapping_sub(previous));
-        previous = count;
-    }
-    put_bytes(out, delta_field, &part);
 }
 
 fn limit_resolution<'a>(served: &'a Histogram, settings: &ScrapeSettings) -> Result<Cow<'a, Histogram>, ScrapeError> {
@@ -100,6 +47,8 @@ fn max_schema(min_bucket_factor: f64) -> i32 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use encoding::protobuf::put_bytes;
+    use model::histogram::BucketSpan;
     use wire::prometheus::{RemoteWriteVersion, series};
 
     fn served() -> Histogram {
