@@ -179,21 +179,7 @@ mod unlimited {
         match value {
             None | Some(serde_json::Value::Null) => Ok(None),
             Some(serde_json::Value::String(text)) if text == "unlimited" => Ok(None),
-            Some(value) => T::deserialize(OwnedValue(value)).map(Some).map_err(de::Error::custom),
-        }
-    }
-
-    /// Deserializes a type that borrows nothing from an owned value.
-    struct OwnedValue(serde_json::Value);
-
-    impl<'de> Deserializer<'de> for OwnedValue {
-        type Error = serde_json::Error;
-        fn deserialize_any<V: de::Visitor<'de>>(self, visitor: V) -> Result<V::Value, serde_json::Error> {
-            self.0.deserialize_any(visitor)
-        }
-        serde::forward_to_deserialize_any! {
-            bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf option unit unit_struct
-            newtype_struct seq tuple tuple_struct map struct enum identifier ignored_any
+            Some(value) => T::deserialize(value).map(Some).map_err(de::Error::custom),
         }
     }
 }
