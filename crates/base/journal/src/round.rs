@@ -43,10 +43,6 @@ impl JournalRound {
         self.urgent = true;
     }
 
-    pub fn is_urgent(&self) -> bool {
-        self.urgent
-    }
-
     pub fn is_empty(&self) -> bool {
         self.ops.is_empty()
     }
