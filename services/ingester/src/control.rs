@@ -332,7 +332,7 @@ impl ControlReplica {
         out.gauge("ouro_control_state_limit_bytes", help, &[], self.shared.size_limit.0 as f64);
     }
 
-    /// Truncates this node's log now, because it may keep a journal file that a full disk needs.
+    /// Stores a snapshot and truncates this node's log now.
     pub async fn truncate_log(&self) {
         if let Ok(group) = self.group() {
             self.truncate_after(group, 1).await;

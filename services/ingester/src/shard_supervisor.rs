@@ -35,8 +35,14 @@ impl ShardSupervisor {
     pub async fn run(self, mut table: watch::Receiver<Arc<PlacementTable>>, mut stopping: StopSignal) {
         loop {
             let now = table.borrow_and_update().clone();
+            let open_before = self.shards.all().len();
             if let Err(error) = self.open_placed(&now) {
                 tracing::error!(%error, "cannot open a shard that is placed here; will retry");
+            }
+            // After a crash, a node without a leader knows only the placement of its last snapshot. A recovery would
+            // overlook the replicas that are newer.
+            if self.shards.all().len() > open_before {
+                self.flusher.control.truncate_log().await;
             }
             self.close_removed(&now).await;
             tokio::select! {
