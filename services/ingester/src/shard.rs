@@ -8,13 +8,13 @@ use crate::shard_snapshot::{self, FlushPosition, RecentBatches};
 use crate::standby_lease::StandbyLease;
 use bytes::Bytes;
 use consensus::RaftGroup;
-use model::{BatchId, ShardId};
+use model::{BatchId, ShardId, lock};
 use signals::{
     DecodedBatch, FrozenHead, HeadContext, HeadView, RegisteredSignal, ShardHead, ShardHeadStats, SignalProfile,
 };
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
@@ -292,11 +292,11 @@ impl LocalShard {
 
     /// Stores decoded batches until they are applied.
     pub fn store_decoded(&self, decoded: Vec<(BatchId, DecodedBatch)>) {
-        self.decoded.lock().unwrap_or_else(PoisonError::into_inner).extend(decoded);
+        lock(&self.decoded).extend(decoded);
     }
 
     pub fn drop_decoded(&self, ids: &[BatchId]) {
-        let mut decoded = self.decoded.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut decoded = lock(&self.decoded);
         ids.iter().for_each(|id| drop(decoded.remove(id)));
     }
 
@@ -342,7 +342,7 @@ impl LocalShard {
     }
 
     fn lock(&self) -> MutexGuard<'_, ShardState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 }
 

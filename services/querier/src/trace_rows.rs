@@ -11,10 +11,10 @@ use crate::rows::tenant_rows::TenantScope;
 use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::SpareThreads;
-use model::TimeRange;
+use model::{TimeRange, lock};
 use spans::TraceId;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use stored_traces::{TraceBudget, TracePart, TraceSource};
 use trace_reader::TraceReader;
@@ -43,15 +43,11 @@ impl TraceRows {
 
     /// Must be called before a query runs again, since one of its parts could not be read.
     pub fn forget_parts(&self) {
-        *self.opened() = None;
-    }
-
-    fn opened(&self) -> MutexGuard<'_, Option<OpenedParts>> {
-        self.opened.lock().unwrap_or_else(PoisonError::into_inner)
+        *lock(&self.opened) = None;
     }
 
     fn open_parts(&self, starts: TimeRange, trace: Option<TraceId>) -> Result<Vec<Arc<TracePart>>, SourceError> {
-        let opened = self.opened().clone();
+        let opened = lock(&self.opened).clone();
         let starts = opened.as_ref().map_or(starts, |opened| opened.starts.union(starts));
         if let Some(opened) = opened.filter(|opened| opened.starts == starts) {
             return Ok(opened.parts);
@@ -61,7 +57,7 @@ impl TraceRows {
         let is_narrowed = selected.iter().any(|own| own.is_narrowed);
         let parts: Vec<_> = selected.into_iter().flat_map(|own| own.parts).collect();
         if !is_narrowed {
-            *self.opened() = Some(OpenedParts { starts, parts: parts.clone() });
+            *lock(&self.opened) = Some(OpenedParts { starts, parts: parts.clone() });
         }
         Ok(parts)
     }
