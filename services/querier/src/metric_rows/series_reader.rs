@@ -184,7 +184,7 @@ impl SeriesReader {
 }
 
 impl SignalReader for SeriesReader {
-    type Object = Arc<MetricPartReader>;
+    type Object = MetricPartReader;
 
     fn new(scope: TenantScope) -> SeriesReader {
         let spans = Some(SpanCounterReader::new(scope.clone()));
@@ -201,7 +201,9 @@ impl SignalReader for SeriesReader {
     }
 
     fn open_object(&self, name: &str) -> Result<Option<Self::Object>, QueryError> {
-        self.rows.backends.object_readers.metrics(name, &self.rows.tenant, &self.rows.budget)
+        let TenantRows { backends, tenant, budget, .. } = &self.rows;
+        let reader = backends.object_readers.metrics(name, tenant, budget)?;
+        Ok(reader.map(|reader| reader.with_sections(|sections| budget.track_reads(sections))))
     }
 
     fn close_object(&self, name: &str) {
@@ -212,7 +214,6 @@ impl SignalReader for SeriesReader {
         Ok(object.series(matchers, range)?)
     }
 
-    /// Without matchers, the label index of the object answers.
     fn add_object_values(
         name: &str,
         object: &Self::Object,
@@ -220,11 +221,7 @@ impl SignalReader for SeriesReader {
         range: TimeRange,
         values: &mut LabelValues<'_>,
     ) -> Result<(), QueryError> {
-        let found = if matchers.is_empty() && !values.label.is_empty() {
-            object.label_values(values.label)
-        } else {
-            object.matching_label_values(values.label, matchers, range)
-        };
+        let found = object.matching_label_values(values.label, matchers, range);
         found.map_err(in_object(name))?.iter().try_for_each(|value| values.add_value(value))
     }
 

@@ -22,6 +22,7 @@ pub fn run(data: &[u8]) {
     let _ = reader.metadata();
     let _ = reader.exemplars(&[], TimeRange::ALL);
     let _ = reader.series(&[], TimeRange::ALL);
+    let _ = reader.matching_label_values("", &[], TimeRange::new(0, 1));
     if let Ok(all) = reader.select(&[Matcher::equal("job", "a")], TimeRange::new(0, 1 << 40)) {
         all.for_each(drop);
     }

@@ -192,6 +192,10 @@ impl PageReader {
         Ok(series)
     }
 
+    pub fn into_layout(self) -> Arc<PageLayout> {
+        self.layout
+    }
+
     /// Memory used by the page, in bytes.
     pub fn memory_bytes(&self) -> usize {
         let numbers: usize = self.streams.iter().flatten().map(|numbers| numbers.capacity()).sum();

@@ -1,6 +1,7 @@
 //! Reads one tenant's part of a segment or block.
 
 mod found_series;
+mod listing;
 mod matching;
 
 pub use found_series::FoundSeries;
@@ -212,54 +213,6 @@ impl MetricPartReader {
     /// Finds the series that meet all matchers, without reading samples.
     pub fn find_series(self: &Arc<MetricPartReader>, matchers: &[Matcher]) -> Result<FoundSeries, MetricStoreError> {
         Ok(FoundSeries { reader: self.clone(), numbers: self.matching_series(matchers)? })
-    }
-
-    /// Returns the labels of each series that meets all matchers and is in a page whose times overlap `range`.
-    pub fn series(&self, matchers: &[Matcher], range: TimeRange) -> Result<Vec<Labels>, MetricStoreError> {
-        let chosen = self.series_in_pages(matchers, range)?;
-        let mut columns = self.all_labels()?;
-        chosen.into_iter().map(|series| series_labels(&mut columns, series)).collect()
-    }
-
-    /// Returns the values of a label in the series that [`MetricPartReader::series`] returns, sorted. An empty `name`
-    /// returns the names of their labels.
-    pub fn matching_label_values(
-        &self,
-        name: &str,
-        matchers: &[Matcher],
-        range: TimeRange,
-    ) -> Result<Vec<String>, MetricStoreError> {
-        let chosen = self.series_in_pages(matchers, range)?;
-        let mut found = Vec::new();
-        self.for_each_column(
-            |own| !chosen.is_empty() && (name.is_empty() || own == name),
-            |column| {
-                let mut cursor = LabelCursor::new(column.clone());
-                let mut numbers = chosen.iter().map(|&series| cursor.value_number(series)).filter(|&number| number > 0);
-                if name.is_empty() {
-                    found.extend(numbers.next().map(|_| column.name.to_string()));
-                    return;
-                }
-                let mut numbers: Vec<u32> = numbers.collect();
-                numbers.sort_unstable();
-                numbers.dedup();
-                found.extend(numbers.into_iter().map(|number| column.value(number).to_owned()));
-            },
-        )?;
-        Ok(found)
-    }
-
-    fn series_in_pages(&self, matchers: &[Matcher], range: TimeRange) -> Result<Vec<u32>, MetricStoreError> {
-        let matching = self.matching_series(matchers)?;
-        let mut rest = &matching[..];
-        let mut chosen = Vec::with_capacity(rest.len());
-        while let Some((page, count)) = self.next_page(rest) {
-            if self.directory.pages[page].times.overlaps(range) {
-                chosen.extend_from_slice(&rest[..count]);
-            }
-            rest = &rest[count..];
-        }
-        Ok(chosen)
     }
 
     /// Returns the names of all labels, sorted.

@@ -2,7 +2,7 @@
 
 use super::frame;
 use super::label_columns::LabelCursor;
-use super::page_layout::TimeVectors;
+use super::page_layout::{PageLayout, TimeVectors};
 use super::page_reader::{PageBuffers, PageCaching, PageReader};
 use super::reader::{MetricPartReader, TimeVectorPage, find_range, series_labels};
 use super::section;
@@ -154,6 +154,13 @@ impl<R: Deref<Target = MetricPartReader> + Clone> PartSeriesIter<R> {
         let first = self.reader.pages_places[self.page_number].numbers.start;
         let series = page.read_series(number - first, self.range, &self.projection, &mut self.vectors)?;
         Ok(Some((!series.is_empty()).then_some(series)))
+    }
+
+    /// Returns the layout of the next page, and skips its series. Must not be mixed with reads of series.
+    pub(super) fn next_layout(&mut self) -> Result<Arc<PageLayout>, MetricStoreError> {
+        self.find_next_page()?;
+        self.next = self.page_end;
+        Ok(self.open_page()?.into_layout())
     }
 
     /// Skips the next series if it certainly has no samples at or after `time`. Returns whether it did. Pages whose

@@ -18,7 +18,7 @@ use model::{Exemplar, Labels, Matcher, SeriesSamples, TenantId, TimeRange};
 use proptest::prelude::*;
 use std::sync::Arc;
 
-fn encode(all: &[SeriesSamples], settings: &MetricStoreSettings) -> TenantPart {
+pub fn encode(all: &[SeriesSamples], settings: &MetricStoreSettings) -> TenantPart {
     let mut encoder = MetricEncoder::new(settings).expect("compressors");
     for (at, series) in all.iter().enumerate() {
         let exemplar = Exemplar { labels: Labels::from_pairs([("trace_id", "abc")]), value: 1.0, time: at as i64 };
