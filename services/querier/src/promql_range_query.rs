@@ -1,11 +1,11 @@
-//! Evaluates a range query day by day and reuses days from the [`ResultCache`].
+//! Evaluates a range query in periods of whole days, and reuses past ones from the [`ResultCache`].
 //!
-//! A step depends only on the samples that [`promql::sample_range`] names. If all samples of a day are in objects, and these
-//! are the same as when the day was cached, the answer is the same. Days are cut between steps, so steps keep their
-//! times.
+//! A step depends only on the samples that [`promql::sample_range`] names. If all samples of a period are in objects,
+//! and these are the same as when the period was cached, the answer is the same. Periods are cut between steps, so
+//! steps keep their times.
 
 use crate::error::QueryError;
-use crate::result_cache::{CachedDay, DayKey, QueryKey, ResultCache, SourceObjects};
+use crate::result_cache::{CachedPeriod, PeriodKey, QueryKey, ResultCache, SourceObjects};
 use eval::EvalError;
 use eval::source::SeriesSource;
 use eval::value::{QueryAnnotations, QueryAnswer, QueryValue, SeriesPoints};
@@ -15,8 +15,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const DAY_MS: i64 = 86_400_000;
-/// With fewer steps per day, reading days separately costs more than it saves.
-const MIN_STEPS_PER_DAY: i64 = 4;
+/// Up to this step, a period can be one day.
+const MAX_DAILY_STEP_MS: i64 = DAY_MS / 4;
+/// With longer steps, a period has at least this many, because each entry of the cache repeats the labels.
+const MIN_STEPS_PER_LONG_PERIOD: i64 = 16;
+const MAX_PERIOD_MS: i64 = 512 * DAY_MS;
+
+/// Moves both ends of a range of more than a day back to multiples of the step, for `querier.align_steps`.
+pub fn align_range(start: i64, end: i64, step: i64) -> (i64, i64) {
+    let floor = |time: i64| time.saturating_sub(time.rem_euclid(step));
+    if end.saturating_sub(start) > DAY_MS.max(step) { (floor(start), floor(end)) } else { (start, end) }
+}
 
 /// Rows of which a part is closed.
 pub trait ClosedSource: SeriesSource {
@@ -52,37 +61,39 @@ impl RangeQuery<'_> {
         Ok(RangeAnswer { answer, cached_steps: 0 })
     }
 
-    /// Uses cached days and closed ranges as far as possible. `close` returns the closed part of a range.
-    pub fn evaluate_by_day<P: ClosedSource>(
+    /// Uses cached periods and closed ranges as far as possible. `close` returns the closed part of a range.
+    pub fn evaluate_by_period<P: ClosedSource>(
         &self,
         rows: &dyn SeriesSource,
         results: &ResultCache,
         close: impl FnOnce(TimeRange) -> Result<Option<P>, QueryError>,
     ) -> Result<RangeAnswer, QueryError> {
-        let days: Vec<(i64, i64)> = self.split_days().collect();
-        let over = |(_, last): &&(i64, i64)| (last.div_euclid(DAY_MS) + 1) * DAY_MS <= self.now;
-        let past = match days.iter().rfind(over) {
-            Some((_, last)) if self.is_cacheable() => {
-                self.sample_range(self.first_step_of_day(), *last).map_or(Ok(None), close)?
-            }
-            _ => None,
-        };
+        let Some(period_ms) = self.period_ms() else { return self.evaluate_uncached(rows) };
+        let period_start = |time: i64| time.saturating_sub(time.rem_euclid(period_ms));
+        let today = self.now - self.now.rem_euclid(DAY_MS);
+        let periods: Vec<StepRange> = self.split_periods(period_ms, today).collect();
+
+        // The first period may be cached with earlier steps, whose objects are compared too.
+        let earliest_step = self.start - (self.start - period_start(self.start)) / self.step * self.step;
+        let last_past = periods.iter().rfind(|(_, last)| *last < today);
+        let past = last_past.and_then(|(_, last)| self.sample_range(earliest_step, *last)).map_or(Ok(None), close)?;
         let Some(past) = past else { return self.evaluate_uncached(rows) };
+
         let query = Arc::new(self.cache_key());
-        let separate_days = results.is_annotated(&query);
+        let separate_periods = results.is_annotated(&query);
         let objects = |(first, last)| self.sample_range(first, last).and_then(|range| past.source_objects(range));
-        let mut groups: Vec<DayGroup> = Vec::new();
-        for day @ (first, last) in days {
-            let Some(made_of) = objects(day) else {
+        let mut groups: Vec<PeriodGroup> = Vec::new();
+        for period @ (first, last) in periods {
+            let Some(made_of) = objects(period).filter(|_| last < today) else {
                 match groups.last_mut() {
-                    Some(DayGroup::Uncached((_, end))) => *end = last,
-                    _ => groups.push(DayGroup::Uncached(day)),
+                    Some(PeriodGroup::Uncached((_, end))) => *end = last,
+                    _ => groups.push(PeriodGroup::Uncached(period)),
                 }
                 continue;
             };
-            let key = DayKey { query: query.clone(), day: first.div_euclid(DAY_MS) };
-            let holds = |part: &CachedDay| {
-                let is_same = (part.first, part.last) == day && part.query_text == self.query_text;
+            let key = PeriodKey { query: query.clone(), start: period_start(first) };
+            let holds = |part: &CachedPeriod| {
+                let is_same = (part.first, part.last) == period && part.query_text == self.query_text;
                 part.first <= first
                     && last <= part.last
                     // An annotation may belong to a step that is not in this query, and refers to a position in the
@@ -91,23 +102,30 @@ impl RangeQuery<'_> {
                     && objects((part.first, part.last)).is_some_and(|objects| objects == part.objects)
             };
             match (results.get(&key, holds), groups.last_mut()) {
-                (Some(part), _) => groups.push(DayGroup::Cached(day, part)),
-                (None, Some(DayGroup::Cacheable(days))) if !separate_days => days.push((day, key, made_of)),
-                (None, _) => groups.push(DayGroup::Cacheable(vec![(day, key, made_of)])),
+                (Some(part), _) => groups.push(PeriodGroup::Cached(period, part)),
+                (None, Some(PeriodGroup::Cacheable(periods))) if !separate_periods => {
+                    periods.push((period, key, made_of))
+                }
+                (None, _) => groups.push(PeriodGroup::Cacheable(vec![(period, key, made_of)])),
             }
         }
+
         let mut made = AnswerBuilder::new(self.options.max_memory);
         for group in groups {
             match group {
-                DayGroup::Uncached(steps) => made.add_answer(self.evaluate(rows, steps, made.remaining_bytes())?)?,
-                DayGroup::Cached(day @ (first, last), part) => {
-                    made.cached_steps += ((last - first) / self.step + 1) as u64;
-                    made.add_cached_day(&part, day)?;
+                PeriodGroup::Uncached(steps) => {
+                    made.add_answer(self.evaluate(rows, steps, made.remaining_bytes())?)?
                 }
-                DayGroup::Cacheable(days) => {
-                    let (Some(((first, _), ..)), Some(((_, last), ..))) = (days.first(), days.last()) else { continue };
+                PeriodGroup::Cached(period @ (first, last), part) => {
+                    made.cached_steps += ((last - first) / self.step + 1) as u64;
+                    made.add_cached_period(&part, period)?;
+                }
+                PeriodGroup::Cacheable(periods) => {
+                    let (Some(((first, _), ..)), Some(((_, last), ..))) = (periods.first(), periods.last()) else {
+                        continue;
+                    };
                     let answer = self.evaluate(&past, (*first, *last), made.remaining_bytes())?;
-                    self.cache_days(results, days, &answer);
+                    self.cache_periods(results, periods, &answer);
                     made.add_answer(answer)?;
                 }
             }
@@ -115,16 +133,21 @@ impl RangeQuery<'_> {
         Ok(made.finish())
     }
 
-    /// Caches the answers of some days. An annotation cannot be assigned to one of several days, so in that case
-    /// nothing is cached, and the next query evaluates each day separately.
-    fn cache_days(&self, results: &ResultCache, days: Vec<(StepRange, DayKey, SourceObjects)>, answer: &QueryAnswer) {
+    /// Caches the answers of some periods. An annotation cannot be assigned to one of several, so in that case
+    /// nothing is cached, and the next query evaluates each period separately.
+    fn cache_periods(
+        &self,
+        results: &ResultCache,
+        periods: Vec<(StepRange, PeriodKey, SourceObjects)>,
+        answer: &QueryAnswer,
+    ) {
         let QueryValue::Matrix(all) = &answer.value else { return };
-        if let [(_, key, _), _, ..] = &days[..]
+        if let [(_, key, _), _, ..] = &periods[..]
             && !answer.annotations.is_empty()
         {
             return results.mark_annotated(&key.query);
         }
-        for ((first, last), key, objects) in days {
+        for ((first, last), key, objects) in periods {
             let cut = |series: &SeriesPoints| SeriesPoints {
                 labels: series.labels.clone(),
                 points: values_between(&series.points, first, last).to_vec(),
@@ -134,35 +157,41 @@ impl RangeQuery<'_> {
             let series = all.iter().map(cut).filter(is_there).collect();
             let warnings = answer.annotations.clone();
             let query_text = self.query_text.to_owned();
-            results.insert(key, Arc::new(CachedDay { first, last, objects, series, warnings, query_text }));
+            results.insert(key, Arc::new(CachedPeriod { first, last, objects, series, warnings, query_text }));
         }
     }
 
-    /// Returns the first and last step of each day.
-    fn split_days(&self) -> impl Iterator<Item = (i64, i64)> {
+    /// Returns the first and last step of each period. The current one is cut where `today` begins.
+    fn split_periods(&self, period_ms: i64, today: i64) -> impl Iterator<Item = StepRange> {
         let start = self.start;
         let end = self.end;
         let step = self.step;
         let mut next = Some(start).filter(|start| *start <= end);
         std::iter::from_fn(move || {
             let first = next?;
-            let over = (first.div_euclid(DAY_MS) + 1).saturating_mul(DAY_MS).saturating_sub(1).min(end);
-            let last = first + (over - first) / step * step;
+            let period_end = first.saturating_add(period_ms - 1 - first.rem_euclid(period_ms));
+            let through = if first < today { period_end.min(today - 1).min(end) } else { end };
+            let last = first + (through - first) / step * step;
             next = last.checked_add(step).filter(|time| *time <= end);
             Some((first, last))
         })
     }
 
-    /// Returns the first step on the first day if the query had started with that day.
-    fn first_step_of_day(&self) -> i64 {
-        self.start - self.start.rem_euclid(DAY_MS) / self.step * self.step
-    }
+    /// Returns the length of periods, or `None` if the query is not cached. A step looks at no more than one period of
+    /// samples, so evaluating periods separately at most doubles the samples.
+    fn period_ms(&self) -> Option<i64> {
+        let samples = self.sample_range(self.start, self.start)?;
+        let reach_ms = samples.max.saturating_sub(samples.min);
+        // Today's steps alone would read much of what all steps read.
+        if reach_ms > DAY_MS.max(self.end.saturating_sub(self.start) / 2) {
+            return None;
+        }
 
-    /// Whether evaluating days separately is cheap: a day has several steps, and each looks at no more than a day of
-    /// samples.
-    fn is_cacheable(&self) -> bool {
-        let around = self.sample_range(self.start, self.start).map(|range| range.max.saturating_sub(range.min));
-        self.step <= DAY_MS / MIN_STEPS_PER_DAY && around.is_some_and(|around| around <= DAY_MS)
+        let steps = if self.step <= MAX_DAILY_STEP_MS { 1 } else { MIN_STEPS_PER_LONG_PERIOD };
+        let least = reach_ms.max(self.step.saturating_mul(steps).min(MAX_PERIOD_MS));
+        // Powers of two, like the days of merged blocks.
+        let lengths = std::iter::successors(Some(DAY_MS), |length| (*length < MAX_PERIOD_MS).then_some(length * 2));
+        lengths.filter(|length| *length >= least).min()
     }
 
     fn sample_range(&self, first: i64, last: i64) -> Option<TimeRange> {
@@ -199,14 +228,14 @@ impl RangeQuery<'_> {
 /// The first and the last step.
 type StepRange = (i64, i64);
 
-/// Consecutive days that are answered in the same way.
-enum DayGroup {
-    /// Days that may get new rows, or cannot be cached for another reason.
+/// Consecutive periods that are answered in the same way.
+enum PeriodGroup {
+    /// Periods that may get new rows, or cannot be cached for another reason.
     Uncached(StepRange),
-    /// Days to evaluate and cache. They are evaluated together, because their rows may be in the same objects, unless
-    /// the query has annotations, which must be assigned to days.
-    Cacheable(Vec<(StepRange, DayKey, SourceObjects)>),
-    Cached(StepRange, Arc<CachedDay>),
+    /// Periods to evaluate and cache. They are evaluated together, as their rows may be in the same objects, unless
+    /// the query has annotations, which must be assigned to periods.
+    Cacheable(Vec<(StepRange, PeriodKey, SourceObjects)>),
+    Cached(StepRange, Arc<CachedPeriod>),
 }
 
 /// Returns the values between two steps, inclusive.
@@ -248,8 +277,8 @@ impl AnswerBuilder {
         })
     }
 
-    /// Adds the requested steps of a cached day.
-    fn add_cached_day(&mut self, part: &CachedDay, (first, last): (i64, i64)) -> Result<(), QueryError> {
+    /// Adds the requested steps of a cached period.
+    fn add_cached_period(&mut self, part: &CachedPeriod, (first, last): (i64, i64)) -> Result<(), QueryError> {
         self.add_annotations(&part.warnings);
         part.series.iter().try_for_each(|series| {
             let points = values_between(&series.points, first, last).iter().copied();

@@ -1,6 +1,6 @@
 //! Caches results in memory, within `querier.results`. Entries do not expire.
 //!
-//! - Answers of PromQL range queries for past days, with the names of the objects that they were computed from. The
+//! - Answers of PromQL range queries for past periods, with the names of the objects that they were computed from. The
 //!   caller ([`crate::promql_range_query`]) uses an entry only if these are still the current objects.
 //! - Partial results of LogQL metric queries for row groups, which never change (`log_rows::partial_cache`).
 
@@ -18,15 +18,15 @@ use telemetry::Exposition;
 /// requests that hide some.
 pub type SourceObjects = Vec<Vec<String>>;
 
-/// What the answer for a day depends on, besides the rows.
+/// What the answer for a period depends on, besides the rows.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct DayKey {
+pub struct PeriodKey {
     pub query: Arc<QueryKey>,
-    /// Days since 1970-01-01 in UTC.
-    pub day: i64,
+    /// Unix milliseconds.
+    pub start: i64,
 }
 
-/// What all days of a query have in common. Times are milliseconds.
+/// What all periods of a query have in common. Times are milliseconds.
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub struct QueryKey {
     /// All tenants, as the request names them.
@@ -41,9 +41,9 @@ pub struct QueryKey {
     pub delayed_name_removal: bool,
 }
 
-/// All or some steps of one day.
+/// All or some steps of one period.
 #[derive(Debug)]
-pub struct CachedDay {
+pub struct CachedPeriod {
     /// The times of the first and last step.
     pub first: i64,
     pub last: i64,
@@ -54,7 +54,7 @@ pub struct CachedDay {
     pub query_text: String,
 }
 
-impl CachedDay {
+impl CachedPeriod {
     fn size(&self) -> usize {
         let names: usize = self.objects.iter().flatten().map(|name| name.len() + 24).sum();
         let texts = self.warnings.warnings.iter().chain(&self.warnings.infos);
@@ -63,7 +63,7 @@ impl CachedDay {
             + texts.map(|text| text.len() + 24).sum::<usize>()
             + series
             + self.query_text.len()
-            + size_of::<CachedDay>()
+            + size_of::<CachedPeriod>()
     }
 }
 
@@ -98,20 +98,22 @@ pub struct CachedPartial {
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum ResultKey {
-    Day(DayKey),
+    Period(PeriodKey),
     Partial(PartialKey),
 }
 
 #[derive(Clone)]
 enum CachedResult {
-    Day(Arc<CachedDay>),
+    Period(Arc<CachedPeriod>),
     Partial(Arc<CachedPartial>),
 }
 
 /// Evicts the least used entries to stay below `querier.results`.
 pub struct ResultCache {
+    /// `querier.align_steps`.
+    pub aligns_steps: bool,
     entries: Cache<ResultKey, CachedResult, ResultWeighter>,
-    /// Queries that had annotations when several days were evaluated together.
+    /// Queries that had annotations when several periods were evaluated together.
     annotated_queries: Cache<Arc<QueryKey>, ()>,
     lookups: AtomicU64,
     hits: AtomicU64,
@@ -126,11 +128,13 @@ struct ResultWeighter;
 impl Weighter<ResultKey, CachedResult> for ResultWeighter {
     fn weight(&self, key: &ResultKey, result: &CachedResult) -> u64 {
         let key_bytes = match key {
-            ResultKey::Day(DayKey { query, .. }) => query.text.len() + query.tenants.len() + size_of::<QueryKey>(),
+            ResultKey::Period(PeriodKey { query, .. }) => {
+                query.text.len() + query.tenants.len() + size_of::<QueryKey>()
+            }
             ResultKey::Partial(key) => key.query.aggregation.len() + key.object.len() + PARTIAL_ENTRY_BYTES,
         };
         let result_bytes = match result {
-            CachedResult::Day(day) => day.size(),
+            CachedResult::Period(period) => period.size(),
             CachedResult::Partial(partial) => partial.encoded.len(),
         };
         (key_bytes + result_bytes) as u64
@@ -140,7 +144,7 @@ impl Weighter<ResultKey, CachedResult> for ResultWeighter {
 /// An estimate for the fixed parts of a partial result, its key and its place in the cache.
 const PARTIAL_ENTRY_BYTES: usize = 512;
 /// The typical size of an entry, from which the cache derives its capacity.
-const TYPICAL_DAY_BYTES: u64 = 32 << 10;
+const TYPICAL_PERIOD_BYTES: u64 = 32 << 10;
 /// How many queries with annotations are remembered.
 const MAX_ANNOTATED_QUERIES: usize = 1000;
 
@@ -149,7 +153,8 @@ impl ResultCache {
     pub fn new(settings: &QuerierSettings) -> Option<Arc<ResultCache>> {
         let bytes = settings.results.0;
         let cache = ResultCache {
-            entries: Cache::with_weighter((bytes / TYPICAL_DAY_BYTES) as usize + 1, bytes, ResultWeighter),
+            aligns_steps: settings.align_steps,
+            entries: Cache::with_weighter((bytes / TYPICAL_PERIOD_BYTES) as usize + 1, bytes, ResultWeighter),
             annotated_queries: Cache::new(MAX_ANNOTATED_QUERIES),
             lookups: AtomicU64::new(0),
             hits: AtomicU64::new(0),
@@ -159,17 +164,17 @@ impl ResultCache {
         (bytes > 0).then(|| Arc::new(cache))
     }
 
-    /// Returns the entry for a day if `holds` accepts it.
-    pub fn get(&self, key: &DayKey, holds: impl FnOnce(&CachedDay) -> bool) -> Option<Arc<CachedDay>> {
+    /// Returns the entry for a period if `holds` accepts it.
+    pub fn get(&self, key: &PeriodKey, holds: impl FnOnce(&CachedPeriod) -> bool) -> Option<Arc<CachedPeriod>> {
         self.lookups.fetch_add(1, Relaxed);
-        let CachedResult::Day(day) = self.entries.get(&ResultKey::Day(key.clone()))? else { return None };
-        let day = holds(&day).then_some(day)?;
+        let CachedResult::Period(period) = self.entries.get(&ResultKey::Period(key.clone()))? else { return None };
+        let period = holds(&period).then_some(period)?;
         self.hits.fetch_add(1, Relaxed);
-        Some(day)
+        Some(period)
     }
 
-    pub fn insert(&self, key: DayKey, day: Arc<CachedDay>) {
-        self.entries.insert(ResultKey::Day(key), CachedResult::Day(day));
+    pub fn insert(&self, key: PeriodKey, period: Arc<CachedPeriod>) {
+        self.entries.insert(ResultKey::Period(key), CachedResult::Period(period));
     }
 
     /// Returns a partial result that covers the `wanted` times.
@@ -185,7 +190,7 @@ impl ResultCache {
     /// Drops the partial results of other objects than those for which `keeps` is true.
     pub fn retain_partials(&self, keeps: impl Fn(&str) -> bool) {
         self.entries.retain(|key, _| match key {
-            ResultKey::Day(_) => true,
+            ResultKey::Period(_) => true,
             ResultKey::Partial(key) => keeps(&key.object),
         });
     }
@@ -196,12 +201,12 @@ impl ResultCache {
         self.row_group_hits.fetch_add(if is_cached { row_groups as u64 } else { 0 }, Relaxed);
     }
 
-    /// Records that a query has annotations, which must be assigned to days.
+    /// Records that a query has annotations, which must be assigned to periods.
     pub fn mark_annotated(&self, query: &Arc<QueryKey>) {
         self.annotated_queries.insert(query.clone(), ());
     }
 
-    /// Whether days of a query must be evaluated separately, so that each gets its own annotations.
+    /// Whether periods of a query must be evaluated separately, so that each gets its own annotations.
     pub fn is_annotated(&self, query: &Arc<QueryKey>) -> bool {
         self.annotated_queries.get(query).is_some()
     }
@@ -221,13 +226,13 @@ impl ResultCache {
         let found = self.hits.load(Relaxed);
         out.counter(
             "ouro_querier_result_days_total",
-            "Days of range queries looked up in the result cache.",
+            "Periods (a day or more) of range queries looked up in the result cache.",
             &[],
             asked,
         );
         out.counter(
             "ouro_querier_result_day_hits_total",
-            "Days of range queries answered from the result cache.",
+            "Periods (a day or more) of range queries answered from the result cache.",
             &[],
             found,
         );

@@ -20,6 +20,9 @@ pub struct QuerierSettings {
     /// Memory for cached answers of PromQL range queries, for days (UTC) that are over, and for what LogQL metric
     /// queries computed from stored lines. 0 disables it. The least used entries are evicted first.
     pub results: ByteSize,
+    /// Moves the start and end of PromQL range queries over more than a day back to multiples of their step, so that
+    /// clients which do not align them get cached answers too. The newest point can then be one step old.
+    pub align_steps: bool,
     /// Memory for counts of log patterns, from which the home page, "What changed?" and `ouro errors` are answered.
     /// Increase it if these stay slow when they are repeated.
     pub summaries: ByteSize,
@@ -74,6 +77,7 @@ impl Default for QuerierSettings {
             cache: ByteSize::mib(256),
             disk_cache: DiskCacheSettings::default(),
             results: ByteSize::mib(128),
+            align_steps: false,
             summaries: ByteSize::mib(128),
             spans: ByteSize::mib(256),
             catalog_age: Duration::from_secs(60),

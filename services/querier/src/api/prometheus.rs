@@ -19,7 +19,7 @@ use crate::api::request_params::{
 use crate::api::response_data::ResponseData;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
-use crate::promql_range_query::{RangeAnswer, RangeQuery};
+use crate::promql_range_query::{RangeAnswer, RangeQuery, align_range};
 use crate::querier::Querier;
 use axum::Router;
 use axum::response::Response;
@@ -205,9 +205,12 @@ async fn answer_range(request: request::PrometheusRequest) -> Result<(ResponseDa
     request
         .run_query(move |context| {
             check_query_range(context, start, end)?;
+            let is_aligned = results.as_ref().is_some_and(|results| results.aligns_steps);
+            let (start, end) = if is_aligned { align_range(start, end, step) } else { (start, end) };
             let stats = PrometheusStats::from_param(stats.as_deref(), begun, ready, SampleStats::new(start, end, step));
             let mut options = query_options(context, &text, lookback);
-            options.max_steps = MAX_STEPS as u64 + 1;
+            // Alignment can add a step.
+            options.max_steps = MAX_STEPS as u64 + 1 + u64::from(is_aligned);
             options.sample_stats = stats.as_ref().map(PrometheusStats::tally);
             let tenants = context.tenant_names();
             let now = unix_millis();
@@ -219,7 +222,7 @@ async fn answer_range(request: request::PrometheusRequest) -> Result<(ResponseDa
                 false => context.metrics.restrict_to_closed(past),
             };
             let RangeAnswer { mut answer, cached_steps } = match &results {
-                Some(results) => range.evaluate_by_day(&context.metrics, results, close)?,
+                Some(results) => range.evaluate_by_period(&context.metrics, results, close)?,
                 None => range.evaluate_uncached(&context.metrics)?,
             };
             truncate_series(&mut answer, limit);

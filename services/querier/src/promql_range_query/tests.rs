@@ -131,7 +131,7 @@ fn try_evaluate_both(store: &FakeStore, results: &ResultCache, asked: &TestQuery
     let tenants = "a".to_owned();
     let range = RangeQuery { expr: &expr, query_text, tenants, start, end, step, options: &options, now: NOW };
     (
-        range.evaluate_by_day(store, results, |range| Ok(FakeClosedRange::new(store, range))),
+        range.evaluate_by_period(store, results, |range| Ok(FakeClosedRange::new(store, range))),
         range.evaluate_uncached(store),
     )
 }
@@ -189,7 +189,7 @@ fn closed_days_are_evaluated_once() {
 fn queries_that_depend_on_the_whole_range_or_look_far_back_are_not_cached() {
     let store = steady_store(6);
     let results = new_cache(1 << 20);
-    for query_text in ["m @ end()", "max_over_time(m[2d])", "vector(1)", "m + m @ 0"] {
+    for query_text in ["m @ end()", "max_over_time(m[2d])", "vector(1)", "m + m @ 100000000"] {
         let expr = promql::parse(query_text).expect("a query");
         let options = PromqlOptions { experimental: true, ..PromqlOptions::default() };
         let start = DAY_MS;
@@ -199,20 +199,37 @@ fn queries_that_depend_on_the_whole_range_or_look_far_back_are_not_cached() {
         let range = RangeQuery { expr: &expr, query_text, tenants, start, end, step, options: &options, now: NOW };
         for _ in 0..2 {
             let answered = range
-                .evaluate_by_day(&store, &results, |range| Ok(FakeClosedRange::new(&store, range)))
+                .evaluate_by_period(&store, &results, |range| Ok(FakeClosedRange::new(&store, range)))
                 .expect("an answer");
             assert_eq!(answered.cached_steps, 0, "{query_text}");
         }
     }
-    let asked = TestQuery { text: "m", start: 0, end: 5 * DAY_MS, step: DAY_MS / 2 };
-    assert_eq!(
-        (
-            evaluate_both(&store, &results, &asked).0.cached_steps,
-            evaluate_both(&store, &results, &asked).0.cached_steps
-        ),
-        (0, 0)
-    );
     assert_eq!(results.lookup_counts(), (0, 0));
+}
+
+#[test]
+fn long_steps_and_windows_are_cached_up_to_today() {
+    let mut store = steady_store(6);
+    store.flush();
+    let results = new_cache(1 << 20);
+    for text in ["m", "max_over_time(m[2d])", "m - m offset 3d"] {
+        for step in [HOUR, 7 * HOUR, DAY_MS, 5 * DAY_MS / 2, 40 * DAY_MS] {
+            let past_steps = 40 + (6 * DAY_MS - 1) / step;
+            for (start, want) in [(-40 * step, 0), (-39 * step, past_steps as u64)] {
+                let (cached, whole) = evaluate_both(&store, &results, &TestQuery { text, start, end: NOW, step });
+                assert_eq!(cached.answer, whole.answer);
+                assert_eq!(cached.cached_steps, want, "{text} at {step}");
+            }
+        }
+    }
+}
+
+#[test]
+fn only_long_ranges_are_aligned() {
+    assert_eq!(align_range(7, 2 * DAY_MS + 7, HOUR), (0, 2 * DAY_MS));
+    assert_eq!(align_range(-7, 2 * DAY_MS, HOUR), (-HOUR, 2 * DAY_MS));
+    assert_eq!(align_range(7, DAY_MS + 7, HOUR), (7, DAY_MS + 7));
+    assert_eq!(align_range(i64::MIN, i64::MAX, i64::MAX), (i64::MIN, i64::MAX));
 }
 
 #[test]
@@ -249,7 +266,7 @@ fn an_answer_from_cached_days_respects_the_memory_limit() {
         let tenants = "a".to_owned();
         let range = RangeQuery { expr: &expr, query_text: "m", tenants, start, end, step, options: &options, now: NOW };
         range
-            .evaluate_by_day(&store, &results, |range| Ok(FakeClosedRange::new(&store, range)))
+            .evaluate_by_period(&store, &results, |range| Ok(FakeClosedRange::new(&store, range)))
             .map(|answered| answered.cached_steps)
     };
     assert_eq!((ask(1 << 20), ask(1 << 20)), (Ok(0), Ok(192)));
@@ -283,7 +300,8 @@ enum TestAction {
     Ask { text: usize, start: i64, len: i64, step: usize },
 }
 
-const QUERY_TEXTS: [&str; 8] = [
+const QUERY_TEXTS: [&str; 9] = [
+    "sum_over_time(m[30h])",
     "m",
     "sum(rate(m[20m]))",
     "m / on (a) n",
@@ -293,7 +311,7 @@ const QUERY_TEXTS: [&str; 8] = [
     "absent(m) or absent_over_time(n[1h])",
     "n @ 172800 + on (a) m",
 ];
-const STEP_LENGTHS: [i64; 3] = [HOUR / 2, HOUR + 60_007, 7 * HOUR / 2];
+const STEP_LENGTHS: [i64; 5] = [HOUR / 2, HOUR + 60_007, 7 * HOUR / 2, 7 * HOUR, 25 * HOUR];
 
 fn any_action() -> impl Strategy<Value = TestAction> {
     let ask = (0..QUERY_TEXTS.len(), 0..6 * 24i64, 0..5 * 24i64, 0..STEP_LENGTHS.len());
