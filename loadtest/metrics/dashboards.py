@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
 """Compares Ouro, Prometheus and VictoriaMetrics by the queries of typical dashboards over the same samples.
 
-    loadtest/metrics/dashboards.py --bin target/release --data DIR [--sets day hour month] [--systems ouro prometheus victoria]
+    loadtest/metrics/dashboards.py --bin target/release --data DIR [--sets day hour month year] [--systems ouro prometheus victoria]
 
 Loads each set once and reuses the data in DIR, restarts the servers so that all rows are read from disk, and runs
 each query on the systems in turn. Prints the median wall time and the CPU time of each system, and the additional
 memory of one query over 2,000 series and 1,000 steps in a separate process (only for the set `day`; --memory measures
 nothing else).
+
+Caches of results are off. With `--refresh SECONDS` they are on, and each run moves the range by that much. VictoriaMetrics
+then aligns the steps, and Ouro does with OURO_QUERIER__ALIGN_STEPS=true. `--refresh 0` asks as Grafana does within one step.
 """
 import argparse
 import json
@@ -33,8 +36,9 @@ SETS = {
     "day": (10_000, 10, "24h", "15s", 120, "5m"),
     "hour": (100_000, 100, "1h", "15s", 15, "5m"),
     "month": (1_000, 5, "30d", "1m", 7200, "2h"),
+    "year": (1_000, 5, "365d", "5m", 43_200, "12h"),
 }
-SPANS = {"24h": 86_400, "1h": 3_600, "30d": 30 * 86_400}
+SPANS = {"24h": 86_400, "1h": 3_600, "30d": 30 * 86_400, "365d": 365 * 86_400}
 
 QUERIES = {
     "requests by code": "sum by (code) (rate(traefik_service_requests_total[W]))",
@@ -71,8 +75,9 @@ class Refused(Exception):
 class Server:
     """One system with the samples of one set. Its folder is kept."""
 
-    def __init__(self, name, folder, binaries):
+    def __init__(self, name, folder, binaries, caches=False):
         self.name, self.folder, self.binaries = name, folder, binaries
+        self.caches = caches
         self.process = None
 
     def start(self):
@@ -96,7 +101,7 @@ class Server:
             self.write, self.read = "/api/v1/write", ""
         else:
             command = ["victoria-metrics", f"-storageDataPath={data}", f"-httpListenAddr={listen}",
-                       "-retentionPeriod=100y", "-search.disableCache", "-loggerLevel=ERROR",
+                       "-retentionPeriod=100y", f"-search.disableCache={not self.caches}", "-loggerLevel=ERROR",
                        "-search.maxUniqueTimeseries=10000000"]
             self.write, self.read = "/api/v1/write", ""
         with open(self.folder / "log", "ab") as log:
@@ -121,7 +126,9 @@ class Server:
         url = f"http://127.0.0.1:{self.port}{prefix}{path}"
         if parameters:
             url += "?" + urllib.parse.urlencode(parameters)
-        request = urllib.request.Request(url, headers={"X-Scope-OrgID": TENANT, "Cache-Control": "no-store"})
+        request = urllib.request.Request(url, headers={"X-Scope-OrgID": TENANT})
+        if not self.caches:
+            request.add_header("Cache-Control", "no-store")
         try:
             with urllib.request.urlopen(request, timeout=300) as answer:
                 return answer.read()
@@ -186,7 +193,8 @@ def same(answers):
     return ""
 
 
-def compare(servers, span, step, window, runs):
+def compare(servers, span, step, window, runs, refresh):
+    total_cpu = {server.name: 0.0 for server in servers}
     total = {server.name: [] for server in servers}
     print(f"  {'query':24}" + "".join(f"{server.name + ' ms':>16}{'CPU ms':>8}" for server in servers))
     for title, query in QUERIES.items():
@@ -195,9 +203,10 @@ def compare(servers, span, step, window, runs):
         cpu = {server.name: 0.0 for server in servers}
         answers = {}
         for run in range(runs + 1):
+            end = UNTIL + run * refresh
             for server in servers:
                 used, began = server.cpu(), time.perf_counter()
-                body = server.get("/api/v1/query_range", query=query, start=UNTIL - span, end=UNTIL, step=step)
+                body = server.get("/api/v1/query_range", query=query, start=end - span, end=end, step=step)
                 took = time.perf_counter() - began
                 if run:
                     wall[server.name].append(took * 1000)
@@ -208,8 +217,10 @@ def compare(servers, span, step, window, runs):
         for server in servers:
             median = statistics.median(wall[server.name])
             total[server.name].append(median)
+            total_cpu[server.name] += cpu[server.name]
             line += f"{median:16.1f}{cpu[server.name]:8.0f}"
         print(line, same(answers), flush=True)
+    print(f"  {'whole dashboard':24}" + "".join(f"{sum(total[name]):16.1f}{total_cpu[name]:8.0f}" for name in total))
     others = [name for name in total if name != "ouro"]
     if "ouro" in total and others:
         shares = [own / min(total[name][at] for name in others) for at, own in enumerate(total["ouro"])]
@@ -242,6 +253,7 @@ def main():
     parser.add_argument("--systems", nargs="+", default=["ouro", "prometheus", "victoria"])
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--memory", action="store_true", help="only the memory of a query, of the day")
+    parser.add_argument("--refresh", type=int, metavar="SECONDS", help="use caches of results, and move the range in each run")
     arguments = parser.parse_args()
     for name in ["day"] if arguments.memory else arguments.sets:
         series, targets, span, every, step, window = SETS[name]
@@ -249,7 +261,7 @@ def main():
         for system in arguments.systems:
             folder = arguments.data / name / system
             folder.mkdir(parents=True, exist_ok=True)
-            server = Server(system, folder, arguments.bin.resolve())
+            server = Server(system, folder, arguments.bin.resolve(), caches=arguments.refresh is not None)
             server.load(series, targets, span, every)
             servers.append(server)
         print(f"{name}: {series} series, {span} at {every}; a query's step is {step} s, its windows are {window}")
@@ -262,7 +274,7 @@ def main():
                 server.start()
             for server in servers:
                 server.rest()
-            compare(servers, SPANS[span], step, window, arguments.runs)
+            compare(servers, SPANS[span], step, window, arguments.runs, arguments.refresh or 0)
             for server in servers:
                 server.stop()
         if name == "day":
