@@ -240,9 +240,8 @@ fn summarize(
     patterns_start: i64,
     history_start: i64,
 ) -> Result<SummarizedLogs, QueryError> {
-    let history_start = history_start.min(patterns_start);
-    let request = SummaryRequest { matchers: matchers.to_vec(), interval, patterns_start, history_start };
-    let mut logs = SummarizedLogs { summaries: Vec::new(), complete_since: history_start };
+    let request = SummaryRequest::new(matchers, interval, patterns_start, history_start);
+    let mut logs = SummarizedLogs { summaries: Vec::new(), complete_since: request.history_start };
     for reader in context.logs.tenants() {
         let (summaries, since) = summarize_logs(reader, &request, &*context.spare_threads)?;
         logs.summaries.extend(summaries);

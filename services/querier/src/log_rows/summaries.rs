@@ -30,6 +30,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use stored_logs::summaries::{read_summary, usual_resolution};
 use transport::v1::{PartUse, SelectKind};
 
+/// A short interval is counted by the minute if the tenant has stored more rows within it.
+const MAX_ZOOMED_ROWS: f64 = 5e6;
+
 /// Returns summaries, and the second since which they have all selected lines. They may have other lines too.
 pub fn summarize_logs(
     reader: &LogReader,
@@ -40,6 +43,9 @@ pub fn summarize_logs(
     let range = tenant_rows.retention.clip(request.minutes_since(request.history_start));
     let wanted = LineSelection { matchers: request.matchers.clone(), range, ..LineSelection::all() };
     let mut snapshot = take_snapshot(tenant_rows, &wanted)?;
+    let is_zoomed =
+        request.is_zoomed && estimate_rows(tenant_rows, &snapshot, request.interval.nanoseconds()) <= MAX_ZOOMED_ROWS;
+    let request = &SummaryRequest { is_zoomed, ..request.clone() };
     let SummaryInputs { folded, groups, complete_since } = find_inputs(tenant_rows, &mut snapshot, request, &wanted)?;
 
     // The lines that heads have not encoded are few, so their summary is not cached.
@@ -74,6 +80,19 @@ fn take_snapshot(rows: &TenantRows, wanted: &LineSelection) -> Result<RowSnapsho
     // The summaries of row groups also count lines outside of the range.
     snapshot.hidden = rows.hidden_rows(&snapshot.catalog, TimeRange::ALL, snapshot.heads.common_catalog_version())?;
     Ok(snapshot)
+}
+
+/// Estimates from the catalog how many rows segments and blocks have within a range.
+fn estimate_rows(rows: &TenantRows, snapshot: &RowSnapshot, range: TimeRange) -> f64 {
+    let length = |times: TimeRange| if times.is_empty() { 0.0 } else { times.max.abs_diff(times.min) as f64 + 1.0 };
+    let of_object = |name: &String| {
+        let in_segment = snapshot.catalog.segment(name).and_then(|segment| segment.tenant(&rows.tenant));
+        let count =
+            in_segment.map(|part| part.rows).or_else(|| snapshot.catalog.block(name).map(|block| block.rows))?;
+        let times = snapshot.object_times(name, &rows.tenant);
+        Some(count as f64 * length(times.intersect(range)) / length(times).max(1.0))
+    };
+    snapshot.objects.iter().filter_map(of_object).sum()
 }
 
 fn summarize_group(

@@ -138,7 +138,7 @@ mod tests {
     #[test]
     fn only_rollups_extend_the_history() {
         let interval = SecondsInterval { start: 0, end: 3600 };
-        let request = SummaryRequest { matchers: Vec::new(), interval, patterns_start: 0, history_start: -60 };
+        let request = SummaryRequest::new(&[], interval, 0, -60);
         // The first item is within the interval, and each other has half of the rows of a history.
         for (costs, first_excess) in [
             (&[RowGroup, RowGroup, HiddenRows][..], None),

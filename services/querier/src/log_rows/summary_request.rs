@@ -24,17 +24,29 @@ pub struct SummaryRequest {
     pub patterns_start: i64,
     /// Lines since then show the habits of applications. Not after `patterns_start`.
     pub history_start: i64,
+    /// Whether the lines of the interval are counted by the second, which means reading them.
+    pub is_zoomed: bool,
 }
 
 impl SummaryRequest {
+    pub fn new(
+        matchers: &[Matcher],
+        interval: SecondsInterval,
+        patterns_start: i64,
+        history_start: i64,
+    ) -> SummaryRequest {
+        let history_start = history_start.min(patterns_start);
+        let is_zoomed = interval.seconds() <= MAX_FINE_SECONDS;
+        SummaryRequest { matchers: matchers.to_vec(), interval, patterns_start, history_start, is_zoomed }
+    }
+
     /// The whole minutes from a second to the end of the interval, in nanoseconds.
     pub fn minutes_since(&self, start: i64) -> TimeRange {
         SecondsInterval { start, ..self.interval }.aligned(COARSE_RESOLUTION_SECONDS).nanoseconds()
     }
 
-    /// Whether lines with these times are counted by the second, however many they are.
     pub fn zooms_into(&self, times: TimeRange) -> bool {
-        self.interval.seconds() <= MAX_FINE_SECONDS && times.overlaps(self.interval.nanoseconds())
+        self.is_zoomed && times.overlaps(self.interval.nanoseconds())
     }
 
     /// Whether lines with these times are all before those that are counted.

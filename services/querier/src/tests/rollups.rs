@@ -72,7 +72,7 @@ fn count_by_step(reader: &LogReader, range: TimeRange, step: Option<i64>) -> BTr
 
 /// Returns the home page, the errors and the changes.
 fn reports(reader: &LogReader, matchers: &[Matcher], interval: SecondsInterval) -> serde_json::Value {
-    let request = SummaryRequest { matchers: matchers.to_vec(), interval, patterns_start: 0, history_start: 0 };
+    let request = SummaryRequest::new(matchers, interval, 0, 0);
     let (summaries, complete_since) = summarize_logs(reader, &request, &|| None).expect("summaries");
     let summaries = &summaries[..];
     let measured = &BTreeMap::new();
