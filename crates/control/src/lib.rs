@@ -1,5 +1,6 @@
 //! What the control group replicates: state machines without I/O. A module uses only those listed below it.
 //!
+//! - [`shard_tenants`] says which heads can have a tenant's rows.
 //! - [`placement`] decides which ingesters hold which shard, by the consistent hashing of [`ring`].
 //! - [`catalog`] lists the stored objects, and [`deletes`] the rows that tenants want removed.
 //! - [`alerting_store`] has what tenants save for the ruler, and [`rule_leases`] which ruler evaluates it.
@@ -15,4 +16,5 @@ pub mod ha_tracker;
 pub mod placement;
 pub mod ring;
 pub mod rule_leases;
+pub mod shard_tenants;
 pub mod state;

@@ -7,6 +7,7 @@
 //! that may hold a replica. Ingesters open the groups that list them and close the others. Therefore a node is added to
 //! the table before it joins the Raft group, and removed from the table only after it has left the group.
 
+mod disk_health;
 mod leader_balance;
 mod plan;
 mod shard_growth;
@@ -14,6 +15,7 @@ mod shard_loads;
 mod table;
 mod target_nodes;
 
+pub use disk_health::{DiskHealth, SyncHistory, SyncTimes};
 pub use plan::{GroupReplicas, MemberProgress, PlacementRules, PlacementStep, plan_steps};
 pub use shard_growth::{ShardGrowth, include_shards};
 pub use table::{

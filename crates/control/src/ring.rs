@@ -7,4 +7,4 @@ mod members;
 mod shards;
 
 pub use members::{HashRing, RingMember};
-pub use shards::{key_slot, series_shard, tenant_shards};
+pub use shards::{home_shard, key_slot, series_shard, tenant_shards};

@@ -3,12 +3,13 @@
 use crate::shard_queues::{AppendError, AppendOutcome, RefusedRows, ShardAppender};
 use futures::future::BoxFuture;
 use mesh::ShardDirectory;
-use model::{Reason, ShardCounts, ShardId, lock};
+use model::{Reason, ShardCounts, ShardId, TenantId, lock};
 use std::collections::HashMap;
 use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
-use transport::v1::{AppendReply, AppendRequest, ingest_client::IngestClient};
+use transport::v1::groups_client::GroupsClient;
+use transport::v1::{AppendReply, AppendRequest, ListGuestRequest, Outcome, ingest_client::IngestClient};
 use transport::{ServiceLink, link::MAX_MESSAGE_BYTES, rows, status};
 use wire::batch::{ShardBatch, ShardLogEntry};
 use wire::payload::{self, PayloadCompression};
@@ -92,7 +93,8 @@ fn read_outcomes(shard: ShardId, count: usize, reply: AppendReply) -> Result<Vec
     let refusals = |refused: Vec<transport::v1::Refusal>| {
         refused.into_iter().map(|r| RefusedRows { text: r.text, count: r.rows, reason: r.reason }).collect()
     };
-    Ok(reply.outcomes.into_iter().map(|outcome| AppendOutcome { refused: refusals(outcome.refused) }).collect())
+    let read = |sent: Outcome| AppendOutcome { refused: refusals(sent.refused), is_unlisted: sent.is_unlisted };
+    Ok(reply.outcomes.into_iter().map(read).collect())
 }
 
 /// Converts the error of an ingester, which names the shard where that matters.
@@ -123,5 +125,20 @@ impl ShardAppender for LeaderAppender {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Vec<AppendOutcome>, AppendError>> {
         Box::pin(self.send_with_fallback(shard, batches, deadline))
+    }
+
+    fn list_guest(
+        &self,
+        shard: ShardId,
+        tenant: TenantId,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<(), AppendError>> {
+        let call = move |link: ServiceLink| {
+            let request = ListGuestRequest { shard: Some(rows::encode_shard(shard)), tenant: tenant.to_string() };
+            async move { GroupsClient::new(link).list_guest(request).await }
+        };
+        Box::pin(async move {
+            self.directory.call_leader(shard, deadline, call).await.map(drop).map_err(|error| append_error(&error))
+        })
     }
 }

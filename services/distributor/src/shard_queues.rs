@@ -5,7 +5,7 @@ use crate::counters::{DistributorCounters, add_to_counter};
 use crate::linger::LingerSchedule;
 use crate::settings::DistributorSettings;
 use futures::future::BoxFuture;
-use model::{Reason, ShardCounts, ShardId, lock};
+use model::{Reason, ShardCounts, ShardId, TenantId, lock};
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
@@ -29,14 +29,23 @@ pub trait ShardAppender: Send + Sync + 'static {
         true
     }
 
-    /// Stores the batches as one entry of the shard's log. Returns once they can be queried, with one outcome per
-    /// batch, in order.
+    /// Stores the batches as one entry of the shard's log. Returns one outcome per batch, in order.
     fn append(
         &self,
         shard: ShardId,
         batches: Vec<ShardBatch>,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Vec<AppendOutcome>, AppendError>>;
+
+    /// Waits until the tenant's queries ask the shard. See [`AppendOutcome::is_unlisted`].
+    fn list_guest(
+        &self,
+        _shard: ShardId,
+        _tenant: TenantId,
+        _deadline: Instant,
+    ) -> BoxFuture<'_, Result<(), AppendError>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
 }
 
 /// The outcome of one batch.
@@ -44,6 +53,8 @@ pub trait ShardAppender: Send + Sync + 'static {
 pub struct AppendOutcome {
     /// Empty if all rows are stored, now or by an earlier attempt.
     pub refused: Vec<RefusedRows>,
+    /// Queries may miss the rows until [`ShardAppender::list_guest`] has succeeded.
+    pub is_unlisted: bool,
 }
 
 /// Rows that the shard's leader refused for one reason: too old for their series, a different value at the same time,
@@ -168,6 +179,7 @@ impl ShardQueues {
         let deadline = Instant::now() + self.timeout;
         let (reply, answer) = oneshot::channel();
         let span = telemetry::child_span!("append", %shard);
+        let tenant = batch.header.tenant.clone();
         self.enqueue(shard, QueuedBatch { batch, deadline, reply, _claim: claim, span }, send_at);
         let late = |_| {
             AppendError::new(
@@ -178,10 +190,14 @@ impl ShardQueues {
                 ),
             )
         };
-        match timeout_at(deadline, answer).await.map_err(late)? {
-            Ok(result) => result,
-            Err(_) => Err(AppendError::new(Reason::Internal, format!("appending to shard {shard} failed"))),
+        let dropped = |_| AppendError::new(Reason::Internal, format!("appending to shard {shard} failed"));
+        let outcome = timeout_at(deadline, answer).await.map_err(late)?.map_err(dropped)??;
+
+        // This needs the tenant's home shard, for which the other pushes of the entry must not wait.
+        if outcome.is_unlisted {
+            self.appender.list_guest(shard, tenant, deadline).await?;
         }
+        Ok(outcome)
     }
 
     fn enqueue(self: &Arc<Self>, shard: ShardId, queued: QueuedBatch, send_at: Option<Instant>) {

@@ -1,10 +1,11 @@
 //! Appends a distributor's batches: checks them, logs them, and answers once queries can see them.
 
 use crate::error::IngesterError;
+use crate::guest_tenants::GuestTenants;
 use crate::shard::LocalShard;
 use crate::zstd_readers::ZstdReaders;
 use bytes::Bytes;
-use model::{BatchId, ByteSize};
+use model::{BatchId, ByteSize, TenantId};
 use node::{ComputePools, WorkKind};
 use prost::Message;
 use signals::{AdmittedBatch, DecodedBatch, ShardHead, SignalError};
@@ -64,6 +65,7 @@ pub async fn append_entry(
     total_shards: u32,
     compute: &ComputePools,
     zstd_readers: &ZstdReaders,
+    guests: &GuestTenants,
 ) -> Result<v1::AppendReply, IngesterError> {
     let batches = decode_batches(shard, entry.clone())?;
     // Wait for the replay: a head without all rows could accept samples that contradict them.
@@ -72,6 +74,8 @@ pub async fn append_entry(
     if ShardLogEntry::has_zstd(&entry) && !zstd_readers.contains_members(shard.group()?) {
         return Err(IngesterError::ZstdNotReadable { shard: shard.id });
     }
+
+    let tenants: Vec<TenantId> = batches.iter().map(|batch| batch.header.tenant.clone()).collect();
     let head = shard.head();
     let admit = move || admit_batches(&*head, batches, &limits, total_shards);
     let admitted = if shard.profile().admits_inline { admit()? } else { compute.run(WorkKind::Writes, admit).await? };
@@ -81,19 +85,23 @@ pub async fn append_entry(
     let mut places = Vec::new();
     let mut decoded = Vec::new();
     for (at, admission) in admitted.into_iter().enumerate() {
-        outcomes.push(v1::Outcome { refused: admission.refused, repeated_batch: false });
+        outcomes.push(v1::Outcome { refused: admission.refused, ..v1::Outcome::default() });
         let Some(batch) = admission.batch else { continue };
         decoded.extend(admission.decoded.map(|decoded| (batch.header.id, decoded)));
         places.push(at);
         kept.push(batch);
     }
-    if kept.is_empty() {
-        return Ok(v1::AppendReply { outcomes });
+
+    if !kept.is_empty() {
+        let data = if untouched { entry } else { ShardLogEntry::encode_batches(&kept) };
+        for (place, outcome) in places.into_iter().zip(propose_batches(shard, data, decoded).await?.outcomes) {
+            outcomes[place].repeated_batch = outcome.repeated_batch;
+            outcomes[place].refused.extend(outcome.refused);
+        }
     }
-    let data = if untouched { entry } else { ShardLogEntry::encode_batches(&kept) };
-    for (place, outcome) in places.into_iter().zip(propose_batches(shard, data, decoded).await?.outcomes) {
-        outcomes[place].repeated_batch = outcome.repeated_batch;
-        outcomes[place].refused.extend(outcome.refused);
+
+    for (outcome, tenant) in outcomes.iter_mut().zip(&tenants) {
+        outcome.is_unlisted = guests.needs_listing(shard, tenant);
     }
     Ok(v1::AppendReply { outcomes })
 }

@@ -3,6 +3,7 @@
 //!
 //! - `service` lets other members commit commands and keep copies; `watch` finds what a copy lacks.
 //! - `released` serves members of older releases, and `deletes` has the calls that check more than a role.
+//! - `home_shards` passes changes on to the one shard that every query of a tenant asks.
 //! - `backup` takes the snapshot of a backup, and restores it into a new group.
 //! - `alerting_copy` keeps saved rules and silences in the object store.
 //! - `secret_removal` clears the disk of what was stored before its encryption.
@@ -10,6 +11,7 @@
 mod alerting_copy;
 mod backup;
 mod deletes;
+mod home_shards;
 mod initial_signals;
 mod released;
 mod secret_removal;
@@ -74,13 +76,16 @@ struct AppliedState {
     snapshot_index: u64,
     /// When this process last wrote a snapshot.
     snapshot_at: Option<Instant>,
+    /// What `home_shards::count_shards` returns for the last snapshot on disk.
+    saved_shards: u32,
 }
 
 impl AppliedState {
     fn entries_before_truncation(&self) -> u64 {
         let size_bytes = self.state.size_bytes();
         let is_old = self.snapshot_at.is_none_or(|at| at.elapsed().as_secs() > size_bytes / SNAPSHOT_BYTES_PER_SECOND);
-        if is_old { 1 } else { 1 + size_bytes / STATE_BYTES_PER_LOG_ENTRY }
+        let has_new_shards = home_shards::count_shards(&self.state) != self.saved_shards;
+        if is_old || has_new_shards { 1 } else { 1 + size_bytes / STATE_BYTES_PER_LOG_ENTRY }
     }
 }
 
@@ -110,6 +115,7 @@ impl StateMachine for ControlStateMachine {
         };
         let mut kept = self.0.lock();
         *kept = AppliedState {
+            saved_shards: home_shards::count_shards(&state),
             state,
             changes: ChangeLog::after_snapshot(index),
             applied: index,
@@ -158,6 +164,7 @@ impl ControlReplica {
             applied: 0,
             snapshot_index: 0,
             snapshot_at: None,
+            saved_shards: 0,
         };
         let shared = Arc::new(ControlReplicaState {
             applied_state: Mutex::new(applied),
@@ -195,12 +202,12 @@ impl ControlReplica {
     }
 
     /// This node's copy of all parts.
-    fn state(&self) -> ControlState {
+    pub(crate) fn state(&self) -> ControlState {
         self.shared.lock().state.clone()
     }
 
     /// Waits until this node's copy has all changes that were committed before the call.
-    async fn catch_up(&self, timeout: Duration) -> Result<(), IngesterError> {
+    pub(crate) async fn catch_up(&self, timeout: Duration) -> Result<(), IngesterError> {
         self.group()?.read_index(Instant::now() + timeout).await.map(drop).map_err(IngesterError::Control)
     }
 
@@ -362,13 +369,15 @@ impl ControlReplica {
             kept.snapshot_at = Some(Instant::now());
             (through, kept.state.clone())
         };
+        let shards = home_shards::count_shards(&state);
         let truncate = async || {
             let is_small = state.size_bytes() <= SMALL_STATE_BYTES;
             let snapshot = if is_small { state.encode() } else { run_blocking(move || state.encode()).await? };
             group.truncate_log(through, snapshot?.into()).await.map_err(IngesterError::Control)
         };
-        if let Err(error) = truncate().await {
-            tracing::warn!(%error, "truncating the control group's log failed; will retry");
+        match truncate().await {
+            Ok(()) => self.record_saved_shards(shards),
+            Err(error) => tracing::warn!(%error, "truncating the control group's log failed; will retry"),
         }
     }
 }

@@ -27,6 +27,8 @@ pub enum IngesterError {
     UnknownPeer { node: u64 },
     #[error("the request to another ingester failed: {why}")]
     PeerFailed { node: u64, why: String },
+    #[error("the tenant's home shard was not informed: {why}")]
+    HomeNotInformed { why: String },
     #[error("no ingester is reachable")]
     NoIngester,
     #[error("the cluster is starting")]
@@ -106,6 +108,7 @@ impl IngesterError {
             | IngesterError::UnknownGroup { .. }
             | IngesterError::UnknownPeer { .. }
             | IngesterError::PeerFailed { .. }
+            | IngesterError::HomeNotInformed { .. }
             | IngesterError::TooManyReads { .. }
             | IngesterError::HeadsFull { .. }
             | IngesterError::TooManyInFlight { .. }

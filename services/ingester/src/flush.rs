@@ -221,8 +221,7 @@ impl HeadFlusher {
 pub async fn request_flush(shard: &Arc<LocalShard>, wait: bool, store: &ObjectStorage) -> Result<(), IngesterError> {
     shard.wait_until_serving(REPLAY_TIMEOUT).await?;
     // Confirm leadership: a newer leader may have acknowledged rows that are missing here.
-    let confirmed = shard.group()?.read_index(Instant::now() + CONFIRM_TIMEOUT).await;
-    confirmed.map_err(|source| IngesterError::Consensus { shard: shard.id, source })?;
+    shard.confirm_leadership(CONFIRM_TIMEOUT).await?;
     let flushed = shard.wait_for_flush(shard.rows_through());
     shard.flush_requested.notify_one();
     if !wait {

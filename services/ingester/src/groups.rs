@@ -1,22 +1,24 @@
 //! Reports the state of this node's groups, and changes the members of those that it leads.
 
 use crate::drain;
+use crate::error::IngesterError;
 use crate::ingester::Ingester;
 use crate::recovery;
 use crate::settings::PlacementSettings;
 use consensus::{NodeId, RaftGroup};
 use mesh::Mesh;
-use model::GroupId;
+use model::{GroupId, Reason, TenantId};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status};
-use transport::status;
 use transport::v1::groups_server::Groups;
 use transport::v1::{
-    Change, ChangeReply, ChangeRequest, DrainReply, DrainRequest, ForceLeaderReply, ForceLeaderRequest, GroupStatus,
-    GroupsReply, GroupsRequest, MemberProgress, RecordRecoveryReply, RecoveryRecord, StandbyReply, StandbyRequest,
+    CatchUpReply, CatchUpRequest, Change, ChangeReply, ChangeRequest, DrainReply, DrainRequest, ForceLeaderReply,
+    ForceLeaderRequest, GroupStatus, GroupsReply, GroupsRequest, ListGuestReply, ListGuestRequest, MemberProgress,
+    RecordRecoveryReply, RecoveryRecord, StandbyReply, StandbyRequest, SyncReport,
 };
+use transport::{rows, status};
 
 /// How long a change may take to be committed.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -38,6 +40,7 @@ fn group_status(group: &RaftGroup, serves: bool) -> GroupStatus {
         applied: now.applied,
         last_term: now.last_term,
         serves,
+        is_standby: group.is_standby(),
         is_damaged: group.damage().is_pending(),
         progress: progress
             .iter()
@@ -65,6 +68,21 @@ pub struct GroupsService {
     pub settings: PlacementSettings,
     /// From the placement loop.
     pub leaderless_shards: watch::Receiver<Vec<u64>>,
+    pub syncs: watch::Receiver<SyncReport>,
+}
+
+fn bad_request(error: impl std::fmt::Display) -> Status {
+    status::grpc_status(Reason::BadInput, error.to_string())
+}
+
+/// Lets the caller try again until its deadline while the control group elects a leader.
+fn retry_without_control(error: IngesterError) -> Status {
+    match error {
+        IngesterError::Control(_) | IngesterError::UnknownPeer { .. } | IngesterError::PeerFailed { .. } => {
+            status::redirect_to(status::grpc_status(Reason::Unavailable, error.to_string()), None)
+        }
+        _ => error.status(),
+    }
 }
 
 #[tonic::async_trait]
@@ -83,6 +101,8 @@ impl Groups for GroupsService {
             stop_phase: self.ingester.announced_stop_phase().into(),
             recovery: Some(self.ingester.recovery_ledger().record()),
             leaderless_shards: self.leaderless_shards.borrow().clone(),
+            saved_shards: self.ingester.control().saved_shards(),
+            syncs: Some(*self.syncs.borrow()),
         }))
     }
 
@@ -103,6 +123,20 @@ impl Groups for GroupsService {
     async fn standby(&self, request: Request<StandbyRequest>) -> Result<Response<StandbyReply>, Status> {
         let reply = self.ingester.standby_heads().answer(request.into_inner()).await;
         reply.map(Response::new).map_err(|e| e.status())
+    }
+
+    async fn list_guest(&self, request: Request<ListGuestRequest>) -> Result<Response<ListGuestReply>, Status> {
+        let request = request.into_inner();
+        let shard = rows::decode_shard(request.shard).map_err(bad_request)?;
+        let tenant = TenantId::new(&request.tenant).map_err(bad_request)?;
+        self.ingester.guests().list_guest(shard, &tenant).await.map_err(retry_without_control)?;
+        Ok(Response::new(ListGuestReply {}))
+    }
+
+    async fn catch_up(&self, request: Request<CatchUpRequest>) -> Result<Response<CatchUpReply>, Status> {
+        let shard = rows::decode_shard(request.into_inner().shard).map_err(bad_request)?;
+        self.ingester.guests().catch_up(shard).await.map_err(retry_without_control)?;
+        Ok(Response::new(CatchUpReply {}))
     }
 
     async fn drain(&self, request: Request<DrainRequest>) -> Result<Response<DrainReply>, Status> {
@@ -147,7 +181,7 @@ impl Groups for GroupsService {
         match timeout(CHANGE_TIMEOUT, changing).await {
             Ok(Ok(())) => Ok(Response::new(ChangeReply {})),
             Ok(Err(error)) => Err(status::grpc_status(error.reason(), error.to_string())),
-            Err(_) => Err(status::grpc_status(model::Reason::Timeout, late())),
+            Err(_) => Err(status::grpc_status(Reason::Timeout, late())),
         }
     }
 }

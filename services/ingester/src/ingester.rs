@@ -7,6 +7,7 @@ use crate::control::{ControlReplica, SecretRemoval, StateRestore, new_state};
 use crate::damage_watcher::DamageWatcher;
 use crate::error::IngesterError;
 use crate::flush::{self, FlushCounters, HeadFlusher};
+use crate::guest_tenants::GuestTenants;
 use crate::handover::{HandoverContext, ShardHandover};
 use crate::head_parts::PartWorker;
 use crate::journal_watcher::watch_journal;
@@ -59,6 +60,7 @@ struct IngesterShared {
     signals: SignalRegistry,
     shards: Arc<OpenShards>,
     handover: HandoverContext,
+    guests: Arc<GuestTenants>,
     head_parts: Arc<HeadPartPool>,
     limits: Arc<LimitTable>,
     compute: ComputePools,
@@ -194,6 +196,7 @@ impl Ingester {
         node.spawn_until_stop("ingester: parts of heads", worker.run());
         let inner = IngesterShared {
             handover: supervisor.handover.clone(),
+            guests: Arc::new(GuestTenants::new(control.clone(), shards.clone(), limits.clone())),
             head_parts: pool,
             control,
             signals,
@@ -268,6 +271,10 @@ impl Ingester {
 
     pub(crate) fn standby_heads(&self) -> StandbyHeads {
         StandbyHeads { shards: self.inner.shards.clone(), limit: self.inner.memory.heads }
+    }
+
+    pub(crate) fn guests(&self) -> &Arc<GuestTenants> {
+        &self.inner.guests
     }
 
     pub(crate) fn zstd_readers(&self) -> Arc<ZstdReaders> {
@@ -382,8 +389,9 @@ impl Ingester {
         }
         let limits = inner.limits.clone();
         let total = inner.control.table().borrow().writable().count(shard.signal);
-        let IngesterShared { compute, zstd_readers, .. } = &**inner;
-        append::append_entry(&inner.shards.find(shard)?, request.entry, limits, total, compute, zstd_readers).await
+        let IngesterShared { compute, zstd_readers, guests, .. } = &**inner;
+        let shard = inner.shards.find(shard)?;
+        append::append_entry(&shard, request.entry, limits, total, compute, zstd_readers, guests).await
     }
 
     async fn select(&self, request: v1::SelectRequest) -> Result<SelectMessages, Status> {
@@ -415,7 +423,7 @@ impl Ingester {
         let inner = &self.inner;
         let shard = inner.shards.find(shard).map_err(|e| e.status())?;
         let messages =
-            select::select_from_head(&shard, query, &inner.read_permits, &inner.compute, &inner.control).await;
+            select::select_from_head(&shard, query, &inner.read_permits, &inner.compute, &inner.guests).await;
         messages.map_err(|e| e.status())
     }
 

@@ -15,6 +15,7 @@ use crate::placement_loop::PlacementLoop;
 use crate::recovery::{self, RecoveryLedger};
 use crate::settings::IngesterSettings;
 use crate::stop_guard::{self, StopGuard};
+use crate::sync_watcher;
 use consensus::{RaftGroup, RaftHost};
 use mesh::Mesh;
 use model::{Role, ShardCounts};
@@ -135,7 +136,8 @@ impl Ingester {
         supervisor.open_placed(&control.table().borrow().clone())?;
         node.spawn("ingester: placement", supervisor.run(control.table(), node.stop_signal()));
         let placement = PlacementLoop::new(&ingester, mesh.clone(), settings.placement.clone(), signals, shards);
-        let services = member_services(&ingester, &mesh, settings, placement.watch_leaderless_shards());
+        let services = member_services(&ingester, &mesh, settings, placement.watch_leaderless_shards(), node);
+        node.spawn_until_stop("ingester: guests", ingester.guests().clone().run());
         node.spawn_until_stop("ingester: steering", placement.run());
         node.spawn_until_stop("ingester: standby heads", ingester.standby_heads().run());
         node.spawn("ingester: log pressure", ingester.clone().watch_pressure(node.clone()));
@@ -207,9 +209,11 @@ fn member_services(
     mesh: &Mesh,
     settings: &IngesterSettings,
     leaderless_shards: watch::Receiver<Vec<u64>>,
+    node: &ProcessNode,
 ) -> Routes {
     let settings = settings.placement.clone();
-    let groups = GroupsService { ingester: ingester.clone(), mesh: mesh.clone(), settings, leaderless_shards };
+    let syncs = sync_watcher::watch_syncs(ingester.host(), node);
+    let groups = GroupsService { ingester: ingester.clone(), mesh: mesh.clone(), settings, leaderless_shards, syncs };
     let raft = mesh_transport::RaftReceiver {
         host: ingester.host(),
         mesh: mesh.clone(),

@@ -11,6 +11,8 @@
 //! `stop_guard` when it may stop. `zstd_readers` keeps log entries from versions that cannot read them.
 //! `handover` has a follower build a head before it leads, which `standby_heads` does under a `standby_lease`.
 //!
+//! `guest_tenants` tells queries which shards to ask. `sync_watcher` measures the disk for the placement loop.
+//!
 //! `bucket_owner` keeps all members from writing to the bucket of another installation. `cluster_identity` ties a disk
 //! to its cluster.
 //!
@@ -31,6 +33,7 @@ mod drain_api;
 mod error;
 mod flush;
 mod groups;
+mod guest_tenants;
 mod handover;
 mod head_parts;
 mod in_process;
@@ -57,6 +60,7 @@ pub mod simulated;
 mod standby_heads;
 mod standby_lease;
 mod stop_guard;
+mod sync_watcher;
 mod zstd_readers;
 
 pub use api::flush_router;

@@ -3,16 +3,18 @@
 use crate::error::IngesterError;
 use bytes::Bytes;
 use control::catalog::{Catalog, InstallationId};
+use control::placement::PlacementTable;
 use control::state::FeatureVersion;
 use futures::future::join_all;
-use mesh::Mesh;
 use mesh::control_client::{Confirmation, ControlGroupClient, PartCopy, WatchOptions};
+use mesh::{Mesh, ShardDirectory};
 use model::{Role, ShardId};
 use rand::seq::IndexedRandom;
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use transport::v1::groups_client::GroupsClient;
-use transport::v1::{FlushRequest, StandbyReply, StandbyRequest, ingest_client::IngestClient};
+use transport::v1::{CatchUpRequest, FlushRequest, StandbyReply, StandbyRequest, ingest_client::IngestClient};
 use transport::{ServiceLink, link, rows};
 
 /// How long another ingester may take to answer.
@@ -38,6 +40,10 @@ impl IngesterPeers {
 
     pub fn with_mesh(mesh: Mesh) -> IngesterPeers {
         IngesterPeers { mesh: Some(mesh), ..IngesterPeers::none() }
+    }
+
+    pub fn is_cluster(&self) -> bool {
+        self.mesh.is_some()
     }
 
     fn link(&self, node: u64) -> Result<ServiceLink, IngesterError> {
@@ -91,6 +97,20 @@ impl IngesterPeers {
     pub async fn ask_standby(&self, node: u64, request: StandbyRequest) -> Option<StandbyReply> {
         let mut client = GroupsClient::new(self.link(node).ok()?);
         Some(timeout(STANDBY_TIMEOUT, client.standby(request)).await.ok()?.ok()?.into_inner())
+    }
+
+    /// Waits until the leader of a shard has caught up with the control group.
+    pub async fn request_catch_up(
+        &self,
+        table: Arc<PlacementTable>,
+        shard: ShardId,
+        deadline: Instant,
+    ) -> Result<(), IngesterError> {
+        let Some(mesh) = &self.mesh else { return Ok(()) };
+        let request = CatchUpRequest { shard: Some(rows::encode_shard(shard)) };
+        let call = |link: ServiceLink| async move { GroupsClient::new(link).catch_up(request).await };
+        let answer = ShardDirectory::for_placement(mesh.clone(), table).call_leader(shard, deadline, call).await;
+        answer.map(drop).map_err(|status| IngesterError::HomeNotInformed { why: status.message().to_owned() })
     }
 
     /// Asks the leader of a shard to flush it soon, without waiting for it.

@@ -1,5 +1,7 @@
 //! Moves shards to the ingesters that should keep them. Runs on the leader of the control group.
 
+mod shard_opening;
+
 use crate::bucket_owner::BucketClaims;
 use crate::catalog_rebuild;
 use crate::control::{ControlReplica, StateRestore};
@@ -7,10 +9,11 @@ use crate::error::IngesterError;
 use crate::ingester::Ingester;
 use crate::recovery::RecoveryLedger;
 use crate::settings::PlacementSettings;
+use bytes::Bytes;
 use cluster::ClusterMember;
 use control::placement::{
-    GroupReplicas, MemberProgress, PlacementCommand, PlacementIngester, PlacementReply, PlacementRules, PlacementStep,
-    PlacementTable, ShardGrowth,
+    DiskHealth, GroupReplicas, MemberProgress, PlacementCommand, PlacementIngester, PlacementReply, PlacementRules,
+    PlacementStep, PlacementTable, ShardGrowth,
 };
 use control::state::{ClusterCommand, FeatureVersion};
 use futures::future::join_all;
@@ -118,13 +121,16 @@ impl PlacementLoop {
         self.record_ingesters(&reports).await?;
         self.evicts_replicas.extend(reports.replies.iter().map(|(member, reply)| (member.id, reply.evicts_replicas())));
         self.raise_feature_version(&reports).await?;
-        let ingesters = self.current_ingesters(&live, now);
+        let ingesters = self.current_ingesters(&live, &reports, now);
+        self.probe_disks(&ingesters)?;
         self.shard_growth.observe(&ingesters, now.into_std());
         self.begin_shards(&ingesters, now - since).await?;
         // Groups whose leader did not answer are left unchanged.
-        let found = reports.leader_statuses().into_iter().map(|(id, status)| (id, group_state(status))).collect();
+        let found =
+            reports.leader_statuses().into_iter().map(|(id, status)| (id, group_state(status, &reports))).collect();
         self.publish_leaderless_shards(&found);
         self.open_for_reads(&found).await?;
+        self.record_saved_shards(&reports).await?;
         self.open_for_writes(&found, now).await?;
         let rules = PlacementRules {
             replicas: self.settings.replicas,
@@ -136,6 +142,16 @@ impl PlacementLoop {
         steps.retain(|step| !promotes_stopping_node(step, &reports));
         self.run_steps(steps).await;
         self.forget_gone(&ingesters, &found).await
+    }
+
+    /// Makes all ingesters sync an empty entry while a disk is not healthy, so that idle ones measure theirs too.
+    fn probe_disks(&self, ingesters: &[PlacementIngester]) -> Result<(), IngesterError> {
+        if ingesters.iter().any(|ingester| ingester.disk != DiskHealth::Healthy) {
+            // The round must not wait, because the slow disk may be this node's.
+            let group = self.control.group()?.clone();
+            tokio::spawn(async move { timeout(CHANGE_TIMEOUT, group.propose(Bytes::new())).await.is_ok() });
+        }
+        Ok(())
     }
 
     /// Raft changes one member of a group at a time, so new learners of the control group take turns. All other steps
@@ -220,9 +236,15 @@ impl PlacementLoop {
 
     /// The live ingesters, and those that have been away for less than `replace_after`. A drained one is not
     /// expected back.
-    fn current_ingesters(&mut self, live: &[Arc<ClusterMember>], now: Instant) -> Vec<PlacementIngester> {
+    fn current_ingesters(
+        &mut self,
+        live: &[Arc<ClusterMember>],
+        reports: &GroupReports,
+        now: Instant,
+    ) -> Vec<PlacementIngester> {
         let table = self.table();
         self.away_since.retain(|node, _| !live.iter().any(|member| member.id == *node));
+        let disks = reports.judge_disks();
         let mut found = Vec::new();
         for (id, node) in table.nodes().filter(|(id, _)| !self.recovery_ledger.is_lost(*id)) {
             let member = live.iter().find(|member| member.id == id);
@@ -232,7 +254,11 @@ impl PlacementLoop {
                 let draining = member.is_some_and(|member| member.draining);
                 let name = node.name.clone();
                 let zone = node.zone.clone();
-                found.push(PlacementIngester { id, name, zone, alive: member.is_some(), draining, evicts_replicas });
+                // One that has not reported may be slow.
+                let unknown = if reports.silent.contains(&name) { DiskHealth::Doubtful } else { DiskHealth::Healthy };
+                let disk = disks.get(&id).map_or(unknown, |(health, _)| *health);
+                let alive = member.is_some();
+                found.push(PlacementIngester { id, name, zone, alive, draining, evicts_replicas, disk });
             }
         }
         found
@@ -251,47 +277,6 @@ impl PlacementLoop {
         let groups = control::placement::select_first_voters(&table, &alive, &unplaced, self.settings.replicas);
         tracing::info!(shards = groups.len(), ingesters = alive.len(), "placing new shards");
         check_reply(self.control.begin_groups(groups).await?)
-    }
-
-    /// Makes new shards readable once all of them have a leader. Queries would wait for a shard without one.
-    async fn open_for_reads(&self, found: &BTreeMap<GroupId, GroupReplicas>) -> Result<(), IngesterError> {
-        let table = self.table();
-        let shards = table.readable().max_each(self.wanted_shards());
-        // One increase at a time: the first shards become writable without a grace period, and a reader that knows only
-        // them must not miss shards that were added meanwhile.
-        let is_settled = table.writable() == table.readable();
-        if shards == table.readable() || !is_settled || !all_have_leaders(shards, found) {
-            return Ok(());
-        }
-        self.commit(PlacementCommand::Read { shards }).await
-    }
-
-    /// Makes new shards writable once all of them have a leader and every reader has had time to learn of them.
-    async fn open_for_writes(
-        &mut self,
-        found: &BTreeMap<GroupId, GroupReplicas>,
-        now: Instant,
-    ) -> Result<(), IngesterError> {
-        let table = self.table();
-        let shards = table.readable();
-        if table.writable() == shards {
-            return Ok(());
-        }
-        if !all_have_leaders(shards, found) {
-            self.readable_since = None;
-            return Ok(());
-        }
-        let since = match self.readable_since {
-            Some((counts, since)) if counts == shards => since,
-            _ => now,
-        };
-        self.readable_since = Some((shards, since));
-        // The first shards have no readers that could miss them.
-        let first = table.writable().total() == 0;
-        if first || now - since >= self.settings.readers_grace {
-            self.commit(PlacementCommand::Write { shards }).await?;
-        }
-        Ok(())
     }
 
     async fn apply_step(&self, step: &PlacementStep) -> Result<(), IngesterError> {
@@ -360,11 +345,8 @@ fn check_reply(reply: PlacementReply) -> Result<(), IngesterError> {
     }
 }
 
-fn all_have_leaders(shards: ShardCounts, found: &BTreeMap<GroupId, GroupReplicas>) -> bool {
-    shards.all_shards().all(|shard| found.contains_key(&shard.group()))
-}
-
-fn group_state(status: &GroupStatus) -> GroupReplicas {
+fn group_state(status: &GroupStatus, reports: &GroupReports) -> GroupReplicas {
+    let is_standby = |node: &u64| reports.status_on(*node, GroupId(status.group)).is_some_and(|own| own.is_standby);
     let last = status.last;
     let progress = status.progress.iter().map(|p| MemberProgress {
         node: p.node,
@@ -377,5 +359,6 @@ fn group_state(status: &GroupStatus) -> GroupReplicas {
         voters: status.voters.clone(),
         learners: status.learners.clone(),
         progress: progress.collect(),
+        standbys: status.voters.iter().copied().filter(is_standby).collect(),
     }
 }

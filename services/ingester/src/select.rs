@@ -4,8 +4,8 @@
 //! semaphore and not by a thread pool: a querier that reads its shards one after the other could otherwise deadlock
 //! with others.
 
-use crate::control::ControlReplica;
 use crate::error::IngesterError;
+use crate::guest_tenants::GuestTenants;
 use crate::shard::LocalShard;
 use block::HeadPart;
 use bytes::Bytes;
@@ -15,7 +15,6 @@ use signals::{HeadReply, HeadView, QueryResources, ShardQuery};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc};
-use tokio::time::Instant;
 use tonic::Status;
 use transport::{status, v1};
 
@@ -34,18 +33,24 @@ pub async fn select_from_head(
     query: ShardQuery,
     reads: &Arc<Semaphore>,
     compute: &ComputePools,
-    control: &ControlReplica,
+    guests: &GuestTenants,
 ) -> Result<SelectMessages, IngesterError> {
     let Ok(Ok(permit)) = tokio::time::timeout(CONFIRM_TIMEOUT, reads.clone().acquire_owned()).await else {
         return Err(IngesterError::TooManyReads { shard: shard.id });
     };
-    let confirmed = shard.group()?.read_index(Instant::now() + CONFIRM_TIMEOUT).await;
-    confirmed.map_err(|source| IngesterError::Consensus { shard: shard.id, source })?;
+    shard.confirm_leadership(CONFIRM_TIMEOUT).await?;
+    let scope = guests.find_query_scope(shard, &query.tenant).await?;
     let (flushed, applied, view) = shard.view()?;
-    // The reader must know all delete requests up to now.
-    let version = flushed.version.max(control.catalog().deletes().changed_version());
-    let start = v1::HeadPosition { flushed: flushed.through, version, applied, parts: Vec::new() };
-    // A tenant has rows in few shards, and waking a thread costs more than the answers of the others.
+    let start = v1::HeadPosition {
+        flushed: flushed.through,
+        version: flushed.version.max(scope.catalog_version),
+        applied,
+        parts: Vec::new(),
+        shard_count: scope.shard_count,
+        tenant_shards: scope.tenant_shards,
+    };
+
+    // Waking a thread costs more than an empty answer.
     let is_empty = query.kind != v1::SelectKind::Tenants && !view.may_have_tenant(&query.tenant);
     if is_empty && query.kind == v1::SelectKind::Pushdown {
         let replies = [HeadReply::Position(start), HeadReply::PushdownEnd(v1::PushdownEnd::default())];

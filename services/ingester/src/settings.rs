@@ -18,7 +18,7 @@ pub struct IngesterSettings {
     pub flush: FlushSettings,
     /// Memory limits of heads, of their encoded lines, and of batches in flight.
     pub memory: HeadMemorySettings,
-    /// The most concurrent reads of heads. One query reads every shard of its signal. Further reads wait for up to 5
+    /// The most concurrent reads of heads. One query reads each shard of its tenant. Further reads wait for up to 5
     /// seconds and then fail.
     pub reads: usize,
     /// The size limit of the control group's state: the catalog, at about 500 bytes a block, and what tenants save. Above

@@ -8,7 +8,7 @@ use crate::shard_snapshot::{self, FlushPosition, RecentBatches};
 use crate::standby_lease::StandbyLease;
 use bytes::Bytes;
 use consensus::RaftGroup;
-use model::{BatchId, ShardId, lock};
+use model::{BatchId, ShardId, TenantId, lock};
 use signals::{
     DecodedBatch, FrozenHead, HeadContext, HeadView, RegisteredSignal, ShardHead, ShardHeadStats, SignalProfile,
 };
@@ -62,6 +62,8 @@ struct ShardState {
     oldest_arrival: Option<Instant>,
     /// The last entry with rows.
     rows_through: u64,
+    /// The same for each tenant in the head.
+    tenants: HashMap<TenantId, u64>,
     /// The last entry with a payload in Zstandard.
     zstd_through: u64,
     /// Frozen rows that wait to be flushed, oldest first.
@@ -93,6 +95,7 @@ impl ShardState {
             repeated_batches: BTreeSet::new(),
             oldest_arrival: None,
             rows_through: 0,
+            tenants: HashMap::new(),
             zstd_through: 0,
             frozen: VecDeque::new(),
             is_serving: false,
@@ -202,6 +205,19 @@ impl LocalShard {
         let state = self.lock();
         self.check_serving(&state)?;
         Ok((state.flushed, state.applied, state.head.view()))
+    }
+
+    /// The tenants with batches that are not flushed.
+    pub fn list_tenants(&self) -> Result<Vec<TenantId>, IngesterError> {
+        let state = self.lock();
+        self.check_serving(&state)?;
+        Ok(state.tenants.keys().cloned().collect())
+    }
+
+    /// Waits until a majority has confirmed this node as the leader, and the head has all committed entries.
+    pub async fn confirm_leadership(&self, timeout: Duration) -> Result<(), IngesterError> {
+        let confirmed = self.group()?.read_index(Instant::now() + timeout).await;
+        confirmed.map(drop).map_err(|source| IngesterError::Consensus { shard: self.id, source })
     }
 
     pub fn profile(&self) -> SignalProfile {

@@ -22,6 +22,7 @@ use crate::read_control::partial_response::PartialResponse;
 use crate::read_control::read_budget::ReadBudget;
 use crate::rows::signal_reader::SignalReader;
 use crate::rows::tenant_rows::TenantRows;
+use crate::tail::flushed_gap::FlushedGap;
 use crate::tail::open_tails::{OpenTails, TailPermit};
 use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SourceError};
 use logql::{LogEntry, LogqlExpr, LogqlOptions, StreamEntries};
@@ -202,7 +203,7 @@ impl LogTail {
         Ok(batch.finish())
     }
 
-    /// Polls each shard once.
+    /// Polls each of the tenant's shards once.
     async fn poll_shards(&mut self) -> Result<PollRound, QueryError> {
         let reader = new_reader(&self.executor, &self.admitted, &self.is_closed);
         let rows = reader.rows();
@@ -211,15 +212,37 @@ impl LogTail {
         let query = HeadQuery { contains: &self.contains, ..query };
         let heads = rows.backends.heads.query_arrived(&query, &self.log_positions).await?;
         let mut round = PollRound::default();
+        for gap in FlushedGap::find_without_heads(rows, &heads, &self.log_positions).await {
+            let result = self.take_gap(rows, gap, &mut round).await;
+            self.finish_shard(result)?;
+        }
         for head in heads {
-            match self.take_shard_answer(rows, head, &mut round).await {
-                Ok(()) => self.seen_rows.commit(),
-                Err(error) if !error.is_transient() => return Err(error),
-                // The shard is polled again from the same position, so its rows are still new.
-                Err(_) => self.seen_rows.rollback(),
-            }
+            let result = self.take_shard_answer(rows, head, &mut round).await;
+            self.finish_shard(result)?;
         }
         Ok(round)
+    }
+
+    fn finish_shard(&mut self, result: Result<(), QueryError>) -> Result<(), QueryError> {
+        match result {
+            Ok(()) => self.seen_rows.commit(),
+            Err(error) if !error.is_transient() => return Err(error),
+            // The shard is polled again from the same position, so its rows are still new.
+            Err(_) => self.seen_rows.rollback(),
+        }
+        Ok(())
+    }
+
+    /// Adds the flushed rows of a shard that was not polled, completely or not at all.
+    async fn take_gap(&mut self, rows: &TenantRows, gap: FlushedGap, round: &mut PollRound) -> Result<(), QueryError> {
+        let catalog = rows.backends.catalog.at_least(gap.version).await?;
+        let hidden = rows.hidden_rows(&catalog, TimeRange::ALL, gap.version)?;
+        let compute = &self.executor.compute;
+        let found = gap.read_new_rows(rows, &self.matchers, &self.contains, &mut self.seen_rows, compute).await?;
+        round.dropped.extend(found.dropped);
+        round.pages.extend(found.pages.into_iter().map(|page| hidden.remove_hidden(page)));
+        self.log_positions.insert(gap.shard, gap.through);
+        Ok(())
     }
 
     /// Adds the answer of one shard, completely or not at all.
@@ -243,12 +266,8 @@ impl LogTail {
         let position = self.log_positions.get(&head.shard).copied().unwrap_or(0);
         pages.iter().for_each(|page| self.seen_rows.record(page));
         if head.flushed > position {
-            let gap = flushed_gap::FlushedGap {
-                shard: head.shard,
-                after: position,
-                through: head.flushed,
-                version: head.catalog_version,
-            };
+            let gap =
+                FlushedGap { shard: head.shard, after: position, through: head.flushed, version: head.catalog_version };
             let mut found = gap
                 .read_new_rows(rows, &self.matchers, &self.contains, &mut self.seen_rows, &self.executor.compute)
                 .await?;

@@ -202,3 +202,31 @@ async fn a_tail_returns_each_acked_line_once_while_leaders_crash() {
     let twice: Vec<_> = acked.iter().filter(|line| received[*line] != 1).collect();
     assert!(twice.is_empty(), "{twice:?}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_tail_finds_shards_that_only_the_distributor_gives_its_tenant() {
+    let roles = &[(Role::Ingester, 3), (Role::Distributor, 1), (Role::Querier, 1)];
+    let role_settings = &[(Role::Distributor, "limits.shards = 4\n")];
+    let cluster = new_cluster(ClusterSpec { roles, role_settings, ..ClusterSpec::default() });
+    let _running = cluster.start_all().await;
+    cluster.wait_settled(3).await;
+    let client = cluster.distributor_client();
+    wait_until("pushes are acked", async || push_line(&client, "before").await).await;
+    let url = cluster.members_of(Role::Querier).next().expect("a querier").url();
+    let mut socket = open_web_socket(&url, "{app=\"b\"}").await;
+
+    let sent: Vec<String> = (10..30).map(|number| format!("line {number}")).collect();
+    let time = format!("{}000000", now_ms());
+    let stream = |line: &String| json!({ "stream": {"app": "b", "pod": line}, "values": [[time, line]] });
+    let body = json!({ "streams": Vec::from_iter(sent.iter().map(stream)) }).to_string();
+    let headers = [("content-type", "application/json"), ("x-scope-orgid", "t")];
+    client.send("POST", LOKI_PUSH_PATH, &headers, body).await.expect("an answer").assert_status("a push", 204, &[]);
+
+    let mut received = Vec::new();
+    while received.len() < sent.len() {
+        let message = tokio::time::timeout(Duration::from_secs(60), read_message(&mut socket)).await;
+        received.extend(lines_of(&message.expect("all lines arrive").expect("a message")));
+    }
+    received.sort();
+    assert_eq!(received, sent);
+}

@@ -17,7 +17,7 @@ pub struct StaleHead {
 
 impl Catalog {
     /// The names of the objects that have a tenant's rows within the range, oldest rows first. `heads` has the log
-    /// index of each shard after which the reader has the rows from the head.
+    /// index of each shard after which the reader has the rows from the head. Of other shards, all segments count.
     pub fn objects(
         &self,
         signal: Signal,
@@ -28,7 +28,7 @@ impl Catalog {
         let flushed = |shard: ShardId| heads.iter().find(|(id, _)| *id == shard).map(|(_, flushed)| *flushed);
         let mut found: Vec<(RowPlace, &String)> = Vec::new();
         for segment in self.segments().filter(|s| s.shard.signal == signal && s.has_rows(tenant, range)) {
-            if flushed(segment.shard).is_some_and(|flushed| segment.after < flushed) {
+            if flushed(segment.shard).is_none_or(|flushed| segment.after < flushed) {
                 found.push((segment.place(), &segment.name));
             }
         }

@@ -3,6 +3,7 @@
 //! A busy ingester may share no shard with an idle one. Leadership then passes along a chain, in which each ingester
 //! in between takes one shard and gives up another.
 
+use crate::placement::disk_health::DiskHealth;
 use crate::placement::plan::{GroupReplicas, PlacementStep};
 use crate::placement::shard_loads::ShardLoads;
 use crate::placement::target_nodes::PlacementIngester;
@@ -27,7 +28,7 @@ pub(crate) fn balance_leaders(
 ) -> Vec<PlacementStep> {
     let mut leaders = ShardLeaders::new(ingesters, found, max_lag);
     let mut sources: Vec<(usize, Signal)> = leaders.transfers.keys().copied().collect();
-    let lightest = leaders.loads.find_lightest((0..ingesters.len()).filter(|at| ingesters[*at].is_available()));
+    let lightest = leaders.loads.find_lightest((0..ingesters.len()).filter(|at| ingesters[*at].takes_leaders()));
     sources.retain(|(source, signal)| {
         lightest.get(*signal).is_some_and(|to| leaders.loads.is_move_useful(*source, *to, *signal))
     });
@@ -40,6 +41,30 @@ pub(crate) fn balance_leaders(
             let group = shard.group();
             steps.push(PlacementStep::Transfer { group, leader: ingesters[from].id, node: ingesters[to].id });
         }
+    }
+    steps
+}
+
+/// Returns transfers of all groups whose leader has a slow disk. A successor that has a head already is preferred.
+pub(crate) fn replace_slow_leaders(
+    ingesters: &[PlacementIngester],
+    found: &BTreeMap<GroupId, GroupReplicas>,
+    max_lag: u64,
+) -> Vec<PlacementStep> {
+    let by_id: BTreeMap<u64, &PlacementIngester> = ingesters.iter().map(|ingester| (ingester.id, ingester)).collect();
+    let is_slow = |node: u64| by_id.get(&node).is_some_and(|ingester| ingester.disk == DiskHealth::Slow);
+    let mut leaderships = BTreeMap::<u64, usize>::new();
+    found.values().for_each(|state| *leaderships.entry(state.leader).or_default() += 1);
+
+    let mut steps = Vec::new();
+    for (group, state) in found.iter().filter(|(_, state)| is_slow(state.leader)) {
+        let ready = state.voters.iter().filter(|node| state.has_caught_up(**node, max_lag) && !is_slow(**node));
+        let successors = ready.filter_map(|node| by_id.get(node)).filter(|ingester| ingester.is_available());
+        let best =
+            successors.min_by_key(|i| (i.disk, !state.standbys.contains(&i.id), leaderships.get(&i.id).copied()));
+        let Some(successor) = best else { continue };
+        *leaderships.entry(successor.id).or_default() += 1;
+        steps.push(PlacementStep::Transfer { group: *group, leader: state.leader, node: successor.id });
     }
     steps
 }
@@ -62,7 +87,7 @@ impl ShardLeaders {
             let Some(&from) = positions.get(&state.leader) else { continue };
             loads.add(from, shard.signal);
             let ready = state.voters.iter().filter(|node| state.has_caught_up(**node, max_lag));
-            let successors = ready.filter_map(|node| positions.get(node)).filter(|to| ingesters[**to].is_available());
+            let successors = ready.filter_map(|node| positions.get(node)).filter(|to| ingesters[**to].takes_leaders());
             let possible: &mut Vec<LeaderTransfer> = transfers.entry((from, shard.signal)).or_default();
             possible.extend(successors.map(|&to| LeaderTransfer { shard, from, to }));
         }

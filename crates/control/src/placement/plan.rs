@@ -1,6 +1,6 @@
 //! Plans the next safe steps from the current state of the groups to the desired one.
 
-use crate::placement::leader_balance::balance_leaders;
+use crate::placement::leader_balance::{balance_leaders, replace_slow_leaders};
 use crate::placement::table::PlacementTable;
 use crate::placement::target_nodes::{PlacementIngester, TargetNodes};
 use model::GroupId;
@@ -31,6 +31,8 @@ pub struct GroupReplicas {
     pub learners: Vec<u64>,
     /// The progress of each member except the leader.
     pub progress: Vec<MemberProgress>,
+    /// The followers that keep a head.
+    pub standbys: Vec<u64>,
 }
 
 impl GroupReplicas {
@@ -72,6 +74,17 @@ pub enum PlacementStep {
 }
 
 impl PlacementStep {
+    fn group(&self) -> GroupId {
+        match *self {
+            Self::Join { group, .. }
+            | Self::Learn { group, .. }
+            | Self::Promote { group, .. }
+            | Self::Transfer { group, .. }
+            | Self::Remove { group, .. }
+            | Self::Leave { group, .. } => group,
+        }
+    }
+
     /// Describes the step for operators, with the names that `table` has for the nodes.
     pub fn describe(&self, table: &PlacementTable) -> String {
         let name = |node: u64| table.node(node).map_or("a former ingester", |known| known.name.as_str());
@@ -103,6 +116,10 @@ pub fn plan_steps(
         steps.extend(plan_control_steps(control, ingesters, rules));
     }
     steps.extend(plan_moves(table, ingesters, found, rules));
+
+    let urgent = replace_slow_leaders(ingesters, found, rules.max_lag);
+    steps.retain(|step| urgent.iter().all(|transfer| transfer.group() != step.group()));
+    steps.extend(urgent);
     if steps.is_empty() {
         steps.extend(balance_leaders(ingesters, found, rules.max_lag));
     }

@@ -67,6 +67,7 @@ mod tests {
             alive: state != 'a',
             draining: "sd".contains(state),
             evicts_replicas: state == 'd',
+            disk: Default::default(),
         };
         (1..).zip(states.chars()).map(ingester).collect()
     }

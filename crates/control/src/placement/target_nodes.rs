@@ -7,6 +7,7 @@
 //! A move is not stored. It begins when the table lists one ingester too many for a shard, and every later plan finds
 //! the replica that must go: the one in the most crowded zone, on the ingester with the most load.
 
+use crate::placement::disk_health::DiskHealth;
 use crate::placement::shard_loads::ShardLoads;
 use crate::placement::table::PlacementTable;
 use crate::ring::{HashRing, RingMember};
@@ -28,12 +29,18 @@ pub struct PlacementIngester {
     pub draining: bool,
     /// Whether an operator drains it. Its replicas and its vote in the control group then move to others.
     pub evicts_replicas: bool,
+    pub disk: DiskHealth,
 }
 
 impl PlacementIngester {
     /// Whether it responds and is not about to stop.
     pub(crate) fn is_available(&self) -> bool {
         self.alive && !self.draining
+    }
+
+    /// Whether balancing may give it more leaderships.
+    pub(crate) fn takes_leaders(&self) -> bool {
+        self.is_available() && self.disk == DiskHealth::Healthy
     }
 }
 
@@ -234,7 +241,15 @@ mod tests {
 
     fn ingester(id: u64, name: &str, alive: bool) -> PlacementIngester {
         let zone = format!("zone-{}", name.len() % 2);
-        PlacementIngester { id, name: name.into(), zone, alive, draining: false, evicts_replicas: false }
+        PlacementIngester {
+            id,
+            name: name.into(),
+            zone,
+            alive,
+            draining: false,
+            evicts_replicas: false,
+            disk: DiskHealth::Healthy,
+        }
     }
 
     #[test]

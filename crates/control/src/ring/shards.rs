@@ -1,6 +1,6 @@
 //! The shards of a tenant, and the shard of a series.
 
-use model::{Signal, TenantId};
+use model::{ShardId, Signal, TenantId};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Chooses the `count` shards of `total` for a tenant's rows of a signal, in ascending order. Returns all shards if
@@ -19,6 +19,11 @@ pub fn tenant_shards(tenant: &TenantId, signal: Signal, total: u32, count: u32) 
     let mut shards: Vec<u32> = drawn[..count as usize].iter().map(|(_, shard)| *shard).collect();
     shards.sort_unstable();
     shards
+}
+
+/// The shard that a tenant has with any `limits.shards`. `None` if `total` is 0.
+pub fn home_shard(tenant: &TenantId, signal: Signal, total: u32) -> Option<ShardId> {
+    (0..total).max_by_key(|shard| hash_shard(tenant, signal, *shard)).map(|index| ShardId::new(signal, index))
 }
 
 fn hash_shard(tenant: &TenantId, signal: Signal, shard: u32) -> u64 {
@@ -78,6 +83,7 @@ mod tests {
             let small = shards(8, 2);
             let large = shards(8, 3);
             assert!(small.iter().all(|shard| large.contains(shard)), "more shards keep the old ones");
+            assert_eq!(home_shard(&tenant, Signal::Logs, 8), Some(ShardId::new(Signal::Logs, shards(8, 1)[0])));
             moved += usize::from(shards(8, 1) != shards(9, 1));
             *used.entry(shards(8, 1)[0]).or_default() += 1;
         }

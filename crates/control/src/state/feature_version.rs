@@ -34,6 +34,8 @@ impl FeatureVersion {
     pub const DERIVED_OBJECTS: FeatureVersion = FeatureVersion(6);
     /// An ingester can keep a head of a shard that it follows.
     pub const STANDBY_HEADS: FeatureVersion = FeatureVersion(6);
+    /// Shards list their guests, and queries ask only the shards of their tenant.
+    pub const SHARD_TENANTS: FeatureVersion = FeatureVersion(6);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion::DERIVED_OBJECTS;
 

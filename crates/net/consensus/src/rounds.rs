@@ -23,6 +23,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// Ticks between attempts to give back space of the journal.
@@ -55,6 +56,8 @@ pub(crate) struct RoundRunner {
     is_full: bool,
     /// The journal has no room for anything, not even in its reserve.
     is_stalled: bool,
+    /// See `HostStepper::set_write_time`.
+    pub(crate) simulated_write_time: Duration,
 }
 
 impl RoundRunner {
@@ -88,6 +91,7 @@ impl RoundRunner {
             waiting_commands: Vec::new(),
             is_full: false,
             is_stalled: false,
+            simulated_write_time: Duration::ZERO,
         }
     }
 
@@ -255,7 +259,9 @@ impl RoundRunner {
         fail::fail_point!("consensus::before_append");
         // If the write fails although there was room, Raft holds entries that the disk does not. The host then stops
         // until it is opened again from disk.
+        let begun = Instant::now();
         self.journal.append(round)?;
+        self.stats.write_time += begun.elapsed() + self.simulated_write_time;
         fail::fail_point!("consensus::after_append");
         self.stats.rounds += 1;
         self.stats.entries += entries;

@@ -1,5 +1,7 @@
 //! The counters of a host.
 
+use std::time::Duration;
+
 /// Counters start when the host is opened.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ConsensusStats {
@@ -8,6 +10,8 @@ pub struct ConsensusStats {
     pub leading: u64,
     /// Rounds that wrote to the journal.
     pub rounds: u64,
+    /// How long they took to write and sync.
+    pub write_time: Duration,
     /// Syncs of journal files: one per round, and two for each new file.
     pub syncs: u64,
     /// Entries that this node proposed.

@@ -6,6 +6,7 @@ use crate::error::ConsensusError;
 use crate::fetch_worker::FetchWorker;
 use crate::rounds::RoundRunner;
 use crate::snapshot_worker::SnapshotWorker;
+use std::time::Duration;
 
 /// Dropping it writes nothing more, as in a crash.
 pub struct HostStepper {
@@ -16,6 +17,11 @@ pub struct HostStepper {
 }
 
 impl HostStepper {
+    /// Sets the time that is counted for each write. Virtual time cannot pass within a round, so the caller waits.
+    pub fn set_write_time(&mut self, time: Duration) {
+        self.rounds.simulated_write_time = time;
+    }
+
     /// Runs one round with what is queued. An error ends the host.
     pub fn run_round(&mut self) -> Result<(), ConsensusError> {
         self.rounds.step().map(drop)

@@ -14,6 +14,8 @@ const ALLOWED_ROLES: &[(&str, &[Role])] = &[
     ("/ouro.v1.Groups/Status", ALL_ROLES),
     ("/ouro.v1.Groups/Change", &[Ingester]),
     ("/ouro.v1.Groups/Standby", &[Ingester]),
+    ("/ouro.v1.Groups/ListGuest", &[Distributor]),
+    ("/ouro.v1.Groups/CatchUp", &[Ingester]),
     ("/ouro.v1.Groups/Drain", &[Ingester, Querier]),
     ("/ouro.v1.Groups/RecordRecovery", &[Ingester, Querier]),
     ("/ouro.v1.Groups/ForceLeader", &[Ingester, Querier]),

@@ -2,6 +2,7 @@
 
 use crate::mesh::Mesh;
 use cluster::ClusterMember;
+use control::placement::{DiskHealth, SyncTimes};
 use futures::future::join_all;
 use model::{GroupId, Role};
 use std::collections::BTreeMap;
@@ -10,7 +11,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 use transport::ServiceLink;
 use transport::v1::groups_client::GroupsClient;
-use transport::v1::{GroupStatus, GroupsReply, GroupsRequest};
+use transport::v1::{GroupStatus, GroupsReply, GroupsRequest, SyncReport};
 
 /// How long an ingester may take to report its groups.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -48,6 +49,16 @@ impl GroupReports {
             }
         }
         newest
+    }
+
+    /// The disks of the ingesters that measure their syncs, by node.
+    pub fn judge_disks(&self) -> BTreeMap<u64, (DiskHealth, SyncTimes)> {
+        let measured = self.replies.iter().filter_map(|(member, reply)| {
+            let SyncReport { latest_ms, usual_ms, worst_ms } = reply.syncs?;
+            Some((member.id, SyncTimes { latest_ms, usual_ms, worst_ms }))
+        });
+        let all: Vec<SyncTimes> = measured.clone().map(|(_, times)| times).collect();
+        measured.map(|(node, times)| (node, (times.judge(&all), times))).collect()
     }
 
     /// The status of a group as one node reports it.

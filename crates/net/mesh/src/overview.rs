@@ -4,11 +4,11 @@ use crate::group_reports::GroupReports;
 use crate::mesh::Mesh;
 use cluster::ClusterMember;
 use cluster::MemberList;
-use control::placement::PlacementTable;
+use control::placement::{DiskHealth, PlacementTable};
 use control::state::FeatureVersion;
 use model::{GroupId, ShardCounts};
 use serde::Serialize;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use transport::v1::GroupStatus;
 
@@ -28,6 +28,8 @@ pub struct ClusterOverview {
     pub feature_version: u32,
     /// Members that support a lower feature version than another one.
     pub outdated: Vec<String>,
+    /// Ingesters that are too slow to lead, with the milliseconds that a sync takes.
+    pub slow_disks: BTreeMap<String, u64>,
 }
 
 /// The Raft group of a shard, or the control group.
@@ -69,6 +71,9 @@ pub async fn collect_overview(mesh: &Mesh, table: &PlacementTable) -> ClusterOve
     let describe = |id| describe_group(id, leaders.get(&id).copied(), &reports, table, name);
     let groups = known.into_iter().map(describe).collect();
     let outdated = outdated_members(&members);
+    let slow = reports.judge_disks().into_iter().filter(|(_, (health, _))| *health == DiskHealth::Slow);
+    let slow_disks = slow.map(|(node, (_, times))| (name(node), times.usual_ms)).collect();
+
     ClusterOverview {
         cluster: mesh.cluster().to_owned(),
         members,
@@ -77,6 +82,7 @@ pub async fn collect_overview(mesh: &Mesh, table: &PlacementTable) -> ClusterOve
         groups,
         feature_version: reports.replies.iter().map(|(_, reply)| reply.feature_version).max().unwrap_or(0),
         outdated,
+        slow_disks,
         silent: reports.silent,
     }
 }

@@ -2579,6 +2579,12 @@ pub struct GroupsReply {
     /// Its wall clock, in Unix milliseconds. Absent in older versions.
     #[prost(int64, optional, tag = "15")]
     pub time_ms: ::core::option::Option<i64>,
+    /// The readable shards of all signals in its last snapshot of the control group. Zero below feature version 6.
+    #[prost(uint32, tag = "10")]
+    pub saved_shards: u32,
+    /// Absent in older releases.
+    #[prost(message, optional, tag = "11")]
+    pub syncs: ::core::option::Option<SyncReport>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RecoveryRecord {
@@ -2663,6 +2669,9 @@ pub struct GroupStatus {
     /// This replica waits for the others to repair it, and cannot lead until then.
     #[prost(bool, tag = "13")]
     pub is_damaged: bool,
+    /// This follower keeps a head.
+    #[prost(bool, tag = "14")]
+    pub is_standby: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberProgress {
@@ -2985,6 +2994,48 @@ pub mod groups_client {
                 .insert(GrpcMethod::new("ouro.v1.Groups", "Standby"));
             self.inner.unary(req, path, codec).await
         }
+        pub async fn list_guest(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListGuestRequest>,
+        ) -> std::result::Result<tonic::Response<super::ListGuestReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Groups/ListGuest",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.Groups", "ListGuest"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn catch_up(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CatchUpRequest>,
+        ) -> std::result::Result<tonic::Response<super::CatchUpReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Groups/CatchUp",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.Groups", "CatchUp"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -3036,6 +3087,14 @@ pub mod groups_server {
             &self,
             request: tonic::Request<super::StandbyRequest>,
         ) -> std::result::Result<tonic::Response<super::StandbyReply>, tonic::Status>;
+        async fn list_guest(
+            &self,
+            request: tonic::Request<super::ListGuestRequest>,
+        ) -> std::result::Result<tonic::Response<super::ListGuestReply>, tonic::Status>;
+        async fn catch_up(
+            &self,
+            request: tonic::Request<super::CatchUpRequest>,
+        ) -> std::result::Result<tonic::Response<super::CatchUpReply>, tonic::Status>;
     }
     #[derive(Debug)]
     pub struct GroupsServer<T> {
@@ -3373,6 +3432,92 @@ pub mod groups_server {
                     };
                     Box::pin(fut)
                 }
+                "/ouro.v1.Groups/ListGuest" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListGuestSvc<T: Groups>(pub Arc<T>);
+                    impl<T: Groups> tonic::server::UnaryService<super::ListGuestRequest>
+                    for ListGuestSvc<T> {
+                        type Response = super::ListGuestReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListGuestRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Groups>::list_guest(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListGuestSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ouro.v1.Groups/CatchUp" => {
+                    #[allow(non_camel_case_types)]
+                    struct CatchUpSvc<T: Groups>(pub Arc<T>);
+                    impl<T: Groups> tonic::server::UnaryService<super::CatchUpRequest>
+                    for CatchUpSvc<T> {
+                        type Response = super::CatchUpReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CatchUpRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Groups>::catch_up(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CatchUpSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 _ => {
                     Box::pin(async move {
                         let mut response = http::Response::new(
@@ -3443,6 +3588,9 @@ pub struct Outcome {
     /// The shard has applied this batch before, so nothing was stored.
     #[prost(bool, tag = "2")]
     pub repeated_batch: bool,
+    /// Queries may miss the rows until Groups.ListGuest has succeeded for the tenant. From feature version 6 on.
+    #[prost(bool, tag = "3")]
+    pub is_unlisted: bool,
 }
 /// Rows that the leader refused, with a text for the client.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4781,6 +4929,12 @@ pub struct HeadPosition {
     /// All of the tenant's parts, in the order of the log. They may have rows after `applied`.
     #[prost(message, repeated, tag = "4")]
     pub parts: ::prost::alloc::vec::Vec<HeadPart>,
+    /// The readable shards of the signal, as far as the leader knows. Zero in older releases.
+    #[prost(uint32, tag = "5")]
+    pub shard_count: u32,
+    /// From the tenant's home shard: the indexes of all shards whose heads can have its rows. Empty if unknown.
+    #[prost(uint32, repeated, tag = "6")]
+    pub tenant_shards: ::prost::alloc::vec::Vec<u32>,
 }
 /// Values of a label, or names of tenants. Each occurs once in an answer.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6098,4 +6252,29 @@ pub mod slices_server {
     impl<T> tonic::server::NamedService for SlicesServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListGuestRequest {
+    #[prost(message, optional, tag = "1")]
+    pub shard: ::core::option::Option<Shard>,
+    #[prost(string, tag = "2")]
+    pub tenant: ::prost::alloc::string::String,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListGuestReply {}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CatchUpRequest {
+    #[prost(message, optional, tag = "1")]
+    pub shard: ::core::option::Option<Shard>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CatchUpReply {}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SyncReport {
+    #[prost(uint64, tag = "1")]
+    pub latest_ms: u64,
+    #[prost(uint64, tag = "2")]
+    pub usual_ms: u64,
+    #[prost(uint64, tag = "3")]
+    pub worst_ms: u64,
 }

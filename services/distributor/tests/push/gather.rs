@@ -7,7 +7,7 @@ use axum::http::Request;
 use futures::future::join_all;
 use futures::stream;
 use model::{ByteSize, Reason};
-use ouro_distributor::{AppendError, DistributorSettings};
+use ouro_distributor::{AppendError, AppendOutcome, DistributorSettings};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -202,4 +202,23 @@ async fn large_pushes_are_checked_on_another_thread() {
     agent.post(LOKI_PATH, &[PROTOBUF_HEADER], Body::from_stream(stream::iter(frames))).await.assert_status(204, &[]);
     assert_eq!(agent.shards.only_batch().header.rows, 2000);
     assert_eq!(agent.shards.only_batch().body().as_deref(), Ok(body.as_slice()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_guest_that_cannot_be_listed_fails_alone() {
+    let settings = DistributorSettings { appends: 1, ..DistributorSettings::default() };
+    let agent = Arc::new(TestAgent::with(settings, "{}", RecordingShards::with_permits(0)));
+    let outcome = |is_unlisted| AppendOutcome { refused: Vec::new(), is_unlisted };
+    agent.shards.queue_result(Ok(vec![outcome(false)]));
+    agent.shards.queue_result(Ok(vec![outcome(true), outcome(false)]));
+    let mut pushes = Vec::new();
+    for n in 0..3 {
+        pushes.push(spawn_push(&agent, n));
+        settle().await;
+    }
+
+    agent.shards.append_permits.add_permits(2);
+    for (push, status) in pushes.into_iter().zip([204, 503, 204]) {
+        push.await.expect("no panic").assert_status(status, &[]);
+    }
 }

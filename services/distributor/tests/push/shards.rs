@@ -1,7 +1,7 @@
 //! Fake shards that record appended batches and return prepared results.
 
 use futures::future::BoxFuture;
-use model::{ShardCounts, ShardId, Signal};
+use model::{Reason, ShardCounts, ShardId, Signal, TenantId};
 use ouro_distributor::{AppendError, AppendOutcome, ShardAppender};
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
@@ -71,6 +71,11 @@ impl ShardAppender for RecordingShards {
 
     fn accepts_zstd(&self, _: ShardId) -> bool {
         self.accepts_zstd.load(Relaxed)
+    }
+
+    /// As if the tenant's home shard were down.
+    fn list_guest(&self, _: ShardId, _: TenantId, _: Instant) -> BoxFuture<'_, Result<(), AppendError>> {
+        Box::pin(async { Err(AppendError { reason: Reason::Unavailable, text: "no home".into(), retry_after: None }) })
     }
 
     fn append(&self, shard: ShardId, batches: Vec<ShardBatch>, deadline: Instant) -> BoxFuture<'_, AppendResult> {

@@ -2,7 +2,7 @@
 
 use super::ControlReplica;
 use control::catalog::{CatalogCommand, CatalogReply};
-use control::deletes::DeleteCommand;
+use control::deletes::{DeleteCommand, DeleteReply};
 use control::state::ClusterCommand;
 use model::{Reason, TenantId};
 use tonic::Status;
@@ -22,13 +22,34 @@ pub async fn commit_delete(control: &ControlReplica, request: v1::DeleteRequest)
         let why = format!("only the administrator can cancel the deletion of tenant {tenant}");
         return Err(status::grpc_status(Reason::Forbidden, why));
     }
-    match control.commit_catalog(&CatalogCommand::Delete { command, epoch: None }).await.map_err(|e| e.status())? {
+
+    let command = CatalogCommand::Delete { command, epoch: None };
+    let reply = control.commit_catalog(&command).await.map_err(|e| e.status())?;
+    inform_queries(control, &command, &reply).await?;
+    match reply {
         CatalogReply::Delete { reply, version } => {
             let reply = serde_json::to_vec(&reply).unwrap_or_default().into();
             Ok(v1::DeleteReply { reply, version })
         }
         other => Err(bad(format!("the catalog refused a delete request: {other:?}"))),
     }
+}
+
+/// If the command has added or cancelled a delete request, waits until the queries of all queriers respect that.
+pub async fn inform_queries(
+    control: &ControlReplica,
+    command: &CatalogCommand,
+    reply: &CatalogReply,
+) -> Result<(), Status> {
+    if let CatalogReply::Delete { reply: DeleteReply::Accepted { .. } | DeleteReply::Done, .. } = reply
+        && let CatalogCommand::Delete { command, epoch: None } = command
+        && let DeleteCommand::Request { tenant, signal, .. } | DeleteCommand::Cancel { tenant, signal, .. } = command
+        && let Err(error) = control.inform_home_shard(tenant, *signal).await
+    {
+        let text = format!("the change is stored, but queries may not respect it yet: {error}");
+        return Err(status::grpc_status(Reason::Unavailable, text));
+    }
+    Ok(())
 }
 
 /// Removes a tenant whose deletion is open. A late call must not hit the next tenant of that name.

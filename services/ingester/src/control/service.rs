@@ -1,10 +1,11 @@
 //! The service with which members commit commands for any part, and keep copies of it.
 
-use super::ControlReplica;
 use super::watch::CopyUpdate;
+use super::{ControlReplica, deletes};
 use crate::error::IngesterError;
 use bytes::Bytes;
-use control::state::{AnyPart, ControlStateError, PartInfo};
+use control::catalog::{Catalog, CatalogReply};
+use control::state::{AnyPart, ControlPart, ControlStateError, PartInfo};
 use mesh::PeerIdentity;
 use mesh::control_client::SharedPart;
 use model::{Reason, Role};
@@ -46,7 +47,15 @@ impl ControlReplica {
     /// Commits the command of another member, whose right to it is checked already.
     pub(super) async fn commit_for_member(&self, tag: u8, command: Bytes, forwarded: bool) -> Result<Bytes, Status> {
         self.check_started().map_err(|error| error.status())?;
-        self.commit_command(tag, command, !forwarded).await.map_err(|error| error.status())
+        let reply = self.commit_command(tag, command.clone(), !forwarded).await.map_err(|error| error.status())?;
+        // Compactors commit the deletion of a tenant this way.
+        if tag == Catalog::TAG
+            && !forwarded
+            && let Ok(command) = serde_json::from_slice(&command)
+        {
+            deletes::inform_queries(self, &command, &CatalogReply::decode(&reply)).await?;
+        }
+        Ok(reply)
     }
 
     /// Returns the tag. Ingesters and this process may do everything, others what `allows` says of the part.

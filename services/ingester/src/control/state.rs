@@ -10,6 +10,7 @@ pub fn new_state() -> ControlState {
         .with_part::<control::ha_tracker::ReplicaElections>()
         .with_part::<control::credentials::CredentialState>()
         .with_part::<control::alerting_store::AlertingStore>()
+        .with_part::<control::shard_tenants::ShardTenants>()
 }
 
 #[cfg(test)]

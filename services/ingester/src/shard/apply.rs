@@ -67,6 +67,7 @@ impl LocalShard {
                 let decoded = model::lock(&self.decoded).remove(&batch.header.id);
                 state.oldest_arrival.get_or_insert_with(Instant::now);
                 state.rows_through = index;
+                state.tenants.insert(batch.header.tenant.clone(), index);
                 if let Err(error) = state.head.apply(index, batch, decoded, location) {
                     // The distributor has checked the batch, so this is a bug. Report it and keep the other batches.
                     tracing::error!(shard = %self.id, index, %error, "cannot apply a logged batch");
@@ -84,6 +85,7 @@ impl LocalShard {
             return;
         }
         state.flushed = flushed;
+        state.tenants.retain(|_, index| *index > flushed.through);
         state.repeated_batches = state.repeated_batches.split_off(&(flushed.through + 1, 0));
         self.flushed_through.send_replace(flushed.through);
         let gone = state.frozen.partition_point(|frozen| frozen.through <= flushed.through);
@@ -159,6 +161,7 @@ impl LocalShard {
                     PayloadLocation { entry: Some(handle.clone()), range: start..start + batch.payload.len() };
                 state.oldest_arrival.get_or_insert_with(Instant::now);
                 rows_through = index;
+                state.tenants.insert(batch.header.tenant.clone(), index);
                 state.head.apply(index, batch, None, location)?;
             }
             self.freeze_if_full(state, index);

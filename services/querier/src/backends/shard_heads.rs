@@ -1,11 +1,17 @@
 //! Queries the leaders of all shards that may have a tenant's rows, concurrently.
 
+mod shard_selection;
+
 use crate::error::QueryError;
 use crate::object_cache::head_parts::ListedPart;
 use crate::read_control::partial_response::PartialResponse;
 use bytes::Bytes;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use mesh::ShardDirectory;
 use model::{LogPage, Matcher, Reason, ShardId, Signal, TenantId, TimeRange};
+use quick_cache::sync::Cache;
+use shard_selection::ShardSelection;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use std::vec;
@@ -22,12 +28,17 @@ use transport::{ServiceLink, rows};
 const LEADER_TIMEOUT: Duration = Duration::from_secs(8);
 /// The same for tails, which ask again anyway and must not wait for one shard.
 const TAIL_LEADER_TIMEOUT: Duration = Duration::from_secs(2);
+/// The same for a shard that is asked after another one has used up the time.
+const MIN_LEADER_TIMEOUT: Duration = Duration::from_secs(2);
+const MAX_REMEMBERED_TENANTS: usize = 10_000;
 
 pub struct ShardHeads {
     directory: ShardDirectory,
+    /// The shards that the last query of a tenant needed, if they were several. The next one asks them at once.
+    recent_shards: Cache<(TenantId, Signal), Vec<u32>>,
 }
 
-/// A query to every shard of a signal.
+/// A query to a tenant's shards of a signal.
 #[derive(Clone, Copy)]
 pub struct HeadQuery<'a> {
     pub tenant: &'a TenantId,
@@ -87,6 +98,9 @@ pub struct HeadStream {
     pub applied: u64,
     /// The encoded rows, which the messages leave out.
     pub parts: Vec<ListedPart>,
+    /// See `HeadPosition`.
+    shard_count: u32,
+    tenant_shards: Vec<u32>,
     messages: Streaming<SelectReply>,
     /// Replies of the last message that have not been taken yet.
     buffered: vec::IntoIter<SelectReply>,
@@ -127,7 +141,7 @@ impl HeadStream {
 
 impl ShardHeads {
     pub fn new(directory: ShardDirectory) -> ShardHeads {
-        ShardHeads { directory }
+        ShardHeads { directory, recent_shards: Cache::new(MAX_REMEMBERED_TENANTS) }
     }
 
     /// Whether the cluster has shards, but none of this signal, because some members are too old to store it.
@@ -136,8 +150,8 @@ impl ShardHeads {
         counts.total() > 0 && counts.count(signal) == 0
     }
 
-    /// Returns the start of every shard's answer. If a leader cannot be reached and `partial` allows it, the shard is
-    /// skipped and recorded there, so that the client is warned.
+    /// Returns the start of the answer of every shard whose head can have rows of the tenant. If a leader cannot be
+    /// reached and `partial` allows it, the shard is skipped and recorded there, so that the client is warned.
     pub async fn query_all(
         &self,
         query: &HeadQuery<'_>,
@@ -150,11 +164,7 @@ impl ShardHeads {
         }
         // A query with many selections waits for a missing leader only once.
         let skipped = partial.skipped_shards();
-        let shards = count.shards(query.signal).filter(|shard| !skipped.contains(shard));
-        let answers = futures::future::join_all(
-            shards.map(async |shard| (shard, self.query_shard(shard, query, LEADER_TIMEOUT).await)),
-        )
-        .await;
+        let answers = self.query_tenant_shards(query, &BTreeMap::new(), &skipped, LEADER_TIMEOUT).await;
         let mut heads = Vec::with_capacity(answers.len());
         for (shard, answer) in answers {
             match answer {
@@ -176,13 +186,54 @@ impl ShardHeads {
         query: &HeadQuery<'_>,
         places: &BTreeMap<ShardId, u64>,
     ) -> Result<Vec<HeadStream>, QueryError> {
-        let shards = self.directory.table().readable().shards(query.signal);
-        let asked = shards.map(async |shard| {
-            let after_index = places.get(&shard).copied().unwrap_or(0);
-            self.query_shard(shard, &HeadQuery { after_index, ..*query }, TAIL_LEADER_TIMEOUT).await
-        });
-        let answers = futures::future::join_all(asked).await;
-        answers.into_iter().filter(|answer| !matches!(answer, Err(error) if error.is_transient())).collect()
+        let answers = self.query_tenant_shards(query, places, &[], TAIL_LEADER_TIMEOUT).await;
+        answers.into_values().filter(|answer| !matches!(answer, Err(error) if error.is_transient())).collect()
+    }
+
+    /// Does not wait for a shard that was asked in vain. `positions` replace the query's `after_index`.
+    async fn query_tenant_shards(
+        &self,
+        query: &HeadQuery<'_>,
+        positions: &BTreeMap<ShardId, u64>,
+        skipped: &[ShardId],
+        timeout: Duration,
+    ) -> BTreeMap<ShardId, Result<HeadStream, QueryError>> {
+        let begun = Instant::now();
+        let ask = |shard: ShardId| {
+            let query =
+                HeadQuery { after_index: positions.get(&shard).copied().unwrap_or(query.after_index), ..*query };
+            let timeout = timeout.saturating_sub(begun.elapsed()).max(MIN_LEADER_TIMEOUT);
+            async move { (shard, self.query_shard(shard, &query, timeout).await) }
+        };
+        let key = (query.tenant.clone(), query.signal);
+        let shard_count = self.directory.table().readable().count(query.signal);
+        let guess = match self.directory.is_cluster() {
+            true => self.recent_shards.get(&key).unwrap_or_default(),
+            false => (0..shard_count).collect(),
+        };
+        let mut selection = ShardSelection::new(query.tenant, query.signal, shard_count, guess);
+        skipped.iter().for_each(|shard| selection.record_failure(*shard));
+
+        let mut calls = FuturesUnordered::new();
+        let mut answers = BTreeMap::new();
+        while !selection.is_complete() {
+            calls.extend(selection.take_unasked().into_iter().map(ask));
+            let Some((shard, answer)) = calls.next().await else { break };
+            match &answer {
+                Ok(head) => selection.record_answer(shard, head.shard_count, &head.tenant_shards),
+                Err(_) => selection.record_failure(shard),
+            }
+            answers.insert(shard, answer);
+        }
+
+        let needed = selection.needed_indexes();
+        answers.retain(|shard, _| needed.contains(&shard.index));
+        if needed.len() > 1 && self.directory.is_cluster() {
+            self.recent_shards.insert(key, needed);
+        } else {
+            self.recent_shards.remove(&key);
+        }
+        answers
     }
 
     /// Returns the tenants with rows in the heads whose leaders answer.
@@ -242,15 +293,27 @@ impl ShardHeads {
         let span = telemetry::child_span!("read head", %shard);
         let (first, messages) =
             self.directory.call_leader(shard, Instant::now() + timeout, call).instrument(span).await?;
-        let Some(Reply::Position(HeadPosition { flushed, version: catalog_version, applied, parts })) = first else {
+        let Some(Reply::Position(position)) = first else {
             return Err(QueryError::new(
                 Reason::Internal,
                 format!("shard {shard} answered without the start of its head"),
             ));
         };
+        let HeadPosition { flushed, version: catalog_version, applied, parts, shard_count, tenant_shards } = position;
         let parts = parts.iter().map(|part| ListedPart::decode(shard, query.tenant, part)).collect::<Result<_, _>>()?;
         let buffered = Vec::new().into_iter();
-        Ok(HeadStream { shard, flushed, catalog_version, applied, parts, messages, buffered, arrived: None })
+        Ok(HeadStream {
+            shard,
+            flushed,
+            catalog_version,
+            applied,
+            parts,
+            shard_count,
+            tenant_shards,
+            messages,
+            buffered,
+            arrived: None,
+        })
     }
 }
 

@@ -97,7 +97,7 @@ impl LogReader {
             snapshot = self.rows.snapshot(&HeadQuery { limit: in_order(limit), ..query })?;
         }
         if let Some(start) = &self.tail_start {
-            start.set_positions(snapshot.heads.heads.iter().map(|head| (head.shard, head.applied)));
+            start.set_positions(snapshot.log_positions());
         }
         let wanted = self.object_selection(selection, &snapshot.hidden);
         Ok((snapshot, wanted, limit))

@@ -19,9 +19,9 @@ struct TailStartState {
 }
 
 impl TailStart {
-    /// Sets the log positions up to which the heads have answered.
-    pub fn set_positions(&self, positions: impl Iterator<Item = (ShardId, u64)>) {
-        lock(&self.0).log_positions = positions.collect();
+    /// Sets the log positions up to which the query has the rows.
+    pub fn set_positions(&self, positions: BTreeMap<ShardId, u64>) {
+        lock(&self.0).log_positions = positions;
     }
 
     /// Records all rows of `pages`. The query needs only the newest `limit` rows of each head and object.

@@ -67,8 +67,7 @@ fn has_few_samples_after(rows: &TenantRows, newest: i64, matchers: &[Matcher], r
     let length = range.max.saturating_sub(newest);
     let before = TimeRange::new(newest.saturating_sub(length), newest).intersect(range);
     let catalog = rows.backends.catalog.last_fetched();
-    let flushed: Vec<_> = catalog.segments().map(|segment| (segment.shard, u64::MAX)).collect();
-    let objects = catalog.objects(rows.signal, &rows.tenant, before, &flushed).unwrap_or_default();
+    let objects = catalog.objects(rows.signal, &rows.tenant, before, &[]).unwrap_or_default();
     // The query reads these objects too, and reports their errors.
     let found = find_matched_objects(&rows.backends, &rows.tenant, &objects, matchers, &rows.budget);
     let samples: f64 = found.iter().flatten().map(|object| object.estimated_samples(before)).sum();

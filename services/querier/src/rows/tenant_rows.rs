@@ -5,7 +5,7 @@
 //! those in blocks and in the shard's segments that start before `flushed`. A block that has rows of a head means that
 //! the head was asked before a flush that has been merged since; then all heads are asked again. The same catalog lists
 //! the delete requests that hide rows. The version that a head reports includes them, so all queries hide the rows once
-//! the ingesters have applied the request.
+//! the request is acknowledged. Of a shard that was not asked or did not answer, all segments are read.
 //!
 //! A head may list some of its rows as encoded parts. These are read like objects, after all segments and blocks.
 
@@ -21,8 +21,8 @@ use crate::rows::retention_filter::RetentionFilter;
 use control::catalog::{Catalog, StaleHead};
 use control::deletes::DeleteRequest;
 use delete_filter::HiddenRows;
-use model::{Matcher, Reason, Signal, TenantId, TimeRange};
-use std::collections::HashMap;
+use model::{Matcher, Reason, ShardId, Signal, TenantId, TimeRange};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 use tenancy::TenantLimits;
@@ -77,6 +77,14 @@ impl RowSnapshot {
         self.part_times.get(name).copied().unwrap_or_else(|| stored_times(&self.catalog, name, tenant))
     }
 
+    /// Returns the log index of each shard up to which the snapshot has the tenant's rows.
+    pub fn log_positions(&self) -> BTreeMap<ShardId, u64> {
+        let mut positions: BTreeMap<_, _> =
+            self.catalog.shards().map(|(shard, entry)| (shard, entry.through)).collect();
+        positions.extend(self.heads.heads.iter().map(|head| (head.shard, head.applied)));
+        positions
+    }
+
     /// Returns the time of a tenant's newest row in segments and blocks.
     pub fn newest_stored_time(&self, tenant: &TenantId) -> Option<i64> {
         let stored = self.objects.iter().filter(|name| !self.part_times.contains_key(*name));
@@ -125,9 +133,7 @@ impl TenantRows {
         let heads = self.backends.heads.query_all(query, &self.partial).await?;
         let version = heads.iter().map(|head| head.catalog_version).max().unwrap_or(0);
         let catalog = self.backends.catalog.at_least(version).await?;
-        // If a head is missing, no segment can repeat its rows, so all its segments are read.
-        let missing = self.partial.skipped_shards().into_iter().map(|shard| (shard, u64::MAX));
-        let flushed: Vec<_> = heads.iter().map(|head| (head.shard, head.flushed)).chain(missing).collect();
+        let flushed: Vec<_> = heads.iter().map(|head| (head.shard, head.flushed)).collect();
         let mut objects: Vec<String> = match catalog.objects(self.signal, &self.tenant, query.range, &flushed) {
             Ok(names) => names.into_iter().filter_map(|name| self.partial.readable_name(name)).collect(),
             Err(stale) => return Ok(Err(stale)),

@@ -1,12 +1,14 @@
 //! Reads rows that were flushed before a tail polled them. They are in objects, together with rows that the tail may
 //! have returned already.
 
+use crate::backends::shard_heads::HeadStream;
 use crate::error::{QueryError, in_object};
 use crate::log_rows::seen_rows::SeenRows;
 use crate::rows::tenant_rows::TenantRows;
 use control::catalog::Catalog;
 use model::{Labels, LogPage, Matcher, ShardId, TimeRange};
 use node::ComputePools;
+use std::collections::BTreeMap;
 
 /// The maximum bytes of rows that are read for one gap. For further rows, only labels and times are kept.
 const MAX_GAP_BYTES: usize = 32 << 20;
@@ -26,6 +28,23 @@ pub struct GapRows {
 }
 
 impl FlushedGap {
+    /// Returns what the shards other than `heads` have flushed since `positions`. The tenant may have written to one
+    /// and left it between two polls. Without a catalog, a later poll finds the same.
+    pub async fn find_without_heads(
+        rows: &TenantRows,
+        heads: &[HeadStream],
+        positions: &BTreeMap<ShardId, u64>,
+    ) -> Vec<FlushedGap> {
+        let Some(version) = heads.iter().map(|head| head.catalog_version).max() else { return Vec::new() };
+        let Ok(catalog) = rows.backends.catalog.at_least(version).await else { return Vec::new() };
+        let gaps = catalog.shards().map(|(shard, entry)| {
+            let after = positions.get(&shard).copied().unwrap_or(0);
+            FlushedGap { shard, after, through: entry.through, version: catalog.version() }
+        });
+        let is_other = |shard: ShardId| shard.signal == rows.signal && heads.iter().all(|head| head.shard != shard);
+        gaps.filter(|gap| gap.after < gap.through && is_other(gap.shard)).collect()
+    }
+
     /// Returns the rows that have certainly not been returned.
     pub async fn read_new_rows(
         &self,
@@ -38,6 +57,10 @@ impl FlushedGap {
         let range = rows.retention.clip(TimeRange::new(seen.floor(), i64::MAX));
         let catalog = rows.backends.catalog.at_least(self.version).await?;
         let objects = self.overlapping_objects(&catalog, rows, range);
+        if objects.is_empty() {
+            return Ok(GapRows::default());
+        }
+
         let matchers = matchers.to_vec();
         let contains = contains.to_vec();
         let selection = logs::LineSelection { matchers, range, contains, ..logs::LineSelection::all() };

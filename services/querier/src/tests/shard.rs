@@ -65,6 +65,7 @@ impl TestShard {
             flushed: self.flushed.0,
             version: self.flushed.1.max(changed),
             applied: self.applied,
+            ..v1::HeadPosition::default()
         })];
         if request.kind() == v1::SelectKind::Series {
             let found = match &self.head {

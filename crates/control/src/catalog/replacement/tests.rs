@@ -78,6 +78,7 @@ fn blocks_replace_segments() {
     let mut catalog = test_catalog(&[(0, 0, &["a", "b"]), (1, 0, &["a"]), (0, 2, &["a"]), (0, 4, &["a"])]);
     let heads = [(0, 6), (1, 2)];
     assert_eq!(names(&catalog, "a", &heads), Ok(["0-0", "1-0", "0-2", "0-4"].map(String::from).to_vec()));
+    assert_eq!(names(&catalog, "a", &[(0, 0)]), Ok(vec!["1-0".into()]), "the head of shard 1 was not asked");
     let removed = ["0-0", "1-0", "0-2"];
     let added = vec![merged_block(&catalog, "x", "a", &removed), merged_block(&catalog, "y", "b", &removed)];
     let shards = [0, 1].map(|index| ShardId::new(Signal::Metrics, index));

@@ -1,6 +1,7 @@
 //! Tests plans against simulated groups that execute the steps, while ingesters are added, stop, and lose their disks.
 
 mod balance;
+mod slow_disks;
 
 use super::*;
 use crate::placement::table::{PlacementCommand, PlacementReply};
@@ -28,6 +29,7 @@ fn ingester(id: u64, name: usize) -> PlacementIngester {
         alive: true,
         draining: false,
         evicts_replicas: false,
+        disk: Default::default(),
     }
 }
 
@@ -63,6 +65,7 @@ impl SimulatedGroups {
             voters,
             learners: Vec::new(),
             progress: Vec::new(),
+            standbys: Vec::new(),
         };
         let mut groups: BTreeMap<GroupId, GroupReplicas> = placed.into_iter().map(|(id, v)| (id, begin(v))).collect();
         groups.insert(GroupId::CONTROL, begin(vec![1, 2, 3]));

@@ -26,6 +26,13 @@ const LITTLE_SPACE: FindingKind = FindingKind {
     advice: "Free or grow the disk. Never delete files of the journal.",
     docs: "docs/runbook.md#ourojournalfilling",
 };
+const SLOW_DISK: FindingKind = FindingKind {
+    name: "disk_slow",
+    severity: FindingSeverity::Problem,
+    message: "disks sync much more slowly than those of the other ingesters, which take over their leaderships",
+    advice: "Look for other load on the disk, a throttled volume or errors in the kernel's log, or drain the ingester.",
+    docs: "docs/lifecycle.md#slow-disks",
+};
 const UNKNOWN_SPACE: FindingKind = FindingKind {
     name: "disk_unknown",
     severity: FindingSeverity::Unchecked,
@@ -35,6 +42,10 @@ const UNKNOWN_SPACE: FindingKind = FindingKind {
 };
 
 pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {
+    for (name, sync_ms) in facts.ring.iter().flat_map(|ring| &ring.slow_disks) {
+        findings.add(SLOW_DISK, name, format!("{sync_ms} ms for a sync"));
+    }
+
     let journal = ["ouro_journal_bytes", "ouro_journal_capacity_bytes"];
     // A full journal is reported as a fault.
     let not_full =

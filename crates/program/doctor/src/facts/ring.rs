@@ -2,6 +2,7 @@
 
 use model::Role;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// `/ring` adds this to the name of a replica whose ingester is not live.
 const ABSENT_SUFFIX: &str = " (away)";
@@ -14,6 +15,9 @@ pub struct RingFacts {
     pub silent: Vec<String>,
     /// Missing in releases from before feature versions.
     pub feature_version: Option<u32>,
+    /// The milliseconds of a sync, by ingester. Missing in older releases.
+    #[serde(default)]
+    pub slow_disks: BTreeMap<String, u64>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

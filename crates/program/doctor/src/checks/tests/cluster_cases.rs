@@ -138,3 +138,11 @@ fn a_querier_that_is_cut_off_advises_no_recovery() {
         ],
     )]);
 }
+
+#[test]
+fn a_slow_disk_is_named() {
+    check(&[(
+        |facts| facts.ring().slow_disks = [("i1".to_owned(), 700)].into(),
+        &["Problem disk_slow: i1 (700 ms for a sync)"],
+    )]);
+}

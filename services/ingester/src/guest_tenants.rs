@@ -1,0 +1,212 @@
+//! Lets queries ask only the shards that can have their tenant's rows (see `control::shard_tenants`).
+//!
+//! Every query asks the tenant's home shard, whose leader names the others. Three rules make that complete:
+//!
+//! 1. Rows of a guest are acknowledged only after the control group lists it, and the home's leader has applied that.
+//! 2. A leader names shards only after it has caught up with the control group in its own term.
+//! 3. A guest is dropped only when its rows are flushed. The command fails if any guest was added since that was seen.
+//!
+//! Times and settings only decide how long an idle guest stays listed. A single process lists nothing.
+
+use crate::control::ControlReplica;
+use crate::error::IngesterError;
+use crate::open_shards::OpenShards;
+use crate::shard::LocalShard;
+use control::catalog::Catalog;
+use control::placement::PlacementTable;
+use control::ring::{home_shard, tenant_shards};
+use control::shard_tenants::{GuestCommand, ShardTenants};
+use control::state::FeatureVersion;
+use futures::future::join_all;
+use model::{ShardId, TenantId, lock};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tenancy::LimitTable;
+use tokio::sync::OnceCell;
+use tokio::time::{Instant, sleep, timeout_at};
+
+const UPDATE_INTERVAL: Duration = Duration::from_secs(2);
+/// How long a majority of a shard or of the control group may take to answer.
+const MAJORITY_TIMEOUT: Duration = Duration::from_secs(5);
+/// Queries wait this long for a new leader to catch up with the control group. After that they ask all shards.
+const MAX_CATCH_UP_WAIT: Duration = Duration::from_secs(1);
+/// How long an idle guest stays if `limits.shards` gives it this shard, and if not.
+const EXPECTED_GUEST_IDLE_TIME: Duration = Duration::from_secs(3600);
+const OTHER_GUEST_IDLE_TIME: Duration = Duration::from_secs(5);
+
+pub struct GuestTenants {
+    control: ControlReplica,
+    shards: Arc<OpenShards>,
+    limits: Arc<LimitTable>,
+    terms: Mutex<HashMap<ShardId, Arc<LeaderTerm>>>,
+}
+
+/// What holds only for one term in which this node leads a shard.
+struct LeaderTerm {
+    number: u64,
+    begun: Instant,
+    caught_up: OnceCell<()>,
+    guests: Mutex<BTreeMap<TenantId, WritingGuest>>,
+}
+
+struct WritingGuest {
+    last_write: Instant,
+    /// Set once the tenant's home shard knows of it.
+    listed: Arc<OnceCell<()>>,
+}
+
+/// What a query needs besides this head.
+pub struct QueryScope {
+    /// Includes all delete requests, and the segments of the shards that the query leaves out.
+    pub catalog_version: u64,
+    pub shard_count: u32,
+    /// Empty unless this is the tenant's home shard, and its leader knows them.
+    pub tenant_shards: Vec<u32>,
+}
+
+impl LeaderTerm {
+    fn record_write(&self, tenant: &TenantId) -> Arc<OnceCell<()>> {
+        let last_write = Instant::now();
+        let mut guests = lock(&self.guests);
+        let guest = guests.entry(tenant.clone()).or_insert_with(|| WritingGuest { last_write, listed: Arc::default() });
+        guest.last_write = last_write;
+        guest.listed.clone()
+    }
+
+    async fn catch_up(&self, control: &ControlReplica) -> Result<(), IngesterError> {
+        self.caught_up.get_or_try_init(|| control.catch_up(MAJORITY_TIMEOUT)).await.copied()
+    }
+}
+
+impl GuestTenants {
+    pub fn new(control: ControlReplica, shards: Arc<OpenShards>, limits: Arc<LimitTable>) -> GuestTenants {
+        GuestTenants { control, shards, limits, terms: Mutex::default() }
+    }
+
+    /// Whether the writer must call [`Self::list_guest`]. The tenant's batch must be applied already: then
+    /// `update_list` either finds it in the head, or has forgotten the guest before this call.
+    pub fn needs_listing(&self, shard: &LocalShard, tenant: &TenantId) -> bool {
+        self.lists_guests()
+            && !is_home(shard.id, tenant, self.readable_count(shard.id))
+            && !self.current_term(shard).is_ok_and(|term| term.record_write(tenant).initialized())
+    }
+
+    /// Returns once all queries of the tenant find the rows that the shard had committed before the call.
+    pub async fn list_guest(&self, id: ShardId, tenant: &TenantId) -> Result<(), IngesterError> {
+        let shard = self.shards.find(id)?;
+        shard.confirm_leadership(MAJORITY_TIMEOUT).await?;
+        let listed = self.current_term(&shard)?.record_write(tenant);
+        let list = || async {
+            self.control.commit_guests(&GuestCommand::Add { shard: id, tenant: tenant.clone() }).await?;
+            self.control.inform_home_shard(tenant, id.signal).await
+        };
+        listed.get_or_try_init(list).await.copied()
+    }
+
+    /// The home shard's side of `ControlReplica::inform_home_shard`.
+    pub async fn catch_up(&self, id: ShardId) -> Result<(), IngesterError> {
+        let shard = self.shards.find(id)?;
+        self.current_term(&shard)?;
+        shard.confirm_leadership(MAJORITY_TIMEOUT).await?;
+        self.control.catch_up(MAJORITY_TIMEOUT).await
+    }
+
+    /// This node's leadership must have been confirmed since the query began.
+    pub async fn find_query_scope(&self, shard: &LocalShard, tenant: &TenantId) -> Result<QueryScope, IngesterError> {
+        let term = self.current_term(shard)?;
+        let deadline = term.begun + MAX_CATCH_UP_WAIT;
+        if Instant::now() < deadline && self.lists_guests() {
+            let _ = timeout_at(deadline, term.catch_up(&self.control)).await;
+        }
+        let has_caught_up = term.caught_up.initialized();
+
+        let signal = shard.id.signal;
+        let state = self.control.state();
+        let catalog = state.part::<Catalog>();
+        let lists = state.part::<ShardTenants>();
+        let shard_count = state.part::<PlacementTable>().readable().count(signal);
+        let catalog_version = catalog.deletes().changed_version();
+        if !has_caught_up || !lists.is_in_use(signal) || !is_home(shard.id, tenant, shard_count) {
+            return Ok(QueryScope { catalog_version, shard_count, tenant_shards: Vec::new() });
+        }
+
+        let flushes = catalog.shards().filter(|(other, _)| other.signal == signal);
+        let catalog_version = flushes.map(|(_, entry)| entry.version).fold(catalog_version, u64::max);
+        Ok(QueryScope { catalog_version, shard_count, tenant_shards: lists.find_shards(tenant, signal, shard_count) })
+    }
+
+    /// Keeps the lists of the shards that this node leads exact.
+    pub async fn run(self: Arc<Self>) {
+        loop {
+            sleep(UPDATE_INTERVAL).await;
+            let mut led = self.shards.all();
+            led.retain(|shard| shard.is_serving() && self.lists_guests());
+            lock(&self.terms).retain(|id, _| led.iter().any(|shard| shard.id == *id));
+
+            let results = join_all(led.iter().map(|shard| self.update_list(shard))).await;
+            for error in results.into_iter().filter_map(Result::err) {
+                tracing::debug!(%error, "cannot update the guests of a shard; will retry");
+            }
+        }
+    }
+
+    async fn update_list(&self, shard: &LocalShard) -> Result<(), IngesterError> {
+        let term = self.current_term(shard)?;
+        term.catch_up(&self.control).await?;
+
+        // The order matters: the revision, then the guests that write, then the head.
+        let state = self.control.state();
+        let table = state.part::<PlacementTable>();
+        let mut tenants = self.retain_writing_guests(shard.id, &term, &table);
+        tenants.extend(shard.list_tenants()?);
+        let readable = table.readable().count(shard.id.signal);
+        let Some(command) = state.part::<ShardTenants>().plan_list(shard.id, readable, tenants) else { return Ok(()) };
+
+        // The revision may include the guests of a newer leader.
+        shard.confirm_leadership(MAJORITY_TIMEOUT).await?;
+        if Arc::ptr_eq(&term, &self.current_term(shard)?) {
+            self.control.commit_guests(&command).await?;
+        }
+        Ok(())
+    }
+
+    /// Forgets idle guests, and returns the others.
+    fn retain_writing_guests(&self, shard: ShardId, term: &LeaderTerm, table: &PlacementTable) -> BTreeSet<TenantId> {
+        let writable = table.writable().count(shard.signal);
+        let mut guests = lock(&term.guests);
+        guests.retain(|tenant, guest| {
+            let own_shards = tenant_shards(tenant, shard.signal, writable, self.limits.tenant_limits(tenant).shards);
+            let is_expected = own_shards.contains(&shard.index);
+            guest.last_write.elapsed() < if is_expected { EXPECTED_GUEST_IDLE_TIME } else { OTHER_GUEST_IDLE_TIME }
+        });
+        guests.keys().cloned().collect()
+    }
+
+    fn lists_guests(&self) -> bool {
+        self.control.is_in_cluster() && self.control.feature_version() >= FeatureVersion::SHARD_TENANTS
+    }
+
+    fn readable_count(&self, shard: ShardId) -> u32 {
+        self.control.table().borrow().readable().count(shard.signal)
+    }
+
+    fn current_term(&self, shard: &LocalShard) -> Result<Arc<LeaderTerm>, IngesterError> {
+        let mut terms = lock(&self.terms);
+        let Some(number) = *shard.leading_term.borrow() else {
+            return Err(IngesterError::NotLeading { shard: shard.id, leader: shard.group()?.status().leader });
+        };
+        if let Some(term) = terms.get(&shard.id).filter(|term| term.number == number) {
+            return Ok(term.clone());
+        }
+
+        let begun = Instant::now();
+        let term = Arc::new(LeaderTerm { number, begun, caught_up: OnceCell::new(), guests: Mutex::default() });
+        terms.insert(shard.id, term.clone());
+        Ok(term)
+    }
+}
+
+fn is_home(shard: ShardId, tenant: &TenantId, shard_count: u32) -> bool {
+    home_shard(tenant, shard.signal, shard_count) == Some(shard)
+}
